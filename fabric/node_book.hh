@@ -30,11 +30,14 @@ class NodeBook {
   enum class Known : uint8_t { kUnknown, kAsked, kKnown };
 
   Known known(SourceNode node) const {
+    if (last_known_ == node) return Known::kKnown;
     const auto found = nodes_.find(node);
-    return found == nodes_.end() ? Known::kUnknown : found->second.known;
+    if (found == nodes_.end()) return Known::kUnknown;
+    if (found->second.known == Known::kKnown) last_known_ = node;
+    return found->second.known;
   }
 
-  // The directory is being asked for the address; posts wait.
+  // The directory is being asked for the address; posts wait. REQUIRES: it is not known.
   void asked(SourceNode node) { nodes_[node].known = Known::kAsked; }
   void wait(SourceNode node, const ReadPost& post) { nodes_[node].waiting.push_back(post); }
 
@@ -46,6 +49,7 @@ class NodeBook {
   }
   // It did not, or the node is gone. Returns what waited.
   std::vector<ReadPost> forget(SourceNode node) {
+    last_known_.reset();
     const auto entry = nodes_.extract(node);
     return entry.empty() ? std::vector<ReadPost>{} : std::move(entry.mapped().waiting);
   }
@@ -72,14 +76,13 @@ class NodeBook {
     return lives;
   }
 
-  size_t size() const { return nodes_.size(); }
-
  private:
   struct Entry {
     Known known = Known::kUnknown;
     std::vector<ReadPost> waiting;
   };
   std::unordered_map<SourceNode, Entry, SourceNodeHash> nodes_;
+  mutable std::optional<SourceNode> last_known_;  // reads come in runs to one node
 };
 
 }  // namespace obj

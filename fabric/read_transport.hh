@@ -32,6 +32,10 @@ struct RemoteCopy {
   bool is_record() const { return slot == kRecordSlot; }
 };
 
+inline RemoteCopy remote_copy(const ObjectId& id, const Source& source) {
+  return {source.node, id, source.slot, source.generation, source.offset};
+}
+
 // The directory or the holder must have shown the range as ready before the post: a look after a
 // one-sided read cannot tell when the bytes were written.
 struct ReadOrder {

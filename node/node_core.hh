@@ -71,7 +71,8 @@ class NodeCore {
   void step(uint64_t now_ns);
   // The directory client's deadline changes several times in each get, so it has no timer.
   uint64_t next_deadline_ns() {
-    return std::min(timers_.next_ns(), cluster_ != nullptr ? cluster_->next_step_ns() : kForeverNs);
+    return std::min(timers_.next_ns(),
+                    cluster_ != nullptr ? cluster_->directory().next_step_ns() : kForeverNs);
   }
   // Only the cluster's part of step() and the timers, for start-up and shutdown, when no client is
   // served.
@@ -112,7 +113,7 @@ class NodeCore {
   ObjectStore store_;
   Admission admission_;
   Dispatcher service_;
-  RangeService ranges_{answers_, buffers_, timers_, [this] { return cluster_parts(); }};
+  RangeService ranges_{answers_, buffers_, [this] { return cluster_parts(); }};
   std::optional<Lifetimes> lifetimes_;  // made once the version clock is set
 
   Tick tick_;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 pull_sources = files(
   'chunk_map.cc',
+  'copy_read.cc',
   'pull.cc',
   'pull_failure.cc',
   'pull_manager.cc',

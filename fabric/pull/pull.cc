@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "fabric/pull/source_order.hh"
 
 namespace obj {
 
@@ -24,20 +25,6 @@ constexpr uint64_t kAnsweringSenderNsPerByte = 16;
 constexpr uint64_t kReplacedSenderNs = 250'000'000;
 
 constexpr uint64_t ns(uint32_t ms) { return uint64_t{ms} * 1'000'000; }
-
-// What the source has now is what its location promised, so its bytes were the object's.
-std::optional<Error> contradiction(const SlotSighting& seen, const Source& source,
-                                   const ObjectId& id, const ObjectShape& shape) {
-  if (seen.generation != source.generation) {
-    return Error{ErrorCode::kStale, 0, "the source reused the memory"};
-  }
-  const bool is_in_place = seen.offset == source.offset && seen.ready_bytes >= source.ready_bytes;
-  const bool as_promised = seen.id == id && seen.data_bytes == shape.data_bytes &&
-                           seen.metadata_bytes == shape.metadata_bytes &&
-                           (is_in_place || source.is_record());
-  if (!as_promised) return Error{ErrorCode::kInvalid, 0, "the location is a lie"};
-  return std::nullopt;
-}
 
 }  // namespace
 
@@ -146,7 +133,7 @@ uint32_t Pull::next_read_bytes(uint32_t source, uint64_t now_ns) {
   const bool may_read = state_ == State::kReading && from.state == PullSource::State::kLive &&
                         !from.parts_hurried && now_ns >= from.retry_at_ns && !is_parked_;
   if (!may_read || !may_use(from, now_ns)) return 0;
-  if (needs_pass(from) && (from.pass == 0 || from.check_in_flight())) return 0;
+  if (from.needs_pass(shape_) && (from.pass == 0 || from.check_in_flight())) return 0;
   const std::optional<uint32_t> chunk = chunks_.first_missing();
   if (!chunk || chunks_.end(*chunk) > from.source.ready_bytes) return 0;
   return from.reads_in_flight < 2 || has_room(from) ? chunks_.size_bytes(*chunk) : 0;
@@ -182,8 +169,7 @@ void Pull::on_read_done(uint32_t part, const Result<ReadProof>& result, uint64_t
   // What a source sent before it was found wrong or dead can no longer be verified.
   const bool can_be_verified =
       source.state == PullSource::State::kLive || source.state == PullSource::State::kWithdrawn;
-  const bool is_proven = result && *result == ReadProof::kSameGeneration && !needs_pass(source);
-  if (running() && is_proven) {
+  if (running() && source.is_proven(result, shape_)) {
     ChunkMap::List proven;
     chunks_.complete(part, proven);
     chunks_.verify(proven);
@@ -229,7 +215,7 @@ bool Pull::wants_check(const PullSource& source) {
                        seen_ns_ >= source.retry_at_ns;
   if (!may_ask) return false;
   if (is_parked_) return source.state == PullSource::State::kLive && seen_ns_ >= source.probe_at_ns;
-  if (needs_pass(source)) return wants_record_check(source);
+  if (source.needs_pass(shape_)) return wants_record_check(source);
   if (source.unverified.count > 0) {
     return is_broadcast_ || source.reads_in_flight == 0 ||
            source.unverified.count >= options_.check_every_chunks;
@@ -271,19 +257,27 @@ void Pull::on_check_done(uint32_t part, const Result<SlotSighting>& result, uint
     check_failed_at(source, was_hurried ? Error{ErrorCode::kTimeout, 0, "check"} : error, now_ns,
                     out);
   } else if (matters) {
-    const std::optional<Error> wrong = contradiction(*result, source.source, id_, shape_);
-    if (wrong) {
-      distrust(source, *wrong, out);
-      note_trouble(now_ns);
-    } else if (state_ == State::kWaiting) {
-      probed_at(source, result->ready_bytes, now_ns, out);
-    } else if (needs_pass(source)) {
-      record_checked_at(source, *result, now_ns, out);
-    } else {
-      check_passed_at(source, result->ready_bytes, now_ns, out);
-    }
+    checked_at(source, *result, now_ns, out);
   }
   move_on(now_ns, out);
+}
+
+void Pull::checked_at(PullSource& source, const SlotSighting& seen, uint64_t now_ns, Actions& out) {
+  const Result<CopyRead::Check> check = source.on_check(seen, id_, shape_);
+  if (!check) {
+    distrust(source, check.error(), out);
+    note_trouble(now_ns);
+  } else if (state_ == State::kWaiting) {
+    probed_at(source, seen.ready_bytes, now_ns, out);
+  } else if (*check == CopyRead::Check::kNewPass) {
+    chunks_.lose(source.under_check);
+    source.unreachable = false;
+  } else if (*check == CopyRead::Check::kPending) {
+    chunks_.move(source.under_check, source.unverified);
+    note_progress(source, now_ns);
+  } else {
+    check_passed_at(source, seen.ready_bytes, now_ns, out);
+  }
 }
 
 void Pull::check_failed_at(PullSource& source, const Error& error, uint64_t now_ns, Actions& out) {
@@ -389,10 +383,6 @@ uint64_t Pull::stalls_at_ns(const PullSource& source) const {
 
 // ---- records ------------------------------------------------------------------------------------
 
-bool Pull::needs_pass(const PullSource& source) const {
-  return source.source.is_record() && shape_.transfer_bytes > kVerifiedRecordBytes;
-}
-
 // A record is read only while no whole copy in memory works, and one record at a time, because each
 // holder must read all of its record to verify any of it.
 bool Pull::may_use(const PullSource& source, uint64_t now_ns) const {
@@ -410,8 +400,9 @@ bool Pull::may_use(const PullSource& source, uint64_t now_ns) const {
     if (!works) continue;
     if (entry.source.is_record()) {
       if (best == nullptr || merit(entry) > merit(*best)) best = &entry;
-    } else if (!entry.unreachable && (!entry.is_avoided || source.is_avoided) &&
-               entry.source.ready_bytes == shape_.transfer_bytes) {
+    } else if (!entry.unreachable && entry.source.ready_bytes == shape_.transfer_bytes &&
+               rank_of(entry.source, entry.is_avoided) <
+                   rank_of(source.source, source.is_avoided)) {
       return false;
     }
   }
@@ -422,23 +413,6 @@ bool Pull::wants_record_check(const PullSource& source) const {
   if (source.parts_in_flight > 0) return false;
   if (source.pass == 0) return chunks_.missing() > 0 && may_use(source, seen_ns_);
   return source.unverified.count > 0 && chunks_.missing() == 0 && chunks_.in_flight() == 0;
-}
-
-void Pull::record_checked_at(PullSource& source, const SlotSighting& seen, uint64_t now_ns,
-                             Actions& out) {
-  if (seen.offset == 0) {
-    distrust(source, {ErrorCode::kStale, 0, "the holder names no pass"}, out);
-  } else if (std::exchange(source.pass, seen.offset) != seen.offset) {
-    // The first check, or the holder no longer vouches for what it sent.
-    chunks_.lose(source.under_check);
-    source.unreachable = false;
-  } else if (seen.ready_bytes < shape_.transfer_bytes) {
-    // The holder is reading the pieces that came from other sources.
-    chunks_.move(source.under_check, source.unverified);
-    note_progress(source, now_ns);
-  } else {
-    check_passed_at(source, seen.ready_bytes, now_ns, out);
-  }
 }
 
 // ---- what follows -------------------------------------------------------------------------------
@@ -713,17 +687,15 @@ void Pull::distrust(PullSource& source, const Error& error, Actions& out) {
 
 void Pull::note_failure(PullSource& source, const Error& error, uint64_t now_ns, Actions& out) {
   note_trouble(now_ns);
-  const bool is_about_the_copy = error.code == ErrorCode::kStale ||
-                                 error.code == ErrorCode::kNotFound ||
-                                 error.code == ErrorCode::kInvalid;
-  if (is_about_the_copy) {
+  const ReadFault fault = fault_of(error, source.source.is_record());
+  if (fault == ReadFault::kDamaged || fault == ReadFault::kMoved) {
     if (source.state == PullSource::State::kWrong) return;
     distrust(source, error, out);
-    last_cause_.is_damaged = source.source.is_record() && error.code == ErrorCode::kInvalid;
+    last_cause_.is_damaged = fault == ReadFault::kDamaged;
     return;
   }
   last_cause_ = {.error = error, .object = id_, .node = source.source.node};
-  if (error.code == ErrorCode::kDisconnected) source.unreachable = true;
+  if (fault == ReadFault::kUnreachable) source.unreachable = true;
   // Reads that were posted together often fail together: that is one failure.
   if (now_ns >= source.retry_at_ns) source.retry_at_ns = now_ns + source.retry.next(jitter_);
 }

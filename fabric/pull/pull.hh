@@ -15,12 +15,7 @@
 // whatever cancels or deadlines say: given back early, the memory would by then hold another
 // object.
 //
-// A chunk is verified when, after its data arrived, a look at the source's slot (a separate, later
-// read) shows the same generation, or when the data plane proved as much with the read itself. Then
-// the bytes are from before any reuse of the source's memory. If the generation moved on, all
-// unverified chunks of that source are missing again. A record in a holder's storage is a source
-// too, the last choice; a large one is verified by one check after the last read. See
-// docs/internals/pull_manager.md.
+// CopyRead decides when the bytes of a chunk are verified. See docs/internals/pull_manager.md.
 #pragma once
 
 #include <cstdint>
@@ -42,12 +37,6 @@
 #include "fabric/pull/source.hh"
 
 namespace obj {
-
-// What the data plane says of a read that succeeded.
-enum class ReadProof : uint8_t {
-  kNone,            // the bytes arrived
-  kSameGeneration,  // and all were taken while the source held that copy fast, as it told us itself
-};
 
 class Pull {
  public:
@@ -191,17 +180,15 @@ class Pull {
   uint64_t stalls_at_ns(const PullSource& source) const;
 
   // Records.
-  bool needs_pass(const PullSource& source) const;
   bool may_use(const PullSource& source, uint64_t now_ns) const;
   bool wants_record_check(const PullSource& source) const;
-  void record_checked_at(PullSource& source, const SlotSighting& seen, uint64_t now_ns,
-                         Actions& out);
 
   // Parts.
   bool has_room(const PullSource& source) const;
   void part_posted(PullSource& source, uint64_t now_ns);
   void part_done(PullSource& source, uint64_t now_ns);
   void check_failed_at(PullSource& source, const Error& error, uint64_t now_ns, Actions& out);
+  void checked_at(PullSource& source, const SlotSighting& seen, uint64_t now_ns, Actions& out);
   void check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t now_ns, Actions& out);
   bool wants_check(const PullSource& source);
   bool wants_probe(const PullSource& source);

@@ -14,10 +14,6 @@ std::string to_text(const PullFailure& failure) {
     text += " (node " + std::to_string(failure.node->node) + ", incarnation " +
             std::to_string(failure.node->incarnation) + ")";
   }
-  if (failure.capacity_bytes != 0) {
-    text += ": " + std::to_string(failure.need_bytes) +
-            " bytes are needed at once, the arena has " + std::to_string(failure.capacity_bytes);
-  }
   return text;
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/pull/pull_failure.hh -- why an object or a bundle was not had.
+// fabric/pull/pull_failure.hh -- why an object could not be pulled.
 #pragma once
 
 #include <cstdint>
@@ -16,8 +16,6 @@ struct PullFailure {
   Error error{ErrorCode::kNotFound};
   ObjectId object{};                 // the one that was the reason
   std::optional<SourceNode> node{};  // the source it failed at, if it was one
-  uint64_t need_bytes = 0;           // kTooLarge: what was asked for ...
-  uint64_t capacity_bytes = 0;       // ... and what there is
   bool is_damaged = false;           // `node` has a record of it, which is damaged
 };
 

@@ -397,7 +397,7 @@ void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
   actions_.clear();
 }
 
-uint64_t PullManager::next_deadline_ns() {
+uint64_t PullManager::next_deadline_ns() const {
   return std::min({next_slice_ns(), runner_.next_deadline_ns(), starts_.next_deadline_ns()});
 }
 

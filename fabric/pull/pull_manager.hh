@@ -122,7 +122,7 @@ class PullManager final : private PullListener {
   bool has_actions() const { return !actions_.empty(); }
   // False: advance() has nothing to decide before next_deadline_ns().
   bool has_news() const { return has_news_; }
-  uint64_t next_deadline_ns();
+  uint64_t next_deadline_ns() const;
   // Whether the listener has heard on_located() since the last call of this.
   bool take_located() { return std::exchange(has_located_, false); }
 

@@ -6,6 +6,7 @@
 
 #include "base/check.hh"
 #include "base/seeded_id_hash.hh"
+#include "fabric/pull/source_order.hh"
 
 namespace obj {
 
@@ -86,9 +87,9 @@ void PullRunner::on_refused(PullKey key, const Error& error, uint64_t now_ns) {
 CompletedPart PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof>& result,
                                        uint64_t now_ns) {
   RunningPull& reader = running(ticket.pull);
-  if (reader.pull == nullptr && result && *result == ReadProof::kSameGeneration) {
-    const CompletedPart part{reader.source.node, static_cast<uint32_t>(reader.shape.transfer_bytes),
-                             true};
+  if (reader.pull == nullptr && reader.copy.is_proven(result, reader.shape)) {
+    const CompletedPart part{reader.copy.source.node,
+                             static_cast<uint32_t>(reader.shape.transfer_bytes), true};
     scheduler_.on_completed(reader.read);
     end_single();
     seal(reader);
@@ -127,29 +128,25 @@ inline const Source* PullRunner::single_source(const WantedObject& object) const
   const uint64_t size_bytes = object.record.shape->transfer_bytes;
   const std::vector<Source>& sources = object.record.sources;
   const uint32_t bytes_max = std::min(options_.small_bytes_max, options_.object_chunk_size);
-  if (size_bytes == 0 || size_bytes > bytes_max || sources.empty()) return nullptr;
-  size_t choice = 0;
-  if (sources.size() > 1) {
-    choice = SeededIdHash{choice_seed_}(object.id) % sources.size();
-    if (failed_paths_.is_avoided(sources[choice].node)) return nullptr;
-  }
-  const Source& source = sources[choice];
-  const bool is_whole = source.ready_bytes >= size_bytes && !source.is_record();
-  return is_whole && source.use == SourceUse::kAny ? &source : nullptr;
+  if (size_bytes == 0 || size_bytes > bytes_max) return nullptr;
+  const uint64_t turn = sources.size() > 1 ? SeededIdHash{choice_seed_}(object.id) : 0;
+  const Source* const best = best_source(sources, size_bytes, turn, failed_paths_);
+  return best != nullptr && !best->is_record() && best->use == SourceUse::kAny ? best : nullptr;
 }
 
 inline bool PullRunner::post_single(RunningPull& single, uint64_t now_ns) {
   const std::optional<PullClass> pull_class = single.object->active_class();
   const auto size_bytes = static_cast<uint32_t>(single.shape.transfer_bytes);
   if (!pull_class || *pull_class == PullClass::kPrefetch ||
-      !scheduler_.post_small(single.read, single.source.node, *pull_class, size_bytes, now_ns)) {
+      !scheduler_.post_small(single.read, single.copy.source.node, *pull_class, size_bytes,
+                             now_ns)) {
     return false;
   }
   single.posted_ns = single.object->timeline.first_read_ns = now_ns;
   if (posted_singles_++ == 0) expand_at_ns_ = now_ns + single_ns_;
   actions_.emplace_back(pull_action::PostRead{.ticket = {single.key, 0},
                                               .id = single.object->id,
-                                              .source = single.source,
+                                              .source = single.copy.source,
                                               .pull_class = *pull_class,
                                               .object_offset = 0,
                                               .destination_offset = single.destination_offset,
@@ -170,12 +167,12 @@ void PullRunner::end_single() {
       std::make_unique<Pull>(object.id, changed.shape, options_, jitter_.next(), &failed_paths_);
   Pull& pull = *changed.pull;
   const uint64_t then_ns = std::min(changed.posted_ns, now_ns);
-  pull.on_sources({&changed.source, 1}, std::nullopt, then_ns, pull_actions_);
+  pull.on_sources({&changed.copy.source, 1}, std::nullopt, then_ns, pull_actions_);
   if (changed.posted_ns != kForeverNs) {
     pull.on_granted(then_ns, pull_actions_);
     pull.take_read(0, then_ns);
     auto& flow = *changed.flows.emplace_back(std::make_unique<ReadScheduler::Flow>(changed.key, 0));
-    scheduler_.attach(flow, changed.source.node);
+    scheduler_.attach(flow, changed.copy.source.node);
     scheduler_.hand_over(changed.read, flow, then_ns);
     end_single();
   }
@@ -193,7 +190,7 @@ void PullRunner::start(WantedObject& object, PullClass pull_class, uint64_t now_
   object.pull = started.key;
   const bool is_waited_for = pull_class != PullClass::kPrefetch;
   if (const Source* const source = is_waited_for ? single_source(object) : nullptr) {
-    started.source = *source;
+    started.copy.source = *source;
     actions_.emplace_back(pull_action::Reserve{started.key, object.id, started.shape});
     return;
   }
@@ -215,7 +212,7 @@ void PullRunner::refresh(PullKey key, uint64_t now_ns) {
 
 void PullRunner::on_node_down(PullKey key, SourceNode node, uint64_t now_ns) {
   RunningPull& told = running(key);
-  if (told.pull == nullptr && told.source.node != node) return;
+  if (told.pull == nullptr && told.copy.source.node != node) return;
   expand(told, now_ns).on_node_down(node, now_ns, pull_actions_);
   after_event(told, now_ns);
 }
@@ -233,20 +230,21 @@ void PullRunner::hurry_all(uint64_t now_ns) {
   });
 }
 
-[[gnu::noinline]] void PullRunner::run_due_timers(uint64_t now_ns) {
-  if (now_ns >= expand_at_ns_) {
-    expand_at_ns_ = now_ns + single_ns_;
-    running_.for_each([&](RunningPull& running) {
-      const bool is_late = running.posted_ns <= now_ns && now_ns - running.posted_ns >= single_ns_;
-      if (running.pull != nullptr || !is_late) return;
-      expand(running, now_ns);
-      after_event(running, now_ns);
-    });
-  }
-  while (RunningPull* due = running_.next_due(now_ns)) {
-    due->pull->tick(now_ns, pull_actions_);
-    after_event(*due, now_ns);
-  }
+[[gnu::noinline]] void PullRunner::expand_late(uint64_t now_ns) {
+  expand_at_ns_ = now_ns + single_ns_;
+  running_.for_each([&](RunningPull& running) {
+    const bool is_late = running.posted_ns <= now_ns && now_ns - running.posted_ns >= single_ns_;
+    if (running.pull != nullptr || !is_late) return;
+    expand(running, now_ns);
+    after_event(running, now_ns);
+  });
+}
+
+void PullRunner::on_due(RunningPull& due, uint64_t now_ns) {
+  const uint64_t deadline_ns = due.pull->next_deadline_ns();
+  if (deadline_ns > now_ns) return due.timer.fire_by(deadline_ns);
+  due.pull->tick(now_ns, pull_actions_);
+  after_event(due, now_ns);
 }
 
 // Parking loses chunks and reads, so a slow source gets twice the time after each loss.
@@ -306,7 +304,7 @@ void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
   }
   if (told.pull != nullptr) {
     told.pull->on_sources(record.sources, record.spilled_at, now_ns, pull_actions_);
-  } else if (std::ranges::find(record.sources, told.source) != record.sources.end()) {
+  } else if (std::ranges::find(record.sources, told.copy.source) != record.sources.end()) {
     return;
   }
   expand(told, now_ns);
@@ -338,7 +336,7 @@ inline void PullRunner::seal(RunningPull& sealed) {
     return;
   }
   fit_flows(changed, now_ns);
-  running_.arm(changed);
+  changed.timer.fire_by(changed.pull->next_deadline_ns());
 }
 
 void PullRunner::carry_out(RunningPull& from, const Pull::Action& action) {
@@ -436,7 +434,7 @@ bool PullRunner::is_worth_it(RunningPull& reader, uint32_t source, uint32_t size
 void PullRunner::post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint64_t now_ns) {
   const Pull::Read read = reader.pull->take_read(flow.source, now_ns);
   scheduler_.on_posted(flow, read.size_bytes, now_ns);
-  running_.arm(reader);
+  reader.timer.fire_by(reader.pull->next_deadline_ns());
   uint64_t& first_read_ns = reader.object->timeline.first_read_ns;
   first_read_ns = std::min(first_read_ns, now_ns);
   actions_.emplace_back(
@@ -459,7 +457,7 @@ TransferDescription PullRunner::describe(const RunningPull& shown, uint64_t now_
             .pull_class = pull_class.value_or(PullClass::kPrefetch),
             .transfer_bytes = shown.shape.transfer_bytes,
             .verified_bytes = 0,
-            .sources = {{shown.source.node, 0}},
+            .sources = {{shown.copy.source.node, 0}},
             .waits_for = shown.posted_ns == kForeverNs ? "memory" : "bytes"};
   }
   const Pull& pull = *shown.pull;

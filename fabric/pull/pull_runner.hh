@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -81,13 +82,13 @@ class PullRunner {
   // Asks for the completion of every posted read and check.
   void hurry_all(uint64_t now_ns);
   void run_timers(uint64_t now_ns) {
-    if (now_ns >= expand_at_ns_ || running_.has_timers()) run_due_timers(now_ns);
+    if (now_ns >= expand_at_ns_) expand_late(now_ns);
+    timers_.run(now_ns);
   }
   // Posts as many reads as the windows and the bandwidth limits allow.
   void post_reads(uint64_t now_ns);
-  uint64_t next_deadline_ns() {
-    const uint64_t timer_ns = running_.has_timers() ? running_.next_deadline_ns() : kForeverNs;
-    return std::min({timer_ns, expand_at_ns_, scheduler_.next_deadline_ns()});
+  uint64_t next_deadline_ns() const {
+    return std::min({timers_.next_ns(), expand_at_ns_, scheduler_.next_deadline_ns()});
   }
 
   // The chunks of prefetches are the smallest.
@@ -112,12 +113,13 @@ class PullRunner {
     return *found;
   }
   RunningPull* waiting(PullKey key) const;
-  void run_due_timers(uint64_t now_ns);
+  void on_due(RunningPull& due, uint64_t now_ns);
 
   // Single reads.
   const Source* single_source(const WantedObject& object) const;
   bool post_single(RunningPull& single, uint64_t now_ns);
   void end_single();
+  void expand_late(uint64_t now_ns);
   Pull& expand(RunningPull& changed, uint64_t now_ns);
 
   CompletedPart on_chunk_done(RunningPull& reader, ReadTicket ticket,
@@ -140,7 +142,8 @@ class PullRunner {
   std::vector<PullAction>& actions_;
   ReadScheduler scheduler_;
   FailedPaths failed_paths_;
-  RunningPulls running_;
+  TimerQueue timers_;  // of the pulls
+  RunningPulls running_{timers_, std::bind_front(&PullRunner::on_due, this)};
   // Single reads have no timers. Those that take longer than `single_ns_` get a Pull, which has.
   const uint64_t single_ns_;
   size_t posted_singles_ = 0;

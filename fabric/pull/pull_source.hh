@@ -7,12 +7,12 @@
 #include "base/backoff.hh"
 #include "base/clock.hh"
 #include "fabric/pull/chunk_map.hh"
+#include "fabric/pull/copy_read.hh"
 #include "fabric/pull/pull_options.hh"
-#include "fabric/pull/source.hh"
 
 namespace obj {
 
-struct PullSource {
+struct PullSource : CopyRead {
   // Live <-> Withdrawn | Dead; Live -> Wrong; any -> Empty once nothing is due from it.
   enum class State : uint8_t {
     kLive,
@@ -23,7 +23,7 @@ struct PullSource {
   };
 
   PullSource(const Source& source_, const PullOptions& options)
-      : source(source_),
+      : CopyRead{.source = source_},
         retry(uint64_t{options.retry_least_ms} * 1'000'000,
               uint64_t{options.retry_most_ms} * 1'000'000),
         probe(uint64_t{options.probe_least_ms} * 1'000'000,
@@ -35,15 +35,6 @@ struct PullSource {
     return parts_in_flight == 0 && unverified.count == 0 && under_check.count == 0;
   }
 
-  // The copy as reads and checks name it.
-  Source address() const {
-    Source named = source;
-    if (source.is_record()) named.offset = pass;
-    return named;
-  }
-
-  Source source;
-  uint64_t pass = 0;  // of a large record, once a check has named it
   State state = State::kLive;
   bool unreachable = false;      // its last read failed because the connection did
   bool is_avoided = false;       // by FailedPaths, as of the pull's last event

@@ -9,7 +9,7 @@ RunningPull& RunningPulls::add(WantedObject& object) {
   if (free_.empty()) {
     OBJ_CHECK(slots_.size() < kPullsMax);  // the last slots name reads without a pull
     free_.push_back(static_cast<uint32_t>(slots_.size()));
-    slots_.emplace_back();
+    slots_.push_back({0, std::make_unique<RunningPull>(timers_, on_due_)});
   }
   const uint32_t slot = free_.back();
   free_.pop_back();
@@ -17,7 +17,7 @@ RunningPull& RunningPulls::add(WantedObject& object) {
   running.key = slots_[slot].generation << kPullSlotBits | slot;
   running.object = &object;
   running.shape = *object.record.shape;
-  running.posted_ns = running.timer_ns = kForeverNs;
+  running.posted_ns = kForeverNs;
   return running;
 }
 
@@ -26,42 +26,11 @@ void RunningPulls::remove(RunningPull& running) {
   if (running.pull != nullptr) {
     running.pull.reset();
     running.flows.clear();
+    running.timer.cancel();
   }
   running.key = kNoPull;
   slots_[slot].generation++;
   free_.push_back(slot);
-}
-
-void RunningPulls::arm(RunningPull& running) {
-  const uint64_t deadline_ns = running.pull->next_deadline_ns();
-  if (deadline_ns >= running.timer_ns) return;
-  running.timer_ns = deadline_ns;
-  timers_.emplace(deadline_ns, running.key);
-}
-
-void RunningPulls::drop_stale() {
-  while (!timers_.empty()) {
-    const auto [at_ns, key] = timers_.top();
-    const RunningPull* const running = find(key);
-    if (running != nullptr && running->timer_ns == at_ns) return;
-    timers_.pop();
-  }
-}
-
-RunningPull* RunningPulls::next_due(uint64_t now_ns) {
-  for (drop_stale(); !timers_.empty() && timers_.top().first <= now_ns; drop_stale()) {
-    RunningPull& running = *find(timers_.top().second);
-    timers_.pop();
-    running.timer_ns = kForeverNs;
-    if (running.pull->next_deadline_ns() <= now_ns) return &running;
-    arm(running);
-  }
-  return nullptr;
-}
-
-uint64_t RunningPulls::next_deadline_ns() {
-  drop_stale();
-  return timers_.empty() ? kForeverNs : timers_.top().first;
 }
 
 }  // namespace obj

@@ -34,7 +34,6 @@ constexpr Error kRefused{ErrorCode::kDisconnected, 0, "verbs: the owner refuses"
 constexpr uint32_t kMtuBytesMin = 256;
 // A recalled lane works, so it is replaced in a pause of its reads, unless none comes in this time.
 constexpr uint64_t kRecallWaitNs = 30'000'000'000;
-constexpr uint64_t kRecallLookNs = 10'000'000;
 
 std::string text_of(const Error& error) { return log::Field("", error).value; }
 
@@ -582,9 +581,7 @@ void Links::step(uint64_t now_ns) {
     if (link.state != Link::State::kUp) continue;
     for (const auto& lane : link.lanes) {
       next_pass_ns_ = std::min(next_pass_ns_, lane->state.next_ns());
-      if (lane->recalled_ns != kForeverNs) {
-        next_pass_ns_ = std::min(next_pass_ns_, now_ns + kRecallLookNs);
-      }
+      if (lane->state.is_up()) next_pass_ns_ = std::min(next_pass_ns_, lane->recalled_ns);
     }
   }
 }

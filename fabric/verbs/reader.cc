@@ -293,6 +293,7 @@ void Reader::add_data(Lane& lane, OperationIndex index, const ReadOrder& order, 
 }
 
 void Reader::mark_dirty(Lane& lane) {
+  if (lane.recalled_ns != kForeverNs && lane.window->empty()) links_.touch();
   if (lane.is_dirty || !lane.window->can_post()) return;
   lane.is_dirty = true;
   dirty_.push_back(lane.serial);

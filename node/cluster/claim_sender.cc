@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/cluster/claim_sender.hh"
 
-#include <algorithm>
-
 namespace obj {
 namespace {
 
@@ -34,6 +32,7 @@ bool ClaimSender::claim_first(const ObjectId& id, const ObjectRecord& record,
   const auto found = entries_.find(id);
   if (found == entries_.end() || found->second.is_confirmed) return false;
   waiters_.push_back({{now_ns + kReplyNs, id}, std::move(then)});
+  timer_.fire_by(now_ns + kReplyNs);
   return true;
 }
 
@@ -52,7 +51,7 @@ void ClaimSender::end_claim(const ObjectId& id) {
   if (!ended) return;
   if (!with_storage_.contains(ended->holder)) send(id, *ended, ClaimKind::kEnd);
   if (entries_.empty()) renewals_.clear();
-  has_replies_ = !waiters_.empty();
+  if (!waiters_.empty()) timer_.wake();
 }
 
 void ClaimSender::on_reply(ReadCookie cookie, const Result<SlotSighting>& reply) {
@@ -65,27 +64,28 @@ void ClaimSender::on_reply(ReadCookie cookie, const Result<SlotSighting>& reply)
   if (found == entries_.end() || found->second.holder != posted.holder) return;
   found.value().is_in_flight = false;
   found.value().is_confirmed = true;  // after an error too: there is nothing more to wait for
-  has_replies_ = !waiters_.empty();
+  if (!waiters_.empty()) timer_.wake();
 }
 
 void ClaimSender::step(uint64_t now_ns) {
   while (!renewals_.empty() && renewals_.front().at_ns <= now_ns) {
-    const Timer timer = renewals_.front();
+    const Due due = renewals_.front();
     renewals_.pop_front();
-    const auto found = entries_.find(timer.id);
-    if (found == entries_.end() || found->second.due_ns != timer.at_ns) continue;
-    if (is_awaited_(timer.id) && !with_storage_.contains(found->second.holder)) {
-      renew(timer.id, found.value(), now_ns);
+    const auto found = entries_.find(due.id);
+    if (found == entries_.end() || found->second.due_ns != due.at_ns) continue;
+    if (is_awaited_(due.id) && !with_storage_.contains(found->second.holder)) {
+      renew(due.id, found.value(), now_ns);
     } else {
-      end_claim(timer.id);
+      end_claim(due.id);
     }
   }
-  has_replies_ = false;
+  if (!renewals_.empty()) timer_.fire_by(renewals_.front().at_ns);
   for (Waiter& waiter : std::exchange(waiters_, {})) {
     const auto found = entries_.find(waiter.until.id);
     if (found == entries_.end() || found->second.is_confirmed || now_ns >= waiter.until.at_ns) {
       waiter.then();
     } else {
+      timer_.fire_by(waiter.until.at_ns);
       waiters_.push_back(std::move(waiter));
     }
   }
@@ -94,16 +94,17 @@ void ClaimSender::step(uint64_t now_ns) {
 void ClaimSender::renew(const ObjectId& id, Entry& entry, uint64_t now_ns) {
   entry.due_ns = now_ns + kRenewNs;
   renewals_.push_back({entry.due_ns, id});
+  timer_.fire_by(entry.due_ns);
   if (std::exchange(entry.is_in_flight, true)) return;
   send(id, entry,
        self_.node < entry.holder.node ? ClaimKind::kByLowerNode : ClaimKind::kByHigherNode);
 }
 
 void ClaimSender::send(const ObjectId& id, const Entry& entry, ClaimKind claim) {
-  const ReadCookie cookie = uint64_t{kNoPull} << 32 | ++last_number_;
+  const ReadCookie cookie = PeerTable::cookie_for(PeerTable::Reader::kClaims, ++last_number_);
   posted_.emplace(cookie, Posted{id, entry.holder});
   const RemoteCopy copy{entry.holder, id, kRecordSlot, entry.origin, static_cast<uint64_t>(claim)};
-  peers_.post(entry.holder, CheckOrder{cookie, copy});
+  peers_.post(CheckOrder{cookie, copy});
 }
 
 }  // namespace obj

@@ -3,7 +3,6 @@
 // "Claims" in docs/internals/several_nodes.md.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -13,10 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/clock.hh"
 #include "base/flat_map.hh"
 #include "base/seeded_id_hash.hh"
-#include "fabric/pull/pull_action.hh"
+#include "base/timer_queue.hh"
 #include "fabric/record_source.hh"
 #include "node/cluster/peer_table.hh"
 
@@ -34,12 +32,16 @@ class ClaimSender {
   static constexpr size_t kClaimsMax = 1024;
 
   // `is_awaited`: whether a client waits for the object.
-  ClaimSender(SourceNode self, PeerTable& peers, std::function<bool(const ObjectId&)> is_awaited)
-      : self_(self), peers_(peers), is_awaited_(std::move(is_awaited)) {}
+  ClaimSender(SourceNode self, PeerTable& peers, TimerQueue& timers,
+              std::function<bool(const ObjectId&)> is_awaited)
+      : self_(self),
+        peers_(peers),
+        is_awaited_(std::move(is_awaited)),
+        timer_(timers, [this](uint64_t now_ns) { step(now_ns); }) {}
 
   // No effect unless the record names one whole copy, or if the object is claimed already.
   void claim(const ObjectId& id, const ObjectRecord& record, uint64_t now_ns);
-  // The same. `then` is called from step() when the holder has replied, or after kReplyNs. False:
+  // The same. `then` is called from a timer when the holder has replied, or after kReplyNs. False:
   // there is nothing to wait for, and `then` is dropped.
   bool claim_first(const ObjectId& id, const ObjectRecord& record, std::function<void()> then,
                    uint64_t now_ns);
@@ -52,17 +54,7 @@ class ClaimSender {
     if (!entries_.empty()) end_claim(id);
   }
 
-  // Whether a completion is for this class.
-  static bool owns(ReadCookie cookie) { return cookie >> 32 == kNoPull; }
   void on_reply(ReadCookie cookie, const Result<SlotSighting>& reply);
-
-  // Call it at next_deadline_ns().
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const {
-    if (has_replies_) return 0;
-    return std::min(renewals_.empty() ? kForeverNs : renewals_.front().at_ns,
-                    waiters_.empty() ? kForeverNs : waiters_.front().until.at_ns);
-  }
 
  private:
   struct Entry {
@@ -72,12 +64,12 @@ class ClaimSender {
     bool is_confirmed = false;
     bool is_in_flight = false;
   };
-  struct Timer {
+  struct Due {
     uint64_t at_ns;
     ObjectId id;
   };
   struct Waiter {
-    Timer until;
+    Due until;
     std::function<void()> then;
   };
   struct Posted {
@@ -85,6 +77,7 @@ class ClaimSender {
     SourceNode holder;
   };
 
+  void step(uint64_t now_ns);
   void review(const ObjectId& id, const ObjectRecord& record);
   void end_claim(const ObjectId& id);
   void renew(const ObjectId& id, Entry& entry, uint64_t now_ns);
@@ -94,13 +87,13 @@ class ClaimSender {
   PeerTable& peers_;
   const std::function<bool(const ObjectId&)> is_awaited_;
   FlatMap<ObjectId, Entry, SeededIdHash> entries_{16, SeededIdHash::random()};
-  // In the order of their times. A timer counts only if its entry is due then.
-  std::deque<Timer> renewals_;
+  // In the order of their times. A renewal counts only if its entry is due then.
+  std::deque<Due> renewals_;
   std::vector<Waiter> waiters_;
-  bool has_replies_ = false;
   std::unordered_map<ReadCookie, Posted> posted_;
   uint32_t last_number_ = 0;
   std::unordered_set<SourceNode, SourceNodeHash> with_storage_;
+  Timer timer_;
 };
 
 }  // namespace obj

@@ -93,7 +93,7 @@ class Cluster::Impl {
 
   void set_pull_bandwidth(const PullBandwidth& bandwidth) {
     const uint64_t now_ns = monotonic_ns();
-    PullManager& pulls = objects_.pulls();
+    PullManager& pulls = objects_.driver().manager();
     pulls.set_pull_bandwidth(bandwidth.all, now_ns);
     for (const PullClass pull_class : kAllPullClasses) {
       pulls.set_pull_bandwidth(pull_class, bandwidth.of_class[pull_class], now_ns);

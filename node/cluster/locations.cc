@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/cluster/locations.hh"
 
+#include <algorithm>
+
+#include "directory/client/directory_client.hh"
+#include "node/base/cold_storage.hh"
 #include "store/extent_allocator.hh"
 #include "store/shared/slot.hh"
 
@@ -29,29 +33,36 @@ SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer) {
           .size_units = static_cast<uint32_t>(copy.generation)};
 }
 
-void fill_record(const directory::Located& located, SourceNode self, const Reaches& reaches,
+bool fill_record(const directory::ObjectShape& shape, std::span<const directory::Location> copies,
+                 SourceNode self, const directory::DirectoryClient& directory,
                  ObjectRecord& record) {
   record.clear();
-  if (located.copies.empty() || located.shape.data_bytes > kDataBytesMax) return;
-  record.shape.emplace(shape_of(located.shape));
-  for (const directory::Location& location : located.copies) {
-    if (location.node.node == self.node) continue;
-    const directory::Copy& copy = location.copy;
+  if (copies.empty() || shape.data_bytes > kDataBytesMax) return false;
+  const uint64_t whole_bytes = record.shape.emplace(shape_of(shape)).transfer_bytes;
+  bool has_shared = false;
+  for (const auto& [node, copy] : copies) {
+    if (node.node == self.node) continue;
     if (copy.state == directory::CopyState::kShared) {
-      if (reaches(place_of(copy, location.node.node))) record.spilled_at = self;
-      continue;
+      has_shared = true;
+    } else if (directory.has_absent() && directory.is_absent(node.node)) {
+      if (!record.absent_holder) record.absent_holder = node;
+    } else {
+      const bool is_whole = copy.state != directory::CopyState::kPartial;
+      record.sources.push_back(
+          {node, copy.slot, copy.generation, copy.offset, is_whole ? whole_bytes : 0, copy.use});
     }
-    const bool is_whole = copy.state != directory::CopyState::kPartial;
-    record.sources.push_back({.node = location.node,
-                              .slot = copy.slot,
-                              .generation = copy.generation,
-                              .offset = copy.offset,
-                              .ready_bytes = is_whole ? record.shape->transfer_bytes : 0,
-                              .use = copy.use});
   }
-  if (record.spilled_at) {
-    std::erase_if(record.sources, [](const Source& source) { return source.is_record(); });
-  }
+  if (!record.sources.empty()) record.absent_holder.reset();
+  return has_shared;
+}
+
+std::span<const directory::Location> find_shared(std::span<const directory::Location> copies,
+                                                 SourceNode self, const ColdStorage* storage) {
+  const auto is_reached = [&](const directory::Location& each) {
+    return each.copy.state == directory::CopyState::kShared && each.node.node != self.node &&
+           storage != nullptr && storage->reaches(place_of(each.copy, each.node.node));
+  };
+  return {std::ranges::find_if(copies, is_reached), copies.end()};
 }
 
 directory::ObjectShape shape_of(const Placement& placement, SourceNode self) {

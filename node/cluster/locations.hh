@@ -3,7 +3,7 @@
 // this node says of its own copies, in the words of the directory. Pure.
 #pragma once
 
-#include <functional>
+#include <span>
 
 #include "directory/client/directory_client_owner.hh"
 #include "directory/location.hh"
@@ -13,12 +13,20 @@
 
 namespace obj {
 
-// Without the copies of `self`. A shape that no arena could hold is none. What lies on shared
-// storage this node restores itself, if it reaches that; and then other nodes' records are no
-// sources.
-using Reaches = std::function<bool(const SharedPlace&)>;
-void fill_record(const directory::Located& located, SourceNode self, const Reaches& reaches,
+class ColdStorage;
+namespace directory {
+class DirectoryClient;
+}  // namespace directory
+
+// The copies that other nodes serve, without those of absent members. A shape that no arena could
+// hold is none. True: there are also records on shared storage.
+bool fill_record(const directory::ObjectShape& shape, std::span<const directory::Location> copies,
+                 SourceNode self, const directory::DirectoryClient& directory,
                  ObjectRecord& record);
+// `copies` from the first record on that another node wrote to storage which this one reaches.
+// `storage` may be null.
+std::span<const directory::Location> find_shared(std::span<const directory::Location> copies,
+                                                 SourceNode self, const ColdStorage* storage);
 
 // A record on shared storage, as the directory keeps it. REQUIRES: copy.state is kShared.
 directory::Copy copy_of(const SharedPlace& place);

@@ -1,18 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/cluster/peer_table.hh"
 
+#include <algorithm>
 #include <variant>
 
 #include "base/log.hh"
 
 namespace obj {
 
-void PeerTable::post(SourceNode node, const ReadPost& post) {
-  post_one(node, post);
+PeerTable::PeerTable(DirectoryQueries& queries, TimerQueue& timers, ReadCompletions& pulls,
+                     FailedPaths& paths, std::function<void(SourceNode)> on_dead, WarmUp warm_up)
+    : queries_(queries),
+      pulls_(pulls),
+      paths_(paths),
+      on_dead_(std::move(on_dead)),
+      warm_up_(std::move(warm_up)),
+      timer_(timers, [this](uint64_t now_ns) { run_timers(now_ns); }) {
+  timer_.fire_by(warm_up_.next_ns());
+}
+
+void PeerTable::post(const ReadOrder& order) {
+  const SourceNode node = order.copy.node;
+  nodes_.known(node) == NodeBook::Known::kKnown ? reads_->post_read(order) : post_one(node, order);
   if (!paths_.empty()) probe_paths();
 }
 
-inline void PeerTable::post_one(SourceNode node, const ReadPost& post) {
+void PeerTable::post(const CheckOrder& order) {
+  post_one(order.copy.node, order);
+  if (!paths_.empty()) probe_paths();
+}
+
+[[gnu::noinline]] void PeerTable::post_one(SourceNode node, const ReadPost& post) {
   const NodeBook::Known known = nodes_.known(node);
   if (known == NodeBook::Known::kKnown) return send(post);
   const auto* const address = queries_.address_of(node.node);
@@ -34,33 +52,42 @@ void PeerTable::cancel(SourceNode node, ReadCookie cookie) {
   fail({*waiting}, Error{ErrorCode::kCancelled, 0, "cancelled before it was posted"});
 }
 
+void PeerTable::on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes) {
+  suspects_.remove(node);
+  if (size_bytes == 0) return;
+  received_bytes_.add(via, node.node, size_bytes);
+  paths_.forget(node.node);
+}
+
 void PeerTable::on_failed(SourceNode node, const Error& error, uint64_t now_ns) {
-  if (error.code != ErrorCode::kDisconnected) return;
+  if (fault_of(error, false) != ReadFault::kUnreachable) return;
   suspect(node, now_ns);
   paths_.on_failed(node, now_ns);
 }
 
 // A probe checks a copy that does not exist, so any answer of the node will do.
 [[gnu::noinline]] void PeerTable::probe_paths() {
-  for (const SourceNode node : paths_.due_for_probe(now_ns_)) {
+  for (const SourceNode node : paths_.due_for_probe(timer_.now_ns())) {
     if (!probed_.emplace(node.node, node).second) continue;
-    post_one(node,
-             CheckOrder{.cookie = kProbes << 32 | node.node, .copy = {.node = node, .id = {}}});
+    post_one(node, CheckOrder{.cookie = cookie_for(Reader::kProbes, node.node),
+                              .copy = {.node = node, .id = {}}});
   }
 }
 
-void PeerTable::on_probed(ReadCookie cookie, const Result<SlotSighting>& result) {
+void PeerTable::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
+  if (reader_of(cookie) != Reader::kProbes)
+    return completions_of(cookie).on_check_done(cookie, result);
   const SourceNode node = probed_.extract(static_cast<uint32_t>(cookie)).mapped();
-  const ErrorCode code = result ? ErrorCode::kStale : result.error().code;
-  if (code == ErrorCode::kStale || code == ErrorCode::kNotFound || code == ErrorCode::kInvalid) {
+  if (result || fault_of(result.error(), false) == ReadFault::kMoved) {
     paths_.on_answered(node);
   } else if (paths_.is_avoided(node)) {
-    suspect(node, now_ns_);
-    paths_.on_failed(node, now_ns_);
+    suspect(node, timer_.now_ns());
+    paths_.on_failed(node, timer_.now_ns());
   }
 }
 
-[[gnu::noinline]] void PeerTable::run_timers(uint64_t now_ns) {
+// Asks about suspects, and connects to nodes before any read needs them.
+void PeerTable::run_timers(uint64_t now_ns) {
   for (const SourceNode node : suspects_.due(now_ns)) {
     const auto sent = look_up(node.node);
     if (!sent) log::debug("node_question", {{"node", node.node}, {"", sent.error()}});
@@ -76,10 +103,11 @@ void PeerTable::on_probed(ReadCookie cookie, const Result<SlotSighting>& result)
     reads_->connect(next->node, next->address);
     nodes_.found(next->node);
   }
+  timer_.fire_by(std::min(suspects_.next_ns(), warm_up_.next_ns()));
 }
 
 Result<void> PeerTable::look_up(uint32_t number) {
-  return queries_.find_node(number, now_ns_ + kLookupTimeoutNs,
+  return queries_.find_node(number, timer_.now_ns() + kLookupTimeoutNs,
                             [this, number](const auto& answer) { on_looked_up(number, answer); });
 }
 
@@ -113,13 +141,14 @@ void PeerTable::on_looked_up(uint32_t number, const Result<directory::NodeAnswer
 
 // Reads in flight to a node that is disconnected here still complete. A later read reconnects.
 void PeerTable::on_listed(const Result<DirectoryQueries::Nodes>& nodes) {
-  if (!nodes) return warm_up_.on_no_answer(now_ns_);
+  timer_.wake();
+  if (!nodes) return warm_up_.on_no_answer(timer_.now_ns());
   std::vector<WarmUp::Node> alive;
   for (const directory::NodeAnswer& node : *nodes) {
     if (node.status != directory::NodeStatus::kAlive) continue;
     alive.push_back({node.info.node, node.info.address});
   }
-  for (const SourceNode gone : warm_up_.on_nodes(std::move(alive), now_ns_)) {
+  for (const SourceNode gone : warm_up_.on_nodes(std::move(alive), timer_.now_ns())) {
     if (nodes_.known(gone) != NodeBook::Known::kKnown) continue;
     nodes_.forget(gone);
     reads_->forget(gone);
@@ -141,9 +170,9 @@ void PeerTable::send(const ReadPost& post) {
 void PeerTable::fail(const std::vector<ReadPost>& posts, const Error& why) {
   for (const ReadPost& post : posts) {
     if (std::holds_alternative<ReadOrder>(post)) {
-      completions_.on_read_done(cookie_of(post), std::unexpected(why));
+      on_read_done(cookie_of(post), std::unexpected(why));
     } else {
-      completions_.on_check_done(cookie_of(post), std::unexpected(why));
+      on_check_done(cookie_of(post), std::unexpected(why));
     }
   }
 }

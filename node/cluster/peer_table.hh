@@ -1,56 +1,73 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/peer_table.hh -- the nodes that this one reads from: their addresses, their
-// connections, and whether they are alive.
+// connections, whether they are alive, and what they have delivered. Every read passes here.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <utility>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "fabric/node_book.hh"
 #include "fabric/pull/failed_paths.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/read_transport.hh"
 #include "node/cluster/directory_queries.hh"
+#include "node/cluster/pull_metrics.hh"
 #include "node/cluster/suspects.hh"
 #include "node/cluster/warm_up.hh"
 
 namespace obj {
 
-// Lifetime: `queries`, `completions`, `paths` and the attached transport must outlive it.
+// Lifetime: the constructor's arguments and what is attached must outlive it.
 // Threads:  the reactor thread.
-class PeerTable {
+class PeerTable final : public ReadCompletions {
  public:
-  // `completions` hears of reads that fail before they reach the transport. `on_dead` is called
-  // when the directory confirms that an incarnation of a node has ended.
-  PeerTable(DirectoryQueries& queries, ReadCompletions& completions, FailedPaths& paths,
-            std::function<void(SourceNode)> on_dead, WarmUp warm_up)
-      : queries_(queries),
-        completions_(completions),
-        paths_(paths),
-        on_dead_(std::move(on_dead)),
-        warm_up_(std::move(warm_up)) {}
+  // The upper half of a cookie names the reader: one of these, or else a PullKey.
+  enum class Reader : PullKey { kProbes = kNoPull - 2, kRanges, kClaims };
+  static ReadCookie cookie_for(Reader reader, uint32_t number) {
+    return uint64_t{std::to_underlying(reader)} << 32 | number;
+  }
+  static Reader reader_of(ReadCookie cookie) { return static_cast<Reader>(cookie >> 32); }
 
-  // Before the first step().
+  // `pulls` gets the completions of pulls and claims. `on_dead` is called when the directory
+  // confirms that an incarnation of a node has ended.
+  PeerTable(DirectoryQueries& queries, TimerQueue& timers, ReadCompletions& pulls,
+            FailedPaths& paths, std::function<void(SourceNode)> on_dead, WarmUp warm_up);
+
+  // Before the first post.
   void attach(ReadTransport& reads) { reads_ = &reads; }
+  void attach_ranges(ReadCompletions& ranges) { ranges_ = &ranges; }
 
-  // Posts a read or a check, after looking up the node's address if necessary. It completes once.
-  void post(SourceNode node, const ReadPost& post);
+  // Each completes once. The node's address is looked up if necessary, and the avoided nodes that
+  // are due get a probe.
+  void post(const ReadOrder& order);
+  void post(const CheckOrder& order);
   // Makes a post complete as soon as it can.
   void cancel(SourceNode node, ReadCookie cookie);
 
-  // A read or a check of the node has failed.
+  void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override {
+    completions_of(cookie).on_read_done(cookie, result);
+  }
+  void on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) override {
+    completions_of(cookie).on_read_arrived(cookie, proof, via);
+  }
+  void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override;
+
+  // The reader tells how its reads and checks of a node have ended. A check has no bytes.
+  void on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes);
   void on_failed(SourceNode node, const Error& error, uint64_t now_ns);
   FailedPaths& failed_paths() { return paths_; }
-  // A post also probes the avoided nodes that are due. These two take the probes' completions.
-  static bool is_probe(ReadCookie cookie) { return cookie >> 32 == kProbes; }
-  void on_probed(ReadCookie cookie, const Result<SlotSighting>& result);
+  // Whether they were needed in the end or not.
+  const ReceivedBytes& received_bytes() const { return received_bytes_; }
 
   // The node may have died: the directory is asked about it for a while, or until it is heard from.
-  void suspect(SourceNode node, uint64_t now_ns) { suspects_.add(node, now_ns); }
+  void suspect(SourceNode node, uint64_t now_ns) {
+    suspects_.add(node, now_ns);
+    timer_.fire_by(suspects_.next_ns());
+  }
   // Whether the directory has reported the end of a node that this one has read from. If not, the
   // node becomes a suspect. `life`: the lower half of its incarnation.
   bool check_ended(uint32_t number, uint32_t life, uint64_t now_ns) {
@@ -59,19 +76,13 @@ class PeerTable {
     suspect({number, address->incarnation}, now_ns);
     return false;
   }
-  void heard_from(SourceNode node) { suspects_.remove(node); }
-
-  // Asks about suspects, and connects to nodes before any read needs them.
-  void step(uint64_t now_ns) {
-    now_ns_ = now_ns;
-    if (now_ns >= next_deadline_ns()) run_timers(now_ns);
-  }
-  uint64_t next_deadline_ns() const { return std::min(suspects_.next_ns(), warm_up_.next_ns()); }
 
  private:
   static constexpr uint64_t kLookupTimeoutNs = 2'000'000'000;
-  static constexpr uint64_t kProbes = kNoPull - 2;  // the upper half of their cookies
 
+  ReadCompletions& completions_of(ReadCookie cookie) {
+    return reader_of(cookie) == Reader::kRanges ? *ranges_ : pulls_;
+  }
   void probe_paths();
   void post_one(SourceNode node, const ReadPost& post);
   void run_timers(uint64_t now_ns);
@@ -83,15 +94,17 @@ class PeerTable {
   void fail(const std::vector<ReadPost>& posts, const Error& why);
 
   DirectoryQueries& queries_;
-  ReadCompletions& completions_;
+  ReadCompletions& pulls_;
+  ReadCompletions* ranges_ = nullptr;
   FailedPaths& paths_;
   std::map<uint32_t, SourceNode> probed_;  // by number: the nodes whose probe is in flight
   const std::function<void(SourceNode)> on_dead_;
   ReadTransport* reads_ = nullptr;
-  uint64_t now_ns_ = 0;  // of the last step()
   NodeBook nodes_;
   Suspects suspects_;
   WarmUp warm_up_;
+  ReceivedBytes received_bytes_;
+  Timer timer_;
 };
 
 }  // namespace obj

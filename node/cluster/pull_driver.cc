@@ -24,16 +24,13 @@ bool is_whole(const directory::Location& location) {
   return location.copy.state != directory::CopyState::kPartial;
 }
 
-RemoteCopy copy_of(const ObjectId& id, const Source& source) {
-  return {source.node, id, source.slot, source.generation, source.offset};
-}
-
 }  // namespace
 
 PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
                        DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses,
                        UseNotices& uses, WarmUp warm_up, const PullOptions& options, uint64_t seed)
-    : store_(parts.store),
+    : self_(parts.self),
+      store_(parts.store),
       admission_(parts.admission),
       pins_(parts.pins),
       arena_(parts.arena),
@@ -45,10 +42,15 @@ PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& di
       scopes_(*parts.scopes),
       manager_(options, calls_.wants(), seed),
       peers_(
-          queries, *this, manager_.failed_paths(),
-          [this](SourceNode node) { manager_.on_node_down(node, now_ns_); }, std::move(warm_up)),
-      claims_(parts.self, peers_, [this](const ObjectId& id) { return is_awaited(id); }),
-      has_storage_(parts.storage != nullptr) {
+          queries, parts.timers, *this, manager_.failed_paths(),
+          [this](SourceNode node) { manager().on_node_down(node, news_timer_.now_ns()); },
+          std::move(warm_up)),
+      claims_(parts.self, peers_, parts.timers,
+              [this](const ObjectId& id) { return is_awaited(id); }),
+      has_storage_(parts.storage != nullptr),
+      news_timer_(parts.timers, [this](uint64_t now_ns) { work(false, now_ns); }),
+      deadline_timer_(parts.timers, [this](uint64_t now_ns) { work(true, now_ns); }),
+      stalls_timer_(parts.timers, [this](uint64_t now_ns) { park_stalled(now_ns); }) {
   store_.add_listener(*this);
 }
 
@@ -60,7 +62,7 @@ Result<uint64_t> PullDriver::want(Want& want, const ObjectId& id, uint64_t now_n
   }
   losses_.on_requested(id, now_ns);
   has_sparing_wants_ |= want.purpose == Want::Purpose::kSparingReplica;
-  return manager_.want(want, id, now_ns);
+  return manager().want(want, id, now_ns);
 }
 
 bool PullDriver::claim_copy(const Want& want, uint64_t now_ns) {
@@ -68,7 +70,6 @@ bool PullDriver::claim_copy(const Want& want, uint64_t now_ns) {
   if (object.sealing || object.record.sources.empty()) return true;
   if (manager_.is_single_read(object)) return false;
   claims_.claim(object.id, object.record, now_ns);
-  due_ns_ = std::min(due_ns_, claims_.next_deadline_ns());
   return true;
 }
 
@@ -98,9 +99,14 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
                               uint64_t now_ns) {
   WantedObject* const object = manager_.find_to_locate(id, now_ns);
   if (object == nullptr) return;
+  wake();
   const bool is_first = !object->record.shape && object->pull == kNoPull;
   ObjectRecord& record = is_first ? object->record : record_;
-  restores_.find_sources(id, located, record);
+  const bool has_shared = fill_record(located.shape, located.copies, self_, directory_, record);
+  if (has_shared && restores_.is_shared(id, located)) {
+    record.spilled_at = self_;
+    std::erase_if(record.sources, [](const Source& source) { return source.is_record(); });
+  }
   record.being_made = losses_.is_expected(id) && !record.spilled_at &&
                       std::ranges::none_of(located.copies, is_whole);
   // The last copy was withdrawn, or its holder died: that is a difference.
@@ -117,26 +123,26 @@ void PullDriver::on_sealed(const Placement& placement) {
   if (manager_.wanted_objects() == 0) return;
   claims_.end(placement.id);
   manager_.on_local(placement.id);
+  if (!is_awake_ && has_news()) wake();
 }
 
 void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result) {
-  if (cookie >> 32 == kDirectReads) return direct_reads_->on_read_done(cookie, result);
+  if (result) return on_read_arrived(cookie, *result, ReadVia::kVerbs);
+  wake();
   completions_.push_back({cookie, ReadVia::kVerbs, ReadProof::kNone, true});
-  details_.emplace_back(result);
+  details_.emplace_back(std::unexpected(result.error()));
 }
 
 void PullDriver::on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) {
-  if (cookie >> 32 == kDirectReads) return direct_reads_->on_read_arrived(cookie, proof, via);
+  wake();
   completions_.push_back({cookie, via, proof, false});
 }
 
 void PullDriver::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
-  if (cookie >> 32 == kDirectReads) return direct_reads_->on_check_done(cookie, result);
-  if (PeerTable::is_probe(cookie)) return peers_.on_probed(cookie, result);
-  if (ClaimSender::owns(cookie)) {
-    due_ns_ = 0;
+  if (PeerTable::reader_of(cookie) == PeerTable::Reader::kClaims) {
     return claims_.on_reply(cookie, result);
   }
+  wake();
   completions_.push_back({cookie, ReadVia::kVerbs, ReadProof::kNone, true});
   details_.emplace_back(result);
 }
@@ -147,18 +153,19 @@ void PullDriver::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
   OBJ_CHECK(copy != nullptr);
   if (!outcome.result) {
     copy->pull = kNoPull;
-    return manager_.on_refused(pull, outcome.result.error(), now_ns);
+    return manager().on_refused(pull, outcome.result.error(), now_ns);
   }
   copy->ref = outcome.result->ref;
-  manager_.on_granted(pull, outcome.result->offset, now_ns);
+  manager().on_granted(pull, outcome.result->offset, now_ns);
 }
 
 // ---- decisions and what follows -----------------------------------------------------------------
 
-void PullDriver::work() {
+// Decides and acts until there is nothing left to do.
+void PullDriver::work(bool is_due, uint64_t now_ns) {
+  now_ns_ = now_ns;
+  is_awake_ = true;
   if (!completions_.empty()) tell_completions();
-  bool is_due = now_ns_ >= due_ns_;
-  if (is_due) run_timers();
   while (true) {
     if (manager_.take_located()) calls_.on_located_batch(now_ns_);
     if (std::exchange(is_due, false) || manager_.has_news()) {
@@ -178,17 +185,17 @@ void PullDriver::work() {
     if (!completions_.empty()) tell_completions();
   }
   if (batch_uses_ > 0 && manager_.running_pulls() == 0) end_use_batch();
-  due_ns_ = std::min(manager_.next_deadline_ns(), claims_.next_deadline_ns());
-  if (manager_.running_pulls() > 0 || !refused_.empty())
-    due_ns_ = std::min(due_ns_, stalls_due_ns_);
+  is_awake_ = false;
+  deadline_timer_.fire_by(manager_.next_deadline_ns());
+  if (manager_.running_pulls() > 0 || !refused_.empty()) {
+    stalls_timer_.fire_by(now_ns + kStallsEveryNs);
+  }
 }
 
-void PullDriver::run_timers() {
-  claims_.step(now_ns_);
-  if (now_ns_ < stalls_due_ns_ || (manager_.running_pulls() == 0 && refused_.empty())) return;
-  stalls_due_ns_ = now_ns_ + kStallsEveryNs;
+void PullDriver::park_stalled(uint64_t now_ns) {
+  if (manager_.running_pulls() == 0 && refused_.empty()) return;
   for (const ObjectId& id : std::exchange(refused_, {})) manager_.on_seal_failed(id);
-  manager_.park_stalled(admission_.waiting() > 0 || calls_.has_waiting_calls(), now_ns_);
+  manager().park_stalled(admission_.waiting() > 0 || calls_.has_waiting_calls(), now_ns);
 }
 
 // The reads of one turn mostly come from one node, so they are counted in runs.
@@ -198,14 +205,13 @@ void PullDriver::tell_completions() {
   uint64_t size_bytes = 0;
   const auto count_run = [&] {
     if (node.node == 0) return;
-    if (size_bytes > 0) count_received(via, node.node, std::exchange(size_bytes, 0));
-    peers_.heard_from(std::exchange(node, {}));
+    peers_.on_delivered(std::exchange(node, {}), via, std::exchange(size_bytes, 0));
   };
   auto detail = details_.cbegin();
   for (const Completion& done : completions_) {
     const ReadTicket ticket = ticket_of(done.cookie);
-    const Error* error = nullptr;
-    const CompletedPart part = done.has_detail ? tell_detail(ticket, *detail++, error)
+    const Error* const error = done.has_detail && !*detail ? &detail->error() : nullptr;
+    const CompletedPart part = done.has_detail ? tell_detail(ticket, *detail++)
                                                : manager_.on_read_done(ticket, done.proof, now_ns_);
     if (error != nullptr || part.node != node || done.via != via) count_run();
     if (error == nullptr) {
@@ -246,15 +252,9 @@ void PullDriver::end_use_batch() {
   if (std::exchange(batch_uses_, 0) > 1) uses_.hurry();
 }
 
-CompletedPart PullDriver::tell_detail(ReadTicket ticket, const Detail& detail,
-                                      const Error*& error) {
-  if (const auto* const read = std::get_if<Result<ReadProof>>(&detail)) {
-    if (!*read) error = &read->error();
-    return manager_.on_read_done(ticket, *read, now_ns_);
-  }
-  const auto& check = std::get<Result<SlotSighting>>(detail);
-  if (!check) error = &check.error();
-  return manager_.on_check_done(ticket, check, now_ns_);
+CompletedPart PullDriver::tell_detail(ReadTicket ticket, const Result<SlotSighting>& detail) {
+  if (ticket.part >= Pull::kCheckPart) return manager_.on_check_done(ticket, detail, now_ns_);
+  return manager_.on_read_done(ticket, std::unexpected(detail.error()), now_ns_);
 }
 
 inline void PullDriver::carry_out(const PullAction& action) {
@@ -307,6 +307,7 @@ void PullDriver::handle(const pull_action::Reserve& action) {
   const bool would_drop = !has_storage_ && store_.room_for_copies() < shape.extent_bytes;
   const WantedObject* const object = would_drop ? manager_.find_wanted(action.id) : nullptr;
   const auto go_on = [this, pull = action.pull] {
+    now_ns_ = news_timer_.now_ns();
     if (Copy* const waiting = find_copy(pull)) submit(*waiting);
   };
   if (object == nullptr || !claims_.claim_first(action.id, object->record, go_on, now_ns_)) {
@@ -428,9 +429,8 @@ void PullDriver::handle(const pull_action::PostRead& action) {
     note_use(action.ticket.pull, {action.source.node, action.size_bytes}, ReadVia::kUcx);
   }
   parts_in_flight_++;
-  peers_.post(action.source.node,
-              ReadOrder{.cookie = cookie_of(action.ticket),
-                        .copy = copy_of(action.id, action.source),
+  peers_.post(ReadOrder{.cookie = cookie_of(action.ticket),
+                        .copy = remote_copy(action.id, action.source),
                         .object_offset = action.object_offset,
                         .size_bytes = action.size_bytes,
                         .destination = arena_.data() + action.destination_offset,
@@ -441,8 +441,8 @@ void PullDriver::handle(const pull_action::PostRead& action) {
 
 void PullDriver::handle(const pull_action::PostCheck& action) {
   parts_in_flight_++;
-  peers_.post(action.source.node, CheckOrder{.cookie = cookie_of(action.ticket),
-                                             .copy = copy_of(action.id, action.source)});
+  peers_.post(CheckOrder{.cookie = cookie_of(action.ticket),
+                         .copy = remote_copy(action.id, action.source)});
 }
 
 void PullDriver::handle(const pull_action::HurryPart& action) {
@@ -456,9 +456,8 @@ void PullDriver::handle(const pull_action::Failed& action) {
 }
 
 void PullDriver::stop(uint64_t now_ns) {
-  now_ns_ = now_ns;
   is_stopped_ = true;
-  manager_.stop(now_ns);
+  manager().stop(now_ns);
 }
 
 }  // namespace obj

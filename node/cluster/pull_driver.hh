@@ -6,7 +6,6 @@
 // Threads:  the reactor thread.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -15,9 +14,9 @@
 #include <span>
 #include <unordered_set>
 #include <utility>
-#include <variant>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/pull/pull_manager.hh"
 #include "fabric/read_transport.hh"
@@ -31,30 +30,22 @@
 
 namespace obj {
 
-class PullDriver : public ReadCompletions, private AdmissionListener, private StoreListener {
+class PullDriver : private ReadCompletions, private AdmissionListener, private StoreListener {
  public:
-  // The listeners in `parts` are called from settle().
+  // The listeners in `parts` are called from a timer.
   PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
              DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses,
              UseNotices& uses, WarmUp warm_up, const PullOptions& options, uint64_t seed);
   ~PullDriver() override { store_.remove_listener(*this); }
 
-  // The transport that tells this its completions. Before the first settle().
-  void attach(ReadTransport& reads) { peers_.attach(reads); }
-
-  PullManager& manager() { return manager_; }
-
-  // ---- reads that are no part of a pull: those of byte ranges ----------------------------------
-  // They are posted to peers() with this as the upper half of their cookie, and `reads` gets their
-  // completions.
-  static constexpr uint64_t kDirectReads = kNoPull - 1;
-  void set_direct_reads(ReadCompletions& reads) { direct_reads_ = &reads; }
-  PeerTable& peers() { return peers_; }
-  void count_received(ReadVia via, uint32_t node, uint64_t size_bytes) {
-    pulled_bytes_ += size_bytes;
-    received_bytes_.add(via, node, size_bytes);
-    manager_.failed_paths().forget(node);
+  // For a change. The driver acts on it in this iteration or the next.
+  PullManager& manager() {
+    wake();
+    return manager_;
   }
+  const PullManager& pulls() const { return manager_; }
+  PeerTable& peers() { return peers_; }
+  const PeerTable& peers() const { return peers_; }
 
   // ---- what is wanted: see ClusterClient -------------------------------------------------------
   Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns);
@@ -65,27 +56,9 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
 
   // ---- what happened ---------------------------------------------------------------------------
   void on_locations(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
-  void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override;
-  void on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) override;
-  void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override;
   // Nobody reads this copy of ours any more.
   void on_unheld(ObjectRef ref);
 
-  // Decides and acts until there is nothing left to do.
-  void settle(uint64_t now_ns) {
-    now_ns_ = now_ns;
-    peers_.step(now_ns);
-    if (has_news() || now_ns >= due_ns_ || !sparing_.empty()) work();
-  }
-  // 0: settle() now.
-  uint64_t next_step_ns() {
-    if (has_news()) return 0;
-    return std::min(due_ns_, peers_.next_deadline_ns());
-  }
-
-  // Bytes that reads brought since the start, whether they were needed in the end or not.
-  uint64_t pulled_bytes() const { return pulled_bytes_; }
-  const ReceivedBytes& received_bytes() const { return received_bytes_; }
   // Of the pulls that a request was waiting for when they finished: prefetches are left out.
   const PullLatency& latency() const { return latency_; }
   // Posted and not completed: their memory is not ours.
@@ -112,10 +85,12 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
     ReadCookie cookie;
     ReadVia via;
     ReadProof proof;
-    bool has_detail;  // its result is the next one in details_
+    bool has_detail;  // a check or a failed read: its result is the next one in details_
   };
-  using Detail = std::variant<Result<ReadProof>, Result<SlotSighting>>;
 
+  void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override;
+  void on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) override;
+  void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override;
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   void on_sealed(const Placement& placement) override;
   void on_gone(const Placement& /*placement*/, Departure /*why*/) override {}
@@ -123,13 +98,17 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   bool has_news() const {
     return manager_.has_news() || manager_.has_actions() || !completions_.empty();
   }
-  [[gnu::noinline]] void work();
+  void wake() {
+    if (!is_awake_) news_timer_.wake();
+    is_awake_ = true;
+  }
+  [[gnu::noinline]] void work(bool is_due, uint64_t now_ns);
   void count_latency();
-  void run_timers();
+  void park_stalled(uint64_t now_ns);
   void tell_completions();
   void note_use(PullKey pull, const CompletedPart& part, ReadVia via);
   void end_use_batch();
-  CompletedPart tell_detail(ReadTicket ticket, const Detail& detail, const Error*& error);
+  CompletedPart tell_detail(ReadTicket ticket, const Result<SlotSighting>& detail);
   void carry_out(const PullAction& action);
   void handle(const pull_action::Subscribe& action);
   void handle(const pull_action::Unsubscribe& action);
@@ -151,6 +130,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void give_up(ObjectRef copy);
   void give_back(ObjectRef copy);
 
+  const SourceNode self_;
   ObjectStore& store_;
   Admission& admission_;
   DaemonPins& pins_;
@@ -161,15 +141,16 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   UseNotices& uses_;
   CallListener& calls_;
   const EndedScopes& scopes_;
-  ReadCompletions* direct_reads_ = nullptr;
 
   PullManager manager_;
   PeerTable peers_;
   ClaimSender claims_;
   const bool has_storage_;
-  uint64_t stalls_due_ns_ = 0;
-  uint64_t due_ns_ = kForeverNs;  // the earliest timer, as of the last work()
-  uint64_t now_ns_ = 0;
+  Timer news_timer_;
+  Timer deadline_timer_;  // the manager's
+  Timer stalls_timer_;
+  uint64_t now_ns_ = 0;      // of the last work()
+  bool is_awake_ = false;    // work() runs, or news_timer_ is set
   bool has_pulled_ = false;  // by the actions that are being carried out
   bool is_stopped_ = false;
   bool has_sparing_wants_ = false;  // at any time so far
@@ -186,14 +167,12 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // Given up, but on their way to other nodes still.
   std::unordered_set<uint64_t> lingering_;  // pin words
   size_t parts_in_flight_ = 0;
-  uint64_t pulled_bytes_ = 0;
-  ReceivedBytes received_bytes_;
   PullLatency latency_;
   // The objects of a multi-get pass their phases together, so equal timelines are counted as one.
   PullTimeline timeline_;
   uint64_t timeline_count_ = 0;
-  std::vector<Detail> details_;
-  std::vector<Completion> completions_;  // told to the manager at the next settle()
+  std::vector<Result<SlotSighting>> details_;
+  std::vector<Completion> completions_;  // told to the manager at the next work()
   ObjectRecord record_;                  // scratch
   std::vector<PullAction> actions_;      // scratch
 };

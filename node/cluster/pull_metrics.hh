@@ -43,6 +43,7 @@ class ReceivedBytes {
   using ByHolder = FlatMap<uint32_t, uint64_t>;
 
   void add(ReadVia via, uint32_t holder, uint64_t size_bytes) {
+    total_ += size_bytes;
     ByHolder& holders = by_transport_[static_cast<size_t>(via)];
     if (auto known = holders.find(holder); known != holders.end()) {
       known.value() += size_bytes;
@@ -51,8 +52,10 @@ class ReceivedBytes {
     }
   }
   const ByHolder& by_holder(ReadVia via) const { return by_transport_[static_cast<size_t>(via)]; }
+  uint64_t total() const { return total_; }
 
  private:
+  uint64_t total_ = 0;
   std::array<ByHolder, 3> by_transport_;
 };
 

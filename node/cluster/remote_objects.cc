@@ -75,11 +75,6 @@ void RemoteObjects::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   membership_.note_puts(now_ns);
   directory_.advance(now_ns);
-  driver_.settle(now_ns);
-}
-
-uint64_t RemoteObjects::next_step_ns() {
-  return std::min(directory_.next_step_ns(), driver_.next_step_ns());
 }
 
 void RemoteObjects::keep_house(uint64_t now_ns) {

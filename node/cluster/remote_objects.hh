@@ -56,13 +56,13 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   // Who the transports talk to.
   MessageHandler& directory_handler() { return directory_; }
   MessageHandler& node_handler() { return peers_; }
-  ReadCompletions& read_completions() { return driver_; }
+  ReadCompletions& read_completions() { return driver_.peers(); }
   ReadSource& read_source() { return held_; }
   // The transport that calls read_completions(). Before the first step().
-  void attach(ReadTransport& reads) { driver_.attach(reads); }
+  void attach(ReadTransport& reads) { driver_.peers().attach(reads); }
 
-  // Time passes: sends, decides, acts. Call it after each progress() of the transports and each
-  // batch of local requests, and at next_step_ns() at the latest.
+  // Advances the directory client. Call it after each progress() of the transports and each
+  // batch of local requests, and at directory().next_step_ns() at the latest.
   void step(uint64_t now_ns);
   // Call it on each tick.
   void keep_house(uint64_t now_ns);
@@ -73,8 +73,6 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
     directory_.flush();
     replication_.flush();
   }
-  // 0: there is something to do now.
-  uint64_t next_step_ns();
   // Cancels all pulls. The arena can be unmapped once reads_in_flight() is 0.
   void stop(uint64_t now_ns) { driver_.stop(now_ns); }
 
@@ -82,8 +80,10 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns) override {
     return driver_.want(want, id, now_ns);
   }
-  void set_pulling(Want& want, bool is_pulling) override { pulls().set_pulling(want, is_pulling); }
-  void drop(Want& want) override { pulls().drop(want); }
+  void set_pulling(Want& want, bool is_pulling) override {
+    driver_.manager().set_pulling(want, is_pulling);
+  }
+  void drop(Want& want) override { driver_.manager().drop(want); }
   bool claim_copy(const Want& want, uint64_t now_ns) override {
     return driver_.claim_copy(want, now_ns);
   }
@@ -116,15 +116,15 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   Membership& membership() { return membership_; }
   DeleteAgent& deletes() { return deletes_; }
   LossWatch& losses() { return losses_; }
-  PullManager& pulls() { return driver_.manager(); }
+  const PullManager& pulls() const { return driver_.pulls(); }
   PullDriver& driver() { return driver_; }
   Replication& replication() { return replication_; }
   directory::DirectoryClient& directory() { return directory_; }
   ClusterListing& listing() { return listing_; }
   DirectoryRoom& directory_room() { return directory_room_; }
   size_t reads_in_flight() const { return driver_.reads_in_flight(); }
-  uint64_t pulled_bytes() const { return driver_.pulled_bytes(); }
-  const ReceivedBytes& received_bytes() const { return driver_.received_bytes(); }
+  uint64_t pulled_bytes() const { return received_bytes().total(); }
+  const ReceivedBytes& received_bytes() const { return driver_.peers().received_bytes(); }
   uint64_t window_bytes() const { return records_.window().used_bytes(); }
   uint64_t sent_bytes() const { return held_.sent_bytes(); }
   const PullLatency& pull_latency() const { return driver_.latency(); }

@@ -32,41 +32,23 @@ RemoteRestores::~RemoteRestores() {
   if (parts_.storage != nullptr) parts_.storage->set_recovery(nullptr);
 }
 
-void RemoteRestores::find_sources(const ObjectId& id, const directory::Located& located,
-                                  ObjectRecord& record) const {
-  const auto reaches = [&](const SharedPlace& place) {
-    const auto failed = unreadable_.find(id);
-    const bool is_avoided = failed != unreadable_.end() && now_ns_ < failed->second &&
-                            has_other_holder(located, parts_.self, CopyState::kSpilled);
-    return !is_avoided && parts_.storage->reaches(place);
-  };
-  if (parts_.storage == nullptr) {
-    fill_record(located, parts_.self, reaches_nothing_, record);
-  } else {
-    fill_record(located, parts_.self, std::cref(reaches), record);
-  }
-  record.absent_holder.reset();
-  if (!directory_.has_absent() || record.sources.empty()) return;
-  const SourceNode first = record.sources.front().node;
-  std::erase_if(record.sources,
-                [this](const Source& each) { return directory_.is_absent(each.node.node); });
-  if (record.sources.empty()) record.absent_holder = first;
+bool RemoteRestores::is_shared(const ObjectId& id, const directory::Located& located) const {
+  const auto failed = unreadable_.find(id);
+  const bool is_avoided = failed != unreadable_.end() && now_ns_ < failed->second &&
+                          has_other_holder(located, parts_.self, CopyState::kSpilled);
+  return !is_avoided && !find_shared(located.copies, parts_.self, parts_.storage).empty();
 }
 
 // Any record will do, since all are of one put.
 void RemoteRestores::restore_shared(const ObjectId& id) {
   const auto* const located = directory_.known(id);
-  if (located == nullptr || parts_.storage == nullptr) return;
+  if (located == nullptr) return;
   const directory::ObjectShape& shape = located->shape;
-  if (shape.data_bytes > kDataBytesMax) return;
-  const SpillCopy copy{
-      id, shape.origin, shape.data_bytes, shape.metadata_bytes, shape.version, shape.attributes};
-  for (const directory::Location& location : located->copies) {
-    if (location.copy.state != CopyState::kShared) continue;
-    const SharedPlace place = place_of(location.copy, location.node.node);
-    if (!parts_.storage->reaches(place)) continue;
-    return parts_.storage->restore_shared(copy, place, now_ns_ + kRestoreTimeoutNs, now_ns_);
-  }
+  const auto shared = find_shared(located->copies, parts_.self, parts_.storage);
+  if (shared.empty() || shape.data_bytes > kDataBytesMax) return;
+  parts_.storage->restore_shared(
+      {id, shape.origin, shape.data_bytes, shape.metadata_bytes, shape.version, shape.attributes},
+      place_of(shared[0].copy, shared[0].node.node), now_ns_ + kRestoreTimeoutNs, now_ns_);
 }
 
 bool RemoteRestores::find_elsewhere(const ObjectId& id, bool only_in_memory,
@@ -78,8 +60,8 @@ bool RemoteRestores::find_elsewhere(const ObjectId& id, bool only_in_memory,
         located && record != nullptr && located->shape.origin == record->copy.origin;
     if (!is_same_put) return done(false);
     const bool is_in_memory = has_other_holder(*located, parts_.self, CopyState::kSealed);
-    const bool is_in_storage = has_other_holder(*located, parts_.self, CopyState::kSpilled) ||
-                               sources_of(id, *located).spilled_at.has_value();
+    const bool is_in_storage =
+        has_other_holder(*located, parts_.self, CopyState::kSpilled) || is_shared(id, *located);
     done(is_in_memory || (!only_in_memory && is_in_storage));
   };
   return queries_.locate(id, now_ns_ + DirectoryQueries::kTimeoutNs, judge).has_value();

@@ -17,20 +17,14 @@ namespace obj {
 // Threads:  the reactor thread.
 class RemoteRestores : private RecordRecovery {
  public:
-  // `on_changed`: sources_of() has another answer for the same locations.
+  // `on_changed`: is_shared() has another answer for the same locations.
   using OnChanged = std::function<void(const ObjectId&, const directory::Located&)>;
   RemoteRestores(const ClusterParts& parts, directory::DirectoryClient& directory,
                  DirectoryQueries& queries, const uint64_t& now_ns, OnChanged on_changed);
   ~RemoteRestores() override;
 
-  // The sources of an object, or that this node reads it from shared storage.
-  void find_sources(const ObjectId& id, const directory::Located& located,
-                    ObjectRecord& record) const;
-  ObjectRecord sources_of(const ObjectId& id, const directory::Located& located) const {
-    ObjectRecord record;
-    find_sources(id, located, record);
-    return record;
-  }
+  // Whether this node reads the object from shared storage, and not from its writer's records.
+  bool is_shared(const ObjectId& id, const directory::Located& located) const;
   // Restores a record that another node wrote to shared storage.
   void restore_shared(const ObjectId& id);
 
@@ -48,7 +42,6 @@ class RemoteRestores : private RecordRecovery {
   DirectoryQueries& queries_;
   const uint64_t& now_ns_;
   const OnChanged on_changed_;
-  const Reaches reaches_nothing_ = [](const SharedPlace&) { return false; };
   // Objects whose shared record this node could not read, and until when their writers serve them.
   std::map<ObjectId, uint64_t> unreadable_;
   uint64_t sweep_at_ns_ = 0;

@@ -216,8 +216,8 @@ void ReplicaKeeper::forget_orders() {
 void ReplicaKeeper::check_pulls() {
   if (pulls_.empty()) return;
   check_timer_.fire_by(now_ns_ + ReconcilerLink::kCheckEveryNs);
-  const bool has_pulled =
-      driver_.pulled_bytes() != std::exchange(pulled_bytes_, driver_.pulled_bytes());
+  const uint64_t pulled_bytes = driver_.peers().received_bytes().total();
+  const bool has_pulled = pulled_bytes != std::exchange(pulled_bytes_, pulled_bytes);
   std::vector<replication::Order> stalled;
   for (auto& [id, fetch] : pulls_) {
     if (has_stalled(fetch, has_pulled)) stalled.push_back(fetch.order);

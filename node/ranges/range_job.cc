@@ -6,8 +6,9 @@
 #include <bit>
 #include <cstring>
 
-#include "client/session/hello.hh"
 #include "base/check.hh"
+#include "client/session/hello.hh"
+#include "fabric/pull/source_order.hh"
 #include "node/cluster/locations.hh"
 #include "node/cluster/remote_objects.hh"
 #include "node/ranges/range_judge.hh"
@@ -16,17 +17,27 @@ namespace obj {
 
 using session::RangeVerdict;
 
+RangeSources::RangeSources(const ClusterParts& of, const BufferTable& registered,
+                           std::function<void(uint64_t)> advance, ReadCompletions& completions,
+                           RemoteObjects* others)
+    : parts(of),
+      buffers(registered),
+      timer(of.timers, std::move(advance)),
+      records(of, completions),
+      cluster(others),
+      peers(others != nullptr ? &others->driver().peers() : nullptr),
+      scheduler(others != nullptr ? &others->driver().manager().scheduler() : nullptr) {}
+
 // A range does not wait for what pulls have taken since its last turn, or a long pull would starve
-// it. Pulls get their turn when that debt is paid, because the node steps them first.
+// it. Pulls get their turn when that debt is paid, because their timer is the older one.
 uint64_t RangeSources::next_turn_ns() const {
   if (paid_at_ns == 0) return 0;
-  return std::min(paid_at_ns, cluster->driver().manager().scheduler().ready_at_ns(PullClass::kGet));
+  return std::min(paid_at_ns, scheduler->ready_at_ns(PullClass::kGet));
 }
 
 void RangeSources::charge(uint32_t size_bytes) {
-  ReadScheduler& scheduler = cluster->driver().manager().scheduler();
-  scheduler.charge(PullClass::kGet, size_bytes, now_ns);
-  paid_at_ns = scheduler.ready_at_ns(PullClass::kGet);
+  scheduler->charge(PullClass::kGet, size_bytes, now_ns);
+  paid_at_ns = scheduler->ready_at_ns(PullClass::kGet);
 }
 
 void RangeJob::begin(SessionId session, session::RangeLane& lane, uint32_t count, bool is_local,
@@ -42,7 +53,6 @@ void RangeJob::begin(SessionId session, session::RangeLane& lane, uint32_t count
     entry.task.begin(lane.requests[index]);
     entry.stage = Stage::kNew;
     entry.is_located = false;
-    entry.tried = 0;
     entry.via.reset();
     if (find_destination(session, entry)) {
       ready_.push_back(index);
@@ -115,7 +125,7 @@ void RangeJob::look_here(uint32_t index) {
   Entry& entry = entries_[index];
   RangeTask& task = entry.task;
   const ClusterParts& parts = sources_.parts;
-  const ObjectId& id = task.copy().id;
+  const ObjectId& id = task.id();
   if (const auto sight = parts.store.look_up(id)) {
     if (sight->placement.is_moving || copied_bytes_ >= kTurnBytes) return ready_.push_back(index);
     if (sight->sealed) return copy_from_memory(index, *parts.store.find_sealed(id));
@@ -126,29 +136,23 @@ void RangeJob::look_here(uint32_t index) {
     if (parts.is_withheld(id)) task.result().verdict = RangeVerdict::kNotReady;
     return locate(index);
   }
-  const SpillCopy& copy = record->copy;
-  if (!task.set_put(copy.data_bytes, copy.metadata_bytes, copy.origin, copy.version)) {
-    return close(entry);
-  }
+  if (!task.set_put(shape_of(shape_of(record->copy)))) return close(entry);
   if (is_local_) {
     task.note_failure(RangeVerdict::kLate);
     return close(entry);
   }
-  entry.source = Source::kOwnRecord;
-  carry_out(index, task.use({}, kRecordSlot, copy.origin, 0));
+  entry.path = Path::kOwnRecord;
+  carry_out(index, task.use_own_record());
 }
 
 void RangeJob::copy_from_memory(uint32_t index, const Placement& placement) {
   Entry& entry = entries_[index];
   const ClusterParts& parts = sources_.parts;
   RangeTask& task = entry.task;
-  const uint32_t origin = shape_of(placement, parts.self).origin;
-  if (!task.set_put(placement.data_bytes, placement.metadata_bytes, origin, placement.version)) {
-    return close(entry);
-  }
+  if (!task.set_put(shape_of(shape_of(placement, parts.self)))) return close(entry);
   if (placement.offset >= parts.arena.size()) {  // in the fallback file
-    entry.source = Source::kOwnRecord;
-    return carry_out(index, task.use({}, kRecordSlot, origin, 0));
+    entry.path = Path::kOwnRecord;
+    return carry_out(index, task.use_own_record());
   }
   const session::RangeRequest& request = task.request();
   std::memcpy(entry.destination, &parts.arena[placement.offset + request.offset],
@@ -177,7 +181,7 @@ void RangeJob::send_lookups() {
   for (std::span<const uint32_t> rest = unlocated_; !rest.empty();) {
     const auto some = rest.first(std::min(rest.size(), ids.size()));
     rest = rest.subspan(some.size());
-    for (size_t i = 0; i < some.size(); i++) ids[i] = entries_[some[i]].task.copy().id;
+    for (size_t i = 0; i < some.size(); i++) ids[i] = entries_[some[i]].task.id();
     lookups_.push_back(sources_.cluster->directory().lookup_batch(
         std::span(ids).first(some.size()),
         [this, indices = std::vector(some.begin(), some.end())](directory::wire::Answers answers) {
@@ -196,10 +200,12 @@ void RangeJob::on_located(std::span<const uint32_t> indices, directory::wire::An
     OBJ_CHECK(answers.next(entry.located));
     // The answer may be older than a delete that this node has begun.
     if (entry.located.status != directory::LookupStatus::kRetry &&
-        client.is_deleting(entry.task.copy().id)) {
+        client.is_deleting(entry.task.id())) {
       entry.located.status = directory::LookupStatus::kUnknown;
     }
     entry.is_located = true;
+    entry.shared = entry.located.shown();
+    fill_record(entry.located.shape, entry.shared, sources_.parts.self, client, entry.untried);
     schedule(index, Next::kPickSource);
   }
 }
@@ -231,8 +237,7 @@ void RangeJob::note_no_copy(Entry& entry) {
     result.holder = {entry.located.last_holder, 0};
     return;
   }
-  PeerTable& peers = sources_.cluster->driver().peers();
-  if (holder.node != 0 && peers.check_ended(holder.node, holder.life, sources_.now_ns)) {
+  if (holder.node != 0 && sources_.peers->check_ended(holder.node, holder.life, sources_.now_ns)) {
     result.verdict = RangeVerdict::kHolderDied;
     result.holder = holder;
   }
@@ -240,70 +245,49 @@ void RangeJob::note_no_copy(Entry& entry) {
 
 // ---- sources ------------------------------------------------------------------------------------
 
-// The lowest goes first. Negative: this copy is no source.
-int RangeJob::rank_of(const directory::Location& location) const {
-  const ClusterParts& parts = sources_.parts;
-  const bool is_refused = location.copy.state != directory::CopyState::kShared &&
-                          sources_.cluster->directory().is_absent(location.node.node);
-  if (location.node.node == parts.self.node || is_refused) return -1;
-  const int penalty =
-      sources_.cluster->driver().peers().failed_paths().is_avoided(location.node) ? 3 : 0;
-  switch (location.copy.state) {
-    case directory::CopyState::kSealed: return penalty;
-    case directory::CopyState::kShared: {
-      const SharedPlace place = place_of(location.copy, location.node.node);
-      return parts.storage != nullptr && parts.storage->reaches(place) ? 1 : -1;
-    }
-    case directory::CopyState::kSpilled: return 2 + penalty;
-    case directory::CopyState::kPartial: break;
-  }
-  return -1;
-}
-
 RangeJob::Next RangeJob::pick_source(Entry& entry) {
   RangeTask& task = entry.task;
-  const directory::Answer& located = entry.located;
-  const directory::ObjectShape& shape = located.shape;
-  if (located.status != directory::LookupStatus::kFound) {
+  if (entry.located.status != directory::LookupStatus::kFound) {
     note_no_copy(entry);
     return Next::kDone;
   }
-  if (shape.data_bytes > kDataBytesMax ||
-      !task.set_put(shape.data_bytes, shape.metadata_bytes, shape.origin, shape.version)) {
-    return Next::kDone;
-  }
-  uint32_t best = 0;
-  int best_rank = -1;
-  // The pieces of a long range take turns among the copies in memory. They stay with one record,
-  // because its holder may have to read all of it to verify any piece.
+  const std::optional<ObjectShape>& shape = entry.untried.shape;
+  if (!shape || !task.set_put(*shape)) return Next::kDone;
+  const ClusterParts& parts = sources_.parts;
+  const FailedPaths& paths = sources_.peers->failed_paths();
+  std::vector<Source>& untried = entry.untried.sources;
+  const directory::DirectoryClient& client = sources_.cluster->directory();
+  // A holder may have become absent during the read of another copy.
+  std::erase_if(untried, [&](const Source& each) { return client.is_absent(each.node.node); });
   const uint64_t piece = task.request().offset / session::kLaneDataBytes;
-  for (uint32_t turn = 0; turn < located.copies_shown && best_rank != 0; turn++) {
-    const auto i = static_cast<uint32_t>((piece + turn) % located.copies_shown);
-    const int rank = (entry.tried >> i & 1) != 0 ? -1 : rank_of(located.copies[i]);
-    if (rank < 0 || (best_rank >= 0 && std::pair(rank, i) > std::pair(best_rank, best))) continue;
-    best = i;
-    best_rank = rank;
+  const Source* const best = best_source(untried, shape->transfer_bytes, piece, paths);
+  entry.shared = find_shared(entry.shared, parts.self, parts.storage);
+  if (best != nullptr && (entry.shared.empty() || rank_of(*best, paths.is_avoided(best->node)) <
+                                                      SourceRank::kSharedStorage)) {
+    entry.path = Path::kOtherNode;
+    const Next next = task.use(*best);
+    std::erase(untried, task.source());
+    return next;
   }
-  if (best_rank < 0) {
-    if (task.has_failed()) return Next::kDone;
-    // The verdict names an absent holder, so that the call fails as if it had tried that node.
-    const auto absent = std::ranges::find_if(located.shown(), [this](const auto& each) {
-      return sources_.cluster->directory().is_absent(each.node.node);
-    });
-    const bool has_absent = absent != located.shown().end();
-    if (has_absent) task.use(absent->node, absent->copy.slot, absent->copy.generation, 0);
-    task.note_failure(has_absent ? RangeVerdict::kUnreachable : RangeVerdict::kNotReady);
+  if (entry.shared.empty()) {
+    if (!task.has_failed()) note_no_source(entry);
     return Next::kDone;
   }
-  entry.tried = static_cast<uint8_t>(entry.tried | 1U << best);
-  const auto& [node, copy] = located.copies[best];
-  if (copy.state != directory::CopyState::kShared) {
-    entry.source = Source::kOtherNode;
-    return task.use(node, copy.slot, copy.generation, copy.offset);
+  const auto& [writer, copy] = entry.shared.front();
+  entry.shared = entry.shared.subspan(1);
+  entry.path = Path::kSharedRecord;
+  entry.shared_place = parts.storage->local_place(place_of(copy, writer.node));
+  return task.use_own_record();
+}
+
+// The verdict names an absent holder, so that the call fails as if it had tried that node.
+void RangeJob::note_no_source(Entry& entry) {
+  for (const directory::Location& each : entry.located.shown()) {
+    if (!sources_.cluster->directory().is_absent(each.node.node)) continue;
+    entry.task.use({.node = each.node});
+    return entry.task.note_failure(RangeVerdict::kUnreachable);
   }
-  entry.source = Source::kSharedRecord;
-  entry.shared_place = sources_.parts.storage->local_place(place_of(copy, node.node));
-  return task.use({}, kRecordSlot, shape.origin, 0);
+  entry.task.note_failure(RangeVerdict::kNotReady);
 }
 
 // ---- reads --------------------------------------------------------------------------------------
@@ -315,7 +299,7 @@ void RangeJob::carry_out(uint32_t index, Next next) {
     next = pick_source(entry);
   }
   if (next == Next::kDone) return close(entry);
-  if (next == Next::kPostRead && entry.source == Source::kOtherNode) {
+  if (next == Next::kPostRead && entry.path == Path::kOtherNode) {
     entry.next = next;
     if (!has_turn_) return throttled_.push_back(index);
     sources_.charge(entry.task.request().size_bytes);
@@ -330,15 +314,14 @@ void RangeJob::post(uint32_t index, bool is_check) {
   entry.stage = Stage::kPosted;
   in_flight_++;
   ReadOrder order = entry.task.order(first_cookie_ + index, entry.destination);
-  if (entry.source == Source::kOtherNode) {
+  if (entry.path == Path::kOtherNode) {
     sources_.remote_reads++;
     entry.posted_ns = sources_.now_ns;
-    PeerTable& peers = sources_.cluster->driver().peers();
-    if (!is_check) return peers.post(order.copy.node, order);
-    return peers.post(order.copy.node, CheckOrder{order.cookie, order.copy});
+    if (!is_check) return sources_.peers->post(order);
+    return sources_.peers->post(CheckOrder{order.cookie, order.copy});
   }
   if (is_check) order.size_bytes = 0;
-  if (entry.source == Source::kOwnRecord) return sources_.records.post(order, nullptr);
+  if (entry.path == Path::kOwnRecord) return sources_.records.post(order, nullptr);
   const directory::ObjectShape& shape = entry.located.shape;
   const SpilledObject record{{order.copy.id, shape.origin, shape.data_bytes, shape.metadata_bytes,
                               shape.version, shape.attributes},
@@ -350,11 +333,11 @@ void RangeJob::post(uint32_t index, bool is_check) {
 bool RangeJob::take_completion(Entry& entry, const Error* error) {
   in_flight_--;
   has_progress_ = true;
-  if (entry.source == Source::kOtherNode) {
+  if (entry.path == Path::kOtherNode) {
     sources_.remote_reads--;
     if (error != nullptr) {
-      sources_.cluster->driver().peers().on_failed(
-          entry.task.copy().node, *error, std::max(sources_.now_ns, sources_.timer.now_ns()));
+      sources_.peers->on_failed(entry.task.source().node, *error,
+                                std::max(sources_.now_ns, sources_.timer.now_ns()));
     }
   }
   return entry.stage == Stage::kPosted;
@@ -362,10 +345,9 @@ bool RangeJob::take_completion(Entry& entry, const Error* error) {
 
 void RangeJob::on_read_done(uint32_t index, const Result<ReadProof>& result, ReadVia via) {
   Entry& entry = entries_[index];
-  if (result && entry.source == Source::kOtherNode) {
+  if (result && entry.path == Path::kOtherNode) {
     entry.via = via;
-    sources_.cluster->driver().count_received(via, entry.task.copy().node.node,
-                                              entry.task.request().size_bytes);
+    sources_.peers->on_delivered(entry.task.source().node, via, entry.task.request().size_bytes);
   }
   if (!take_completion(entry, result ? nullptr : &result.error())) return;
   schedule(index, entry.task.on_read_done(result));
@@ -379,14 +361,13 @@ void RangeJob::on_check_done(uint32_t index, const Result<SlotSighting>& result)
 
 void RangeJob::cancel_post(uint32_t index) {
   const Entry& entry = entries_[index];
-  if (entry.source != Source::kOtherNode) return sources_.records.cancel(first_cookie_ + index);
-  PeerTable& peers = sources_.cluster->driver().peers();
-  const RemoteCopy& copy = entry.task.copy();
+  if (entry.path != Path::kOtherNode) return sources_.records.cancel(first_cookie_ + index);
+  const Source& copy = entry.task.source();
   // Calls with a short timeout would otherwise never see the path fail, and choose it each time.
   if (!copy.is_record() && sources_.now_ns >= entry.posted_ns + kSilentPathNs) {
-    peers.failed_paths().on_failed(copy.node, sources_.now_ns);
+    sources_.peers->failed_paths().on_failed(copy.node, sources_.now_ns);
   }
-  peers.cancel(copy.node, first_cookie_ + index);
+  sources_.peers->cancel(copy.node, first_cookie_ + index);
 }
 
 // ---- ends ---------------------------------------------------------------------------------------
@@ -397,7 +378,7 @@ void RangeJob::give_up_waiting() {
     Entry& entry = entries_[index];
     if (entry.stage == Stage::kPosted) {
       cancel_post(index);
-      if (entry.source == Source::kOtherNode) continue;
+      if (entry.path == Path::kOtherNode) continue;
       // A silent disk keeps the destination of a direct read, so the client must ask again, in
       // another lane.
       entry.task.note_failure(RangeVerdict::kUnreadable);
@@ -431,8 +412,8 @@ void RangeJob::note_uses(uint64_t batch) {
   UseNotices& uses = sources_.cluster->uses();
   for (Entry& entry : std::span(entries_).first(count_)) {
     const bool is_news = entry.via && (entry.via != ReadVia::kUcx || batch != 0);
-    const RemoteCopy& copy = entry.task.copy();
-    if (is_news && !copy.is_record()) uses.note(copy.node.node, copy.id, batch);
+    const Source& copy = entry.task.source();
+    if (is_news && !copy.is_record()) uses.note(copy.node.node, entry.task.id(), batch);
   }
   if (batch != 0) uses.hurry();
 }

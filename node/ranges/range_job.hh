@@ -5,9 +5,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <span>
-#include <memory>
 #include <utility>
 #include <vector>
 
@@ -20,12 +21,14 @@
 
 namespace obj {
 
+class PeerTable;
+class ReadScheduler;
 class RemoteObjects;
 
 struct RangeSources {
-  RangeSources(const ClusterParts& of, const BufferTable& registered, Timer& steps,
-               ReadCompletions& completions, RemoteObjects* others)
-      : parts(of), buffers(registered), timer(steps), records(of, completions), cluster(others) {}
+  RangeSources(const ClusterParts& of, const BufferTable& registered,
+               std::function<void(uint64_t)> advance, ReadCompletions& completions,
+               RemoteObjects* others);
 
   // When a job may post its next reads from other nodes; 0 if no bandwidth limit is set.
   uint64_t next_turn_ns() const;
@@ -34,9 +37,11 @@ struct RangeSources {
 
   const ClusterParts parts;
   const BufferTable& buffers;
-  Timer& timer;  // advances the jobs
+  Timer timer;  // advances the jobs
   RecordReads records;
-  RemoteObjects* cluster;   // null: the node is alone
+  RemoteObjects* cluster;  // null, as the next two, if the node is alone
+  PeerTable* peers;
+  ReadScheduler* scheduler;
   size_t remote_reads = 0;  // in flight
   uint64_t now_ns = 0;
   uint64_t paid_at_ns = 0;  // when the token buckets have paid for the last of those reads
@@ -91,22 +96,22 @@ class RangeJob {
 
   using Next = RangeTask::Next;
   enum class Stage : uint8_t { kNew, kLocating, kReady, kPosted, kDone };
-  enum class Source : uint8_t { kOwnRecord, kSharedRecord, kOtherNode };
+  enum class Path : uint8_t { kOwnRecord, kSharedRecord, kOtherNode };
   struct Entry {
     RangeTask task;
     std::byte* destination = nullptr;
     const RegisteredBuffer* buffer = nullptr;  // that holds the destination; null: the lane does
     Stage stage = Stage::kDone;
     Next next = Next::kDone;  // while it is kReady
-    Source source = Source::kOwnRecord;
+    Path path = Path::kOwnRecord;
     bool is_located = false;
     std::optional<ReadVia> via{};  // that brought bytes from another node
-    uint8_t tried = 0;             // a bit for each copy in `located`
     uint64_t posted_ns = 0;        // of its last post to another node
     SpillPlace shared_place{};
     directory::Answer located{};
+    ObjectRecord untried{};                         // of those copies, the ones that nodes serve
+    std::span<const directory::Location> shared{};  // the rest of them to search for shared records
   };
-  static_assert(directory::kCopiesShownMax <= 8);
 
   bool find_destination(SessionId session, Entry& entry);
   void look_here(uint32_t index);
@@ -117,7 +122,7 @@ class RangeJob {
   void cancel_lookups();
   void note_no_copy(Entry& entry);
   Next pick_source(Entry& entry);
-  int rank_of(const directory::Location& location) const;
+  void note_no_source(Entry& entry);
   void carry_out(uint32_t index, Next next);
   void post(uint32_t index, bool is_check);
   void cancel_post(uint32_t index);

@@ -12,15 +12,17 @@ using session::kLaneRangesMax;
 
 void RangeService::attach(RemoteObjects& cluster) {
   cluster_ = &cluster;
-  cluster.driver().set_direct_reads(*this);
+  cluster.driver().peers().attach_ranges(*this);
 }
 
 // A client reuses a lane with an open request only when it has given up on that request.
 void RangeService::read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
                         uint16_t features, uint64_t now_ns) {
-  if (!sources_)
-    sources_ = std::make_unique<RangeSources>(parts_(), buffers_, timer_, completions(), cluster_);
-  timer_.wake();
+  if (!sources_) {
+    const auto on_due = [this](uint64_t at_ns) { advance(at_ns); };
+    sources_ = std::make_unique<RangeSources>(parts_(), buffers_, on_due, completions(), cluster_);
+  }
+  sources_->timer.wake();
   sources_->now_ns = now_ns;
   Lane& lane = lane_for(request.session, read.lane);
   if (lane.open) answer(lane, session::Outcome::kCancelled);
@@ -39,7 +41,8 @@ RangeService::Lane& RangeService::lane_for(SessionId session, uint32_t number) {
     if (lane->session == session && lane->number == number) return *lane;
   }
   if (idle_.empty()) {
-    const ReadCookie first_cookie = PullDriver::kDirectReads << 32 | lanes_.size() * kLaneRangesMax;
+    const ReadCookie first_cookie = PeerTable::cookie_for(
+        PeerTable::Reader::kRanges, static_cast<uint32_t>(lanes_.size() * kLaneRangesMax));
     idle_.push_back(lanes_.emplace_back(std::make_unique<Lane>(*sources_, first_cookie)).get());
   }
   Lane& lane = *busy_.emplace_back(idle_.back());
@@ -52,7 +55,7 @@ RangeService::Lane& RangeService::lane_for(SessionId session, uint32_t number) {
 void RangeService::cancel(RequestId request) {
   for (Lane* const lane : busy_) {
     if (lane->session == request.session && lane->open && lane->open->tag == request.tag) {
-      timer_.wake();
+      sources_->timer.wake();
       return end(*lane, session::Outcome::kCancelled);
     }
   }
@@ -62,13 +65,13 @@ void RangeService::end_session(SessionId session) {
   for (Lane* const lane : busy_) {
     if (lane->session != session) continue;
     drop_request(*lane);
-    timer_.wake();
+    sources_->timer.wake();
   }
 }
 
 void RangeService::stop() {
   is_stopped_ = true;
-  if (!busy_.empty()) timer_.wake();
+  if (!busy_.empty()) sources_->timer.wake();
   for (Lane* const lane : busy_) {
     if (lane->open) end(*lane, session::Outcome::kUnavailable);
   }
@@ -90,19 +93,19 @@ void RangeService::advance(uint64_t now_ns) {
     idle_.push_back(lane);
     return true;
   });
-  timer_.fire_by(next_event_ns());
 }
 
 void RangeService::advance(Lane& lane, uint64_t now_ns) {
   Open& open = *lane.open;
   RangeJob& job = lane.job;
+  Timer& timer = sources_->timer;
   if (open.outcome || is_stopped_) {
     return end(lane, open.outcome.value_or(session::Outcome::kUnavailable));
   }
   if (!open.is_begun) {
     if (job.is_reading()) {
-      if (now_ns >= open.deadline_ns) answer(lane, session::Outcome::kTimeout);
-      return;
+      if (now_ns >= open.deadline_ns) return answer(lane, session::Outcome::kTimeout);
+      return timer.fire_by(open.deadline_ns);
     }
     open.is_begun = true;
     job.begin(lane.session, lane.memory[lane.number], open.count, open.is_local, open.features);
@@ -111,13 +114,17 @@ void RangeService::advance(Lane& lane, uint64_t now_ns) {
   job.advance();
   // A local request waits only for an object that is being moved in memory, or is in the fallback
   // file.
-  if (job.is_done() || (now_ns >= open.deadline_ns && !open.is_local)) {
-    return end(lane, session::Outcome::kOk);
+  const uint64_t ends_ns = open.is_local ? kForeverNs : open.deadline_ns;
+  if (job.is_done() || now_ns >= ends_ns) return end(lane, session::Outcome::kOk);
+  const bool has_progress = job.take_progress();
+  if (has_progress || now_ns >= lane.stalls_at_ns) {
+    lane.stalls_at_ns = now_ns + kStallNs;
+    if (!has_progress) job.give_up_waiting();
   }
-  if (job.take_progress()) lane.stalls_at_ns = now_ns + kStallNs;
-  if (now_ns < lane.stalls_at_ns) return;
-  lane.stalls_at_ns = now_ns + kStallNs;
-  job.give_up_waiting();
+  timer.fire_by(job.has_work() || job.is_done() ? 0 : std::min(ends_ns, lane.stalls_at_ns));
+  if (!job.is_throttled()) return;
+  timer.fire_by(sources_->next_turn_ns());
+  timer.watch();  // the limit may be raised meanwhile
 }
 
 void RangeService::end(Lane& lane, session::Outcome outcome) {
@@ -148,33 +155,9 @@ void RangeService::drop_request(Lane& lane) {
   lane.open.reset();
 }
 
-uint64_t RangeService::next_event_ns() const {
-  constexpr uint64_t kLimitCheckNs = 50'000'000;  // the bandwidth limit may be raised meanwhile
-  uint64_t next_ns = kForeverNs;
-  for (const Lane* const lane : busy_) {
-    const RangeJob& job = lane->job;
-    if (lane->open && lane->open->outcome) {
-      if (!job.is_reading()) return 0;
-      continue;
-    }
-    if (lane->open && lane->open->is_begun) {
-      if (job.has_work() || job.is_done()) return 0;
-      next_ns = std::min(next_ns, lane->stalls_at_ns);
-      if (job.is_throttled())
-        next_ns = std::min({next_ns, sources_->next_turn_ns(), sources_->now_ns + kLimitCheckNs});
-    } else if (!job.is_reading()) {
-      return 0;
-    }
-    if (lane->open && !(lane->open->is_begun && lane->open->is_local)) {
-      next_ns = std::min(next_ns, lane->open->deadline_ns);
-    }
-  }
-  return next_ns;
-}
-
 // For a completion, after which the job has work.
 RangeJob& RangeService::job_of(ReadCookie cookie) {
-  timer_.wake();
+  sources_->timer.wake();
   return lanes_[static_cast<uint32_t>(cookie) / kLaneRangesMax]->job;
 }
 

@@ -30,12 +30,8 @@ class RangeService : public RangeRequests, private ReadCompletions {
   static constexpr uint64_t kStallNs = 10'000'000'000;
 
   // `parts` is called at the first request.
-  RangeService(Answers& answers, const BufferTable& buffers, TimerQueue& timers,
-               std::function<ClusterParts()> parts)
-      : answers_(answers),
-        buffers_(buffers),
-        parts_(std::move(parts)),
-        timer_(timers, [this](uint64_t now_ns) { advance(now_ns); }) {}
+  RangeService(Answers& answers, const BufferTable& buffers, std::function<ClusterParts()> parts)
+      : answers_(answers), buffers_(buffers), parts_(std::move(parts)) {}
 
   // Before the first request.
   void attach(RemoteObjects& cluster);
@@ -81,7 +77,6 @@ class RangeService : public RangeRequests, private ReadCompletions {
   void end(Lane& lane, session::Outcome outcome);
   void answer(Lane& lane, session::Outcome outcome);
   static void drop_request(Lane& lane);
-  uint64_t next_event_ns() const;
 
   // ReadCompletions.
   ReadCompletions& completions() { return *this; }
@@ -93,7 +88,6 @@ class RangeService : public RangeRequests, private ReadCompletions {
   Answers& answers_;
   const BufferTable& buffers_;
   const std::function<ClusterParts()> parts_;
-  Timer timer_;
   RemoteObjects* cluster_ = nullptr;
   std::unique_ptr<RangeSources> sources_;
   std::vector<std::unique_ptr<Lane>> lanes_;  // by the number in their cookies

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/ranges/range_task.hh -- the read of one byte range: which copy to try, and when its bytes
-// count. Pure.
+// node/ranges/range_task.hh -- one attempt to read a byte range, and its verdict. Pure.
 //
 //   a copy in memory, a small record    Reading -> (Checking, if the read proved nothing) -> Done
 //   a large record                      Opening -> Reading -> Checking -> Done
@@ -12,6 +11,7 @@
 #include <cstdint>
 
 #include "client/session/range_lane.hh"
+#include "fabric/pull/copy_read.hh"
 #include "fabric/read_transport.hh"
 
 namespace obj {
@@ -25,9 +25,13 @@ class RangeTask {
   void begin(const session::RangeRequest& request);
 
   // False, and the verdict is final: the range is outside the object or empty, so nothing is read.
-  bool set_put(uint64_t data_bytes, uint32_t metadata_bytes, uint32_t origin, Version version);
-  // REQUIRES: set_put() has returned true for the put of this copy.
-  Next use(SourceNode node, uint32_t slot, uint64_t generation, uint64_t offset);
+  bool set_put(const ObjectShape& shape);
+  // REQUIRES, for both: set_put() has returned true for the put of this copy.
+  Next use(const Source& source);
+  // A record in storage that this node reaches, or an object in its fallback file.
+  Next use_own_record() {
+    return use({.node = {}, .slot = kRecordSlot, .generation = shape_.origin});
+  }
 
   Next on_read_done(const Result<ReadProof>& result);
   Next on_check_done(const Result<SlotSighting>& result);
@@ -35,22 +39,22 @@ class RangeTask {
   void note_failure(session::RangeVerdict why);
 
   ReadOrder order(ReadCookie cookie, std::byte* destination) const;
-  const RemoteCopy& copy() const { return copy_; }
+  const ObjectId& id() const { return id_; }
+  const Source& source() const { return read_.source; }
   const session::RangeRequest& request() const { return request_; }
   session::RangeResult& result() { return result_; }
   bool has_failed() const { return has_failed_; }
 
  private:
-  bool needs_pass() const;
-  Next fail(const Error& error);
+  Next fail(ReadFault fault);
   Next succeed();
   void set_verdict(session::RangeVerdict verdict);
 
   session::RangeRequest request_{};
   session::RangeResult result_{};
-  RemoteCopy copy_;
-  uint32_t metadata_bytes_ = 0;
-  bool has_bytes_ = false;  // from the current source, not verified yet
+  ObjectId id_;
+  ObjectShape shape_;
+  CopyRead read_;
   bool has_failed_ = false;
 };
 

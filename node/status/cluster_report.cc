@@ -221,7 +221,7 @@ std::string incarnation_text(uint64_t incarnation) {
 
 std::string transfers_report(Cluster* cluster, uint64_t now_ns) {
   if (cluster == nullptr) return alone();
-  PullManager& pulls = cluster->objects().pulls();
+  PullManager& pulls = cluster->objects().driver().manager();
   Json list = Json::array();
   for (const TransferDescription& transfer : pulls.transfers(now_ns)) {
     list.push_back(json_of(transfer));

@@ -504,7 +504,7 @@ TEST_F(WholeClusterTest, what_clients_view_is_looked_at_only_while_a_call_lacks_
   put(1, 7, 40'000);
   put(3, 9, 40'000);
   WholeNode& reader = cluster_.node(2);
-  reader.objects.pulls().set_pull_bandwidth(1000, 0);
+  reader.objects.driver().manager().set_pull_bandwidth(1000, 0);
   const uint32_t slow = get(2, 7);
   const auto looks_in_a_while = [&] {
     const uint64_t before = reader.store.counters().pin_scans;
@@ -773,7 +773,7 @@ TEST_F(WholeClusterTest, a_get_cancelled_as_it_asks_for_memory_again_ends) {
   put(1, 7, 500);
   cluster_.node(2).ask(op::Create{whole_id(7), 500, 0, 0});
   const uint32_t tag = get(2, 7);
-  PullManager& pulls = cluster_.node(2).objects.pulls();
+  const PullManager& pulls = cluster_.node(2).objects.pulls();
   ASSERT_TRUE(cluster_.run_until([&] { return pulls.running_pulls() > 0; }));
   cluster_.step();
   ASSERT_TRUE(cluster_.run_until(

@@ -121,11 +121,11 @@ TEST_P(Paths, nothing_is_remembered_of_a_dead_node) {
   const uint32_t holder = preferred_holder();
   cut(holder);
   ASSERT_EQ(count_slow_reads(12, 20'000), 1U);
-  ASSERT_FALSE(reader().objects.pulls().failed_paths().empty());
+  ASSERT_FALSE(reader().objects.driver().peers().failed_paths().empty());
   cluster_.kill_node(holder);
   cluster_.run_ms(FailedPaths::kLongestProbeNs / kMs);
   EXPECT_EQ(count_slow_reads(2, 20'000), 0U);
-  EXPECT_TRUE(reader().objects.pulls().failed_paths().empty());
+  EXPECT_TRUE(reader().objects.driver().peers().failed_paths().empty());
 }
 
 INSTANTIATE_TEST_SUITE_P(Calls, Paths,

@@ -557,6 +557,17 @@ TEST_F(LimitedRanges, a_wait_for_tokens_is_no_stall_and_ends_with_the_limit) {
   EXPECT_EQ(verdict(), RangeVerdict::kOk);
 }
 
+TEST_F(LimitedRanges, a_range_goes_on_as_soon_as_the_limit_is_lifted) {
+  pulls().set_pull_bandwidth(1000, cluster.now_ns());
+  EXPECT_EQ(status_of({1, 0, 2 * kMiB}, 100), OBJ_ETIMEOUT);
+  const uint32_t tag = ask(1, 1000, -1);
+  cluster.run_ms(60);
+  ASSERT_EQ(reader().answer(tag), nullptr);
+  pulls().set_pull_bandwidth(0, cluster.now_ns());
+  cluster.step();
+  EXPECT_EQ(reader().ranges.remote_reads_in_flight(), 1U);
+}
+
 TEST_F(LimitedRanges, ranges_and_a_get_share_the_limit) {
   put(kHolder, 2, 16 * kMiB);
   ASSERT_TRUE(cluster.settle());

@@ -414,7 +414,8 @@ TEST_F(Replicas, an_object_that_expires_during_its_repair_leaves_no_copy) {
   attributes.ttl_ms = 2 * kLossMs;
   ASSERT_EQ(put(1, 1, attributes), Outcome::kOk);
   cluster.start_node(2, {.pull = {.object_chunk_size = 64}, .clock_skew_ns = -1'000'000'000});
-  node(2).objects.pulls().set_pull_bandwidth(PullClass::kPrefetch, 100, cluster.now_ns());
+  node(2).objects.driver().manager().set_pull_bandwidth(PullClass::kPrefetch, 100,
+                                                        cluster.now_ns());
   ASSERT_TRUE(cluster.run_until([&] { return node(2).store.ledger().unsealed.objects == 1; }));
   cluster.run_ms(3 * kLossMs);
   EXPECT_TRUE(is_nowhere(1));

@@ -3,6 +3,7 @@ gtest_programs += {
   'folder': 'fabric/pull',
   'tests': [
     'chunk_map',
+    'copy_read',
     'deficit_ring',
     'pull',
     'pull_failure',

@@ -18,14 +18,5 @@ TEST(PullFailure, names_the_node_and_the_cause) {
   EXPECT_THAT(text, HasSubstr("disconnected"));
 }
 
-TEST(PullFailure, names_the_capacity_when_something_can_never_fit) {
-  const PullFailure failure{.error = {ErrorCode::kTooLarge, 0, ""},
-                            .object = {},
-                            .need_bytes = 5000,
-                            .capacity_bytes = 4096};
-  EXPECT_THAT(to_text(failure), HasSubstr("5000"));
-  EXPECT_THAT(to_text(failure), HasSubstr("4096"));
-}
-
 }  // namespace
 }  // namespace obj

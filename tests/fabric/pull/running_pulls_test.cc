@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <set>
+#include <vector>
 
 namespace obj::running_pulls_test {
 namespace {
@@ -19,7 +20,8 @@ WantedObject object_of_one_chunk() {
 
 TEST(RunningPulls, a_key_is_not_given_to_the_next_pull_in_its_slot) {
   WantedObject object = object_of_one_chunk();
-  RunningPulls pulls;
+  TimerQueue timers;
+  RunningPulls pulls(timers, nullptr);
   std::set<PullKey> keys;
   for (int i = 0; i < 1000; i++) {
     RunningPull& running = pulls.add(object);
@@ -37,19 +39,23 @@ TEST(RunningPulls, gives_a_pull_when_its_deadline_comes_and_not_before) {
   PullOptions options;
   options.retry_least_ms = options.retry_most_ms = 100;
   WantedObject object = object_of_one_chunk();
-  RunningPulls pulls;
+  TimerQueue timers;
+  std::vector<RunningPull*> due;
+  RunningPulls pulls(timers, [&](RunningPull& each, uint64_t) { due.push_back(&each); });
   RunningPull& running = pulls.add(object);
   running.pull = std::make_unique<Pull>(object.id, running.shape, options, 1);
   Pull::Actions actions;
   // It asks for a restore again after a backoff of 50 to 100 ms.
   running.pull->on_sources({}, SourceNode{1, 1}, 0, actions);
-  pulls.arm(running);
-  EXPECT_EQ(pulls.next_due(49 * kMs), nullptr);
-  EXPECT_LE(pulls.next_deadline_ns(), 100 * kMs);
-  EXPECT_EQ(pulls.next_due(100 * kMs), &running);
-  EXPECT_EQ(pulls.next_due(100 * kMs), nullptr);
+  running.timer.fire_by(running.pull->next_deadline_ns());
+  timers.run(49 * kMs);
+  EXPECT_TRUE(due.empty());
+  timers.run(100 * kMs);
+  timers.run(100 * kMs);
+  EXPECT_EQ(due, std::vector{&running});
+  running.timer.fire_by(200 * kMs);
   pulls.remove(running);
-  EXPECT_EQ(pulls.next_deadline_ns(), kForeverNs);
+  EXPECT_EQ(timers.next_ns(), kForeverNs) << "the slot's next pull must not inherit the timer";
 }
 
 }  // namespace

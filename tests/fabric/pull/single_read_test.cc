@@ -130,6 +130,18 @@ TEST(SingleRead, readers_spread_over_the_holders) {
   for (const uint32_t node : {5U, 6U, 7U}) EXPECT_GE(reads_at[node], 8);
 }
 
+TEST(SingleRead, stays_one_beside_an_avoided_holder) {
+  ManualDriver driver;
+  const ObjectRecord record = held_by({5, 6}, 100);
+  driver.manager.failed_paths().on_failed(record.sources[0].node, driver.now_ns);
+  get_held(driver, numbers(20), record);
+  ASSERT_EQ(driver.reads.size(), 20U);
+  for (const PostRead& read : driver.reads) {
+    EXPECT_EQ(read.source.node.node, 6U);
+    EXPECT_TRUE(driver.manager.is_single_read(*driver.manager.find_wanted(read.id)));
+  }
+}
+
 TEST(SingleRead, a_standby_is_left_to_the_rules_of_a_pull) {
   ManualDriver driver;
   ObjectRecord record = held_by({5}, 100);
