@@ -20,6 +20,7 @@
 #include "base/mapping.hh"
 #include "base/memory_file.hh"
 #include "base/packet.hh"
+#include "client/api/buffer_calls.hh"
 #include "client/api/c_boundary.hh"
 #include "client/session/hello.hh"
 
@@ -103,17 +104,31 @@ OrStatus<uint32_t> send_file(Client& client, const CallerFile& file, uint32_t fl
                               std::strerror(sent.error().system_errno)));
 }
 
-// `allocated` is the mapping of obj_alloc(), or empty.
-Status register_file(Client& client, const CallerFile& file, Mapping allocated) {
-  const auto reserved = client.buffers().reserve(file.memory, file.extent.size_bytes);
+// Takes the mapping and the file of `buffer` if it succeeds.
+Status register_buffer(Client& client, RegisteredBuffers::Buffer& buffer) {
+  const auto reserved = client.buffers().reserve(buffer.memory, buffer.size_bytes);
   if (!reserved) return reserved.error();
-  const auto number = send_file(client, file, allocated.bytes().empty() ? 0 : session::kSealBuffer);
+  const CallerFile file{buffer.file.get(), {buffer.file_offset, buffer.size_bytes}, buffer.memory};
+  const auto number =
+      send_file(client, file, buffer.allocated.bytes().empty() ? 0 : session::kSealBuffer);
   if (!number) {
-    client.buffers().cancel(file.memory);
+    client.buffers().cancel(buffer.memory);
     return number.error();
   }
-  client.buffers().confirm(file.memory, *number, std::move(allocated));
+  client.buffers().confirm({buffer.size_bytes, *number, std::move(buffer.allocated),
+                            std::move(buffer.file), buffer.file_offset, buffer.memory});
   return OBJ_OK;
+}
+
+// `allocated` is the mapping of obj_alloc(), or empty.
+Status register_file(Client& client, const CallerFile& file, Mapping allocated) {
+  RegisteredBuffers::Buffer buffer{.size_bytes = file.extent.size_bytes,
+                                   .allocated = std::move(allocated),
+                                   .file = UniqueFd(::fcntl(file.fd, F_DUPFD_CLOEXEC, 0)),
+                                   .file_offset = file.extent.offset,
+                                   .memory = file.memory};
+  if (buffer.file.get() >= 0) return register_buffer(client, buffer);
+  return fail(OBJ_ESYSTEM, "a registered buffer needs a file descriptor: %s", std::strerror(errno));
 }
 
 // With any other mapping, reads would succeed and the caller would not see their bytes. Without
@@ -190,26 +205,38 @@ Status allocate_buffer(Client& client, uint64_t size_bytes, void*& memory) {
   return status;
 }
 
-Status unregister_buffer(Client& client, const void* memory, bool is_allocated) {
-  const auto buffer = client.buffers().take(memory, is_allocated);
-  if (!buffer) return buffer.error();
+Status unregister_buffer(Client& client, const RegisteredBuffers::Buffer& buffer) {
   const auto socket = client.status_channel().subscribe(
-      session::query_with(StatusTopic::kUnregisterBuffer, buffer->number));
-  const auto done = socket ? await_buffer_reply(client, *socket, buffer->size_bytes)
+      session::query_with(StatusTopic::kUnregisterBuffer, buffer.number));
+  const auto done = socket ? await_buffer_reply(client, *socket, buffer.size_bytes)
                            : std::unexpected(socket.error());
   return done || done.error() == OBJ_EDISCONNECTED ? OBJ_OK : done.error();
 }
 
 int unregister_in_any(obj_client* client, const void* memory, bool is_allocated) {
   if (!client->liveness().is_own()) return client->why_unusable();
-  Client* const owner =
+  auto no_reconnect = client->sessions.hold();
+  Client* const found =
       client->sessions.find([&](Client& each) { return each.buffers().has(memory); });
-  return with_dead_or_alive(owner != nullptr ? *owner : *client, [&](Client& session) -> int {
-    return unregister_buffer(session, memory, is_allocated);
-  });
+  Client& owner = found != nullptr ? *found : *client;
+  const auto buffer = owner.buffers().take(memory, is_allocated);
+  no_reconnect.unlock();
+  if (!buffer) return buffer.error();
+  return with_dead_or_alive(
+      owner, [&](Client& session) -> int { return unregister_buffer(session, *buffer); });
 }
 
 }  // namespace
+
+void register_again(Client& ended, Client& fresh) {
+  if (!fresh.has(session::kFeatureBuffers)) return;
+  for (const auto& buffer : ended.buffers().all()) {
+    const Status status = register_buffer(fresh, *buffer);
+    if (status == OBJ_OK) ended.buffers().cancel(buffer->memory);
+    if (status == OBJ_ETIMEOUT || status == OBJ_EDISCONNECTED) return;
+  }
+}
+
 }  // namespace obj::client
 
 using obj::client::any_null;

@@ -72,19 +72,20 @@ Status open_scope(Client& client, const char* name, const obj_scope_options* opt
   order.options = std::as_bytes(std::span(*text)).data();
   order.scope_bytes = static_cast<uint16_t>(text->size());
   order.scope.name_bytes = order.scope_bytes;
+  client.open_scopes()->add(scope_id_of(*text));
   return run_scope_order(client, order);
 }
 
-Status close_or_end_scope(Client& client, Order::Kind kind, const char* call, const char* name) {
+OrStatus<ScopeId> named_scope(const char* call, const char* name) {
+  if (const auto id = parse_scope_id(name)) return *id;
+  OBJ_TRY(const std::string_view text, checked_scope_name(call, name));
+  return scope_id_of(text);
+}
+
+int close_or_end_scope(obj_client* client, Order::Kind kind, ScopeId scope) {
   Order order{kind};
-  if (const auto id = parse_scope_id(name)) {
-    order.scope.id = *id;
-  } else {
-    const auto text = checked_scope_name(call, name);
-    if (!text) return text.error();
-    order.scope.id = scope_id_of(*text);
-  }
-  return run_scope_order(client, order);
+  order.scope.id = scope;
+  return with(client, [&](Client& session) { return run_scope_order(session, order); });
 }
 
 }  // namespace
@@ -99,15 +100,17 @@ int obj_scope_open(obj_client* client, const char* name, const obj_scope_options
 int obj_scope_close(obj_client* client, const char* name) {
   using namespace obj::client;
   if (any_null(client, name)) return null_argument("obj_scope_close");
-  return with(client, [&](Client& session) {
-    return close_or_end_scope(session, Order::Kind::kCloseScope, "obj_scope_close", name);
-  });
+  if (!client->liveness().is_own()) return client->why_unusable();
+  const auto id = named_scope("obj_scope_close", name);
+  if (!id) return id.error();
+  // Also if there is no daemon now.
+  client->open_scopes()->remove(*id);
+  return close_or_end_scope(client, Order::Kind::kCloseScope, *id);
 }
 
 int obj_scope_end(obj_client* client, const char* name) {
   using namespace obj::client;
   if (any_null(client, name)) return null_argument("obj_scope_end");
-  return with(client, [&](Client& session) {
-    return close_or_end_scope(session, Order::Kind::kEndScope, "obj_scope_end", name);
-  });
+  const auto id = named_scope("obj_scope_end", name);
+  return id ? close_or_end_scope(client, Order::Kind::kEndScope, *id) : id.error();
 }

@@ -68,7 +68,8 @@ OrStatus<SessionLink> Client::connect(const OpenRequest& request) {
   return SessionLink::establish(std::move(*greeting), request.read_only);
 }
 
-Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request)
+Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request,
+               std::shared_ptr<OpenScopes> open_scopes)
     : liveness_(epoch),
       link_(std::move(link)),
       is_read_only_(request.read_only),
@@ -89,7 +90,9 @@ Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request)
       progress_(exchange_, reader_, writer_, liveness_,
                 DaemonLine(link_.socket.get(), link_.bell_to_client.get()),
                 {request.spin_ns, request.grace_ns}),
-      status_channel_(link_.socket.get(), request.grace_ns) {
+      status_channel_(link_.socket.get(), request.grace_ns),
+      open_scopes_(open_scopes ? std::move(open_scopes)
+                               : std::make_shared<OpenScopes>(link_.name, link_.socket_path)) {
   if (!request.prefault) return;
   // Views and puts have mappings of their own, and page tables with them.
   ::madvise(link_.arena.bytes().data(), arena_bytes(), MADV_POPULATE_READ);
@@ -147,6 +150,7 @@ void Client::leave_in_child() {
   link_.control = Mapping();
   fallback_.leave_in_child();
   progress_.leave_in_child();
+  open_scopes_->leave_in_child();
   // The segment is not mapped here (MADV_DONTFORK), and its addresses may be another mapping's by
   // now.
 }

@@ -11,6 +11,7 @@
 
 #include <obj/obj.h>
 
+#include "client/api/open_scopes.hh"
 #include "client/api/range_lanes.hh"
 #include "client/api/seal_terms.hh"
 #include "client/api/session_chain.hh"
@@ -42,7 +43,9 @@ class Client {
   static OrStatus<std::unique_ptr<obj_client>> open(const OpenRequest& request);
   // The same for a session alone.
   static OrStatus<SessionLink> connect(const OpenRequest& request);
-  Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request);
+  // `open_scopes` is null for a client's first session.
+  Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request,
+         std::shared_ptr<OpenScopes> open_scopes = nullptr);
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
@@ -65,7 +68,7 @@ class Client {
   // Of the buffers of obj_create() that the user holds.
   void count_buffers(int64_t change) { open_buffers_.fetch_add(change, std::memory_order_relaxed); }
   const session::ClientName& name() const { return link_.name; }
-  const std::string& socket_path() const { return link_.socket_path; }
+  const std::shared_ptr<OpenScopes>& open_scopes() const { return open_scopes_; }
 
   LocalReader& reader() { return reader_; }
   const LocalReader& reader() const { return reader_; }
@@ -111,6 +114,7 @@ class Client {
   Progress progress_;
   StatusChannel status_channel_;
   SealTerms seal_terms_;
+  const std::shared_ptr<OpenScopes> open_scopes_;
 
   std::atomic<int64_t> open_buffers_ = 0;
   std::mutex let_go_mutex_;

@@ -148,7 +148,9 @@ OrStatus<EncodedOptions> encode_options(const Client& client, const obj_put_opti
   EncodedOptions encoded{.id = *id,
                          .terms = terms_of_put(*known),
                          .always_replaces = (known->flags & kReplacingFlags) == OBJ_PUT_REPLACE};
-  encode_attributes(attributes_of_put(*known, *scope), encoded.block);
+  const AttributesRef attributes = attributes_of_put(*known, *scope);
+  if (!scope->empty()) client.open_scopes()->add(attributes->scope);
+  encode_attributes(attributes, encoded.block);
   encoded.attributes_bytes = static_cast<uint16_t>(encoded.block.size());
   encoded.block.raw(std::as_bytes(std::span(*scope)));
   return encoded;

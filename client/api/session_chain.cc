@@ -2,29 +2,20 @@
 #include "client/api/session_chain.hh"
 
 #include <sys/epoll.h>
-#include <sys/un.h>
 
 #include <cerrno>
 #include <cstring>
-#include <filesystem>
 #include <mutex>
 #include <new>
 #include <string>
-#include <system_error>
 #include <utility>
 
 #include "base/clock.hh"
+#include "client/api/buffer_calls.hh"
 #include "client/api/client.hh"
 
 namespace obj::client {
 namespace {
-
-// The program may change its directory before it reconnects.
-std::string lasting_path(const std::string& path) {
-  std::error_code error;
-  std::string absolute = std::filesystem::absolute(path, error);
-  return error || absolute.size() >= sizeof(sockaddr_un::sun_path) ? path : absolute;
-}
 
 // With the cause that the last failure has left.
 std::unexpected<Status> still_gone() {
@@ -38,7 +29,7 @@ std::unexpected<Status> still_gone() {
 // It returns to the same socket, also if the search would find another daemon meanwhile.
 SessionChain::SessionChain(Client& first, OpenRequest request)
     : request_(std::move(request)), first_{&first, nullptr} {
-  request_.socket_path = lasting_path(first.socket_path());
+  request_.socket_path = first.open_scopes()->socket_path();
   request_.machine_socket_path.clear();
 }
 
@@ -58,6 +49,12 @@ Client& SessionChain::owner_of(uint32_t serial) const {
 }
 
 uint64_t SessionChain::lock_deadline_ns() const { return monotonic_ns() + request_.grace_ns; }
+
+std::unique_lock<TimedMutex> SessionChain::hold() {
+  while (!mutex_.try_lock_until(lock_deadline_ns())) {
+  }
+  return {mutex_, std::adopt_lock};
+}
 
 OrStatus<Client*> SessionChain::recover() {
   if (!latest().liveness().is_own()) return std::unexpected(latest().why_unusable());
@@ -85,7 +82,8 @@ OrStatus<Client*> SessionChain::reconnect(Client& ended) {
   ended.let_go();
   auto link = Client::connect(request_);
   if (!link) return still_gone();
-  auto fresh = std::make_unique<Client>(ended.liveness().epoch(), std::move(*link), request_);
+  auto fresh = std::make_unique<Client>(ended.liveness().epoch(), std::move(*link), request_,
+                                        ended.open_scopes());
   if (fresh->has(session::kFeatureResume)) {
     const auto query = session::query_with(session::StatusTopic::kResume, first_.session->name());
     if (!fresh->status_channel().subscribe(query)) return still_gone();
@@ -94,7 +92,13 @@ OrStatus<Client*> SessionChain::reconnect(Client& ended) {
   auto newest = std::make_unique<Link>(Link{fresh.get(), newest_.load()});
   ended.progress().supersede();
   newest_.store(newest.release(), std::memory_order_release);
-  return fresh.release();
+  // After that, so that no buffer ends with a session that was never used.
+  Client* const current = fresh.release();
+  find([current](Client& each) {
+    if (&each != current) register_again(each, *current);
+    return false;
+  });
+  return current;
 }
 
 OrStatus<void> SessionChain::relay_completions(Client& later) const {
@@ -110,9 +114,7 @@ OrStatus<void> SessionChain::relay_completions(Client& later) const {
 
 OrStatus<int> SessionChain::completion_fd() {
   if (const int known = completion_fd_; known >= 0) return known;
-  while (!mutex_.try_lock_until(lock_deadline_ns())) {
-  }
-  const std::lock_guard lock(mutex_, std::adopt_lock);
+  const auto lock = hold();
   OBJ_TRY(const int fd, first_.session->progress().completion_fd());
   const auto fails = [&](Client& each) {
     return &each != first_.session && !relay_completions(each);

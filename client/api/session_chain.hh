@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 
 #include "client/connect/open_request.hh"
 #include "client/connect/timed_mutex.hh"
@@ -45,6 +46,9 @@ class SessionChain {
 
   // The first session's, which is also readable for the later ones. OBJ_ESYSTEM.
   OrStatus<int> completion_fd();
+
+  // No thread reconnects while the result lives.
+  [[nodiscard]] std::unique_lock<TimedMutex> hold();
 
  private:
   struct Link {

@@ -36,11 +36,19 @@ OrStatus<void> RegisteredBuffers::reserve(const void* address, uint64_t size_byt
   return {};
 }
 
-void RegisteredBuffers::confirm(const void* address, uint32_t number, Mapping allocated) {
+void RegisteredBuffers::confirm(Buffer&& buffer) {
   const std::lock_guard lock(mutex_);
-  Buffer& buffer = *buffers_.at(reinterpret_cast<uintptr_t>(address));
-  buffer.number = number;
-  buffer.allocated = std::move(allocated);
+  Buffer& reserved = *buffers_.at(reinterpret_cast<uintptr_t>(buffer.memory));
+  reserved = std::move(buffer);
+}
+
+std::vector<std::shared_ptr<RegisteredBuffers::Buffer>> RegisteredBuffers::all() {
+  std::vector<std::shared_ptr<Buffer>> found;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [start, buffer] : buffers_) {
+    if (buffer->number != 0) found.push_back(buffer);
+  }
+  return found;
 }
 
 void RegisteredBuffers::cancel(const void* address) {

@@ -11,8 +11,10 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <vector>
 
 #include "base/mapping.hh"
+#include "base/unique_fd.hh"
 #include "client/last_error.hh"
 
 namespace obj::client {
@@ -31,6 +33,9 @@ class RegisteredBuffers {
     uint64_t size_bytes = 0;
     uint32_t number = 0;  // 0 until objd has registered it
     Mapping allocated{};  // empty if the memory is the caller's own
+    UniqueFd file{-1};    // for the daemon after a crash
+    uint64_t file_offset = 0;
+    void* memory = nullptr;
   };
 
   // Nothing unless all of the bytes lie in one buffer.
@@ -42,8 +47,8 @@ class RegisteredBuffers {
 
   // Claims the addresses for a registration. OBJ_EINVAL if they overlap another buffer.
   OrStatus<void> reserve(const void* address, uint64_t size_bytes);
-  // Each ends a reservation.
-  void confirm(const void* address, uint32_t number, Mapping allocated);
+  // Each ends a reservation. cancel() also removes a buffer that is in use.
+  void confirm(Buffer&& buffer);
   void cancel(const void* address);
 
   // Whether a buffer starts there.
@@ -54,6 +59,8 @@ class RegisteredBuffers {
   // Removes the buffer that starts there. OBJ_EINVAL if there is none of that kind, or it is in
   // use.
   OrStatus<Buffer> take(const void* address, bool is_allocated);
+  // Those that objd has registered.
+  std::vector<std::shared_ptr<Buffer>> all();
 
  private:
   std::optional<BufferUse> find(const void* address, size_t size_bytes);

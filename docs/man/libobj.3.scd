@@ -119,9 +119,10 @@ first one that finds a daemon reconnects. If that daemon is still starting, the 
 - Views stay readable until they are released.
 - Requests that had not completed, and the seals of earlier buffers, end with OBJ_EDISCONNECTED. A put or delete among
   them may have happened.
-- The client stays a member of its scopes while its process lives, also before it has reconnected.
+- The client stays a member of its scopes until it closes them or is closed, also while no daemon runs.
 - The completion descriptor stays the same. Subscriptions to losses end.
-- Registered buffers remain valid destinations, but reads are copied into them until they are registered again.
+- Registered buffers are registered with the new daemon, for which each keeps a file descriptor. If it refuses one, reads
+  are copied into that buffer.
 
 A client keeps the old daemon's memory until a call has noticed its end, and no view or buffer points into it.
 

@@ -186,6 +186,26 @@ TEST_F(Restarts, after_a_crash_the_completion_descriptor_goes_on) {
   EXPECT_THAT(completion.status, Gives(OBJ_OK));
 }
 
+TEST_F(Restarts, after_a_crash_buffers_are_registered_again) {
+  void* memory = nullptr;
+  ASSERT_THAT(obj_alloc(client_.get(), kMiB, &memory), Gives(OBJ_OK));
+  for (uint32_t round = 1; round <= 2; round++) {
+    crash();
+    const std::string data = pattern(kMiB, round);
+    ASSERT_THAT(put(client_, id_, data), Gives(OBJ_OK));
+    EXPECT_EQ(status_of(client_)["buffers"]["bytes"], kMiB);
+    obj_range range{};
+    range.id = id_;
+    range.size_bytes = kMiB;
+    range.buffer = memory;
+    ASSERT_THAT(obj_read_ranges(client_.get(), &range, 1, kPatienceMs, 0), Gives(OBJ_OK));
+    EXPECT_EQ(std::memcmp(memory, data.data(), kMiB), 0);
+  }
+  EXPECT_THAT(obj_free(client_.get(), memory), Gives(OBJ_OK));
+  EXPECT_EQ(status_of(client_)["buffers"]["bytes"], 0);
+  EXPECT_THAT(obj_free(client_.get(), memory), Gives(OBJ_EINVAL));
+}
+
 TEST_F(Restarts, after_a_crash_the_last_view_or_buffer_lets_go_of_the_arena) {
   ASSERT_THAT(put(client_, id_, "bytes"), Gives(OBJ_OK));
   obj_view view{};
