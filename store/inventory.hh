@@ -180,6 +180,7 @@ class Inventory {
   void move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin);
 
   // Taking over the objects of a predecessor: see store/succession.hh.
+  void populate_entries(uint32_t count) const { entries_.populate(count); }
   void begin_adoption(uint32_t slots_used, uint64_t free_generation);
   // As add(), with this slot, generation and offset. False: that place is not to be had.
   bool adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bool is_kept);

@@ -18,4 +18,12 @@ EntryArray::EntryArray(uint32_t slot_count)
   ::madvise(cells_.get(), std::min(size_bytes, static_cast<size_t>(kAlign)), MADV_POPULATE_WRITE);
 }
 
+// Each call holds the process's address space, hence the slices.
+void EntryArray::populate(uint32_t count) const {
+  constexpr size_t kSliceCells = static_cast<size_t>(kAlign) / sizeof(Cell);
+  for (size_t first = 0; first + kSliceCells <= count; first += kSliceCells) {
+    ::madvise(cells_.get() + first, kSliceCells * sizeof(Cell), MADV_POPULATE_WRITE);
+  }
+}
+
 }  // namespace obj

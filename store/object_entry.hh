@@ -87,6 +87,8 @@ class EntryArray {
     return static_cast<uint32_t>(reinterpret_cast<const Cell*>(&entry) - cells_.get());
   }
 
+  // Gives the first entries their pages. Any thread may call it, also while they are in use.
+  void populate(uint32_t count) const;
   // A hint to the CPU. REQUIRES: slot < slot_count.
   void prefetch(uint32_t slot) const { __builtin_prefetch(cells_.get() + slot, 1); }
 

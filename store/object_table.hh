@@ -180,6 +180,7 @@ class ObjectTable {
 
   // Hints to the CPU, for callers that go over many slots. REQUIRES: slot < slot_count().
   void prefetch_slot(uint32_t slot) const { __builtin_prefetch(&slots_[slot], 1); }
+  void prefetch_chain(const ObjectId& id) const { __builtin_prefetch(&heads_[bucket_of(id)], 1); }
   void prefetch_chain(uint32_t slot) const { __builtin_prefetch(&heads_[bucket_of(slot)], 1); }
 
   // Aborts if chains, states and the free list contradict one another. O(slots).

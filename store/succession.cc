@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <string>
+#include <system_error>
 
 #include "store/shared/slot.hh"
 
@@ -67,6 +68,12 @@ SavedStore save_objects(Inventory& inventory, const OwnerPins& owner_pins,
 Adoption::Adoption(Inventory& inventory, OwnerPins& owner_pins,
                    std::map<ObjectId, uint32_t>& withheld, const SavedStore& saved)
     : inventory_(inventory), owner_pins_(owner_pins), withheld_(withheld), saved_(saved) {
+  // Clearing the entries' pages is a large part of the work, and another CPU can do it.
+  try {
+    populator_ =
+        std::jthread([&inventory, count = saved.slots_used] { inventory.populate_entries(count); });
+  } catch (const std::system_error&) {  // NOLINT(bugprone-empty-catch): it only takes longer
+  }
   inventory_.begin_adoption(saved.slots_used, saved.free_generation);
   to_seal_.reserve(saved.slots_used);
 }

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -28,6 +29,8 @@ class Adoption {
   Adoption(Inventory& inventory, OwnerPins& owner_pins, std::map<ObjectId, uint32_t>& withheld,
            const SavedStore& saved);
 
+  // A hint that add() follows soon. The index is the one place that it touches at random.
+  void expect(const SavedObject& object) const { inventory_.table().prefetch_chain(object.id); }
   // In the order of save_objects(). False: its slot or place is impossible, or taken.
   [[nodiscard]] bool add(const SavedObject& object);
   // Seals the objects, from the coldest to the warmest. Their ages count back from `saved_ns`.
@@ -39,6 +42,7 @@ class Adoption {
   std::map<ObjectId, uint32_t>& withheld_;
   const SavedStore saved_;
   std::vector<std::pair<uint64_t, uint32_t>> to_seal_;  // age and slot
+  std::jthread populator_;
 };
 
 }  // namespace obj
