@@ -14,6 +14,9 @@
 
 namespace obj::directory::deletes {
 
+// In a refusal: a node that is away may have the object, and the leader does not know whose it is.
+inline constexpr UserId kUnknownOwner = kNoUser - 1;
+
 // A node sends no more requests before it has answers.
 inline constexpr size_t kRequestsMax = 16'384;
 

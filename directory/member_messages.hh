@@ -71,6 +71,14 @@ struct Goodbye {
   static auto fields(auto& m) { return std::tie(m.is_leaving); }
 };
 
+// The node is about to hand its objects over to a new process. The leader passes it on to all
+// members, and to that node too. It needs kFeatureRestarts.
+struct Restarting {
+  NodeId node = kNoNode;
+
+  static auto fields(auto& m) { return std::tie(m.node); }
+};
+
 struct Forget {
   uint64_t cookie = 0;
   NodeId node = kNoNode;
@@ -104,8 +112,8 @@ struct Inherited {
   static auto fields(auto& m) { return std::tie(m.members, m.tombstones); }
 };
 
-using ToLeader =
-    std::variant<Hello, Ready, Flushed, FlushWanted, Ping, Goodbye, Forget, Confirm, Inherited>;
+using ToLeader = std::variant<Hello, Ready, Flushed, FlushWanted, Ping, Goodbye, Forget, Confirm,
+                              Inherited, Restarting>;
 
 // ---- from the leader ----------------------------------------------------------------------------
 
@@ -174,7 +182,7 @@ struct Owed {
 };
 
 using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Flush, Ping, Left, Forgotten,
-                            Confirmed, More, Owed>;
+                            Confirmed, More, Owed, Restarting>;
 
 }  // namespace membership
 }  // namespace obj::directory

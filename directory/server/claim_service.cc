@@ -177,8 +177,9 @@ NodeId ClaimService::silent_holder(const ObjectId& id, Version shown) const {
   for (const NodeId node : members.irregular()) {
     const Members::Entry& entry = *members.find(node);
     const auto held = entry.held.find(id);
-    const bool may_hold = members.holds_unknown(node) ||
-                          (held != entry.held.end() && (held->second == 0 || held->second > shown));
+    const bool may_hold =
+        members.holds_unknown(node) ||
+        (held != entry.held.end() && (held->second.put == 0 || held->second.put > shown));
     const uint64_t away_ms = (state_.now_ns() - entry.absent_since_ns) / 1'000'000;
     const bool is_overdue = away_ms >= state_.options().loss_timeout_ms && members.hears_half();
     if (may_hold && entry.record.is_absent && !entry.record.is_lost && !is_overdue) return node;
@@ -230,7 +231,7 @@ void ClaimService::step(uint64_t now_ns) {
       continue;
     }
     if (state_.members().is_absent(claim.node)) {
-      state_.members().note_held(claim.node, found->first, claim.sealed);
+      state_.members().note_held(claim.node, found->first, {claim.sealed});
     }
     claims_.erase(found);
   }

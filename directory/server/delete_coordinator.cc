@@ -227,7 +227,24 @@ UserId DeleteCoordinator::foreign_owner(const ObjectId& id, const Access& access
   const MissingObjects::Entry* const missing = missing_->find(id);
   if (missing != nullptr && !access.may_change(missing->attributes->owner))
     return missing->attributes->owner;
-  return state_.foreign_owner(id, access);
+  if (const UserId owner = state_.foreign_owner(id, access); owner != kNoUser) return owner;
+  for (const NodeId node : state_.members().irregular()) {
+    const auto& held = state_.members().find(node)->held;
+    const auto found = held.find(id);
+    if (found != held.end() && !access.may_change(found->second.owner)) return found->second.owner;
+  }
+  return kNoUser;
+}
+
+// The delete would reach whatever a member holds that has never reported to this leader.
+bool DeleteCoordinator::is_blind(const deletes::Request& request) {
+  if (request.own.deleter.may_administer() || request.own.put != 0) return false;
+  bool has_put = missing_->find(request.id) != nullptr;
+  state_.for_each_put(request.id, [&](NodeId, Version, const Copy&) { has_put = true; });
+  const Members& members = state_.members();
+  return !has_put && std::ranges::any_of(members.irregular(), [&](NodeId node) {
+    return members.holds_unknown(node) && !members.find(node)->record.is_written_off;
+  });
 }
 
 void DeleteCoordinator::decide(Delete& open) {
@@ -237,6 +254,8 @@ void DeleteCoordinator::decide(Delete& open) {
   const bool is_delete = request.called != 0 && open.verdict.put.version == 0;
   if (is_delete && holds_up_ && holds_up_(request.id)) return held_up_.push_back(open.number);
   open.refused_for = foreign_owner(request.id, request.own.deleter);
+  if (open.refused_for == kNoUser && is_delete && is_blind(request))
+    open.refused_for = deletes::kUnknownOwner;
   if (open.refused_for != kNoUser) {
     if (request.own.put == 0) return answer(open, DeleteOutcome::kDone);
     open.request.called = 0;  // the node has removed its own put, whose copies must follow
@@ -304,18 +323,18 @@ void DeleteCoordinator::reach_irregular_members(Delete& open) {
   state_.for_each_put(id, [](NodeId, Version, const Copy&) {});  // notes what silent nodes held
   const std::set<NodeId> irregular = members.irregular();        // a write-off changes it
   for (const NodeId node : irregular) {
-    const std::optional<Version> put = members.take_held(node, id);
-    if (!put) continue;
-    if (*put == 0 && open.all.version != 0) {
+    const std::optional<Members::Held> held = members.take_held(node, id);
+    if (!held) continue;
+    if (held->put == 0 && open.all.version != 0) {
       open.may_hold.push_back(node);
       continue;
     }
-    if (*put == 0 || open.spares(*put)) {
-      members.note_held(node, id, *put);
+    if (held->put == 0 || open.spares(held->put)) {
+      members.note_held(node, id, *held);
       continue;
     }
-    add_once(open.puts, *put);
-    add_once(open.holdings, {node, *put});
+    add_once(open.puts, held->put);
+    add_once(open.holdings, {node, held->put});
   }
   for (const NodeId node : irregular) {
     for (const Version put : open.puts) {
@@ -399,7 +418,8 @@ void DeleteCoordinator::supersede(const PutName& winner) {
   Members& members = state_.members();
   const Tombstone older{.id = winner.id, .version = winner.version - 1};
   for (const NodeId node : std::set(members.irregular())) {
-    const std::optional<Version> put = members.take_held(node, winner.id);
+    const std::optional<Members::Held> held = members.take_held(node, winner.id);
+    const std::optional<Version> put = held ? std::optional(held->put) : std::nullopt;
     if (put == winner.version || (!put && members.find(node)->are_copies_known)) continue;
     const Tombstone tombstone = put.value_or(0) != 0 ? Tombstone::of_put(winner.id, *put) : older;
     members_.owe(node, tombstone);

@@ -116,6 +116,7 @@ class DeleteCoordinator : public DirectoryService {
   Delete* find(uint64_t number);
   void start(Delete& open);
   bool is_known(const Delete& open);
+  bool is_blind(const deletes::Request& request);
   void decide(Delete& open);
   void name_puts(Delete& open);
   void reach_all_members(Delete& open);

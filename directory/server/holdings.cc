@@ -269,7 +269,8 @@ void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) 
   const CopyEntry& entry = copies_.entry(record, position);
   const NodeEntry* const holder = nodes_.find(tenures_.node(entry.tenure).node);
   if (holder != nullptr && holder->stage != NodeStage::kComplete && !entry.freeing()) {
-    members_.note_held(holder->info.node.node, record.id, copies_.shape(record, position).version);
+    const ObjectShape shape = copies_.shape(record, position);
+    members_.note_held(holder->info.node.node, record.id, {shape.version, shape.attributes->owner});
   }
   erase_copy(record, position, ChangeCause::kRetired);
 }

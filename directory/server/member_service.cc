@@ -262,7 +262,7 @@ void MemberService::take(NodeId from, const membership::Confirm& confirm) {
     for (const NodeId node : members_.irregular()) {
       const auto& held = members_.find(node)->held;
       const auto found = held.find(put.id);
-      is_held = is_held || (found != held.end() && found->second == put.version);
+      is_held = is_held || (found != held.end() && found->second.put == put.version);
     }
     answer.answers.push_back(is_held ? 1 : 0);
   }
@@ -301,6 +301,11 @@ void MemberService::take(NodeId from, const membership::Goodbye& goodbye) {
   log::info(goodbye.is_leaving ? "member_left" : "member_stopped", {{"node", from}});
   mark_absent(from);
   if (goodbye.is_leaving) replies_.push_back({from, membership::Left{}, remove(from)});
+}
+
+void MemberService::take(NodeId from, const membership::Restarting& /*restarting*/) {
+  log::info("member_restarting", {{"node", from}});
+  tell_all(membership::Restarting{from});
 }
 
 void MemberService::take(NodeId from, const membership::Forget& forget) {

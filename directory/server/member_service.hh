@@ -100,6 +100,7 @@ class MemberService : public DirectoryService {
   void take(NodeId from, const membership::FlushWanted& wanted);
   void take(NodeId from, const membership::Ping& ping);
   void take(NodeId from, const membership::Goodbye& goodbye);
+  void take(NodeId from, const membership::Restarting& restarting);
   void take(NodeId from, const membership::Forget& forget);
   void take(NodeId from, const membership::Confirm& confirm);
 

@@ -16,6 +16,7 @@
 #include <set>
 #include <tuple>
 
+#include "base/access.hh"
 #include "base/flat_map.hh"
 #include "base/seeded_id_hash.hh"
 #include "directory/location.hh"
@@ -45,6 +46,10 @@ enum class MemberStage : uint8_t { kAway, kOwing, kListing, kClearing, kPresent 
 // Threads: the reactor thread.
 class Members {
  public:
+  struct Held {
+    Version put = 0;  // 0: a put that it may have made
+    UserId owner = kNoUser;
+  };
   struct Entry {
     bool is_linked() const { return stage != MemberStage::kAway; }
     // It is told of deletes, and they wait for it.
@@ -60,8 +65,8 @@ class Members {
     MemberStage stage = MemberStage::kAway;
     bool are_copies_known = false;  // it has reported all that it holds, in this epoch
     uint64_t absent_since_ns = 0;   // or since when this directory leads
-    // Its copies that left the table with its lease. Version 0: a put that it may have made.
-    FlatMap<ObjectId, Version, SeededIdHash> held{0, SeededIdHash::random()};
+    // Its copies that left the table with its lease.
+    FlatMap<ObjectId, Held, SeededIdHash> held{0, SeededIdHash::random()};
   };
 
   const std::map<NodeId, Entry>& all() const { return entries_; }
@@ -103,12 +108,12 @@ class Members {
     if (!entry.empty()) uncount(entry.mapped());
   }
 
-  void note_held(NodeId node, const ObjectId& id, Version put) {
+  void note_held(NodeId node, const ObjectId& id, Held put) {
     const auto found = entries_.find(node);
     if (found != entries_.end()) found->second.held[id] = put;
   }
   // The put of the id that the member held when it fell silent, which is then forgotten.
-  std::optional<Version> take_held(NodeId node, const ObjectId& id) {
+  std::optional<Held> take_held(NodeId node, const ObjectId& id) {
     auto& held = entries_.at(node).held;
     return held.empty() ? std::nullopt : extract(held, id);
   }

@@ -4,6 +4,7 @@
 #include "base/check.hh"
 #include "base/scope_name.hh"
 #include "base/size_text.hh"
+#include "directory/delete_messages.hh"
 
 namespace obj {
 namespace {
@@ -129,8 +130,11 @@ bool ServiceContext::permits_command(RequestId request, const Access& access, co
 void ServiceContext::refuse(RequestId request, const Access& access, const Deed& deed) {
   constexpr size_t kTargetBytesMax = 512;  // so that the reason fits into a detail slot
   access_log.write(access.user(), deed, false, now_ns);
-  const std::string who =
+  std::string who =
       deed.owner == kNoUser ? "" : "its owner (user " + std::to_string(deed.owner) + ") or ";
+  if (deed.owner == directory::deletes::kUnknownOwner) {
+    who = "its owner, who is unknown until all nodes are back or forgotten (objctl nodes), or ";
+  }
   answer(request, Outcome::kNotOwner,
          "user " + std::to_string(access.user()) + " may not " + deed.verb + " " +
              deed.target.substr(0, kTargetBytesMax) + ": with access = owner, only " + who +

@@ -137,6 +137,34 @@ TEST_F(Owners, an_object_in_storage_keeps_its_owner_while_its_node_is_away_and_a
   EXPECT_EQ(fetch(3, 7), Outcome::kOk);
 }
 
+TEST_F(Owners, an_object_that_is_not_kept_keeps_its_owner_while_its_node_is_lost) {
+  ASSERT_TRUE(cluster.node(2).put(whole_id(7), whole_content(7, 100), {.owner = kAlice}));
+  cluster.run_ms(100);
+  cluster.node(2).freeze(true);
+  cluster.run_ms(30'000);
+  EXPECT_EQ(remove(kBob, 1, 7), Outcome::kNotOwner);
+  EXPECT_THAT(last.detail, HasSubstr("its owner (user 1001)"));
+  EXPECT_EQ(remove(kBob, 1, 8), Outcome::kOk);
+  EXPECT_EQ(remove(kAlice, 1, 7), Outcome::kOk);
+}
+
+TEST_F(Owners, a_user_cannot_delete_what_a_node_may_have_that_this_leader_has_not_heard) {
+  put(kAlice, 2, 7);
+  put(kBob, 3, 8);
+  cluster.node(2).freeze(true);
+  cluster.kill_directory();
+  cluster.start_directory(0);
+  cluster.run_ms(30'000);
+  EXPECT_EQ(remove(kBob, 1, 7), Outcome::kNotOwner);
+  EXPECT_THAT(last.detail, HasSubstr("unknown until all nodes are back"));
+  EXPECT_EQ(remove(kBob, 1, 8), Outcome::kOk);
+  EXPECT_EQ(remove(kRoot, 1, 9), Outcome::kOk);
+  cluster.node(2).freeze(false);
+  cluster.run_ms(5'000);
+  EXPECT_TRUE(holds(2, 7));
+  EXPECT_EQ(remove(kBob, 1, 10), Outcome::kOk);
+}
+
 TEST_F(Owners, without_the_feature_a_user_deletes_only_what_the_node_can_check) {
   start(4, directory::wire::kFeatureOwners);
   ASSERT_TRUE(cluster.settle());
