@@ -173,14 +173,18 @@ Result<ObjectTable> open_table(const NodeConfig& config, const Arena& arena,
   return ObjectTable::create(inheritance != nullptr ? inheritance->fit(options) : options);
 }
 
-// A handover holds a manifest with all names, and two tables. Empty: they fit.
-std::string why_no_handover(const MemoryLimit& limit, const ObjectStore& store,
-                            uint64_t table_bytes) {
+// An estimate. A manifest has all names.
+uint64_t manifest_bytes_of(const ObjectStore& store) {
   constexpr uint64_t kManifestEntryBytes = 128;
   const uint64_t name_bytes =
       store.names().name_bytes() / std::max<uint64_t>(store.names().size(), 1);
-  const uint64_t peak_bytes =
-      limit.used_bytes() + table_bytes + store.slots_taken() * (kManifestEntryBytes + name_bytes);
+  return store.slots_taken() * (kManifestEntryBytes + name_bytes);
+}
+
+// A handover holds a manifest and two tables. Empty: they fit.
+std::string why_no_handover(const MemoryLimit& limit, const ObjectStore& store,
+                            uint64_t table_bytes) {
+  const uint64_t peak_bytes = limit.used_bytes() + table_bytes + manifest_bytes_of(store);
   if (peak_bytes <= limit.limit_bytes()) return {};
   return "the handover needs " + size_text(peak_bytes) + ", and memory_limit is " +
          size_text(limit.limit_bytes()) + ": delete objects, or drain the node and stop it";
@@ -209,40 +213,46 @@ std::expected<void, std::string> Node::check(const NodeConfig& config) {
 
 std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& config,
                                                               Inheritance* inheritance) {
+  std::unique_ptr<Node> node;
+  // It runs before the destructors, which would close what the old program needs again.
+  const auto fail = [&](const std::string& why) {
+    if (inheritance != nullptr && node) node->storage_.reset();
+    if (inheritance != nullptr) inheritance->go_back(why);
+    return std::unexpected(why);
+  };
   const auto node_id = node_id_for(config, machine_id());
-  if (!node_id) return std::unexpected(node_id.error());
+  if (!node_id) return fail(node_id.error());
   // What is cheap to find wrong, before minutes go into filling the memory.
   const auto fitting = sessions_that_fit(config);
-  if (!fitting) return std::unexpected(fitting.error());
-  if (auto checked = check_folders(config); !checked) return std::unexpected(checked.error());
-  if (auto checked = ProcessMemory::check(config); !checked)
-    return std::unexpected(checked.error());
+  if (!fitting) return fail(fitting.error());
+  if (auto checked = check_folders(config); !checked) return fail(checked.error());
+  if (auto checked = ProcessMemory::check(config); !checked) return fail(checked.error());
   // The socket first: it is what tells that another daemon is here, before we take its memory.
   auto socket = inheritance != nullptr
                     ? inheritance->take_socket(config)
                     : ListeningSocket::listen(config.socket_path, config.socket_mode,
                                               socket_folder(config.socket_path));
-  if (!socket) return std::unexpected(socket.error());
+  if (!socket) return fail(socket.error());
   auto reactor = Reactor::create(uint64_t{config.poll_us} * 1000);
-  if (!reactor) return std::unexpected(sentence("reactor", reactor.error()));
+  if (!reactor) return fail(sentence("reactor", reactor.error()));
 
   const std::vector<std::string> rdma_devices = DataPlane::rdma_devices(config.cluster);
   auto numa = plan_numa(config.numa_node, numa_nodes_of(rdma_devices, SystemFiles()),
                         read_numa_host(), config.object_store_memory_bytes);
-  if (!numa) return std::unexpected(numa.error());
+  if (!numa) return fail(numa.error());
   auto arena = open_arena(config, *numa, !rdma_devices.empty(), inheritance);
-  if (!arena) return std::unexpected(arena.error());
+  if (!arena) return fail(arena.error());
   auto memory = ProcessMemory::open(config, *arena);
-  if (!memory) return std::unexpected(memory.error());
+  if (!memory) return fail(memory.error());
 
   auto table = open_table(config, *arena, inheritance);
-  if (!table) return std::unexpected(sentence("object table (objects_max)", table.error()));
+  if (!table) return fail(sentence("object table (objects_max)", table.error()));
   const uint64_t incarnation = table->header().incarnation;
 
   auto workers = WorkerPool::create(config.workers);
-  if (!workers) return std::unexpected(sentence("workers", workers.error()));
+  if (!workers) return fail(sentence("workers", workers.error()));
   if (const auto added = reactor->add(**workers); !added) {
-    return std::unexpected(sentence("reactor", added.error()));
+    return fail(sentence("reactor", added.error()));
   }
 
   NodeConfig with_id = config;
@@ -251,31 +261,29 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
     id_files.emplace(config, machine_id(), std::getenv("STATE_DIRECTORY"), mounts_of(config));
   }
   with_id.cluster.node_id = id_files ? id_files->choose(*node_id) : *node_id;
-  std::unique_ptr<Node> node(new Node(with_id, incarnation, std::move(*reactor), std::move(*socket),
-                                      std::move(*arena), std::move(*table), std::move(*workers)));
+  node.reset(new Node(with_id, incarnation, std::move(*reactor), std::move(*socket),
+                      std::move(*arena), std::move(*table), std::move(*workers)));
   node->sessions_that_fit_ = *fitting;
   node->memory_ = std::move(*memory);
   node->core_.service().governor().set_limit(node->memory_->limit());
   log::info("table_ready", {{"objects_max", config.objects_max}, {"pages", node->table_pages_}});
   const auto watching = node->stop_bell_.start();
-  if (!watching) return std::unexpected(sentence("eventfd", watching.error()));
+  if (!watching) return fail(sentence("eventfd", watching.error()));
   if (config.fallback.is_wanted()) {
-    if (auto started = node->start_fallback(inheritance); !started)
-      return std::unexpected(started.error());
+    if (auto started = node->start_fallback(inheritance); !started) return fail(started.error());
   }
   if (config.spill.is_wanted()) {
-    if (auto started = node->start_storage(); !started) return std::unexpected(started.error());
+    if (auto started = node->start_storage(); !started) return fail(started.error());
   }
   // After storage, whose lock is the better explanation where the journal lies in its directory.
-  if (!node->journal_.why_refused().empty()) return std::unexpected(node->journal_.why_refused());
+  if (!node->journal_.why_refused().empty()) return fail(node->journal_.why_refused());
   if (id_files) id_files->save(with_id.cluster.node_id);
   if (inheritance != nullptr) {
-    if (auto adopted = node->adopt(*inheritance); !adopted) return std::unexpected(adopted.error());
+    if (auto adopted = node->adopt(*inheritance); !adopted) return fail(adopted.error());
   }
   node->scope_users_.load();
   if (!config.cluster.is_alone()) {
-    if (auto started = node->start_cluster(inheritance); !started)
-      return std::unexpected(started.error());
+    if (auto started = node->start_cluster(inheritance); !started) return fail(started.error());
   }
   const auto added = node->reactor_.add(node->pump_);
   if (!added) return std::unexpected(sentence("reactor", added.error()));
@@ -490,14 +498,14 @@ void Node::begin_restart(SessionId session) {
   const std::string why = why_no_handover(memory_->limit(), core_.store(), table_.segment_bytes());
   if (!why.empty())
     return line.answer_with(Restart::refusal(session::RestartStatus::kRefused, why));
-  line.answer_with(restart_.begin(config_));
+  line.answer_with(restart_.begin(config_, manifest_bytes_of(core_.store())));
 }
 
 void Node::hand_over() {
   const uint64_t paused_ns = monotonic_ns();
   pump_.set_paused(true);
   std::string obstacle = settle();
-  Bequest bequest;
+  Bequest& bequest = restart_.bequest();
   if (bequest.has_failed()) obstacle = "objd has no memory or no descriptor left for a manifest";
   if (!obstacle.empty()) {
     pump_.set_paused(false);
@@ -505,6 +513,7 @@ void Node::hand_over() {
   }
   const manifest::File reply = bequest.leave(restart_.commit());
   log::info("handing_over", {{"sessions", sessions_.size()}});
+  if (cluster_) announce_restart();
   close_for_handover(bequest);
   const SavedStore store = save_node(handover_parts(), bequest);
   manifest::Daemon daemon = saved_daemon();
@@ -513,7 +522,7 @@ void Node::hand_over() {
   daemon.store = store;
   bequest.add(daemon);
   bequest.finish();
-  restart_.successor().become(bequest.file().get());
+  restart_.successor().become(bequest, config_.shown);
 }
 
 // Waits for the requests that cannot be repeated. Why there can be no handover; empty: there can.
@@ -530,6 +539,16 @@ std::string Node::settle() {
     step_before(monotonic_ns() + kLookEveryNs);
   }
   return "it is being stopped";
+}
+
+// The echo shows that the others have been told, also by a leader that ends with this program.
+void Node::announce_restart() {
+  constexpr uint64_t kEchoNsMax = 250'000'000;
+  Membership& membership = cluster_->objects().membership();
+  membership.announce_restart();
+  const uint64_t until_ns = monotonic_ns() + kEchoNsMax;
+  turn_cluster(0);
+  turn_cluster_until([&] { return !membership.is_announcing() || monotonic_ns() >= until_ns; });
 }
 
 // The node says no goodbye, so the cluster waits for its objects as for those of a silent node.
@@ -615,7 +634,11 @@ void Node::resume(Inheritance& inheritance) {
   log::info("took_over", {{"objects", core_.store().ledger().sealed.objects},
                           {"sessions", sessions_.size()},
                           {"pause_s", paused_ns / kNsPerSecond}});
-  send_restart_reply(inheritance.take(inheritance.daemon().reply), session::RestartStatus::kDone);
+  const UniqueFd reply = inheritance.take(inheritance.daemon().reply);
+  const WayBack* const returned = inheritance.returned();
+  if (returned == nullptr) return send_restart_reply(reply, session::RestartStatus::kDone);
+  send_restart_reply(reply, session::RestartStatus::kRefused,
+                     "the new program has failed after its check: " + returned->failure);
 }
 
 // ---- a stop -------------------------------------------------------------------------------------

@@ -89,6 +89,7 @@ class Node : private HelloHandler, private LineEvents {
   void begin_restart(SessionId session);
   void hand_over();  // returns only if it is refused
   std::string settle();
+  void announce_restart();
   void close_for_handover(Bequest& bequest);
   manifest::Daemon saved_daemon();
   std::expected<void, std::string> adopt(Inheritance& inheritance);
@@ -150,8 +151,9 @@ class Node : private HelloHandler, private LineEvents {
   NodeJournal journal_;
   NodeCore core_;
   BufferService buffers_;
-  ScopeUsers scope_users_{journal_, core_.service().scope_members(), sessions_, reactor_,
-                          config_.socket_path};
+  ScopeUsers scope_users_{journal_,       core_.service().scope_members(),
+                          sessions_,      reactor_,
+                          core_.timers(), config_.socket_path};
   Auditor auditor_{core_.store(), core_.timers()};
   RequestPump pump_;
   Acceptor acceptor_;

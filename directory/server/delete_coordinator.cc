@@ -405,7 +405,7 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
   }
   // A later delete must reach the put that the member restores.
   if (open.restores() && !entry->is_linked() && !entry->held.contains(open.request.id)) {
-    state_.members().note_held(node, open.request.id, 0);
+    state_.members().note_held(node, open.request.id, {});
   }
   if (entry->are_copies_known && !open.reaches_all && std::ranges::count(open.may_hold, node) == 0)
     return;

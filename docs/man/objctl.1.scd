@@ -247,7 +247,8 @@ These options may come before or after the command.
 	_node_id_, _listen_, _directory_listen_, _embedded_directory_, _transport_, _rdma_device_ or _state_directory_,
 	and if the node would get its first _spill_directory_ or lose its last. These need a stop and a start.
 
-	If the handover itself fails, objd logs takeover_failed and starts from its storage, as after a crash.
+	If the new program passes its check and then cannot start, the old one takes over again with its old settings, and
+	the command says why. If the handover is damaged, objd logs takeover_failed and starts from its storage, as after a crash.
 
 *forget* _NODE_
 	Remove a dead node from the cluster, so that the leader stores no more deletes for it and does not count it

@@ -13,7 +13,7 @@
 
 namespace obj {
 
-// It only orders the sources of a read. An object whose holders are all avoided is still read.
+// Failures only order the sources of a read. An object whose holders are all avoided is still read.
 //
 // Threads: the reactor thread.  Limits: one entry for each node number.
 class FailedPaths {
@@ -21,6 +21,7 @@ class FailedPaths {
   static constexpr uint64_t kFirstProbeNs = 1'000'000'000;
   static constexpr uint64_t kLongestProbeNs = 30'000'000'000;
   static constexpr uint64_t kIdleSenderNs = 60'000'000'000;
+  static constexpr uint64_t kRestartNsMax = 30'000'000'000;
 
   explicit FailedPaths(uint64_t seed) : jitter_(seed) {}
 
@@ -42,6 +43,16 @@ class FailedPaths {
   // The node has delivered bytes, or has died.
   void forget(uint32_t number) {
     if (!paths_.empty()) paths_.erase(number);
+  }
+
+  // The node has announced a restart, so reads that have lost their last source with it wait.
+  void expect_return(uint32_t number, uint64_t now_ns) {
+    expected_until_ns_[number] = now_ns + kRestartNsMax;
+  }
+  void end_expecting(uint32_t number) { expected_until_ns_.erase(number); }
+  bool is_expected(uint32_t number, uint64_t now_ns) const {
+    const auto found = expected_until_ns_.find(number);
+    return found != expected_until_ns_.end() && now_ns < found->second;
   }
 
   bool empty() const { return paths_.empty(); }
@@ -83,6 +94,7 @@ class FailedPaths {
   }
 
   std::map<uint32_t, Path> paths_;
+  std::map<uint32_t, uint64_t> expected_until_ns_;
   Jitter jitter_;
 };
 

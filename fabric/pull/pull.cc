@@ -488,6 +488,12 @@ void Pull::lose_hope(uint64_t now_ns, Actions& out) {
     hope_until_ns_ = now_ns + ns(options_.give_up_ms);
   }
   forsaken_ = forsaken;
+  const auto is_expected = [&](const PullSource& entry) {
+    return paths_->is_expected(entry.source.node.node, now_ns);
+  };
+  if (forsaken && paths_ != nullptr && std::ranges::any_of(sources_, is_expected)) {
+    hope_until_ns_ = now_ns + ns(options_.no_source_grace_ms);
+  }
   const bool are_all_damaged =
       forsaken && last_cause_.is_damaged && std::ranges::none_of(sources_, [](const auto& entry) {
         return entry.state == PullSource::State::kLive;

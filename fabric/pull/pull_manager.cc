@@ -279,8 +279,13 @@ uint64_t PullManager::next_slice_ns() const {
     const Expiry due = expiries_.front();
     if (due.at_ns > now_ns) break;
     expiries_.pop_front();
-    const WantedObject* const object = objects_.find(due.id);
+    WantedObject* const object = objects_.find(due.id);
     if (object == nullptr || object->fails_at_ns != due.at_ns) continue;
+    if (failed_paths().is_expected(object->last_holder.node, now_ns)) {
+      object->fails_at_ns = kForeverNs;
+      expire_if_bereft(*object, now_ns);
+      continue;
+    }
     const PullFailure why{.error = {ErrorCode::kDisconnected, 0, "the last holder died"},
                           .object = object->id,
                           .node = object->last_holder};

@@ -119,6 +119,7 @@ void Membership::take(const membership::Welcome& welcome) {
 
 void Membership::take(const membership::Absence& absence) {
   directory_.set_absent(absence.node, absence.is_absent);
+  if (!absence.is_absent) events_.on_restarting(absence.node, false);
 }
 
 void Membership::take(const membership::Proceed& proceed) {
@@ -232,6 +233,17 @@ void Membership::say_goodbye(bool is_leaving) {
   send(membership::Goodbye{is_leaving});
   stage_ = Stage::kAway;
   timer_.wake();
+}
+
+void Membership::announce_restart() {
+  is_announcing_ =
+      is_welcome() && (directory_.cluster_features() & directory::wire::kFeatureRestarts) != 0;
+  if (is_announcing_) send(membership::Restarting{parts_.self.node});
+}
+
+void Membership::take(const membership::Restarting& restarting) {
+  if (restarting.node != parts_.self.node) return events_.on_restarting(restarting.node, true);
+  is_announcing_ = false;
 }
 
 void Membership::prepare_handover() {

@@ -33,6 +33,8 @@ class Membership : private directory::TopicListener {
     std::function<void()> on_admitted;
     // Pulls that go by a holder's answer must subscribe now.
     std::function<void()> on_flush;
+    // Another node has announced a restart, or is present again.
+    std::function<void(directory::NodeId, bool is_restarting)> on_restarting;
   };
 
   Membership(const ClusterParts& parts, directory::DirectoryClient& directory,
@@ -63,6 +65,9 @@ class Membership : private directory::TopicListener {
 
   // The node serves nobody any more. One that leaves is no member afterwards.
   void say_goodbye(bool is_leaving);
+  // Other nodes then wait for this node's objects. It is announcing until the leader's echo.
+  void announce_restart();
+  bool is_announcing() const { return is_announcing_ && is_welcome(); }
   // A successor takes over the objects in memory, and must know which puts are unconfirmed.
   void prepare_handover();
   bool has_left() const { return has_left_; }
@@ -109,6 +114,7 @@ class Membership : private directory::TopicListener {
   void take(const directory::membership::Ping& echo);
   void take(const directory::membership::Left& left);
   void take(const directory::membership::Owed& owed);
+  void take(const directory::membership::Restarting& restarting);
   template <class Answer>
   void take(const Answer& answer);
 
@@ -149,6 +155,7 @@ class Membership : private directory::TopicListener {
   bool was_admitted_ = false;  // since the start
   bool had_records_ = false;   // at the start, or objects of a predecessor
   bool is_stopping_ = false;
+  bool is_announcing_ = false;
   bool has_left_ = false;
   bool holds_inventory_ = false;
   uint64_t hold_until_ns_ = kForeverNs;

@@ -32,7 +32,13 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       membership_(parts, directory_, options.unconfirmed,
                   {.on_welcome = [this] { deletes_.on_welcome(); },
                    .on_admitted = [this] { replication_.on_admitted(); },
-                   .on_flush = [this] { locator_.holders().subscribe_all(); }}),
+                   .on_flush = [this] { locator_.holders().subscribe_all(); },
+                   .on_restarting =
+                       [this](directory::NodeId node, bool is_restarting) {
+                         FailedPaths& paths = driver_.peers().failed_paths();
+                         is_restarting ? paths.expect_return(node, now_ns_)
+                                       : paths.end_expecting(node);
+                       }}),
       pushes_(
           to_nodes, parts.timers,
           [this](const ObjectId& id) { return parts_.listeners.prefetches.on_push(id, now_ns_); }),

@@ -431,7 +431,12 @@ void RangeJob::write_results() {
       result.verdict = RangeVerdict::kBadBuffer;
     }
     if (!session::names_put(result.verdict) && (features_ & session::kFeatureJudgedRanges) != 0) {
-      const auto before = std::bit_cast<session::RangeFailure>(lane_->results[index]);
+      auto before = std::bit_cast<session::RangeFailure>(lane_->results[index]);
+      // The grace period for a holder that is restarting begins when it is no longer expected.
+      if (sources_.peers != nullptr &&
+          sources_.peers->failed_paths().is_expected(before.holder.node, sources_.now_ns)) {
+        before.verdict_since_ns = sources_.now_ns;
+      }
       result = std::bit_cast<session::RangeResult>(judge_range(before, result, sources_.now_ns));
     }
     lane_->results[index] = result;

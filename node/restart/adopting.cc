@@ -48,7 +48,7 @@ bool adopt_store(const HandoverParts& parts, const Inheritance& inheritance, Sto
   ObjectStore& store = parts.core.store();
   Adoption adoption = store.adopt(inheritance.daemon().store);
   std::vector<ObjectId> unstored;  // of durable puts
-  const bool is_whole = inheritance.reader().read_objects([&](const SavedObject& object) {
+  const auto take = [&](const SavedObject& object) {
     const bool is_unsealed = object.state == kUnsealed || object.state == kDeletedUnsealed;
     if (is_unsealed && parts.sessions.peek(object.creator) == nullptr) return true;
     if (!adoption.add(object)) return false;
@@ -60,8 +60,9 @@ bool adopt_store(const HandoverParts& parts, const Inheritance& inheritance, Sto
       unstored.push_back(object.id);
     }
     return true;
-  });
-  if (!is_whole) return false;
+  };
+  const auto expect = [&](const SavedObject& object) { adoption.expect(object); };
+  if (!inheritance.reader().read_objects(take, expect)) return false;
   adoption.finish(inheritance.daemon().saved_ns);
   if (storage == nullptr) return true;
   storage->pair_with_memory(!is_alone);

@@ -14,6 +14,10 @@ Bequest::Bequest()
     : file_(::memfd_create("objd-manifest", MFD_CLOEXEC)),
       writer_([this](std::span<const std::byte> bytes) { write(bytes); }) {}
 
+void Bequest::reserve(uint64_t size_bytes) const {
+  ::fallocate(file_.get(), FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(size_bytes));
+}
+
 void Bequest::write(std::span<const std::byte> bytes) {
   while (!bytes.empty() && !has_failed_) {
     const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());

@@ -3,6 +3,7 @@
 // successor.
 #pragma once
 
+#include <cstdint>
 #include <vector>
 
 #include "base/unique_fd.hh"
@@ -21,6 +22,9 @@ class Bequest {
   // A memfd.
   [[nodiscard]] const UniqueFd& file() const { return file_; }
   [[nodiscard]] bool has_failed() const { return has_failed_; }
+
+  // Allocates the file's memory ahead of the writes. Any thread may call it.
+  void reserve(uint64_t size_bytes) const;
 
   template <class Part>
   void add(const Part& part) {

@@ -15,12 +15,18 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "node/restart/bequest.hh"
 
 namespace obj {
 namespace {
 
 std::string lacks_descriptor(const char* what) {
   return std::string("the descriptor of ") + what + " did not arrive";
+}
+
+uint64_t inode_of(int fd) {
+  struct stat status{};
+  return ::fstat(fd, &status) == 0 ? status.st_ino : 0;
 }
 
 // Both are HOST:PORT.
@@ -59,20 +65,32 @@ std::expected<MappedManifest, std::string> MappedManifest::read(int fd) {
 }
 
 // It owns the descriptors without asking the manifest, which may be damaged.
-std::unique_ptr<Inheritance> Inheritance::receive() {
+std::unique_ptr<Inheritance> Inheritance::receive(std::span<char* const> arguments) {
   const char* const value = std::getenv(kHandoverVariable);
   if (value == nullptr) return nullptr;
   std::istringstream numbers(value);
-  ::unsetenv(kHandoverVariable);
   auto inheritance = std::make_unique<Inheritance>();
+  inheritance->arguments_.assign(arguments.begin(), arguments.end());
+  inheritance->handover_ = std::string(kHandoverVariable) + '=' + value;
+  ::unsetenv(kHandoverVariable);
+  inheritance->way_back_ = WayBack::receive();
   numbers >> inheritance->manifest_fd_;
   const std::set<int> foreign(std::istream_iterator<int>(numbers), {});
   for (const int fd : inheritable_descriptors()) {
     if (foreign.contains(fd)) continue;
+    inheritance->received_.push_back({fd, inode_of(fd)});
     ::fcntl(fd, F_SETFD, FD_CLOEXEC);
     inheritance->files_.emplace(fd, fd);
   }
   return inheritance;
+}
+
+void Inheritance::go_back(const std::string& why) const {
+  if (!way_back_ || returned() != nullptr) return;
+  for (const manifest::File& file : received_) {
+    if (inode_of(file.fd) == file.inode) Bequest::leave(file.fd);
+  }
+  way_back_->follow(arguments_, handover_, why);
 }
 
 std::expected<void, std::string> Inheritance::open() {
@@ -90,10 +108,7 @@ std::expected<void, std::string> Inheritance::open() {
 
 UniqueFd Inheritance::take(const manifest::File& file) {
   auto found = files_.extract(file.fd);
-  struct stat status{};
-  if (found.empty() || ::fstat(file.fd, &status) != 0 || status.st_ino != file.inode) {
-    return UniqueFd(-1);
-  }
+  if (found.empty() || inode_of(file.fd) != file.inode) return UniqueFd(-1);
   return std::move(found.mapped());
 }
 

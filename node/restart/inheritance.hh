@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "base/unique_fd.hh"
 #include "node/base/config.hh"
 #include "node/restart/manifest.hh"
+#include "node/restart/way_back.hh"
 #include "node/session/socket_path.hh"
 #include "store/arena.hh"
 #include "store/fallback_file.hh"
@@ -38,7 +40,15 @@ struct MappedManifest {
 class Inheritance {
  public:
   // Null: this process has no predecessor. Call it before anything opens a file or starts a thread.
-  static std::unique_ptr<Inheritance> receive();
+  static std::unique_ptr<Inheritance> receive(std::span<char* const> arguments);
+
+  // Null, unless this is the old program, to which its successor has returned the handover.
+  [[nodiscard]] const WayBack* returned() const {
+    return way_back_ && !way_back_->failure.empty() ? &*way_back_ : nullptr;
+  }
+  // Replaces this process by the old program. It returns if there is no way back.
+  // REQUIRES: no object has been changed, and what was taken is still open.
+  void go_back(const std::string& why) const;
 
   // Reads the manifest. All that follows requires its success.
   std::expected<void, std::string> open();
@@ -55,6 +65,10 @@ class Inheritance {
   std::expected<FallbackFile, std::string> take_fallback();
 
  private:
+  std::vector<std::string> arguments_;
+  std::string handover_;  // the variable
+  std::optional<WayBack> way_back_;
+  std::vector<manifest::File> received_;
   int manifest_fd_ = -1;
   std::map<int, UniqueFd> files_;
   MappedManifest manifest_;

@@ -78,12 +78,18 @@ std::expected<Reader, std::string> Reader::open(std::span<const std::byte> bytes
   }
 }
 
-bool Reader::read_objects(const std::function<bool(const SavedObject&)>& take) const {
+bool Reader::read_objects(const std::function<bool(const SavedObject&)>& take,
+                          const std::function<void(const SavedObject&)>& expect) const {
+  constexpr size_t kAhead = 16;
+  std::vector<SavedObject> ahead;
   for (const std::span<const std::byte> body : objects_) {
-    for (ByteReader in(body); in.left() > 0;) {
-      SavedObject object;
-      read_field(in, object);
-      if (in.has_failed() || !take(object)) return false;
+    for (ByteReader in(body); in.left() > 0; ahead.clear()) {
+      while (in.left() > 0 && ahead.size() < kAhead) {
+        read_field(in, ahead.emplace_back());
+        if (in.has_failed()) return false;
+        expect(ahead.back());
+      }
+      if (!std::ranges::all_of(ahead, std::cref(take))) return false;
     }
   }
   return true;

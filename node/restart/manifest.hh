@@ -238,7 +238,10 @@ class Reader {
     return found;
   }
   // False: an object is malformed, or `take` has refused one.
-  [[nodiscard]] bool read_objects(const std::function<bool(const SavedObject&)>& take) const;
+  // `expect` sees each object a little before `take`.
+  [[nodiscard]] bool read_objects(
+      const std::function<bool(const SavedObject&)>& take,
+      const std::function<void(const SavedObject&)>& expect = [](const SavedObject&) {}) const;
 
  private:
   std::vector<Message> messages_;

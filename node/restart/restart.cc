@@ -64,15 +64,18 @@ Result<UniqueFd> Restart::refusal(session::RestartStatus status, const std::stri
   return clients;
 }
 
-Result<UniqueFd> Restart::begin(const NodeConfig& config) {
+Result<UniqueFd> Restart::begin(const NodeConfig& config, uint64_t manifest_bytes) {
   using enum session::RestartStatus;
   if (!successor_) return refusal(kRefused, "this node is part of another program");
   if (reply_.get() >= 0) return refusal(kRefused, "another restart is under way");
   OBJ_TRY(UniqueFd clients, open_reply_sockets(reply_));
   const auto why = std::make_shared<std::string>();
+  bequest_ = std::make_shared<Bequest>();
   checks_->post(
-      [why, successor = successor_, settings = fixed_settings_of(config)] {
+      [why, successor = successor_, settings = fixed_settings_of(config), bequest = bequest_,
+       manifest_bytes] {
         *why = check_successor(*successor, settings);
+        if (why->empty()) bequest->reserve(manifest_bytes);
       },
       [this, why] {
         if (!why->empty()) return cancel(*why);
@@ -84,6 +87,7 @@ Result<UniqueFd> Restart::begin(const NodeConfig& config) {
 void Restart::cancel(const std::string& why) {
   log::error("restart_refused", {{"reason", why}, {"note", "objd goes on as it was"}});
   send_restart_reply(std::exchange(reply_, UniqueFd(-1)), session::RestartStatus::kRefused, why);
+  bequest_.reset();
   if (std::exchange(is_due_, false)) map_arena();
 }
 

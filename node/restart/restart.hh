@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <span>
@@ -20,8 +21,8 @@ namespace obj {
 void send_restart_reply(const UniqueFd& socket, session::RestartStatus status,
                         const std::string& text = {});
 
-// The daemon goes on serving while jobs check the successor and empty the arena's page tables,
-// which the exec would otherwise do in the pause.
+// The daemon goes on serving while jobs check the successor, allocate the manifest, and empty the
+// arena's page tables. The last two would otherwise lengthen the pause.
 //
 // Lifetime: the workers and the arena must outlive it.  Threads: the reactor thread.
 class Restart {
@@ -32,7 +33,7 @@ class Restart {
   void enable(std::shared_ptr<const Successor> successor, std::function<void()> on_leaving);
 
   // Both return the client's end of the socket for the reply. kSystem.
-  Result<UniqueFd> begin(const NodeConfig& config);
+  Result<UniqueFd> begin(const NodeConfig& config, uint64_t manifest_bytes);
   static Result<UniqueFd> refusal(session::RestartStatus status, const std::string& why);
 
   // The successor has passed its check. One of the next two must follow.
@@ -40,6 +41,8 @@ class Restart {
   void cancel(const std::string& why);
   // Returns the socket for the reply.
   UniqueFd commit();
+  // REQUIRES: is_due().
+  Bequest& bequest() { return *bequest_; }
   [[nodiscard]] const Successor& successor() const { return *successor_; }
 
   // Fills the arena's page tables in the background.
@@ -52,6 +55,7 @@ class Restart {
   std::shared_ptr<const Successor> successor_;
   std::function<void()> on_leaving_;
   UniqueFd reply_{-1};  // none: no restart is under way
+  std::shared_ptr<Bequest> bequest_;
   bool is_due_ = false;
   const std::unique_ptr<JobQueue> checks_;
   const std::unique_ptr<JobQueue> advice_;

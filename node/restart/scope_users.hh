@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/restart/scope_users.hh -- stores which processes use which scopes, and lets them count as
-// users after a stop or a crash, for as long as they live. See docs/internals/restart.md.
+// node/restart/scope_users.hh -- stores which clients use which scopes, and lets them count as
+// users after a stop or a crash, until they close or end. See docs/internals/restart.md.
 #pragma once
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
 #include <tuple>
 
 #include "base/attributes.hh"
 #include "base/event_source.hh"
 #include "base/reactor.hh"
+#include "base/scope_locks.hh"
+#include "base/timer_queue.hh"
 #include "base/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "node/base/journal.hh"
@@ -27,8 +28,8 @@ class ScopeUsers {
  public:
   // One client of one process.
   struct Identity {
-    ObjectId boot{};  // a hash of the machine's boot id and the socket's path
-    int32_t pid = 0;
+    ObjectId boot{};           // a hash of the machine's boot id and the socket's path
+    int32_t pid = 0;           // 0: it is outside this PID namespace
     uint64_t start_ticks = 0;  // of the process; 0: /proc hides it
     uint64_t incarnation = 0;  // these two: session::ClientName
     uint64_t session_id = 0;
@@ -42,13 +43,14 @@ class ScopeUsers {
   struct Record {
     Identity user{};
     ScopeId scope = kNoScope;
+    uint64_t folder = 0;  // the inode on which the client holds its lock; 0: objd sees none
 
-    static auto fields(auto& m) { return std::tie(m.user, m.scope); }
+    static auto fields(auto& m) { return std::tie(m.user, m.scope, m.folder); }
   };
 
   // Only the clients of this socket count, since no others can reconnect.
   ScopeUsers(Journal& journal, ScopeMembers& members, SessionSet& sessions, Reactor& reactor,
-             const std::string& socket_path);
+             TimerQueue& timers, const std::string& socket_path);
   ~ScopeUsers();
   ScopeUsers(const ScopeUsers&) = delete;
   ScopeUsers& operator=(const ScopeUsers&) = delete;
@@ -67,13 +69,17 @@ class ScopeUsers {
     ScopeUsers& owner;
     const SessionId id;
     const Identity identity;
-    std::set<ScopeId> scopes;  // never empty
-    UniqueFd process{-1};      // the watched pidfd of an absent user
+    std::map<ScopeId, uint64_t> scopes;  // with Record::folder; never empty
+    bool is_absent = false;
+    UniqueFd process{-1};  // the watched pidfd of an absent user, if it can be had
   };
 
   Identity identity_of(const Session& session) const;
   User* find(const Identity& identity);
   User* add_absent(const Identity& identity);
+  bool is_locked(const Identity& identity, ScopeId scope) const;
+  bool may_count(const Record& record) const;
+  void drop_closed();
   void on_change(SessionId session, ScopeId scope, bool is_member);
 
   Journal& journal_;
@@ -81,7 +87,9 @@ class ScopeUsers {
   SessionSet& sessions_;
   Reactor& reactor_;
   const ObjectId boot_;
+  const ScopeLocks locks_;
   std::map<SessionId, User> users_;
+  Timer timer_;
 };
 
 }  // namespace obj

@@ -16,15 +16,14 @@
 #include <system_error>
 
 #include "base/clock.hh"
-#include "base/log.hh"
 #include "base/unique_fd.hh"
 #include "node/restart/bequest.hh"
 #include "node/restart/inheritance.hh"
+#include "node/restart/way_back.hh"
 
 namespace obj {
 namespace {
 
-constexpr const char* kRunningProgram = "/proc/self/exe";
 constexpr uint64_t kCheckPatienceNs = 30'000'000'000;
 constexpr size_t kCheckOutputBytesMax = 4096;
 
@@ -33,17 +32,11 @@ std::string program_path() {
   std::error_code error;
   // NOLINTNEXTLINE(performance-no-int-to-ptr): the kernel passes the address as a number.
   const std::string named = reinterpret_cast<const char*>(::getauxval(AT_EXECFN));
-  if (named != kRunningProgram) return std::filesystem::absolute(named, error);
-  const std::string target = std::filesystem::read_symlink(kRunningProgram, error);
-  return target.substr(0, target.rfind(" (deleted)"));
+  return std::filesystem::absolute(named, error);
 }
 
-std::vector<char*> c_array_of(std::vector<std::string>& words) {
-  std::vector<char*> array;
-  array.reserve(words.size() + 1);
-  for (std::string& word : words) array.push_back(word.data());
-  array.push_back(nullptr);
-  return array;
+std::string cannot_run(const std::string& program, int error) {
+  return program + " cannot be run: " + std::generic_category().message(error);
 }
 
 // Until the end of the file. False: the deadline came first.
@@ -68,19 +61,16 @@ std::string text_of_wait_status(int status) {
 
 }  // namespace
 
-Successor::Successor(std::span<char* const> arguments)
-    : program_(program_path()),
+Successor::Successor(std::span<char* const> arguments, const std::string& installed)
+    : program_(installed.empty() ? program_path() : installed),
       arguments_(arguments.begin(), arguments.end()),
       foreign_(inheritable_descriptors()) {
   ::sched_getaffinity(0, sizeof cpus_, &cpus_);
 }
 
 std::string Successor::check(int manifest_fd) const {
-  const auto cannot_run = [this](int error) {
-    return program_ + " cannot be run: " + std::generic_category().message(error);
-  };
   std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return cannot_run(errno);
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return cannot_run(program_, errno);
   const UniqueFd output(ends[0]);
   std::vector<std::string> words = arguments_;
   words.emplace_back(kCheckRestartFlag);
@@ -94,7 +84,7 @@ std::string Successor::check(int manifest_fd) const {
       ::posix_spawn(&child, program_.c_str(), &actions, nullptr, c_array_of(words).data(), environ);
   ::posix_spawn_file_actions_destroy(&actions);
   ::close(ends[1]);
-  if (error != 0) return cannot_run(error);
+  if (error != 0) return cannot_run(program_, error);
 
   std::string text;
   const bool has_ended = read_check_output(output, monotonic_ns() + kCheckPatienceNs, text);
@@ -109,20 +99,14 @@ std::string Successor::check(int manifest_fd) const {
          "): " + (text.empty() ? "it did not say why; is it objd?" : text);
 }
 
-// Other threads still run, so the environment is copied, not changed.
-void Successor::become(int manifest_fd) const {
-  std::string variable = std::string(kHandoverVariable) + '=';
-  variable += std::to_string(Bequest::leave(manifest_fd).fd);
-  for (const int fd : foreign_) variable += ' ' + std::to_string(fd);
-  std::vector<std::string> environment{variable};
-  for (char* const* each = environ; *each != nullptr; each++) environment.emplace_back(*each);
-  std::vector<std::string> words = arguments_;
+void Successor::become(Bequest& bequest, std::span<const ShownSetting> shown) const {
+  std::string handover = std::string(kHandoverVariable) + '=';
+  handover += std::to_string(Bequest::leave(bequest.file().get()).fd);
+  for (const int fd : foreign_) handover += ' ' + std::to_string(fd);
+  const WayBack way_back = WayBack::leave(bequest, program_, shown);
   ::sched_setaffinity(0, sizeof cpus_, &cpus_);
-  for (const char* const program : {program_.c_str(), kRunningProgram}) {
-    ::execve(program, c_array_of(words).data(), c_array_of(environment).data());
-    const Error error{ErrorCode::kSystem, errno, "execve"};
-    log::error("exec_failed", {{"program", program}, {"error", error}});
-  }
+  const int error = exec_program(program_, arguments_, {handover, way_back.variable()});
+  way_back.follow(arguments_, handover, cannot_run(program_, error));
   std::_Exit(1);
 }
 

@@ -8,7 +8,11 @@
 #include <string>
 #include <vector>
 
+#include "node/base/config.hh"
+
 namespace obj {
+
+class Bequest;
 
 // Follows the daemon's own arguments. The program reads a manifest with Settings on its standard
 // input, and prints kCanTakeOver, or why it cannot.
@@ -19,12 +23,14 @@ inline constexpr const char* kCanTakeOver = "objd can take over";
 class Successor {
  public:
   // Call it at the start, after Inheritance::receive(): it notes how this process was started.
-  explicit Successor(std::span<char* const> arguments);
+  // `installed` is the program's path; empty: the one by which this process was started.
+  Successor(std::span<char* const> arguments, const std::string& installed);
 
   // Runs the program's check, and blocks for up to a minute. Why it failed; empty: it passed.
   [[nodiscard]] std::string check(int manifest_fd) const;
-  // Replaces this process by the program. If that is gone by now, by the one that is running.
-  [[noreturn]] void become(int manifest_fd) const;
+  // Replaces this process by the program. If that is gone by now, by the one that is running,
+  // with the settings `shown`.
+  [[noreturn]] void become(Bequest& bequest, std::span<const ShownSetting> shown) const;
 
  private:
   std::string program_;

@@ -49,7 +49,8 @@ class ScopeMembers {
 
   // Makes it a member at once, because it was one before a restart.
   void add(SessionId session, ScopeId scope);
-  // The same for a session whose scope has ended under it.
+  void remove(SessionId session, ScopeId scope);
+  // As add(), for a session whose scope has ended under it.
   void add_ended(SessionId session, ScopeId scope) { ended_.insert({session, scope}); }
   const std::map<ScopeId, std::set<SessionId>>& members() const { return members_; }
   const std::set<std::pair<SessionId, ScopeId>>& ended() const { return ended_; }
@@ -82,7 +83,6 @@ class ScopeMembers {
   template <class Predicate>
   size_t drop_changes(Predicate is_dropped);
 
-  void remove(SessionId session, ScopeId scope);
   void end_members(ScopeId scope);
 
   ServiceContext& context_;

@@ -9,7 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "directory/member_messages.hh"
 #include "node/restart/fixed_settings.hh"
+#include "tests/hex.hh"
 
 namespace obj::manifest_test {
 namespace {
@@ -111,6 +113,12 @@ TEST(FixedSettings, refuse_a_change_but_not_a_new_default) {
   EXPECT_EQ(why_no_takeover(running, config), "");
   config.shown[0].origin = "flag";
   EXPECT_TRUE(why_no_takeover(running, config).contains("objects_max"));
+}
+
+TEST(Restarting, golden_bytes_of_the_announcement) {
+  using namespace directory::membership;
+  EXPECT_EQ(to_hex(encode_message(ToLeader(Restarting{3})).bytes()), "09040003000000");
+  EXPECT_EQ(to_hex(encode_message(ToNode(Restarting{3})).bytes()), "0b040003000000");
 }
 
 }  // namespace

@@ -10,6 +10,7 @@ import random
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 import time
@@ -229,6 +230,24 @@ def test_a_delete_during_the_pause_reaches_the_successor(start):
         assert "deleted" not in two and one.get("kept", DEADLINE) == 2
 
 
+@pytest.mark.parametrize("has_directory", [False, True])
+def test_reads_wait_for_a_long_restart(start, has_directory):
+    nodes = start_cluster(start, same_host="off")
+    holder, reader = nodes if has_directory else nodes[::-1]
+    with objd.connect(holder.socket) as one, objd.connect(reader.socket) as two:
+        one.put("first", b"first")
+        assert two.get("first", DEADLINE) == b"first"
+        holder.install(f'[ -z "$fd" ] || {{ touch {holder.folder}/paused; sleep 4; }}')
+        for key in "ab":
+            one.put(key, content(key), keep=False)
+        ticket = one.ticket("a")
+        restart = Background(holder.restart)
+        wait_until((holder.folder / "paused").exists)
+        reads = [Background(lambda: two.get(ticket, DEADLINE) == content("a")),
+                 Background(lambda: two.read_range("b", 0, 9, DEADLINE) == content("b")[:9])]
+        assert [each.result() for each in [restart, *reads]] == [None, True, True]
+
+
 @pytest.mark.parametrize("script, changes, words", [
     ("exit 0", {}, "is it objd"),
     ("kill -SEGV $$", {}, "signal 11"),
@@ -266,8 +285,34 @@ def test_a_program_that_vanishes_after_its_check_leaves_the_old_one(start):
     with objd.connect(daemon.socket) as store:
         store.put("a", 1)
         daemon.install(f"rm {daemon.program}")
-        daemon.restart()
+        refused = daemon.call("restart")
+        assert refused.returncode != 0 and "No such file" in refused.stderr
         assert store.get("a") == 1
+
+
+@pytest.mark.parametrize("fault", ["spill_directory", "poll_us", "log_file", "port"])
+def test_a_failure_after_the_check_goes_back_to_the_old_program(start, fault):
+    other = start(True)
+    daemon = start(True, listen="127.0.0.1:0", net_devices="lo")
+    with objd.connect(daemon.socket) as store, socket.create_server(("127.0.0.1", 0)) as taken:
+        view = fill_for_failure(store)
+        if fault == "spill_directory":
+            daemon.configure(spill_directory=other.folder / "spill")
+        else:
+            # Only the exec sees it. The port fails after the objects and sessions were adopted.
+            flag = {"poll_us": "--poll-us many", "log_file": "--log-file /dev/null/log",
+                    "port": f"--directory-listen 127.0.0.1:{taken.getsockname()[1]}"}[fault]
+            daemon.install(f'[ -z "$fd" ] || set -- "$@" {flag}')
+        for _ in range(2):
+            refused = daemon.call("restart")
+            assert refused.returncode != 0 and "has failed after its check" in refused.stderr
+            assert store.get("viewed", DEADLINE) == content("viewed")
+        assert pathlib.Path(f"/proc/{daemon.process.pid}/comm").read_text() == "objd\n"
+        daemon.configure()
+        daemon.install(f"touch {daemon.folder}/ran")
+        daemon.restart()
+        assert (daemon.folder / "ran").exists() and "viewed" in store
+        check_clean_start(store, view)
 
 
 def check_clean_start(store, view):
@@ -378,3 +423,28 @@ def test_an_idle_job_keeps_its_scope_until_it_ends(start, how, end):
                 job.stdin.flush()
                 assert job.stdout.readline() == "\n"
             wait_until(lambda: not any(witness.lookup(["result"])))
+
+
+@pytest.mark.parametrize("joins_by", ["open", "put"])
+@pytest.mark.parametrize("when", ["no daemon runs", "before it reconnects"])
+def test_a_client_that_closes_is_no_user_though_its_process_lives(start, when, joins_by):
+    daemon = start(True, scope_grace_period_s=1)
+    closing, staying = objd.connect(daemon.socket), objd.connect(daemon.socket)
+    opened = closing.scope("closed") if joins_by == "open" else None
+    closing.put("closed", 1, scope="closed", durable=True)
+    left, kept = staying.scope("left"), staying.scope("kept")
+    left.put("left", 1, durable=True)
+    kept.put("kept", 1, durable=True)
+    daemon.stop(signal.SIGTERM)
+    left.close()
+    if when == "no daemon runs":
+        closing.close()
+    daemon.start()
+    with objd.connect(daemon.socket) as witness, staying:
+        wait_until(lambda: not any(witness.lookup(["left"])))
+        if when == "before it reconnects":
+            assert all(witness.lookup(["closed"]))
+            closing.close()
+        wait_until(lambda: not any(witness.lookup(["closed"])))
+        assert staying.get("kept", DEADLINE) == 1
+    del opened

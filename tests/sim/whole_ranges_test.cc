@@ -628,6 +628,31 @@ TEST_F(RangeBesideGet, both_fail_when_the_holder_dies_between_two_reads) {
   expect_same_end([&] { cluster.kill_node(kHolder); }, true, OBJ_EUNAVAILABLE);
 }
 
+TEST_F(RangeBesideGet, both_wait_for_a_holder_that_has_announced_a_restart) {
+  WholeNode& getter = cluster.node(kThird);
+  const uint32_t tag = getter.ask(op::Get{whole_id(1), -1, 0});
+  uint64_t announced_ns = 0;
+  uint64_t get_ended_ns = 0;
+  cluster.after_step = [&] {
+    if (get_ended_ns == 0 && getter.answer(tag) != nullptr) get_ended_ns = cluster.now_ns();
+  };
+  after_lane = [&] {
+    if (announced_ns != 0) return;
+    announced_ns = cluster.now_ns();
+    holder().objects.membership().announce_restart();
+    cluster.run_ms(20);
+    EXPECT_FALSE(holder().objects.membership().is_announcing());
+    cluster.kill_node(kHolder);
+  };
+  EXPECT_EQ(read({{1, 0, 6 * kMiB}}, kTimeoutMs).front().status, OBJ_ETIMEOUT);
+  EXPECT_EQ(get_ended_ns, 0U);
+  // It never returns, so the wait has its bound.
+  cluster.run_ms(FailedPaths::kRestartNsMax / kMs);
+  cluster.after_step = nullptr;
+  EXPECT_EQ(await(getter, tag).outcome, Outcome::kUnavailable);
+  EXPECT_NEAR(static_cast<double>(get_ended_ns - announced_ns), FailedPaths::kRestartNsMax, 2e9);
+}
+
 TEST_F(RangeBesideGet, both_wait_for_a_new_put_after_a_delete) {
   expect_same_end([&] { holder().ask(op::Delete{whole_id(1)}); }, false, OBJ_ENOTFOUND);
 }

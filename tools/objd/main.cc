@@ -99,9 +99,13 @@ class TroubleWatch {
 
 int run(const ObjdCommand& command, int argc, char** argv,
         std::unique_ptr<Inheritance> inheritance) {
-  const auto successor = std::make_shared<const Successor>(std::span(argv, argv + argc));
+  const WayBack* const returned = inheritance ? inheritance->returned() : nullptr;
+  const auto successor = std::make_shared<const Successor>(
+      std::span(argv, argv + argc), returned != nullptr ? returned->installed : "");
   if (!log::open(command.log_level, command.log_file)) {
-    std::cerr << "objd: cannot append to log_file '" << command.log_file << "'\n";
+    const std::string why = "cannot append to log_file '" + command.log_file + "'";
+    if (inheritance) inheritance->go_back(why);
+    std::cerr << "objd: " << why << "\n";
     return 1;
   }
   raise_open_files_limit();
@@ -158,9 +162,10 @@ int run(const ObjdCommand& command, int argc, char** argv,
 int main(int argc, char** argv) {
   obj::occupy_standard_descriptors();
   obj::ignore_signals_of_writes();
-  auto inheritance = obj::Inheritance::receive();
+  auto inheritance = obj::Inheritance::receive(std::span(argv, argv + argc));
   const bool is_check = argc > 1 && std::string_view(argv[argc - 1]) == obj::kCheckRestartFlag;
-  const obj::ObjdCommand command = obj::read_command_line(is_check ? argc - 1 : argc, argv);
+  const obj::ObjdCommand command =
+      obj::command_in_force(is_check ? argc - 1 : argc, argv, inheritance.get());
   switch (command.what) {
     case obj::ObjdCommand::What::kRun:
       if (is_check) return obj::check_restart(command);
@@ -169,6 +174,7 @@ int main(int argc, char** argv) {
       std::cout << obj::print_config(command.node.shown);
       return obj::status_after_printing("objd", 0);
     case obj::ObjdCommand::What::kExit:
+      if (inheritance) inheritance->go_back(command.problem);
       return obj::status_after_printing("objd", command.exit_code);
   }
 }

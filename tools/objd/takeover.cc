@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objd/takeover.hh"
 
+#include <sys/prctl.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <iostream>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/log.hh"
 #include "node/restart/fixed_settings.hh"
@@ -35,6 +38,15 @@ int check_restart(const ObjdCommand& command) {
   const std::string why = why_check_fails(command);
   std::cout << (why.empty() ? kCanTakeOver : why) << '\n';
   return why.empty() ? 0 : 1;
+}
+
+ObjdCommand command_in_force(int argc, char** argv, const Inheritance* inheritance) {
+  const WayBack* const returned = inheritance != nullptr ? inheritance->returned() : nullptr;
+  if (returned == nullptr) return read_command_line(argc, argv);
+  // The exec has named the process after a descriptor's number.
+  ::prctl(PR_SET_NAME, std::filesystem::path(returned->installed).filename().c_str());
+  std::vector<std::string> words{argv[0], "--config", returned->settings_path()};
+  return read_command_line(static_cast<int>(words.size()), c_array_of(words).data());
 }
 
 std::unique_ptr<Node> take_over(const NodeConfig& config,

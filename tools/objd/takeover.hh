@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objd/takeover.hh -- the two things that a restart asks of the installed objd.
+// tools/objd/takeover.hh -- what a restart asks of the installed objd.
 #pragma once
 
 #include <memory>
@@ -12,6 +12,9 @@ namespace obj {
 
 // For kCheckRestartFlag. Returns the exit status.
 int check_restart(const ObjdCommand& command);
+
+// The command line, or the old settings if a successor has returned the handover.
+ObjdCommand command_in_force(int argc, char** argv, const Inheritance* inheritance);
 
 // Null: the takeover has failed, which is logged, and the inheritance is closed.
 std::unique_ptr<Node> take_over(const NodeConfig& config, std::unique_ptr<Inheritance> inheritance);
