@@ -21,9 +21,9 @@ constexpr size_t kListCalls = 1000;
 
 // The names come in no order, so the objects of a page lie all over the table.
 Outcome<void> put_listed_names(const Client& client, uint64_t first, uint64_t end) {
-  constexpr uint64_t kStride = 618'033;  // it has no common factor with kListManyNames
+  constexpr uint64_t kNameStride = 618'033;  // it has no common factor with kListManyNames
   for (uint64_t number = first; number < end; number++) {
-    const std::string name = fmt::format("run-7/part-{:06}", number * kStride % kListManyNames);
+    const std::string name = fmt::format("run-7/part-{:06}", number * kNameStride % kListManyNames);
     obj_id id{};
     obj_id_from_name(name.c_str(), &id);
     obj_put_options options = OBJ_PUT_OPTIONS_INIT;
