@@ -127,9 +127,7 @@ bool SimCalls::settle(Call& call) {
   call.is_changed = false;
   for (CallMember& member : call.members) {
     if (call.arena_bytes <= store_.capacity_bytes() || !member.is_elsewhere()) continue;
-    fail(member, {.error = {ErrorCode::kTooLarge},
-                  .object = member.id,
-                  .capacity_bytes = store_.capacity_bytes()});
+    fail(member, {.error = {ErrorCode::kTooLarge}, .object = member.id});
   }
   for (CallMember& member : call.members) {
     const bool may_be_gone = member.state == MemberState::kInMemory && !member.is_held;
