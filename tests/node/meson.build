@@ -36,6 +36,7 @@ gtest_programs += {
     'storage_reopened',
     'warm_up',
     'without_verbs',
+    'golden_messages',
   ],
   'sources': name_server,
   'dependencies': node_dep,
