@@ -8,6 +8,7 @@ frees what a failed save leaves, even if all its processes are killed.
 import contextlib
 import dataclasses
 import io
+import logging
 import operator
 import os
 import uuid
@@ -19,12 +20,15 @@ from torch.distributed.checkpoint.planner import LoadItemType, WriteItemType
 from torch.distributed.checkpoint.storage import WriteResult
 
 from objd import _buffers
+from objd._core import PutOptions
 from objd._errors import Error, LostError, NotFoundError, TimedOutError
 from objd._listing import Entry
-from objd._store import Store
+from objd._store import Store, check_store
 
 # Shards that are not contiguous are copied, so one batch must not hold all of them.
 _BATCH_BYTES = 256 << 20
+
+_log = logging.getLogger("objd")
 
 
 def _new_scope() -> str:
@@ -39,6 +43,7 @@ def _finished(value: object) -> Any:
 
 class _Named:
     def __init__(self, store: Store, name: str, timeout: float | None) -> None:
+        check_store(store)
         if not isinstance(name, str) or not name:
             raise ValueError(f"the name of a checkpoint is a str that is not empty, not {name!r}")
         self._store = store
@@ -74,6 +79,7 @@ class CheckpointWriter(_Named, StorageWriter):
         super().__init__(store, name, timeout)
         if operator.index(keep) < 1:
             raise ValueError(f"keep is {keep}: keep at least one checkpoint")
+        PutOptions(name, None, False, None, None, False, replicas)  # it refuses bad ones now
         self._keep = keep
         self._replicas = replicas
         self._durable = durable
@@ -173,11 +179,15 @@ class CheckpointReader(_Named, StorageReader):
         return len(self._commits()) > self._back
 
     def read_metadata(self) -> Any:
-        commits = self._commits()
-        if len(commits) <= self._back:
-            raise NotFoundError(f"{len(commits)} checkpoints have this name", self._name)
-        self._commit = str(commits[-1 - self._back][1].name)
-        return self._store.get(self._commit, timeout=self._timeout, if_exists=True)
+        try:
+            commits = self._commits()
+            if len(commits) <= self._back:
+                raise NotFoundError(f"{len(commits)} checkpoints have this name", self._name)
+            self._commit = str(commits[-1 - self._back][1].name)
+            return self._store.get(self._commit, timeout=self._timeout, if_exists=True)
+        except Exception as error:  # PyTorch 2.10 drops it, and says only "metadata is None"
+            _log.error("the checkpoint cannot be loaded: %s", str(error))
+            raise
 
     def set_up_storage_reader(self, metadata: Any, is_coordinator: bool, *args: Any,
                               **kwargs: Any) -> None:

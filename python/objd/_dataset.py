@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """A data set for PyTorch whose samples are objects."""
+import contextlib
 import operator
 import uuid
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sequence, Sized
 from typing import Any
 
 import torch
 
 from objd import _batches, _encoding
 from objd._batches import Deadline
-from objd._errors import ExistsError, NotFoundInTimeError
-from objd._store import Store
+from objd._errors import Error, ExistsError, NotFoundInTimeError
+from objd._store import Store, check_store
 
 _LOAD_BATCH = 256
 _POLL_SECONDS = 0.5  # how soon a waiting process notices that the loading one has died
@@ -25,6 +26,12 @@ class Dataset(torch.utils.data.Dataset):
 
     def __init__(self, store: Store, name: str, source: Sequence[Any] | None = None, *,
                  replicas: int = 1, timeout: float | None = 3600.0) -> None:
+        check_store(store)
+        if not isinstance(name, str) or not name:
+            raise ValueError(f"the name of a data set is a str that is not empty, not {name!r}")
+        if source is not None and not isinstance(source, Sized):
+            raise TypeError(f"a {type(source).__name__} is no source: pass a sequence, or a data "
+                            "set that has a length and takes indices")
         self._store = store
         self._name = name
         deadline = Deadline(timeout)
@@ -76,9 +83,17 @@ class Dataset(torch.utils.data.Dataset):
             if store.get(f"{name}/length", default=None) is not None:
                 return True
             store.delete_prefix(f"{name}/samples/")  # of a load that failed
-            for start in range(0, len(source), _LOAD_BATCH):
-                indices = range(start, min(start + _LOAD_BATCH, len(source)))
-                store.put_many({f"{name}/samples/{index}": source[index] for index in indices},
-                               replicas=replicas, timeout=60)
+            try:
+                self._put_samples(source, replicas)
+            except BaseException:
+                with contextlib.suppress(Error):  # or else they would keep the store full
+                    store.delete_prefix(f"{name}/samples/")
+                raise
             store.put(f"{name}/length", len(source), replicas=replicas, exclusive=True)
         return True
+
+    def _put_samples(self, source: Sequence[Any], replicas: int) -> None:
+        for start in range(0, len(source), _LOAD_BATCH):
+            indices = range(start, min(start + _LOAD_BATCH, len(source)))
+            samples = {f"{self._name}/samples/{index}": source[index] for index in indices}
+            self._store.put_many(samples, replicas=replicas, timeout=60)

@@ -28,7 +28,7 @@ from objd._errors import (
 from objd._listing import Entry
 from objd._orphans import SCOPE_PREFIX, Intent, Orphans
 from objd._scope import Scope
-from objd._store import Store
+from objd._store import Store, check_store
 
 PART_BYTES = 8 << 20
 MAGIC = b"\x93objdfs\0"
@@ -100,8 +100,7 @@ class Files:
     grace: float = 30.0
 
     def __post_init__(self) -> None:
-        if not isinstance(self.store, Store):
-            raise TypeError(f"store is an objd.Store, not {type(self.store).__name__}")
+        check_store(self.store)
         if operator.index(self.part_size) < 1:
             raise ValueError(f"part_size is {self.part_size}: pass a positive number of bytes")
 

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Copies a value into the tensors and arrays that get_into() is given."""
+import contextlib
 import functools
 import operator
 import sys
 from collections.abc import Callable, Iterator, Mapping, MutableMapping
 from typing import Any
 
-from objd import _buffers, _encoding, _errors
+from objd import _buffers, _encoding, _errors, _tensors
 from objd._core import Id, Pin
 
 _Step = Callable[[], object]
@@ -62,12 +63,32 @@ def _steps(target: Any, value: Any, path: str) -> Iterator[_Step]:
         raise ValueError(f"{path} has {len(target)} items, but the stored value is "
                          f"{_describe(value)}")
     for name in target if isinstance(target, Mapping) else range(len(target)):
-        if _has_targets(target[name]):
-            yield from _steps(target[name], value[name], f"{path}[{name!r}]")
-        elif isinstance(target, (MutableMapping, list)):
+        item, is_mutable = target[name], isinstance(target, (MutableMapping, list))
+        if is_mutable and type(item) is tuple and any(map(_has_targets, item)) \
+                and not all(map(_has_elements, item)):  # such as the state of NumPy's generator
+            items = list(item)
+            yield from _steps(items, value[name], f"{path}[{name!r}]")
+            yield functools.partial(_set_tuple, target, name, items)
+        elif _has_targets(item):
+            yield from _steps(item, value[name], f"{path}[{name!r}]")
+        elif is_mutable:
             yield functools.partial(operator.setitem, target, name, value[name])
         else:
             raise TypeError(f"{path}[{name!r}] cannot be replaced: use a list or a dict")
+
+
+def _set_tuple(target: Any, name: object, items: list[Any]) -> None:
+    target[name] = tuple(items)
+
+
+def _in_kind_of(target: Any, value: Any) -> Any:
+    """Turns an array into a tensor or the reverse, if the other library has its dtype."""
+    with contextlib.suppress(TypeError, ValueError):
+        if _buffers.is_tensor(target) and _is_array(value):
+            return sys.modules["torch"].from_numpy(value.copy())  # it warns of a read-only one
+        if _is_array(target) and _buffers.is_tensor(value):
+            return value.numpy(force=True)
+    return value
 
 
 def _copy(target: Any, value: Any, path: str) -> _Step:
@@ -76,6 +97,10 @@ def _copy(target: Any, value: Any, path: str) -> _Step:
         raise TypeError(f"{path} is read-only")
     if is_tensor and target.is_meta:
         raise TypeError(f"{path} is a meta tensor, which has no memory: call to_empty() first")
+    if is_tensor and _tensors.is_ordinary(target) and _tensors.is_expanded(target):
+        raise TypeError(f"{path} is expanded, so its elements share memory: pass a clone()")
+    if is_tensor != _buffers.is_tensor(value):
+        value = _in_kind_of(target, value)
     if isinstance(value, (bytes, bytearray, memoryview)) and len(value) == target.nbytes:
         return functools.partial(_copy_bytes, target, value)
     if (not (_buffers.is_tensor(value) if is_tensor else _is_array(value))

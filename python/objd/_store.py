@@ -428,6 +428,12 @@ class Store(Client):
         return _listing.Listing(self, prefix, cluster, after, delimiter).take(limit)
 
 
+def check_store(store: object) -> None:
+    """For the adapters, which are easily given a socket's path instead."""
+    if not isinstance(store, Store):
+        raise TypeError(f"store is an objd.Store, not {type(store).__name__}: call objd.connect()")
+
+
 def connect(socket: str | os.PathLike[str] | None = None, *, read_only: bool = False) -> Store:
     """Connects to a running daemon. Raises ConnectionError if there is none.
 

@@ -50,6 +50,10 @@ def is_ordinary(values: Any) -> bool:
             and not (values.is_quantized or values.is_nested or values.is_meta))
 
 
+def is_expanded(values: Any) -> bool:
+    return bool(math.prod(_own_shape(values)) < values.numel())
+
+
 def span(values: Any) -> tuple[int, int]:
     """Returns the first byte of a tensor with elements in its storage, and the end."""
     steps = sum((size - 1) * stride for size, stride in zip(values.shape, values.stride()))
@@ -79,6 +83,9 @@ class Collector:
         import torch
 
         kind = type(value)
+        if kind is torch.Tensor and value.is_quantized \
+                and value.untyped_storage().nbytes() > value.nbytes:
+            return value.clone().__reduce_ex__(5)  # a view's pickle would have its whole base
         if (kind.__reduce_ex__ is not torch.Tensor.__reduce_ex__ or not is_ordinary(value)
                 or any(getattr(value, "names", ()))):
             return NotImplemented

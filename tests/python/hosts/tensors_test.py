@@ -189,6 +189,28 @@ def test_get_into_fills_a_model(store):
     assert target.tolist() == [[1, 3], [2, 4]]
 
 
+def test_get_into_fills_a_training_state_across_libraries(store):
+    store.put("state", {"random": ("MT", np.arange(3), 7), "a": np.ones(2, "f4"),
+                        "t": torch.ones(2, requires_grad=True)})
+    keys = np.zeros(3, int)
+    state = {"random": ("", keys, 0), "a": torch.zeros(2), "t": np.zeros(2, "f4")}
+    with pytest.raises(TypeError, match="expanded"):
+        store.get_into("state", {"random": state["random"], "a": torch.zeros(1).expand(2)})
+    with pytest.raises(ValueError, match="bfloat16"):
+        store.get_into("state", {"random": state["random"], "a": torch.zeros(2).bfloat16()})
+    assert not keys.any()
+    store.get_into("state", state)
+    assert state["random"] == ("MT", keys, 7) and keys.tolist() == [0, 1, 2]
+    assert state["a"].tolist() == state["t"].tolist() == [1, 1]
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_a_quantized_view_stores_only_its_own_elements(store):
+    row = torch.quantize_per_tensor(torch.rand(512, 512), 0.1, 0, torch.qint8)[3]
+    store.put("row", row)
+    assert store.describe("row").size < 2048 and torch.equal(store.get("row"), row)
+
+
 def test_a_forked_child_reads_and_writes_an_inherited_tensor(store):
     store.put("a", torch.ones(MIB, dtype=torch.uint8))
     tensor = store.get("a")

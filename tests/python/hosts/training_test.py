@@ -135,6 +135,7 @@ def test_a_data_set_is_loaded_once_also_after_a_failed_load(store):
     source.fails_at = 300
     with pytest.raises(OSError, match="disk"):
         Dataset(store, "set", source)
+    assert store.list("set/samples/") == []
     with pytest.raises(TimeoutError):
         Dataset(store, "set", timeout=0)
     source.reads, source.fails_at = 0, None
@@ -167,6 +168,25 @@ def test_a_batch_has_the_samples_that_were_put(store, make):
             (got.detach() if torch.is_tensor(got) else got)[...] = 99
     with pytest.raises(IndexError):
         samples.__getitems__([0, 5])
+
+
+def test_a_load_that_finds_no_checkpoint_says_so(store, caplog):
+    with pytest.raises(dcp.CheckpointException):
+        loaded(store)
+    assert "'run': 0 checkpoints" in caplog.text
+
+
+def test_bad_arguments_are_refused_at_once(store):
+    for kind in (CheckpointReader, CheckpointWriter, Dataset):
+        with pytest.raises(TypeError, match="connect"):
+            kind(store.socket, "name")
+        for name in ("", None, b"name"):
+            with pytest.raises(ValueError, match="name"):
+                kind(store, name)
+    with pytest.raises(ValueError, match="replicas"):
+        CheckpointWriter(store, "run", replicas=0)
+    with pytest.raises(TypeError, match="generator is no source"):
+        Dataset(store, "set", (each for each in range(3)))
 
 
 def test_the_code_of_the_guide_runs():
