@@ -85,7 +85,7 @@ def room_for_large_file():
 
 
 def has_first_release():
-    """As ci/tiers/39-compat asks for it."""
+    """As unpack_commit() of ci/tier_steps.sh asks for it."""
     return subprocess.run(["git", "-c", "safe.directory=*", "cat-file", "-e", "d31113ae^{commit}"],
                           check=False, capture_output=True).returncode == 0
 

@@ -111,7 +111,7 @@ class OldClientOfNewDaemon(unittest.TestCase):
         node = Node(self, NEW, options=["--spill-directory", storage])
         put = node.objctl("put", "--durable", "--name", "a", "-", data="bytes")
         self.assertEqual(put.returncode, 0, put.stderr)
-        self.assertRegex(node.objctl("ls").stdout, r"keep,durable +a\n")
+        self.assertRegex(node.objctl("ls").stdout, r"keep,durable,owner=\S+ +a\n")
         self.assertRegex(node.objctl("ls", release=OLD).stdout, r"keep +a\n")
 
 

@@ -30,6 +30,7 @@ PATH=$mixed/bin:$PATH
 PYTHONPATH=$(find "$mixed" -type d -name '*-packages')
 LD_LIBRARY_PATH=$(dirname "$(find "$mixed" -name libobj.so)")
 export PYTHONPATH LD_LIBRARY_PATH
+tests=$PWD/tests/compat
 cd "$source"
 
 start_objd objd "$scratch" --config /dev/null --object-store-memory 64M
@@ -40,6 +41,9 @@ done
 check examples/put_get.py python3 examples/put_get.py
 stop_objd
 unset OBJD_SOCKET
+
+check restart env OBJ_TODAYS_BUILD="$build" PYTHONPATH="$PYTHONPATH:$source/tests/python" \
+  /usr/bin/python3 -m pytest -q -p no:cacheprovider "$tests/first_clients_test.py"
 
 # An installed package finds objd without PATH, so the first of these tests fails with any daemon.
 # The second expects one node of two to free the scope of the other, which needs a majority.

@@ -30,8 +30,8 @@ def content(key, size=MIB // 4):
 
 
 class Daemon:
-    def __init__(self, folder, has_storage=False, **settings):
-        self.folder, self.socket = folder, str(folder / "objd.sock")
+    def __init__(self, folder, has_storage=False, installed=OBJD, **settings):
+        self.folder, self.socket, self.installed = folder, str(folder / "objd.sock"), installed
         (folder / "spill").mkdir(parents=True)
         self.settings = {"socket": self.socket, "object_store_memory": "16M", "objects_max": 4096,
                          "huge_pages": "off", "local_fs_capacity_threshold": 1, **settings}
@@ -54,7 +54,7 @@ class Daemon:
     def start(self):
         self.configure()
         self.program.unlink(missing_ok=True)
-        self.program.symlink_to(OBJD)
+        self.program.symlink_to(self.installed)
         with open(self.folder / "log", "ab") as log:
             self.process = subprocess.Popen([self.program, "--config", self.folder / "conf"],
                                             stderr=log)

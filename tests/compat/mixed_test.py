@@ -1,0 +1,232 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nodes and directories of the oldest release that today's talk to, in one cluster with today's.
+
+All clients are today's. Run by ci/tiers/39-upgrade."""
+import itertools
+import signal
+
+import pytest
+
+import objd
+from releases import NEW, OLD, Cluster
+from restart_test import content
+from support import DEADLINE, MIB, Background, wait_until
+
+SIZES = [100, 20_000, 3 * MIB]  # in a message, in one read of a stream, and in chunks
+OTHER = {OLD: NEW, NEW: OLD}
+for_each_release = pytest.mark.parametrize("release", [OLD, NEW])
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with Cluster(tmp_path) as empty:
+        yield empty
+
+
+@pytest.fixture(scope="module", params=itertools.product([OLD, NEW], ["node", "objdir"]),
+                ids=lambda param: "_".join(param) + "_leads")
+def nodes(request, tmp_path_factory):
+    """Two nodes of each release. Beside an objdir that leads, one of the other release stands by,
+    and the nodes read over TCP. Otherwise they read each other's memory."""
+    leader, kind = request.param
+    with Cluster(tmp_path_factory.mktemp("mixed")) as cluster:
+        releases = [leader, OTHER[leader]]
+        for release in releases if kind == "objdir" else []:
+            cluster.add_directory(release)
+        yield [cluster.add(release, has_storage=True, object_store_memory="64M",
+                           same_host="off" if kind == "objdir" else "auto", scope_grace_period_s=0)
+               for release in releases * 2]
+
+
+def pairs(nodes):
+    return itertools.permutations(nodes, 2)
+
+
+def holders(nodes, key):
+    return [node for node in nodes if node.store.list(key)]
+
+
+def check_gone(nodes, key):
+    for node in nodes:
+        assert not any(node.store.lookup([key], DEADLINE)), node
+    assert holders(nodes, key) == []
+
+
+@pytest.mark.parametrize("size", SIZES)
+def test_each_node_reads_and_deletes_the_puts_of_each_other(nodes, size):
+    for writer, reader in pairs(nodes):
+        key = f"{writer} to {reader}, {size}."
+        data = content(key, size)
+        writer.store.put(key, data)
+        ranges = [(key, 1, 50), (key, size // 2, size // 2)]
+        assert reader.store.read_ranges(ranges, DEADLINE) == [data[1:51], data[size // 2:]]
+        assert key not in reader.store
+        assert reader.store.get(key, DEADLINE) == data
+        reader.store.delete(key)
+        check_gone(nodes, key)
+
+
+def test_all_nodes_get_one_large_object_at_once(nodes):
+    for writer in nodes[:2]:
+        key = f"broadcast of {writer}"
+        gets = [Background(lambda node=node: node.store.get(key, DEADLINE)) for node in nodes]
+        data = content(key, 24 * MIB)
+        writer.store.put(key, data)
+        assert [get.result() == data for get in gets] == [True] * len(nodes)
+        writer.store.delete(key)
+
+
+def test_tickets_and_lists_name_the_objects_of_both_releases(nodes):
+    keys = sorted(f"listed/{node}" for node in nodes)
+    for writer in nodes:
+        key = f"listed/{writer}"
+        writer.store.put(key, content(key), exclusive=True, timeout=DEADLINE)
+    for node in nodes:
+        wait_until(lambda: [each.name for each in node.store.list("listed/", cluster=True)] == keys)
+    for writer, reader in pairs(nodes):
+        key = f"listed/{writer}"
+        assert reader.store.get(writer.store.ticket(key), DEADLINE) == content(key)
+
+
+def test_one_exclusive_put_wins(nodes):
+    for first, second in pairs(nodes):
+        key = f"exclusive {first} {second}"
+        first.store.put(key, 1, exclusive=True, timeout=DEADLINE)
+        with pytest.raises(objd.ExistsError):
+            second.store.put(key, 2, exclusive=True, timeout=DEADLINE)
+
+
+@pytest.mark.parametrize("durable", [False, True])
+def test_both_releases_keep_the_replicas_of_each(nodes, durable):
+    for writer, deleter in zip(nodes, reversed(nodes)):
+        key = f"replicas {writer} {durable}"
+        writer.store.put(key, content(key), replicas=3, durable=durable, timeout=DEADLINE)
+        keepers = holders(nodes, key)
+        assert len(keepers) == 3
+        assert [node.store.get(key, 0) == content(key) for node in keepers] == [True] * 3
+        deleter.store.delete(key)
+        check_gone(nodes, key)
+
+
+def test_a_scope_of_one_node_is_joined_and_ended_by_another(nodes):
+    for starter, ender in pairs(nodes):
+        name = f"scope {starter} {ender}"
+        with starter.store.scope(name) as one, ender.store.scope(name) as two:
+            one.put(f"{name}/1", 1)
+            two.put(f"{name}/2", 2)
+            assert ender.store.get(f"{name}/1", DEADLINE) == 1
+            two.end()
+            assert holders(nodes, f"{name}/") == []
+            wait_until(lambda: not any(starter.store.lookup([f"{name}/1", f"{name}/2"], DEADLINE)))
+
+
+def test_a_scope_lives_until_its_last_member_leaves(nodes):
+    for starter, joiner in pairs(nodes[:2]):
+        key = f"left by {starter}"
+        with starter.store.scope(key) as first:
+            first.put(key, 1)
+            last = joiner.store.scope(key)
+        with starter.store.scope("clock") as later:  # it ends after the other would have
+            later.put("tick", 1)
+        wait_until(lambda: "tick" not in starter.store)
+        assert joiner.store.get(key, DEADLINE) == 1
+        last.close()
+        wait_until(lambda: holders(nodes, key) == [])
+
+
+@for_each_release
+@pytest.mark.parametrize("leader", [OLD, NEW])
+def test_a_node_serves_its_storage_to_the_other_release_and_drains_into_it(cluster, leader,
+                                                                           release):
+    cluster.add_directory(leader)
+    source = cluster.add(release, has_storage=True, object_store_memory="4M")
+    heir = cluster.add(OTHER[release], has_storage=True)
+    keys = [f"drained {number:02}" for number in range(24)]
+    for key in keys:
+        source.store.put(key, content(key), timeout=DEADLINE)
+    spilled = [each.name for each in source.store.list() if each.state == "spilled"]
+    assert heir.store.read_range(spilled[0], 7, 9000, DEADLINE) == content(spilled[0])[7:9007]
+    assert heir.store.get(spilled[1], DEADLINE) == content(spilled[1])
+    source.store.drain(DEADLINE)
+    source.stop()
+    assert [key for key in keys if heir.store.get(key, DEADLINE) != content(key)] == []
+
+
+@for_each_release
+def test_a_lost_replica_is_restored_on_the_other_release(cluster, release):
+    cluster.add(release, node_loss_timeout_s=3)
+    victim = cluster.add(release)
+    victim.store.put("twice", content("twice"), replicas=2, timeout=DEADLINE)
+    spare = cluster.add(OTHER[release])
+    victim.stop()
+    wait_until(lambda: "twice" in spare.store)
+    assert spare.store.get("twice", 0) == content("twice")
+
+
+def test_an_old_node_is_upgraded_by_a_stop_and_applies_the_deletes_that_it_missed(cluster):
+    other, node = cluster.add(NEW), cluster.add(OLD, has_storage=True)
+    for key in ("stays", "goes"):
+        node.store.put(key, content(key), durable=True, timeout=DEADLINE)
+    refused = node.call("restart")
+    assert refused.returncode != 0 and "stop it and start it" in refused.stderr, refused.stderr
+    node.stop(signal.SIGTERM)
+    other.store.delete("goes")
+    node.install_today()
+    node.start()
+    assert other.store.get("stays", DEADLINE) == content("stays")
+    wait_until(lambda: holders(cluster.nodes, "goes") == [])
+
+
+def test_replaces_and_delimiters_are_refused_until_those_who_need_them_have_them(cluster):
+    leader = cluster.add_directory(OLD)
+    old, new = cluster.add(OLD, has_storage=True), cluster.add(NEW)
+    old.store.put("a/b", 1, durable=True)
+    with old.store.scope("lasting", lasting=True) as scope:
+        scope.put("scoped", 1, durable=True)
+    assert new.store.get("a/b", DEADLINE) == 1
+    with pytest.raises(objd.Error, match="directory .* cannot replace objects: upgrade it"):
+        new.store.put("a/b", 2, replace=True)
+    with pytest.raises(objd.Error, match="directory is too old .* upgrade it"):
+        new.store.list(cluster=True, delimiter="/")
+
+    leader.upgrade()
+    assert [each.name for each in new.store.list(cluster=True, delimiter="/")] == ["a/", "scoped"]
+    with pytest.raises(objd.RefusedError, match="upgrade and restart objd"):
+        old.store.put("a/b", 2, replace=True)
+    lacking = 'needs the feature "replace" on all nodes'
+    with pytest.raises(objd.Error, match=lacking):
+        new.store.put("a/b", 2, replace=True, timeout=3)
+    assert [node.store.get("a/b", 0) for node in (old, new)] == [1, 1]
+
+    old.stop(signal.SIGTERM)  # it has records, so it stays a member
+    with pytest.raises(objd.Error, match=lacking):
+        new.store.put("a/b", 2, replace=True, timeout=3)
+    old.install_today()
+    old.start()
+    for value, (writer, replicas) in enumerate(itertools.product([new, old], [1, 2]), 3):
+        writer.store.put("a/b", value, replace=True, replicas=replicas, timeout=DEADLINE)
+        assert [node.store.get("a/b", DEADLINE) for node in (old, new)] == [value, value]
+    assert new.store.get("scoped", DEADLINE) == 1
+
+
+@pytest.mark.parametrize("laggard", ["node", "directory"])
+def test_memory_is_pooled_only_when_all_have_the_feature(cluster, laggard):
+    leader = cluster.add_directory(OLD if laggard == "directory" else NEW)
+    giver = cluster.add(NEW, object_store_memory="4M")
+    hosts = [cluster.add(NEW), cluster.add(OLD if laggard == "node" else NEW)]
+    keys = [f"pooled {number}" for number in range(32)]
+    with pytest.raises(objd.StoreFullError):
+        for key in keys:
+            giver.store.put(key, content(key), timeout=3)
+    assert [host.store.list() for host in hosts] == [[], []]
+
+    if laggard == "node":
+        hosts[1].upgrade_by_a_stop()
+    else:
+        leader.upgrade()
+    for key in [key for key in keys if key not in giver.store]:
+        giver.store.put(key, content(key), timeout=DEADLINE)
+    assert sum(host.cluster()["pool"]["guest_objects"] for host in hosts) >= len(keys) // 2
+
+    reader = cluster.add(OLD)  # it reads guests, though it cannot take one
+    assert [key for key in keys if reader.store.get(key, DEADLINE) != content(key)] == []
