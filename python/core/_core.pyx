@@ -7,7 +7,8 @@ Reference counts decide every lifetime. A Pin, a Reservation and each running ca
 Session, and obj_close() runs when the last reference goes. The GIL guards all fields.
 """
 cimport cython
-from cpython.buffer cimport PyBuffer_FillInfo, PyBuffer_IsContiguous
+from cpython.buffer cimport (PyBUF_FULL_RO, PyBuffer_FillInfo, PyBuffer_IsContiguous,
+                             PyBuffer_Release, PyObject_GetBuffer)
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.exc cimport PyErr_CheckSignals, PyErr_Clear
 from cpython.mem cimport PyMem_Free, PyMem_Realloc
@@ -32,7 +33,6 @@ from objd import _errors
 cdef extern from "Python.h":
     const char* PyUnicode_AsUTF8AndSize(object, Py_ssize_t*)
     object PyMemoryView_FromObject(object)
-    Py_buffer* PyMemoryView_GET_BUFFER(object)
     void* PyMem_Calloc(size_t, size_t)
     Py_ssize_t Py_REFCNT(PyObject*)
 

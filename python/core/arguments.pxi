@@ -109,9 +109,18 @@ cdef int32_t to_ms(timeout) except -2:
     return <int32_t>ceil(seconds * 1000) if seconds * 1000 < INT32_MAX else <int32_t>OBJ_FOREVER
 
 
+cdef int locate_bytes(view, Py_buffer* buffer) except -1:
+    """Tells where the bytes of a memoryview are. That holds until the view is released."""
+    PyObject_GetBuffer(view, buffer, PyBUF_FULL_RO)
+    PyBuffer_Release(buffer)
+    return 0
+
+
 cdef object contiguous(part):
     """Returns a memoryview that no other thread knows, and so none can release during a copy."""
+    cdef Py_buffer buffer
     view = PyMemoryView_FromObject(part)
-    if not PyBuffer_IsContiguous(PyMemoryView_GET_BUFFER(view), b"C"):
+    locate_bytes(view, &buffer)
+    if not PyBuffer_IsContiguous(&buffer, b"C"):
         raise BufferError("the buffer is not contiguous")
     return view

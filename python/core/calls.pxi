@@ -120,7 +120,7 @@ def put_call(tuple keys not None, list objects not None, timeout):
     cdef list views
     cdef bytes text
     cdef PutOptions how
-    cdef Py_buffer* buffer
+    cdef Py_buffer buffer
     call.borrowed = borrowed
     call.entries = <obj_put_entry*>allocate(call.count, sizeof(obj_put_entry))
     call.parts = <iovec*>allocate(sum([len(each[0]) for each in borrowed]), sizeof(iovec))
@@ -135,7 +135,7 @@ def put_call(tuple keys not None, list objects not None, timeout):
         entry.options = &how.value
         entry += 1
         for view in views:
-            buffer = PyMemoryView_GET_BUFFER(view)
+            locate_bytes(view, &buffer)
             part_slot.iov_base = buffer.buf
             part_slot.iov_len = buffer.len
             part_slot += 1

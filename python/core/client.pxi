@@ -351,7 +351,8 @@ cdef class Client:
         to_id(key, &value)
         cdef Session session = self.session()
         cdef Request request = Request.__new__(Request)
-        cdef Py_buffer* data = PyMemoryView_GET_BUFFER(view)
+        cdef Py_buffer data
+        locate_bytes(view, &data)
         request.borrowed = (view, metadata)
         cdef int status = obj_put_with_async(session.client, &value, data.buf, data.len,
                                              <const char*>metadata, len(metadata), timeout_ms,
@@ -364,14 +365,14 @@ cdef class Client:
 
     cdef int put_several(self, key, list views, bytes metadata, int32_t timeout_ms,
                          PutOptions options) except -1:
-        cdef Py_buffer* part
+        cdef Py_buffer part
         cdef uint64_t size = sum([view.nbytes for view in views])
         cdef Reservation reservation = self.reserve(key, size, metadata, timeout_ms, options)
         cdef char* target = <char*>reservation.buffer.data
         with nogil:
             populate(target, size)
         for view in views:
-            part = PyMemoryView_GET_BUFFER(view)
+            locate_bytes(view, &part)
             if part.len < LARGE_BYTES:
                 memcpy(target, part.buf, part.len)
             else:

@@ -27,14 +27,14 @@ cdef int is_read_interrupted(void* context) noexcept with gil:
 
 cdef object set_range_target(obj_range* entry, target):
     """Returns what owns the buffer: new bytes if `target` is a size, or else a view of it."""
-    cdef Py_buffer* memory
+    cdef Py_buffer memory
     if type(target) is int:
         owner = PyBytes_FromStringAndSize(NULL, target)
         entry.buffer = <char*>owner
         entry.size_bytes = target
         return owner
     owner = contiguous(target)
-    memory = PyMemoryView_GET_BUFFER(owner)
+    locate_bytes(owner, &memory)
     if memory.readonly:
         raise TypeError("the buffer of a range is read-only")
     entry.buffer = memory.buf
