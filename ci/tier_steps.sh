@@ -133,3 +133,22 @@ build_clang_sanitized() {
     -Dc_args=-gline-tables-only -Dcpp_args='-gline-tables-only -fsanitize=fuzzer-no-link -fno-sanitize=vptr'
   build build-clang
 }
+
+# check NAME COMMAND...: reports the command as a test case.
+check() {
+  local name=$1 outcome=pass
+  shift
+  "$@" || outcome=fail
+  echo "$outcome $name" >> "$CI_RESULTS"
+}
+
+# conda_create PREFIX ARGUMENT...: an environment of packages from conda-forge.
+conda_create() {
+  micromamba create --yes --quiet --no-pyc --override-channels --channel conda-forge --prefix "$@"
+}
+
+# newest_in_conda PACKAGE: its last version that is no pre-release.
+newest_in_conda() {
+  micromamba search --json --override-channels --channel conda-forge "$1" \
+    | grep -oP '"version": "\K[\d.]+(?=")' | sort -V | tail -n 1
+}

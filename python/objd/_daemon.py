@@ -31,8 +31,10 @@ _TEMPORARY_PATH_MAX = 80  # a socket's path has 107 bytes at most
 
 def find_program() -> str:
     """Returns the objd that was installed with this package, or else the one in PATH."""
-    packages = pathlib.Path(__file__).resolve().parent.parent
-    folders = [packages / "bin"]  # pip install --target
+    package = pathlib.Path(__file__).resolve().parent
+    packages = package.parent
+    folders = [package / "bin",  # the wheel that brings its libraries
+               packages / "bin"]  # pip install --target
     if packages.parent.parent.name.startswith("lib"):  # PREFIX/lib/python3.X/site-packages
         folders.append(packages.parent.parent.parent / "bin")
     for folder in folders:
