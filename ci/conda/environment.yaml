@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+# ci/conda/environment.yaml -- what pip needs to build objd, for machines other than Debian 12.
+channels:
+  - conda-forge
+dependencies:
+  - cli11
+  - cython
+  - gcc_linux-64
+  - gxx_linux-64
+  - libboost-headers
+  - libcurl
+  - libnuma
+  - liburing
+  - lz4-c
+  - meson-python
+  - mimalloc
+  - nlohmann_json
+  - openssl
+  - pip
+  - pkg-config
+  - pugixml
+  - rdma-core
+  - spdlog >=1.12
+  - sysroot_linux-64 2.28
+  - tsl_robin_map
+  - ucx
+  - xxhash
+  - zlib
+  - zstd
