@@ -27,7 +27,8 @@ class CallRoom {
   virtual Space room() const = 0;
   // Reads all pins. Returns the number of viewed objects.
   virtual uint64_t count_views(uint64_t now_ns) = 0;
-  // The object is in memory and takes none of the room.
+  // An object that was in memory needs none of the room: it lies outside, or has left the node. In
+  // that case its size is unknown until its call loads, since another put may have its id by then.
   virtual bool is_outside_room(const ObjectId& id) const = 0;
   // The reserve and the fallback file, which restores can use beside the room.
   virtual uint64_t overflow_bytes() const = 0;

@@ -24,7 +24,7 @@ class NodeRoom final : public CallRoom {
   }
   bool is_outside_room(const ObjectId& id) const override {
     const auto object = store_.look_up(id);
-    return object && queue_.budget().is_outside_room(*object);
+    return object ? queue_.budget().is_outside_room(*object) : !context_.is_cold(id);
   }
   uint64_t overflow_bytes() const override {
     return store_.ledger().reserve_capacity_bytes + store_.ledger().fallback_capacity_bytes;

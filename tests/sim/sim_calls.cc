@@ -182,6 +182,7 @@ void SimCalls::discard(Call& call) {
 // ---- the room -----------------------------------------------------------------------------------
 
 bool SimCalls::is_outside_room(const ObjectId& id) const {
+  if (std::ranges::count(store_.objects(), id, &SimObject::id) == 0) return true;
   return std::ranges::any_of(store_.objects(), [&](const SimObject& object) {
     return object.id == id && object.others_hold();
   });

@@ -453,6 +453,25 @@ TEST_F(Calls, an_object_that_loses_its_source_keeps_no_memory_from_others) {
   EXPECT_FALSE(admitted.has_ended());
 }
 
+TEST_F(Calls, a_waiting_call_forgets_the_size_of_an_evicted_copy) {
+  start(2);
+  put(2, 1, 20 * kPage);
+  put(2, 2, 10 * kPage);
+  expect_all_to_finish({get({1})}, 50);
+  put(1, 3, 15 * kPage);
+  const MultiGet viewed = get({3});
+  MultiGet call = get({1, 2});
+  ASSERT_FALSE(ends(call, 50));
+  put(1, 4, 20 * kPage);
+  ASSERT_FALSE(node().store.look_up(whole_id(1)));
+  ASSERT_EQ(ask(1, op::Delete{whole_id(4)}), Outcome::kOk);
+  ASSERT_FALSE(ends(call, 500));
+
+  ASSERT_EQ(ask(2, op::Delete{whole_id(1)}), Outcome::kOk);
+  put(2, 1, kPage);
+  expect_all_to_finish({call}, 1000);
+}
+
 TEST_F(Calls, the_slots_of_the_table_are_admitted_like_bytes) {
   start(2, {.slots = 64});
   std::vector<Ids> sets(3);
