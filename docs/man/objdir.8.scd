@@ -96,7 +96,7 @@ the file, and the file overrides the default.
 	same result for that node. Default 1000000.
 
 *--nodes-max* _N_
-	The maximum number of live nodes, up to 880.
+	The maximum number of live nodes. Default and maximum 16384.
 
 *--objects-max* _N_
 	The maximum number of objects. Reports of further objects are refused.

@@ -89,7 +89,7 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
        }},
       number("tombstones_max", "deletes kept for absent nodes; each takes about 150 bytes",
              "1000000", 1, 100'000'000, directory.tombstones_max),
-      number("nodes_max", "nodes alive at once", "880", 1, 880, directory.nodes_max),
+      number("nodes_max", "nodes alive at once", "16384", 1, 16'384, directory.nodes_max),
       number("objects_max", "objects known at once; each takes 90 to 100 bytes of memory",
              "1073741824", 1, directory::ObjectMap::kRecordsMax, directory.objects_max),
       number("subscriptions_per_peer_max", "objects that one node may subscribe to", "131072", 1,
