@@ -513,7 +513,6 @@ void Node::hand_over() {
   }
   const manifest::File reply = bequest.leave(restart_.commit());
   log::info("handing_over", {{"sessions", sessions_.size()}});
-  if (cluster_) announce_restart();
   close_for_handover(bequest);
   const SavedStore store = save_node(handover_parts(), bequest);
   manifest::Daemon daemon = saved_daemon();
@@ -563,6 +562,7 @@ void Node::close_for_handover(Bequest& bequest) {
   loss_sockets_.reset();
   freeze_sessions(handover_parts(), bequest);
   if (cluster_) {
+    announce_restart();  // it turns the reactor, so no session may be served any more
     const bool has_only_directory = config_.cluster.directories.empty();
     bequest.add(manifest::Addresses{cluster_->address(),
                                     has_only_directory ? cluster_->directory_address() : ""});

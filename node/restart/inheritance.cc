@@ -65,12 +65,11 @@ std::expected<MappedManifest, std::string> MappedManifest::read(int fd) {
 }
 
 // It owns the descriptors without asking the manifest, which may be damaged.
-std::unique_ptr<Inheritance> Inheritance::receive(std::span<char* const> arguments) {
+std::unique_ptr<Inheritance> Inheritance::receive() {
   const char* const value = std::getenv(kHandoverVariable);
   if (value == nullptr) return nullptr;
   std::istringstream numbers(value);
   auto inheritance = std::make_unique<Inheritance>();
-  inheritance->arguments_.assign(arguments.begin(), arguments.end());
   inheritance->handover_ = std::string(kHandoverVariable) + '=' + value;
   ::unsetenv(kHandoverVariable);
   inheritance->way_back_ = WayBack::receive();
@@ -90,7 +89,7 @@ void Inheritance::go_back(const std::string& why) const {
   for (const manifest::File& file : received_) {
     if (inode_of(file.fd) == file.inode) Bequest::leave(file.fd);
   }
-  way_back_->follow(arguments_, handover_, why);
+  way_back_->follow(handover_, why);
 }
 
 std::expected<void, std::string> Inheritance::open() {

@@ -7,7 +7,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -40,7 +39,7 @@ struct MappedManifest {
 class Inheritance {
  public:
   // Null: this process has no predecessor. Call it before anything opens a file or starts a thread.
-  static std::unique_ptr<Inheritance> receive(std::span<char* const> arguments);
+  static std::unique_ptr<Inheritance> receive();
 
   // Null, unless this is the old program, to which its successor has returned the handover.
   [[nodiscard]] const WayBack* returned() const {
@@ -65,7 +64,6 @@ class Inheritance {
   std::expected<FallbackFile, std::string> take_fallback();
 
  private:
-  std::vector<std::string> arguments_;
   std::string handover_;  // the variable
   std::optional<WayBack> way_back_;
   std::vector<manifest::File> received_;

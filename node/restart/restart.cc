@@ -67,7 +67,7 @@ Result<UniqueFd> Restart::refusal(session::RestartStatus status, const std::stri
 Result<UniqueFd> Restart::begin(const NodeConfig& config, uint64_t manifest_bytes) {
   using enum session::RestartStatus;
   if (!successor_) return refusal(kRefused, "this node is part of another program");
-  if (reply_.get() >= 0) return refusal(kRefused, "another restart is under way");
+  if (reply_.get() >= 0 || is_due_) return refusal(kRefused, "another restart is under way");
   OBJ_TRY(UniqueFd clients, open_reply_sockets(reply_));
   const auto why = std::make_shared<std::string>();
   bequest_ = std::make_shared<Bequest>();

@@ -103,10 +103,10 @@ void Successor::become(Bequest& bequest, std::span<const ShownSetting> shown) co
   std::string handover = std::string(kHandoverVariable) + '=';
   handover += std::to_string(Bequest::leave(bequest.file().get()).fd);
   for (const int fd : foreign_) handover += ' ' + std::to_string(fd);
-  const WayBack way_back = WayBack::leave(bequest, program_, shown);
+  const WayBack way_back = WayBack::leave(bequest, program_, arguments_, shown);
   ::sched_setaffinity(0, sizeof cpus_, &cpus_);
   const int error = exec_program(program_, arguments_, {handover, way_back.variable()});
-  way_back.follow(arguments_, handover, cannot_run(program_, error));
+  way_back.follow(handover, cannot_run(program_, error));
   std::_Exit(1);
 }
 

@@ -43,10 +43,12 @@ UniqueFd file_of_settings(std::span<const ShownSetting> shown) {
 }  // namespace
 
 WayBack WayBack::leave(Bequest& bequest, const std::string& installed,
+                       const std::vector<std::string>& arguments,
                        std::span<const ShownSetting> shown) {
   return {.program = bequest.leave(UniqueFd(::open("/proc/self/exe", O_PATH | O_CLOEXEC))),
           .settings = bequest.leave(file_of_settings(shown)),
-          .installed = installed};
+          .installed = installed,
+          .arguments = arguments};
 }
 
 // A release that does not know the variable passes it on, after it has closed the descriptors.
@@ -58,6 +60,9 @@ std::optional<WayBack> WayBack::receive() {
   WayBack way;
   words >> way.program.fd >> way.program.inode >> way.settings.fd >> way.settings.inode >>
       std::quoted(way.installed) >> std::quoted(way.failure);
+  size_t count = 0;
+  words >> count;
+  while (words && way.arguments.size() < count) words >> std::quoted(way.arguments.emplace_back());
   if (!words || !is_still_open(way.program) || !is_still_open(way.settings)) return std::nullopt;
   return way;
 }
@@ -65,14 +70,15 @@ std::optional<WayBack> WayBack::receive() {
 std::string WayBack::variable() const {
   std::ostringstream words;
   words << kWayBackVariable << '=' << program.fd << ' ' << program.inode << ' ' << settings.fd
-        << ' ' << settings.inode << ' ' << std::quoted(installed) << ' ' << std::quoted(failure);
+        << ' ' << settings.inode << ' ' << std::quoted(installed) << ' ' << std::quoted(failure)
+        << ' ' << arguments.size();
+  for (const std::string& argument : arguments) words << ' ' << std::quoted(argument);
   return words.str();
 }
 
 std::string WayBack::settings_path() const { return path_of_descriptor(settings.fd); }
 
-void WayBack::follow(const std::vector<std::string>& arguments, const std::string& handover,
-                     const std::string& why) const {
+void WayBack::follow(const std::string& handover, const std::string& why) const {
   log::error("successor_failed",
              {{"reason", why}, {"note", "the old program goes on with its old settings"}});
   WayBack taken = *this;

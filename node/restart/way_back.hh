@@ -20,9 +20,11 @@ struct WayBack {
   manifest::File settings{};  // a configuration file
   std::string installed{};    // the path of the program for the next restart
   std::string failure{};      // why the successor has given up; empty: this is the successor
+  std::vector<std::string> arguments{};  // a wrapper may have changed the successor's
 
   // Of the running program. The bequest keeps the descriptors.
   static WayBack leave(Bequest& bequest, const std::string& installed,
+                       const std::vector<std::string>& arguments,
                        std::span<const ShownSetting> shown);
   // Removes it from the environment.
   static std::optional<WayBack> receive();
@@ -31,8 +33,7 @@ struct WayBack {
   [[nodiscard]] std::string variable() const;
   [[nodiscard]] std::string settings_path() const;
   // Replaces this process by the old program. `handover` is NAME=VALUE. It returns if that fails.
-  void follow(const std::vector<std::string>& arguments, const std::string& handover,
-              const std::string& why) const;
+  void follow(const std::string& handover, const std::string& why) const;
 };
 
 // execve(2) with more variables. Returns its errno.

@@ -162,7 +162,7 @@ int run(const ObjdCommand& command, int argc, char** argv,
 int main(int argc, char** argv) {
   obj::occupy_standard_descriptors();
   obj::ignore_signals_of_writes();
-  auto inheritance = obj::Inheritance::receive(std::span(argv, argv + argc));
+  auto inheritance = obj::Inheritance::receive();
   const bool is_check = argc > 1 && std::string_view(argv[argc - 1]) == obj::kCheckRestartFlag;
   const obj::ObjdCommand command =
       obj::command_in_force(is_check ? argc - 1 : argc, argv, inheritance.get());

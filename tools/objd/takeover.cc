@@ -52,6 +52,7 @@ ObjdCommand command_in_force(int argc, char** argv, const Inheritance* inheritan
 std::unique_ptr<Node> take_over(const NodeConfig& config,
                                 std::unique_ptr<Inheritance> inheritance) {
   const auto opened = inheritance->open();
+  if (!opened) inheritance->go_back(opened.error());
   auto node = opened ? Node::start(inheritance->fit(config), inheritance.get())
                      : std::unexpected(opened.error());
   if (node) return std::move(*node);
