@@ -57,7 +57,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   std::string why_no_leader() const override;
   std::string why_no_help() const override { return giver_.why_no_help(); }
   bool has_given(const ObjectId& id) const override {
-    return giver_.given_ids().contains(id) && is_connected();
+    return giver_.given_ids().contains(id) && is_connected() && !directory_.is_deleting(id);
   }
   bool has_given_any() const override { return !giver_.given_ids().empty(); }
   void forget_given(const ObjectId& id) override { giver_.forget_given(id); }

@@ -158,8 +158,11 @@ void CreateService::commit(const FilledPut& put) {
 bool CreateService::is_given_away(const FilledPut& put) const {
   if (context_.replicator == nullptr || !context_.replicator->has_given_any()) return false;
   const auto sight = context_.store.look(put.ref);
-  return sight && sight->creator == put.request.session && sight->placement.attributes &&
-         context_.replicator->has_given(sight->placement.id);
+  if (!sight || sight->creator != put.request.session) return false;
+  // A client waits for the seal of a plain put without a deadline, and cannot cancel it.
+  const AttributesRef& attributes = sight->placement.attributes;
+  return attributes && context_.replicator->has_given(sight->placement.id) &&
+         attributes != AttributesRef::of_owner(attributes->owner);
 }
 
 void CreateService::claim(const FilledPut& put, bool is_exclusive) {
