@@ -355,7 +355,7 @@ void PullDriver::handle(const pull_action::Seal& action) {
   // a pause, in which that holder may go, or this node may hear of the scope's next life.
   if (scopes_.covers(copy.spec, CopyArrival::kInMemory)) {
     refused_.push_back(action.id);
-    return give_up(*copy.ref);
+    return withdraw(copy, action.id);
   }
   const auto sealed = store_.seal(*copy.ref, kPullSession);
   if (!sealed) {
@@ -383,9 +383,13 @@ void PullDriver::handle(const pull_action::Release& action) {
     admission_.cancel({this, action.pull});
     return;
   }
-  const ObjectRef ref = *copy->ref;
+  withdraw(*copy, action.id);
+}
+
+void PullDriver::withdraw(const Copy& copy, const ObjectId& id) {
+  const ObjectRef ref = copy.ref.value();
   // One that was deleted was withdrawn then. By now another copy may have its id.
-  if (copy->is_shown && store_.look(ref)) directory_.withdraw(action.id, ref.slot, ref.generation);
+  if (copy.is_shown && store_.look(ref)) directory_.withdraw(id, ref.slot, ref.generation);
   give_up(ref);
 }
 

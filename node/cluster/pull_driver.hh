@@ -127,6 +127,7 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
   bool spares_only_copies(const ObjectId& id) const;
   void submit(Copy& copy);
   void resubmit_sparing();
+  void withdraw(const Copy& copy, const ObjectId& id);
   void give_up(ObjectRef copy);
   void give_back(ObjectRef copy);
 
@@ -162,7 +163,7 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
 
   std::vector<Copy> copies_;       // by slot_of_pull()
   std::vector<PullKey> sparing_;   // their tickets wait, and may not drop only copies
-  std::vector<ObjectId> refused_;  // not pulled again before stalls_due_ns_
+  std::vector<ObjectId> refused_;  // not pulled again before stalls_timer_ fires
   std::set<ObjectId> displacing_;
   // Given up, but on their way to other nodes still.
   std::unordered_set<uint64_t> lingering_;  // pin words

@@ -29,7 +29,7 @@ RangeSources::RangeSources(const ClusterParts& of, const BufferTable& registered
       scheduler(others != nullptr ? &others->driver().manager().scheduler() : nullptr) {}
 
 // A range does not wait for what pulls have taken since its last turn, or a long pull would starve
-// it. Pulls get their turn when that debt is paid, because their timer is the older one.
+// it. Pulls get their turn when that debt is paid, unless a completion wakes the ranges just then.
 uint64_t RangeSources::next_turn_ns() const {
   if (paid_at_ns == 0) return 0;
   return std::min(paid_at_ns, scheduler->ready_at_ns(PullClass::kGet));
