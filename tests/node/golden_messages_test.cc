@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The bytes of the messages between nodes and directories, which other releases rely on. A test
-// fails for a message of its variant that has none. Neighbouring fields differ, so a change of their
-// order shows, and an enum has its last value, so one that is inserted shows too.
+// fails for a message of its variant that has none. Neighbouring fields differ, so a change of
+// their order shows, and an enum has its last value, so one that is inserted shows too.
 // docs/internals/versions.md says which changes are allowed, and where the other messages are.
 #include <gtest/gtest.h>
 
@@ -70,50 +70,66 @@ TEST(GoldenMessages, deletes) {
   namespace deletes = directory::deletes;
   const deletes::Request request{1, kId, 4, 9, {3, true, false, kLimitedUser}};
   Goldens<deletes::ToLeader> to_leader;
-  to_leader.expect(request, "@");
-  to_leader.expect(deletes::Reader{{kId, 1}, 2}, "@");
-  to_leader.expect(deletes::Applied{2, true}, "@");
-  to_leader.expect(deletes::ReplaceEnded{request, {{kId, 5}, false}, true}, "@");
+  to_leader.expect(
+      request,
+      "003b000100000000000000a1a2000000000000000000000000000004000000000000000900000000"
+      "0000001100030000000000000001000500e903000001");
+  to_leader.expect(deletes::Reader{{kId, 1}, 2},
+                   "011e001800a1a20000000000000000000000000000010000000000000002000000");
+  to_leader.expect(deletes::Applied{2, true}, "0205000200000001");
+  to_leader.expect(
+      deletes::ReplaceEnded{request, {{kId, 5}, false}, true},
+      "035b003b000100000000000000a1a200000000000000000000000000000400000000000000090000"
+      "00000000001100030000000000000001000500e9030000011b001800a1a200000000000000000000"
+      "0000000005000000000000000001");
   EXPECT_EQ(to_leader.missing(), 0U);
 
   Goldens<deletes::ToNode> to_node;
-  to_node.expect(directory::FreeOrder{{kId, 2, 1, 0}, 3, 4, {5, 6, 7}}, "@");
-  to_node.expect(deletes::Answer{1, deletes::Answer::Outcome::kNotOwner, 2, 3}, "@");
-  to_node.expect(deletes::Verdict{{kId, 5}, true}, "@");
+  to_node.expect(directory::FreeOrder{{kId, 2, 1, 0}, 3, 4, {5, 6, 7}},
+                 "0046002800a1a2000000000000000000000000000002000000000000000100000000000000000000"
+                 "000000000003000000040000000500000000000000060000000000000007000000");
+  to_node.expect(deletes::Answer{1, deletes::Answer::Outcome::kNotOwner, 2, 3},
+                 "011500010000000000000004020000000000000003000000");
+  to_node.expect(deletes::Verdict{{kId, 5}, true},
+                 "021b001800a1a20000000000000000000000000000050000000000000001");
   EXPECT_EQ(to_node.missing(), 0U);
 }
 
 TEST(GoldenMessages, members_to_the_leader) {
   namespace members = directory::membership;
   Goldens<members::ToLeader> all;
-  all.expect(members::Hello{2, true, false}, "@");
-  all.expect(members::Ready{true}, "@");
-  all.expect(members::Flushed{1}, "@");
-  all.expect(members::FlushWanted{}, "@");
-  all.expect(members::Ping{1}, "@");
-  all.expect(members::Goodbye{true}, "@");
-  all.expect(members::Forget{1, 2}, "@");
-  all.expect(members::Confirm{1, {{kId, 2}}}, "@");
-  all.expect(members::Inherited{{{2, true}}, {{kId, 3, 0, 3}}}, "@");
-  all.expect(members::Restarting{1}, "@");
+  all.expect(members::Hello{2, true, false}, "000a0002000000000000000100");
+  all.expect(members::Ready{true}, "01010001");
+  all.expect(members::Flushed{1}, "0208000100000000000000");
+  all.expect(members::FlushWanted{}, "030000");
+  all.expect(members::Ping{1}, "0408000100000000000000");
+  all.expect(members::Goodbye{true}, "05010001");
+  all.expect(members::Forget{1, 2}, "060c00010000000000000002000000");
+  all.expect(members::Confirm{1, {{kId, 2}}},
+             "072400010000000000000001001800a1a200000000000000000000000000000200000000000000");
+  all.expect(members::Inherited{{{2, true}}, {{kId, 3, 0, 3}}},
+             "08350001000500020000000101002800a1a200000000000000000000000000000300000000000000"
+             "00000000000000000300000000000000");
+  all.expect(members::Restarting{1}, "09040001000000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
 TEST(GoldenMessages, members_from_the_leader) {
   namespace members = directory::membership;
   Goldens<members::ToNode> all;
-  all.expect(members::Welcome{1}, "@");
-  all.expect(members::Absence{2, true}, "@");
-  all.expect(members::Proceed{directory::Doubt::kAll}, "@");
-  all.expect(members::Admitted{}, "@");
-  all.expect(members::Flush{1}, "@");
-  all.expect(members::Ping{1}, "@");
-  all.expect(members::Left{}, "@");
-  all.expect(members::Forgotten{1, members::Forgotten::Outcome::kNotStored}, "@");
-  all.expect(members::Confirmed{3, {1, 0}}, "@");
-  all.expect(members::More{}, "@");
-  all.expect(members::Owed{1}, "@");
-  all.expect(members::Restarting{1}, "@");
+  all.expect(members::Welcome{1}, "0008000100000000000000");
+  all.expect(members::Absence{2, true}, "0105000200000001");
+  all.expect(members::Proceed{directory::Doubt::kAll}, "02010002");
+  all.expect(members::Admitted{}, "030000");
+  all.expect(members::Flush{1}, "0408000100000000000000");
+  all.expect(members::Ping{1}, "0508000100000000000000");
+  all.expect(members::Left{}, "060000");
+  all.expect(members::Forgotten{1, members::Forgotten::Outcome::kNotStored},
+             "070900010000000000000003");
+  all.expect(members::Confirmed{3, {1, 0}}, "080c00030000000000000002000100");
+  all.expect(members::More{}, "090000");
+  all.expect(members::Owed{1}, "0a08000100000000000000");
+  all.expect(members::Restarting{1}, "0b040001000000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
@@ -123,77 +139,110 @@ constexpr replication::Vacancy kVacancy{1, 2, 3, {4, 5}, {6, 7}};
 
 TEST(GoldenMessages, replicas_to_the_directory) {
   Goldens<replication::ToDirectory> all;
-  all.expect(replication::NodeState{"rack", true, 2, 3, 4, 5, 6, false}, "@");
+  all.expect(replication::NodeState{"rack", true, 2, 3, 4, 5, 6, false},
+             "00300004007261636b01020000000000000003000000000000000400000000000000050000000000"
+             "0000060000000000000000");
   all.expect(replication::Request{kId, 9, replication::Purpose::kTakeBack, true, 2, false, kTerms},
-             "@");
-  all.expect(replication::OrderEnded{kId, 1, replication::Reply::kOtherPut}, "@");
-  all.expect(replication::ListMembers{}, "@");
-  all.expect(kVacancy, "@");
-  all.expect(replication::Offer{kId, 9, kGuest}, "@");
+             "013900a1a2000000000000000000000000000009000000030102001f000100011a00a1a200000000"
+             "0000000000000000000007000000000000000001");
+  all.expect(replication::OrderEnded{kId, 1, replication::Reply::kOtherPut},
+             "021900a1a20000000000000000000000000000010000000000000005");
+  all.expect(replication::ListMembers{}, "030000");
+  all.expect(kVacancy,
+             "043c0001000000000000000200000000000000030000000000000010000400000000000000050000"
+             "0000000000100006000000000000000700000000000000");
+  all.expect(replication::Offer{kId, 9, kGuest},
+             "053a00a1a20000000000000000000000000000090000002400010000000000000002000000000000"
+             "000100010003000000000000000400000000000000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
 TEST(GoldenMessages, replicas_from_the_directory) {
   const replication::Order order{kId, 9, 2, replication::Action::kCancel, true, 3, kTerms, 4, 6};
   Goldens<replication::ToNode> all;
-  all.expect(order, "@");
+  all.expect(order,
+             "005700a1a20000000000000000000000000000090000000200000000000000050103000000000000"
+             "001f000100011a00a1a2000000000000000000000000000007000000000000000001040000000000"
+             "00000600000000000000");
   all.expect(replication::Answer{kId, 9, replication::Purpose::kDrain, replication::Verdict::kRival,
                                  2, 3, 4, true},
-             "@");
-  all.expect(replication::HeirLost{}, "@");
-  all.expect(replication::Summary{2, 3, true}, "@");
-  all.expect(replication::MemberInfo{2, "rack", true}, "@");
-  all.expect(replication::GuestOrder{order, kGuest}, "@");
-  all.expect(replication::Declined{kId, 9, kVacancy, true}, "@");
+             "012300a1a2000000000000000000000000000009000000010802000000030000000400000001");
+  all.expect(replication::HeirLost{}, "020000");
+  all.expect(replication::Summary{2, 3, true}, "0311000200000000000000030000000000000001");
+  all.expect(replication::MemberInfo{2, "rack", true}, "040b000200000004007261636b01");
+  all.expect(replication::GuestOrder{order, kGuest},
+             "057f005700a1a2000000000000000000000000000009000000020000000000000005010300000000"
+             "0000001f000100011a00a1a200000000000000000000000000000700000000000000000104000000"
+             "00000000060000000000000024000100000000000000020000000000000001000100030000000000"
+             "00000400000000000000");
+  all.expect(replication::Declined{kId, 9, kVacancy, true},
+             "065300a1a20000000000000000000000000000090000003c00010000000000000002000000000000"
+             "00030000000000000010000400000000000000050000000000000010000600000000000000070000"
+             "000000000001");
   EXPECT_EQ(all.missing(), 0U);
 }
 
 TEST(GoldenMessages, scopes) {
   using directory::ScopeRequest;
   Goldens<directory::ScopeMessage> all;
-  all.expect(directory::ScopeRecord{1, "job", 2, 3, true, 4, {5, 6}, {7, 1}, {8, 9}, 10}, "@");
-  all.expect(directory::ScopeEnd{1, 2, 3, 4}, "@");
-  all.expect(directory::ScopeUse{1, 2, 3, 4, 5, 6, 7}, "@");
+  all.expect(directory::ScopeRecord{1, "job", 2, 3, true, 4, {5, 6}, {7, 1}, {8, 9}, 10},
+             "006000010000000000000003006a6f62020000000000000003000000000000000104000000000000"
+             "00100005000000000000000600000000000000100007000000000000000100000000000000100008"
+             "0000000000000009000000000000000a000000");
+  all.expect(directory::ScopeEnd{1, 2, 3, 4},
+             "0120000100000000000000020000000000000003000000000000000400000000000000");
+  all.expect(directory::ScopeUse{1, 2, 3, 4, 5, 6, 7},
+             "02380001000000000000000200000000000000030000000000000004000000000000000500000000"
+             "00000006000000000000000700000000000000");
   all.expect(ScopeRequest{1, ScopeRequest::Kind::kList, 3, 4, "job", 5, 6, true, 7, kLimitedUser},
-             "@");
-  all.expect(directory::ScopeAnswer{1, 2, 3}, "@");
-  all.expect(directory::ScopeFlush{1}, "@");
-  all.expect(directory::ScopeEndAck{1, 2}, "@");
-  all.expect(directory::ScopeTrouble{"why"}, "@");
-  all.expect(directory::ScopeHello{}, "@");
+             "0341000100000000000000020300000000000000040000000000000003006a6f6205000000000000"
+             "0001060000000000000001010107000000000000000500e903000001");
+  all.expect(directory::ScopeAnswer{1, 2, 3}, "0414000100000000000000020000000000000003000000");
+  all.expect(directory::ScopeFlush{1}, "0508000100000000000000");
+  all.expect(directory::ScopeEndAck{1, 2}, "06100001000000000000000200000000000000");
+  all.expect(directory::ScopeTrouble{"why"}, "0705000300776879");
+  all.expect(directory::ScopeHello{}, "080000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
 TEST(GoldenMessages, losses_and_progress) {
   Goldens<wire::LossRequest> requests;
-  requests.expect(wire::SubscribeLosses{1, 2}, "@");
-  requests.expect(wire::UnsubscribeLosses{1}, "@");
-  requests.expect(wire::MoreLosses{1}, "@");
-  requests.expect(wire::WatchHealth{}, "@");
+  requests.expect(wire::SubscribeLosses{1, 2}, "000c00010000000200000000000000");
+  requests.expect(wire::UnsubscribeLosses{1}, "01040001000000");
+  requests.expect(wire::MoreLosses{1}, "02040001000000");
+  requests.expect(wire::WatchHealth{}, "030000");
   EXPECT_EQ(requests.missing(), 0U);
 
   Goldens<wire::LossNews> news;
-  news.expect(wire::LossEvents{1, {{kId, 2, "name"}}}, "@");
-  news.expect(wire::ObjectState{kId, directory::LossState::kSilent, 2}, "@");
-  news.expect(directory::Health{1, {2}, 3, 4, 5, "why"}, "@");
+  news.expect(wire::LossEvents{1, {{kId, 2, "name"}}},
+              "0022000100000001001a00a1a200000000000000000000000000000200000004006e616d65");
+  news.expect(wire::ObjectState{kId, directory::LossState::kSilent, 2},
+              "011500a1a200000000000000000000000000000402000000");
+  news.expect(directory::Health{1, {2}, 3, 4, 5, "why"},
+              "02270001000000010002000000030000000000000004000000000000000500000000000000030077"
+              "6879");
   EXPECT_EQ(news.missing(), 0U);
 
   Goldens<wire::ProgressMessage> progress;
-  progress.expect(wire::ProgressPoll{{{kId, 1}}}, "@");
+  progress.expect(wire::ProgressPoll{{{kId, 1}}},
+                  "001c0001001800a1a200000000000000000000000000000100000000000000");
   EXPECT_EQ(progress.missing(), 0U);
 }
 
 TEST(GoldenMessages, claims_and_names) {
   using wire::ClaimMessage;
   expect_record(ClaimMessage{ClaimMessage::Kind::kNotOwner, kId, 2, 3, true, 4, kLimitedUser, 6},
-                "@");
+                "320005a1a20000000000000000000000000000020000000000000003000000010104000000000000"
+                "000500e90300000106000000");
   const ListCursor cursor{ListPart::kEnd, 3, 4, "after"};
   const ListQuery query{.prefix = "a",
                         .from = cursor,
                         .count_max = 5,
                         .selection = ListSelection::kUnderReplicated,
                         .delimiter = "/"};
-  expect_record(directory::ListRequest{2, query, true}, "@");
+  expect_record(directory::ListRequest{2, query, true},
+                "2d000200000000000000220001010061140002030000000400000000000000050061667465720500"
+                "00000201002f01");
   const ListedObject object{.id = kId,
                             .state = ListedState::kPrefix,
                             .data_bytes = 1,
@@ -203,7 +252,10 @@ TEST(GoldenMessages, claims_and_names) {
                             .attributes = wire::sample_attributes(2),
                             .last_node = 6};
   const ListPage page{.error = "why", .next = cursor, .is_ordered = true, .objects = {object}};
-  expect_record(directory::ListAnswer{2, false, page, true, false}, "@");
+  expect_record(directory::ListAnswer{2, false, page, true, false},
+                "72000200000000000000006500030077687914000203000000040000000000000005006166746572"
+                "0101004500a1a2000000000000000000000000000004010000000000000002000000030000000500"
+                "000000000000160001000100020000000000000000000000000000006e6e060000000100");
 }
 
 // The bytes are today's, and today's decoder takes them.
@@ -215,21 +267,48 @@ void expect_fixed(std::span<const std::byte> bytes, std::string_view golden) {
 TEST(GoldenMessages, fixed_ones_to_the_directory) {
   using enum wire::Type;
   wire::MessageWriter writer;
-  expect_fixed(wire::encode_register(writer, wire::sample_info(), true, {5, 6, 7}), "@");
-  expect_fixed(wire::encode_heartbeat(writer, {1, 2}), "@");
+  expect_fixed(wire::encode_register(writer, wire::sample_info(), true, {5, 6, 7}),
+               "4f4a44520500010057000000000000000000000000000000000000000000000035000c0005000600"
+               "0700000000000000240007000000630000000000000000000040000000000e005b666538303a3a31"
+               "5d3a3730303001");
+  expect_fixed(wire::encode_heartbeat(writer, {1, 2}),
+               "4f4a4452050002003000000000000000000000000000000000000000000000000100000000000000"
+               "0200000000000000");
   // Held, removed, spilled, no longer stored, and on shared storage.
   const std::vector reports{wire::sample_report(2), wire::sample_report(3), wire::sample_report(4),
                             wire::sample_report(7), wire::sample_report(8)};
-  expect_fixed(wire::encode_records<directory::CopyReport>(writer, kReport, 9, reports), "@");
-  expect_fixed(wire::encode_bare(writer, kInventoryBegin, 9), "@");
-  expect_fixed(wire::encode_bare(writer, kInventoryEnd, 9), "@");
-  expect_fixed(wire::encode_records<ObjectId>(writer, kLookup, 9, {&kId, 1}), "@");
-  expect_fixed(wire::encode_records<ObjectId>(writer, kSubscribe, 9, {&kId, 1}), "@");
-  expect_fixed(wire::encode_records<ObjectId>(writer, kUnsubscribe, 9, {&kId, 1}), "@");
+  expect_fixed(wire::encode_records<directory::CopyReport>(writer, kReport, 9, reports),
+               "4f4a445205000300a501000005000000090000000000000000000000000000000200000000000000"
+               "0000000000000000c80000000000000080000000000000000100fdffffffffff020000003e000000"
+               "09000000010016000a00000000000000030000000000000000000000000000000000000000000000"
+               "000000000000000000000f0000000000000000000000000003000000020000000000000000000000"
+               "040000000000000000000000000000009001000000000000000000000000000006007c0000000000"
+               "040000007c000000ffffffff010018000c0000000000000007000000000000000000000000000000"
+               "00000000000000000000000000000000000000000700000000000000000000000000000004000000"
+               "00000000000000000800000000000000000000000000000020030000000000001800000008000000"
+               "f7fffffff7ffffff08000000f8000000380000000300170010000000000000000100010002000000"
+               "0000000000000000000000006e6e01000100040000000000000000000000000000006e6e6e6e0100"
+               "0100080000000000000000000000000000006e6e6e");
+  expect_fixed(wire::encode_bare(writer, kInventoryBegin, 9),
+               "4f4a445205000400200000000000000009000000000000000000000000000000");
+  expect_fixed(wire::encode_bare(writer, kInventoryEnd, 9),
+               "4f4a445205000500200000000000000009000000000000000000000000000000");
+  expect_fixed(wire::encode_records<ObjectId>(writer, kLookup, 9, {&kId, 1}),
+               "4f4a445205000600300000000100000009000000000000000000000000000000a1a2000000000000"
+               "0000000000000000");
+  expect_fixed(wire::encode_records<ObjectId>(writer, kSubscribe, 9, {&kId, 1}),
+               "4f4a445205000700300000000100000009000000000000000000000000000000a1a2000000000000"
+               "0000000000000000");
+  expect_fixed(wire::encode_records<ObjectId>(writer, kUnsubscribe, 9, {&kId, 1}),
+               "4f4a445205000800300000000100000009000000000000000000000000000000a1a2000000000000"
+               "0000000000000000");
   const std::vector<uint32_t> nodes{2, 3};
-  expect_fixed(wire::encode_records<uint32_t>(writer, kNodeQuery, 9, nodes), "@");
-  expect_fixed(wire::encode_node_list(writer, 9, 2), "@");
-  expect_fixed(wire::encode_topic(writer, {directory::Topic::kRoom, from_hex("b1b2")}), "@");
+  expect_fixed(wire::encode_records<uint32_t>(writer, kNodeQuery, 9, nodes),
+               "4f4a445205000a002800000002000000090000000000000000000000000000000200000003000000");
+  expect_fixed(wire::encode_node_list(writer, 9, 2),
+               "4f4a445205000b002800000000000000090000000000000000000000000000000200000000000000");
+  expect_fixed(wire::encode_topic(writer, {directory::Topic::kRoom, from_hex("b1b2")}),
+               "4f4a445205000d00220000000000000008000000000000000000000000000000b1b2");
 }
 
 TEST(GoldenMessages, fixed_ones_from_the_directory) {
@@ -239,50 +318,84 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
   writer.begin(kReported, 9);
   writer.add_body(wire::ReportedBody{3, 0});
   writer.add(kId);
-  expect_fixed(writer.finish(), "@");
+  expect_fixed(writer.finish(),
+               "4f4a4452050083003800000001000000090000000000000000000000000000000300000000000000"
+               "a1a20000000000000000000000000000");
   writer.begin(kLocated, 9);
   writer.add(wire::sample_answer(2));
   directory::Answer silent;
   silent.status = directory::LookupStatus::kSilent;
   silent.last_holder = 2;
   writer.add(silent);
-  expect_fixed(writer.finish(), "@");
+  expect_fixed(writer.finish(),
+               "4f4a445205008600b60000000200000009000000000000000000000000000000d007000000000000"
+               "02000000220000000200000001021600070000000000000040000000000000000000feffffffffff"
+               "0000000000010000010000000800000080000000000000000100fdffffffffff0000000000020000"
+               "020000000900000001000100020000000000000000000000000000006e6e00000000000000000000"
+               "00000200000000000000070000000000000000000000");
   const std::vector changes = wire::sample_changes();
   const std::span all(changes);
-  expect_fixed(wire::encode_records<LocationChange>(writer, kSubscribed, 9, all.first(2)), "@");
-  expect_fixed(wire::encode_records<LocationChange>(writer, kChanges, 0, all.subspan(2)), "@");
+  expect_fixed(wire::encode_records<LocationChange>(writer, kSubscribed, 9, all.first(2)),
+               "4f4a445205008700c000000002000000090000000000000000000000000000000100000000000000"
+               "000000000000000001000000000000000200000003000000000000000000000006007c0000000000"
+               "000000000004000004000000ffffffff010001000000000000000000000000000100000000000000"
+               "00000000000000000100000000000000020000000300000040010000000000000000faffffffffff"
+               "0000000000050000050000000c00000001000200000000000000000000000000");
+  expect_fixed(wire::encode_records<LocationChange>(writer, kChanges, 0, all.subspan(2)),
+               "4f4a4452050088002601000003000000000000000000000000000000000000000200000000000000"
+               "00000000000000000100000000000000020000000300000080010000000000000300f9ffffffffff"
+               "0000000000060000060000000d000000020000001600000004000000000000000300000000000000"
+               "00000000000000000000000000000000000000000000000040000000000000000000feffffffffff"
+               "00000000000100000100000008000000030000000000000000000000000000000400000000000000"
+               "00000000000000000000000000000000000000000000000000000000000000000000000000000000"
+               "00000000000000000000000000000000040003000000000000000000000000000100010002000000"
+               "0000000000000000000000006e6e");
   const std::vector<directory::PromoteOrder> orders{{kId, 2, 3}};
   expect_fixed(wire::encode_records<directory::PromoteOrder>(writer, kPromoteOrders, 0, orders),
-               "@");
+               "4f4a445205008c00400000000100000000000000000000000000000000000000a1a2000000000000"
+               "000000000000000002000000000000000300000000000000");
   writer.begin(kNodes, 9);
   writer.add(directory::NodeAnswer{directory::NodeStatus::kDead, wire::sample_info(), {3, 4}});
-  expect_fixed(writer.finish(), "@");
-  expect_fixed(wire::encode_cluster_features(writer, 5), "@");
+  expect_fixed(writer.finish(),
+               "4f4a445205008b005500000001000000090000000000000000000000000000003300022400070000"
+               "00630000000000000000000040000000000e005b666538303a3a315d3a3730303003000000000000"
+               "0004000000");
+  expect_fixed(wire::encode_cluster_features(writer, 5),
+               "4f4a445205008d002a00000000000000000000000000000000000000000000000800050000000000"
+               "0000");
 }
 
 TEST(GoldenMessages, reads) {
   ucx::ReadMessageWriter orders(ucx::ReadMessageType::kOrders);
   orders.add({1, ucx::OrderKind::kHurry, {}, kId, 2, 4, 5, 6, 7, 8, 9});
-  expect_bytes(orders.message(), "@");
+  expect_bytes(orders.message(),
+               "01000100000000000100000003000000a1a200000000000000000000000000000200000004000000"
+               "05000000000000000600000000000000070000000000000008000000000000000900000000000000");
   ucx::ReadMessageWriter answers(ucx::ReadMessageType::kAnswers);
   answers.add_answer(2, ucx::AnswerKind::kData, from_hex("b1b2"));
   answers.add_sighting(3, {kId, 4, 5, 6, 7, 8});
   answers.add_answer(4, ucx::AnswerKind::kUnreadable);
-  expect_bytes(answers.message(), "@");
-  expect_bytes(ucx::encode_stream_offer({.port = 1, .reserved = {}, .token = {std::byte{2}}}), "@");
+  expect_bytes(answers.message(),
+               "020003000000000002000000010000000200000000000000b1b20300000002000000380000000000"
+               "0000a1a2000000000000000000000000000004000000000000000500000000000000060000000000"
+               "00000800000000000000070000000000000004000000070000000000000000000000");
+  expect_bytes(ucx::encode_stream_offer({.port = 1, .reserved = {}, .token = {std::byte{2}}}),
+               "0300010000000000010000000000000002000000000000000000000000000000");
   const ucx::StreamHeader stream{1, 3, ucx::StreamKind::kKept};
-  expect_bytes(std::as_bytes(std::span(&stream, 1)), "@");
+  expect_bytes(std::as_bytes(std::span(&stream, 1)), "010000000300000002000000");
   const ucx::FrameHeader frame{1, ucx::FrameKind::kBulk, {}};
-  expect_bytes(std::as_bytes(std::span(&frame, 1)), "@");
+  expect_bytes(std::as_bytes(std::span(&frame, 1)), "0100000008000000");
 }
 
 TEST(GoldenMessages, same_host) {
   Goldens<same_host::Message> all;
-  all.expect(same_host::Ask{{{1}, 2}}, "@");
-  all.expect(same_host::Answer{same_host::Verdict::kOff, {1}, {'s'}}, "@");
-  all.expect(same_host::Claim{{1}}, "@");
-  all.expect(same_host::Grant{1}, "@");
-  all.expect(same_host::Reading{1, 2}, "@");
+  all.expect(same_host::Ask{{{1}, 2}}, "001800010000000000000000000000000000000200000000000000");
+  all.expect(same_host::Answer{same_host::Verdict::kOff, {1}, {'s'}},
+             "01310002010000000000000000000000000000007300000000000000000000000000000000000000"
+             "000000000000000000000000");
+  all.expect(same_host::Claim{{1}}, "02100001000000000000000000000000000000");
+  all.expect(same_host::Grant{1}, "0308000100000000000000");
+  all.expect(same_host::Reading{1, 2}, "040c00010000000200000000000000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
@@ -290,8 +403,8 @@ TEST(GoldenMessages, same_host) {
 TEST(GoldenMessages, verbs_refusal_and_reading) {
   static_assert(std::variant_size_v<verbs::ExchangeMessage> == 5);
   Goldens<verbs::ExchangeMessage> some;
-  some.expect(verbs::Refusal{1, "why"}, "@");
-  some.expect(verbs::Reading{{{1, 2}}}, "@");
+  some.expect(verbs::Refusal{1, "why"}, "020900010000000300776879");
+  some.expect(verbs::Reading{{{1, 2}}}, "03100001000c00010000000200000000000000");
 }
 
 }  // namespace
