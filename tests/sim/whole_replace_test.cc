@@ -255,6 +255,8 @@ class Undone : public Replace {
     start_and_settle({1, 2, 3});
     ASSERT_EQ(put(2, 1, replacing(1, true)), Outcome::kOk);
     old_ = version(3);
+  }
+  void begin_replace() {
     node(2).disk_completions_max = 0;
     tag_ = start_put(node(1), 1, 2, replacing(3, true));
     ASSERT_TRUE(cluster.run_until([&] { return has_set_aside(); }));
@@ -264,6 +266,7 @@ class Undone : public Replace {
     return node(2).service.cluster_listeners().deletes.has_set_aside(whole_id(1));
   }
   void fail_without_the_holder() {
+    begin_replace();
     cut_off(2, true);
     cluster.run_ms(100);
     node(1).ask(op::Cancel{tag_});
@@ -281,6 +284,8 @@ class Undone : public Replace {
 };
 
 TEST_F(Undone, readers_wait_until_the_old_value_is_back) {
+  node(1).freeze_reads(true);  // or else the readers find node 2's copy of the new put
+  begin_replace();
   node(2).freeze(true);
   node(1).ask(op::Cancel{tag_});
   cluster.run_ms(100);
@@ -289,6 +294,7 @@ TEST_F(Undone, readers_wait_until_the_old_value_is_back) {
   const uint32_t first_put = start_put(node(3), 1, 3, replacing(), only_version(0));
   cluster.run_ms(200);
   node(2).disk_completions_max = SIZE_MAX;
+  node(1).freeze_reads(false);
   node(2).freeze(false);
   ASSERT_EQ(await(3, get), Outcome::kOk) << why;
   EXPECT_EQ(number_in(node(3).bytes(*node(3).answer(get))), 1U);

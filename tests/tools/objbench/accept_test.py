@@ -114,7 +114,7 @@ class OverTcp(Job):
 
     def test_a_dead_rail_fails_it(self):
         self.run_job("ab", ["--allow-tcp"], [1, 1], {1: "DEAD_RAIL=1"})
-        self.expect_failure("on rank 1: rail: verbs over card:1: no answer")
+        self.expect_failure("on rank 1: rail: verbs over card:1 to card:2: no answer")
 
     def test_a_rank_that_dies_is_named(self):
         self.run_job("ab", ["--allow-tcp", "--timeout", "5"], [1, -9], {1: "DIE_AT_SEAL=3"})

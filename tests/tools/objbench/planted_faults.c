@@ -51,7 +51,8 @@ int obj_test_peer(struct obj_client *client, const char *address, char *text, si
 		return status;
 	/* NOLINTNEXTLINE(clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling) */
 	snprintf(rails, capacity - (size_t)(rails - text),
-		 "\"rails\":[{\"port\":\"card:1\",\"up\":false,\"failure\":\"no answer\"}]}");
+		 "\"rails\":[{\"port\":\"card:1\",\"peer_port\":\"card:2\",\"up\":false,"
+		 "\"failure\":\"no answer\"}]}");
 	*needed_bytes = strlen(text) + 1;
 	return status;
 }
