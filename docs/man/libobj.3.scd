@@ -147,7 +147,7 @@ If there is no room, *obj_put*() and *obj_create*() wait for at most _timeout_ms
 message that names who holds the memory.
 
 They return OBJ_EEXISTS if the id exists on this node. objd does not ask other nodes. If two nodes put the same id,
-each reads its own object, all other nodes read one of the two.
+each reads its own object, and all other nodes read one of the two.
 
 If _requests_max_ operations are already in flight, a seal or abort returns OBJ_ELIMIT and leaves the buffer
 unchanged, so the caller can try again.
@@ -287,9 +287,9 @@ The bytes are verified as those of a get are. All ranges of one id that a call r
 deleted and put again meanwhile, the call reads them all again. So read a header and its body in one call. Bytes from other
 nodes count against *pull_bandwidth* and *pull_bandwidth_get* of *objd.conf*(5).
 
-A range of a spilled object of 128 KiB or more makes its holder read the range's blocks of 4 KiB, and one more. A smaller
-or compressed object is read whole. So is one in a bucket or of release 0.1, for its first range; further ranges within a
-minute cost the pieces of 1 MiB that they touch.
+A range of a spilled object of 128 KiB or more, or of 1 MiB or more in a bucket, makes its holder read the range's blocks
+of 4 KiB and their checksums. A smaller or compressed object is read whole. So is one that release 0.1 has written, for its
+first range; further ranges within a minute cost the pieces of 1 MiB that they touch.
 
 _options_ is NULL, or starts from *OBJ_RANGE_OPTIONS_INIT*. With *OBJ_RANGE_NO_WAIT* in _flags_, an object that no node has
 is OBJ_ENOTFOUND at once, in all its ranges. With *OBJ_RANGE_TELL_LOSS* as well, it is OBJ_ELOST if it was kept and its last
@@ -414,8 +414,8 @@ ends with OBJ_ETIMEOUT. A timeout of 0 asks only this node, as for *obj_get*().
 For both a lookup and such a get, OBJ_ENOTFOUND means that this node lacked the object, and that the directory knew of no
 copy at some moment during the call. An object can exist although the directory does not know of it yet, because a put
 returns before its report has arrived. That usually takes less than a millisecond, but has no upper bound. A consumer that
-must find a new object gets it by ticket or without OBJ_GET_IF_EXISTS. A put with two or more replicas returns only when
-the directory knows of it.
+must find a new object gets it by ticket or without OBJ_GET_IF_EXISTS. A put with OBJ_PUT_VISIBLE, and a replacing,
+exclusive or replicated one, returns only when the directory knows of it.
 
 The objects of a silent node are not absent until that node is lost (*node_loss_timeout_s*). Meanwhile lookups, gets and
 reads of ranges wait, or fail with OBJ_ETIMEOUT or OBJ_EUNAVAILABLE, and the message names the node.
@@ -852,7 +852,8 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	A system call failed; see the message.
 
 *OBJ_EEXISTS*
-	An object of that id exists on this node, sealed or being created.
+	An object of that id exists on this node, sealed or being created, or for an exclusive put on any node. Or the
+	object has another version than the call names.
 
 *OBJ_EREADONLY*
 	The client was opened with OBJ_READ_ONLY.
@@ -864,7 +865,7 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	A limit of the client's options or of objd's settings is reached; the message names it.
 
 *OBJ_EREFUSED*
-	objd refused the session: version, limits or permission.
+	objd refused the session: version, limits or permission. Or objd is too old for the call.
 
 *OBJ_ETOOLARGE*
 	The object can never fit into this node's arena, or the objects of one *obj_get_many*() do not fit together.

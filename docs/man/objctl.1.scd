@@ -54,7 +54,7 @@ These options may come before or after the command.
 	it is complete, and a failed put leaves nothing behind.
 
 	The put fails if the file shrinks meanwhile. If the file grows, objctl stores its original length. A
-	plain put fails if this node has the id, and does not ask other nodes; if two nodes put the same id, each
+	plain put fails if this node has the id, and usually asks no other node; if two nodes put the same id, each
 	reads its own object.
 
 	With *--replace*, the object takes the place of the one with its id on all nodes. Readers get the old one or

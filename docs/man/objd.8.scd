@@ -16,8 +16,8 @@ A process uses *libobj*(3) to map the arena and reads objects in place. If the o
 copies nothing and sends no message to objd.
 
 objd allocates and populates the arena at start, so that the first put does not wait for the kernel to
-allocate memory. When the arena is full, objd evicts the least recently used objects. It keeps objects that
-are viewed, pinned by an owner, or still being created. If these leave no room, a create waits until its
+allocate memory. When the arena is full, objd evicts the least recently used objects. It spares objects that
+are viewed, pinned by an owner, or still being created, and never drops one that was put as kept. If these leave no room, a create waits until its
 timeout and then fails with an error that names who holds the memory. *objctl*(1) *status* shows the same
 information.
 

@@ -92,7 +92,7 @@ Lists
 	come from the kernel's pool (/sys/kernel/mm/hugepages). *transparent* needs no pool, and from Linux 6.1 on no setting
 	and no privilege. *auto* takes the best available kind. It avoids the pool if *socket_mode* admits all
 	users, because a writing client can damage such pages in a way that kills objd and other clients. *off*
-	keeps the arena on 4 KiB pages. Default: auto.
+	keeps the arena on the kernel's base pages. Default: auto.
 
 	If a kind that is named here is not available, objd takes the next smaller one and logs a warning with the
 	fix. *auto* warns only with verbs, of any small page. *objctl status* shows what the arena got.
@@ -109,7 +109,7 @@ Lists
 	the host lacks the node. Default: auto.
 
 *objects_max* = _COUNT_
-	The capacity of the object table, at most 10000000. Each entry takes up to 128 bytes of memory, used or
+	The capacity of the object table, at most 10000000. Each entry takes up to 80 bytes of shared memory, used or
 	not. Default: 1048576, or one for each 384 bytes that the arena leaves of *memory_limit*, if that is less.
 
 *poll_us* = _MICROSECONDS_
@@ -296,7 +296,7 @@ Lists
 	control it must name the lossless class. *auto* takes the class that is set for the port in
 	sysfs, or else 0. Default: auto.
 
-*rdma_relaxed_ordering* = _BOOLEAN_
+*rdma_relaxed_ordering* = _BOOL_
 	Lets the card reorder its PCIe accesses to the arena, which is faster on many hosts. Default: true.
 
 *rdma_lanes* = _COUNT_

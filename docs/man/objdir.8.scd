@@ -14,7 +14,7 @@ objdir - directory of a cluster: which node holds which object
 *objdir* tracks which *objd*(8) of a cluster holds which object. Nodes report their copies to it, look up
 the locations of other objects, and subscribe to changes.
 
-objdir keeps its table in memory, about 80 bytes for each object. After a restart,
+objdir keeps its table in memory, about 100 bytes for each plain object, and more for a name. After a restart,
 the nodes report their copies again. Until they have, objdir answers "ask again" for an unknown object, never
 "not found".
 
