@@ -191,8 +191,18 @@ uint64_t bytes_of(uint64_t count) {
   return count * sizeof(T);
 }
 
-// Elements that a session holds until End is called with their Handle. It moves and is not copied.
-template <class T, class Handle, int (*End)(obj_client*, Handle*)>
+struct Registered {
+  void* data;
+  uint64_t data_bytes;
+  int (*end)(obj_client*, void*);
+};
+
+inline void let_go(obj_client* client, obj_view* view) { obj_release(client, view); }
+inline void let_go(obj_client* client, obj_buffer* draft) { obj_abort(client, draft); }
+inline void let_go(obj_client* client, Registered* buffer) { buffer->end(client, buffer->data); }
+
+// Elements that a session holds until it lets go of their Handle. It moves and is not copied.
+template <class T, class Handle>
 class Holder {
  public:
   using element_type = T;
@@ -215,7 +225,7 @@ class Holder {
 
   // Does now what the destructor would, and leaves this without elements.
   void reset() noexcept {
-    if (session_) End(session_.get(), &handle_);
+    if (session_) let_go(session_.get(), &handle_);
     forget();
   }
 
@@ -247,23 +257,13 @@ class Holder {
   Handle handle_{};
 };
 
-struct Registered {
-  void* data;
-  uint64_t data_bytes;
-  int (*end)(obj_client*, void*);
-};
-
-inline int end_registered(obj_client* client, Registered* buffer) {
-  return buffer->end(client, buffer->data);
-}
-
 }  // namespace detail
 
 class Client;
 
 // The read-only elements of a pinned object, in place. The destructor releases the pin.
 template <class T = std::byte>
-class View : public detail::Holder<const T, obj_view, obj_release> {
+class View : public detail::Holder<const T, obj_view> {
  public:
   View() noexcept = default;
 
@@ -276,12 +276,12 @@ class View : public detail::Holder<const T, obj_view, obj_release> {
                 "an element is trivially copyable, and aligned to at most 64");
   friend class Client;
   View(detail::Session session, const obj_view& view) noexcept
-      : detail::Holder<const T, obj_view, obj_release>(std::move(session), view) {}
+      : detail::Holder<const T, obj_view>(std::move(session), view) {}
 };
 
 // The writable elements of an object that nobody sees yet. The destructor aborts it.
 template <class T = std::byte>
-class Draft : public detail::Holder<T, obj_buffer, obj_abort> {
+class Draft : public detail::Holder<T, obj_buffer> {
  public:
   Draft() noexcept = default;
 
@@ -298,19 +298,19 @@ class Draft : public detail::Holder<T, obj_buffer, obj_abort> {
  private:
   friend class Client;
   Draft(detail::Session session, const obj_buffer& buffer) noexcept
-      : detail::Holder<T, obj_buffer, obj_abort>(std::move(session), buffer) {}
+      : detail::Holder<T, obj_buffer>(std::move(session), buffer) {}
 };
 
 // Memory that remote ranges reach without a copy. The destructor frees or unregisters it.
 template <class T = std::byte>
-class RegisteredBuffer : public detail::Holder<T, detail::Registered, detail::end_registered> {
+class RegisteredBuffer : public detail::Holder<T, detail::Registered> {
  public:
   RegisteredBuffer() noexcept = default;
 
  private:
   friend class Client;
   RegisteredBuffer(detail::Session session, const detail::Registered& buffer) noexcept
-      : detail::Holder<T, detail::Registered, detail::end_registered>(std::move(session), buffer) {}
+      : detail::Holder<T, detail::Registered>(std::move(session), buffer) {}
 };
 
 // An entry for Client::read_ranges(): fills `into` with the object's elements from `first` on.
