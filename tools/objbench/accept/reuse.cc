@@ -81,7 +81,7 @@ class ReuseTest {
     const obj_id id = id_of(ring_.rank(), round);
     obj_request* request = nullptr;
     OBJBENCH_DO(succeeded(obj_delete_async(client(), &id, &request), "obj_delete_async"));
-    const auto written = write(round + 1);
+    auto written = write(round + 1);
     int status = OBJ_OK;
     OBJBENCH_DO(succeeded(obj_wait_all(client(), &request, 1, ring_.timeout_ms(), &status),
                           "obj_delete_async"));
