@@ -82,7 +82,7 @@ class DeleteCoordinator : public DirectoryService {
     [[nodiscard]] bool restores() const { return verdict.is_undone && reaches_all; }
     // As a member must get or owe it.
     [[nodiscard]] Tombstone for_member(const Tombstone& tombstone) const {
-      const bool is_undone = restores() && tombstone.from == verdict.put.version;
+      const bool is_undone = verdict.is_undone && tombstone.from == verdict.put.version;
       return is_undone ? Tombstone::of_undone(tombstone.id, tombstone.from) : tombstone;
     }
 

@@ -16,6 +16,7 @@
 
 #include "base/object_id.hh"
 #include "base/result.hh"
+#include "directory/tombstone.hh"
 #include "node/base/done_callback.hh"
 #include "node/base/spilled_objects.hh"
 #include "spill/spill_tier.hh"
@@ -132,6 +133,16 @@ class ColdStorage {
   virtual void release_withheld(const ObjectId& id) = 0;
   virtual void remove_withheld(const ObjectId& id) = 0;
   virtual void set_screen(std::function<Screening(const SpillCopy&)> screen) = 0;
+
+  // A start can find records of two puts of one id. The newer may be a deleted one, or a replace
+  // that will be undone, so the older stays as its predecessor until the newer goes. No other call
+  // sees it.
+  // The caller must offer() what it takes.
+  virtual std::optional<FoundRecord> take_predecessor(const directory::PutName& successor) = 0;
+  // Treats it as a record that has turned up.
+  virtual void offer(const FoundRecord& record) = 0;
+  // False: the tombstone covers none.
+  virtual bool remove_predecessor(const directory::Tombstone& tombstone) = 0;
 
   // An object for which it returns true is leaving for another node, and is not written to make
   // room. It is asked again each time.

@@ -37,8 +37,12 @@ void LocalTombstones::attach(ColdStorage& storage) {
     return covers(copy) ? Screening::kRemove : Screening::kServe;
   });
   for (const auto& [id, kept] : kept_) {
+    storage.remove_predecessor(kept.tombstone);
     const SpilledObject* const record = storage.find(id);
-    if (record != nullptr && covers(record->copy)) storage.remove(id);
+    if (record == nullptr || !covers(record->copy)) continue;
+    const auto spared = storage.take_predecessor({id, record->copy.version});
+    storage.remove(id);
+    if (spared) storage.offer(*spared);
   }
 }
 

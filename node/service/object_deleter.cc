@@ -29,6 +29,7 @@ void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replace
 void ObjectDeleter::remove_up_to(const directory::Tombstone& tombstone, bool is_replaced) {
   const ObjectId& id = tombstone.id;
   ColdStorage* const storage = context_.storage;
+  if (storage != nullptr && storage->remove_predecessor(tombstone)) tombstones_.note_removal(id);
   const SpilledObject* const withheld = storage != nullptr ? storage->withheld().find(id) : nullptr;
   if (withheld != nullptr && tombstone.covers(withheld->copy.version)) {
     storage->remove_withheld(id);
@@ -75,11 +76,18 @@ void ObjectDeleter::end_replace(const directory::deletes::Verdict& verdict) {
     if (successor <= version) aside_.remove(id);
     return remove_up_to({.id = id, .version = version - 1}, true);
   }
+  ColdStorage* const storage = context_.storage;
+  const auto predecessor =
+      storage != nullptr ? storage->take_predecessor(verdict.put) : std::nullopt;
   remove_up_to(directory::Tombstone::of_put(id, version), true);
-  if (successor != version) return;
-  if (own_copy(id).put > version) return aside_.remove(id);  // a later put has taken the id
-  make_way(id);  // a pull may have brought the older put from another node
-  aside_.restore(id);
+  if (successor != version && !predecessor) return;
+  if (own_copy(id).put <= version) {
+    make_way(id);  // a pull may have brought the older put from another node
+    if (successor == version) aside_.restore(id);
+  } else if (successor == version) {
+    aside_.remove(id);  // a later put has taken the id
+  }
+  if (predecessor) storage->offer(*predecessor);
 }
 
 // ---- deletes ------------------------------------------------------------------------------------

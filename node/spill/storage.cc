@@ -65,6 +65,9 @@ void Storage::add_found(const FoundRecord& record, SpilledObjects& to) {
   const bool is_same = is_same_put(known->copy, record.copy);
   // The same bytes twice: they were being moved, or are to be there twice.
   if (is_same && tier_.pair(known->place, record.place)) return;
+  if (record.copy.version < known->copy.version && predecessors_.find(record.copy.id) == nullptr) {
+    return predecessors_.add({record.copy, record.place, {}, false});
+  }
   if (!is_same) {
     log::warn("two_records_of_one_id",
               {{"id", to_hex(record.copy.id)}, {"kept", tier_.url(known->place)}});
@@ -148,6 +151,7 @@ void Storage::forget(const ObjectId& id) {
   for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
   spilled_.erase(id);
   tier_.remove(object.place);
+  forget_predecessor(id);
 }
 
 // Each round costs a sync, so it frees a share of the cache at least. The record of an object in
@@ -237,7 +241,36 @@ void Storage::remove_withheld(const ObjectId& id) {
   const SpillPlace place = object->place;
   withheld_.erase(id);
   tier_.remove(place);
+  forget_predecessor(id);
   listener_.on_withheld_gone(id);
+}
+
+std::optional<FoundRecord> Storage::take_predecessor(const directory::PutName& successor) {
+  const SpilledObject* const older = predecessors_.find(successor.id);
+  if (older == nullptr) return {};
+  const auto is_successor = [&](const SpilledObject* each) {
+    return each != nullptr && each->copy.version == successor.version;
+  };
+  if (!is_successor(spilled_.find(successor.id)) && !is_successor(withheld_.find(successor.id))) {
+    return {};
+  }
+  FoundRecord record{older->copy, older->place};
+  predecessors_.erase(successor.id);
+  return record;
+}
+
+bool Storage::remove_predecessor(const directory::Tombstone& tombstone) {
+  const SpilledObject* const older = predecessors_.find(tombstone.id);
+  if (older == nullptr || !tombstone.covers(older->copy.version)) return false;
+  forget_predecessor(tombstone.id);
+  return true;
+}
+
+void Storage::forget_predecessor(const ObjectId& id) {
+  const SpilledObject* const older = predecessors_.find(id);
+  if (older == nullptr) return;
+  tier_.remove(older->place);
+  predecessors_.erase(id);
 }
 
 bool Storage::outlives(const Placement& placement) {
@@ -297,8 +330,10 @@ void Storage::on_range_failed(const SpillCopy& copy, const Error& error) {
 }
 
 void Storage::on_moved(const ObjectId& id, const SpillPlace& from, const SpillPlace& to) {
-  const SpilledObject* const withheld = withheld_.find(id);
-  if (withheld != nullptr && withheld->place == from) return withheld_.moved(id, to);
+  for (SpilledObjects* const unseen : {&withheld_, &predecessors_}) {
+    const SpilledObject* const record = unseen->find(id);
+    if (record != nullptr && record->place == from) return unseen->moved(id, to);
+  }
   const SpilledObject* const object = spilled_.find(id);
   OBJ_CHECK(object != nullptr && object->place == from);  // or it would have been removed
   spilled_.moved(id, to);
@@ -306,12 +341,17 @@ void Storage::on_moved(const ObjectId& id, const SpillPlace& from, const SpillPl
 
 // What memory has is written anew, elsewhere or there when that works again. The rest is lost.
 void Storage::on_store_lost(uint16_t store) {
-  std::vector<ObjectId> unseen;
-  withheld_.for_each([&](const SpilledObject& object) {
-    if (object.place.store == store) unseen.push_back(object.copy.id);
-  });
-  for (const ObjectId& id : unseen) {
+  const auto ids_there = [store](const SpilledObjects& records) {
+    std::vector<ObjectId> ids;
+    records.for_each([&](const SpilledObject& object) {
+      if (object.place.store == store) ids.push_back(object.copy.id);
+    });
+    return ids;
+  };
+  for (const ObjectId& id : ids_there(predecessors_)) predecessors_.erase(id);
+  for (const ObjectId& id : ids_there(withheld_)) {
     withheld_.erase(id);
+    forget_predecessor(id);
     listener_.on_withheld_gone(id);
   }
   std::vector<SpilledObject> gone;
@@ -322,6 +362,7 @@ void Storage::on_store_lost(uint16_t store) {
   for (const SpilledObject& object : gone) {
     for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
     spilled_.erase(object.copy.id);
+    forget_predecessor(object.copy.id);
     if (!object.in_memory) lost++;
     if (object.in_memory) store_.set_safety(object.ref, Safety::kOnlyCopy);
     if (object.in_memory && object.copy.attributes.is_durable()) spiller_.owe(object.copy.id);

@@ -69,8 +69,8 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   Storage(const StorageParts& parts, SpillTier& tier, const StorageOptions& options);
   ~Storage() override;
 
-  // A record that was there when the node started. Of several of one id, the first counts, and the
-  // others are removed: tiers name the newest first. Before the first step().
+  // A record that was there when the node started. Of several of one id, the first counts: tiers
+  // name the newest first. The others are removed, except a predecessor. Before the first step().
   void found(const FoundRecord& record);
 
   // The store has taken over objects that found() has records of. A record of another put than
@@ -139,6 +139,9 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   void set_screen(std::function<Screening(const SpillCopy&)> screen) override {
     screen_ = std::move(screen);
   }
+  std::optional<FoundRecord> take_predecessor(const directory::PutName& successor) override;
+  void offer(const FoundRecord& record) override { on_found(record); }
+  bool remove_predecessor(const directory::Tombstone& tombstone) override;
   void remove_left(const LeftRecord& record) override { tier_.remove_left(record); }
   void look_for_left() override { tier_.look_for_left(); }
   bool is_looking_for_left() const override { return tier_.is_looking_for_left(); }
@@ -195,6 +198,7 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   void add_withheld(const FoundRecord& record);
   void serve_found(const FoundRecord& record);
   void forget(const ObjectId& id);
+  void forget_predecessor(const ObjectId& id);
   uint64_t evict_cache(const SpillCopy& waiting, uint64_t bytes);
   void evict_record(const SpilledObject& record);
   void on_range_failed(const SpillCopy& copy, const Error& error);
@@ -216,6 +220,7 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   uint64_t now_ns_ = 0;                   // of the last step()
   SpilledObjects spilled_;
   SpilledObjects withheld_;
+  SpilledObjects predecessors_;                        // each of a record in one of those two
   std::function<Screening(const SpillCopy&)> screen_;  // may be empty
   std::function<void()> before_found_;                 // the same
   // Whose records could not be read, while it is found out who else has them.

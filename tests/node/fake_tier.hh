@@ -57,6 +57,7 @@ struct FakeTierDisk {
       if (record.writer != writer) continue;
       all.push_back({record.copy, {0, uint64_t{writer} << 32, offset, record.payload.size()}});
     }
+    std::ranges::stable_sort(all, is_newer);  // as the real tiers name them
     return all;
   }
 };

@@ -1074,7 +1074,10 @@ TEST(StorageVersions, of_found_records_advance_the_clock_and_the_later_put_wins)
   node.storage.on_found(add(3, 7000));
   EXPECT_GT(node.store.clock().stamp(), 9000U);
   EXPECT_EQ(node.storage.find(numbered_id(1))->copy.version, 9000U);
-  EXPECT_EQ(disk.records.size(), 1U);
+  EXPECT_EQ(disk.records.size(), 2U);  // with its predecessor
+  node.storage.remove(numbered_id(1));
+  node.settle();
+  EXPECT_TRUE(disk.records.empty());
 }
 
 TEST(StorageVersions, a_later_put_replaces_one_that_is_being_restored_or_in_memory) {

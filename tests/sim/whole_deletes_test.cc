@@ -487,6 +487,25 @@ TEST_F(Deletes, are_not_repeated_when_a_spill_directory_returns) {
   EXPECT_EQ(read(2, 1), 11U);
 }
 
+TEST_F(Deletes, leave_such_a_put_if_a_crash_brings_the_deleted_record_back) {
+  start_and_settle({1, 2});
+  put_and_spill(2, 1, 11);
+  const Version later = node(2).cluster_parts().store.clock().now() + kHourNs;
+  FakeTierDisk::Record deleted = disks[2].records.begin()->second;
+  deleted.copy.version = later;
+  disks[2].unsynced.emplace(disks[2].next_offset++, deleted);
+  node(2).tier->refuses_removals = true;
+  LocalTombstones& tombstones = node(2).service.tombstones();
+  tombstones.note_removal(whole_id(1));
+  tombstones.secure({directory::Tombstone::of_put(whole_id(1), later)}, [](bool) {});
+  cluster.run_ms(5000);
+  ASSERT_EQ(tombstones.size(), 1U);
+  start_and_settle({2});
+  EXPECT_EQ(read(2, 1), 11U);
+  ASSERT_EQ(disks[2].records.size(), 1U);
+  EXPECT_LT(disks[2].records.begin()->second.copy.version, later);
+}
+
 TEST_F(Deletes, reach_storage_that_stays_away_over_several_starts) {
   delete_while_the_holder_is_dead();
   disks[2].is_away = true;

@@ -319,6 +319,87 @@ TEST_F(Undone, a_delete_reaches_the_old_value_on_such_a_holder) {
   expect_everywhere(0);
 }
 
+// Node 2 alone has the old put. It stores its replica of the new one, which node 3 cannot.
+class TwoRecords : public Undone {
+ protected:
+  void SetUp() override {
+    Undone::SetUp();
+    node(3).disk_completions_max = 0;
+    tag_ = start_put(node(1), 1, 2, replacing(3, true));
+    ASSERT_TRUE(cluster.run_until(
+        [&] { return node(2).storage->find(whole_id(1)) != nullptr && has_set_aside(); }));
+    ASSERT_EQ(disks[2].records.size(), 2U);
+  }
+  void cancel() {
+    node(1).ask(op::Cancel{tag_});
+    cluster.run_ms(200);
+    node(3).disk_completions_max = SIZE_MAX;
+  }
+  void expect_the_old_value_for_good() {
+    cluster.run_ms(1000);
+    expect_everywhere(1);
+    start_and_settle({1, 2, 3});
+    expect_everywhere(1);
+  }
+};
+
+TEST_F(TwoRecords, a_holder_that_is_dead_during_the_verdict_returns_with_the_old_value) {
+  cluster.kill_node(2);
+  cancel();
+  ASSERT_EQ(await(1, tag_), Outcome::kCancelled);
+  start_and_settle({2});
+  expect_the_old_value_for_good();
+}
+
+TEST_F(TwoRecords, a_holder_that_restarts_before_the_verdict_restores_the_old_value) {
+  start_and_settle({2});
+  cancel();
+  ASSERT_EQ(await(1, tag_), Outcome::kCancelled);
+  expect_the_old_value_for_good();
+}
+
+TEST_F(TwoRecords, a_crash_before_the_new_record_is_gone_leaves_the_old_value) {
+  node(2).tier->refuses_removals = true;
+  cancel();
+  ASSERT_EQ(await(1, tag_), Outcome::kCancelled);
+  ASSERT_EQ(disks[2].unsynced.size(), 1U);
+  start_and_settle({2});
+  expect_the_old_value_for_good();
+}
+
+TEST_F(TwoRecords, the_old_record_goes_when_the_replace_succeeds_after_a_restart) {
+  start_and_settle({2});
+  node(3).disk_completions_max = SIZE_MAX;
+  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  EXPECT_EQ(disks[2].records.size(), 1U);
+  expect_everywhere(2);
+}
+
+TEST_F(TwoRecords, a_delete_takes_both_if_no_verdict_has_come) {
+  cluster.kill_node(1);
+  node(3).disk_completions_max = SIZE_MAX;
+  start_and_settle({2});
+  ASSERT_EQ(await(2, node(2).ask(op::Delete{whole_id(1)})), Outcome::kOk) << why;
+  EXPECT_TRUE(disks[2].records.empty());
+  start_and_settle({2});
+  expect_everywhere(0);
+}
+
+TEST_F(Replace, a_crash_after_a_durable_replace_has_failed_leaves_the_old_value) {
+  start_and_settle({1});
+  ASSERT_EQ(put(1, 1, replacing(1, true)), Outcome::kOk);
+  node(1).disk_completions_max = 0;
+  const uint32_t tag = start_put(node(1), 1, 2, replacing(1, true));
+  cluster.run_ms(200);
+  node(1).ask(op::Cancel{tag});
+  ASSERT_EQ(await(1, tag), Outcome::kCancelled);
+  node(1).disk_completions_max = 1;  // the write, but not its removal
+  ASSERT_TRUE(cluster.run_until([&] { return !disks[1].unsynced.empty(); }));
+  start_and_settle({1});
+  cluster.run_ms(1000);
+  expect_everywhere(1);
+}
+
 TEST_F(Replace, it_needs_the_feature_on_all_members_and_a_new_leader_knows_the_absent_ones) {
   options[3].withheld_features = directory::wire::kFeatureReplace;
   start_and_settle({1, 2, 3});
