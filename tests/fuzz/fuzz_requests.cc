@@ -289,7 +289,7 @@ class Play {
   Dispatcher service_;
   ReadLeases leases_;
   BufferTable buffers_;
-  RangeService ranges_{sessions_, buffers_, timers_, [this] { return range_parts(); }};
+  RangeService ranges_{sessions_, buffers_, [this] { return range_parts(); }};
   FuzzCluster cluster_{service_.cluster_listeners().pulls};
   FakeTierDisk disk_;
   FakeTier tier_{disk_};
