@@ -51,10 +51,12 @@ Answer<void> LogCopy::drop_stale_values() {
 }
 
 std::optional<PackedLog> LogCopy::take() {
+  // No leader counts so far, and later writes need numbers above the last one.
+  constexpr uint64_t kNumberMax = uint64_t{1} << 63;
   PackedLog log;
   for (auto& [key, value] : std::exchange(values_, {})) {
     const auto number = parse_count(key.substr(key.rfind('/') + 1));
-    if (!number || key != prefix_ + value_key(*number)) return std::nullopt;
+    if (!number || *number > kNumberMax || key != prefix_ + value_key(*number)) return std::nullopt;
     if (!log.read(*number, std::move(value.bytes))) return std::nullopt;
   }
   return log;
