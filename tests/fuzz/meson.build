@@ -9,9 +9,12 @@ endif
 fuzzers = {
   'canary': base_dep,
   'directory_wire': declare_dependency(dependencies: [directory_dep, dependency('gtest')]),
+  'etcd': etcd_dep,
   'extents': store_dep,
   'journal': node_dep,
   'listing': base_dep,
+  'manifest': node_dep,
+  'objrun': declare_dependency(link_with: objrun_lib, dependencies: objrun_deps),
   'peer_wire': node_dep,
   'requests': declare_dependency(dependencies: [node_dep, dependency('gtest')]),
   'rings': base_dep,
