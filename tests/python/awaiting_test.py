@@ -114,7 +114,7 @@ async def test_close_in_another_thread_ends_a_task_also_if_objd_is_stopped(store
     daemon = status(store)["pid"]
     other = objd.connect(store.socket)
     task = await started(eval(call, {"store": other}))
-    os.kill(daemon, signal.SIGSTOP)
+    support.stop(daemon)
     try:
         Background(other.close)
         with pytest.raises(objd.ClosedError):

@@ -134,7 +134,7 @@ def test_a_stopped_daemon_is_a_miss():
     with support.start() as store, PrefixCache("model", store.socket, lookup_timeout=0.1) as cache:
         wait_until(lambda: cache.write(["a"], [b"1"]).result() == [True])
         pid = support.status(store)["pid"]
-        os.kill(pid, signal.SIGSTOP)
+        support.stop(pid)
         try:
             calls = [cache.exists(["b"]), cache.write(["b"], [b"2"])]
             assert [hits.result(8) for hits in calls] == [[False]] * 2

@@ -54,7 +54,7 @@ def stopped(store):
         line.connect(store.socket)
         pid = struct.unpack("3i", line.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
     assert pid > 0
-    os.kill(pid, signal.SIGSTOP)
+    support.stop(pid)
     try:
         yield
     finally:

@@ -226,7 +226,7 @@ def test_references_are_freed_at_exit_and_a_stopped_daemon_does_not_hold_it_up(s
     pid = support.status(store)["pid"]
     with support.script(source, store.socket) as owner:
         owner.stdout.readline()
-        os.kill(pid, signal.SIGSTOP)
+        support.stop(pid)
         try:
             owner.communicate("\n", support.DEADLINE)
         finally:

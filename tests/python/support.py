@@ -42,6 +42,16 @@ def wait_until(condition):
         time.sleep(0.01)
 
 
+def stop(pid):
+    """A thread goes on after SIGSTOP until the one that takes the signal has had a CPU."""
+    def is_stopped(thread):
+        with open(f"/proc/{pid}/task/{thread}/stat") as stat:
+            return stat.read().rpartition(")")[2].split()[0] == "T"
+
+    os.kill(pid, signal.SIGSTOP)
+    wait_until(lambda: all(map(is_stopped, os.listdir(f"/proc/{pid}/task"))))
+
+
 def is_running(pid):
     try:
         with open(f"/proc/{pid}/stat") as stat:

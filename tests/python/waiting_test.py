@@ -126,7 +126,7 @@ def test_ctrl_c_ends_a_wait_and_leaves_nothing(store, call, stop_daemon):
     with support.script(INTERRUPTED, store.socket, call) as process:
         assert process.stdout.readline() == "connected\n"
         if stop_daemon:
-            os.kill(daemon, signal.SIGSTOP)
+            support.stop(daemon)
         print(file=process.stdin, flush=True)
         assert process.stdout.readline() == "calling\n"
         support.wait_until(lambda: support.is_blocked(process.pid))
