@@ -129,7 +129,9 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Applied& applied) {
   if (applied.count > queues_.find(from)->sent) return false;
   for (uint32_t i = 0; i < applied.count; i++) {
     const OrderQueues::Item item = queues_.take_applied(from);
-    if (applied.is_durable) members_.settle(from, item.order.tombstone);
+    if (applied.is_durable) {
+      members_.settle(from, item.owed.version != 0 ? item.owed : item.order.tombstone);
+    }
     Delete* const open = find(item.waiter);
     if (open == nullptr) continue;
     if (!applied.is_durable) owe(*open, from);

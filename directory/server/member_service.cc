@@ -142,7 +142,10 @@ void MemberService::queue_missed_removals(NodeId node, Link& link) {
   const Members::Entry& entry = *members_.find(node);
   for (const auto& [debtor, owed] : removals_.owed()) {
     if (debtor != node && (debtor != kNoNode || !entry.record.owes_inherited)) continue;
-    for (const auto& [key, tombstone] : owed) queues_.add(node, {{.tombstone = tombstone}});
+    for (const auto& [key, tombstone] : owed) {
+      queues_.add(node,
+                  {.order = {.tombstone = spare_survivors(tombstone, false)}, .owed = tombstone});
+    }
   }
   if (!entry.record.is_absent) {
     link.may_have_missed = false;
@@ -155,8 +158,34 @@ void MemberService::queue_missed_removals(NodeId node, Link& link) {
   link.may_have_missed = link.may_have_missed || removals_.forgotten_ns() > from_ns;
   for (const Removals::Recent& each : removals_.recent()) {
     if (each.number <= link.heard_of || each.decided_ns < from_ns || each.asker == node) continue;
-    queues_.add(node, {{.tombstone = each.tombstone}});
+    queues_.add(node, {{.tombstone = spare_survivors(each.tombstone, true)}});
   }
+}
+
+// A put that follows a delete has a lower version if its node's clock was behind, and the member
+// may have received a copy of it since. A delete of this epoch has removed all puts that the leader
+// knew. After one of an earlier epoch, the copies of an absent member prove nothing.
+Tombstone MemberService::spare_survivors(Tombstone tombstone, bool is_of_this_epoch) {
+  if (tombstone.names_put()) return tombstone;
+  const auto spare = [&tombstone](Version put) {
+    if (put == 0 || !tombstone.covers(put)) return;
+    if (tombstone.spared == 0) {
+      tombstone.spared = put;
+    } else {
+      tombstone.version = put - 1;
+    }
+  };
+  state_.for_each_put(tombstone.id, [&](NodeId holder, Version put, const Copy& copy) {
+    if (copy.role == CopyRole::kPrimary && (is_of_this_epoch || members_.is_present(holder))) {
+      spare(put);
+    }
+  });
+  if (!is_of_this_epoch) return tombstone;
+  for (const NodeId node : members_.irregular()) {
+    const auto& held = members_.find(node)->held;
+    if (const auto found = held.find(tombstone.id); found != held.end()) spare(found->second.put);
+  }
+  return tombstone;
 }
 
 void MemberService::take(NodeId from, const membership::Ready& ready) {

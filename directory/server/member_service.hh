@@ -107,6 +107,7 @@ class MemberService : public DirectoryService {
   template <class Change>
   uint64_t update(NodeId node, Change&& change);
   void queue_missed_removals(NodeId node, Link& link);
+  Tombstone spare_survivors(Tombstone tombstone, bool is_of_this_epoch);
   void mark_absent(NodeId node);
   void unlink(NodeId node);
   uint64_t remove(NodeId node);

@@ -24,6 +24,7 @@ class OrderQueues {
     FreeOrder order;
     uint64_t waiter = 0;  // the number of the delete that waits for it; 0: none
     deletes::Verdict verdict{};
+    Tombstone owed{};  // the stored one that it settles, if the order may differ from that
   };
   struct Queue {
     bool has_unsent() const { return items.size() > sent; }

@@ -433,6 +433,55 @@ TEST_F(Deletes, keep_the_put_that_follows_without_waiting_also_on_a_slow_clock) 
   EXPECT_EQ(read(1, 1), 12U);
 }
 
+// The leader's clock is an hour ahead of node 2's, which puts after the delete.
+class LaterReplica : public Deletes {
+ protected:
+  void delete_and_put_again() {
+    const Version ahead = node(1).store.clock().now() + kHourNs;
+    node(1).store.clock().observe(ahead);
+    ASSERT_TRUE(erase(1, 1));
+    Attributes attributes;
+    attributes.retention = Retention::kKeep;
+    attributes.replicas = 3;
+    const auto created =
+        await(2, node(2).ask(op::Create{whole_id(1), 4, 0, 0, AttributesRef(attributes)}));
+    const uint32_t tag =
+        node(2).ask(op::Seal{{created.completion.slot, created.completion.generation}, 20'000});
+    cut_off(2, false);
+    ASSERT_EQ(await(2, tag).completion.outcome, Outcome::kOk);
+    ASSERT_LT(node(3).store.look_up(whole_id(1)).value().placement.version, ahead);
+  }
+  void expect_it_to_survive_an_absence() {
+    const auto is_gone = [&] { return !node(3).holds(whole_id(1)); };
+    cut_off(3, true);
+    cluster.run_ms(1200);
+    cut_off(3, false);
+    EXPECT_FALSE(cluster.run_until(is_gone, 5000));
+  }
+};
+
+TEST_F(LaterReplica, is_spared_when_the_leader_repeats_its_recent_removals) {
+  start_and_settle({1, 2, 3});
+  ASSERT_TRUE(put(1, 1, 11));
+  cluster.run_ms(100);
+  cut_off(2, true);
+  delete_and_put_again();
+  expect_it_to_survive_an_absence();
+}
+
+TEST_F(LaterReplica, is_spared_by_a_removal_that_its_holder_still_owes) {
+  disks[3].is_away = true;
+  start_and_settle({1, 2, 3});
+  node(3).journal.is_failing = true;
+  cut_off(2, true);
+  cluster.run_ms(1200);
+  delete_and_put_again();
+  ASSERT_GT(stored_removals(), 0U);
+  node(3).journal.is_failing = false;
+  expect_it_to_survive_an_absence();
+  EXPECT_EQ(stored_removals(), 0U);
+}
+
 TEST_F(Deletes, are_recorded_in_the_journal_while_storage_refuses_removals) {
   start_and_settle({1, 2});
   put_and_spill(2, 1, 11);
