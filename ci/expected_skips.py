@@ -154,10 +154,15 @@ def awaits_other_tiers(rule, ran, tier_names):
     return bool(its_tiers) and its_tiers.isdisjoint(ran)
 
 
+def is_skipped_tier(found):
+    return any(outcome.kind == "skip" and outcome.test == "tier" for outcome in found)
+
+
 def unused(rules, found_by_tier, tier_names):
     """A failure for each rule that names no test of the tiers that ran. `tier_names`: all there are."""
     used = {rule for tier, found in found_by_tier.items() for outcome in found
             for rule in rules_for(rules, tier, outcome)}
+    ran = [tier for tier, found in found_by_tier.items() if not is_skipped_tier(found)]
     return [Outcome("fail", rule.test, "is in expected_skips.txt but there is no such test")
             for rule in rules
-            if rule not in used and not awaits_other_tiers(rule, found_by_tier, tier_names)]
+            if rule not in used and not awaits_other_tiers(rule, ran, tier_names)]

@@ -109,6 +109,13 @@ class ExpectedSkips(unittest.TestCase):
         self.assertEqual(len(expected_skips.unused(rules, ran, ["release"])), 1)
         self.assertEqual(len(expected_skips.unused(rules, {**ran, "asan": []}, ["release", "asan"])), 1)
 
+    def test_rule_for_a_test_of_a_skipped_tier_is_not_stale(self):
+        rules = expected_skips.parse("always hosts tools/launcher -- makes namespaces\n")
+        skipped = {"hosts": [Outcome("skip", "tier")]}
+        self.assertEqual(expected_skips.unused(rules, skipped, ["hosts"]), [])
+        ran = {"hosts": [Outcome("skip", "tools/other")]}
+        self.assertEqual(len(expected_skips.unused(rules, ran, ["hosts"])), 1)
+
     def test_rule_that_names_no_test_becomes_a_failure(self):
         found = {"release": [Outcome("pass", "base/other")]}
         self.assertEqual(len(expected_skips.unused(self.RULES, found, ["release", "asan"])), 1)
