@@ -138,6 +138,7 @@ struct Call {
   uint64_t small_bytes = 0;  // the part of arena_bytes in objects below a page
   uint64_t padding_bytes = 0;
   bool is_resized = false;  // since CallAdmission last heard of it
+  bool may_grow = false;    // a member was found outside the arena, and may have left that place
 
   // CallLoader's.
   uint32_t arrivals = 0;  // members with has_arrived

@@ -58,11 +58,12 @@ class CallAdmission::RoomTally {
     Need need;
     members_seen_ += call.members.size();
     for (const CallMember& member : call.members) {
-      if (member.arena_bytes == 0 || member.is_duplicate || counted_.contains(member.id)) continue;
-      if (member.state == CallMember::State::kInMemory && room_.is_outside_room(member.id))
-        continue;
-      need.tight = need.tight + Space{member.arena_bytes, 1};
-      need.padded = need.padded + Space{member.arena_bytes + padding_after(member.arena_bytes), 1};
+      if (member.is_duplicate || counted_.contains(member.id)) continue;
+      const bool was_in_memory = member.state == CallMember::State::kInMemory;
+      const uint64_t bytes = was_in_memory ? room_.needed_bytes(member) : member.arena_bytes;
+      if (bytes == 0) continue;
+      need.tight = need.tight + Space{bytes, 1};
+      need.padded = need.padded + Space{bytes + padding_after(bytes), 1};
     }
     return need;
   }
@@ -195,7 +196,7 @@ bool CallAdmission::plan_by_estimate(const Allocations& queue, uint64_t now_ns,
   const Space whole_room = room_.room();
   const Space room = whole_room - delivered_ - waiting_create(whole_room);
   const auto fits = [&](const Call& call) {
-    return (charges() - call.charge + call.size()).fits_into(room);
+    return !call.may_grow && (charges() - call.charge + call.size()).fits_into(room);
   };
   while (!waiting_calls.empty()) {
     Call& call = waiting_calls.front();

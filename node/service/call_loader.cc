@@ -77,6 +77,7 @@ void CallLoader::find_arrivals(Call& call) {
 
 void CallLoader::on_sealed(CallMember& member, const Placement& placement) {
   const bool is_in_arena = placement.offset < capacity_bytes_;
+  if (!is_in_arena) member.call->may_grow = true;
   set_state(member, State::kInMemory, is_in_arena ? extent_bytes(placement) : 0);
   if (member.is_held && member.ref != placement.ref) release_hold(member);
   member.ref = placement.ref;

@@ -10,6 +10,8 @@
 
 namespace obj {
 
+struct CallMember;
+
 // The daemon's is NodeRoom. The pull simulator has another, on its fake store.
 class CallRoom {
  public:
@@ -27,9 +29,9 @@ class CallRoom {
   virtual Space room() const = 0;
   // Reads all pins. Returns the number of viewed objects.
   virtual uint64_t count_views(uint64_t now_ns) = 0;
-  // An object that was in memory needs none of the room: it lies outside, or has left the node. In
-  // that case its size is unknown until its call loads, since another put may have its id by then.
-  virtual bool is_outside_room(const ObjectId& id) const = 0;
+  // How much of the room a member needs that was in memory. Its object may have moved since. 0: it
+  // lies outside, or has left the node, and another put may have its id when the call loads.
+  virtual uint64_t needed_bytes(const CallMember& member) const = 0;
   // The reserve and the fallback file, which restores can use beside the room.
   virtual uint64_t overflow_bytes() const = 0;
   // What prefetches brought and no client has read yet.

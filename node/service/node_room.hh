@@ -22,9 +22,12 @@ class NodeRoom final : public CallRoom {
     queue_.budget().count_views(now_ns);
     return queue_.budget().viewed().slots;
   }
-  bool is_outside_room(const ObjectId& id) const override {
-    const auto object = store_.look_up(id);
-    return object ? queue_.budget().is_outside_room(*object) : !context_.is_cold(id);
+  uint64_t needed_bytes(const CallMember& member) const override {
+    if (const auto object = store_.look_up(member.id)) {
+      return queue_.budget().is_outside_room(*object) ? 0 : extent_bytes(object->placement);
+    }
+    const SpillCopy* const copy = context_.find_cold(member.id);
+    return copy == nullptr ? 0 : extent_bytes(copy->data_bytes, copy->metadata_bytes);
   }
   uint64_t overflow_bytes() const override {
     return store_.ledger().reserve_capacity_bytes + store_.ledger().fallback_capacity_bytes;

@@ -21,7 +21,7 @@ constexpr uint64_t kMs = 1'000'000;
 struct FakeRoom : CallRoom {
   Space room() const override { return {bytes, 1'000'000}; }
   uint64_t count_views(uint64_t /*now_ns*/) override { return 0; }
-  bool is_outside_room(const ObjectId& /*id*/) const override { return false; }
+  uint64_t needed_bytes(const CallMember& member) const override { return member.arena_bytes; }
   uint64_t overflow_bytes() const override { return 0; }
   uint64_t unread_bytes() const override { return unread; }
   uint64_t room_for_copies() const override { return bytes; }

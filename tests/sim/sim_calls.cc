@@ -181,11 +181,12 @@ void SimCalls::discard(Call& call) {
 
 // ---- the room -----------------------------------------------------------------------------------
 
-bool SimCalls::is_outside_room(const ObjectId& id) const {
-  if (std::ranges::count(store_.objects(), id, &SimObject::id) == 0) return true;
-  return std::ranges::any_of(store_.objects(), [&](const SimObject& object) {
-    return object.id == id && object.others_hold();
+uint64_t SimCalls::needed_bytes(const CallMember& member) const {
+  if (std::ranges::count(store_.objects(), member.id, &SimObject::id) == 0) return 0;
+  const bool is_outside = std::ranges::any_of(store_.objects(), [&](const SimObject& object) {
+    return object.id == member.id && object.others_hold();
   });
+  return is_outside ? 0 : member.arena_bytes;
 }
 
 bool SimCalls::has_holds() const {

@@ -82,7 +82,7 @@ class SimCalls final : private CallRoom, private WantListener {
   // CallRoom. The fake store has no table, reserve or storage, and its creates never wait.
   Space room() const override { return {store_.pull_limit_bytes(), UINT32_MAX}; }
   uint64_t count_views(uint64_t /*now_ns*/) override { return 0; }
-  bool is_outside_room(const ObjectId& id) const override;
+  uint64_t needed_bytes(const CallMember& member) const override;
   uint64_t overflow_bytes() const override { return 0; }
   uint64_t unread_bytes() const override { return 0; }
   uint64_t room_for_copies() const override { return store_.pull_limit_bytes(); }

@@ -260,7 +260,8 @@ class RandomShuffle {
     const uint64_t now_ns = site_.cluster.now_ns();
     if (!reducer.call) {
       if (reducer.calls_left-- == 0) return false;
-      reducer.call.emplace(site_.get(random_ids(), -1, reducer.at, below(3) == 0));
+      const bool is_long = below(3) == 0;
+      reducer.call.emplace(site_.get(random_ids(), -1, reducer.at, is_long));
       reducer.releases_at_ns = 0;
     } else if (reducer.releases_at_ns == 0) {
       if (reducer.call->has_ended()) reducer.releases_at_ns = now_ns + below(3 * kMs);
