@@ -61,14 +61,22 @@ class ReuseTest {
     return owner.get();
   }
 
-  Outcome<void> write(uint32_t round) {
+  Outcome<void> create(uint32_t round, obj_buffer& object) const {
     const obj_id id = id_of(ring_.rank(), round);
     obj_put_options options = OBJ_PUT_OPTIONS_INIT;
     options.flags = OBJ_PUT_VISIBLE;
-    obj_buffer object;
-    OBJBENCH_DO(succeeded(
+    return succeeded(
         obj_create_with(client(), &id, buffer_.size(), 0, ring_.timeout_ms(), &options, &object),
-        "obj_create_with"));
+        "obj_create_with");
+  }
+
+  Outcome<void> write(uint32_t round) {
+    obj_buffer object;
+    OBJBENCH_DO(create(round, object));
+    if (object.data != last_data_) {  // objd frees deleted objects after the requests of a turn
+      OBJBENCH_DO(succeeded(obj_abort(client(), &object), "obj_abort"));
+      OBJBENCH_DO(create(round, object));
+    }
     if (object.data == last_data_) reused_++;
     last_data_ = object.data;
     fill_partition(content_of(ring_.rank(), round),
