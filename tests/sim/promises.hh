@@ -192,9 +192,14 @@ class Promises {
       const Time from = std::min(wipe, removal.end);
       const Time to = std::max(wipe, removal.end);
       const NodeSet holders = put.holders_at(from).nodes | put.readers;
-      return wipe < get.end &&
-             std::ranges::any_of(
-                 nodes_in(holders), [&](uint32_t node) { return is_cut_off(node, from, to); });
+      return wipe < get.end && std::ranges::any_of(
+                                   nodes_in(holders),
+                                   [&](uint32_t node) {
+                                     return any_absence(node, [&](const Absence& each) {
+                                       return each.begin <= from &&
+                                              to <= each.end;  // the wipe is cause enough
+                                     });
+                                   });
     });
   }
 
