@@ -67,11 +67,13 @@ void Replication::on_directory_queried(size_t /*directory*/) {
 }
 
 // Two nodes that have observed the same version would stamp the same next one, and the removal of
-// one put would hit the other. So the version's low bits become those of the node's number.
+// one put would hit the other. So the version's low bits become those of the node's number, and
+// then a 1, which the version of no plain put ends with.
 void Replication::set_version_apart() {
-  constexpr uint64_t kResidues = 4096;
+  constexpr uint64_t kResidues = 8192;
+  const uint64_t residue = 2 * uint64_t{parts_.self.node} + 1;
   VersionClock& clock = parts_.store.clock();
-  clock.observe(clock.now() + (parts_.self.node - (clock.now() + 1)) % kResidues);
+  clock.observe(clock.now() + (residue - (clock.now() + 1)) % kResidues);
 }
 
 std::string Replication::why_no_leader() const {

@@ -433,6 +433,25 @@ TEST_F(Deletes, keep_the_put_that_follows_without_waiting_also_on_a_slow_clock) 
   EXPECT_EQ(read(1, 1), 12U);
 }
 
+TEST_F(Deletes, of_a_failed_put_spare_the_put_of_a_node_with_the_same_clock) {
+  start_and_settle({1, 2});
+  const auto seal = [&](uint32_t at, const Attributes& attributes) {
+    const uint32_t tag = node(at).ask(op::Create{whole_id(1), 4, 0, 0, AttributesRef(attributes)});
+    const session::Completion created = node(at).answer(tag)->completion;
+    return node(at).ask(op::Seal{{created.slot, created.generation}, 5000});
+  };
+  Attributes replicated;
+  replicated.retention = Retention::kKeep;
+  replicated.replicas = 2;
+  node(1).store.clock().observe(node(1).store.clock().now() + kHourNs);
+  const uint32_t failing = seal(1, replicated);
+  node(2).store.clock().observe(node(1).store.look_up(whole_id(1))->placement.version - 1);
+  ASSERT_EQ(await(2, seal(2, {})).completion.outcome, Outcome::kOk);
+  ASSERT_NE(await(1, failing).completion.outcome, Outcome::kOk);
+  cluster.run_ms(1000);
+  EXPECT_TRUE(node(2).holds(whole_id(1)));
+}
+
 // The leader's clock is an hour ahead of node 2's, which puts after the delete.
 class LaterReplica : public Deletes {
  protected:
