@@ -39,8 +39,8 @@ class Replicator {
 
   virtual ~Replicator() = default;
 
-  // Call it right before the seal of a put that may have to be removed by its version.
-  virtual void set_version_apart() = 0;
+  // Call it right before the seal of a put. `is_pending`: it waits for other nodes or for storage.
+  virtual void set_version_apart(bool is_pending) = 0;
   // Has enough nodes keep the sealed object. The listener hears from later steps of any number of
   // shortages, and then of the end, unless withdraw() comes first. A failure removes nothing.
   virtual void replicate(const Placement& object, PutListener listener) = 0;

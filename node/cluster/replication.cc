@@ -68,12 +68,13 @@ void Replication::on_directory_queried(size_t /*directory*/) {
 
 // Two nodes that have observed the same version would stamp the same next one, and the removal of
 // one put would hit the other. So the version's low bits become those of the node's number, and
-// then a 1, which the version of no plain put ends with.
-void Replication::set_version_apart() {
-  constexpr uint64_t kResidues = 8192;
-  const uint64_t residue = 2 * uint64_t{parts_.self.node} + 1;
+// then `is_pending`. Plain puts follow each other too fast for as many bits: the clock would run
+// ahead.
+void Replication::set_version_apart(bool is_pending) {
+  const uint64_t mask = is_pending ? 8191 : 511;
+  const uint64_t ending = 2 * uint64_t{parts_.self.node} + (is_pending ? 1 : 0);
   VersionClock& clock = parts_.store.clock();
-  clock.observe(clock.now() + (residue - (clock.now() + 1)) % kResidues);
+  clock.observe(clock.now() + ((ending - (clock.now() + 1)) & mask));
 }
 
 std::string Replication::why_no_leader() const {

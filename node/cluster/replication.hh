@@ -49,7 +49,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   void flush();
 
   // Replicator.
-  void set_version_apart() override;
+  void set_version_apart(bool is_pending) override;
   void replicate(const Placement& object, PutListener listener) override {
     puts_.add(object, std::move(listener));
   }

@@ -190,13 +190,11 @@ void CreateService::claim(const FilledPut& put, bool is_exclusive) {
 }
 
 Version CreateService::publish(const FilledPut& put) {
-  VersionClock& clock = context_.store.clock();
-  clock.observe(clock.now() | 1);  // the next version is even, and those that are set apart are odd
-  if ((may_have_pending_ || put.terms.is_visible()) && context_.replicator != nullptr) {
-    const auto sight = context_.store.look(put.ref);
-    if (sight && pending_.must_wait(sight->placement.attributes, put.terms)) {
-      context_.replicator->set_version_apart();
-    }
+  if (context_.replicator != nullptr) {
+    const bool may_wait = may_have_pending_ || put.terms.is_visible();
+    const auto sight = may_wait ? context_.store.look(put.ref) : std::nullopt;
+    context_.replicator->set_version_apart(
+        sight && pending_.must_wait(sight->placement.attributes, put.terms));
   }
   const auto sealed = context_.store.seal(put.ref, put.request.session);
   if (!sealed) {

@@ -102,7 +102,7 @@ bool Replacer::is_refused(const ObjectId& id, const FilledPut& put) {
 Version Replacer::swap(const ObjectId& id, const FilledPut& put) {
   const auto staged = context_.store.staged(put.ref, put.request.session);
   if (!staged) return 0;
-  if (context_.replicator != nullptr) context_.replicator->set_version_apart();
+  if (context_.replicator != nullptr) context_.replicator->set_version_apart(true);
   const directory::deletes::OwnCopy replaced = deleter_.own_copy(id);
   // The seal stamps this version.
   const directory::PutName successor{id, context_.store.clock().now() + 1};
