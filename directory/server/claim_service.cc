@@ -27,11 +27,13 @@ bool ClaimService::on_message(NodeId from, std::span<const std::byte> message) {
   const auto request = ClaimMessage::decode(message);
   if (!request || request->kind > ClaimMessage::Kind::kDone) return false;
   if (request->kind == ClaimMessage::Kind::kDone) {
-    on_done(from, request->id, request->number);
+    on_done(from, request->id, request->number, request->version.has_value());
     return true;
   }
   if (request->is_replacing) {
     queue_.push_back({from, *request, state_.now_ns() + kQueueNs});
+  } else if (request->version) {
+    answer(from, *request, confirm(from, {request->id, *request->version}));
   } else {
     answer(from, *request, decide(from, request->id));
   }
@@ -64,7 +66,29 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   if (claim != claims_.end() && claim->second.node != claimant) {
     return {.kind = kRetry, .node = claim->second.node};
   }
-  return grant(claimant, id, false);
+  ClaimMessage granted = grant(claimant, id, false);
+  for (const NodeId node : state_.members().irregular()) {
+    const Members::Entry& entry = *state_.members().find(node);
+    if (entry.held.contains(id) || !entry.are_copies_known) granted.node = node;
+  }
+  return granted;
+}
+
+// The second step of an exclusive put. Had the lost put given way sooner, a failure would have left
+// neither.
+ClaimMessage ClaimService::confirm(NodeId claimant, const PutName& winner) {
+  using enum ClaimMessage::Kind;
+  if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
+  NodeId returned = kNoNode;
+  state_.for_each_put(winner.id, [&](NodeId holder, Version put, const Copy& copy) {
+    if (put < winner.version && copy.role == CopyRole::kPrimary) returned = holder;
+  });
+  if (returned != kNoNode) return {.kind = kTaken, .node = returned};
+  if (const NodeId silent = silent_holder(winner.id)) {
+    return {.kind = kRetry, .node = silent};
+  }
+  deletes_.supersede(winner);
+  return {.kind = kGranted};
 }
 
 ClaimMessage ClaimService::grant(NodeId claimant, const ObjectId& id, bool is_replacing) {
@@ -187,7 +211,7 @@ NodeId ClaimService::silent_holder(const ObjectId& id, Version shown) const {
   return kNoNode;
 }
 
-void ClaimService::on_done(NodeId claimant, const ObjectId& id, Version sealed) {
+void ClaimService::on_done(NodeId claimant, const ObjectId& id, Version sealed, bool will_confirm) {
   std::erase_if(queue_, [&](const Queued& queued) {
     return sealed == 0 && queued.node == claimant && queued.request.id == id;
   });
@@ -198,7 +222,7 @@ void ClaimService::on_done(NodeId claimant, const ObjectId& id, Version sealed) 
   found->second.sealed = sealed;
   if (sealed == 0) {
     claims_.erase(found);
-  } else if (!found->second.is_replacing) {
+  } else if (!found->second.is_replacing && !will_confirm) {
     deletes_.supersede({id, sealed});
   }
 }

@@ -63,6 +63,7 @@ class ClaimService : public DirectoryService, private ObjectObserver {
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   wire::ClaimMessage decide(NodeId claimant, const ObjectId& id);
+  wire::ClaimMessage confirm(NodeId claimant, const PutName& winner);
   wire::ClaimMessage judge_replace(Queued& queued);
   wire::ClaimMessage compare(const ObjectId& id, Version wanted);
   bool has_all_reports(Queued& queued);
@@ -72,7 +73,7 @@ class ClaimService : public DirectoryService, private ObjectObserver {
   NodeId silent_holder(const ObjectId& id, Version shown = 0) const;
   void answer(NodeId node, const wire::ClaimMessage& request, wire::ClaimMessage message);
   void serve_queue();
-  void on_done(NodeId claimant, const ObjectId& id, Version sealed);
+  void on_done(NodeId claimant, const ObjectId& id, Version sealed, bool will_confirm);
 
   DirectoryState& state_;
   NodeChannel& nodes_;

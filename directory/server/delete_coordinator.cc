@@ -422,7 +422,11 @@ void DeleteCoordinator::supersede(const PutName& winner) {
   for (const NodeId node : std::set(members.irregular())) {
     const std::optional<Members::Held> held = members.take_held(node, winner.id);
     const std::optional<Version> put = held ? std::optional(held->put) : std::nullopt;
-    if (put == winner.version || (!put && members.find(node)->are_copies_known)) continue;
+    if (held && held->put >= winner.version) {
+      members.note_held(node, winner.id, *held);
+      continue;
+    }
+    if (!put && members.find(node)->are_copies_known) continue;
     const Tombstone tombstone = put.value_or(0) != 0 ? Tombstone::of_put(winner.id, *put) : older;
     members_.owe(node, tombstone);
     if (queues_.find(node) != nullptr) queues_.add(node, {{.tombstone = tombstone}});

@@ -256,8 +256,12 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
       was_shown && would_uncover(record, position) && postpone_removals(record);
   copies_.erase(record, position);
   tenures_.discount(entry);
-  if (was_shown && cause == ChangeCause::kRetired && entry.is_kept() && missing_ != nullptr) {
-    missing_->on_retiring(record.id, shape, gone.node.node);
+  if (cause == ChangeCause::kRetired && entry.is_kept() && missing_ != nullptr) {
+    if (was_shown) {
+      missing_->on_retiring(record.id, shape, gone.node.node);
+    } else if (!entry.freeing()) {
+      missing_->on_retiring_hidden(record.id, shape, gone.node.node);
+    }
   }
   if (was_shown) tell_all(record, ChangeKind::kRemoved, shape, gone, cause);
   if (record.first.is_held_back()) choose_put(record);

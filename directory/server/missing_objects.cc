@@ -55,6 +55,17 @@ void MissingObjects::on_retiring(const ObjectId& id, const ObjectShape& put, Nod
   if (is_lasting || !state_.has_reported(holder)) record(id, put, holder);
 }
 
+// The id must not become absent when the other put goes. It is no loss while that one exists, so
+// the entry is that of an object that is not kept.
+void MissingObjects::on_retiring_hidden(const ObjectId& id, const ObjectShape& put, NodeId holder) {
+  if (state_.has_reported(holder) || find(id) != nullptr) return;
+  ObjectShape silent = put;
+  silent.attributes = AttributesRef(Attributes{.owner = put.attributes->owner,
+                                               .scope = put.attributes->scope,
+                                               .ttl_ms = put.attributes->ttl_ms});
+  record(id, silent, holder);
+}
+
 bool MissingObjects::holds_back(const ObjectId& id, const ObjectShape& put) {
   const Entry* const entry = find(id);
   if (entry == nullptr || entry->loss_number != 0 || !outranks(*entry, put)) return false;

@@ -101,6 +101,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   void on_retiring(const ObjectId& id, const ObjectShape& put, NodeId holder) override;
+  void on_retiring_hidden(const ObjectId& id, const ObjectShape& put, NodeId holder) override;
   bool holds_back(const ObjectId& id, const ObjectShape& put) override;
 
   void record(const ObjectId& id, const ObjectShape& put, NodeId node);

@@ -80,6 +80,12 @@ class ClusterClient {
   // after 5 s. kVersion: the leader is too old. It may also get refusal_for().
   virtual void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns,
                      ClaimCallback done) = 0;
+  // An exclusive put has all its copies, or else has failed. True: it has, and supersedes a lost
+  // put. `done` is then called once, never from inside this call. kExists: that put has returned.
+  virtual bool end_exclusive(const directory::PutName& /*put*/, bool /*has_copies*/,
+                             const DoneCallback& /*done*/) {
+    return false;
+  }
   // Calls `done` when the leader shows this node's puts so far, never from inside this call.
   virtual void when_visible(std::function<void()> done) = 0;
   // Has the other nodes carry out the verdict on a replace. On kLimit, `done` is not called.

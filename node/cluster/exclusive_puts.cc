@@ -35,6 +35,17 @@ void ExclusivePuts::claim(const PutClaim& put, uint64_t deadline_ns, uint64_t no
                std::max(deadline_ns, now_ns + DirectoryQueries::kTimeoutNs), 0);
 }
 
+// It has no deadline, since the put stands once its client has waited long enough.
+bool ExclusivePuts::end(const directory::PutName& put, bool has_copies, const DoneCallback& done) {
+  if (superseding_.erase(put) == 0 || !has_copies) return false;
+  const auto tell = [done](const Result<void>& result, const std::string& why) {
+    done(result, why);
+    return Version{0};
+  };
+  pending_.add({.put = {.id = put.id, .if_version = put.version}, .done = tell}, kForeverNs, 0);
+  return true;
+}
+
 // decide() acts on the answer, because only it knows the time.
 bool ExclusivePuts::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
   const auto answer = ClaimMessage::decode(message);
@@ -52,6 +63,7 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   const Pending& pending = pending_.at(cookie);
   const ClaimMessage& answer = pending.answer;
   const bool is_granted = answer.kind == ClaimMessage::Kind::kGranted && answer.number == cookie;
+  if (is_granted && pending.is_second_step()) return finish(cookie, {}, "");
   // The next leader does not know of the grant, and waits only for the reports of sealed objects.
   const bool is_current =
       pending_.now_ns() - pending.asked_ns < kGrantNs && pending.epoch == directory_.epoch();
@@ -106,11 +118,16 @@ void ExclusivePuts::ask(uint64_t cookie) {
 
 void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Pending pending = pending_.take(cookie);
-  const ClaimMessage done{
+  ClaimMessage done{
       .kind = ClaimMessage::Kind::kDone, .id = pending.put.id, .number = pending.done(result, why)};
+  if (pending.is_second_step()) return;
+  if (done.number != 0 && !pending.put.is_replacing && pending.answer.node != directory::kNoNode) {
+    superseding_.insert({done.id, done.number});
+    done.version = 0;
+  }
   // A put that was deleted while it waited may have a successor, whose claim this must not end.
   const bool is_claimed_again = done.number == 0 && pending_.any_of([&](const Pending& other) {
-    return other.put.id == pending.put.id;
+    return other.put.id == pending.put.id && !other.is_second_step();
   });
   const bool may_hold_claim = pending.answer.kind != ClaimMessage::Kind::kTaken;
   if (may_hold_claim && !is_claimed_again) {

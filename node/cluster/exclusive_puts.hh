@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <span>
 #include <utility>
 #include <optional>
@@ -29,6 +30,8 @@ class ExclusivePuts : private directory::TopicListener {
 
   // See ClusterClient::claim().
   void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
+  // See ClusterClient::end_exclusive().
+  bool end(const directory::PutName& put, bool has_copies, const DoneCallback& done);
 
  private:
   static constexpr uint64_t kRetryFirstNs = 1'000'000;
@@ -37,6 +40,8 @@ class ExclusivePuts : private directory::TopicListener {
   static constexpr uint64_t kGrantNs = 500'000'000;
 
   struct Pending {
+    bool is_second_step() const { return !put.is_replacing && put.if_version; }
+
     PutClaim put;
     ClaimCallback done;
     uint64_t asked_ns = 0;                    // the last time
@@ -52,6 +57,7 @@ class ExclusivePuts : private directory::TopicListener {
 
   directory::DirectoryClient& directory_;
   OpenRequests<Pending> pending_;
+  std::set<directory::PutName> superseding_;  // sealed, and before their second step
 };
 
 }  // namespace obj

@@ -96,6 +96,10 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
              ClaimCallback done) override {
     exclusive_puts_.claim(put, deadline_ns, now_ns, std::move(done));
   }
+  bool end_exclusive(const directory::PutName& put, bool has_copies,
+                     const DoneCallback& done) override {
+    return exclusive_puts_.end(put, has_copies, done);
+  }
   void when_visible(std::function<void()> done) override {
     directory_.when_reported(std::move(done));
   }

@@ -66,6 +66,7 @@ void PendingPuts::await_report(const Name& name, Put& put) {
 // From here on a replace stands, whatever becomes of its answer.
 void PendingPuts::succeed(const Name& name, Put& put) {
   put.outcome = Outcome::kOk;
+  if (supersede(name, put)) return;
   if (!put.sealed.attributes.is_replacing()) return finish(name);
   put.stage = Stage::kRemoving;
   put.deadline_ns = std::max(put.deadline_ns, context_.now_ns + kRemovalPatienceNs);
@@ -79,6 +80,22 @@ void PendingPuts::succeed(const Name& name, Put& put) {
                     if (!result) ended.why = "it is replaced, and the old value is " + why;
                     finish(name);
                   });
+}
+
+// False: it supersedes nothing. Without an answer the put stands, since the leader may have acted.
+bool PendingPuts::supersede(const Name& name, Put& put) {
+  const auto done = [this, name](const Result<void>& result, const std::string& why) {
+    const auto found = puts_.find(name);
+    if (found == puts_.end()) return;
+    result ? finish(name) : fail(name, found->second, Outcome::kExists, why);
+  };
+  if (context_.cluster == nullptr || !put.sealed.attributes->is_exclusive ||
+      !context_.cluster->end_exclusive({name.first, name.second}, true, done)) {
+    return false;
+  }
+  put.stage = Stage::kSuperseding;
+  put.deadline_ns = context_.now_ns + kRemovalPatienceNs;
+  return true;
 }
 
 void PendingPuts::cancel(RequestId request) {
@@ -167,6 +184,10 @@ void PendingPuts::check(const Name& name, Put& put) {
     if (now_ns >= put.deadline_ns) time_out(name, put);
     return;
   }
+  if (put.stage == Stage::kSuperseding) {
+    if (now_ns >= put.deadline_ns) finish(name);
+    return;
+  }
   remove_elsewhere(name, put);
   if (now_ns < put.deadline_ns || put.stage == Stage::kAnswered || context_.cluster == nullptr) {
     return;
@@ -213,6 +234,7 @@ void PendingPuts::fail(const Name& name, Put& put, Outcome outcome, std::string 
     deleter_.delete_up_to(directory::Tombstone::of_put(name.first, name.second));
   }
   if (context_.cluster == nullptr) return finish(name);
+  context_.cluster->end_exclusive({name.first, name.second}, false, {});
   remove_elsewhere(name, put);
 }
 

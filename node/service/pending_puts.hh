@@ -63,6 +63,7 @@ class PendingPuts {
     kWaiting,
     kCancelled,
     kDeleted,
+    kSuperseding,  // an exclusive put waits until the leader has made a lost one give way
     kRemoving,  // the answer waits until other nodes have removed it, or the puts that it replaces
     kAnswered,  // the same, but it could not wait any longer
   };
@@ -91,6 +92,7 @@ class PendingPuts {
   void time_out(const Name& name, Put& put);
   void await_report(const Name& name, Put& put);
   void succeed(const Name& name, Put& put);
+  bool supersede(const Name& name, Put& put);
   void fail(const Name& name, Put& put, session::Outcome outcome, std::string why);
   void remove_elsewhere(const Name& name, Put& put);
   void withdraw(const Put& put);

@@ -452,6 +452,15 @@ TEST_P(WholeSilence, the_higher_put_is_read_once_that_holder_is_lost) {
   EXPECT_NEAR(static_cast<double>(ms_since(stalled_ns)), kLossMs, 400);
 }
 
+TEST_P(WholeSilence, the_higher_put_is_not_absent_when_the_lower_one_expires) {
+  put(2, 1, {.ttl_ms = 2000}, 2);
+  put(3, 1, attributes(), 3);
+  stall(3);
+  ASSERT_TRUE(cluster.run_until([&] { return !cluster.node(2).holds(whole_id(1)); }));
+  cluster.run_ms(100);
+  EXPECT_EQ(await(1, start_get(1, 1, 100, kIfExists)).completion.outcome, Outcome::kTimeout);
+}
+
 TEST_P(WholeSilence, a_new_put_is_read_at_once_after_a_delete_or_the_holders_restart) {
   put(2, 1, attributes());
   put(2, 2, attributes());
@@ -491,9 +500,13 @@ INSTANTIATE_TEST_SUITE_P(Each, WholeSilence,
 class WholeExclusive : public WholeLosses {
  protected:
   // The content is that of version `node`.
-  uint32_t start_put(uint32_t node, uint32_t id, int32_t timeout_ms = 30'000) {
+  uint32_t start_put(uint32_t node, uint32_t id, int32_t timeout_ms = 30'000,
+                     uint8_t replicas = 1) {
     WholeNode& at = cluster.node(node);
-    const AttributesRef attributes({.is_exclusive = true});
+    const AttributesRef attributes(
+        {.retention = replicas > 1 ? Retention::kKeep : Retention::kDefault,
+         .is_exclusive = true,
+         .replicas = replicas});
     const uint32_t create = at.ask(op::Create{.id = whole_id(id),
                                               .data_bytes = 100,
                                               .metadata_bytes = 0,
@@ -570,6 +583,51 @@ TEST_F(WholeExclusive, the_id_is_free_after_a_delete_or_the_holders_loss) {
   const uint64_t dead_ns = cluster.now_ns();
   EXPECT_EQ(put_exclusive(3, 1), Outcome::kOk);
   EXPECT_GE(ms_since(dead_ns), 1000U);
+}
+
+// Node 2 has object 1, and is lost.
+class OverALostPut : public WholeExclusive {
+ protected:
+  void SetUp() override {
+    put(2, 1, kept(), 2);
+    cluster.node(2).freeze(true);
+    cluster.run_ms(2 * kLossMs);
+  }
+  void expect_after_the_return(uint32_t winner) {
+    cluster.node(2).freeze(false);
+    cluster.run_ms(2000);
+    for (const uint32_t node : {1U, 2U, 3U}) {
+      EXPECT_TRUE(reads(node, start_get(node, 1, 500), 1, winner)) << node;
+    }
+  }
+};
+
+TEST_F(OverALostPut, a_put_that_succeeds_supersedes_it) {
+  ASSERT_EQ(await(1, start_put(1, 1, 0, 2)).completion.outcome, Outcome::kOk);
+  expect_after_the_return(1);
+}
+
+TEST_F(OverALostPut, a_put_that_fails_leaves_it) {
+  ASSERT_EQ(await(1, start_put(1, 1, 0, 3)).completion.outcome, Outcome::kUnavailable);
+  expect_after_the_return(2);
+}
+
+TEST_F(OverALostPut, a_put_fails_if_it_returns_in_time) {
+  const uint32_t tag = start_put(1, 1, 30'000, 3);
+  cluster.run_ms(500);
+  cluster.node(2).freeze(false);
+  cluster.run_ms(500);
+  cluster.start_node(4, {.arena_bytes = 1 << 20});
+  ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kExists);
+  expect_after_the_return(2);
+}
+
+TEST_F(OverALostPut, a_put_supersedes_it_although_the_leader_dies_before_the_second_step) {
+  const uint32_t tag = start_put(1, 1);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.node(1).holds(whole_id(1)); }));
+  restart_directory();
+  ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
+  expect_after_the_return(1);
 }
 
 TEST_F(WholeExclusive, a_put_without_a_directory_or_a_client_leaves_nothing) {
