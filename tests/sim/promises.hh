@@ -262,8 +262,9 @@ class Promises {
 
   // Whether the leader may have known the put when the removal came.
   bool may_be_known(const Call& put, const Call& removal) const {
-    if (put.holders.empty() || put.holders.front().since > removal.end + kDetection) return false;
     if (put.begin > removal.end) return false;
+    if (put.holders.empty()) return put.is_ok() && put.end >= removal.begin;  // removed in its step
+    if (put.holders.front().since > removal.end + kDetection) return false;
     // It remembers a put that went with its node, and hears of any other departure soon.
     const Holders last = put.holders_at(removal.begin);
     if (last.nodes != 0 || last.is_by_kill || last.since == 0) return true;

@@ -235,8 +235,9 @@ TEST_F(WholeBroadcast, a_reader_does_not_wait_again_for_a_sender_that_it_cannot_
     for (const uint32_t reader : {2U, 3U}) {
       limit(reader, 4 * bytes_);
       get(reader);
-      cluster_.run_ms(10);
+      cluster_.run_ms(40);  // the next reader becomes this one's child
     }
+    SCOPED_TRACE(round);
     expect_all_get_it(round == 0 ? 10'000 : 600);
     cluster_.run_ms(4'000);
     id_ = whole_id(10 + round);
@@ -251,10 +252,11 @@ TEST_F(WholeBroadcast, a_reader_does_not_wait_again_for_a_sender_that_only_answe
     limit(2, 1);
     get(2);
     gets_.clear();
-    cluster_.run_ms(10);
+    cluster_.run_ms(40);
     get(3);
     cluster_.run_ms(100);
     cluster_.freeze_directory(true);  // or it would replace that sender
+    SCOPED_TRACE(round);
     expect_all_get_it(round == 0 ? 20'000 : 500);
     cluster_.freeze_directory(false);
     limit(2, 0);

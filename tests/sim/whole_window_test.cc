@@ -326,7 +326,7 @@ TEST_F(Window, a_waiting_multi_get_follows_a_late_record_that_replaces_its_objec
   SpillCopy& later = store(1, 2 * kKiB).copy;
   later.origin = 7;
   later.version = 1000;
-  holder().storage->on_found(disks[kHolder].found().back());
+  holder().storage->on_found(disks[kHolder].found().front());
   put(kHolder, 2, kKiB);
   expect_got(first);
   expect_got(second);
