@@ -99,6 +99,11 @@ Outcome<nlohmann::json> latency_of(Ring& ring, size_t count) {
                         {"p99_us", if_timed(percentile(times_us, 0.99))}};
 }
 
+// A rail describes its port as in "rxe0:1 RoCEv2 IPv4 10.0.0.1".
+std::string port_name(const std::string& description) {
+  return description.substr(0, description.find(' '));
+}
+
 Outcome<PairedProgram> perftest_on(const std::string& rdma_port, IbTest test, uint32_t rounds,
                                    const std::string& host, uint16_t tcp_port) {
   OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(rdma_port));
@@ -162,7 +167,8 @@ Outcome<nlohmann::json> measure_perftest(Ring& ring, const nlohmann::json& path,
   auto rails = nlohmann::json::array();
   for (const nlohmann::json& rail : path.at("rails")) {
     if (!rail.value("up", false)) continue;
-    rails.push_back({{"port", rail.at("port")}, {"peer_port", rail.at("peer_port")}});
+    rails.push_back({{"port", port_name(rail.value("port", ""))},
+                     {"peer_port", port_name(rail.value("peer_port", ""))}});
   }
   OBJBENCH_TRY(const Ring::Neighbours wanted, ring.exchange(rails));
   std::vector<ChildProcess> listeners;
