@@ -410,9 +410,9 @@ void Storage::serve_found(const FoundRecord& record) {
   const bool is_new = spilled_.find(record.copy.id) == nullptr;
   const auto sight = is_new ? store_.look_up(record.copy.id) : std::nullopt;
   if (sight) {
-    const bool is_wanted = sight->sealed && spiller_.adopt(sight->placement, record);
-    if (!is_wanted) tier_.remove(record.place);
-    return;
+    if (sight->sealed && spiller_.adopt(sight->placement, record)) return;
+    tier_.remove(record.place);
+    return forget_predecessor(record.copy.id);
   }
   const SpillCopy& copy = record.copy;
   if (is_new && scopes_ != nullptr && scopes_->covers(copy, CopyArrival::kFromStorage)) {

@@ -1080,6 +1080,20 @@ TEST(StorageVersions, of_found_records_advance_the_clock_and_the_later_put_wins)
   EXPECT_TRUE(disk.records.empty());
 }
 
+TEST(StorageVersions, a_put_in_memory_replaces_a_withheld_record_and_its_predecessor) {
+  FakeTierDisk disk;
+  for (const uint32_t put : {1U, 2U}) {
+    const SpillCopy copy{numbered_id(1), 70 + put, kKiB, 0, put};
+    disk.records[disk.next_offset++] = {copy, std::vector<std::byte>(kKiB)};
+  }
+  SpillingStore node(disk);
+  node.storage.withhold_all();
+  ASSERT_TRUE(node.store.seal(node.store.create({numbered_id(1), kKiB, 0, 1}).value().ref, 1));
+  node.storage.release_withheld(numbered_id(1));
+  node.settle();
+  for (const auto& [offset, record] : disk.records) EXPECT_GT(record.copy.version, 2U);
+}
+
 TEST(StorageVersions, a_later_put_replaces_one_that_is_being_restored_or_in_memory) {
   for (const bool is_restored : {false, true}) {
     FakeTierDisk disk;
