@@ -68,13 +68,16 @@ void Replication::on_directory_queried(size_t /*directory*/) {
 
 // Two nodes that have observed the same version would stamp the same next one, and the removal of
 // one put would hit the other. So the version's low bits become those of the node's number, and
-// then `is_pending`. Plain puts follow each other too fast for as many bits: the clock would run
-// ahead.
+// bit 12 says whether the put is pending. Plain puts follow each other too fast for 12 bits of the
+// number: the clock would run ahead.
 void Replication::set_version_apart(bool is_pending) {
-  const uint64_t mask = is_pending ? 8191 : 511;
-  const uint64_t ending = 2 * uint64_t{parts_.self.node} + (is_pending ? 1 : 0);
+  constexpr Version kPendingBit = 4096;
+  const Version node_mask = is_pending ? kPendingBit - 1 : 255;
   VersionClock& clock = parts_.store.clock();
-  clock.observe(clock.now() + ((ending - (clock.now() + 1)) & mask));
+  Version next = clock.now() + 1;
+  next += (parts_.self.node - next) & node_mask;
+  if (((next & kPendingBit) != 0) != is_pending) next += kPendingBit;
+  clock.observe(next - 1);
 }
 
 std::string Replication::why_no_leader() const {
