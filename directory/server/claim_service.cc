@@ -33,7 +33,7 @@ bool ClaimService::on_message(NodeId from, std::span<const std::byte> message) {
   if (request->is_replacing) {
     queue_.push_back({from, *request, state_.now_ns() + kQueueNs});
   } else if (request->version) {
-    answer(from, *request, confirm(from, {request->id, *request->version}));
+    answer(from, *request, confirm(from, {request->id, *request->version}, request->node));
   } else {
     answer(from, *request, decide(from, request->id));
   }
@@ -69,26 +69,26 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   ClaimMessage granted = grant(claimant, id, false);
   for (const NodeId node : state_.members().irregular()) {
     const Members::Entry& entry = *state_.members().find(node);
-    if (entry.held.contains(id) || !entry.are_copies_known) granted.node = node;
+    const bool is_first_guess = granted.node == kNoNode && !entry.are_copies_known;
+    if (entry.held.contains(id) || is_first_guess) granted.node = node;
   }
   return granted;
 }
 
 // The second step of an exclusive put. Had the lost put given way sooner, a failure would have left
 // neither.
-ClaimMessage ClaimService::confirm(NodeId claimant, const PutName& winner) {
+ClaimMessage ClaimService::confirm(NodeId claimant, const PutName& winner, NodeId lost) {
   using enum ClaimMessage::Kind;
-  if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
-  NodeId returned = kNoNode;
-  state_.for_each_put(winner.id, [&](NodeId holder, Version put, const Copy& copy) {
-    if (put < winner.version && copy.role == CopyRole::kPrimary) returned = holder;
-  });
-  if (returned != kNoNode) return {.kind = kTaken, .node = returned};
-  if (const NodeId silent = silent_holder(winner.id)) {
-    return {.kind = kRetry, .node = silent};
+  if (state_.rebuilding() || !state_.members().is_present(claimant) ||
+      silent_holder(winner.id) != kNoNode) {
+    return {.kind = kRetry, .version = winner.version};
   }
+  state_.for_each_put(winner.id, [&](NodeId holder, Version put, const Copy& copy) {
+    const bool has_returned = holder == lost && copy.role == CopyRole::kPrimary;
+    if (has_returned && put < winner.version) deletes_.remove_put({winner.id, put});
+  });
   deletes_.supersede(winner);
-  return {.kind = kGranted};
+  return {.kind = kGranted, .version = winner.version};
 }
 
 ClaimMessage ClaimService::grant(NodeId claimant, const ObjectId& id, bool is_replacing) {

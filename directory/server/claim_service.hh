@@ -63,7 +63,7 @@ class ClaimService : public DirectoryService, private ObjectObserver {
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   wire::ClaimMessage decide(NodeId claimant, const ObjectId& id);
-  wire::ClaimMessage confirm(NodeId claimant, const PutName& winner);
+  wire::ClaimMessage confirm(NodeId claimant, const PutName& winner, NodeId lost);
   wire::ClaimMessage judge_replace(Queued& queued);
   wire::ClaimMessage compare(const ObjectId& id, Version wanted);
   bool has_all_reports(Queued& queued);

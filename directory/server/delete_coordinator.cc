@@ -98,6 +98,16 @@ void DeleteCoordinator::complete_replace(const PutName& put, bool has_replicas) 
   is_behind_ = true;
 }
 
+void DeleteCoordinator::remove_put(const PutName& put) {
+  last_number_++;
+  open_[last_number_] = {
+      .number = last_number_,
+      .request = {
+          .id = put.id, .expires = VersionClock::kObservedMax, .own = {.put = put.version}}};
+  arrived_.push_back(last_number_);
+  is_behind_ = true;
+}
+
 bool DeleteCoordinator::take(NodeId from, const deletes::Reader& reader) {
   Delete* const last = find(last_number_);
   if (last != nullptr && last->asker == from && !last->is_ordered &&

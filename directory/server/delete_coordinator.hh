@@ -44,6 +44,8 @@ class DeleteCoordinator : public DirectoryService {
   void on_order(NodeId node, const FreeOrder& order);
   // See MemberService::Events.
   void on_unlinked(NodeId node, const std::deque<OrderQueues::Item>& unapplied);
+  // Removes one put on all nodes.
+  void remove_put(const PutName& put);
   // An exclusive put has won. Older puts of the id give way on members that could not show them.
   void supersede(const PutName& winner);
   // The owner of a put of the id that this client may not remove; kNoUser: there is none.

@@ -35,7 +35,8 @@ struct ClaimMessage {
   //
   // An exclusive put that would supersede a lost one has two steps. Its kGranted names the lost
   // holder in `node`, and its kDone has the version 0. When the put has succeeded, a second kClaim
-  // has its version. A node or leader that knows only the first step supersedes at kDone.
+  // has its version and that node, and each answer echoes the version. A node or leader that knows
+  // only the first step supersedes at kDone.
   std::optional<Version> version{};
   Access access{};         // kClaim of a replace: its client's
   UserId owner = kNoUser;  // kNotOwner

@@ -81,7 +81,7 @@ class ClusterClient {
   virtual void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns,
                      ClaimCallback done) = 0;
   // An exclusive put has all its copies, or else has failed. True: it has, and supersedes a lost
-  // put. `done` is then called once, never from inside this call. kExists: that put has returned.
+  // put. `done` is then called when the leader has heard of that, never from inside this call.
   virtual bool end_exclusive(const directory::PutName& /*put*/, bool /*has_copies*/,
                              const DoneCallback& /*done*/) {
     return false;

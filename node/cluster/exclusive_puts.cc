@@ -37,12 +37,15 @@ void ExclusivePuts::claim(const PutClaim& put, uint64_t deadline_ns, uint64_t no
 
 // It has no deadline, since the put stands once its client has waited long enough.
 bool ExclusivePuts::end(const directory::PutName& put, bool has_copies, const DoneCallback& done) {
-  if (superseding_.erase(put) == 0 || !has_copies) return false;
+  const auto ended = superseding_.extract(put);
+  if (ended.empty() || !has_copies) return false;
   const auto tell = [done](const Result<void>& result, const std::string& why) {
     done(result, why);
     return Version{0};
   };
-  pending_.add({.put = {.id = put.id, .if_version = put.version}, .done = tell}, kForeverNs, 0);
+  pending_.add(
+      {.put = {.id = put.id, .if_version = put.version}, .done = tell, .lost = ended.mapped()},
+      kForeverNs, 0);
   return true;
 }
 
@@ -63,7 +66,10 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   const Pending& pending = pending_.at(cookie);
   const ClaimMessage& answer = pending.answer;
   const bool is_granted = answer.kind == ClaimMessage::Kind::kGranted && answer.number == cookie;
-  if (is_granted && pending.is_second_step()) return finish(cookie, {}, "");
+  if (pending.is_second_step()) {
+    const bool is_not_understood = answer.kind != ClaimMessage::Kind::kClaim && !answer.version;
+    return is_granted || is_not_understood ? finish(cookie, {}, "") : ask(pending_.retag(cookie));
+  }
   // The next leader does not know of the grant, and waits only for the reports of sealed objects.
   const bool is_current =
       pending_.now_ns() - pending.asked_ns < kGrantNs && pending.epoch == directory_.epoch();
@@ -108,6 +114,7 @@ void ExclusivePuts::ask(uint64_t cookie) {
   pending.epoch = directory_.epoch();
   const ClaimMessage request{.id = pending.put.id,
                              .number = cookie,
+                             .node = pending.lost,
                              .is_replacing = pending.put.is_replacing,
                              .version = pending.put.if_version,
                              .access = pending.put.access};
@@ -120,9 +127,9 @@ void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const st
   const Pending pending = pending_.take(cookie);
   ClaimMessage done{
       .kind = ClaimMessage::Kind::kDone, .id = pending.put.id, .number = pending.done(result, why)};
-  if (pending.is_second_step()) return;
+  if (pending.is_second_step() && pending.answer.version) return;  // it has got no claim
   if (done.number != 0 && !pending.put.is_replacing && pending.answer.node != directory::kNoNode) {
-    superseding_.insert({done.id, done.number});
+    superseding_[{done.id, done.number}] = pending.answer.node;
     done.version = 0;
   }
   // A put that was deleted while it waited may have a successor, whose claim this must not end.

@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <set>
+#include <map>
 #include <span>
 #include <utility>
 #include <optional>
@@ -40,12 +40,13 @@ class ExclusivePuts : private directory::TopicListener {
   static constexpr uint64_t kGrantNs = 500'000'000;
 
   struct Pending {
-    bool is_second_step() const { return !put.is_replacing && put.if_version; }
+    bool is_second_step() const { return lost != directory::kNoNode; }
 
     PutClaim put;
     ClaimCallback done;
-    uint64_t asked_ns = 0;                    // the last time
-    std::optional<directory::Epoch> epoch{};  // of the leader that was asked
+    directory::NodeId lost = directory::kNoNode;  // whose put it supersedes
+    uint64_t asked_ns = 0;                        // the last time
+    std::optional<directory::Epoch> epoch{};      // of the leader that was asked
     uint64_t pause_ns = kRetryFirstNs;
     directory::wire::ClaimMessage answer{};  // the last one; kClaim: none
   };
@@ -57,7 +58,8 @@ class ExclusivePuts : private directory::TopicListener {
 
   directory::DirectoryClient& directory_;
   OpenRequests<Pending> pending_;
-  std::set<directory::PutName> superseding_;  // sealed, and before their second step
+  // The puts that are sealed and before their second step, each with its lost holder.
+  std::map<directory::PutName, directory::NodeId> superseding_;
 };
 
 }  // namespace obj

@@ -84,10 +84,8 @@ void PendingPuts::succeed(const Name& name, Put& put) {
 
 // False: it supersedes nothing. Without an answer the put stands, since the leader may have acted.
 bool PendingPuts::supersede(const Name& name, Put& put) {
-  const auto done = [this, name](const Result<void>& result, const std::string& why) {
-    const auto found = puts_.find(name);
-    if (found == puts_.end()) return;
-    result ? finish(name) : fail(name, found->second, Outcome::kExists, why);
+  const auto done = [this, name](const Result<void>&, const std::string&) {
+    if (puts_.contains(name)) finish(name);
   };
   if (context_.cluster == nullptr || !put.sealed.attributes->is_exclusive ||
       !context_.cluster->end_exclusive({name.first, name.second}, true, done)) {

@@ -612,14 +612,16 @@ TEST_F(OverALostPut, a_put_that_fails_leaves_it) {
   expect_after_the_return(2);
 }
 
-TEST_F(OverALostPut, a_put_fails_if_it_returns_in_time) {
-  const uint32_t tag = start_put(1, 1, 30'000, 3);
-  cluster.run_ms(500);
+// The next leader waits for node 3, which may have the id, until node 2 is back.
+TEST_F(OverALostPut, a_put_supersedes_it_although_it_returns_before_the_second_step) {
+  const uint32_t tag = start_put(1, 1);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.node(1).holds(whole_id(1)); }));
+  cluster.node(3).freeze(true);
+  restart_directory();
   cluster.node(2).freeze(false);
-  cluster.run_ms(500);
-  cluster.start_node(4, {.arena_bytes = 1 << 20});
-  ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kExists);
-  expect_after_the_return(2);
+  ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
+  cluster.node(3).freeze(false);
+  expect_after_the_return(1);
 }
 
 TEST_F(OverALostPut, a_put_supersedes_it_although_the_leader_dies_before_the_second_step) {
