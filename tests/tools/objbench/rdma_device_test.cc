@@ -71,6 +71,17 @@ TEST_F(RdmaDevices, gives_the_one_that_is_wanted) {
   EXPECT_FALSE(find("c"));
 }
 
+TEST_F(RdmaDevices, finds_a_port_by_its_gid) {
+  add_port("a/ports/1", "4: ACTIVE", "InfiniBand");
+  add_port("b/ports/1", "4: ACTIVE");
+  add_gid("b/ports/1", 0, kIpv4, "RoCE v2");
+  add_port("c/ports/1", "4: ACTIVE", "InfiniBand");
+  add_gid("c/ports/1", 0, "fe80:0000:0000:0000:0002:c903:0000:0001", "IB/RoCE v1");
+  EXPECT_EQ(find("10.99.0.1").value().text(), "b:1");
+  EXPECT_EQ(find("fe80::2:c903:0:1").value().text(), "c:1");
+  EXPECT_FALSE(find("10.99.0.2"));
+}
+
 TEST_F(RdmaDevices, infiniband_needs_no_gid) {
   add_port("mlx5_0/ports/1", "4: ACTIVE", "InfiniBand");
   const auto device = find();

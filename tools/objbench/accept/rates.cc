@@ -167,8 +167,8 @@ Outcome<nlohmann::json> measure_perftest(Ring& ring, const nlohmann::json& path,
   auto rails = nlohmann::json::array();
   for (const nlohmann::json& rail : path.at("rails")) {
     if (!rail.value("up", false)) continue;
-    rails.push_back({{"port", port_name(rail.value("port", ""))},
-                     {"peer_port", port_name(rail.value("peer_port", ""))}});
+    rails.push_back(
+        {{"port", port_name(rail.value("port", ""))}, {"peer_port", rail.at("peer_port")}});
   }
   OBJBENCH_TRY(const Ring::Neighbours wanted, ring.exchange(rails));
   std::vector<ChildProcess> listeners;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objbench/harness/rdma_device.hh"
 
+#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cstdio>
 #include <filesystem>
@@ -68,6 +70,19 @@ bool is_software_device(const fs::path& device) {
   return fs::exists(device / "parent", error) || !fs::exists(device / "device", error);
 }
 
+// `gid` is an IPv4 address or in IPv6 notation.
+bool has_gid(const fs::path& port, const std::string& gid) {
+  using Bytes = std::array<unsigned char, 16>;
+  Bytes wanted{};
+  const std::string text = gid.contains(':') ? gid : "::ffff:" + gid;
+  if (::inet_pton(AF_INET6, text.c_str(), wanted.data()) != 1) return false;
+  return std::ranges::any_of(names_in(port / "gids"), [&](const std::string& file) {
+    Bytes found{};
+    return ::inet_pton(AF_INET6, line_of(port / "gids" / file).c_str(), found.data()) == 1 &&
+           found == wanted;
+  });
+}
+
 bool is_wanted(const std::string& wanted, const std::string& name, const std::string& port) {
   return wanted.empty() || wanted == name || wanted == name + ":" + port;
 }
@@ -84,7 +99,7 @@ Outcome<RdmaDevice> find_rdma_device(const std::string& wanted, const std::strin
       if (error != std::errc{} || end != port.data() + port.size()) continue;
       seen += fmt::format("{}{}:{} ({})", seen.empty() ? "" : ", ", name, port,
                           line_of(ports / port / "state"));
-      if (!is_wanted(wanted, name, port)) continue;
+      if (!is_wanted(wanted, name, port) && !has_gid(ports / port, wanted)) continue;
       if (auto device = usable_port(ports / port, name, number)) {
         device->is_software = is_software_device(fs::path(sysfs) / name);
         return *device;

@@ -24,8 +24,9 @@ struct RdmaDevice {
   std::string text() const { return name + ":" + std::to_string(port); }
 };
 
-// The first one with a port that is up, by name, or `wanted`: "DEVICE" or "DEVICE:PORT". Fails with
-// what is there instead. Reads only `sysfs`, which is /sys/class/infiniband except in tests.
+// The first one with a port that is up, by name, or `wanted`: "DEVICE", "DEVICE:PORT" or a GID.
+// Fails with what is there instead. Reads only `sysfs`, which is /sys/class/infiniband except in
+// tests.
 Outcome<RdmaDevice> find_rdma_device(const std::string& wanted,
                                      const std::string& sysfs = "/sys/class/infiniband");
 
