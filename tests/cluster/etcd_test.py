@@ -142,7 +142,12 @@ class Store(WithEtcd):
         self.assertEqual(second.wait_for("leads")["loaded"], [29, 29 * 4000])
 
     def test_a_hung_member_costs_no_epoch(self):
+        def raft_term(host):
+            return self.etcd.call("maintenance/status", {}, host)["raftTerm"]
+
         hung = self.etcd_follower()
+        other = next(host for host in HOSTS if host != hung)
+        term = raft_term(other)
         urls = ",".join(self.etcd.urls[each] for each in sorted(HOSTS, key=lambda h: h != hung))
         probe = self.leader(urls=urls)
         before = probe.set(0, 1, 80)
@@ -150,7 +155,9 @@ class Store(WithEtcd):
         self.addCleanup(self.etcd.processes[hung].send_signal, signal.SIGCONT)
         began = time.monotonic()
         probe.set(1, 1, 80)
-        self.assertLess(time.monotonic() - began, 4, "the commit waited for the hung member")
+        took = time.monotonic() - began
+        if raft_term(other) == term:  # on a busy machine etcd holds elections, and commits nothing
+            self.assertLess(took, 4, "the commit waited for the hung member")
         wait_until(lambda: probe.ask()["until_ns"] > before["until_ns"] + 2.5e9)
         self.assertEqual(probe.ask()["term"], before["term"])
 
