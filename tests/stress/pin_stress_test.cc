@@ -105,7 +105,7 @@ TEST(PinStress, finds_no_wrong_byte_and_misses_no_object_while_objects_move) {
         const timespec pause{0, 100'000'000};
         ::nanosleep(&pause, nullptr);
         moves = status_of(watcher)["counters"]["moved_objects"];
-        return board.wrong > 0 || board.misses > 0 || moves >= kMoves;
+        return board.wrong > 0 || board.misses > 0 || (moves >= kMoves && board.gets >= kGets / 10);
       },
       kLimitMs);
   crowd.stop();

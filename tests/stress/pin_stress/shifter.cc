@@ -71,7 +71,7 @@ bool shift_once(obj_client* client, uint64_t low_bytes) {
   constexpr uint64_t kPage = 4096;
   {
     Wedge low(client, kResidents, low_bytes);
-    const Wedge middle(client, kResidents + 1, kPage);
+    const Wedge middle(client, kResidents + 1, 16 * kPage);  // no hole among the residents takes it
     low.remove();
     const Wedge across(client, kResidents + 2, low_bytes + 4 * kPage);
     if (!low.is_as_expected() || !middle.is_as_expected() || !across.is_as_expected()) return false;
