@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "node/service/call.hh"
 #include "node/service/call_room.hh"
 #include "node/service/service_context.hh"
 #include "store/object_extent.hh"
