@@ -228,7 +228,8 @@ Room RoomMaker::run_attempt(WorkBudget& budget) {
   }
   if (inventory_.has_room(bytes)) return Room::kThere;
   if (!learn_gaps(budget)) return Room::kUnfinished;
-  failure_ = state();
+  // A failure that passing views have caused says nothing about the next attempt.
+  if (!attempt.is_disturbed && attempt.fixed_objects == gaps_.fixed_objects()) failure_ = state();
   return Room::kNone;
 }
 
@@ -265,7 +266,10 @@ void RoomMaker::evict(WorkBudget& budget) {
     attempt.extra.bytes -= std::min(*gained_bytes, attempt.extra.bytes);
     return;
   }
-  if (lacking > 0) return go_to(Step::kFailed);
+  if (lacking > 0) {
+    attempt.is_disturbed = true;  // the check has counted on objects that are held now
+    return go_to(Step::kFailed);
+  }
   // If the chosen gap has nothing more to give, objects must leave it for holes elsewhere.
   const bool was_everywhere = attempt.extra.end == UINT64_MAX;
   const bool has_gained = attempt.extra.bytes < attempt.last_extra_bytes;
@@ -357,6 +361,7 @@ void RoomMaker::start_next_pass(WorkBudget& budget) {
 // REQUIRES: the gaps are learnt.
 void RoomMaker::start_next_round(uint64_t room_bytes, WorkBudget& budget) {
   Attempt& attempt = *attempt_;
+  attempt.fixed_objects = gaps_.fixed_objects();
   if (attempt.is_disturbed && attempt.retries++ < kRetriesMax) return go_to(Step::kEvict);
   if (!attempt.request.may_drop || attempt.last_extra_bytes == UINT64_MAX) {
     return go_to(Step::kFailed);

@@ -84,7 +84,8 @@ class RoomMaker {
     uint64_t free_bytes;       // at the end of the last call
     uint64_t choice_steps;     // GapChoice's total at the start
     uint64_t held_clean_bytes = 0;
-    uint64_t looks = 0;  // of kCheck
+    size_t fixed_objects = 0;  // when the last round ended
+    uint64_t looks = 0;        // of kCheck
     Step step = Step::kCheck;
     Eviction::Coldest extra{};      // to evict beyond the lacking bytes
     uint64_t last_extra_bytes = 0;  // of the last round

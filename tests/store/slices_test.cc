@@ -146,6 +146,36 @@ TEST(Slices, many_views_are_sorted_in_slices_and_not_again_while_nothing_changes
   EXPECT_TRUE(is_created);
 }
 
+// Each bit of `pattern` says whether one scan of the pins finds a view in the middle of the arena.
+TEST(Slices, a_create_that_lost_a_race_with_a_view_does_not_fail_the_next) {
+  for (const bool may_drop : {false, true}) {
+    int races_lost = 0;
+    for (uint32_t pattern = 0; pattern < 4096; pattern++) {
+      TestStore test(64, 16 * kKiB);
+      NoneTaken none;
+      if (!may_drop) test.store.keep_only_copies(none);
+      for (uint32_t number = 0; number < 16; number++) test.put(number, kKiB);
+      for (uint32_t number = 0; number < 16; number++) {
+        if (number % 4 != 3) test.store.withdraw(numbered_id(number));
+      }
+      test.store.reap();
+      uint32_t bits = pattern;
+      test.readers.on_scan = [&] {
+        test.readers.release_all(1);
+        const auto slot = test.table.find(numbered_id(7));
+        if (slot && (bits & 1U) != 0) test.readers.pin(1, {*slot, test.table.generation(*slot)});
+        bits >>= 1U;
+      };
+      const CreateSpec spec{numbered_id(kNew), (may_drop ? 16 : 12) * kKiB, 0, 1};
+      if (test.store.create(spec, UINT32_MAX, Search::kQuick)) continue;
+      races_lost++;
+      bits = 0;
+      ASSERT_TRUE(test.store.create(spec, UINT32_MAX, Search::kQuick)) << "pattern " << pattern;
+    }
+    EXPECT_GT(races_lost, 0);
+  }
+}
+
 TEST(Slices, many_unsealed_objects_divide_the_arena_too) {
   TestStore test(kObjects, kObjects * kKiB);
   for (uint32_t number = 0; number < kObjects; number++) {
