@@ -22,7 +22,7 @@ timeout and then fails with an error that names who holds the memory. *objctl*(1
 information.
 
 A client may die at any moment. objd then releases its views and discards its unsealed objects, and other
-clients are not affected. Without *spill_directory*, all objects are lost when objd ends.
+clients are not affected. Without *spill_directory*, all objects are lost when objd ends; *objctl restart* keeps them.
 
 # OPTIONS
 
