@@ -200,15 +200,15 @@ TEST_F(SessionTest, reads_each_touch_once_and_the_latest_of_an_overrun) {
 }
 
 TEST(Session, takes_the_latest_touches_of_a_long_ring_as_far_as_it_may) {
-  constexpr Layout kLayout = Layout::of(16, 64);
+  constexpr Layout kUsesLayout = Layout::of(16, 64);
   Session session =
-      Session::create(7, Peer{1, 2, false, "test", session::kFeatureUses}, kLayout).value();
-  const Mapping client = Mapping::map(session.segment_file().get(), kLayout.segment_bytes,
+      Session::create(7, Peer{1, 2, false, "test", session::kFeatureUses}, kUsesLayout).value();
+  const Mapping client = Mapping::map(session.segment_file().get(), kUsesLayout.segment_bytes,
                                       Mapping::Access::kReadWrite, 4096)
                              .value();
-  auto& lane = *reinterpret_cast<session::TouchLane*>(&client.bytes()[kLayout.touches_offset]);
+  auto& lane = *reinterpret_cast<session::TouchLane*>(&client.bytes()[kUsesLayout.touches_offset]);
   auto& ring =
-      *reinterpret_cast<session::LongTouchRing*>(&client.bytes()[kLayout.long_touches_offset]);
+      *reinterpret_cast<session::LongTouchRing*>(&client.bytes()[kUsesLayout.long_touches_offset]);
   for (uint32_t slot = 0; slot < 5000; slot++) ring.slot_plus_1[slot].store(slot + 1);
   lane.written.store(2000);
   std::vector<uint32_t> slots;

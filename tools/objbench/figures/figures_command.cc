@@ -18,7 +18,7 @@ namespace objbench {
 namespace {
 
 // For one run of one figure, the slowest of which takes some ten seconds on a quiet machine.
-constexpr uint32_t kDeadlineS = 300;
+constexpr uint32_t kFigureDeadlineS = 300;
 
 int refuse(const std::string& sentence) {
   fmt::print(stderr, "objbench: {}\n", sentence);
@@ -65,7 +65,7 @@ Outcome<Measurement> run_once(const Figure& figure, const Surroundings& surround
                                                           figure.measure(surroundings));
                                              return packed(run);
                                            },
-                                           kDeadlineS));
+                                           kFigureDeadlineS));
   return unpacked(text);
 }
 
