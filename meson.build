@@ -5,7 +5,7 @@ project('objd', 'c', 'cpp',
   meson_version: '>= 1.0.0',
   default_options: ['buildtype=release', 'warning_level=3', 'c_std=c11', 'b_ndebug=false',
     # Headers take most of the time to compile, so sources are compiled in groups.
-    'unity=on', 'unity_size=16'])
+    'unity=on', 'unity_size=64'])
 
 # Meson 1.0 has no c++23 value for cpp_std.
 add_project_arguments('-std=c++23', '-Wconversion', '-Wsign-conversion', '-Wshadow',

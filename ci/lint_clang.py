@@ -32,7 +32,7 @@ SCAN_DEPS = "clang-scan-deps-19"
 BUILD = "build-lint"
 SOURCES = (".c", ".cc", ".cpp", ".cxx")
 HEADERS = (".h", ".hh", ".hpp")
-GROUP_MAX = 16
+GROUP_MAX = 64
 NOT_COMPILED = "no target compiles this file: add it to a meson.build, or delete it"
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]', re.MULTILINE)
