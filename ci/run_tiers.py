@@ -5,7 +5,8 @@
 A tier is an executable file. It writes one line per test case to the file $CI_RESULTS (see
 ci/outcomes.py); its output goes to build/ci-logs/NAME.log. Its second comment line says what it is
 for. Further lines may say "# time limit: N s", "# long" (only --long or --tier runs it), and
-"# packages: GROUP" (a group of ci/setup, installed only when the tier runs).
+"# packages: GROUP" (a group of ci/setup, installed only when the tier runs). $CI_BUILD says
+which optimised build it tests (see ci/tier_steps.sh).
 Called by ci/test, which explains the arguments.
 """
 import argparse
@@ -61,9 +62,10 @@ def end(process):
     process.wait()
 
 
-def execute(tier, results_path):
+def execute(tier, results_path, is_long_run):
     """The tier's exit code; -1 if it took too long. Whatever it started is gone afterwards."""
-    environment = {**os.environ, "CI_RESULTS": results_path, "CI_TIER": tier.name}
+    environment = {**os.environ, "CI_RESULTS": results_path, "CI_TIER": tier.name,
+                   "CI_BUILD": "release" if is_long_run or tier.is_long else "quick"}
     with tier.log.open("wb") as log:
         process = subprocess.Popen([tier.path], cwd=ROOT, env=environment, stdin=subprocess.DEVNULL,
                                    stdout=log, stderr=subprocess.STDOUT, start_new_session=True)
@@ -76,10 +78,10 @@ def execute(tier, results_path):
             end(process)
 
 
-def run(tier):
+def run(tier, is_long_run):
     """The tier's outcomes, at least one."""
     with tempfile.NamedTemporaryFile(mode="r") as results:
-        code = execute(tier, results.name)
+        code = execute(tier, results.name, is_long_run)
         found = outcomes.parse(results.read())
     return outcomes.of_tier(found, code, SKIPPED)
 
@@ -138,7 +140,7 @@ def main():
     for number, tier in enumerate(tiers, 1):
         print(f"[{number:2}/{len(tiers)}] {tier.name:12} ", end="", flush=True)
         tier_started = time.monotonic()
-        found = expected_skips.judge(rules, tier.name, run(tier))
+        found = expected_skips.judge(rules, tier.name, run(tier, arguments.long))
         report(tier, found, time.monotonic() - tier_started)
         found_by_tier[tier.name] = found
     everything = [outcome for found in found_by_tier.values() for outcome in found]

@@ -24,7 +24,15 @@ configure() {
   fi
 }
 
-configure_release() { configure build-release --buildtype=release -Dwerror=true -Dpython=enabled; }
+# The optimised build: what is released, or for a plain ci/test the demo's, which compiles faster.
+release=build-${CI_BUILD:-release}
+configure_release() {
+  local options=(--buildtype=release)
+  if [ "$release" = build-quick ]; then
+    options=(-Ddebug=false -Doptimization=2 -Ddaemon_lto=false -Dbenchmarks=false)
+  fi
+  configure "$release" "${options[@]}" -Dwerror=true -Dpython=enabled
+}
 
 # Each source by itself, not optimised.
 configure_nounity() { configure build-nounity -Dunity=off -Ddebug=false -Doptimization=0 -Dwerror=true; }
@@ -88,7 +96,7 @@ run_tests() {
   return "$code"
 }
 
-# in_guest NAME SUITE OPTION...: a suite of build-release in a guest of ci/rxe/run with these options;
+# in_guest NAME SUITE OPTION...: a suite of the optimised build in a guest of ci/rxe/run with these options;
 # its cases are reported as NAME:TEST. Fails if a test fails, none runs, or the guest's kernel complains.
 in_guest() {
   local name=$1 suite=$2 code=0 logs outcomes
@@ -96,7 +104,7 @@ in_guest() {
   echo "== $name"
   logs=$(mktemp -d)
   # Well within a tier's limit, so that what is too slow is named.
-  GUEST_LIMIT_S=900 ci/rxe/run "$@" --out "$logs" ci/rxe/suite build-release "$suite" "$logs/log" || code=$?
+  GUEST_LIMIT_S=900 ci/rxe/run "$@" --out "$logs" ci/rxe/suite "$release" "$suite" "$logs/log" || code=$?
   touch "$logs/log"
   outcomes=$(python3 ci/outcomes.py "$logs/log" | sed "s/^\([a-z]*\) /\1 $name:/")
   rm -rf "$logs"

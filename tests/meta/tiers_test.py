@@ -54,6 +54,13 @@ class Driver(PlantedTree):
     def test_a_long_tier_runs_by_its_name(self):
         self.assertEqual(self.run_test("--tier", "slow")[1], ["setup --with uml", "slow fixed"])
 
+    def test_only_a_plain_run_tests_the_quick_build(self):
+        for name, marks in ("1-quick", ""), ("2-slow", "# long"):
+            self.script(f"ci/tiers/{name}", TIER.format(name="$CI_BUILD", marks=marks))
+        self.assertEqual(self.run_test()[1][1:], ["quick fixed"])
+        self.assertEqual(self.run_test("--tier", "slow")[1][1:], ["release fixed"])
+        self.assertEqual(self.run_test("--long", "--tier", "quick")[1][1:], ["release random"])
+
     def test_list_marks_long_tiers_and_installs_nothing(self):
         printed, ran = self.run_test("--list")
         self.assertEqual([line.split()[:2] for line in printed], [["quick", "a"], ["slow", "long"]])
