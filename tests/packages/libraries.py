@@ -24,7 +24,7 @@ def libraries(pid):
 
 # A second libstdc++ in this process could clash with that of another module.
 ours = {path.name for path in libraries("self") if path.is_relative_to(PACKAGE)}
-assert ours == {"_core.abi3.so", "libobj.so.0", "libxxhash.so.0"}, ours
+assert ours == {"_core.abi3.so", "libobj.so.0"}, ours
 
 with tempfile.TemporaryDirectory() as decoys, tempfile.NamedTemporaryFile("w") as secret:
     print(os.urandom(32).hex(), file=secret, flush=True)
