@@ -109,10 +109,10 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   }
   record.being_made = losses_.is_expected(id) && !record.spilled_at &&
                       std::ranges::none_of(located.copies, is_whole);
-  // The last copy was withdrawn, or its holder died: that is a difference.
-  const std::vector<Source>& before = object->record.sources;
-  if (record.sources.empty() && !record.spilled_at && !before.empty()) {
-    peers_.suspect(before.front().node, now_ns);
+  // The last copy was withdrawn, or its holder died: that is a difference. The last sources may
+  // have been partial copies, whose nodes live.
+  if (record.sources.empty() && !record.spilled_at && !object->record.sources.empty()) {
+    peers_.suspect(object->last_holder, now_ns);
   }
   if (const auto& absent = object->record.absent_holder) peers_.suspect(*absent, now_ns);
   claims_.on_located(id, record);

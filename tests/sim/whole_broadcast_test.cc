@@ -23,7 +23,8 @@ constexpr uint64_t kRepairMs = 2'500;
 
 class WholeBroadcast : public ::testing::Test {
  protected:
-  explicit WholeBroadcast(size_t directories = 1) : cluster_(test_seed(), directories) {
+  explicit WholeBroadcast(size_t directories = 1, uint64_t round = 0)
+      : cluster_(test_seed() + round, directories) {
     cluster_.step_ns = 2'000'000;
     for (size_t index = 0; index < directories; index++) {
       cluster_.kill_directory(index);
@@ -72,6 +73,8 @@ class WholeBroadcast : public ::testing::Test {
       limit(reader, 4 * bytes_);
       get(reader);
       cluster_.run_ms(10);
+      ASSERT_TRUE(
+          cluster_.run_until([&] { return cluster_.node(reader).store.look_up(id_).has_value(); }));
     }
     ASSERT_TRUE(cluster_.run_until([&] { return received(kLast, kLast - 1) > 0; }));
     ASSERT_FALSE(cluster_.node(kMiddle).holds(id_));
@@ -338,7 +341,15 @@ TEST_F(WholeBroadcast, a_restarted_directory_builds_the_tree_again) {
   EXPECT_LE(sent_by(kHolder), 2 * kBytes);
 }
 
-TEST_F(WholeBroadcast, gets_fail_when_the_only_whole_copy_dies) {
+// Many seeds: only in some is a partial copy the last source that a reader hears of.
+class WholeBroadcastInRounds : public WholeBroadcast,
+                               public ::testing::WithParamInterface<uint64_t> {
+ protected:
+  WholeBroadcastInRounds() : WholeBroadcast(1, GetParam()) {}
+};
+INSTANTIATE_TEST_SUITE_P(Seeds, WholeBroadcastInRounds, ::testing::Range<uint64_t>(0, 100));
+
+TEST_P(WholeBroadcastInRounds, gets_fail_when_the_only_whole_copy_dies) {
   start_chain();
   cluster_.kill_node(kHolder);
   ASSERT_TRUE(cluster_.run_until([&] { return all_are_answered(); }, 8'000));
