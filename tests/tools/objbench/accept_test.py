@@ -159,6 +159,7 @@ class OverVerbs(Job):
             # perftest now and then prints no finite number, which is reported as null.
             self.assertEqual({"bytes_per_second", "p50_us"} <= set(rail),
                              bool(shutil.which("ib_read_bw")), rail)
+            self.assertNotEqual(rail.get("bytes_per_second"), 0, rail)
 
 
 if __name__ == "__main__":

@@ -59,6 +59,11 @@ TEST(IbPerftestOutput, is_nothing_where_its_number_is_none) {
   }
 }
 
+TEST(IbPerftestOutput, is_nothing_where_the_rate_is_zero) {
+  EXPECT_FALSE(ib_bandwidth(kBandwidthTitles + " 4096 1000 0.00 0.00 0.000000\n").value());
+  EXPECT_TRUE(ib_bandwidth(kBandwidthTitles + " 8 1000 0.00 0.00 0.020000\n").value());
+}
+
 TEST(IbPerftestOutput, refuses_what_is_no_result_and_quotes_it) {
   const std::string units_of_another_run =
       " #bytes     #iterations    BW peak[MB/sec]    BW average[MB/sec]   MsgRate[Mpps]\n";

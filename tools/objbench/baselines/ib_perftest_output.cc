@@ -61,7 +61,7 @@ Outcome<std::vector<double>> result_of(std::string_view text, const char* title,
 
 Outcome<std::optional<IbBandwidth>> ib_bandwidth(std::string_view text) {
   OBJBENCH_TRY(const auto numbers, result_of(text, "BW average[Gb/sec]", kBandwidthColumns));
-  if (!std::isfinite(numbers[kAverage]) || !std::isfinite(numbers[kMessageRate]))
+  if (!std::isfinite(numbers[kAverage]) || !std::isnormal(numbers[kMessageRate]))
     return std::nullopt;
   return IbBandwidth{numbers[kAverage] * kBytesOfGigabit, numbers[kMessageRate] * 1e6};
 }

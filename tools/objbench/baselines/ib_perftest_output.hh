@@ -15,8 +15,8 @@ struct IbBandwidth {
   double reads_per_second = 0;
 };
 
-// Both are nothing where the program says "inf" or "nan": it counts in cycles, and now and then
-// gets their length wrong where the processor's frequency changes.
+// Both are nothing where the program says "inf", "nan" or a rate of 0: it counts in cycles, and now
+// and then gets their length wrong where the processor's frequency changes.
 
 // Of `ib_read_bw --report_gbits`: the numbers below its titles.
 Outcome<std::optional<IbBandwidth>> ib_bandwidth(std::string_view text);
