@@ -20,7 +20,7 @@ wait_for_nodes "$objctl"
 head -c 100000 /dev/urandom > "$folder/small"
 head -c 5000000 /dev/urandom > "$folder/large"
 
-on 1 put --replicas 2 --name twice "$folder/small" > /dev/null
+on 1 put --keep --replicas 2 --name twice "$folder/small" > /dev/null
 [ "$(on 3 where name:twice | grep -c primary)" -eq 2 ] || fail "the put has not two primary copies"
 refuses 'only 3 nodes' on 1 --timeout 0 put --replicas 4 --name often "$folder/small"
 if on 2 where name:often > /dev/null; then fail "a failed put left a copy"; fi
