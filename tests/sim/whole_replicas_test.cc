@@ -828,8 +828,12 @@ class RandomRun : public Site {
     const auto is_over = [&] {
       return troubled_.empty() && puts_.empty() && std::ranges::all_of(stored_, is_exact);
     };
-    for (int slices = 0; slices < 1500 && !is_over(); slices++) run_slice();
-    run_slice();  // the last copy may be on its way to the disk
+    // A count may be exact in passing, while a repair or a release is on its way.
+    uint64_t steady_ns = after_ms(kLossMs);
+    for (int slices = 0; slices < 1500 && cluster.now_ns() < steady_ns; slices++) {
+      run_slice();
+      if (!is_over()) steady_ns = after_ms(kLossMs);
+    }
     EXPECT_TRUE(puts_.empty());
     for (const auto& [id, copies] : stored_) {
       EXPECT_EQ(holders(id).size(), replicas_) << "object " << id;

@@ -492,6 +492,7 @@ TEST_F(WholeTickets, a_holder_that_missed_the_delete_is_not_believed) {
   cut_from_directory(2, false);
   EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kNotFound);
   EXPECT_LT(took_ms, 10'000U);
+  ASSERT_TRUE(cluster.settle());
   cluster.run_ms(200);
   cluster.freeze_directory(true);
   put(2, 2);

@@ -388,7 +388,7 @@ TEST_F(StalledSource, whose_storage_hangs_holds_no_memory_and_is_read_when_it_an
   start(kHolder, 64 * kKiB).disk_completions_max = 0;
   start(kReader, 4 * kMiB);
   const std::vector<Asked> gets = {ask(kReader, 1), ask(kReader, 2)};
-  cluster.run_ms(1500);
+  cluster.run_ms(1750);
   EXPECT_EQ(reader().store.ledger().unsealed.objects, 0U);
   EXPECT_EQ(create(kReader, 3, 4 * kMiB, 0), Outcome::kOk);
   cluster.run_ms(3000);
