@@ -152,7 +152,12 @@ check() {
 
 # conda_create PREFIX ARGUMENT...: an environment of packages from conda-forge.
 conda_create() {
-  micromamba create --yes --quiet --no-pyc --override-channels --channel conda-forge --prefix "$@"
+  local output
+  # Not --quiet, which hides why an environment cannot be solved.
+  if ! output=$(micromamba create --yes --no-pyc --override-channels --channel conda-forge --prefix "$@" 2>&1); then
+    echo "$output" >&2
+    return 1
+  fi
 }
 
 # newest_in_conda PACKAGE: its last version that is no pre-release.
