@@ -155,10 +155,10 @@ class Members(unittest.TestCase):
         self.assertEqual(node.start("--listen", free_address()).number(), number)
         self.assertNotEqual(self.join(self.member("a"), address), number)
 
-        node.plug("a")
         clone = self.member()
         clone.disks = "a"
-        shutil.copytree(node.folder / "a", clone.folder / "a")
+        shutil.copytree(node.folder / "a.away", clone.folder / "a")
+        node.plug("a")
         self.assertNotEqual(self.join(clone), number)
 
     def test_a_node_with_only_a_journal_keeps_the_id_of_its_address(self):
