@@ -72,6 +72,8 @@ debs_packages=(build-essential debhelper dh-python lintian debootstrap)
 systemd_packages=(debootstrap systemd-container)
 # To build the Python wheel with pip, and to install it.
 wheel_packages=(python3-mesonpy python3-pip python3-venv patchelf git)
+# To build earlier commits, for the tiers compat and upgrade.
+history_packages=(libsystemd-dev)
 # To build for 64-bit Arm, and to run what was built.
 aarch64_packages=(g++-aarch64-linux-gnu qemu-user)
 
