@@ -714,15 +714,27 @@ class RandomRun : private Site {
 
   void disturb(uint32_t at) {
     if (is_out(health_[at])) return heal(at);
-    if (below(4) == 0) return restart_directory(below(static_cast<uint32_t>(directories_)));
+    if (below(4) == 0) {
+      rejoined_ns_ = cluster.now_ns();
+      return restart_directory(below(static_cast<uint32_t>(directories_)));
+    }
     if (std::ranges::count_if(health_, is_out) == 2) return;
-    health_[at] =
+    const Health fault =
         std::array{Health::kDead, Health::kDead, Health::kFrozen, Health::kCutOff}[below(4)];
-    if (health_[at] == Health::kDead) kill(at);
+    if (fault == Health::kDead) return kill(at);
+    health_[at] = fault;
     if (health_[at] == Health::kFrozen) node(at).freeze(true);
     if (health_[at] == Health::kCutOff) cut_off(at, true, directories_);
   }
+  // It has lost a leader that had not confirmed its puts. After a crash it could not tell whether
+  // they precede a delete, and would keep them: exception 2 of docs/lifetimes.md.
+  bool has_unheard_puts(uint32_t at) {
+    Membership& membership = node(at).objects.membership();
+    return options[at].disk != nullptr && !membership.puts().empty() &&
+           (!membership.is_admitted() || membership.puts().first_ns() <= rejoined_ns_);
+  }
   void kill(uint32_t at) {
+    if (has_unheard_puts(at)) return;
     health_[at] = Health::kDead;
     cluster.kill_node(at);
     for (Object& object : objects_) {
@@ -730,6 +742,7 @@ class RandomRun : private Site {
     }
   }
   void heal(uint32_t at) {
+    rejoined_ns_ = cluster.now_ns();
     if (health_[at] == Health::kDead) {
       if (below(3) == 0) options[at].clock_skew_ns = any_skew();
       start(at);
@@ -819,6 +832,7 @@ class RandomRun : private Site {
   std::array<Health, kNodes + 1> health_{};
   std::array<Object, kIds> objects_{};
   uint32_t serial_ = 0;
+  uint64_t rejoined_ns_ = 0;  // when a node last began to join anew
 };
 
 void run_seeds(size_t directories) {
