@@ -112,6 +112,7 @@ class Promises:
                 self.removals[call.name or call.job].append(call)
             if call.is_ok and (call.kind == "delete" or call.is_exclusive):
                 self.decided[call.node].append(call)
+        self.audited = {call.read for call in history.calls if call.kind == "audit"}
         self.absences = [set() for _ in range(history.nodes)]
         for time, node in [*history.disconnects, *((t, node) for t, _, node in history.kills)]:
             before = [call.begin for call in self.decided[node] if call.end < time]
@@ -153,6 +154,8 @@ class Promises:
             is_own = put.node == get.node and put.replicas == 1
             if is_own and self.killed(put.begin, get.end) & {put.node}:
                 is_own = get.kind == "audit"
+            if is_own and self.may_have_moved(put, get.end):  # then another node must read it
+                is_own = get.kind == "audit" and put.number not in self.audited
             is_missed = is_own or (get.kind == "audit" and get.read is None)
             if is_missed and self.must_exist(put, get.end):
                 yield Violation(KEPT, get.name, f"{get}\n    missed {put}")
@@ -258,6 +261,11 @@ class Promises:
         if put.replicas == 1:
             return self.kills(put, time) > 0 and put.node in self.killed(put.begin, time)
         return self.kills(put, time) >= put.replicas
+
+    def may_have_moved(self, put, time):
+        """A reader's copy stands in for that of an absent node, and one of the two is a surplus."""
+        return put.options.get("durable") and any(
+            begin < time and put.begin < end for begin, end in self.absences[put.node])
 
     def contact_after(self, node, time):
         """When the leader answered the node's first call after `time`."""

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import time
 
-from etcd_members import EtcdMembers, Hosts
+from etcd_members import EtcdMembers, Hosts, wait_until
 
 LOSS_S = 3
 GRACE_S = 1
@@ -100,7 +100,12 @@ class Site(contextlib.ExitStack):
 
     def leader(self):
         """REQUIRES: the site is healthy."""
-        address = self.etcd and self.etcd.leading_directory()
+        def ask():
+            # The daemons may serve again before this member of etcd has found its own leader.
+            with contextlib.suppress(OSError):
+                return [self.etcd and self.etcd.leading_directory()]
+            return []
+        address, = wait_until(ask)
         return next((host for host in self.directories
                      if address == f"{Hosts.address(host)}:7462"), self.directories[0])
 
