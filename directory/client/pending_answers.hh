@@ -16,9 +16,10 @@
 
 namespace obj::directory {
 
-// Every question that was added ends once: finish() or expire() returns its tag. A key that is
-// asked for again while it waits is not sent again. Questions
-// survive the connection: requeue() has those in flight sent again.
+// Every question that was added ends once: finish() or expire() returns its tag. Questions with
+// one key share a message, but no answer is older than its question: one that is added while its
+// key is in flight waits for the next. Questions survive the connection: requeue() has those in
+// flight sent again.
 //
 // Threads: the reactor thread.  Limits: waiting_max questions.
 template <class Key, class Hash>
@@ -62,6 +63,7 @@ class PendingAnswers {
       if (Asked* const asked = find(unsent_.front(), Stage::kUnsent)) {
         batch.push_back(unsent_.front());
         asked->stage = Stage::kInFlight;
+        for (const auto& waiter : asked->waiters) waiter->second.is_sent = true;
       }
       unsent_.pop_front();
     }
@@ -79,15 +81,18 @@ class PendingAnswers {
     return keys;
   }
 
-  // Appends the tags that `key` was sent for, and forgets it.
+  // Appends the tags that `key` was sent for. It is sent again for those that came since.
   void finish(const Key& key, std::vector<Tag>& tags) {
     const auto asked = keys_.find(key);
     if (asked == keys_.end()) return;
-    for (const auto& waiter : asked->second.waiters) {
+    std::erase_if(asked.value().waiters, [&](const auto& waiter) {
+      if (!waiter->second.is_sent) return false;
       tags.push_back(waiter->second.tag);
       deadlines_.erase(waiter);
-    }
-    end(key);
+      return true;
+    });
+    asked.value().attempts = 0;
+    send_again(key, asked.value());
   }
 
   // The answer was no answer yet: sent again at `at_ns`. How often that happened to the key.
@@ -146,6 +151,7 @@ class PendingAnswers {
   struct Waiter {
     Key key;
     Tag tag;
+    bool is_sent = false;
   };
   using Deadlines = std::multimap<uint64_t, Waiter>;
   struct Asked {

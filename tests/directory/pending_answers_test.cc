@@ -37,13 +37,27 @@ TEST(PendingAnswers, one_key_is_asked_once_for_all_who_wait) {
   add(questions, 8, 3);
   ASSERT_TRUE(questions.has_unsent(0));
   EXPECT_EQ(questions.take_batch(1, 10), (Keys{7, 8}));
-  add(questions, 7, 4);
   EXPECT_FALSE(questions.has_unsent(0));
   EXPECT_EQ(questions.answered(1), (Keys{7, 8}));
-  EXPECT_EQ(finish(questions, 7), (Tags{1, 2, 4}));
+  EXPECT_EQ(finish(questions, 7), (Tags{1, 2}));
   EXPECT_EQ(finish(questions, 8), Tags{3});
   EXPECT_EQ(questions.waiting(), 0u);
   EXPECT_FALSE(questions.waits_for(7));
+}
+
+TEST(PendingAnswers, no_answer_is_older_than_its_question) {
+  Questions questions(100, {});
+  add(questions, 7, 1);
+  questions.take_batch(1, 10);
+  add(questions, 7, 2);
+  EXPECT_FALSE(questions.has_unsent(0));
+  questions.answered(1);
+  EXPECT_EQ(finish(questions, 7), Tags{1});
+  ASSERT_TRUE(questions.has_unsent(0));
+  EXPECT_EQ(questions.take_batch(2, 10), Keys{7});
+  questions.answered(2);
+  EXPECT_EQ(finish(questions, 7), Tags{2});
+  EXPECT_TRUE(questions.is_empty());
 }
 
 TEST(PendingAnswers, batches_are_limited_and_known_by_their_cookie) {
