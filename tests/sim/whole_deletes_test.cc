@@ -715,6 +715,9 @@ class RandomRun : private Site {
   void disturb(uint32_t at) {
     if (is_out(health_[at])) return heal(at);
     if (below(4) == 0) {
+      for (uint32_t each = 1; each <= kNodes; each++) {
+        if (health_[each] > Health::kDead && has_unconfirmed_puts(each)) return;
+      }
       rejoined_ns_ = cluster.now_ns();
       return restart_directory(below(static_cast<uint32_t>(directories_)));
     }
@@ -722,15 +725,18 @@ class RandomRun : private Site {
     const Health fault =
         std::array{Health::kDead, Health::kDead, Health::kFrozen, Health::kCutOff}[below(4)];
     if (fault == Health::kDead) return kill(at);
+    if (has_unheard_puts(at)) return;
     health_[at] = fault;
     if (health_[at] == Health::kFrozen) node(at).freeze(true);
     if (health_[at] == Health::kCutOff) cut_off(at, true, directories_);
   }
-  // It has lost a leader that had not confirmed its puts. After a crash it could not tell whether
-  // they precede a delete, and would keep them: exception 2 of docs/lifetimes.md.
+  bool has_unconfirmed_puts(uint32_t at) { return !node(at).objects.membership().puts().empty(); }
+  // No leader may take over while such a put is out of its reach. After a crash or a jump of the
+  // clock, the node could not tell that the put precedes a delete: exception 2 of
+  // docs/lifetimes.md.
   bool has_unheard_puts(uint32_t at) {
     Membership& membership = node(at).objects.membership();
-    return options[at].disk != nullptr && !membership.puts().empty() &&
+    return has_unconfirmed_puts(at) &&
            (!membership.is_admitted() || membership.puts().first_ns() <= rejoined_ns_);
   }
   void kill(uint32_t at) {
