@@ -103,7 +103,7 @@ class Promises {
       const auto makes_room = [&](const Call& first, const Call& second) {
         return first.begin < second.end &&
                (is_requested(first, second.end) || is_killed(first, second.end) ||
-                exception_4(first, second));
+                may_give_way(first, second.end));
       };
       if (makes_room(*earlier, later) || makes_room(later, *earlier)) continue;
       report("one exclusive put wins", later, "won after " + call_text(*earlier));

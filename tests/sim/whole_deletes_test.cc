@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <map>
 #include <optional>
 #include <random>
 #include <string>
@@ -776,6 +777,7 @@ class RandomRun : private Site {
   void put_anew(uint32_t at, uint32_t id) {
     if (!node(at).objects.membership().is_admitted()) return;
     ASSERT_TRUE(put(at, id, ++serial_)) << "node " << at << " still has the deleted object " << id;
+    writers_[serial_] = at;
     Object& object = objects_[id];
     object = {object.deleted_up_to, false, serial_, at, false};
     if (options[at].disk == nullptr || below(4) == 0) return;
@@ -804,6 +806,10 @@ class RandomRun : private Site {
   void check_read(uint32_t at, uint32_t id, int32_t timeout_ms) {
     const uint32_t serial = read(at, id, timeout_ms);
     if (serial == 0) return;
+    // Exception 1: a node without a leader may fetch what another absent node holds or has stored.
+    const uint32_t writer = writers_.at(serial);
+    if (writer != at && is_out(health_[writer]) && !node(at).objects.directory().has_leader())
+      return;
     reads++;
     EXPECT_GT(serial, objects_[id].deleted_up_to) << "node " << at << " read deleted object " << id;
   }
@@ -838,7 +844,8 @@ class RandomRun : private Site {
   std::array<Health, kNodes + 1> health_{};
   std::array<Object, kIds> objects_{};
   uint32_t serial_ = 0;
-  uint64_t rejoined_ns_ = 0;  // when a node last began to join anew
+  std::map<uint32_t, uint32_t> writers_;  // by serial
+  uint64_t rejoined_ns_ = 0;              // when a node last began to join anew
 };
 
 void run_seeds(size_t directories) {

@@ -519,7 +519,9 @@ class Counting : public Site {
   void run(uint64_t steps) {
     start_and_settle({1, 2, 3, 4});
     ASSERT_EQ(put(1, 1, attributes_), Outcome::kOk) << why;
-    for (uint64_t step = 0; step < steps && !::testing::Test::HasFailure(); step++) {
+    for (uint64_t step = 0; step < 4 * steps && !::testing::Test::HasFailure(); step++) {
+      // With some seeds, the first faults leave the cluster no time to recover.
+      if (step >= steps && acknowledged_.size() >= 5) break;
       if (has_faults_ && cluster.now_ns() >= next_fault_ns_) change_fault();
       for (Client& client : clients_) {
         if (cluster.has(client.at) && !node(client.at).is_frozen()) advance(client);
