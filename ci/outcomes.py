@@ -15,6 +15,7 @@ Outcome = collections.namedtuple("Outcome", "kind test reason", defaults=[""])
 # output carry no time.
 CASE = re.compile(r"^\[ +(RUN|OK|SKIPPED|FAILED) +\] ([^\s,]+)(?:,.*)?(?: \(\d+ ms\))?$")
 TIMED = re.compile(r" \(\d+ ms\)$")
+NO_CASES = "[==========] Running 0 tests"
 REASON_MAX = 300
 KINDS = {"OK": "pass", "SKIPPED": "skip", "FAILED": "fail"}
 
@@ -62,12 +63,20 @@ def gtest_cases(output):
     return cases
 
 
+def complaint(record):
+    """Why a test failed: a script's line "FAILED: ...", or else the end of its standard error."""
+    said = re.findall(r"^FAILED: (.*)", record.get("stdout", ""), re.MULTILINE)
+    return " ".join((said[0] if said else record.get("stderr", "")).split())[-REASON_MAX:]
+
+
 def of_meson_test(record):
     """One line of Meson's testlog.json as outcomes."""
     name = record["name"].split(" / ")[-1].replace(" ", "_")
     result = record["result"]
     cases = [case._replace(test=f"{name}/{case.test}")
              for case in gtest_cases(record.get("stdout", ""))]
+    if result == "OK" and NO_CASES in record.get("stdout", ""):
+        return [Outcome("skip", name, "the filter leaves no case")]
     if result in {"OK", "EXPECTEDFAIL"}:
         return cases or [Outcome("pass", name)]
     if result == "SKIP":
@@ -76,7 +85,7 @@ def of_meson_test(record):
     if any(case.kind == "fail" for case in cases):
         return cases
     # It crashed, hung or failed outside a case.
-    return cases + [Outcome("fail", name, result.lower())]
+    return cases + [Outcome("fail", name, f"{result.lower()}: {complaint(record)}".removesuffix(": "))]
 
 
 def of_meson_log(text):

@@ -26,8 +26,8 @@ needs root
 PASSING = "[ RUN      ] Ring.wraps\n[       OK ] Ring.wraps (3 ms)\n"
 
 
-def meson(result, stdout=""):
-    record = {"name": "objd:unit / base/ring", "result": result, "stdout": stdout}
+def meson(result, stdout="", stderr=""):
+    record = {"name": "objd:unit / base/ring", "result": result, "stdout": stdout, "stderr": stderr}
     return outcomes.of_meson_log(json.dumps(record) + "\n")
 
 
@@ -50,6 +50,16 @@ class MesonLog(unittest.TestCase):
         self.assertEqual(meson("OK"), [Outcome("pass", "base/ring")])
         self.assertEqual(meson("SKIP", "no device\n"), [Outcome("skip", "base/ring", "no device")])
         self.assertEqual(meson("FAIL"), [Outcome("fail", "base/ring", "fail")])
+
+    def test_says_in_one_line_why_a_script_failed(self):
+        self.assertEqual(meson("FAIL", "FAILED: no replica\na log\n", "noise\n")[0].reason,
+                         "fail: no replica")
+        self.assertEqual(meson("FAIL", "a log\n", "objctl: put:\n  no room\n")[0].reason,
+                         "fail: objctl: put: no room")
+
+    def test_program_that_ran_no_case_has_not_passed(self):
+        found = meson("OK", "[==========] Running 0 tests from 0 test suites.\n")
+        self.assertEqual([case.kind for case in found], ["skip"])
 
 
 class WholeTier(unittest.TestCase):
