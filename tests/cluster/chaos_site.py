@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import time
 
-from etcd_members import EtcdMembers, Hosts, wait_until
+from etcd_members import EtcdMembers, Hosts
 
 LOSS_S = 3
 GRACE_S = 1
@@ -100,12 +100,9 @@ class Site(contextlib.ExitStack):
 
     def leader(self):
         """REQUIRES: the site is healthy."""
-        def ask():
-            # The daemons may serve again before this member of etcd has found its own leader.
-            with contextlib.suppress(OSError):
-                return [self.etcd and self.etcd.leading_directory()]
-            return []
-        address, = wait_until(ask)
+        if self.etcd:  # the daemons may serve again before all members of etcd do
+            self.etcd.wait_until_serving()
+        address = self.etcd and self.etcd.leading_directory()
         return next((host for host in self.directories
                      if address == f"{Hosts.address(host)}:7462"), self.directories[0])
 
