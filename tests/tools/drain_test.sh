@@ -43,9 +43,14 @@ refuses 'no room' on 2 drain
 on 1 contains name:large-1 > /dev/null || fail "the drain pushed out another node's object"
 on 1 rm name:large name:large-1
 
+# Node 1 may have handed its first replica on, while its large put waited for room.
+on 1 put --keep --replicas 2 --name last "$folder/small" > /dev/null
 on 1 drain 2> "$folder/note" | grep -q 'can be stopped' || fail "the drain does not say that it is complete"
 grep -q 'only directory' "$folder/note" || fail "the drain does not mention the directory"
 on 1 metrics | grep -qx 'objd_cluster_draining 1' || fail "the metrics do not show the drain"
-[ "$(on 3 where name:twice | grep -c primary)" -eq 3 ] || fail "the other nodes lack a replica"
+[ "$(on 3 where name:last | grep -c primary)" -eq 3 ] || fail "the other nodes lack a replica"
+for node in 2 3; do
+    on "$node" contains name:twice > /dev/null || fail "node $node lacks the first replica"
+done
 on 1 drain --cancel
 on 1 put --name again "$folder/small" > /dev/null
