@@ -103,7 +103,7 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
   if (Recency::contains(entry)) recency_.remove(entry);
 }
 
-void Inventory::enter(ObjectEntry& entry, Place place) {
+[[gnu::noinline]] void Inventory::enter(ObjectEntry& entry, Place place) {
   entry.place = place;
   count(entry);
   switch (place) {
@@ -346,7 +346,7 @@ void Inventory::release_from_owner(uint32_t slot) {
   }
 }
 
-void Inventory::unlink(uint32_t slot) {
+[[gnu::noinline]] void Inventory::unlink(uint32_t slot) {
   OBJ_CHECK(entries_[slot].is_indexed);
   leave_index(slot, entries_[slot], Departure::kRemoved);
 }
@@ -543,7 +543,7 @@ void Inventory::announce_move(const Placement& from) {
 // Not of the arena's, which merges what comes back together.
 void Inventory::give_back_room(const ObjectEntry& entry) { file_room_.give_back(range_of(entry)); }
 
-void Inventory::discard(std::span<const uint32_t> slots) {
+[[gnu::noinline]] void Inventory::discard(std::span<const uint32_t> slots) {
   freed_.clear();
   // All generations move on before any of the memory can be given to anything else.
   for (size_t i = 0; i < slots.size(); i++) {

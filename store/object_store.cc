@@ -172,7 +172,10 @@ void ObjectStore::Parts::learn_earlier_uses() {
   return size_bytes;
 }
 
-Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t work_max, Search search) {
+// Each object of a multi-get is created, sealed, held and released. Those four are flattened for
+// the limits of docs/performance.md, and their large, rare callees are marked noinline.
+[[gnu::flatten]] Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t work_max,
+                                                       Search search) {
   parts_->is_clearing = false;
   OBJ_TRY(const uint64_t size_bytes, admissible_bytes(spec));
   if (!parts_->inventory.has_room(size_bytes) && !make_room(spec, size_bytes, work_max, search)) {
@@ -183,8 +186,8 @@ Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t work_max,
   return parts_->inventory.placement(ref.slot);
 }
 
-bool ObjectStore::make_room(const CreateSpec& spec, uint64_t size_bytes, uint32_t work_max,
-                            Search search) {
+[[gnu::noinline]] bool ObjectStore::make_room(const CreateSpec& spec, uint64_t size_bytes,
+                                              uint32_t work_max, Search search) {
   // Short searches are free, so that a turn with many creates in a small store never runs out.
   constexpr uint64_t kFreeLooks = 256;
   WorkBudget budget(work_max);
@@ -348,7 +351,7 @@ inline Result<void> ObjectStore::check_creator(ObjectRef ref, SessionId session)
   return {};
 }
 
-Result<Placement> ObjectStore::seal(ObjectRef ref, SessionId session) {
+[[gnu::flatten]] Result<Placement> ObjectStore::seal(ObjectRef ref, SessionId session) {
   const auto allowed = check_creator(ref, session);
   if (!allowed) return std::unexpected(allowed.error());
   if (!parts_->inventory.entry(ref.slot).is_indexed) {
@@ -796,7 +799,7 @@ Result<void> ObjectStore::unpin(const ObjectId& id, std::string_view owner) {
   return removed;
 }
 
-bool ObjectStore::hold(ObjectRef ref) {
+[[gnu::flatten]] bool ObjectStore::hold(ObjectRef ref) {
   Inventory& inventory = parts_->inventory;
   if (!inventory.has_sealed(ref)) return false;
   inventory.add_hold(ref.slot);
@@ -804,7 +807,7 @@ bool ObjectStore::hold(ObjectRef ref) {
   return true;
 }
 
-void ObjectStore::release_hold(ObjectRef ref) {
+[[gnu::flatten]] void ObjectStore::release_hold(ObjectRef ref) {
   Inventory& inventory = parts_->inventory;
   if (!inventory.has_sealed(ref) || !inventory.is_held(ref.slot)) return;
   inventory.remove_hold(ref.slot);
