@@ -32,6 +32,7 @@
 #include "store/object_ref.hh"
 #include "store/readers.hh"
 #include "store/store_listener.hh"
+#include "store/version_floors.hh"
 
 namespace obj {
 
@@ -118,6 +119,8 @@ class ObjectStore {
 
   // Stamps clients' objects when they are sealed, and observes the versions of all others.
   VersionClock& clock();
+  // Whoever makes an earlier put readable here must ask it first.
+  VersionFloors& floors() { return floors_; }
 
   // The bytes that moves copy. Without them, only offsets change. It must outlive the store.
   void set_arena(std::span<std::byte> arena);
@@ -460,6 +463,7 @@ class ObjectStore {
   void remove_sealed(uint32_t slot);
 
   const std::unique_ptr<Parts> parts_;
+  VersionFloors floors_;
 };
 
 }  // namespace obj

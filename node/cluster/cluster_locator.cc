@@ -16,6 +16,7 @@ ClusterLocator::ClusterLocator(
       gets_(parts.node.listeners.pulls),
       directory_(parts.directory),
       queries_(parts.queries),
+      floors_(parts.node.store.floors()),
       uses_(uses),
       holders_(parts, {.on_held = std::move(on_held),
                        .on_not_held = [this](const ObjectId& id) { tell_if_nowhere(id); }}) {}
@@ -82,6 +83,7 @@ uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, 
       const auto presence = answers.next(answer) ? presence_of(id, answer) : session::Presence{};
       const bool exists = presence.place > session::Place::kCreating;
       found_.push_back({presence, exists ? answer.shape.version : 0});
+      if (exists && answer.shape.attributes.is_replacing()) floors_.raise(id, answer.shape.version);
       if (presence.place == session::Place::kRemoteMemory) note_use(id, answer, batch);
     }
     uses_.hurry();

@@ -47,6 +47,7 @@ class ClusterLocator : public Locator {
   CallListener& gets_;
   directory::DirectoryClient& directory_;
   DirectoryQueries& queries_;
+  VersionFloors& floors_;
   UseNotices& uses_;
   HolderQueries holders_;
   // The ids that confirm() has in flight. A value above 0 is the deadline of the gets that began

@@ -49,6 +49,19 @@ bool ExclusivePuts::end(const directory::PutName& put, bool has_copies, const Do
   return true;
 }
 
+// No put has this version, so the leader grants nothing. It answers with the version of the object,
+// once no replace is open and no silent node may have a newer put.
+void ExclusivePuts::check_floor(const ObjectId& id, Version floor) {
+  constexpr Version kImpossible = VersionClock::kObservedMax * 2;
+  if (pending_.any_of([&](const Pending& each) { return each.floor != 0 && each.put.id == id; })) {
+    return;
+  }
+  pending_.add({.put = {.id = id, .is_replacing = true, .if_version = kImpossible},
+                .done = nullptr,
+                .floor = floor},
+               pending_.now_ns() + DirectoryQueries::kTimeoutNs, 0);
+}
+
 // decide() acts on the answer, because only it knows the time.
 bool ExclusivePuts::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
   const auto answer = ClaimMessage::decode(message);
@@ -125,6 +138,10 @@ void ExclusivePuts::ask(uint64_t cookie) {
 
 void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Pending pending = pending_.take(cookie);
+  if (pending.floor != 0) {
+    if (pending.answer.kind != ClaimMessage::Kind::kTaken) return;
+    return floors_.lower(pending.put.id, pending.floor, pending.answer.version.value_or(0));
+  }
   ClaimMessage done{
       .kind = ClaimMessage::Kind::kDone, .id = pending.put.id, .number = pending.done(result, why)};
   if (pending.is_second_step() && pending.answer.version) return;  // it has got no claim
@@ -134,7 +151,7 @@ void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const st
   }
   // A put that was deleted while it waited may have a successor, whose claim this must not end.
   const bool is_claimed_again = done.number == 0 && pending_.any_of([&](const Pending& other) {
-    return other.put.id == pending.put.id && !other.is_second_step();
+    return other.put.id == pending.put.id && !other.is_second_step() && other.floor == 0;
   });
   const bool may_hold_claim = pending.answer.kind != ClaimMessage::Kind::kTaken;
   if (may_hold_claim && !is_claimed_again) {

@@ -15,18 +15,23 @@
 #include "directory/client/directory_client.hh"
 #include "directory/wire/claim_message.hh"
 #include "node/base/cluster_client.hh"
+#include "store/version_floors.hh"
 
 namespace obj {
 
 // The directory's side is directory/server/claim_service.hh.
 //
-// Lifetime: `directory` must outlive it.  Threads: the reactor thread.
+// Lifetime: `directory` and `floors` must outlive it.  Threads: the reactor thread.
 class ExclusivePuts : private directory::TopicListener {
  public:
-  ExclusivePuts(directory::DirectoryClient& directory, TimerQueue& timers)
-      : directory_(directory), pending_(timers, std::bind_front(&ExclusivePuts::decide, this)) {
+  ExclusivePuts(directory::DirectoryClient& directory, VersionFloors& floors, TimerQueue& timers)
+      : directory_(directory),
+        floors_(floors),
+        pending_(timers, std::bind_front(&ExclusivePuts::decide, this)) {
     directory_.listen(directory::Topic::kClaims, *this);
+    floors_.set_on_refused(std::bind_front(&ExclusivePuts::check_floor, this));
   }
+  ~ExclusivePuts() override { floors_.set_on_refused(nullptr); }
 
   // See ClusterClient::claim().
   void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
@@ -45,6 +50,7 @@ class ExclusivePuts : private directory::TopicListener {
     PutClaim put;
     ClaimCallback done;
     directory::NodeId lost = directory::kNoNode;  // whose put it supersedes
+    Version floor = 0;                            // above 0: it only checks this floor
     uint64_t asked_ns = 0;                        // the last time
     std::optional<directory::Epoch> epoch{};      // of the leader that was asked
     uint64_t pause_ns = kRetryFirstNs;
@@ -52,11 +58,13 @@ class ExclusivePuts : private directory::TopicListener {
   };
 
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
+  void check_floor(const ObjectId& id, Version floor);
   void decide(uint64_t cookie, bool is_late);
   void ask(uint64_t cookie);
   void finish(uint64_t cookie, const Result<void>& result, const std::string& why);
 
   directory::DirectoryClient& directory_;
+  VersionFloors& floors_;
   OpenRequests<Pending> pending_;
   // The puts that are sealed and before their second step, each with its lost holder.
   std::map<directory::PutName, directory::NodeId> superseding_;

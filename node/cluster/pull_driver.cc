@@ -97,6 +97,7 @@ bool PullDriver::spares_only_copies(const ObjectId& id) const {
 
 void PullDriver::on_locations(const ObjectId& id, const directory::Located& located,
                               uint64_t now_ns) {
+  if (!refused_.empty()) retry_refused(id, located.shape.version);
   WantedObject* const object = manager_.find_to_locate(id, now_ns);
   if (object == nullptr) return;
   wake();
@@ -117,6 +118,13 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   if (const auto& absent = object->record.absent_holder) peers_.suspect(*absent, now_ns);
   claims_.on_located(id, record);
   manager_.on_located(*object, record, now_ns);
+}
+
+void PullDriver::retry_refused(const ObjectId& id, Version shown) {
+  const auto refused = refused_.find(id);
+  if (refused == refused_.end() || shown <= refused->second) return;
+  refused_.erase(refused);
+  manager().on_seal_failed(id);
 }
 
 void PullDriver::on_sealed(const Placement& placement) {
@@ -194,7 +202,7 @@ void PullDriver::work(bool is_due, uint64_t now_ns) {
 
 void PullDriver::park_stalled(uint64_t now_ns) {
   if (manager_.running_pulls() == 0 && refused_.empty()) return;
-  for (const ObjectId& id : std::exchange(refused_, {})) manager_.on_seal_failed(id);
+  for (const auto& [id, version] : std::exchange(refused_, {})) manager_.on_seal_failed(id);
   manager().park_stalled(admission_.waiting() > 0 || calls_.has_waiting_calls(), now_ns);
 }
 
@@ -352,9 +360,11 @@ void PullDriver::handle(const pull_action::Seal& action) {
     return manager_.on_seal_failed(action.id);
   }
   // A holder that has not heard of a scope's end still serves its copy. The next pull comes after
-  // a pause, in which that holder may go, or this node may hear of the scope's next life.
-  if (scopes_.covers(copy.spec, CopyArrival::kInMemory)) {
-    refused_.push_back(action.id);
+  // a pause, in which that holder may go, or this node may hear of the scope's next life. A floor
+  // may fall in it too.
+  if (scopes_.covers(copy.spec, CopyArrival::kInMemory) ||
+      store_.floors().refuses(action.id, copy.spec.version)) {
+    refused_[action.id] = copy.spec.version;
     return withdraw(copy, action.id);
   }
   const auto sealed = store_.seal(*copy.ref, kPullSession);

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -104,6 +105,7 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
   }
   [[gnu::noinline]] void work(bool is_due, uint64_t now_ns);
   void count_latency();
+  void retry_refused(const ObjectId& id, Version shown);
   void park_stalled(uint64_t now_ns);
   void tell_completions();
   void note_use(PullKey pull, const CompletedPart& part, ReadVia via);
@@ -161,9 +163,10 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
   uint32_t batch_uses_ = 0;
   uint64_t batch_begun_ns_ = 0;
 
-  std::vector<Copy> copies_;       // by slot_of_pull()
-  std::vector<PullKey> sparing_;   // their tickets wait, and may not drop only copies
-  std::vector<ObjectId> refused_;  // not pulled again before stalls_timer_ fires
+  std::vector<Copy> copies_;      // by slot_of_pull()
+  std::vector<PullKey> sparing_;  // their tickets wait, and may not drop only copies
+  // Not pulled again before stalls_timer_ fires, or the directory shows a newer put.
+  std::map<ObjectId, Version> refused_;
   std::set<ObjectId> displacing_;
   // Given up, but on their way to other nodes still.
   std::unordered_set<uint64_t> lingering_;  // pin words

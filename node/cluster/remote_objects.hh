@@ -177,7 +177,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   UseNotices uses_;
   RemoteRestores restores_;
   LocationReporter reporter_;
-  ExclusivePuts exclusive_puts_{directory_, parts_.timers};
+  ExclusivePuts exclusive_puts_{directory_, parts_.store.floors(), parts_.timers};
   ProgressResponder progress_{parts_.store, directory_};
   LossWatch losses_{directory_, parts_.timers, loss_events()};
   PullDriver driver_;

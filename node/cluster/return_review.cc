@@ -39,7 +39,10 @@ ReturnReview::ReturnReview(const ClusterParts& parts, Timer& timer, Confirm conf
   if (parts_.storage == nullptr) return;
   parts_.storage->set_screen([this](const SpillCopy& copy) {
     if (parts_.tombstones.covers(copy)) return Screening::kRemove;
-    if (may_release() && !is_doubted({copy.id, copy.version})) return Screening::kServe;
+    if (may_release() && !is_doubted({copy.id, copy.version}) &&
+        !parts_.store.floors().refuses(copy.id, copy.version)) {
+      return Screening::kServe;
+    }
     want_pass();
     return Screening::kWithhold;
   });
@@ -232,7 +235,7 @@ void ReturnReview::end_pass() {
                 {"mend", "set unconfirmed_objects to serve or drop, and reload objd"}});
   }
   const bool is_open = withheld() > 0 || doubted_up_to_ != 0 || !unconfirmed_.empty();
-  if (is_open) pass_ns_ = timer_.now_ns() + kRepeatAfterNs;
+  if (is_open) pass_ns_ = std::min(pass_ns_, timer_.now_ns() + kRepeatAfterNs);
 }
 
 // ---- one put ------------------------------------------------------------------------------------
@@ -253,9 +256,13 @@ void ReturnReview::judge(const PutName& put, bool is_answered, bool is_confirmed
 }
 
 // A pulled copy of the id gives way. A later put on this node replaces the withheld one. An earlier
-// put, or a create that may yet be aborted, leaves it withheld until the next pass.
+// put, a floor, or a create that may yet be aborted, leaves it withheld until the next pass.
 void ReturnReview::release(const PutName& put) {
   if (!is_withheld(put) || parts_.listeners.deletes.has_set_aside(put.id)) return;
+  if (parts_.store.floors().refuses(put.id, put.version)) {
+    pass_ns_ = std::min(pass_ns_, timer_.now_ns() + kFloorRepeatNs);
+    return;
+  }
   const auto sight = parts_.store.look_up(put.id);
   const SpilledObject* const record =
       parts_.storage != nullptr ? parts_.storage->find(put.id) : nullptr;

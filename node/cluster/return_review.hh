@@ -54,6 +54,7 @@ class ReturnReview {
 
   static constexpr size_t kRequestsMax = 8;
   static constexpr uint64_t kRepeatAfterNs = 10'000'000'000;
+  static constexpr uint64_t kFloorRepeatNs = 250'000'000;
 
   bool may_release() const { return has_heard_ || policy_ == UnconfirmedPolicy::kServe; }
   bool is_doubted(const PutName& put) const;

@@ -117,15 +117,24 @@ session::VersionedPresence LookupService::find_here(const ObjectId& id,
   if (sight && sight->sealed) {
     context_.store.refresh(sight->placement.ref);
     const Placement& here = sight->placement;
+    note_shown(id, here.version, here.attributes);
     return {{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version};
   }
   if (const SpillCopy* const copy = context_.find_cold(id)) {
+    note_shown(id, copy->version, copy->attributes);
     return {{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version};
   }
   if (elsewhere.presence.place != Place::kNowhere) return elsewhere;
   if (context_.is_withheld(id)) return {};
   if (!sight) return elsewhere;
   return {{sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kCreating}};
+}
+
+// This node may lose its copy before the next get.
+void LookupService::note_shown(const ObjectId& id, Version version,
+                               const AttributesRef& attributes) const {
+  if (attributes.is_replacing() && context_.locator != nullptr)
+    context_.store.floors().raise(id, version);
 }
 
 void LookupService::answer(const Batch& batch) {

@@ -57,6 +57,7 @@ class LookupService {
   void on_found(Batches::iterator batch, std::span<const session::VersionedPresence> found);
   session::VersionedPresence find_here(const ObjectId& id,
                                        session::VersionedPresence elsewhere) const;
+  void note_shown(const ObjectId& id, Version version, const AttributesRef& attributes) const;
   void answer(const Batch& batch);
   Batches::iterator discard(Batches::iterator batch);
 

@@ -76,6 +76,7 @@ void ObjectDeleter::end_replace(const directory::deletes::Verdict& verdict) {
     if (successor <= version) aside_.remove(id);
     return remove_up_to({.id = id, .version = version - 1}, true);
   }
+  context_.store.floors().undo(id, version);
   ColdStorage* const storage = context_.storage;
   const auto predecessor =
       storage != nullptr ? storage->take_predecessor(verdict.put) : std::nullopt;

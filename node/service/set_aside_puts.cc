@@ -33,6 +33,13 @@ void SetAsidePuts::restore(const ObjectId& id) {
   context_.admission.wake();
 }
 
+Version SetAsidePuts::own_version(const ObjectId& id) const {
+  if (const auto held = context_.store.withheld(id)) return held->version;
+  const SpilledObject* const record =
+      context_.storage != nullptr ? context_.storage->withheld().find(id) : nullptr;
+  return record != nullptr ? record->copy.version : UINT64_MAX;
+}
+
 // The successor stands if it has arrived.
 void SetAsidePuts::end_overdue(uint64_t now_ns) {
   std::vector<ObjectId> overdue;
@@ -47,7 +54,7 @@ void SetAsidePuts::end_overdue(uint64_t now_ns) {
     const auto sight = context_.store.look_up(id);
     if (context_.is_cold(id) || (sight && sight->sealed)) {
       remove(id);
-    } else if (!sight) {
+    } else if (!sight && !context_.store.floors().refuses(id, own_version(id))) {
       restore(id);
     }
   }

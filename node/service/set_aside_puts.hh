@@ -44,6 +44,8 @@ class SetAsidePuts {
     uint64_t until_ns;
   };
 
+  // Of the put that is set aside. UINT64_MAX: a delete has taken it.
+  [[nodiscard]] Version own_version(const ObjectId& id) const;
   void end_overdue(uint64_t now_ns);
 
   ServiceContext& context_;

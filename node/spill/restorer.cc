@@ -201,7 +201,9 @@ bool Restorer::has_moved(const Restore& restore) const {
 
 void Restorer::finish(Number number, const Result<void>& result) {
   const Restore restore = end(number);
-  if (!result || restore.is_removed) {
+  // The pull that wants another node's record asks for it again.
+  if (!result || restore.is_removed ||
+      (restore.is_foreign && store_.floors().refuses(restore.copy.id, restore.copy.version))) {
     (void)store_.abort(restore.ref, kSpillSession);
     return admission_.wake();
   }

@@ -53,14 +53,14 @@ session::VersionedPresence found_by(WholeNode& node, uint32_t tag) {
 
 // Returns the tag of the request whose answer ends the put.
 uint32_t start_put(WholeNode& node, uint32_t id, uint32_t number, const Attributes& attributes,
-                   PutTerms terms = {}) {
+                   PutTerms terms = {}, int32_t timeout_ms = kTimeoutMs) {
   const uint32_t tag =
       node.ask(op::Create{whole_id(id), sizeof number, 0, 0, AttributesRef(attributes)});
   if (node.answer(tag) == nullptr || node.answer(tag)->completion.outcome != Outcome::kOk)
     return tag;
   const session::Completion created = node.answer(tag)->completion;
   node.fill(created.offset, std::as_bytes(std::span(&number, 1)));
-  return node.ask(op::Seal{{created.slot, created.generation}, kTimeoutMs, terms});
+  return node.ask(op::Seal{{created.slot, created.generation}, timeout_ms, terms});
 }
 
 op::Get get_if_exists(uint32_t id, uint32_t pin_cell = 0) {
@@ -72,7 +72,7 @@ op::Get get_if_exists(uint32_t id, uint32_t pin_cell = 0) {
 
 class Site {
  public:
-  explicit Site(uint64_t seed = 1) : cluster(seed) {
+  explicit Site(uint64_t seed = 1, size_t directories = 1) : cluster(seed, directories) {
     log::open(log::Level::kError, "/dev/null");
     cluster.step_ns = 2'000'000;
     for (uint32_t number = 1; number <= kNodes; number++) {
@@ -505,6 +505,126 @@ TEST_F(Replace, a_put_that_cannot_become_visible_fails_and_stores_nothing) {
   EXPECT_EQ(put(1, 1, {}, {0, PutTerms::kVisible}), Outcome::kUnavailable);
   EXPECT_NE(why.find("other nodes cannot find it"), std::string::npos) << why;
   EXPECT_FALSE(node(1).holds(whole_id(1)));
+}
+
+// ---- a get after a lookup -----------------------------------------------------------------------
+
+// Node 2 has the old put. Node 3's replace stays open, because its disk does not answer.
+class AfterLookup : public ::testing::Test, public Site {
+ protected:
+  AfterLookup() : Site(1, 2) {}
+
+  void put_old() {
+    start_and_settle({1, 2, 3});
+    ASSERT_EQ(put(2, 1, replacing(1, true)), Outcome::kOk) << why;
+    old_ = version(1);
+  }
+  void begin_replace(uint8_t replicas = 1) {
+    node(3).disk_completions_max = 0;
+    tag_ = start_put(node(3), 1, 2, replacing(replicas, true), {}, -1);
+    cluster.run_ms(100);
+  }
+  void begin_behind_the_follower() {
+    cluster.network.set_partition(address_of(3) + "/directory", "directory:2", true);
+    begin_replace();
+  }
+  void expect_no_old_value_from_the_follower() {
+    cut_off(1, true);
+    cluster.run_ms(3000);
+    ASSERT_EQ(version(1), old_);
+    EXPECT_EQ(read(1), 0U);
+    cut_off(1, false);
+    cluster.run_ms(5000);
+    EXPECT_EQ(read(1), 2U) << why;
+  }
+  void cancel() {
+    node(3).ask(op::Cancel{tag_});
+    ASSERT_EQ(await(3, tag_), Outcome::kCancelled);
+  }
+
+  Version old_ = 0;
+  uint32_t tag_ = 0;
+};
+
+TEST_F(AfterLookup, a_directory_that_lags_does_not_bring_the_old_value) {
+  put_old();
+  begin_behind_the_follower();
+  ASSERT_GT(version(1), old_);
+  expect_no_old_value_from_the_follower();
+}
+
+TEST_F(AfterLookup, the_loss_of_the_own_copy_does_not_bring_the_old_value) {
+  put_old();
+  begin_behind_the_follower();
+  ASSERT_EQ(read(1), 2U);
+  ASSERT_GT(version(1), old_);
+  node(1).store.remove(whole_id(1));
+  expect_no_old_value_from_the_follower();
+}
+
+TEST_F(AfterLookup, shared_storage_does_not_bring_the_old_value) {
+  disks[2].mark = 4711;
+  options[1].disk = &disks[2];
+  put_old();
+  start_and_settle({2});
+  cluster.run_ms(1000);
+  node(2).freeze_reads(true);
+  begin_behind_the_follower();
+  ASSERT_GT(version(1), old_);
+  expect_no_old_value_from_the_follower();
+}
+
+TEST_F(AfterLookup, a_restarted_holder_withholds_the_old_value_until_the_replace_fails) {
+  put_old();
+  begin_replace();
+  cut_off(2, true);
+  start(2);
+  cluster.run_ms(3000);
+  ASSERT_GT(version(2), old_);
+  cut_off(2, false);
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_EQ(read(2), 2U) << why;
+  cancel();
+  cluster.run_ms(500);
+  EXPECT_EQ(read(2), 1U) << why;
+}
+
+TEST_F(AfterLookup, an_old_value_that_is_set_aside_waits_for_a_late_verdict) {
+  put_old();
+  node(3).freeze_reads(true);
+  begin_replace();
+  node(2).service.cluster_listeners().deletes.set_aside({whole_id(1), version(1)});
+  ASSERT_GT(version(2), old_);
+  cluster.run_ms(65'000);
+  EXPECT_EQ(read(2), 0U);
+}
+
+TEST_F(AfterLookup, the_old_value_returns_when_the_replace_has_failed) {
+  put_old();
+  begin_replace();
+  ASSERT_GT(version(1), old_);
+  cancel();
+  EXPECT_EQ(read(1), 1U) << why;
+  EXPECT_EQ(put(1, 3, replacing(), only_version(old_)), Outcome::kOk) << why;
+}
+
+TEST_F(AfterLookup, a_node_that_has_heard_of_the_failure_needs_no_leader) {
+  put_old();
+  begin_replace(4);
+  ASSERT_GT(version(1), old_);
+  cancel();
+  cluster.kill_directory();
+  cluster.run_ms(3000);
+  EXPECT_EQ(read(1), 1U) << why;
+}
+
+TEST_F(AfterLookup, the_old_value_returns_when_the_node_of_the_replace_is_lost) {
+  put_old();
+  begin_replace();
+  ASSERT_GT(version(1), old_);
+  cluster.kill_node(3);
+  cluster.run_ms(15'000);
+  EXPECT_EQ(read(1), 1U) << why;
 }
 
 // ---- counters under faults ----------------------------------------------------------------------

@@ -27,6 +27,7 @@ gtest_programs += {
     'system_memory',
     'control_groups',
     'table_view',
+    'version_floors',
     'withholding',
   ],
   'dependencies': [store_dep, log_dep],
