@@ -171,6 +171,8 @@ TEST_F(NeighbourMemoryTest, memory_that_is_reused_under_a_reader_is_never_believ
       std::memset(memory.data(), static_cast<int>(ref.generation & 0xff), kBytes);
       owner_.table().seal(ref.slot);
       for (int i = 0; i < 50'000; i++) asm volatile("");  // long enough to be read at times
+      // In an emulator, or on a shared core, a read takes longer than that.
+      if (ref.generation % 16 == 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
       owner_.evict(ref.slot);
     }
   }
@@ -197,7 +199,7 @@ TEST_F(NeighbourMemoryTest, memory_that_is_reused_under_a_reader_is_never_believ
     memory->copy(order, first, kBytes - first);
     const bool is_believed = memory->still(copy) != NeighbourMemory::Still::kGone;
     const auto value = static_cast<std::byte>(copy.generation & 0xff);
-    const bool is_whole = std::ranges::all_of(bytes, [&](std::byte b) { return b == value; });
+    const bool is_whole = bytes[0] == value && std::memcmp(&bytes[0], &bytes[1], kBytes - 1) == 0;
     is_believed ? believed++ : caught++;
     if (!is_believed && !is_whole) mixtures_caught++;
     ASSERT_TRUE(is_whole || !is_believed);
