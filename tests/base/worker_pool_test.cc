@@ -129,13 +129,24 @@ TEST(WorkerPool, runs_a_job_on_the_core_if_no_thread_can_be_started) {
   EXPECT_EQ(ran_on, std::this_thread::get_id());
 }
 
+// Not set_value_at_thread_exit(): it drops a reference in libstdc++, unseen by ThreadSanitizer.
+void fulfil_at_thread_exit(std::promise<void> promise) {
+  struct Fulfiller {
+    ~Fulfiller() { kept.set_value(); }
+    std::promise<void> kept;
+  };
+  thread_local Fulfiller fulfiller;
+  fulfiller.kept = std::move(promise);
+}
+
 TEST(WorkerPool, a_job_without_done_may_post_another_and_its_idle_thread_ends) {
   Loop loop(0);
   std::promise<void> thread_end;
+  const std::future<void> has_ended = thread_end.get_future();
   const auto queue = loop.pool->open(JobKind::kBlocking, 1);
-  queue->post([&] { queue->post([&] { thread_end.set_value_at_thread_exit(); }, nullptr); },
+  queue->post([&] { queue->post([&] { fulfil_at_thread_exit(std::move(thread_end)); }, nullptr); },
               nullptr);
-  EXPECT_EQ(thread_end.get_future().wait_for(std::chrono::seconds(20)), std::future_status::ready);
+  EXPECT_EQ(has_ended.wait_for(std::chrono::seconds(20)), std::future_status::ready);
 }
 
 TEST(WorkerPool, ends_while_a_job_hangs) {
@@ -152,7 +163,7 @@ TEST(WorkerPool, ends_while_a_job_hangs) {
          ended = std::move(ended)]() mutable {
           begun.set_value();
           answer.wait();
-          ended.set_value_at_thread_exit();
+          fulfil_at_thread_exit(std::move(ended));
         },
         [] { ADD_FAILURE() << "a closed queue reported a job"; });
     has_begun.wait();
