@@ -48,6 +48,8 @@ def main() -> None:
     if rank == 0:
         digest = hashlib.sha256(repr(model.weight.tolist()).encode()).hexdigest()[:16]
         print(f"began at step {first}; weights {digest}")
+    # PyTorch can deadlock if a DistributedDataParallel outlives its Gloo process group.
+    del parallel
     dist.destroy_process_group()
 
 

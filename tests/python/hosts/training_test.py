@@ -119,6 +119,29 @@ def test_the_example_resumes_after_the_loss_of_a_node():
     assert resumed == undisturbed.replace("step 0", "step 3") != undisturbed
 
 
+def test_the_example_ends_while_the_workers_of_gloo_lag(store):
+    # On one CPU, a worker of the lowest priority still has its last tensor when the example ends.
+    script = """if True:
+        import os, runpy, sys, torch.distributed as dist
+        os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
+
+        def with_idle_workers(backend, init=dist.init_process_group):
+            before = set(os.listdir("/proc/self/task"))
+            init(backend, store=dist.HashStore(), rank=0, world_size=1)
+            for thread in set(os.listdir("/proc/self/task")) - before:
+                os.sched_setscheduler(int(thread), os.SCHED_IDLE, os.sched_param(0))
+
+        dist.init_process_group = with_idle_workers
+        for steps in range(1, 11):
+            sys.argv[2:] = [f"--steps={steps}"]
+            runpy.run_path("training.py", run_name="__main__")
+    """
+    output = subprocess.check_output([sys.executable, "-c", script, store.socket], text=True,
+                                     cwd=SOURCE / "examples/python", timeout=120,
+                                     env={**os.environ, "GLOO_SOCKET_IFNAME": "lo"})
+    assert "began at step 9" in output
+
+
 class Counted(list):
     reads = 0
     fails_at = None
