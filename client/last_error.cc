@@ -11,12 +11,16 @@ namespace {
 // On the heap: thread-local storage of a library that may be loaded by dlopen() is scarce.
 constinit thread_local char* sentence = nullptr;
 constinit thread_local bool thread_is_ending = false;
+constinit thread_local bool is_unknown_outcome = false;
+constinit thread_local bool* unknown_entries = nullptr;  // owned
+constinit thread_local size_t entry_count = 0;
 
 struct FreeAtThreadExit {
   ~FreeAtThreadExit() {
     thread_is_ending = true;  // a later destructor of this thread may still fail
     std::free(sentence);
     sentence = nullptr;
+    set_outcome_unknown(false);
   }
   void arm() {}
 };
@@ -33,6 +37,7 @@ char* own_sentence() {
 }  // namespace
 
 Status fail(Status status, const char* format, ...) {
+  set_outcome_unknown(false);
   char* const text = own_sentence();
   if (text == nullptr) return status;
   va_list arguments;
@@ -55,5 +60,19 @@ Status report_unsupported(const char* what) {
 }
 
 const char* last_error() { return sentence != nullptr ? sentence : "no error"; }
+
+// fail() has armed the destructor that frees the entries.
+void set_outcome_unknown(bool is_unknown, std::unique_ptr<bool[]> entries, size_t count) {
+  delete[] unknown_entries;
+  is_unknown_outcome = is_unknown;
+  unknown_entries = thread_is_ending ? nullptr : entries.release();
+  entry_count = unknown_entries != nullptr ? count : 0;
+}
+
+bool is_outcome_unknown() { return is_unknown_outcome; }
+
+bool is_outcome_unknown(size_t entry) {
+  return entry < entry_count ? unknown_entries[entry] : is_unknown_outcome;
+}
 
 }  // namespace obj::client

@@ -19,6 +19,7 @@
 #include "store/reaper.hh"
 #include "store/reserve_residents.hh"
 #include "store/room_maker.hh"
+#include "store/shared/pin_cell.hh"
 #include "store/spill_choice.hh"
 #include "store/succession.hh"
 
@@ -532,6 +533,11 @@ std::optional<Sight> ObjectStore::look_at_slot(uint32_t slot) const {
 }
 
 uint32_t ObjectStore::slots_used() const { return parts_->inventory.table().first_unused(); }
+
+Version ObjectStore::version_of_pin(uint64_t word) const {
+  const uint32_t slot = pin_slot(word);
+  return parts_->inventory.is_pin_of(word, slot) ? parts_->inventory.placement(slot).version : 0;
+}
 
 const NameIndex& ObjectStore::names() const { return parts_->inventory.names().index(); }
 

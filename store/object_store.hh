@@ -300,6 +300,9 @@ class ObjectStore {
   // The same by slot. No object is in a slot from slots_used() on.
   std::optional<Sight> look_at_slot(uint32_t slot) const;
   uint32_t slots_used() const;
+  // The version of the object that a pin cell with this word holds, also if it has left the index.
+  // 0: there is none.
+  Version version_of_pin(uint64_t word) const;
   // The names of the objects in all slots, also of deleted and withheld ones. Pulled and restored
   // copies may be missing until complete_names() returns true. One call adds a few thousand.
   const NameIndex& names() const;

@@ -36,6 +36,9 @@ Status report_not_found(const Order& order, const char* id, const char* detail) 
   if (order.kind == Order::Kind::kSeal || order.kind == Order::Kind::kAbort) {
     return fail(OBJ_ENOTFOUND, "the object under construction was deleted meanwhile");
   }
+  if (order.kind == Order::Kind::kViewVersion) {
+    return fail(OBJ_ENOTFOUND, "the view was released, and its object is gone");
+  }
   if (order.kind == Order::Kind::kGet || order.kind == Order::Kind::kWait) {
     return fail(OBJ_ENOTFOUND, "object %s was not found in the time given", id);
   }
@@ -92,22 +95,15 @@ bool is_explained_by_detail(const Order& order, Status status) {
           (order.kind == Order::Kind::kSeal && status == OBJ_ENOMEM));
 }
 
-}  // namespace
-
-Status status_of(const Operation& operation) {
-  OBJ_CHECK(operation.state() == Operation::State::kDone);
-  if (operation.is_disconnected()) return OBJ_EDISCONNECTED;
-  return operation.has_failed_copy() ? OBJ_ESYSTEM : status_of(operation.outcome());
-}
-
-Status report(const Operation& operation) {
-  const Status status = status_of(operation);
-  if (status == OBJ_OK) return status;
+Status explain(const Operation& operation, Status status) {
   const Order& order = operation.order();
   const HexText hex = hex_text(order.id);
   const char* const id = hex.data();
   const char* const detail = operation.detail.get();
-  if (status == OBJ_EREFUSED) return report_unsupported("this request");
+  if (status == OBJ_EREFUSED) {
+    return report_unsupported(order.kind == Order::Kind::kViewVersion ? "a get with a version"
+                                                                      : "this request");
+  }
   if (order.kind == Order::Kind::kDrain && status != OBJ_EDISCONNECTED && status != OBJ_EREADONLY) {
     return fail(status, "%s", detail != nullptr ? detail : "the drain has not completed");
   }
@@ -151,7 +147,10 @@ Status report(const Operation& operation) {
   }
 }
 
-Status report_silence(const Order& order) {
+Status explain_silence(const Order& order) {
+  if (order.kind == Order::Kind::kViewVersion) {
+    return fail(OBJ_ETIMEOUT, "objd does not answer (stopped or overloaded?)");
+  }
   if (order.kind == Order::Kind::kDrain || order.kind == Order::Kind::kForget) {
     return fail(OBJ_EUNAVAILABLE, "objd does not answer (stopped or overloaded?)");
   }
@@ -161,6 +160,27 @@ Status report_silence(const Order& order) {
       "objd does not answer (stopped or overloaded?); what was asked of %s%s may still happen",
       has_id ? "object " : "the object under construction",
       has_id ? hex_text(order.id).data() : "");
+}
+
+}  // namespace
+
+Status status_of(const Operation& operation) {
+  OBJ_CHECK(operation.state() == Operation::State::kDone);
+  if (operation.is_disconnected()) return OBJ_EDISCONNECTED;
+  return operation.has_failed_copy() ? OBJ_ESYSTEM : status_of(operation.outcome());
+}
+
+Status report(const Operation& operation) {
+  if (status_of(operation) == OBJ_OK) return OBJ_OK;
+  const Status status = explain(operation, status_of(operation));
+  set_outcome_unknown(operation.is_outcome_unknown());
+  return status;
+}
+
+Status report_silence(const Order& order) {
+  const Status status = explain_silence(order);
+  set_outcome_unknown(order.is_change());
+  return status;
 }
 
 }  // namespace obj::client

@@ -14,7 +14,7 @@ namespace obj::client {
 // REQUIRES: Done.
 Status status_of(const Operation& operation);
 
-// The same, and records the sentence for obj_last_error() if it failed.
+// The same, and records the sentence and the outcome if it failed.
 [[nodiscard]] Status report(const Operation& operation);
 
 // For a call that gave up on a daemon that does not answer.

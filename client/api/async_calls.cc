@@ -37,6 +37,8 @@ Status collect(Client& client, obj_request& operation, bool is_reported = true) 
     client.reader().put_back(order.pin_cell);
   } else if (order.kind == Order::Kind::kCreate && operation.succeeded()) {
     status = fill_buffer(client, operation, *static_cast<obj_buffer*>(order.out));
+  } else if (order.kind == Order::Kind::kViewVersion && operation.succeeded()) {
+    *static_cast<uint64_t*>(order.out) = operation.answer().generation;
   }
   client.progress().recycle(operation);
   return status;
@@ -140,6 +142,12 @@ OrStatus<obj_request*> start_wait(Client& client, const ObjectId& id, int32_t ti
   return start(client, order);
 }
 
+OrStatus<obj_request*> start_view_version(Client& client, const obj_view& view, uint64_t& version) {
+  auto order = view_version_order(client, view);
+  if (order) order->out = &version;
+  return start(client, order);
+}
+
 Status run_batch(Client& client, std::unique_ptr<Batch> batch,
                  const std::function<bool()>& is_cancelled) {
   constexpr uint64_t kCancelCheckNs = 50'000'000;
@@ -208,6 +216,7 @@ Status wait_all(Client& client, std::span<obj_request*> requests, int32_t timeou
   // Without `statuses` a failure that is collected beside pending ones would be told to nobody.
   const bool keeps_failures = statuses == nullptr && pending > 0;
   Status first_failure = OBJ_OK;
+  bool is_any_unknown = false;
   for (size_t i = 0; i < requests.size(); i++) {
     if (requests[i] == nullptr || !are_done[i]) continue;
     obj_request& operation = *requests[i];
@@ -216,14 +225,21 @@ Status wait_all(Client& client, std::span<obj_request*> requests, int32_t timeou
       return stale_request();
     }
     if (keeps_failures && may_fail(client, operation)) continue;
+    const bool is_batch = operation.own_batch != nullptr;
+    is_any_unknown |= operation.is_outcome_unknown();
     const Status status = collect(client, operation, first_failure == OBJ_OK);
+    if (status != OBJ_OK) is_any_unknown |= is_batch && is_outcome_unknown();
+    // The entries of one batch say nothing about those of another.
+    if (status != OBJ_OK && first_failure != OBJ_OK) set_outcome_unknown(is_any_unknown);
     if (first_failure == OBJ_OK) first_failure = status;
     if (statuses != nullptr) statuses[i] = status;
     requests[i] = nullptr;
   }
   if (pending == 0) return first_failure;
-  return fail(OBJ_ETIMEOUT, "obj_wait_all: %zu of %zu requests are not complete",
-              static_cast<size_t>(pending), requests.size());
+  (void)fail(OBJ_ETIMEOUT, "obj_wait_all: %zu of %zu requests are not complete",
+             static_cast<size_t>(pending), requests.size());
+  set_outcome_unknown(is_any_unknown);
+  return OBJ_ETIMEOUT;
 }
 
 Status wait_any(Client& client, std::span<obj_request*> requests, int32_t timeout_ms, size_t& index,

@@ -27,6 +27,7 @@ OrStatus<obj_request*> start_get(Client& client, const ObjectId& id, int32_t tim
 OrStatus<obj_request*> start_remove(Client& client, const ObjectId& id);
 OrStatus<obj_request*> start_spill(Client& client, const ObjectId& id);
 OrStatus<obj_request*> start_restore(Client& client, const ObjectId& id, int32_t timeout_ms);
+OrStatus<obj_request*> start_view_version(Client& client, const obj_view& view, uint64_t& version);
 OrStatus<obj_request*> start_wait(Client& client, const ObjectId& id, int32_t timeout_ms);
 
 // Runs a batch to its end. `is_cancelled`, if there is one, is asked every 50 ms.

@@ -4,11 +4,17 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <functional>
 #include <utility>
 
 #include "client/api/answers.hh"
 
 namespace obj::client {
+namespace {
+
+bool is_failed_entry(int status) { return status != OBJ_OK; }
+
+}  // namespace
 
 const char* text_of_stop(Status status) {
   switch (status) {
@@ -25,7 +31,8 @@ const char* text_of_stop(Status status) {
   }
 }
 
-BatchResults::BatchResults(std::span<int> statuses) : statuses_(statuses) {
+BatchResults::BatchResults(std::span<int> statuses)
+    : statuses_(statuses), unknown_(std::make_unique<bool[]>(statuses.size())) {
   std::ranges::fill(statuses_, kOpen);
 }
 
@@ -38,34 +45,43 @@ void BatchResults::refuse(size_t entry, Status status) {
 
 void BatchResults::record(size_t entry, Operation& operation) {
   statuses_[entry] = status_of(operation);
+  unknown_[entry] = operation.is_outcome_unknown();
   if (statuses_[entry] == OBJ_OK || entry > failed_entry_) return;
   failed_entry_ = entry;
   failed_ = std::move(operation);
 }
 
+void BatchResults::copy(size_t entry, size_t other) {
+  statuses_[entry] = statuses_[other];
+  unknown_[entry] = unknown_[other];
+}
+
 void BatchResults::close(Status cause) { std::ranges::replace(statuses_, kOpen, int{cause}); }
 
-void BatchResults::explain(size_t entry) const {
+void BatchResults::explain(size_t entry, const char* done) const {
   if (entry == failed_entry_) {
     (void)client::report(failed_);
   } else {
     (void)fail(status(entry), "%s",
                entry == refused_entry_ ? refusal_.data() : text_of_stop(status(entry)));
   }
-}
-
-Status BatchResults::report(const char* done) const {
-  const auto is_failure = [](int status) { return status != OBJ_OK; };
-  const auto first =
-      static_cast<size_t>(std::ranges::find_if(statuses_, is_failure) - statuses_.begin());
-  if (first == statuses_.size()) return OBJ_OK;
-  explain(first);
-  if (statuses_.size() == 1) return status(first);
+  if (statuses_.size() == 1) return;
   std::array<char, kSentenceBytes> cause{};
   std::strncpy(cause.data(), last_error(), cause.size() - 1);
-  return fail(status(first), "%zu of %zu objects could not be %s; the first is entry %zu: %s",
-              static_cast<size_t>(std::ranges::count_if(statuses_, is_failure)), statuses_.size(),
-              done, first, cause.data());
+  (void)fail(status(entry), "%zu of %zu objects could not be %s; the first is entry %zu: %s",
+             static_cast<size_t>(std::ranges::count_if(statuses_, is_failed_entry)),
+             statuses_.size(), done, entry, cause.data());
+}
+
+Status BatchResults::report(const char* done) {
+  const auto first =
+      static_cast<size_t>(std::ranges::find_if(statuses_, is_failed_entry) - statuses_.begin());
+  if (first == statuses_.size()) return OBJ_OK;
+  explain(first, done);
+  const bool is_unknown =
+      std::ranges::any_of(std::span(unknown_.get(), statuses_.size()), std::identity{});
+  set_outcome_unknown(is_unknown, std::move(unknown_), statuses_.size());
+  return status(first);
 }
 
 }  // namespace obj::client

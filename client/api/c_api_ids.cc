@@ -40,6 +40,12 @@ const char* obj_status_name(int status) {
 
 const char* obj_last_error() { return obj::client::last_error(); }
 
+int obj_outcome_unknown() { return obj::client::is_outcome_unknown() ? 1 : 0; }
+
+int obj_entry_outcome_unknown(size_t entry) {
+  return obj::client::is_outcome_unknown(entry) ? 1 : 0;
+}
+
 const char* obj_version() { return OBJ_VERSION; }
 
 void obj_id_random(obj_id* id) { *id = std::bit_cast<obj_id>(obj::random_object_id()); }

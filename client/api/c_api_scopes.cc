@@ -52,14 +52,18 @@ Status run_scope_order(Client& client, const Order& order) {
   const auto finished = run_to_end(client, order);
   if (!finished) {
     if (finished.error() != OBJ_ETIMEOUT) return finished.error();
-    return fail(OBJ_ETIMEOUT,
-                "objd does not answer (stopped or overloaded?); the change of the scope may still "
-                "happen");
+    (void)fail(OBJ_ETIMEOUT,
+               "objd does not answer (stopped or overloaded?); the change of the scope may still "
+               "happen");
+    set_outcome_unknown(order.is_change());
+    return OBJ_ETIMEOUT;
   }
   const Operation& operation = **finished;
   const Status status = status_of(operation);
   if (status == OBJ_OK || operation.detail == nullptr) return report(operation);
-  return fail(status, "%s", operation.detail.get());
+  (void)fail(status, "%s", operation.detail.get());
+  set_outcome_unknown(operation.is_outcome_unknown());
+  return status;
 }
 
 Status open_scope(Client& client, const char* name, const obj_scope_options* options) {

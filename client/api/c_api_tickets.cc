@@ -126,6 +126,33 @@ int obj_get_with_async(obj_client* client, const obj_id* id, int32_t timeout_ms,
   return start_one(client, {id_of(*id)}, timeout_ms, flags, *view, request);
 }
 
+int obj_get_versioned(obj_client* client, const obj_id* id, int32_t timeout_ms, uint32_t flags,
+                      obj_view* view, uint64_t* version) {
+  if (any_null(client, id, view, version)) return null_argument("obj_get_versioned");
+  obj_view got{};
+  if (const int status = get_one(client, {id_of(*id)}, timeout_ms, flags, got)) return status;
+  const int status = with_dead_or_alive(session_of(client, got), [&](Client& session) {
+    return view_version(session, got, *version);
+  });
+  if (status == OBJ_OK) {
+    *view = got;
+  } else {
+    (void)obj_release(client, &got);
+  }
+  return status;
+}
+
+int obj_view_version_async(obj_client* client, const obj_view* view, uint64_t* version,
+                           obj_request** request) {
+  if (any_null(client, view, version, request)) return null_argument("obj_view_version_async");
+  return with_dead_or_alive(session_of(client, *view), [&](Client& session) -> int {
+    const OrStatus<obj_request*> started = start_view_version(session, *view, *version);
+    if (!started) return started.error();
+    *request = *started;
+    return OBJ_OK;
+  });
+}
+
 int obj_ticket_make(obj_client* client, const obj_id* id, obj_ticket* ticket) {
   if (any_null(client, id, ticket)) return null_argument("obj_ticket_make");
   return with(client, [&](Client& session) -> int {

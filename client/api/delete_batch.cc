@@ -8,6 +8,7 @@ namespace obj::client {
 std::optional<size_t> DeleteBatch::next(const Room&, Order& order) {
   order.kind = Order::Kind::kDelete;
   order.id = std::bit_cast<ObjectId>(ids_[started_]);
+  results_.note_sent(started_);
   return started_++;
 }
 

@@ -5,6 +5,7 @@
 #include "client/api/answers.hh"
 #include "client/api/blocking_run.hh"
 #include "client/api/fallback_calls.hh"
+#include "client/session/hello.hh"
 
 namespace obj::client {
 
@@ -72,6 +73,27 @@ Status contains(Client& client, const ObjectId& id, int& present) {
   const bool is_absent = status == OBJ_ENOTFOUND || status == OBJ_ETIMEOUT;
   if (status != OBJ_OK && !is_absent) return report(**finished);
   present = is_absent ? 0 : 1;
+  return OBJ_OK;
+}
+
+OrStatus<Order> view_version_order(const Client& client, const obj_view& view) {
+  if (view.data == nullptr || view.private_[1] >> 32 != client.serial()) {
+    return std::unexpected(
+        fail(OBJ_EINVAL, "the view is not held by this client, or not any more"));
+  }
+  const Status known = client.require(session::kFeatureUnsupported, "a get with a version");
+  if (known != OBJ_OK) return std::unexpected(known);
+  Order order{Order::Kind::kViewVersion};
+  order.pin = view.private_[0];
+  return order;
+}
+
+Status view_version(Client& client, const obj_view& view, uint64_t& version) {
+  const auto order = view_version_order(client, view);
+  if (!order) return order.error();
+  const auto finished = run(client, *order);
+  if (!finished) return finished.error();
+  version = (*finished)->answer().generation;
   return OBJ_OK;
 }
 

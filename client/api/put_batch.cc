@@ -138,6 +138,7 @@ std::optional<size_t> PutBatch::next(const Room& room, Order& order) {
   unsealed_bytes_ += unsealed_bytes_of(order);
   started_bytes_ += unsealed_bytes_of(order);
   started_++;
+  results_.note_sent(put.entry);
   keep_head();
   return put.entry;
 }
@@ -171,7 +172,7 @@ Status PutBatch::finish() {
   if (started_ > 1) refresh(started_);
   results_.close(stop_cause());
   for (const auto& [entry, first] : duplicates_) {
-    if (results_.status(first) != OBJ_OK) results_.set(entry, results_.status(first));
+    if (results_.status(first) != OBJ_OK) results_.copy(entry, first);
   }
   return results_.report("put");
 }

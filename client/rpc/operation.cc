@@ -45,6 +45,7 @@ RequestOp first_request_of(Order::Kind kind, bool is_staged) {
     case Order::Kind::kCallAdd: return RequestOp::kCallAdd;
     case Order::Kind::kCallWait: return RequestOp::kCallWait;
     case Order::Kind::kCallEnd: return RequestOp::kCallEnd;
+    case Order::Kind::kViewVersion: return RequestOp::kViewVersion;
   }
   check_failed(__FILE__, __LINE__, "order kind");
 }
@@ -79,6 +80,13 @@ bool is_state(uint16_t value) {
 }
 
 }  // namespace
+
+bool Order::is_change() const {
+  using enum Kind;
+  if (kind == kDrain) return drain != session::DrainAction::kWait;
+  return kind == kPut || kind == kSeal || kind == kDelete || kind == kPin || kind == kUnpin ||
+         kind == kSpill || kind == kOpenScope || kind == kEndScope || kind == kForget;
+}
 
 bool Order::fits_staging() const {
   const auto size_bytes = extent_bytes(data_bytes, metadata_bytes);
@@ -177,6 +185,7 @@ Request Operation::request(uint64_t now_ns) const {
       request.ranges = {remaining_ms(order_.deadline_ns, now_ns), order_.lane, order_.count,
                         order_.batch};
       break;
+    case RequestOp::kViewVersion: request.view.pin = order_.pin; break;
     case RequestOp::kForget:
     case RequestOp::kPush: request.push.node = order_.node; break;
     case RequestOp::kOpenScope:
@@ -250,6 +259,7 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
     case RequestOp::kCallWait:
     case RequestOp::kCallEnd:
     case RequestOp::kLookup:
+    case RequestOp::kViewVersion:
     case RequestOp::kRestore: return finish(completion);
     case RequestOp::kCancel: break;
   }
@@ -291,6 +301,17 @@ uint32_t Operation::give_up_staging_block() { return std::exchange(staging_block
 void Operation::disconnect() {
   is_disconnected_ = true;
   state_ = State::kDone;
+}
+
+bool Operation::is_outcome_unknown() const {
+  // A put has changed nothing until its seal is sent.
+  if (!order_.is_change() || posted_ == RequestOp::kCreate || posted_ == RequestOp::kAbort) {
+    return false;
+  }
+  if (is_disconnected_) return true;
+  if (answer_.effect != session::Effect::kUntold) return answer_.effect != session::Effect::kNone;
+  return answer_.outcome == Outcome::kUnavailable || answer_.outcome == Outcome::kTimeout ||
+         answer_.outcome == Outcome::kCancelled;
 }
 
 bool Operation::cancel() {

@@ -63,8 +63,11 @@ struct Order {
     kCallAdd,
     kCallWait,
     kCallEnd,
+    kViewVersion,
   };
 
+  // Whether what it asks for outlasts the call, so that a lost answer leaves the outcome unknown.
+  bool is_change() const;
   // Whether it is a put that can travel in a staging block.
   bool fits_staging() const;
   // Lays a put's bytes into `staging`, unless that is null, and its options into `options_block`.
@@ -88,6 +91,7 @@ struct Order {
   int32_t timeout_ms = 0;     // kCreate: for its seal
   uint32_t slot = 0;          // kSeal, kAbort
   uint64_t generation = 0;
+  uint64_t pin = 0;               // kViewVersion; `out` takes a uint64_t
   uint64_t turn_ns = kForeverNs;  // kWait: ends so long after it was asked, if deadline_ns is later
   uint32_t pin_cell = 0;          // kGet: held by the operation
   bool more = false;              // kGet, kPrefetch: the call goes on after it
@@ -163,6 +167,8 @@ class Operation {
   bool has_failed_copy() const { return has_failed_copy_; }
   session::Outcome outcome() const { return answer_.outcome; }
   bool succeeded() const { return !is_disconnected_ && answer_.outcome == session::Outcome::kOk; }
+  // It has failed, but may have taken effect or may yet.
+  bool is_outcome_unknown() const;
   const session::Completion& answer() const { return answer_; }
 
   State state() const { return state_; }

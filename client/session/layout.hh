@@ -57,9 +57,10 @@ enum class RequestOp : uint16_t {
   kCloseScope = 25,
   kEndScope = 26,  // answered when all connected nodes have freed its objects
   kDrain = 30,
-  kForget = 31,      // answered when the leader has removed that member
-  kReadRanges = 32,  // answered when each range in the lane has a result, or at the timeout
-  kLookup = 34,      // the ids are in the tag's options block, and a Presence replaces each
+  kForget = 31,       // answered when the leader has removed that member
+  kReadRanges = 32,   // answered when each range in the lane has a result, or at the timeout
+  kLookup = 34,       // the ids are in the tag's options block, and a Presence replaces each
+  kViewVersion = 35,  // answered at once, also if the object was replaced or deleted
 };
 
 enum class DrainAction : uint32_t {
@@ -178,6 +179,9 @@ struct Request {
     uint32_t count;      // 32: of the lane's requests
     uint32_t batch;      // 36: as that of Lookup
   };
+  struct View {
+    uint64_t pin;  // 24: the word in the view's pin cell
+  };
   struct Cancel {
     uint32_t target_tag;  // 24
   };
@@ -197,6 +201,7 @@ struct Request {
     Scope scope;
     Drain drain;
     Lookup lookup;
+    View view;
     Pin pin;  // kPin, kUnpin
     uint8_t bytes[40];
   };
@@ -229,12 +234,19 @@ inline constexpr uint16_t kStateSpilled = 4;
 inline constexpr uint16_t kFullTable = 1;
 inline constexpr uint16_t kFullMemoryLimit = 2;
 
+// What a request that failed has changed.
+enum class Effect : uint32_t {
+  kUntold = 0,  // objd does not say, as in release 0.2
+  kNone = 1,
+  kUnknown = 2,  // it may have taken effect, or may yet
+};
+
 // Daemon to client, 64 bytes. Fields that an answer does not use are zero.
 struct Completion {
   uint32_t tag;             // 0
   Outcome outcome;          // 4
   uint16_t state;           // 6: kStat: SlotState, or kStateSpilled; kOutOfMemory: see above
-  uint64_t generation;      // 8
+  uint64_t generation;      // 8: kViewVersion: the version
   uint64_t offset;          // 16: of the data in the arena; kOutOfMemory: the largest gap
   uint64_t data_bytes;      // 24: kOutOfMemory: the free and evictable bytes
   uint32_t metadata_bytes;  // 32
@@ -243,7 +255,8 @@ struct Completion {
   uint32_t owner_pins;      // 44: kStat
   uint32_t views;           // 48: kStat: pin cells that name it, in all sessions
   int32_t creator_pid;      // 52: kStat
-  uint64_t reserved;        // 56
+  Effect effect;            // 56: of a failure
+  uint32_t reserved;        // 60
 };
 static_assert(sizeof(Completion) == 64 && std::is_trivially_copyable_v<Completion>);
 

@@ -62,12 +62,24 @@ and _obj/obj.F90_ is a module for Fortran. In CMake, *find_package(obj)* defines
 ```
 const char *obj_status_name(int status);
 const char *obj_last_error(void);
+int obj_outcome_unknown(void);
+int obj_entry_outcome_unknown(size_t entry);
 const char *obj_version(void);
 ```
 
 *obj_status_name*() returns the name of a status, such as "OBJ_ENOTFOUND". *obj_last_error*() returns the error
 message of this thread's last failed call; it is valid until the thread's next call into the library.
 *obj_version*() returns the library's version.
+
+A call that changes something has three outcomes: it took effect, it changed nothing, or its outcome is unknown. The status
+does not separate the last two. *obj_outcome_unknown*() returns 1 if this thread's last failed call may have taken effect or
+may yet, and 0 if it changed nothing. An outcome is unknown if objd ends or stays silent after it was asked, or if it could not
+learn the result from the other nodes. With an objd older than release 0.3, each OBJ_EUNAVAILABLE, OBJ_ETIMEOUT and
+OBJ_ECANCELLED of a put's seal or of another change counts as unknown.
+
+For a request, ask after the call that collects it. After a batch or *obj_wait_all*(), the result is 1 if any entry or request
+is unknown. *obj_entry_outcome_unknown*() answers for one failed entry of *obj_put_many*() or *obj_delete_many*(). To tell
+several requests apart, collect them with *obj_test*(), *obj_wait_any*() or *obj_collect*().
 
 # IDS
 
@@ -180,7 +192,7 @@ the wait for other nodes; *obj_seal*() of the buffer may wait as long again. The
 	OBJ_PUT_VISIBLE, the put returns when a lookup on any node finds it, as replacing, exclusive and replicated puts do.
 
 *if_version*
-	With the flag OBJ_PUT_IF_VERSION, the put replaces only this version (see *obj_lookup_versions*()), and 0 asks that
+	With the flag OBJ_PUT_IF_VERSION, the put replaces only this version (see *obj_get_versioned*()), and 0 asks that
 	there is no object. Otherwise the put or its seal fails with OBJ_EEXISTS.
 
 *replicas*
@@ -386,6 +398,12 @@ int obj_get_many_with(struct obj_client *client, const struct obj_id *ids,
 int obj_get_with_async(struct obj_client *client, const struct obj_id *id,
                        int32_t timeout_ms, uint32_t flags,
                        struct obj_view *view, struct obj_request **request);
+int obj_get_versioned(struct obj_client *client, const struct obj_id *id,
+                      int32_t timeout_ms, uint32_t flags,
+                      struct obj_view *view, uint64_t *version);
+int obj_view_version_async(struct obj_client *client,
+                           const struct obj_view *view, uint64_t *version,
+                           struct obj_request **request);
 ```
 
 *obj_lookup*() says whether objects exist anywhere in the cluster, and how large they are. It moves and pins nothing, and
@@ -395,6 +413,11 @@ or a few if their names have more than about 400 bytes.
 
 *obj_lookup_versions*() also writes each object's version, or 0 unless it exists. A version names one put, is the same on all
 nodes, and is only good for comparing for equality. This call asks objd also for the objects in local memory.
+
+*obj_get_versioned*() is *obj_get_with*(), and also writes the version of exactly the bytes in _view_, even if the object is
+replaced meanwhile. Pass it as _if_version_ of a put to compare and set. *obj_view_version_async*() asks for the version of a
+view from any get; hold the view until the request is complete. Both take one round trip to objd, and return OBJ_EREFUSED if
+objd is older than release 0.3.
 
 Each entry of _found_ has the sizes, the _place_ of the nearest copy, and a _status_:
 

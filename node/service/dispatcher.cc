@@ -40,6 +40,15 @@ bool names_scope(const Operation& operation) {
          has_scope(std::get_if<op::PutInline>(&operation));
 }
 
+void tell_version(const ServiceContext& context, RequestId request, const op::ViewVersion& view) {
+  const Version version = context.store.version_of_pin(view.pin);
+  if (version == 0) return context.answer(request, Outcome::kNotFound);
+  session::Completion completion{};
+  completion.tag = request.tag;
+  completion.generation = version;
+  context.answers.complete(request.session, completion, {});
+}
+
 }  // namespace
 
 Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& readers, Answers& answers,
@@ -92,6 +101,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Prefetch& args) { prefetcher_.prefetch(request, args); },
       [&](const op::Delete& args) { deleter_.delete_everywhere(request, args.id, caller.access); },
       [&](const op::Stat& args) { stats_.push_back({request, args.id}); },
+      [&](const op::ViewVersion& args) { tell_version(context_, request, args); },
       [&](const op::Lookup& args) { lookups_.look_up(request, args); },
       [&](const op::Cancel& args) { cancel(request.session, args); },
       [&](const op::Unpin& args) { unpin(request, args, caller.access); },

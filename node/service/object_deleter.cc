@@ -119,7 +119,7 @@ void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id, con
   own.deleter = access;
   if (!context_.cluster->remove(id, tombstone.version, own, context_.now_ns,
                                 answer_of_leader(request, id, access))) {
-    context_.answer(request, session::Outcome::kLimit);
+    context_.answer_unknown(request, session::Outcome::kLimit, {});  // it is gone on this node
   }
 }
 

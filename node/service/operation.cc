@@ -164,6 +164,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
       return op::Unpin{id, std::move(owner)};
     }
     case RequestOp::kStat: return op::Stat{id};
+    case RequestOp::kViewVersion: return op::ViewVersion{request.view.pin};
     case RequestOp::kLookup: return decode_lookup(request, options);
     case RequestOp::kCancel:
       if (request.cancel.target_tag >= layout.requests_max) return invalid("target_tag");

@@ -90,6 +90,9 @@ struct Unpin {
 struct Stat {
   ObjectId id;
 };
+struct ViewVersion {
+  uint64_t pin;  // any word: see store/shared/pin_cell.hh
+};
 struct Lookup {
   std::vector<ObjectId> ids;  // 1..kLookupIdsMax
   int32_t timeout_ms;
@@ -146,11 +149,12 @@ struct Unsupported {};
 
 }  // namespace op
 
-using Operation = std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait,
-                               op::Delete, op::Pin, op::Unpin, op::Stat, op::Lookup, op::Cancel,
-                               op::Prefetch, op::Push, op::Drain, op::Forget, op::ReadRanges,
-                               op::Spill, op::Restore, op::CallAdd, op::CallWait, op::CallEnd,
-                               op::OpenScope, op::CloseScope, op::EndScope, op::Unsupported>;
+using Operation =
+    std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait, op::Delete,
+                 op::Pin, op::Unpin, op::Stat, op::Lookup, op::Cancel, op::Prefetch, op::Push,
+                 op::Drain, op::Forget, op::ReadRanges, op::Spill, op::Restore, op::CallAdd,
+                 op::CallWait, op::CallEnd, op::OpenScope, op::CloseScope, op::EndScope,
+                 op::ViewVersion, op::Unsupported>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

@@ -183,8 +183,12 @@ bool ScopeMembers::fail(const Change& change, const std::string& why) {
   const ScopeTable::Request& asked = change.asked;
   const std::string what =
       is_scope_open(asked) ? "cannot open scope " + asked.name : "cannot end " + describe(asked.id);
-  const char* const doubt = is_only_joining(asked) ? "" : "; the change may still take effect";
-  context_.answer(change.request, Outcome::kUnavailable, what + ": " + why + doubt);
+  if (is_only_joining(asked)) {
+    context_.answer(change.request, Outcome::kUnavailable, what + ": " + why);
+  } else {
+    context_.answer_unknown(change.request, Outcome::kUnavailable,
+                            what + ": " + why + "; the change may still take effect");
+  }
   return true;
 }
 

@@ -74,6 +74,7 @@ void ServiceContext::answer(RequestId request, Outcome outcome, const std::strin
   session::Completion completion{};
   completion.tag = request.tag;
   completion.outcome = outcome;
+  completion.effect = session::Effect::kNone;
   // The two sizes tell the client whether more memory would have helped.
   if (outcome == Outcome::kOutOfMemory && !cached_holders.empty()) {
     completion.offset = cached_fragmentation.largest_gap_bytes;
@@ -92,9 +93,24 @@ void ServiceContext::answer(RequestId request, const Placement& placement) const
   answers.complete(request.session, completion_of(request.tag, placement), {});
 }
 
+void ServiceContext::answer_unknown(RequestId request, Outcome outcome,
+                                    const std::string& detail) const {
+  if (observer != nullptr) observer->on_answer(request, nullptr);
+  session::Completion completion{};
+  completion.tag = request.tag;
+  completion.outcome = outcome;
+  completion.effect = session::Effect::kUnknown;
+  answers.complete(request.session, completion, detail);
+}
+
 DoneCallback ServiceContext::answer_when_done(RequestId request) const {
   return [this, request](const Result<void>& result, const std::string& why) {
-    answer(request, result ? Outcome::kOk : Outcome::kUnavailable, why);
+    if (result) return answer(request, Outcome::kOk, why);
+    const ErrorCode code = result.error().code;
+    if (code == ErrorCode::kNotFound || code == ErrorCode::kExists) {
+      return answer(request, Outcome::kUnavailable, why);
+    }
+    answer_unknown(request, Outcome::kUnavailable, why);
   };
 }
 

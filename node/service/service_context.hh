@@ -61,7 +61,11 @@ struct ServiceContext {
               uint16_t what_is_full = 0) const;
   void answer(RequestId request, const Result<void>& store_result) const;
   void answer(RequestId request, const Placement& placement) const;
-  // A callback that answers the request with kOk or kUnavailable.
+  // For a request that has failed, but may have taken effect or may yet. A failure of answer()
+  // promises that it has changed nothing.
+  void answer_unknown(RequestId request, session::Outcome outcome, const std::string& detail) const;
+  // A callback that answers the request with kOk or kUnavailable. The outcome of a failure is
+  // unknown, unless it is a refusal with kNotFound or kExists.
   DoneCallback answer_when_done(RequestId request) const;
 
   // These three apply the rule, and log. False: they have answered the request with a refusal.

@@ -32,6 +32,7 @@ cdef class Call(Request):
     cdef readonly bint is_done
     cdef readonly int status
     cdef readonly str message
+    cdef readonly bytearray unknown  # of a failed put or delete: 1 for each unknown outcome
 
     def __dealloc__(self):
         PyMem_Free(self.statuses)
@@ -72,6 +73,15 @@ cdef class Call(Request):
             raise failure(status, None)
         return 0
 
+    cdef int note_outcomes(self) except -1:
+        """Its failure must be this thread's last."""
+        cdef size_t index
+        if self.is_change:
+            self.unknown = bytearray(self.count)
+            for index in range(self.count):
+                self.unknown[index] = obj_entry_outcome_unknown(index)
+        return 0
+
     cdef int end(self, Session session, int status, str message) except -1:
         self.is_done = True
         self.status = status
@@ -105,6 +115,7 @@ cdef void* allocate(size_t count, size_t size) except NULL:
 cdef Call new_call(CallKind kind, tuple keys, timeout):
     cdef Call call = Call.__new__(Call)
     call.kind = kind
+    call.is_change = kind == PUT_CALL or kind == DELETE_CALL
     call.count = len(keys)
     call.timeout_ms = to_ms(timeout)
     call.ids = to_ids(keys)
@@ -192,6 +203,38 @@ cdef class LookupCall(Call):
                          self.count)
 
 
+@cython.final
+@cython.no_gc
+cdef class VersionCall(Call):
+    """Asks for the version of the bytes that a Pin holds."""
+
+    cdef readonly uint64_t version
+
+    def __init__(self, Pin pin not None):
+        self.kind = OTHER_CALL
+        self.count = 1
+        self.borrowed = pin
+
+    cdef int begin(self, Session session) except -1:
+        cdef int status = obj_view_version_async(session.client, (<Pin>self.borrowed).held(),
+                                                 &self.version, &self.handle)
+        if status != OBJ_OK:
+            raise failure(status, None)
+        return 0
+
+    cdef list collect_results(self, Session session, borrowed):
+        return []
+
+
+def version_of(Client client not None, Pin pin not None, key):
+    cdef VersionCall call = VersionCall(pin)
+    call.begin(pin.session)
+    cdef int status = client.finish(pin.session, call, 0)
+    if status != OBJ_OK:
+        raise failure(status, key)
+    return call.version
+
+
 def status_name(int status):
     return obj_status_name(status).decode()
 
@@ -209,10 +252,14 @@ def run_call(Client client not None, Call call not None):
     note_scopes(client, call)
     call.begin(session)
     cdef int status = client.finish(session, call, OBJ_FOREVER)
+    if status != OBJ_OK:
+        call.note_outcomes()
     call.end(session, status, "" if status == OBJ_OK else last_error())
 
 
 cdef Session session_with_room(Client client, Call call):
+    if isinstance(call, VersionCall):
+        return (<Pin>call.borrowed).session
     cdef Session session = client.range_session()
     if isinstance(call, RangeCall) and session.load + call.weight() <= BATCH_REQUESTS:
         return session
@@ -283,7 +330,10 @@ def collect_calls(Session session not None):
     # First, because an allocation may run a finalizer that cancels one of them.
     for index in range(count):
         (<Call>completions[index].context).handle = NULL
-    message = last_error() if count > 0 and completions[count - 1].status != OBJ_OK else ""
+    message = ""
+    if count > 0 and completions[count - 1].status != OBJ_OK:
+        message = last_error()
+        (<Call>completions[count - 1].context).note_outcomes()
     for index in range(count):
         call = <Call>completions[index].context
         status = completions[index].status

@@ -131,6 +131,7 @@ cdef class Client:
         to_id(key, &value)
         cdef Session session = self.session()
         cdef Request request = Request.__new__(Request)
+        request.is_change = True
         cdef int status = obj_delete_async(session.client, &value, &request.handle)
         if status == OBJ_OK:
             status = self.finish(session, request, 0)
@@ -354,6 +355,7 @@ cdef class Client:
         cdef Py_buffer data
         locate_bytes(view, &data)
         request.borrowed = (view, metadata)
+        request.is_change = True
         cdef int status = obj_put_with_async(session.client, &value, data.buf, data.len,
                                              <const char*>metadata, len(metadata), timeout_ms,
                                              &options.value, &request.handle)
@@ -427,10 +429,12 @@ cdef class Client:
                 if timeout_ms != OBJ_FOREVER and waited_ms - timeout_ms > SILENCE_MS:
                     raise _errors.TimedOutError("objd does not answer (stopped or overloaded?); "
                                                 "the operation may still happen")
-        except BaseException:
+            if status != OBJ_OK:
+                self._check_open()  # close() of a private store stops the daemon under its waiters
+        except BaseException as error:
+            if request.is_change and isinstance(error, _errors.Error):
+                error.outcome_unknown = True
             if request.handle != NULL:
                 session.abandon(request)
             raise
-        if status != OBJ_OK and self.closed:
-            self._check_open()  # close() of a private store stops the daemon under its waiters
         return status

@@ -135,6 +135,8 @@ cdef extern from "obj/obj.h" nogil:
     const obj_scope_options default_scope_options "(struct obj_scope_options)OBJ_SCOPE_OPTIONS_INIT"
 
     const char* obj_last_error()
+    int obj_outcome_unknown()
+    int obj_entry_outcome_unknown(size_t)
     const char* obj_version()
     void obj_id_random(obj_id*)
     void obj_id_from_name(const char*, obj_id*)
@@ -193,6 +195,7 @@ cdef extern from "obj/obj.h" nogil:
     int obj_get_with_async(obj_client*, const obj_id*, int32_t, uint32_t, obj_view*, obj_request**)
     int obj_get_by_ticket_async(obj_client*, const obj_ticket*, int32_t, uint32_t, obj_view*,
                                 obj_request**)
+    int obj_view_version_async(obj_client*, const obj_view*, uint64_t*, obj_request**)
     int obj_delete_async(obj_client*, const obj_id*, obj_request**)
     int obj_test(obj_client*, obj_request**, int*, int*)
     int obj_wait_all(obj_client*, obj_request**, size_t, int32_t, int*)

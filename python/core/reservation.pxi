@@ -67,6 +67,7 @@ cdef class Reservation:
                 status = obj_seal(session.client, &self.buffer)
             return status
         request = Request.__new__(Request)
+        request.is_change = True
         with nogil:
             status = obj_seal_async(session.client, &self.buffer, &request.handle)
         if status != OBJ_OK:

@@ -25,7 +25,7 @@ cdef str last_error():
 cdef object failure(int status, key):
     """Returns the exception for the call of libobj that just failed in this thread."""
     message = last_error()
-    return _errors.from_status(status, message, key)
+    return _errors.from_status(status, message, key, False, obj_outcome_unknown() != 0)
 
 
 def read_loss(int descriptor):
@@ -49,6 +49,7 @@ cdef class Request:
     cdef obj_view view
     cdef obj_buffer buffer
     cdef object borrowed
+    cdef bint is_change  # whether its outcome is unknown if the caller stops waiting
 
 
 @cython.final

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The calls of a store as coroutines."""
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from objd import (
-    _awaiting, _batches, _core, _encoding, _errors, _filling, _listing, _lookup, _ranges, _writes)
+    _awaiting, _batches, _core, _encoding, _errors, _filling, _listing, _lookup, _ranges, _updates,
+    _writes)
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Id, Pin, Ticket
 
 if TYPE_CHECKING:
@@ -34,6 +35,40 @@ class AsyncStore:
         values = await self.get_many((key,), timeout, if_exists=if_exists, default=default,
                                      writable=writable)
         return values[0]
+
+    async def get_versioned(self, key: _GetKey, timeout: _Timeout = ..., *, if_exists: bool = False,
+                            default: object = ..., writable: bool = False) -> tuple[Any, int]:
+        """Like Store.get_versioned(). It unpickles."""
+        pin, = await self._pin_some((key,), timeout, if_exists, _batches.tolerated(default, False))
+        if not isinstance(pin, Pin):
+            return default, 0
+        try:
+            call = _core.VersionCall(pin)
+            await _awaiting.run(self._store, [call])
+            if call.status != _errors.OK:
+                raise _errors.from_status(call.status, call.message, key)
+            return _encoding.decode(pin, writable), call.version
+        finally:
+            del pin  # a traceback that is kept must not keep pins
+
+    async def update(self, key: str | Id, function: Callable[[Any], Any], default: object = ..., *,
+                     timeout: float | None = 60.0, **options: Any) -> Any:
+        """Like Store.update(). `function` may be a coroutine function."""
+        import asyncio  # slow to import, and the caller already has
+
+        attempts = _updates.Attempts(key, timeout)
+        while True:
+            value, version = await self.get_versioned(key, attempts.seconds(), if_exists=True,
+                                                      default=default)
+            value = function(value)
+            if isinstance(value, Awaitable):
+                value = await value
+            try:
+                await self.put(key, value, timeout=attempts.seconds(), if_version=version,
+                               **options)
+                return value
+            except _errors.ExistsError as conflict:
+                await asyncio.sleep(attempts.pause_after(conflict))
 
     async def get_buffer(self, key: _GetKey, timeout: _Timeout = ..., *,
                          if_exists: bool = False) -> memoryview:
@@ -173,7 +208,12 @@ class AsyncStore:
             return list(end.value)
 
     async def _write(self, batch: _writes.Batch, return_exceptions: bool) -> _writes.Outcomes:
-        await _awaiting.run(self._store, [batch.call])
+        self._store._check_open()
+        try:
+            await _awaiting.run(self._store, [batch.call])
+        except _errors.ClosedError as error:
+            error.outcome_unknown = True
+            raise
         return batch.outcomes(return_exceptions)
 
     async def _pin_all(self, keys: tuple[_GetKey, ...], timeout: _Timeout,

@@ -10,7 +10,12 @@ LOST = -17
 
 
 class Error(Exception):
-    """The base of the package's exceptions. `key` is the name or id concerned, or None."""
+    """The base of the package's exceptions. `key` is the name or id concerned, or None.
+
+    With `outcome_unknown` the call may have taken effect, or may yet. Otherwise it changed nothing.
+    """
+
+    outcome_unknown = False
 
     def __init__(self, message: str, key: object = None) -> None:
         Exception.__init__(self, message)
@@ -125,7 +130,8 @@ _BY_STATUS: dict[int, type[Error]] = {
 }
 
 
-def from_status(status: int, message: str, key: object, waited: bool = False) -> Exception:
+def from_status(status: int, message: str, key: object, waited: bool = False,
+                outcome_unknown: bool = False) -> Exception:
     """Returns the exception for a status. `waited`: the caller gave a positive timeout."""
     if status == _INVALID:
         return ValueError(message)
@@ -137,4 +143,6 @@ def from_status(status: int, message: str, key: object, waited: bool = False) ->
         kind = NotOwnerError
     if kind is ReadOnlyError:
         message = "the store is read-only: connect without read_only=True"
-    return kind(message, key)
+    error = kind(message, key)
+    error.outcome_unknown = outcome_unknown
+    return error

@@ -2,6 +2,7 @@
 """The store, and the two ways to get one."""
 import operator
 import os
+import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator
 from types import EllipsisType
@@ -9,13 +10,13 @@ from typing import Any, TypeVar, cast
 
 from objd import (
     _awaiting, _batches, _core, _encoding, _filling, _fork, _listing, _lookup, _ranges, _rebuild,
-    _registered, _writes)
+    _registered, _updates, _writes)
 from objd._async_store import AsyncStore
 from objd._batches import several as _several
 from objd._core import Client, Id, PutOptions, Ticket, describe, make_ticket, run_call
 from objd._daemon import PrivateDaemon
 from objd._draft import Draft
-from objd._errors import NotFoundError, TooLargeError
+from objd._errors import ExistsError, NotFoundError, TooLargeError
 from objd._listing import Entry
 from objd._lookup import Presence
 from objd._losses import Losses
@@ -191,6 +192,45 @@ class Store(Client):
                 raise
             return default
         return _encoding.decode(pin, writable)
+
+    def get_versioned(self, key: Key | Ticket, timeout: _ranges.Timeout = ..., *,
+                      if_exists: bool = False, default: object = ...,
+                      writable: bool = False) -> tuple[Any, int]:
+        """Like get(), but returns the value and the version of exactly that value.
+
+        The version of `default` is 0, which as `if_version` asks that the key does not exist.
+        """
+        try:
+            pin = self._pin(key, timeout, if_exists)
+        except NotFoundError:
+            if default is ...:
+                raise
+            return default, 0
+        try:
+            version = _core.version_of(self, pin, key)
+            return _encoding.decode(pin, writable), version
+        finally:
+            del pin  # a traceback that is kept must not keep pins
+
+    def update(self, key: Key, function: Callable[[Any], Any], default: object = ..., *,
+               timeout: float | None = 60.0, **options: Any) -> Any:
+        """Replaces the value by `function(value)` atomically, and returns the new value.
+
+        If another writer comes first, `function` is called again with that writer's value. A
+        missing key has the value `default`, or raises KeyError. `timeout` covers all attempts, and
+        `options` are those of put(). Any other error of the put is raised, and its
+        `outcome_unknown` says whether the update may have taken effect.
+        """
+        attempts = _updates.Attempts(key, timeout)
+        while True:
+            value, version = self.get_versioned(key, attempts.seconds(), if_exists=True,
+                                                default=default)
+            value = function(value)
+            try:
+                self.put(key, value, timeout=attempts.seconds(), if_version=version, **options)
+                return value
+            except ExistsError as conflict:
+                time.sleep(attempts.pause_after(conflict))
 
     def get_many(self, keys: Iterable[Key | Ticket], timeout: float | None | EllipsisType = ...,
                  *, if_exists: bool = False, default: object = ..., writable: bool = False,

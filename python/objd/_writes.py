@@ -22,7 +22,7 @@ class Batch:
         """Returns None or an exception for each key, or raises the first. The call has ended."""
         outcomes: Outcomes = []
         message = self.call.message
-        for key, status in zip(self.keys, self.call.take_results()):
+        for index, (key, status) in enumerate(zip(self.keys, self.call.take_results())):
             assert isinstance(status, int)
             if status == _errors.OK:
                 outcomes.append(None)
@@ -30,7 +30,8 @@ class Batch:
                     _rebuild.forget(key)
                 continue
             # libobj keeps the message of the first failure only.
-            outcomes.append(_errors.from_status(status, message or _core.status_name(status), key))
+            outcomes.append(_errors.from_status(status, message or _core.status_name(status), key,
+                                                outcome_unknown=self.call.unknown[index] != 0))
             message = ""
         for outcome in outcomes:
             if outcome is not None and not return_exceptions:

@@ -30,6 +30,7 @@ gtest_programs += {
     'open',
     'open_request',
     'operation',
+    'outcomes',
     'pin_pool',
     'threads',
     'waiting',

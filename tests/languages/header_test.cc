@@ -136,6 +136,9 @@ TEST_F(Header, a_put_replaces_a_version) {
   EXPECT_EQ(status_of([&] { store_.read_version(ranges, first); }), OBJ_EEXISTS);
   store_.read_version(ranges, store_.version(id));
   EXPECT_EQ(letter[0], 'b');
+  const auto [view, version] = store_.get_versioned<char>(id);
+  EXPECT_EQ(view[0], 'b');
+  EXPECT_EQ(version, store_.version(id));
 }
 
 TEST_F(Header, ranges_count_elements) {

@@ -239,10 +239,13 @@ contains
     call obj_put(store, 'numbers', numbers, stat=stat, errmsg=message)
     call expect_failure(OBJ_EEXISTS, 'obj_put numbers: ')
     once%flags = OBJ_PUT_IF_VERSION
-    once%if_version = obj_version_of(store, 'numbers')
+    call obj_get(store, 'numbers', flat, view, version=once%if_version)
+    call obj_release(view)
+    call expect(once%if_version == obj_version_of(store, 'numbers'), 'the version of a get')
     call obj_put(store, 'numbers', numbers, options=once)
     call obj_put(store, 'numbers', numbers, options=once, stat=stat, errmsg=message)
     call expect_failure(OBJ_EEXISTS, 'it has version')
+    call expect(.not. obj_outcome_unknown(stat), 'a conflict changes nothing')
     call obj_get(store, 'absent', flat, view, timeout_ms=0, stat=stat)
     call expect(stat == OBJ_ENOTFOUND, 'a get that does not wait')
     call obj_get(store, 'absent', flat, view, flags=OBJ_GET_IF_EXISTS, timeout_ms=OBJ_FOREVER, &

@@ -11,7 +11,7 @@ module obj
   private
 
   public :: obj_open, obj_close, obj_put, obj_create, obj_seal, obj_abort, obj_get, obj_release
-  public :: obj_read, obj_contains, obj_version_of, obj_delete
+  public :: obj_read, obj_contains, obj_version_of, obj_delete, obj_outcome_unknown
   public :: obj_alloc, obj_free, obj_register, obj_unregister
 
   ! As in obj.h.
@@ -143,6 +143,9 @@ module obj
     type(c_ptr) function c_last_error() bind(c, name='obj_last_error')
       import
     end function
+    integer(c_int) function c_outcome_unknown() bind(c, name='obj_outcome_unknown')
+      import
+    end function
     subroutine c_id_from_name(name, id) bind(c, name='obj_id_from_name')
       import
       character(kind=c_char), intent(in) :: name(*)
@@ -192,6 +195,15 @@ module obj
       type(c_id), intent(in) :: id
       integer(c_int32_t), value :: timeout_ms, flags
       type(c_bytes), intent(inout) :: view
+    end function
+    integer(c_int) function c_get_versioned(client, id, timeout_ms, flags, view, version) &
+        bind(c, name='obj_get_versioned')
+      import
+      type(c_ptr), value :: client
+      type(c_id), intent(in) :: id
+      integer(c_int32_t), value :: timeout_ms, flags
+      type(c_bytes), intent(inout) :: view
+      integer(i64), intent(inout) :: version
     end function
     integer(c_int) function c_release(client, view) bind(c, name='obj_release')
       import
@@ -375,6 +387,15 @@ contains
     call finish(of_call(c_delete(store%handle, id_of(name))), 'obj_delete ' // name, stat, errmsg)
   end subroutine
 
+  ! Whether this thread's last call, which ended with `stat`, has failed but may take effect.
+  logical function obj_outcome_unknown(stat)
+    integer, intent(in) :: stat
+
+    ! This module refuses bad arguments without a call of libobj.
+    obj_outcome_unknown = .false.
+    if (stat /= OBJ_OK .and. stat /= OBJ_EINVAL) obj_outcome_unknown = c_outcome_unknown() /= 0
+  end function
+
 #define ELEMENT integer(c_int8_t)
 #define TYPE_NAME 'int8'
 #define TYPED_PUT put_int8
@@ -492,7 +513,7 @@ contains
 
   ! Pins the object, and says with which extents an array of this rank shows it.
   type(outcome) function view_array(store, name, type_name, element_bytes, rank, view, extents, &
-                                    shape, flags, timeout_ms) result(ended)
+                                    shape, flags, timeout_ms, version) result(ended)
     type(obj_client), intent(in) :: store
     character(*), intent(in) :: name, type_name
     integer, intent(in) :: element_bytes, rank
@@ -500,6 +521,7 @@ contains
     integer(i64), allocatable, intent(out) :: extents(:)
     class(*), intent(in), optional :: shape(:)
     integer, intent(in), optional :: flags, timeout_ms
+    integer(i64), intent(inout), optional :: version
     character(:), allocatable :: stored_type
     integer(i64), allocatable :: stored_extents(:)
     integer(c_int32_t) :: raw_flags
@@ -508,8 +530,13 @@ contains
     raw_flags = 0
     if (present(flags)) raw_flags = int(flags, c_int32_t)
     view%client = store%handle
-    ended = of_call(c_get_with(store%handle, id_of(name), time_limit(timeout_ms), raw_flags, &
-                               view%bytes))
+    if (present(version)) then
+      ended = of_call(c_get_versioned(store%handle, id_of(name), time_limit(timeout_ms), &
+                                      raw_flags, view%bytes, version))
+    else
+      ended = of_call(c_get_with(store%handle, id_of(name), time_limit(timeout_ms), raw_flags, &
+                                 view%bytes))
+    end if
     if (ended%status /= OBJ_OK) return
     call read_metadata(view%bytes, stored_type, stored_extents)
     if (present(shape)) then

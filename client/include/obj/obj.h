@@ -6,6 +6,8 @@
  *
  *   Errors      0, or a negative enum obj_error. Out-parameters are written only on 0, unless the
  *               function says otherwise. obj_last_error() has the sentence that names the cause.
+ *   Outcomes    A call that changes something and fails has changed nothing, unless
+ *               obj_outcome_unknown() says otherwise.
  *   Handles     Opaque. Each open/get/create/..._async has exactly one matching
  *               close/release/seal-or-abort/test-or-wait.
  *   Ownership   Arguments are borrowed for the call. What stays borrowed longer says so. The
@@ -114,6 +116,16 @@ const char *obj_status_name(int status);
 /* A sentence for the last call of this thread that failed: cause and mend. Never NULL; valid until
  * this thread's next call into the library. */
 const char *obj_last_error(void);
+
+/*
+ * 1 if that call may have taken effect, or may yet; 0 if it has changed nothing. Its status does not
+ * tell. For a batch, and for obj_wait_all(), it is 1 if that holds for any entry or request.
+ */
+int obj_outcome_unknown(void);
+
+/* The same for one failed entry, if that call was obj_put_many() or obj_delete_many(), or collected
+ * the request of one and no other failure. After any other call it is obj_outcome_unknown(). */
+int obj_entry_outcome_unknown(size_t entry);
 
 /* The library's version, "MAJOR.MINOR.PATCH". */
 const char *obj_version(void);
@@ -556,6 +568,17 @@ int obj_get_many_with(struct obj_client *client, const struct obj_id *ids, size_
 		      int32_t timeout_ms, uint32_t flags, struct obj_view *views, int *statuses);
 int obj_get_with_async(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
 		       uint32_t flags, struct obj_view *view, struct obj_request **request);
+
+/*
+ * obj_get_versioned() -- obj_get_with(), and the version of exactly these bytes, also if the object
+ * is replaced meanwhile. It always asks objd: OBJ_EREFUSED if that is older than release 0.3.
+ */
+int obj_get_versioned(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+		      uint32_t flags, struct obj_view *view, uint64_t *version);
+
+/* The same version, for a view of any get. Hold the view until the request is complete. */
+int obj_view_version_async(struct obj_client *client, const struct obj_view *view,
+			   uint64_t *version, struct obj_request **request);
 
 #define OBJ_TICKET_BYTES 32
 #define OBJ_TICKET_TEXT_BYTES 72 /* "ticket:", 64 hex digits and a NUL */

@@ -31,17 +31,21 @@ inline namespace v1 {
 
 class Error : public std::runtime_error {
  public:
-  Error(int status, const std::string& message) : std::runtime_error(message), status_(status) {}
+  Error(int status, const std::string& message, bool outcome_unknown = false)
+      : std::runtime_error(message), status_(status), outcome_unknown_(outcome_unknown) {}
 
   int status() const noexcept { return status_; }  // enum obj_error
+  // Whether the call may have taken effect, or may yet. Otherwise it has changed nothing.
+  bool outcome_unknown() const noexcept { return outcome_unknown_; }
 
  private:
   int status_;
+  bool outcome_unknown_;
 };
 
 // Throws unless a function of obj.h has returned OBJ_OK.
 inline void check(int status) {
-  if (status != OBJ_OK) throw Error(status, obj_last_error());
+  if (status != OBJ_OK) throw Error(status, obj_last_error(), obj_outcome_unknown() != 0);
 }
 
 // Contiguous elements that something else owns. In C++20 it converts to std::span.
@@ -291,8 +295,9 @@ class Draft : public detail::Holder<T, obj_buffer> {
     const int status = obj_seal(this->session_.get(), &this->handle_);
     if (status == OBJ_OK) return this->forget();
     const std::string message = obj_last_error();
+    const bool is_unknown = obj_outcome_unknown() != 0;
     if (this->handle_.data == nullptr) this->forget();
-    throw Error(status, message);
+    throw Error(status, message, is_unknown);
   }
 
  private:
@@ -391,6 +396,17 @@ class Client {
     if (status == OBJ_ENOTFOUND) return std::nullopt;
     check(status);
     return whole(View<T>(session_, view));
+  }
+
+  // obj_get_versioned(): a view, and the version of its bytes. `flags`: OBJ_GET_IF_EXISTS, or 0.
+  template <class T = std::byte>
+  [[nodiscard]] std::pair<View<T>, uint64_t> get_versioned(const Id& id,
+                                                           Timeout timeout = kDefaultTimeout,
+                                                           uint32_t flags = 0) const {
+    obj_view view{};
+    uint64_t number = 0;
+    check(obj_get_versioned(handle(), &id.raw(), timeout.ms(), flags, &view, &number));
+    return {whole(View<T>(session_, view)), number};
   }
 
   // obj_get_many(): all of the objects, or an exception and no pin.

@@ -39,7 +39,7 @@
     call finish(ended, 'obj_create ' // name, stat, errmsg)
   end subroutine
 
-  subroutine TYPED_GET(store, name, array, view, shape, flags, timeout_ms, stat, errmsg)
+  subroutine TYPED_GET(store, name, array, view, shape, flags, timeout_ms, stat, errmsg, version)
     type(obj_client), intent(in) :: store
     character(*), intent(in) :: name
     ELEMENT, pointer, intent(inout) :: array(..)
@@ -48,12 +48,13 @@
     integer, intent(in), optional :: flags, timeout_ms
     integer, intent(out), optional :: stat
     character(*), intent(inout), optional :: errmsg
+    integer(i64), intent(inout), optional :: version
     ELEMENT :: sample
     integer(i64), allocatable :: extents(:)
     type(outcome) :: ended
 
     ended = view_array(store, name, TYPE_NAME, storage_size(sample) / 8, rank(array), view, &
-                       extents, shape, flags, timeout_ms)
+                       extents, shape, flags, timeout_ms, version)
     if (ended%status == OBJ_OK) call TYPED_POINT(array, view%bytes%data, extents)
     call finish(ended, 'obj_get ' // name, stat, errmsg)
   end subroutine
