@@ -5,7 +5,12 @@ project('objd', 'c', 'cpp',
   meson_version: '>= 1.0.0',
   default_options: ['buildtype=release', 'warning_level=3', 'c_std=c11', 'b_ndebug=false',
     # Headers take most of the time to compile, so sources are compiled in groups.
-    'unity=on', 'unity_size=64'])
+    'unity=on', 'unity_size=64']
+    # Without dpkg-dev, Meson chooses lib64 on Debian, where neither CMake nor the loader looks. The
+    # compiler names the folder that Meson would choose with that package.
+    + run_command('/bin/sh', '-c', '''test -e /etc/debian_version &&
+        ! command -v dpkg-architecture > /dev/null && echo "libdir=lib/$(cc -print-multiarch)"''',
+      check: false).stdout().split())
 
 # Meson 1.0 has no c++23 value for cpp_std.
 add_project_arguments('-std=c++23', '-Wconversion', '-Wsign-conversion', '-Wshadow',
