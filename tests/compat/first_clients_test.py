@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Python package and libobj of release 0.1 at `objctl restart` of today's daemon.
 
-Run by first_release.sh, so `objd` and `support` are those of that release."""
+Run by old_release.sh, so `objd` and `support` are those of that release."""
 import os
 import random
 import subprocess

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes and directories of the oldest release that today's talk to, in one cluster with today's.
+"""Nodes and directories of release 0.2 in one cluster with today's.
 
 All clients are today's. Run by ci/tiers/39-upgrade."""
 import itertools
@@ -167,8 +167,6 @@ def test_an_old_node_is_upgraded_by_a_stop_and_applies_the_deletes_that_it_misse
     other, node = cluster.add(NEW), cluster.add(OLD, has_storage=True)
     for key in ("stays", "goes"):
         node.store.put(key, content(key), durable=True, timeout=DEADLINE)
-    refused = node.call("restart")
-    assert refused.returncode != 0 and "stop it and start it" in refused.stderr, refused.stderr
     node.stop(signal.SIGTERM)
     other.store.delete("goes")
     node.install_today()
@@ -177,56 +175,67 @@ def test_an_old_node_is_upgraded_by_a_stop_and_applies_the_deletes_that_it_misse
     wait_until(lambda: holders(cluster.nodes, "goes") == [])
 
 
-def test_replaces_and_delimiters_are_refused_until_those_who_need_them_have_them(cluster):
-    leader = cluster.add_directory(OLD)
-    old, new = cluster.add(OLD, has_storage=True), cluster.add(NEW)
-    old.store.put("a/b", 1, durable=True)
-    with old.store.scope("lasting", lasting=True) as scope:
-        scope.put("scoped", 1, durable=True)
-    assert new.store.get("a/b", DEADLINE) == 1
-    with pytest.raises(objd.Error, match="directory .* cannot replace objects: upgrade it"):
-        new.store.put("a/b", 2, replace=True)
-    with pytest.raises(objd.Error, match="directory is too old .* upgrade it"):
-        new.store.list(cluster=True, delimiter="/")
-
-    leader.upgrade()
-    assert [each.name for each in new.store.list(cluster=True, delimiter="/")] == ["a/", "scoped"]
-    with pytest.raises(objd.RefusedError, match="upgrade and restart objd"):
-        old.store.put("a/b", 2, replace=True)
-    lacking = 'needs the feature "replace" on all nodes'
-    with pytest.raises(objd.Error, match=lacking):
-        new.store.put("a/b", 2, replace=True, timeout=3)
-    assert [node.store.get("a/b", 0) for node in (old, new)] == [1, 1]
-
-    old.stop(signal.SIGTERM)  # it has records, so it stays a member
-    with pytest.raises(objd.Error, match=lacking):
-        new.store.put("a/b", 2, replace=True, timeout=3)
-    old.install_today()
-    old.start()
-    for value, (writer, replicas) in enumerate(itertools.product([new, old], [1, 2]), 3):
-        writer.store.put("a/b", value, replace=True, replicas=replicas, timeout=DEADLINE)
-        assert [node.store.get("a/b", DEADLINE) for node in (old, new)] == [value, value]
-    assert new.store.get("scoped", DEADLINE) == 1
+def test_replaces_with_one_copy_work_between_the_releases(nodes):
+    for first, second in pairs(nodes):
+        key = f"replaced by {first} and {second}"
+        first.store.put(key, 1, replace=True, timeout=DEADLINE)
+        second.store.put(key, 2, replace=True, timeout=DEADLINE)
+        assert [node.store.get(key, DEADLINE) for node in nodes] == [2] * len(nodes)
+        version = second.store.lookup([key], DEADLINE)[0].version
+        first.store.put(key, 3, if_version=version, timeout=DEADLINE)
+        with pytest.raises(objd.ExistsError):
+            second.store.put(key, 4, if_version=version, timeout=DEADLINE)
+        assert [node.store.get(key, DEADLINE) for node in nodes] == [3] * len(nodes)
 
 
 @pytest.mark.parametrize("laggard", ["node", "directory"])
-def test_memory_is_pooled_only_when_all_have_the_feature(cluster, laggard):
+def test_other_replaces_work_or_change_nothing_until_all_are_upgraded(cluster, laggard):
+    def replace_in_every_way(may_fail):
+        for writer, options in itertools.product(cluster.nodes, ways):
+            expected = writer.store.get("key", DEADLINE)
+            try:
+                writer.store.put("key", expected + 1, replace=True, timeout=5, **options)
+                expected += 1
+            except objd.Error as error:
+                assert may_fail and "upgrade" in str(error), (writer, options, error)
+                assert writer.release == OLD or not error.outcome_unknown
+            for node in cluster.nodes:
+                assert node.store.get("key", DEADLINE) == expected, (writer, options, node)
+
+    ways = [{"replicas": 2}, {"durable": True}, {"replicas": 2, "durable": True}]
     leader = cluster.add_directory(OLD if laggard == "directory" else NEW)
-    giver = cluster.add(NEW, object_store_memory="4M")
-    hosts = [cluster.add(NEW), cluster.add(OLD if laggard == "node" else NEW)]
-    keys = [f"pooled {number}" for number in range(32)]
-    with pytest.raises(objd.StoreFullError):
-        for key in keys:
-            giver.store.put(key, content(key), timeout=3)
-    assert [host.store.list() for host in hosts] == [[], []]
+    new, other = (cluster.add(release, has_storage=True)
+                  for release in (NEW, OLD if laggard == "node" else NEW))
+    new.store.put("key", 0, replicas=2, durable=True, timeout=DEADLINE)
+    replace_in_every_way(may_fail=True)
 
     if laggard == "node":
-        hosts[1].upgrade_by_a_stop()
+        other.install_today()
+        other.restart()
     else:
         leader.upgrade()
-    for key in [key for key in keys if key not in giver.store]:
-        giver.store.put(key, content(key), timeout=DEADLINE)
-    assert sum(host.cluster()["pool"]["guest_objects"] for host in hosts) >= len(keys) // 2
+    for node in cluster.nodes:  # an exclusive put returns once its node has joined
+        node.store.put(f"joined {node}", 0, exclusive=True, timeout=DEADLINE)
+    replace_in_every_way(may_fail=False)
 
-    reader = cluster.add(OLD)  # it reads guests, though it cannot take one
-    assert [key for key in keys if reader.store.get(key, DEADLINE) != content(key)] == []
+
+def test_a_get_with_a_version_needs_only_its_own_node_upgraded(cluster):
+    old, new = cluster.add(OLD), cluster.add(NEW)
+    old.store.put("key", 1, visible=True)
+    assert new.store.update("key", lambda value: value + 1) == 2
+    with pytest.raises(objd.RefusedError, match="upgrade and restart objd"):
+        old.store.get_versioned("key", DEADLINE)
+    old.install_today()
+    old.restart()
+    assert old.store.get_versioned("key") == new.store.get_versioned("key")
+
+
+@for_each_release
+def test_memory_is_pooled_between_the_releases(cluster, release):
+    host = cluster.add(OTHER[release])
+    giver = cluster.add(release, object_store_memory="4M")
+    keys = [f"pooled {number}" for number in range(32)]
+    for key in keys:
+        giver.store.put(key, content(key), timeout=DEADLINE)
+    assert host.cluster()["pool"]["guest_objects"] >= len(keys) // 2
+    assert [key for key in keys if giver.store.get(key, DEADLINE) != content(key)] == []

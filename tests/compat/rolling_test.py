@@ -51,7 +51,7 @@ class Job:
         return one
 
     def replacer(self, other):
-        """Both releases can replace, so the upgrade of the leader must not take that away."""
+        """A replace with one copy that is not durable works at every stage of the upgrade."""
         key = f"{self.name}/replaced"
 
         def one(number):
@@ -122,6 +122,9 @@ def test_no_object_is_lost_and_no_call_fails(tmp_path, leader, same_host):
             assert job.node.call("ls", "--cluster", "--lost", "--quiet").stdout == ""
         for job, other in itertools.permutations(jobs, 2):
             assert job.store.get_buffer(f"{other.name}/draft", DEADLINE) == b"data"
+            job.store.put(f"{job.name}/replaced", "twice", replace=True, replicas=2,
+                          timeout=DEADLINE)
+            assert other.store.get(f"{job.name}/replaced", DEADLINE) == "twice"
         for job in jobs:
             job.scope.close()
         wait_until(lambda: not any(key in job.store for job in jobs for key in job.objects))

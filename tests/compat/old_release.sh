@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# The clients of release 0.1 work with today's objd, and its daemons are refused with the cause.
+# The clients of an old release work with today's objd. Daemons of 0.1 are refused with the cause.
 # Run by ci/tiers/39-compat from the root of the project.
-# Usage: first_release.sh ITS_SOURCE ITS_PREFIX TODAYS_BUILD
+# Usage: old_release.sh RELEASE ITS_SOURCE ITS_PREFIX TODAYS_BUILD
 set -euo pipefail
 . ci/private_objd.sh
-source=$(realpath "$1") prefix=$(realpath "$2") build=$(realpath "$3")
+release=$1 source=$(realpath "$2") prefix=$(realpath "$3") build=$(realpath "$4")
 scratch=$(mktemp -d)
 trap 'stop_objd || true; rm -rf "$scratch"' EXIT
 export PYTHONDONTWRITEBYTECODE=1 PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
@@ -13,16 +13,16 @@ failures=0
 
 # check NAME COMMAND...
 check() {
-  local name=$1 outcome=pass
+  local name=$release/$1 outcome=pass
   shift
   echo "== $name"
   "$@" || { outcome=fail; failures=$((failures + 1)); }
   echo "$outcome $name" >> "${CI_RESULTS:-/dev/stdout}"
 }
 
-check daemons python3 tests/compat/daemons_test.py "$prefix/bin" "$build"
+if [ "$release" = 0.1 ]; then check daemons python3 tests/compat/daemons_test.py "$prefix/bin" "$build"; fi
 
-# The installation of 0.1, in which only the daemons are today's.
+# The old installation, in which only the daemons are today's.
 mixed=$scratch/mixed
 cp -a "$prefix" "$mixed"
 for daemon in objd objdir; do ln -sf "$build/tools/$daemon/$daemon" "$mixed/bin/$daemon"; done
@@ -42,12 +42,17 @@ check examples/put_get.py python3 examples/put_get.py
 stop_objd
 unset OBJD_SOCKET
 
-check restart env OBJ_TODAYS_BUILD="$build" PYTHONPATH="$PYTHONPATH:$source/tests/python" \
-  /usr/bin/python3 -m pytest -q -p no:cacheprovider "$tests/first_clients_test.py"
-
-# An installed package finds objd without PATH, so the first of these tests fails with any daemon.
-# The second expects one node of two to free the scope of the other, which needs a majority.
-left_out='not a_missing_program and not counts_until_that_node_is_lost'
+# An installed package finds objd without PATH, so this test fails with any daemon.
+left_out='not a_missing_program'
+if [ "$release" = 0.1 ]; then
+  check restart env OBJ_TODAYS_BUILD="$build" PYTHONPATH="$PYTHONPATH:$source/tests/python" \
+    /usr/bin/python3 -m pytest -q -p no:cacheprovider "$tests/first_clients_test.py"
+  # This one expects one node of two to free the scope of the other, which needs a majority.
+  left_out+=' and not counts_until_that_node_is_lost'
+else
+  export OTHER_KERNEL=$scratch/other_kernel.so
+  cc -D_GNU_SOURCE -shared -fPIC tests/python/other_kernel.c -o "$OTHER_KERNEL"
+fi
 for test in tests/python/*_test.py; do
   check "$test" /usr/bin/python3 -m pytest -q -p no:cacheprovider "$test" -k "$left_out"
 done
