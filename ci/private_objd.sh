@@ -64,12 +64,15 @@ wait_for_nodes() {
   return 1
 }
 
-# stop_nodes: the directory's node last. Success if all ended well, or none runs.
+# stop_nodes: all at once, so that none hands its objects on. Success if all ended well, or none runs.
+# Status 3 says that kept objects of other nodes have ended with the cluster.
 stop_nodes() {
-  local node status=0
-  for ((node = ${#node_pids[@]} - 1; node >= 0; node--)); do
-    objd_pid=${node_pids[node]}
-    stop_objd || status=$?
+  local pid status=0
+  for pid in "${node_pids[@]}"; do
+    if [ -n "$pid" ]; then kill -TERM "$pid" 2> /dev/null || true; fi
+  done
+  for pid in "${node_pids[@]}"; do
+    if [ -n "$pid" ]; then wait "$pid" || [ $? -eq 3 ] || status=1; fi
   done
   node_pids=()
   return "$status"

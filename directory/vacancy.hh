@@ -21,7 +21,7 @@ struct Guest {
   uint64_t age_ns = 0;  // since its last use
   bool is_kept = false;
   bool is_cache = false;
-  bool has_disk = false;    // its node can spill it, so it displaces nothing
+  bool has_disk = false;    // it displaces nothing, for example because its node can spill it
   bool is_rescued = false;  // its node stops, so it may use the share of the host's own clients
   ScopeId scope = kNoScope;
   uint64_t quota_bytes = 0;  // of its scope, which the host may not know; 0: none

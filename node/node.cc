@@ -28,6 +28,7 @@
 #include "node/mount_note.hh"
 #include "node/node_id.hh"
 #include "node/node_id_files.hh"
+#include "node/cluster/node_stop.hh"
 #include "node/cluster/numa_host.hh"
 #include "node/restart/handover.hh"
 #include "node/status/listing_report.hh"
@@ -427,13 +428,14 @@ void Node::give_back_memory() {
 
 void Node::reconfigure(const NodeConfig& config) {
   config_.cluster.pull_bandwidth = config.cluster.pull_bandwidth;
+  config_.cluster.stop_timeout_s = config.cluster.stop_timeout_s;
   config_.shown = config.shown;
   if (!cluster_) return;
   cluster_->set_pull_bandwidth(config.cluster.pull_bandwidth);
   cluster_->objects().membership().review().set_policy(config.cluster.unconfirmed);
 }
 
-void Node::run(const std::function<bool()>& may_drain) {
+bool Node::run(const std::function<bool()>& may_drain) {
   while (!stop_bell_.is_stopped()) {
     const uint64_t now_ns = reactor_.run_before(core_.next_deadline_ns());
     core_.step(now_ns);
@@ -444,19 +446,28 @@ void Node::run(const std::function<bool()>& may_drain) {
     if (restart_.is_due()) [[unlikely]]
       hand_over();
   }
-  if (cluster_) hand_on_guests(may_drain);
+  const StoredAtStop stored{.kept = config_.spill.drain_to_disk != SpillConfig::Drain::kNothing,
+                            .others = config_.spill.drain_to_disk == SpillConfig::Drain::kAll};
+  std::optional<NodeStop> stop;
+  if (cluster_) {
+    stop.emplace(core_.cluster_parts(), cluster_->objects(), stored,
+                 uint64_t{config_.cluster.stop_timeout_s} * 1000, monotonic_ns());
+    hand_on(*stop, may_drain);
+  }
   end_range_reads();
   end_connections();
   if (cluster_) cluster_->objects().replication().stop();
   if (cluster_) drain_cluster();
-  const bool writes_all = config_.spill.drain_to_disk == SpillConfig::Drain::kAll;
-  // After a drain the other nodes have the kept objects.
-  const bool writes_kept =
-      config_.spill.drain_to_disk == SpillConfig::Drain::kKept && !is_drained();
-  if (storage_ && (writes_all || writes_kept))
-    drain_storage(may_drain, writes_all ? Unsafe::kAll : Unsafe::kKept);
-  if (!storage_ || !writes_all) tell_losses();
-  if (cluster_) say_goodbye();
+  // After a drain the other nodes have all objects, and a record would keep this one a member.
+  const bool writes_all = storage_ && stored.others && !(stop && stop->is_after_drain());
+  if (storage_ && stored.kept) drain_storage(may_drain, writes_all ? Unsafe::kAll : Unsafe::kKept);
+  if (!writes_all) tell_losses();
+  if (!stop) return true;
+  stop->find_losses();
+  turn_cluster_until([&] { return !stop->is_finding_losses(); });
+  const bool has_lost_none = stop->tell_losses();
+  say_goodbye(*stop);
+  return has_lost_none;
 }
 
 std::string Node::trouble() const {
@@ -468,17 +479,12 @@ std::string Node::trouble() const {
 }
 
 // Other nodes must still be able to read the table, so clients are served meanwhile too.
-void Node::hand_on_guests(const std::function<bool()>& may_go_on) {
-  Replication& replication = cluster_->objects().replication();
-  replication.hand_on_guests();
-  if (!replication.giver().is_handing_on()) return;
-  const uint64_t given_before = replication.giver().counters().given.objects;
-  while (replication.giver().is_handing_on() && may_go_on()) {
-    core_.step(reactor_.run_before(core_.next_deadline_ns()));
-  }
-  log::info("guests_handed_on",
-            {{"objects", replication.giver().counters().given.objects - given_before},
-             {"left", replication.host().guests().objects}});
+void Node::hand_on(NodeStop& stop, const std::function<bool()>& may_go_on) {
+  const GiverCounters& counters = cluster_->objects().replication().giver().counters();
+  const uint64_t given_before = counters.given.objects;
+  while (stop.is_handing_on(monotonic_ns()) && may_go_on()) step_before(stop.deadline_ns());
+  if (counters.given.objects == given_before) return;
+  log::info("objects_handed_on", {{"objects", counters.given.objects - given_before}});
 }
 
 // ---- a restart ----------------------------------------------------------------------------------
@@ -647,20 +653,14 @@ void Node::step_before(uint64_t deadline_ns) {
   core_.step(reactor_.run_before(std::min(core_.next_deadline_ns(), deadline_ns)));
 }
 
-bool Node::is_drained() const {
-  return cluster_ &&
-         cluster_->objects().replication().drain_status().stage == DrainStatus::Stage::kDrained;
-}
-
-// Objects in memory end here, so the node cannot return with them. The leader reports their loss.
-void Node::say_goodbye() {
+void Node::say_goodbye(NodeStop& stop) {
   RemoteObjects& objects = cluster_->objects();
-  const Storage* const storage = storage_ ? &storage_->storage() : nullptr;
-  const bool has_stored =
-      storage != nullptr && (storage->spilled().totals().objects > 0 || storage->in_flight() > 0 ||
-                             storage->withheld().totals().objects > 0 || !storage->are_all_open());
-  const bool is_leaving = is_drained() || !has_stored;
-  objects.membership().say_goodbye(is_leaving);
+  // What lies on storage that nodes share can be had without us, by those who know of it.
+  if (storage_) {
+    turn_cluster_until(
+        [&] { return objects.directory().caught_up() || !objects.directory().connected(); });
+  }
+  const bool is_leaving = stop.say_goodbye();
   turn_cluster(0);
   if (!is_leaving) return;
   turn_cluster_until(
@@ -700,8 +700,6 @@ void Node::drain_storage(const std::function<bool()>& may_drain, Unsafe which) {
         return !is_cut_short;
       },
       which);
-  // What lies on storage that nodes share can be had without us, by those who know of it.
-  if (cluster_) turn_cluster_until([this] { return cluster_->objects().directory().caught_up(); });
   if (left == 0) return log::info("drained");
   log::error(is_cut_short ? "drain_cut_short" : "drain_failed",
              {{"objects", left}, {"note", "not in storage: they end with this process"}});
@@ -736,12 +734,12 @@ Node::Unstored Node::held_by_memory_alone() const {
 void Node::tell_losses() const {
   const auto [lost, kept] = held_by_memory_alone();
   if (kept > 0) {
-    log::error(
-        "kept_objects_lost",
-        {{"objects", kept},
-         {"note", "this node's copies of these kept objects end with this process"},
-         {"mend",
-          "before a stop, run `objctl drain`, or set a spill_directory and drain_to_disk = kept"}});
+    log::error("kept_objects_lost",
+               {{"objects", kept},
+                {"note", "this node's copies of these kept objects end with this process"},
+                {"mend",
+                 "give other nodes room and raise stop_timeout_s, run `objctl drain` before a "
+                 "stop, or set a spill_directory and drain_to_disk = kept"}});
   }
   if (lost.objects == 0) return;
   log::warn("objects_left_in_memory",

@@ -37,6 +37,7 @@ namespace obj {
 
 class Bequest;
 class Inheritance;
+class NodeStop;
 struct HandoverParts;
 namespace manifest {
 struct Daemon;
@@ -55,15 +56,15 @@ class Node : private HelloHandler, private LineEvents {
   static std::expected<void, std::string> check(const NodeConfig& config);
   ~Node() override;
 
-  // Serves until stop() or request_stop(), and then ends all connections. With drain_to_disk it
-  // writes what only memory holds before it returns, and may_drain() is asked every now and then
-  // meanwhile: false cuts that short.
-  void run(const std::function<bool()>& may_drain = [] { return true; });
+  // Serves until stop() or request_stop(). It then hands objects on to other nodes, ends all
+  // connections, and writes what drain_to_disk says. may_drain() is asked every now and then
+  // meanwhile: false cuts that short. False: kept objects of other nodes' puts are lost.
+  bool run(const std::function<bool()>& may_drain = [] { return true; });
   void stop() { stop_bell_.stop(); }
   void request_stop() { stop_bell_.ring(); }
 
-  // Takes over what can be changed while it runs: the cluster's pull_bandwidth, and what is shown.
-  // Everything else stays as it is.
+  // Takes over what can be changed while it runs: the cluster's pull_bandwidth, stop_timeout_s
+  // and what is shown. Everything else stays as it is.
   void reconfigure(const NodeConfig& config);
 
   Restart& restart() { return restart_; }
@@ -106,10 +107,9 @@ class Node : private HelloHandler, private LineEvents {
   Unstored held_by_memory_alone() const;
   void tell_losses() const;
   void hear_of_deletes(bool has_taken_over);
-  void say_goodbye();
-  void hand_on_guests(const std::function<bool()>& may_go_on);
+  void say_goodbye(NodeStop& stop);
+  void hand_on(NodeStop& stop, const std::function<bool()>& may_go_on);
   void drain_cluster();
-  bool is_drained() const;
   void turn_cluster(int sleep_ms_max);
   void turn_cluster_until(const std::function<bool()>& is_done);  // for 3 s at most
 

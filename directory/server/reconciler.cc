@@ -245,7 +245,8 @@ void Reconciler::reconcile(Job& job) {
       drop_orders(job);
     }
   } else if (const std::optional<Guest> guest = waiter->guest) {
-    hand_on(job, *put, Waiter(*waiter), *guest);
+    hand_on(job, guest->is_rescued ? as_it_stands(job, *put, waiter->node) : *put, Waiter(*waiter),
+            *guest);
   } else if (waiter->is_take_back()) {
     take_back(job, *put, Waiter(*waiter));
   } else {
@@ -522,6 +523,16 @@ void Reconciler::decline(Job& job, const Waiter& waiter) {
   std::erase_if(job.waiters, [&](const Waiter& each) { return each.number == waiter.number; });
   if (is_served) drop_orders(job);
   if (!job.waiters.empty()) make_ready(job);
+}
+
+// A stopping node cannot wait for a repair, so its copy moves also if other replicas are missing.
+PutView Reconciler::as_it_stands(const Job& job, PutView put, NodeId giver) const {
+  const auto others = std::ranges::count_if(put.primaries, [&](NodeId node) {
+    return node != giver && takes_copies(node) &&
+           std::ranges::find(job.refusals, node, &Refusal::node) == job.refusals.end();
+  });
+  put.replicas = std::min(put.replicas, static_cast<uint32_t>(others) + 1);
+  return put;
 }
 
 // The giver's copy is a surplus once a host and the other replicas have confirmed theirs. It is

@@ -175,6 +175,7 @@ class Reconciler {
 
   void decline_misplaced(Job& job, const std::optional<PutView>& put);
   void decline(Job& job, const Waiter& waiter);
+  PutView as_it_stands(const Job& job, PutView put, NodeId giver) const;
   void hand_on(Job& job, const PutView& put, const Waiter& waiter, const Guest& guest);
   bool order_keepers(Job& job, const PutView& put, NodeId giver, const Guest& guest);
   void wake_crowded();

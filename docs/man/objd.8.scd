@@ -22,7 +22,8 @@ timeout and then fails with an error that names who holds the memory. *objctl*(1
 information.
 
 A client may die at any moment. objd then releases its views and discards its unsealed objects, and other
-clients are not affected. Without *spill_directory*, all objects are lost when objd ends; *objctl restart* keeps them.
+clients are not affected. Objects that are neither in storage nor on another node are lost when objd ends;
+*objctl restart* keeps them.
 
 # OPTIONS
 
@@ -47,6 +48,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--object-store-memory*, *--huge-pages*, *--huge-pages-reserve*, *--numa-node*, *--objects-max*, *--poll-us*,
 *--memory-limit*, *--workers*, *--registered-memory-max*,
 *--sessions-max*, *--client-requests-max*, *--client-pins-max*, *--scope-grace-period-s*,
+*--stop-timeout-s*,
 *--listen*, *--directory*,
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
 *--etcd*, *--etcd-prefix*, *--etcd-ca-file*, *--etcd-cert-file*, *--etcd-key-file*,
@@ -110,16 +112,16 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 # SIGNALS
 
 *SIGTERM*, *SIGINT*
-	Shut down cleanly, with exit status 0. objd stops accepting clients, disconnects the connected ones, and
-	releases its socket and shared memory. It also writes the kept objects, or what *drain_to_disk* says, to
-	storage, which can take minutes. A second signal, at least one second later, ends the drain, and
-	the log says how many objects are lost. An objd that was started with SIGTERM ignored takes both signals
-	from its parent only.
+	Shut down cleanly. In a cluster, objd refuses puts and hands the objects that its storage will not keep to
+	other nodes, for up to *stop_timeout_s*. It then disconnects its clients, and releases its socket and shared
+	memory. It also writes the kept objects, or what *drain_to_disk* says, to storage, which can take minutes.
+	A second signal, at least one second later, ends both at once, and the log says how many objects are lost.
+	An objd that was started with SIGTERM ignored takes both signals from its parent only.
 
 *SIGHUP*
 	Reopen *log_file*. To rotate the log, rename the file and then send the signal. objd also reads the
-	configuration file again and applies *log_level*, *unconfirmed_objects* and all *pull_bandwidth* keys. It logs
-	a change of any other key as setting_needs_restart. If the file has an error, no setting changes.
+	configuration file again and applies *log_level*, *unconfirmed_objects*, *stop_timeout_s* and all
+	*pull_bandwidth* keys. It logs a change of any other key as setting_needs_restart. If the file has an error, no setting changes.
 
 # EXIT STATUS
 
@@ -133,6 +135,10 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
 *2*
 	The options or the configuration file are wrong.
+
+*3*
+	objd has shut down, and had the only copies of kept objects that were put on other nodes. The log names
+	the first 1,000 as stop_loses_object, and *objctl ls --cluster --lost* lists them.
 
 # LOG
 

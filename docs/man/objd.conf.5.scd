@@ -270,8 +270,14 @@ Lists
 	with colder objects, and takes theirs. Cache objects move ahead of need and before they are spilled,
 	plain ones instead of being dropped, and kept ones only for a put or get that would fail. An object
 	that has moved depends on its new node. Kept objects of other nodes leave a quarter of the arena to
-	this node's clients, and objd hands them on when it stops. With *give* a node takes none, which suits
-	one that may vanish. With *off* it neither gives nor takes. Default: on.
+	this node's clients. With *give* a node takes none, which suits one that may vanish. With *off* it
+	neither gives nor takes, not even when it stops. Default: on.
+
+*stop_timeout_s* = _SECONDS_
+	How long a stopping node hands objects to other nodes, up to a day. It offers the objects in memory that
+	its storage will not keep: kept ones first, and then others while free memory lasts. It does not wait if
+	there is no leader or no node has room. 0 hands nothing on, and *objrun* sets that. A drained node uses this
+	time, and at least 3 s, to erase what other nodes confirm. A reload applies a change. Default: 20.
 
 *rdma_device* = _PORTS_
 	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, up to 16 with commas, or *all*. objd registers its
@@ -474,8 +480,8 @@ Lists
 
 *drain_to_disk* = true | kept | false
 	Which objects a clean shutdown first spills, if they exist only in memory: all, the kept ones, or none. With
-	*true*, a planned restart loses nothing. *kept* has no effect without storage, or after *objctl drain*. *objrun*
-	sets *false*. Default: kept.
+	*true*, a planned restart loses nothing. *kept* has no effect without storage. After *objctl drain*, objd
+	writes only kept objects that no other node confirms. *objrun* sets *false*. Default: kept.
 
 *state_directory* = _PATH_
 	An existing folder for the journal, _objd.journal_. This small file holds the state that must outlive a

@@ -70,6 +70,7 @@ struct ClusterConfig {
   static constexpr size_t kDomainBytesMax = replication::kDomainBytesMax;
   std::string failure_domain;  // empty: the node is a domain of its own
   PoolMode pool = PoolMode::kOn;
+  uint32_t stop_timeout_s = 20;
   PullBandwidth pull_bandwidth;
   bool same_host = true;           // daemons on one host read from each other's memory
   uint32_t warm_connections = 64;  // nodes that are connected to before a read needs it

@@ -62,6 +62,8 @@ class Replicator {
   virtual void start_drain(bool may_evict, uint64_t now_ns) = 0;
   virtual void cancel_drain() = 0;
   virtual const DrainStatus& drain_status() const = 0;
+  // The node is stopping, and hands its objects on.
+  virtual bool is_closed() const = 0;
 };
 
 }  // namespace obj

@@ -67,6 +67,15 @@ void Drainer::cancel() {
   if (status_.stage != DrainStatus::Stage::kOff) stop(Outcome::kCancelled, "");
 }
 
+void Drainer::leave(std::function<void(const ObjectId&)> erase, uint64_t now_ns) {
+  erase_ = std::move(erase);
+  was_drained_ = !is_running();
+  may_evict_ = may_evict_ && !was_drained_;
+  status_.stage = DrainStatus::Stage::kRunning;
+  connected_ns_ = now_ns;
+  start_over();
+}
+
 void Drainer::start_over() {
   if (status_.stage == DrainStatus::Stage::kOff) {
     for (const auto& [id, item] : open_) link_.send(request_for(item));
@@ -90,6 +99,7 @@ void Drainer::on_answer(const replication::Answer& answer) {
   if (answer.verdict == Verdict::kSecured) {
     if (answer.possible < answer.wanted) status_.short_objects++;
     if (answer.is_copied && item.is_droppable) copied_++;
+    if (erase_ && item.purpose == Purpose::kDrain) erase_(item.id);
   } else if (answer.verdict == Verdict::kOtherPut && !item.is_hashed) {
     return ask_with_likeness(found->second);
   } else if (answer.verdict == Verdict::kOtherPut) {
@@ -97,6 +107,8 @@ void Drainer::on_answer(const replication::Answer& answer) {
          "another node has a put of its id with other bytes or a shorter life");
   } else if (answer.verdict == Verdict::kDamaged) {
     skip(item, Outcome::kDamaged, "its record in storage is damaged");
+  } else if (erase_) {
+    if (answer.verdict == Verdict::kTooFewNodes) queue_.clear();
   } else {
     const auto [outcome, why] = drain_failure(answer, item.bytes);
     return stop(outcome, why);
@@ -138,7 +150,7 @@ void Drainer::skip(const Item& item, Outcome outcome, const char* why) {
 void Drainer::step(uint64_t now_ns) {
   if (is_running() && now_ns >= check_at_ns_) check(now_ns);
   fill_window();
-  if (is_running() && open_.empty() && status_.why.empty()) finish_if_empty();
+  if (is_running() && open_.empty() && status_.why.empty() && !has_left_) finish_if_empty();
   status_.is_taking_back = !is_running() && !open_.empty() && link_.is_connected();
   if (is_running()) timer_.fire_by(check_at_ns_);
   if (status_.is_taking_back) timer_.watch();  // for the connection to end
@@ -152,7 +164,7 @@ void Drainer::check(uint64_t now_ns) {
     if (is_gone(item)) close(item.id, false);
   }
   if (link_.is_connected()) connected_ns_ = now_ns;
-  if (now_ns >= connected_ns_ + kDisconnectedDrainNs) {
+  if (now_ns >= connected_ns_ + kDisconnectedDrainNs && !erase_) {
     stop(Outcome::kUnavailable, "the drain needs a leader, but " + link_.why_no_leader());
   }
 }
@@ -167,20 +179,25 @@ void Drainer::list_objects(bool with_secondaries) {
     for (const Placement& object : std::span(chunk).first(count)) {
       const bool is_primary = object.role == CopyRole::kPrimary;
       if (!is_primary && !with_secondaries) continue;
+      const bool is_kept = parts_.store.look(object.ref)->is_kept;
+      // The heirs were free to drop the others.
+      if (was_drained_ && !is_kept && parts_.find_record(object.id) == nullptr) continue;
       add({object.id, shape_of(object, parts_.self).origin,
            is_primary ? Purpose::kDrain : Purpose::kDrainSecondary,
            object.data_bytes + object.metadata_bytes,
-           is_primary && object.attributes->retention == Retention::kDefault});
+           is_primary && object.attributes->retention == Retention::kDefault},
+          is_kept);
     }
   }
   if (parts_.storage == nullptr) return;
   for (const ObjectId& id : parts_.storage->list_cold()) {
     const SpillCopy& copy = parts_.find_record(id)->copy;
-    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes, false});
+    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes, false}, false);
   }
 }
 
-void Drainer::add(const Item& item) {
+// A stop may run out of time, so it begins with the kept objects in memory.
+void Drainer::add(const Item& item, bool is_kept) {
   const bool is_primary = item.purpose == Purpose::kDrain;
   const auto known = listed_.find(item.id);
   if (known != listed_.end() && known->second.origin == item.origin &&
@@ -188,7 +205,7 @@ void Drainer::add(const Item& item) {
     return;
   }
   listed_.insert_or_assign(item.id, item);
-  queue_.push_back(item);
+  erase_&& is_kept ? queue_.push_front(item) : queue_.push_back(item);
   status_.total.objects++;
   status_.total.bytes += item.bytes;
 }
@@ -242,6 +259,12 @@ void Drainer::close(const ObjectId& id, bool is_answered) {
 
 // Objects may have been sealed, promoted or found in storage since the last list.
 void Drainer::finish_if_empty() {
+  if (erase_) {
+    list_objects(false);
+    fill_window();
+    has_left_ = open_.empty();
+    return;
+  }
   uint64_t unsealed = 0;
   for (const Blocker& blocker : parts_.store.blockers(UINT32_MAX)) {
     if (blocker.why == Blocker::Why::kUnsealed) unsealed += blocker.held.objects;

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <string>
 
@@ -36,6 +37,11 @@ class Drainer {
   void cancel();
   const DrainStatus& status() const { return status_; }
 
+  // The node stops during or after a drain. The drainer asks for its objects once more, and calls
+  // `erase` for each that other nodes confirm. It passes over the rest, and takes nothing back.
+  void leave(std::function<void(const ObjectId&)> erase, uint64_t now_ns);
+  bool is_leaving() const { return erase_ && !has_left_; }
+
   void on_answer(const replication::Answer& answer);
   // What other nodes have confirmed may be gone, so a running drain asks for all objects again.
   void start_over();
@@ -54,7 +60,7 @@ class Drainer {
   bool is_running() const { return status_.stage == DrainStatus::Stage::kRunning; }
   void check(uint64_t now_ns);
   void list_objects(bool with_secondaries);
-  void add(const Item& item);
+  void add(const Item& item, bool is_kept);
   void fill_window();
   replication::Request request_for(const Item& item) const;
   void ask_with_likeness(Item& item);
@@ -86,7 +92,10 @@ class Drainer {
   session::Outcome skip_outcome_ = session::Outcome::kOk;
   std::string skip_why_;
   uint64_t check_at_ns_ = 0;
-  uint64_t connected_ns_ = 0;  // when the directory was last reachable
+  uint64_t connected_ns_ = 0;                   // when the directory was last reachable
+  std::function<void(const ObjectId&)> erase_;  // empty: the node does not stop
+  bool was_drained_ = false;                    // when it began to stop
+  bool has_left_ = false;
 };
 
 }  // namespace obj

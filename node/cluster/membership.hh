@@ -71,6 +71,8 @@ class Membership : private directory::TopicListener {
   // A successor takes over the objects in memory, and must know which puts are unconfirmed.
   void prepare_handover();
   bool has_left() const { return has_left_; }
+  // Asks the leader which of at most kListMax puts another member has.
+  void confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done);
   // Removes a dead member. `done` is called once, never from inside this call.
   void forget(directory::NodeId node, uint64_t now_ns, DoneCallback done);
 
@@ -125,7 +127,6 @@ class Membership : private directory::TopicListener {
   bool has_hidden_copies() const;
   void ask(const directory::membership::ToLeader& message, uint64_t now_ns,
            std::function<void(const directory::membership::ToNode*)> done);
-  void confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done);
   uint64_t ping_ns() const;
   uint64_t save_ns() const;
   void save(const Record& record);

@@ -24,6 +24,11 @@ constexpr uint64_t kPatienceNsEachByte = 10;
 // Kept objects leave this much beyond the need, so that small puts do not each wait for a move.
 constexpr uint64_t kKeptAheadShare = 128;
 constexpr uint64_t kKeptAheadBytesMax = uint64_t{256} << 10;
+// The slots that a stopping node looks at in one turn: a few milliseconds.
+constexpr uint32_t kRescueLooksMax = 1 << 16;
+// A refusal in spite of room usually has a cause that passes, such as a report that is under way.
+constexpr uint64_t kRescueRetryNs = 50'000'000;
+constexpr uint64_t kRescueHopeNs = 500'000'000;
 
 uint64_t memory_of(const Placement& object) { return Footprint::padded(extent_bytes(object)); }
 
@@ -81,6 +86,7 @@ void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
   if (bytes > 0 && !found->second.is_cache) given_ids_.add(id);
   close(found);
   if (bytes == 0) return;
+  if (rescue_) rescue_->has_changed = true;
   counters_.given.objects++;
   counters_.given.bytes += bytes;
   progress_ns_ = parts_.now_ns;
@@ -90,8 +96,13 @@ void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
 void PoolGiver::on_declined(const replication::Declined& declined) {
   const auto found = open_.find(declined.id);
   if (found == open_.end() || found->second.origin != declined.origin) return;
+  const bool has_room =
+      found->second.is_kept && found->second.bytes <= declined.vacancy.rescue_bytes;
   close(found);
-  if (held_origin(parts_.node, declined.id) != declined.origin) return;
+  const auto put = held_put(parts_.node, declined.id);
+  if (!put || put->origin != declined.origin) return;
+  // The nodes with room may all have a replica.
+  if (rescue_ && has_room && put->attributes->replicas == 1) rescue_->has_hope = true;
   counters_.declined++;
   if (!vacancy_) refused_since_ns_ = parts_.now_ns;
   vacancy_ = declined.vacancy;
@@ -110,17 +121,15 @@ void PoolGiver::close(std::map<ObjectId, OpenOffer>::iterator offer) {
 void PoolGiver::start_over() {
   open_.clear();
   leaving_ = leaving_kept_ = {};
-  if (rescue_) rescue_.emplace(Rescue{});
+  if (rescue_) rescue_->has_changed = true;
   is_due_ = true;
 }
 
-void PoolGiver::hand_on_guests() {
-  if (!is_on_ || host_.guests().objects == 0) return;
-  rescue_.emplace(Rescue{});
+void PoolGiver::hand_on(StoredAtStop stored) {
+  if (!is_on_) return;
+  rescue_ = Round{.stored = stored, .has_changed = true};
   vacancy_.reset();
   refused_.clear();
-  rest_until_ns_ = 0;
-  progress_ns_ = parts_.now_ns;
   timer_.wake();
 }
 
@@ -145,7 +154,7 @@ void PoolGiver::plan(bool is_taking) {
     refused_.clear();
   }
   if (!open_.empty()) check_progress();
-  if (rescue_) rescue_guests();
+  if (rescue_) rescue();
 
   const Admission::Demand demand = parts_.node.admission.demand();
   const std::optional<BlockedCall> call = parts_.node.listeners.pulls.blocked_call();
@@ -180,11 +189,7 @@ void PoolGiver::set_waiting(bool do_allocations_wait) {
 void PoolGiver::check_progress() {
   if (!link_.has_pool()) return start_over();
   timer_.fire_by(parts_.now_ns + ReconcilerLink::kCheckEveryNs);
-  if (has_waited(kPatienceNs)) rest();
-}
-
-bool PoolGiver::has_waited(uint64_t patience_ns) const {
-  return parts_.now_ns >= progress_ns_ + patience_ns + leaving_.bytes * kPatienceNsEachByte;
+  if (parts_.now_ns >= progress_ns_ + kPatienceNs + leaving_.bytes * kPatienceNsEachByte) rest();
 }
 
 void PoolGiver::rest() {
@@ -314,22 +319,59 @@ bool PoolGiver::divert(const Placement& object) {
   return offer(object, guest) != Fate::kUnwanted;
 }
 
-void PoolGiver::rescue_guests() {
-  const ObjectStore& store = parts_.node.store;
-  if (!rescue_ || !link_.has_pool() || has_waited(kRestNs)) return rescue_.reset();
-  Rescue& rescue = *rescue_;
-  for (; rescue.slot < store.slots_used(); rescue.slot++) {
-    const auto sight = host_.is_guest(rescue.slot) ? store.look_at_slot(rescue.slot) : std::nullopt;
-    if (!sight || sight->is_kept != rescue.is_of_kept) continue;
-    replication::Guest guest = guest_of(sight->placement);
-    guest.is_kept = sight->is_kept;
-    guest.is_rescued = true;
-    if (offer(sight->placement, guest) == Fate::kLater) return;
-  }
-  if (!open_.empty()) return;
-  if (!rescue.is_of_kept) return rescue_.reset();
-  rescue = {.is_of_kept = false};
+// ---- a stop -------------------------------------------------------------------------------------
+
+// Later rounds find what was sealed or promoted meanwhile, and what storage has failed to write.
+void PoolGiver::rescue() {
+  if (!rescue_ || !link_.has_pool()) return rescue_.reset();
+  timer_.fire_by(parts_.now_ns + kGiverReplanNs);
+  Round& round = *rescue_;
+  if (parts_.now_ns < round.begin_ns || (round.is_of_kept && !walk(round))) return;
+  if (std::exchange(round.is_of_kept, false)) round.slot = 0;
+  if (!walk(round) || parts_.node.store.ledger().being_spilled.objects > 0) return;
+  if (round.has_changed) hope_until_ns_ = parts_.now_ns + kRescueHopeNs;
+  const bool may_help = round.has_changed || (round.has_hope && parts_.now_ns < hope_until_ns_);
+  if (!round.has_found || !may_help) return rescue_.reset();
+  round = {.begin_ns = round.has_changed ? 0 : parts_.now_ns + kRescueRetryNs};
+  vacancy_.reset();
+  refused_.clear();
   timer_.wake();
+}
+
+// True: it has seen all slots, and all offers have ended.
+bool PoolGiver::walk(Round& round) {
+  const ObjectStore& store = parts_.node.store;
+  for (uint32_t looks = 0; round.slot < store.slots_used(); round.slot++) {
+    if (looks++ == kRescueLooksMax) {
+      timer_.wake();
+      return false;
+    }
+    const auto sight = store.look_at_slot(round.slot);
+    if (!sight || !sight->sealed || sight->placement.role != CopyRole::kPrimary) continue;
+    if (sight->is_kept != round.is_of_kept || parts_.node.find_record(sight->placement.id))
+      continue;
+    round.has_found = true;
+    if (rescue_object(*sight, round.stored) == Fate::kLater) return false;
+  }
+  return open_.empty();
+}
+
+// A guest leaves also if storage would keep it, since its users need it while this node is down.
+PoolGiver::Fate PoolGiver::rescue_object(const Sight& sight, const StoredAtStop& stored) {
+  const Placement& object = sight.placement;
+  ColdStorage* const storage = parts_.node.storage;
+  if (sight.is_being_spilled) return Fate::kUnwanted;
+  const bool is_for_storage = storage != nullptr && !host_.is_guest(object.ref.slot) &&
+                              (sight.is_kept ? stored.kept : stored.others);
+  if (is_for_storage && !open_.contains(object.id) && storage->room_bytes() > 0) {
+    storage->spill(object.id, [](const Result<void>&, const std::string&) {});
+    return Fate::kUnwanted;
+  }
+  replication::Guest guest = guest_of(object);
+  guest.is_kept = sight.is_kept;
+  guest.has_disk = !sight.is_kept;  // so it takes only free memory
+  guest.is_rescued = true;
+  return offer(object, guest);
 }
 
 // ---- offers -------------------------------------------------------------------------------------
@@ -353,7 +395,8 @@ PoolGiver::Fate PoolGiver::offer(const Placement& object, const replication::Gue
   if (open_.contains(object.id)) return Fate::kLeaving;
   const bool may_fit = !vacancy_ || fit_of(aged(*vacancy_, parts_.now_ns - vacancy_ns_), guest) !=
                                         replication::Fit::kNone;
-  const bool is_stored = object.attributes.is_durable() || parts_.node.find_record(object.id);
+  const bool is_stored =
+      (object.attributes.is_durable() && !guest.is_rescued) || parts_.node.find_record(object.id);
   needed_until_ns_ = parts_.now_ns + kPatienceNs;
   if (!may_fit || is_stored || !link_.has_pool() || refused_.contains(object.id) ||
       parts_.is_deleting(object.id)) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/cluster/pool_giver.hh -- decides which objects a full node offers to other nodes, and
-// whether allocations wait for that or drop objects. Pure. See docs/internals/pool.md.
+// node/cluster/pool_giver.hh -- decides which objects a full or stopping node offers to other
+// nodes, and whether allocations wait for that or drop objects. Pure. See docs/internals/pool.md.
 #pragma once
 
 #include <cstddef>
@@ -24,6 +24,12 @@ struct GiverCounters {
   Holding given;
   uint64_t declined = 0;  // offers that no node took
   uint64_t stalls = 0;    // times that it stopped waiting for other nodes
+};
+
+// The objects that a node writes to its storage, if it has any, when it stops.
+struct StoredAtStop {
+  bool kept = true;
+  bool others = false;
 };
 
 // An offer stays open until the leader orders the release or declines it.
@@ -56,8 +62,9 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   // The leader has forgotten all offers.
   void start_over();
 
-  // Offers each guest once, the kept ones first.
-  void hand_on_guests();
+  // The node stops. It offers its guests and the primaries that storage will not keep, the kept
+  // ones first, until nothing more moves or there is no leader.
+  void hand_on(StoredAtStop stored);
   [[nodiscard]] bool is_handing_on() const { return rescue_.has_value(); }
 
   // Why other nodes make no room for a put, as a clause. Empty: they are not the cause.
@@ -85,9 +92,15 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
     bool has_victim = false;
     std::optional<Fate> last{};  // of the only copies
   };
-  struct Rescue {
+  // A round walks over all slots twice: for the kept objects, and for the others.
+  struct Round {
+    StoredAtStop stored{false, false};  // only in the first round: storage has had its try then
+    uint64_t begin_ns = 0;
     bool is_of_kept = true;
     uint32_t slot = 0;
+    bool has_found = false;    // an object that the stop would lose
+    bool has_changed = false;  // something, so that the next round may end differently
+    bool has_hope = false;     // a kept object was declined although a node has room for it
   };
 
   [[nodiscard]] uint64_t mark() const {
@@ -95,7 +108,6 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   }
   void plan(bool is_taking);
   void check_progress();
-  [[nodiscard]] bool has_waited(uint64_t patience_ns) const;
   void rest();
   [[nodiscard]] bool is_resting() const { return parts_.now_ns < rest_until_ns_; }
   [[nodiscard]] bool is_spilling() const;
@@ -105,7 +117,9 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   void give_kept(const Admission::Demand& demand, const std::optional<BlockedCall>& call);
   [[nodiscard]] Space room_beside_kept(const ObjectId& first);
   [[nodiscard]] bool divert(const Placement& object);
-  void rescue_guests();
+  void rescue();
+  [[nodiscard]] bool walk(Round& round);
+  [[nodiscard]] Fate rescue_object(const Sight& sight, const StoredAtStop& stored);
   [[nodiscard]] replication::Guest guest_of(const Placement& object) const;
   Fate offer(const Placement& object, const replication::Guest& guest);
   [[nodiscard]] bool has_window(uint64_t bytes) const;
@@ -141,7 +155,8 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   uint64_t blocked_since_ns_ = 0;
   uint64_t viewed_until_ns_ = 0;  // the last count of views is believed until then
 
-  std::optional<Rescue> rescue_;
+  std::optional<Round> rescue_;
+  uint64_t hope_until_ns_ = 0;
   GivenIds given_ids_;
   GiverCounters counters_;
 };

@@ -29,10 +29,15 @@ replication::Vacancy PoolHost::vacancy() const {
   const uint64_t own_bytes = ledger.capacity_bytes / kOwnClientsShare;
   const bool has_slots = spare.free.objects > store.arena_slot_count() / kPoolHeadroomShare;
   const uint64_t free_bytes = has_slots ? spare.free.bytes + spare.new_copy_bytes : 0;
-  // Guests stay below the spiller's default threshold, or they would fill this node's disk.
+  // Guests stay below the spiller's default threshold, or they would fill this node's disk. Those
+  // that a stop would lose may fill it.
   if (parts_.node.storage != nullptr) {
     const uint64_t bytes = bytes_beyond(free_bytes, own_bytes);
-    return {.free_bytes = bytes, .kept_bytes = bytes, .rescue_bytes = free_bytes};
+    const uint64_t spillable_bytes =
+        std::min(parts_.node.storage->room_bytes(), ledger.capacity_bytes);
+    return {.free_bytes = bytes,
+            .kept_bytes = bytes,
+            .rescue_bytes = std::max(free_bytes, spillable_bytes)};
   }
   const uint64_t fixed_objects = ledger.kept_in_place.objects + ledger.owner_pinned.objects;
   const uint64_t own_slots = store.arena_slot_count() / kOwnClientsShare;
@@ -88,20 +93,27 @@ void PoolHost::give_way(uint64_t bytes) {
 }
 
 void PoolHost::add_guest(const Placement& guest) {
-  ObjectStore& store = parts_.node.store;
-  if (is_guest_.empty()) store.add_listener(*this);
-  is_guest_.resize(std::max<size_t>(is_guest_.size(), store.slots_used()));
+  add_foreign(guest.ref.slot);
+  is_guest_.resize(is_foreign_.size());
   is_guest_[guest.ref.slot] = true;
   guests_.objects++;
   guests_.bytes += extent_bytes(guest);
   plain_guest_bytes_ += plain_bytes_of(guest);
 }
 
+void PoolHost::add_foreign(uint32_t slot) {
+  is_foreign_.resize(std::max<size_t>(is_foreign_.size(), parts_.node.store.slots_used()));
+  is_foreign_[slot] = true;
+}
+
 void PoolHost::on_role_changed(const Placement& placement) {
-  if (placement.role == CopyRole::kSecondary) on_gone(placement, Departure::kRemoved);
+  if (placement.role == CopyRole::kPrimary) return add_foreign(placement.ref.slot);
+  on_gone(placement, Departure::kRemoved);
 }
 
 void PoolHost::on_gone(const Placement& placement, Departure /*why*/) {
+  if (!is_foreign(placement.ref.slot)) return;
+  is_foreign_[placement.ref.slot] = false;
   if (!is_guest(placement.ref.slot)) return;
   is_guest_[placement.ref.slot] = false;
   guests_.objects--;

@@ -18,14 +18,20 @@ namespace obj {
 // Lifetime: `parts` must outlive it.  Threads: the reactor thread.
 class PoolHost : private ChangeListener {
  public:
-  PoolHost(const PoolParts& parts, bool takes_guests)
-      : parts_(parts), takes_guests_(takes_guests) {}
+  PoolHost(const PoolParts& parts, bool takes_guests) : parts_(parts), takes_guests_(takes_guests) {
+    parts_.node.store.add_listener(*this);
+  }
   PoolHost(const PoolHost&) = delete;
   PoolHost& operator=(const PoolHost&) = delete;
   ~PoolHost() override { parts_.node.store.remove_listener(*this); }
 
   [[nodiscard]] bool takes_guests() const { return takes_guests_; }
-  void close() { takes_guests_ = false; }
+  // The node stops, so it takes no guests and no other copies.
+  void close() {
+    takes_guests_ = false;
+    is_closed_ = true;
+  }
+  [[nodiscard]] bool is_closed() const { return is_closed_; }
 
   [[nodiscard]] replication::Vacancy vacancy() const;
   // Whether the node should pull the guest.
@@ -48,6 +54,12 @@ class PoolHost : private ChangeListener {
   [[nodiscard]] bool is_guest(uint32_t slot) const {
     return slot < is_guest_.size() && is_guest_[slot];
   }
+  // A foreign primary has come from another node: as a guest or a replica, by a drain, or as a
+  // reader's copy that was promoted.
+  void add_foreign(uint32_t slot);
+  [[nodiscard]] bool is_foreign(uint32_t slot) const {
+    return slot < is_foreign_.size() && is_foreign_[slot];
+  }
   [[nodiscard]] const Holding& guests() const { return guests_; }
   // Since the start.
   [[nodiscard]] const Holding& taken() const { return taken_; }
@@ -59,7 +71,9 @@ class PoolHost : private ChangeListener {
 
   const PoolParts& parts_;
   bool takes_guests_;
-  std::vector<bool> is_guest_;  // by slot
+  bool is_closed_ = false;
+  std::vector<bool> is_guest_;    // by slot
+  std::vector<bool> is_foreign_;  // the same; it includes the guests
   Holding guests_;
   uint64_t plain_guest_bytes_ = 0;
   Holding taken_;

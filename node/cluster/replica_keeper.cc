@@ -84,6 +84,7 @@ void ReplicaKeeper::take_guest(const Fetch& fetch) {
 
 void ReplicaKeeper::keep(const replication::Order& order, PoolHost& host) {
   if (is_draining_) return reply(order, Reply::kNotNow);
+  if (host.is_closed()) return reply(order, Reply::kNoRoom);
   if (order.terms.must_store && parts_.storage == nullptr) return reply(order, Reply::kFailed);
   if (order.replacing != 0 && order.action != Action::kConfirm) {
     parts_.listeners.deletes.set_aside({order.id, order.replacing});

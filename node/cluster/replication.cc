@@ -148,12 +148,6 @@ bool Replication::has_pool() const {
          (directory_.cluster_features() & directory::wire::kFeaturePool) != 0;
 }
 
-void Replication::hand_on_guests() {
-  host_.close();
-  must_tell_ = true;
-  giver_.hand_on_guests();
-}
-
 // ---- members ------------------------------------------------------------------------------------
 
 void Replication::list_members(std::function<void(const Members&)> done) {
@@ -191,7 +185,7 @@ replication::NodeState Replication::state() const {
                                .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
                                .stamp_ns = told_.stamp_ns,
                                .has_storage = has_storage};
-  if (!parts_.admission.budget().takes_objects()) {
+  if (!parts_.admission.budget().takes_objects() || is_closed()) {
     state.free_bytes = state.droppable_bytes = state.storage_bytes = 0;
   }
   return state;
@@ -206,7 +200,7 @@ bool Replication::is_state_due() {
     compare_at_ns_ = now_ns_ + kCompareEveryNs;
     return state() != told_ || has_vacancy() != told_vacancy_;
   }
-  if (!parts_.admission.budget().takes_objects()) return false;
+  if (!parts_.admission.budget().takes_objects() || is_closed()) return false;
   const uint64_t free_bytes = host_.room_for_copies();
   const auto [less, more] = std::minmax(free_bytes, told_.free_bytes);
   return more - less > told_.capacity_bytes / kLargeShare;

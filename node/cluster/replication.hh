@@ -74,8 +74,14 @@ class Replication : public Replicator, private directory::TopicListener, private
 
   // Before the first step.
   void set_scopes(std::function<ScopeRoom(ScopeId)> room_of) { pool_.room_of = std::move(room_of); }
-  // The node is about to stop. It takes no more guests, and offers those that it has.
-  void hand_on_guests();
+  // The node is about to stop. It takes no more puts and no more copies.
+  void close() {
+    host_.close();
+    must_tell_ = true;
+  }
+  bool is_closed() const override { return host_.is_closed(); }
+  Drainer& drainer() { return drainer_; }
+  PoolGiver& giver() { return giver_; }
   const PoolGiver& giver() const { return giver_; }
   PoolHost& host() { return host_; }
   const PoolHost& host() const { return host_; }

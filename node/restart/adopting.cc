@@ -145,6 +145,9 @@ void adopt_guests(PoolHost& host, const ObjectStore& store, const Inheritance& i
       const auto sight = slot < store.slots_used() ? store.look_at_slot(slot) : std::nullopt;
       if (sight && sight->sealed) host.add_guest(sight->placement);
     }
+    for (const uint32_t slot : guests.foreign_slots) {
+      if (slot < store.slots_used() && store.look_at_slot(slot)) host.add_foreign(slot);
+    }
   }
 }
 

@@ -179,8 +179,9 @@ struct Connection {
 // Some of the objects that the node holds for the pool.
 struct Guests {
   std::vector<uint32_t> slots{};
+  std::vector<uint32_t> foreign_slots{};  // of other primaries that have come from other nodes
 
-  static auto fields(auto& m) { return std::tie(m.slots); }
+  static auto fields(auto& m) { return std::tie(m.slots, m.foreign_slots); }
 };
 
 // Where the node listens, as HOST:PORT. The configuration may leave the ports to the kernel.

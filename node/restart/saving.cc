@@ -155,8 +155,10 @@ void save_guests(const PoolHost& host, const ObjectStore& store, Bequest& beques
   constexpr size_t kSlotsMax = 8192;  // a message has less than 64 KiB
   manifest::Guests guests;
   for (uint32_t slot = 0; slot < store.slots_used(); slot++) {
-    if (host.is_guest(slot)) guests.slots.push_back(slot);
-    if (guests.slots.size() == kSlotsMax) bequest.add(std::exchange(guests, {}));
+    if (!host.is_foreign(slot)) continue;
+    (host.is_guest(slot) ? guests.slots : guests.foreign_slots).push_back(slot);
+    if (guests.slots.size() + guests.foreign_slots.size() == kSlotsMax)
+      bequest.add(std::exchange(guests, {}));
   }
   bequest.add(guests);
 }

@@ -48,6 +48,12 @@ void CreateService::create(RequestId request, const op::Create& create) {
 }
 
 bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
+  if (context_.replicator != nullptr && context_.replicator->is_closed()) {
+    context_.answer(request, Outcome::kUnavailable,
+                    "this node is stopping and takes no puts: use another node, or try again when "
+                    "objd has started");
+    return true;
+  }
   if (context_.is_draining()) {
     context_.answer(request, Outcome::kUnavailable,
                     "this node is draining and takes no puts: use another node, or end the drain "

@@ -25,6 +25,10 @@ void DrainService::handle(RequestId request, const op::Drain& drain, const Acces
     waits_.push_back({request, deadline_after_ms(context_.now_ns, drain.timeout_ms)});
     return timer_.wake();
   }
+  if (replicator->is_closed()) {
+    return context_.answer(request, Outcome::kUnavailable,
+                           "this node is stopping, and hands its objects on by itself");
+  }
   if (drain.action != DrainAction::kCancel) {
     replicator->start_drain(drain.action == DrainAction::kStartEvicting, context_.now_ns);
   } else {

@@ -47,9 +47,9 @@ def test_one_of_two_exclusive_puts_wins_and_both_nodes_read_it(cluster):
             assert head.get(key, DEADLINE) == other.get(key, DEADLINE) == expected
 
 
-def test_a_node_that_stops_with_objects_in_memory_leaves_and_they_are_lost(cluster):
+def test_a_node_that_stops_without_handing_on_leaves_and_its_objects_are_lost(cluster):
     head, start = cluster
-    with start(node_id=76) as stopped:
+    with start(node_id=76, stop_timeout_s=0) as stopped:
         stopped.put("left/alone", 1)
         wait_until(lambda: len(list(head.list(prefix="left/", cluster=True))) == 1)
     with pytest.raises(objd.LostError, match="node 76"):

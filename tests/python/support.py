@@ -18,6 +18,7 @@ MIB = 1 << 20
 
 
 def start(memory="32M", **settings):
+    settings.setdefault("stop_timeout_s", 0)  # or its objects would move to a shared node
     return objd.start(memory, objects_max=65536, huge_pages="off", **settings)
 
 

@@ -62,6 +62,14 @@ class WholeCluster {
     return *node;
   }
   void kill_node(uint32_t number) { nodes_.erase(number); }
+  // Ends a stop, which it begins if necessary. Returns what NodeStop::losses() has found.
+  std::vector<Placement> stop_node(uint32_t number) {
+    if (!node(number).stop) node(number).begin_stop();
+    EXPECT_TRUE(run_until([&] { return node(number).has_stopped(); }));
+    std::vector<Placement> losses = node(number).stop->losses();
+    kill_node(number);
+    return losses;
+  }
   WholeNode& node(uint32_t number) { return *nodes_.at(number); }
   bool has(uint32_t number) const { return nodes_.contains(number); }
 

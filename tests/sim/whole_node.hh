@@ -10,12 +10,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "tests/base/fake_workers.hh"
 #include "client/session/hello.hh"
+#include "node/cluster/node_stop.hh"
 #include "node/node_core.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
@@ -166,8 +168,17 @@ class WholeNode {
       if (std::exchange(*flag, false)) has_event = true;
     }
     if (!may_sleep || has_event || core_.next_deadline_ns() <= now_ns) core_.step(now_ns);
+    if (stop) step_stop();
   }
   uint64_t next_deadline_ns() { return core_.next_deadline_ns(); }
+
+  // As SIGTERM. The process would end when has_stopped(), so the test must kill the node then.
+  void begin_stop(uint64_t timeout_ms = 20'000, StoredAtStop stored = {}) {
+    stored_at_stop_ = stored;
+    stop.emplace(core_.cluster_parts(), objects, stored, timeout_ms, now_ns_);
+    has_request_ = true;
+  }
+  bool has_stopped() const { return stop_stage_ == StopStage::kStopped; }
 
   // ---- a client, by default of session 1
   // ---------------------------------------------------------------- Ends with answer(tag).
@@ -225,6 +236,38 @@ class WholeNode {
     FakeReads& reads;
   };
 
+  enum class StopStage : uint8_t { kHandingOn, kStoring, kFindingLosses, kLeaving, kStopped };
+
+  // The order of Node::run().
+  void step_stop() {
+    constexpr uint64_t kPatienceNs = 3'000'000'000;
+    const bool is_late = now_ns_ >= stop_stage_ns_ + kPatienceNs;
+    const auto enter = [this](StopStage stage) {
+      stop_stage_ = stage;
+      stop_stage_ns_ = now_ns_;
+      has_request_ = true;
+    };
+    if (stop_stage_ == StopStage::kHandingOn && !stop->is_handing_on(now_ns_)) {
+      objects.replication().stop();
+      const bool writes_all = stored_at_stop_.others && !stop->is_after_drain();
+      if (storage && stored_at_stop_.kept)
+        storage->drain(writes_all ? Unsafe::kAll : Unsafe::kKept);
+      enter(StopStage::kStoring);
+    } else if (stop_stage_ == StopStage::kStoring &&
+               (is_late || store.ledger().being_spilled.objects == 0)) {
+      stop->find_losses();
+      enter(StopStage::kFindingLosses);
+    } else if (stop_stage_ == StopStage::kFindingLosses &&
+               (is_late || !stop->is_finding_losses())) {
+      is_leaving_ = stop->say_goodbye();
+      enter(StopStage::kLeaving);
+    } else if (stop_stage_ == StopStage::kLeaving &&
+               (is_late || !is_leaving_ || objects.membership().has_left() ||
+                !objects.directory().has_leader())) {
+      enter(StopStage::kStopped);
+    }
+  }
+
   std::unique_ptr<Storage> start_storage(const StorageOptions& options) {
     if (!tier) return nullptr;
     auto started = std::make_unique<Storage>(core_.storage_parts(), *tier, options);
@@ -280,6 +323,7 @@ class WholeNode {
   std::unique_ptr<FakeTier> tier;
   std::unique_ptr<Storage> storage;  // ends after `objects`, which watches it
   RemoteObjects objects;
+  std::optional<NodeStop> stop;            // from begin_stop() on
   size_t disk_completions_max = SIZE_MAX;  // in one step
 
  private:
@@ -287,6 +331,10 @@ class WholeNode {
   uint32_t next_tag_ = 1;
   bool has_request_ = false;
   bool frozen_ = false;
+  StoredAtStop stored_at_stop_;
+  StopStage stop_stage_ = StopStage::kHandingOn;
+  uint64_t stop_stage_ns_ = 0;
+  bool is_leaving_ = false;
 };
 
 }  // namespace obj::sim

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/whole_pool_test.cc -- full nodes hand objects to other nodes, on whole nodes.
+// tests/sim/whole_pool_test.cc -- full or stopping nodes hand objects on, on whole nodes.
 //
 // The tests named Faults break a move at each of its steps. sim/whole_authority moves kept objects
 // among all other calls and faults.
@@ -11,6 +11,7 @@
 #include <functional>
 #include <list>
 #include <map>
+#include <memory>
 #include <random>
 #include <set>
 #include <string>
@@ -248,18 +249,6 @@ TEST_P(AnyRetention, a_full_table_counts_as_a_full_node) {
   small.slots = kRoom;
   start({small, pooled(128)});
   ASSERT_EQ(fill(1, 0, 2 * kRoom, attributes_), 2 * kRoom);
-  EXPECT_EQ(present(0, 2 * kRoom), 2 * kRoom);
-}
-
-TEST_P(AnyRetention, a_node_that_stops_hands_its_guests_on) {
-  start({pooled(), pooled(128)});
-  ASSERT_EQ(fill(1, 0, 2 * kRoom, attributes_), 2 * kRoom);
-  ASSERT_EQ(fill(2, 1000, 1, attributes_), 1U);
-  start({pooled(128)});
-  pool(2).hand_on_guests();
-  ASSERT_TRUE(cluster.run_until([&] { return !pool(2).giver().is_handing_on(); }, 1000));
-  EXPECT_EQ(holders(1000), Nodes{2});
-  cluster.kill_node(2);
   EXPECT_EQ(present(0, 2 * kRoom), 2 * kRoom);
 }
 
@@ -580,6 +569,225 @@ double share_of_ideal_hits(uint32_t writers) {
 
 TEST(HitRate, one_writer_gets_nine_tenths_of_the_ideal) { EXPECT_GE(share_of_ideal_hits(1), 0.9); }
 TEST(HitRate, four_writers_do_too) { EXPECT_GE(share_of_ideal_hits(4), 0.9); }
+
+// ---- a stop -------------------------------------------------------------------------------------
+
+class Stop : public testing::Test, protected Site {
+ protected:
+  static constexpr uint64_t kAtOnceMs = 100;
+
+  WholeNodeOptions with_disk(FakeTierDisk& used) const {
+    WholeNodeOptions options = pooled();
+    options.disk = &used;
+    options.journal_disk = &used == &disk ? journal_.get() : nullptr;
+    return options;
+  }
+  Outcome ask(uint32_t number, const Operation& operation) {
+    return await(number, node(number).ask(operation)).completion.outcome;
+  }
+  Outcome drain(uint32_t number) {
+    node(number).ask(op::Drain{session::DrainAction::kStart, 0});
+    return ask(number, op::Drain{session::DrainAction::kWait, 10'000});
+  }
+  void restart(uint32_t number, const WholeNodeOptions& options) {
+    cluster.start_node(number, options);
+    EXPECT_TRUE(cluster.settle());
+    cluster.run_ms(500);
+  }
+  bool is_member(uint32_t number) { return cluster.directory_state().members().is_member(number); }
+  uint64_t ms_to_stop(uint32_t number) {
+    return ms_for([&] { losses_ = cluster.stop_node(number).size(); });
+  }
+  // Node 1 has stored the objects 0 to 3, and has drained to node 2.
+  void start_drained() {
+    start({with_disk(disk), with_disk(other_disk_)});
+    ASSERT_EQ(fill(1, 0, 4, {.retention = Retention::kKeep, .is_durable = true}), 4U);
+    ASSERT_EQ(drain(1), Outcome::kOk);
+  }
+  void TearDown() override {
+    for (uint32_t number = 1; number <= kNodesMax; number++) cluster.kill_node(number);
+  }
+
+  const Attributes twice_{.retention = Retention::kKeep, .replicas = 2};
+  FakeTierDisk other_disk_;
+  std::unique_ptr<FakeJournalDisk> journal_ = std::make_unique<FakeJournalDisk>();
+  size_t losses_ = 0;
+};
+
+TEST_P(AnyRetention, a_node_that_stops_hands_on_its_guests_and_its_own_objects) {
+  start({pooled(), pooled(128)});
+  ASSERT_EQ(fill(1, 0, 2 * kRoom, attributes_), 2 * kRoom);
+  ASSERT_EQ(fill(2, 1000, 8, attributes_), 8U);
+  start({pooled(128)});
+  EXPECT_TRUE(cluster.stop_node(2).empty());
+  EXPECT_EQ(present(0, 2 * kRoom), 2 * kRoom);
+  for (uint32_t id = 1000; id < 1008; id++) EXPECT_TRUE(reads(3, id)) << id;
+}
+
+TEST_F(Stop, kept_objects_go_first_and_others_displace_nothing) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(2, 200, 8, kCache), 8U);
+  cluster.run_ms(5000);
+  ASSERT_EQ(fill(1, 100, 16, kPlain), 16U);
+  ASSERT_EQ(fill(1, 0, 16, kKept), 16U);
+  EXPECT_LT(ms_to_stop(1), 500U);
+  EXPECT_EQ(present(0, 16), 16U);
+  EXPECT_EQ(present(200, 8), 8U);
+  EXPECT_GE(present(100, 16), 6U);  // all that is free beyond the headroom
+}
+
+TEST_F(Stop, pinned_and_viewed_objects_leave_too) {
+  start({pooled(kRoom, PoolMode::kGive), pooled()});
+  ASSERT_EQ(fill(1, 0, 2, kKept), 2U);
+  ASSERT_EQ(ask(1, op::Pin{whole_id(0), "owner"}), Outcome::kOk);
+  ASSERT_EQ(ask(1, op::Get{whole_id(1), 0, 0, false}), Outcome::kOk);
+  EXPECT_LT(ms_to_stop(1), kAtOnceMs);
+  EXPECT_EQ(node(2).store.ledger().kept.objects, 2U);
+}
+
+TEST_F(Stop, refuses_new_puts_and_hands_on_one_that_is_sealed_meanwhile) {
+  start({pooled(), pooled()});
+  const uint32_t open = begin_create(1, 0, kKept);
+  ASSERT_EQ(fill(1, 1, 1, kKept), 1U);
+  hang_pulls_from(1);
+  node(1).begin_stop();
+  cluster.run_ms(50);
+  EXPECT_EQ(put(1, 2, kKept).completion.outcome, Outcome::kUnavailable);
+  EXPECT_EQ(end_put(1, 0, open).completion.outcome, Outcome::kOk);
+  node(1).freeze_reads(false);
+  cluster.stop_node(1);
+  EXPECT_EQ(present(0, 2), 2U);
+}
+
+TEST_F(Stop, a_stopping_node_takes_no_replica_and_ends_at_its_timeout) {
+  start({pooled(128), pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
+  hang_pulls_from(1);
+  node(1).begin_stop(400);
+  EXPECT_EQ(put(2, 1, twice_).completion.outcome, Outcome::kOk);
+  EXPECT_EQ(holders(1), (Nodes{2, 3}));
+  const uint64_t took_ms = ms_to_stop(1);
+  EXPECT_GT(took_ms, 300U);
+  EXPECT_LT(took_ms, 400 + kAtOnceMs);
+}
+
+TEST_F(Stop, storage_keeps_what_it_can_and_the_rest_moves) {
+  disk.capacity_bytes = 4 * kBytes;
+  start({with_disk(disk), pooled()});
+  ASSERT_EQ(fill(1, 0, 8, kKept), 8U);
+  ASSERT_EQ(fill(1, 100, 4, kPlain), 4U);
+  cluster.stop_node(1);
+  EXPECT_EQ(disk.records.size(), 4U);
+  EXPECT_EQ(present(0, 8), 4U);
+  EXPECT_EQ(present(100, 4), 4U);
+  EXPECT_TRUE(is_member(1));
+}
+
+TEST_F(Stop, objects_move_whose_writes_fail) {
+  start({with_disk(disk), pooled()});
+  ASSERT_EQ(fill(1, 0, 8, kKept), 8U);
+  node(1).tier->write_error = Error{ErrorCode::kSystem, EIO, "write"};
+  cluster.stop_node(1);
+  EXPECT_EQ(present(0, 8), 8U);
+}
+
+TEST_F(Stop, a_full_host_spills_to_take_kept_objects) {
+  start({pooled(), with_disk(disk)});
+  ASSERT_EQ(fill(2, 100, kRoom, kKept), kRoom);
+  ASSERT_EQ(fill(1, 0, kRoom, kKept), kRoom);
+  cluster.stop_node(1);
+  for (uint32_t id = 0; id < kRoom; id++) EXPECT_TRUE(reads(2, id) && reads(2, 100 + id)) << id;
+}
+
+TEST_F(Stop, a_replica_moves_and_so_does_the_last_one) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, 1, twice_), 1U);
+  start({pooled()});
+  cluster.stop_node(1);
+  EXPECT_EQ(holders(0), (Nodes{2, 3}));
+  cluster.kill_node(3);
+  start({pooled()});
+  EXPECT_TRUE(cluster.stop_node(2).empty());
+  EXPECT_EQ(holders(0), Nodes{4});
+}
+
+TEST_F(Stop, two_holders_that_stop_together_do_not_rely_on_each_other) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, 4, twice_), 4U);
+  start({pooled()});
+  node(1).begin_stop();
+  node(2).begin_stop();
+  cluster.stop_node(1);
+  cluster.stop_node(2);
+  EXPECT_EQ(on_node(3, 4), 4U);
+}
+
+TEST_F(Stop, the_losses_are_the_kept_objects_of_other_nodes_that_no_node_has) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, 1, twice_), 1U);
+  ASSERT_EQ(fill(1, 1, kRoom + 3, kKept), kRoom + 3);
+  ASSERT_EQ(fill(2, 100, 2, kKept), 2U);
+  EXPECT_LT(ms_to_stop(2), kAtOnceMs);
+  EXPECT_EQ(losses_, kRoom + 4 - present(0, kRoom + 4));
+  EXPECT_EQ(losses_, 4U);
+}
+
+TEST_F(Stop, with_pool_off_nothing_moves_and_a_drains_copies_are_losses) {
+  start({pooled(), pooled(kRoom, PoolMode::kOff)});
+  ASSERT_EQ(fill(1, 0, 4, kKept), 4U);
+  ASSERT_EQ(drain(1), Outcome::kOk);
+  EXPECT_TRUE(cluster.stop_node(1).empty());
+  start({pooled()});
+  EXPECT_EQ(cluster.stop_node(2).size(), 4U);
+  EXPECT_EQ(present(0, 4), 0U);
+}
+
+TEST_F(Stop, is_at_once_for_a_whole_cluster_and_without_a_leader) {
+  start({pooled(), pooled(), pooled(), pooled()});
+  for (uint32_t number = 1; number <= 4; number++)
+    ASSERT_EQ(fill(number, 100 * number, 8, kKept), 8U);
+  for (uint32_t number = 1; number <= 4; number++) node(number).begin_stop();
+  for (uint32_t number = 1; number <= 4; number++) EXPECT_LT(ms_to_stop(number), kAtOnceMs);
+  restart(1, pooled());
+  restart(2, pooled());
+  ASSERT_EQ(fill(1, 0, 8, kKept), 8U);
+  cluster.kill_directory();
+  EXPECT_LT(ms_to_stop(1), kAtOnceMs);
+}
+
+TEST_F(Stop, a_drained_node_erases_its_records_and_works_when_it_returns) {
+  disk.has_lazy_removals = true;
+  start_drained();
+  cluster.stop_node(1);
+  EXPECT_FALSE(is_member(1));
+  ASSERT_EQ(ask(2, op::Delete{whole_id(0)}), Outcome::kOk);
+  restart(1, with_disk(disk));
+  EXPECT_EQ(node(1).objects.membership().review().withheld(), 0U);
+  EXPECT_EQ(put(1, 0, kKept).completion.outcome, Outcome::kOk);
+  EXPECT_TRUE(reads(1, 1));
+  EXPECT_EQ(drain(1), Outcome::kOk);
+}
+
+TEST_F(Stop, a_drained_node_whose_heir_has_died_keeps_its_records_and_stays_a_member) {
+  start_drained();
+  cluster.kill_node(2);
+  EXPECT_LT(ms_to_stop(1), 3000U);
+  EXPECT_TRUE(is_member(1));
+  restart(1, with_disk(disk));
+  for (uint32_t id = 0; id < 4; id++) EXPECT_TRUE(reads(1, id)) << id;
+}
+
+TEST_F(Stop, a_drain_that_runs_goes_on_past_an_object_that_no_node_can_take) {
+  start({with_disk(disk), pooled()});
+  ASSERT_EQ(fill(1, 0, 1, {.retention = Retention::kKeep, .is_durable = true}), 1U);
+  ASSERT_EQ(fill(1, 1, 8, kPlain), 8U);
+  node(1).ask(op::Drain{session::DrainAction::kStart, 0});
+  node(1).begin_stop();
+  EXPECT_EQ(ask(1, op::Drain{session::DrainAction::kCancel, 0}), Outcome::kUnavailable);
+  cluster.stop_node(1);
+  EXPECT_EQ(present(1, 8), 8U);
+  EXPECT_EQ(disk.records.size(), 1U);
+}
 
 }  // namespace
 }  // namespace obj::sim::whole_pool_test

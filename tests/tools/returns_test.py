@@ -43,9 +43,9 @@ class Daemon:
         self.case.assertIsNone(self.process.poll(), "objd has ended")
         return self
 
-    def stop(self):
+    def stop(self, statuses=(0,)):
         self.process.terminate()
-        self.case.assertEqual(self.process.wait(60), 0)
+        self.case.assertIn(self.process.wait(60), statuses)
 
     def kill(self):
         self.process.kill()
@@ -138,7 +138,7 @@ class Members(unittest.TestCase):
 
     def has_absent_member(self):
         """A restarted leader does not know what such a member holds, and stores each delete."""
-        self.head.stop()
+        self.head.stop(statuses=(0, 3))  # it may have been handed the other node's object
         self.head.start().run("rm", "name:unknown")
         deadline = time.monotonic() + 2
         while not self.head.status()["cluster"]["tombstones"]:

@@ -45,6 +45,9 @@ uint64_t start_seconds_max(uint64_t arena_bytes) {
   return kOtherSeconds + arena_bytes / kBytesPerSecondMin;
 }
 
+// The stop has lost kept objects of other nodes' puts. See objd(8).
+constexpr int kStatusObjectsLost = 3;
+
 // While it drains objd asks several times a second, unless a disk keeps it waiting.
 constexpr uint64_t kDrainSilenceSecondsMax = 60;
 
@@ -147,13 +150,13 @@ int run(const ObjdCommand& command, int argc, char** argv,
   }
   log::info("ready", {{"socket", command.node.socket_path}, {"pid", ::getpid()}});
   notify_manager("READY=1");
-  (*node)->run([&] {
+  const bool has_lost_none = (*node)->run([&] {
     ask_for_time(kDrainSilenceSecondsMax);
     return !signals.is_stopped_again();
   });
   log::info("stopped");
   exit_deadline.start(command.node.object_store_memory_bytes);
-  return 0;
+  return has_lost_none ? 0 : kStatusObjectsLost;
 }
 
 }  // namespace

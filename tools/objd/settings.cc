@@ -345,6 +345,11 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
          using enum PoolMode;
          return apply_choice(value, {{"on", kOn}, {"give", kGive}, {"off", kOff}}, cluster.pool);
        }},
+      {"stop_timeout_s", "how long a stopping node hands its objects to other nodes; 0: not at all",
+       "20",
+       [&](const std::string& value) {
+         return apply_number(value, 0, 86'400, cluster.stop_timeout_s);
+       }},
       {"warm_connections", "nodes that are connected to before anything is read from them; 0: none",
        "64",
        [&](const std::string& value) {
@@ -633,7 +638,8 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
 }  // namespace
 
 bool changes_live(const std::string& key) {
-  return key == "log_level" || key == "unconfirmed_objects" || key.starts_with("pull_bandwidth");
+  return key == "log_level" || key == "unconfirmed_objects" || key == "stop_timeout_s" ||
+         key.starts_with("pull_bandwidth");
 }
 
 ObjdCommand read_command_line(int argc, char** argv) {

@@ -76,6 +76,7 @@ Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan) {
     const std::string any_port =
         (plan.address.contains(':') ? "[" + plan.address + "]" : plan.address) + ":0";
     settings["listen"] = any_port;
+    settings.emplace("stop_timeout_s", "0");
     if (plan.is_visitor && (!settings.contains("pool") || settings["pool"] == "on")) {
       settings["pool"] = "give";
     }

@@ -63,6 +63,12 @@ TEST(DaemonPlan, listens_only_with_an_address) {
   EXPECT_EQ(value_of(plan, "--secret-file"), "/s");
 }
 
+TEST(DaemonPlan, a_jobs_daemons_stop_at_once) {
+  DaemonPlan plan = limited_to(10);
+  plan.address = "fd00::1";
+  EXPECT_EQ(value_of(plan, "--stop-timeout-s"), "0");
+}
+
 TEST(DaemonPlan, a_daemon_that_joins_takes_no_objects_of_full_nodes) {
   DaemonPlan plan = limited_to(10);
   plan.address = "fd00::1";

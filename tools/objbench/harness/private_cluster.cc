@@ -114,7 +114,9 @@ Outcome<PrivateCluster> PrivateCluster::start(const Options& options) {
   return cluster;
 }
 
+// Nodes that stop together hand no objects to each other.
 PrivateCluster::~PrivateCluster() {
+  for (PrivateDaemon& node : nodes_) node.begin_stop();
   while (!nodes_.empty()) nodes_.pop_back();
 }
 

@@ -14,7 +14,7 @@
 
 namespace objbench {
 
-// The first node runs the directory, and ends last.
+// The first node runs the directory.
 class PrivateCluster {
  public:
   struct Options {

@@ -6,6 +6,7 @@
 #include <signal.h>
 
 #include <fstream>
+#include <utility>
 
 #include "base/unique_fd.hh"
 #include "tools/objbench/harness/machine.hh"
@@ -85,9 +86,13 @@ PrivateDaemon::PrivateDaemon(const Options& options, ChildProcess process)
       log_(log_path(options.directory)),
       process_(std::move(process)) {}
 
+void PrivateDaemon::begin_stop() {
+  if (process_.pid() != 0 && !std::exchange(is_stopping_, true)) process_.signal(SIGTERM);
+}
+
 PrivateDaemon::~PrivateDaemon() {
   if (process_.pid() == 0) return;
-  process_.signal(SIGTERM);
+  begin_stop();
   process_.wait(kStopMs);  // if that was not enough, ~ChildProcess() kills it
 }
 

@@ -37,6 +37,8 @@ class PrivateDaemon {
 
   const std::string& socket() const { return socket_; }
   pid_t pid() const { return process_.pid(); }
+  // Sends SIGTERM, once. The destructor waits for the end.
+  void begin_stop();
 
   // Why it is gone: its fate and last words. Empty if it still runs after the time given.
   std::string obituary(int timeout_ms);
@@ -49,6 +51,7 @@ class PrivateDaemon {
   std::string socket_;
   std::string log_;
   ChildProcess process_;
+  bool is_stopping_ = false;
 };
 
 }  // namespace objbench
