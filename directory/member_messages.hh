@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "directory/epoch.hh"
 #include "directory/location.hh"
 #include "directory/tombstone.hh"
 
@@ -34,8 +35,12 @@ struct Hello {
   uint64_t store = 0;  // the decision store of which it last was a member; 0: none
   bool has_records = false;
   bool has_standby = false;  // it can look objects up without the leader
+  StoreMark mark{};          // the last one that it has heard
+  bool has_puts = false;     // that no leader has confirmed
 
-  static auto fields(auto& m) { return std::tie(m.store, m.has_records, m.has_standby); }
+  static auto fields(auto& m) {
+    return std::tie(m.store, m.has_records, m.has_standby, m.mark, m.has_puts);
+  }
 };
 
 // Follows the reports of all that the node holds, and comes again when the flag changes.
@@ -58,7 +63,7 @@ struct FlushWanted {
   static auto fields(auto& /*m*/) { return std::tie(); }
 };
 
-// The leader echoes it. The node's puts up to this one then precede all later removals.
+// From a node of release 0.2. The leader's echo confirms its puts up to this one.
 struct Ping {
   Version last_put = 0;
 
@@ -181,8 +186,15 @@ struct Owed {
   static auto fields(auto& m) { return std::tie(m.removals); }
 };
 
+// Precedes any message that may depend on that commit.
+struct Stored {
+  StoreMark mark{};
+
+  static auto fields(auto& m) { return std::tie(m.mark); }
+};
+
 using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Flush, Ping, Left, Forgotten,
-                            Confirmed, More, Owed, Restarting>;
+                            Confirmed, More, Owed, Restarting, Stored>;
 
 }  // namespace membership
 }  // namespace obj::directory

@@ -48,7 +48,8 @@ std::expected<std::unique_ptr<directory::DecisionStore>, std::string> open_decis
     const DirectoryHostOptions& options, const std::string& address, Reactor& reactor,
     Workers& workers) {
   if (options.etcd.is_wanted()) {
-    return EtcdDecisionStore::start(options.etcd, address, secret_seed(), reactor);
+    return EtcdDecisionStore::start(options.etcd, options.fabric.secret, address, secret_seed(),
+                                    reactor);
   }
   if (options.decision_paths.empty()) {
     return std::make_unique<directory::MemoryDecisionStore>(secret_seed());

@@ -34,6 +34,7 @@ DirectoryClient::DirectoryClient(MessageTransport& transport, DirectoryClientOwn
   for (const std::string& address : options.addresses) {
     LinkOptions link = options.link;
     link.is_first = replicas_.empty();
+    link.seen = &seen_;
     replicas_.push_back(std::make_unique<Replica>(
         transport,
         [this](uint64_t& cursor, std::span<CopyReport> chunk) {
@@ -106,7 +107,8 @@ bool DirectoryClient::may_take_stock(const Replica& replica) const {
 bool DirectoryClient::leads(const Replica& replica) const {
   const Epoch& epoch = replica.epoch();
   if (!replica.link().ready() || epoch.store == 0) return false;
-  return !replica.is_elected() || epoch.store != newest_.store || epoch.term >= newest_.term;
+  return !replica.is_elected() || epoch.store != seen_.newest.store ||
+         epoch.term >= seen_.newest.term;
 }
 
 std::string DirectoryClient::why_no_leader() const {
@@ -116,8 +118,13 @@ std::string DirectoryClient::why_no_leader() const {
            (asked_->is_elected() ? " or for etcd" : "") + ": see its log and `objctl doctor`";
   }
   if (std::ranges::any_of(replicas_, &Replica::is_elected)) {
-    return "no directory that this node reaches holds the lease in etcd; check that a majority of "
-           "etcd's members runs, and see `objctl doctor`";
+    const std::string why = "no directory that this node reaches holds the lease in etcd; ";
+    for (const auto& replica : replicas_) {
+      const DirectoryLink& link = replica->link();
+      if (!link.ready() || link.store_trouble().empty()) continue;
+      return why + link.address() + " says: " + link.store_trouble();
+    }
+    return why + "check that a majority of etcd's members runs, and see `objctl doctor`";
   }
   const DirectoryLink& first = replicas_.front()->link();
   std::string why = "the directory " + first.address() + " does not answer";
@@ -167,6 +174,7 @@ void DirectoryClient::stop_asking() {
   asked_ = nullptr;
   holds_reports_ = false;
   after_reports_.clear();
+  followed_.clear();
   lookups_.requeue();
   batches_.requeue();
   node_queries_.requeue();
@@ -231,6 +239,15 @@ void DirectoryClient::send_waiting() {
 void DirectoryClient::when_reported(std::function<void()> done) {
   confirming_.push_back({asked_ != nullptr ? asked_->reported() : 0, std::move(done)});
   hurry_reports();
+}
+
+void DirectoryClient::confirm_puts() {
+  Version last = 0;
+  while (!followed_.empty() && asked_->has_acknowledged(followed_.front().reported)) {
+    last = std::max(last, followed_.front().put);
+    followed_.pop_front();
+  }
+  if (last != 0 && put_observer_) put_observer_(last);
 }
 
 void DirectoryClient::confirm_reports() {
@@ -530,7 +547,7 @@ bool DirectoryClient::take(Replica& from, const wire::Registered& message) {
       replicas_, [&](const auto& replica) { return replica->is_ousted_by(from, message.started); });
   if (ousted == replicas_.end()) {
     if (!from.take(message)) return false;
-    if (from.is_elected() && leads(from)) newest_ = from.epoch();
+    if (from.is_elected() && leads(from)) seen_.newest = from.epoch();
     if (&from == replicas_.back().get() && replicas_.size() > 1 && !from.is_elected() &&
         !std::exchange(has_warned_of_etcd_, true)) {
       log::warn("directories_without_etcd",
@@ -547,6 +564,7 @@ bool DirectoryClient::take(Replica& from, const wire::Registered& message) {
 bool DirectoryClient::take(Replica& from, const wire::Reported& message) {
   if (!from.take(message)) return false;
   if (&from != asked_) return true;  // those that are not asked need not tell of it, too
+  confirm_puts();
   for (size_t i = 0; i < message.conflicts.size(); i++) {
     const ObjectId id = message.conflicts[i];
     news_.push_back([id](DirectoryClientOwner& owner) { owner.on_conflict(id); });

@@ -116,6 +116,15 @@ class DirectoryClient : public MessageHandler {
   void hurry_reports();
   // Calls `done` when a leader has applied all reports so far, and never from inside this call.
   void when_reported(std::function<void()> done);
+  // Calls the observer with `put`, or a later one, when the present leader has applied all reports
+  // so far. It does not hurry them, and does nothing without a leader.
+  void follow_put(Version put) {
+    if (has_leader()) followed_.push_back({asked_->reported(), put});
+  }
+  // The observer must not call this class.
+  void set_put_observer(std::function<void(Version)> observer) {
+    put_observer_ = std::move(observer);
+  }
   // The report of a put waits for further puts, until next_step_ns().
   bool holds_put() const { return report_timer_.has(kPutPatience); }
   void set_load(const NodeLoad& load) { load_ = load; }
@@ -195,6 +204,9 @@ class DirectoryClient : public MessageHandler {
   std::optional<Epoch> epoch() const {
     return has_leader() ? std::optional(asked_->epoch()) : std::nullopt;
   }
+  // The last commit that a leader has named. Directories compare their store with it.
+  const StoreMark& mark() const { return seen_.mark; }
+  void set_mark(const StoreMark& mark) { seen_.mark = mark; }
   // Why a request to the leader gets no answer, as a sentence that names the fix.
   std::string why_no_leader() const;
   // The directory that this node queries. Nothing: none is connected.
@@ -255,6 +267,7 @@ class DirectoryClient : public MessageHandler {
 
   void send_due();
   void send_waiting();
+  void confirm_puts();
   void confirm_reports();
   void send_subscriptions();
   void send_questions();
@@ -269,7 +282,7 @@ class DirectoryClient : public MessageHandler {
   bool take(Replica& from, const wire::PromoteOrders& message);
   bool take(Replica& from, const wire::TopicMessage& message);
   static bool take(Replica& from, const wire::ClusterFeatures& message) {
-    from.link().on_cluster_features(message.features);
+    from.link().on_cluster_features(message);
     return true;
   }
   static bool take(Replica& /*from*/, const wire::Unknown& /*message*/) { return true; }
@@ -306,7 +319,7 @@ class DirectoryClient : public MessageHandler {
   uint64_t reports_refused_ = 0;
   bool is_inventory_held_ = false;
   bool holds_reports_ = false;  // from the leader that is asked
-  Epoch newest_;                // of the elected leaders so far
+  StoreSight seen_;
   bool has_warned_of_etcd_ = false;
   std::set<NodeId> absent_;
   struct Waiting {
@@ -320,6 +333,12 @@ class DirectoryClient : public MessageHandler {
     std::function<void()> done;
   };
   std::deque<Confirming> confirming_;
+  struct Followed {
+    uint64_t reported;
+    Version put;
+  };
+  std::deque<Followed> followed_;
+  std::function<void(Version)> put_observer_;
   SendTimer report_timer_;
   bool has_new_put_ = false;      // it is queued, and flush() is yet to set the timer
   uint64_t stream_until_ns_ = 0;  // a put before this time is part of a stream

@@ -77,7 +77,8 @@ void DirectoryLink::on_up(uint64_t now_ns) {
   OBJ_CHECK(state_ == State::kDialling);
   now_ns_ = now_ns;
   state_ = State::kRegistering;
-  send(wire::encode_register(writer_, node_, options_.is_first, options_.protocol));
+  send(wire::encode_register(writer_, node_, options_.is_first, options_.protocol,
+                             options_.seen != nullptr ? *options_.seen : StoreSight()));
 }
 
 bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_ns) {
@@ -115,6 +116,7 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
   state_ = State::kReady;
   common_ = *common;
   cluster_features_ = answer.cluster_features;
+  store_trouble_.clear();
   said_outdated_ = false;
   heard_ns_ = now_ns;
   beat_every_ns_ = std::max<uint64_t>(to_ns(answer.lease_ms) / 4, 1'000'000);

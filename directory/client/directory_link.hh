@@ -33,7 +33,8 @@ struct LinkOptions {
   // The node's. Each message carries its time, and it observes the directories'. Null: none.
   VersionClock* clock = nullptr;
   Protocol protocol = wire::kDirectoryProtocol;
-  bool is_first = true;  // of the node's list
+  bool is_first = true;              // of the node's list
+  const StoreSight* seen = nullptr;  // for each Register; null: nothing
 };
 
 // Lifetime: `transport` must outlive it.  Threads: the reactor thread.
@@ -58,7 +59,12 @@ class DirectoryLink {
   void on_heard(uint64_t now_ns) { heard_ns_ = now_ns; }
   // False: refused, or out of turn; the link is down.
   bool on_registered(const wire::Registered& answer, uint64_t now_ns);
-  void on_cluster_features(uint64_t features) { cluster_features_ = features; }
+  void on_cluster_features(const wire::ClusterFeatures& message) {
+    cluster_features_ = message.features;
+    store_trouble_ = message.trouble;
+  }
+  // Why the directory cannot use its decision store, as it said on this connection or the last.
+  const std::string& store_trouble() const { return store_trouble_; }
   // Those that all nodes and this directory have.
   uint64_t directory_features() const { return ready() ? common_.features : 0; }
   uint64_t cluster_features() const { return ready() ? cluster_features_ & common_.features : 0; }
@@ -108,6 +114,7 @@ class DirectoryLink {
 
   Protocol common_;  // with the directory
   uint64_t cluster_features_ = 0;
+  std::string store_trouble_;
   State state_ = State::kDown;
   PeerId peer_ = 0;  // unless down
   bool lost_ = false;

@@ -16,7 +16,14 @@
 namespace obj::directory {
 
 // The numbers are stored: append, never renumber.
-enum class DecisionTable : uint8_t { kMembers, kRemovals, kScopes, kLosses, kLast = kLosses };
+enum class DecisionTable : uint8_t {
+  kMembers,
+  kRemovals,
+  kScopes,
+  kLosses,
+  kHistory = 5,
+  kLast = kHistory
+};
 inline constexpr size_t kDecisionTables = static_cast<size_t>(DecisionTable::kLast) + 1;
 inline constexpr size_t kDecisionBytesMax = 4096;
 
@@ -40,7 +47,7 @@ class DecisionStore {
  public:
   virtual ~DecisionStore() = default;
 
-  // The other calls change their answers only in this one.
+  // The other calls change their answers only in this one and in change_identity().
   virtual void step(uint64_t now_ns) = 0;
   virtual uint64_t next_deadline_ns() const { return kForeverNs; }
 
@@ -56,6 +63,11 @@ class DecisionStore {
   virtual void commit(const Epoch& epoch, uint64_t number, std::vector<Decision> changes) = 0;
   // The greatest number whose changes are durable, or 0.
   virtual uint64_t committed() const = 0;
+
+  // The store has lost commits. This ends the epoch, and the next one finds the same entries under
+  // a new identity. If that fails, the next epoch has the old identity. Only a store that can be
+  // restored under a cluster needs it.
+  virtual void change_identity() {}
 
   // True: etcd chooses the leader. False: the first directory of the nodes' list leads.
   virtual bool is_elected() const = 0;

@@ -54,6 +54,10 @@ class Decisions {
     store_.commit(*epoch_, last_change_, std::exchange(changes_, {}));
     return true;
   }
+  bool has_changes() const { return !changes_.empty(); }
+  uint64_t last_change() const { return last_change_; }
+  // The next advance() ends the epoch.
+  void change_identity() { store_.change_identity(); }
   uint64_t next_deadline_ns() const {
     return changes_.empty() ? std::min(until_ns_, store_.next_deadline_ns()) : 0;
   }

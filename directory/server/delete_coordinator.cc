@@ -273,6 +273,7 @@ void DeleteCoordinator::decide(Delete& open) {
     open.request.called = 0;  // the node has removed its own put, whose copies must follow
   }
   open.is_ordered = true;
+  members_.note_delete();
   open.earlier = std::exchange(latest_[request.id], open.number);
   // An earlier delete may have failed because the store had not taken this yet.
   if (state_.removals().is_owed(request.id)) open.change = state_.removals().last_change();

@@ -67,6 +67,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
                 announce_features();
               },
           .features_of = [this](NodeId node) { return features_[node]; }});
+  members_ = &members;
   auto deletes = std::make_unique<DeleteCoordinator>(state_, members);
   deletes_ = deletes.get();
   services_.at(static_cast<size_t>(Topic::kDeletes)) = std::move(deletes);
@@ -97,10 +98,10 @@ void DirectoryServer::begin_epoch() {
       drop(peer, {ErrorCode::kStale, 0, "the epoch has changed"}, log::Level::kDebug);
   }
   features_.clear();
-  DirectoryService& members = *services_.at(static_cast<size_t>(Topic::kMembers));
-  members.on_epoch();
+  state_.history().on_epoch();
+  members_->on_epoch();
   each_service([&](DirectoryService& service) {
-    if (&service != &members) service.on_epoch();
+    if (&service != members_) service.on_epoch();
   });
 }
 
@@ -113,7 +114,9 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   is_stepping_ = false;
   work += state_.step(kSlice);
   each_service([now_ns](DirectoryService& service) { service.step(now_ns); });
+  if (state_.decisions().has_changes()) state_.history().add_mark(state_.clock());
   if (state_.decisions().commit()) work++;
+  if (now_ns >= trouble_ns_) announce_trouble();
   for (const PeerId id : with_news_) {
     Peer* peer = find(id);
     if (peer == nullptr) continue;
@@ -174,9 +177,21 @@ void DirectoryServer::announce_features() {
     if (!features_.contains(node)) all &= member.record.features;
   }
   if (std::exchange(cluster_features_, all) == all) return;
-  for (auto& [id, peer] : peers_) {
-    if (peer.is_node()) reply(peer, wire::encode_cluster_features(topic_writer_, all));
-  }
+  for (auto& [id, peer] : peers_) tell_features(peer);
+}
+
+// A node without a leader repeats it in its errors, and so does `objctl doctor`.
+void DirectoryServer::announce_trouble() {
+  constexpr uint64_t kPauseNs = 500'000'000;
+  trouble_ns_ = stepped_ns_ + kPauseNs;
+  const std::string trouble = state_.decisions().store().trouble().substr(0, kDecisionBytesMax);
+  if (std::exchange(trouble_, trouble) == trouble) return;
+  for (auto& [id, peer] : peers_) tell_features(peer);
+}
+
+void DirectoryServer::tell_features(Peer& peer) {
+  if (!peer.is_node()) return;
+  reply(peer, wire::encode_cluster_features(topic_writer_, cluster_features_, trouble_));
 }
 
 void DirectoryServer::on_change(PeerId subscriber, const LocationChange& change) {
@@ -197,13 +212,16 @@ void DirectoryServer::on_expelled(PeerId id, const char* why) {
   if (Peer* const peer = find(id)) drop(*peer, {ErrorCode::kStale, 0, why});
 }
 
-void DirectoryServer::send_to(PeerId id, std::span<const std::byte> message) {
-  if (Peer* const peer = find(id)) reply(*peer, message);
-}
-
 void DirectoryServer::send(NodeId node, Topic topic, std::span<const std::byte> message) {
   const std::optional<PeerId> id = state_.peer_of(node);
-  if (id) send_to(*id, wire::encode_topic(topic_writer_, {topic, message}));
+  Peer* const peer = id ? find(*id) : nullptr;
+  if (peer == nullptr) return;
+  const StoreMark mark = state_.history().stored();
+  if (std::exchange(peer->told_change, mark.change) < mark.change) {
+    const ByteWriter stored = encode_message(membership::ToNode(membership::Stored{mark}));
+    reply(*peer, wire::encode_topic(topic_writer_, {Topic::kMembers, stored.bytes()}));
+  }
+  reply(*peer, wire::encode_topic(topic_writer_, {topic, message}));
 }
 
 // Nothing for peers that we have hung up on.
@@ -288,7 +306,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
     peer.node = message.info.node.node;
     answer.applied_sequence = registration->applied_sequence;
     answer.inventory_needed = registration->inventory_needed;
-    if (state_.is_leading() && (answer.is_elected || message.is_first)) {
+    if (check_store(message) && state_.is_leading() && (answer.is_elected || message.is_first)) {
       answer.epoch = *state_.decisions().epoch();
     }
     log::info("directory_node_up", {{"node", message.info.node.node},
@@ -309,8 +327,22 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
     drop(peer, why, level_of_refusal(message.info.node.node, why.code));
     return true;
   }
+  if (!trouble_.empty()) tell_features(peer);
   each_service([&](DirectoryService& service) { service.on_connected(message.info.node); });
   return true;
+}
+
+// False: the store lacks decisions that the node has seen, and the epoch ends before the next step
+// decides anything. Under a new identity, the nodes report those decisions again.
+bool DirectoryServer::check_store(const wire::Register& message) {
+  if (!state_.history().is_behind(message.seen)) return true;
+  log::warn("decision_store_behind",
+            {{"node", message.info.node.node},
+             {"why", "this node has seen later decisions, as after a restore from a backup"},
+             {"then", "the store takes a new identity"}});
+  state_.decisions().change_identity();
+  busy_ = true;
+  return false;
 }
 
 // Who is refused tries again every two seconds, until somebody mends it.
@@ -336,6 +368,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Report& message) {
   }
   peer.reports_done = *done;
   if (*done < reports_.size()) return false;
+  if (peer.outcome.refused > 0) members_->on_refused(peer.node);
   acknowledge(peer, message.sequence, peer.outcome);
   peer.reports_done = 0;
   peer.outcome = {};

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <string>
 #include <unordered_map>
 #include <utility>
 #include <utility>
@@ -29,6 +30,7 @@ namespace obj::directory {
 
 class DeleteCoordinator;
 class LossService;
+class MemberService;
 
 // Lifetime: `transport` must outlive it and, once told to, call it as its handler.
 // Threads:  the reactor thread.
@@ -73,8 +75,9 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
     wire::MessageWriter news;                  // changes or promote orders, not yet sent
     std::deque<std::vector<std::byte>> inbox;  // the first one is handled in part
     size_t inbox_bytes = 0;
-    size_t reports_done = 0;  // of the first message in the inbox
-    ReportOutcome outcome;    // of those
+    size_t reports_done = 0;   // of the first message in the inbox
+    ReportOutcome outcome;     // of those
+    uint64_t told_change = 0;  // of the last StoreMark that it was sent
 
     bool is_node() const { return node != kNoNode && !hung_up; }
   };
@@ -84,8 +87,6 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void on_promote(PeerId holder, const PromoteOrder& order) override;
   void on_expelled(PeerId peer, const char* why) override;
 
-  void send_to(PeerId id, std::span<const std::byte> message);
-
   void send(NodeId node, Topic topic, std::span<const std::byte> message) override;
   template <class Service, class... Arguments>
   Service& add_service(Topic topic, Arguments&&... arguments);
@@ -94,6 +95,9 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void begin_epoch();
   void tell_disconnected(NodeId node);
   void announce_features();
+  void announce_trouble();
+  void tell_features(Peer& peer);
+  bool check_store(const wire::Register& message);
 
   Peer* find(PeerId id);
   void drop(Peer& peer, const Error& why, log::Level level = log::Level::kWarn);
@@ -141,12 +145,15 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   std::deque<PeerId> unfinished_;  // peers with something in their inbox
   std::vector<PeerId> with_news_;
   std::vector<NodeId> hung_up_on_;        // of which the services have not heard
+  MemberService* members_ = nullptr;      // one of services_
   DeleteCoordinator* deletes_ = nullptr;  // one of services_
   LossService* losses_ = nullptr;         // one of services_
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
   std::map<NodeId, uint64_t> features_;  // of connected nodes, and of members seen in this epoch
   uint64_t cluster_features_ = 0;        // as last announced
+  std::string trouble_;                  // the same, of the decision store
+  uint64_t trouble_ns_ = 0;              // when to look at that again
 
   // Scratch, so that messages cost no allocation.
   wire::MessageWriter writer_{&state_.clock()};

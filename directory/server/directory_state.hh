@@ -21,6 +21,7 @@
 #include "directory/location_answer.hh"
 #include "directory/server/node_registry.hh"
 #include "directory/server/decisions.hh"
+#include "directory/server/store_history.hh"
 
 namespace obj {
 class MemoryLimit;
@@ -127,6 +128,7 @@ class DirectoryState {
   Broadcasts& broadcasts() { return holdings_.broadcasts(); }
   Decisions& decisions() { return decisions_; }
   const Decisions& decisions() const { return decisions_; }
+  StoreHistory& history() { return history_; }
   Members& members() { return members_; }
   const Members& members() const { return members_; }
   Removals& removals() { return removals_; }
@@ -221,6 +223,7 @@ class DirectoryState {
   VersionClock clock_;
   MemoryDecisionStore own_store_;
   Decisions decisions_;
+  StoreHistory history_{decisions_};
   bool is_listed_first_ = false;
   bool awaits_members_ = false;
   Members members_;

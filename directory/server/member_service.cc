@@ -59,6 +59,10 @@ bool MemberService::may_delete() {
   return rounds_.has_passed(needed_round_);
 }
 
+void MemberService::note_delete() {
+  absence_change_ = std::max(absence_change_, state_.history().note_delete(state_.clock()));
+}
+
 uint64_t MemberService::flush() { return members_.is_any_joining() ? 0 : rounds_.want(); }
 
 uint64_t MemberService::owe(NodeId node, const Tombstone& tombstone) {
@@ -111,13 +115,23 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     return state_.expel(from, "too many members; remove dead ones with objctl forget");
   }
   has_standby_ = has_standby_ || hello.has_standby;
-  if (hello.store != 0 && hello.store != state_.decisions().epoch()->store) has_lost_store_ = true;
+  const bool is_of_this_store = hello.store == state_.decisions().epoch()->store;
+  if (hello.store != 0 && !is_of_this_store) has_lost_store_ = true;
   // It has left or was forgotten, so nobody knows which deletes it has missed.
-  const bool was_removed = is_new && hello.store == state_.decisions().epoch()->store;
+  const bool was_removed = is_new && (is_of_this_store || (hello.store == hello.mark.store &&
+                                                           state_.history().contains(hello.mark)));
+  Link& link = links_[from];
+  if (is_new && !was_removed) {
+    link.is_new = hello.store != 0 || hello.has_records || hello.has_puts;
+    link.is_stranger = hello.store != 0;
+  }
+  // The store has kept no removals for it. advance() lifts this if memory had them all.
+  const bool has_missed = link.is_stranger && (!has_all_removals() || !removals_.recent().empty());
   const uint64_t change = update(from, [&](Members::Entry& entry) {
     entry.stage = MemberStage::kOwing;
     entry.record.features = events_.features_of(from);
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
+    if (has_missed) entry.record.is_written_off = true;
   });
   queues_.open(from);
   tell(from, membership::Welcome{state_.clock().now()});
@@ -125,7 +139,6 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   for (const NodeId node : members_.irregular()) {
     if (members_.is_absent(node)) tell(from, membership::Absence{node, true});
   }
-  Link& link = links_[from];
   queue_missed_removals(from, link);
   link.incarnation = state_.node(from).info.node.incarnation;
   link.has_records = hello.has_records;
@@ -147,6 +160,10 @@ void MemberService::queue_missed_removals(NodeId node, Link& link) {
                   {.order = {.tombstone = spare_survivors(tombstone, false)}, .owed = tombstone});
     }
   }
+  if (link.is_new) {
+    link.may_have_missed = !has_all_removals();
+    return queue_first_removals(node);
+  }
   if (!entry.record.is_absent) {
     link.may_have_missed = false;
     return;
@@ -160,6 +177,26 @@ void MemberService::queue_missed_removals(NodeId node, Link& link) {
     if (each.number <= link.heard_of || each.decided_ns < from_ns || each.asker == node) continue;
     queues_.add(node, {{.tombstone = spare_survivors(each.tombstone, true)}});
   }
+}
+
+// The node's clock may have been ahead of this leader's. The leader has observed it by now, so a
+// tombstone that names no put gets the version that the clock would have shown at its decision.
+void MemberService::queue_first_removals(NodeId node) {
+  const Version now = state_.clock().now();
+  for (const Removals::Recent& each : removals_.recent()) {
+    if (each.asker == node) continue;
+    Tombstone tombstone = each.tombstone;
+    if (!tombstone.names_put()) {
+      const uint64_t ago_ns = state_.now_ns() - each.decided_ns;
+      tombstone.version = std::max(tombstone.version, now - std::min(now, ago_ns));
+    }
+    queues_.add(node, {{.tombstone = spare_survivors(tombstone, true)}});
+  }
+}
+
+// The recent removals are all that were decided under the store's identity.
+bool MemberService::has_all_removals() const {
+  return removals_.forgotten_ns() == 0 && !state_.history().had_deleted();
 }
 
 // A put that follows a delete has a lower version if its node's clock was behind, and the member
@@ -211,9 +248,13 @@ bool MemberService::advance(NodeId node, Link& link) {
   if (entry.stage == MemberStage::kOwing) {
     if (link.has_records && members_.is_any_expected() && inherited_until_ns_ != 0) return false;
     Doubt doubt = link.may_have_missed ? Doubt::kPulledCopies : Doubt::kNone;
+    update(node, [&link](Members::Entry& changed) {
+      changed.stage = MemberStage::kListing;
+      if (link.is_stranger && !link.may_have_missed) changed.record.is_written_off = false;
+    });
     if (entry.record.is_written_off) doubt = Doubt::kAll;
     tell(node, membership::Proceed{doubt});
-    update(node, [](Members::Entry& changed) { changed.stage = MemberStage::kListing; });
+    link.is_new = link.is_stranger = false;
   }
   if (entry.stage == MemberStage::kClearing) admit(node, link);
   if (entry.stage != MemberStage::kPresent || link.ping == 0) return true;
@@ -277,6 +318,10 @@ void MemberService::take(NodeId /*from*/, const membership::FlushWanted& /*wante
 void MemberService::take(NodeId from, const membership::Ping& ping) {
   links_.at(from).ping = ping.last_put;
   pending_.insert(from);
+}
+
+void MemberService::on_refused(NodeId node) {
+  if (members_.is_present(node)) links_.at(node).heard_of = removals_.last_number();
 }
 
 void MemberService::take(NodeId from, const membership::Confirm& confirm) {
@@ -418,7 +463,10 @@ void MemberService::maintain() {
   if (!is_inherited_owed) removals_.settle_all(kNoNode);
   // Long enough for a late report, and for a member whose silence has not been noticed yet.
   const uint64_t keep_ns = 4 * to_ns(state_.options().lease_ms);
-  if (!is_any_absent) removals_.forget_before(now_ns - std::min(now_ns, keep_ns));
+  // A store that is new does not know which nodes are still to come.
+  if (!is_any_absent && !has_all_removals()) {
+    removals_.forget_before(now_ns - std::min(now_ns, keep_ns));
+  }
   if (std::exchange(told_owed_, removals_.owed_count()) != removals_.owed_count()) {
     tell_all(membership::Owed{told_owed_});
   }

@@ -52,12 +52,17 @@ class MemberService : public DirectoryService {
   bool is_flushed(uint64_t round) const { return rounds_.has_passed(round); }
   // Nodes that do not reach this directory may be serving each other.
   bool is_minority() const { return has_standby_ && !members_.hears_half(); }
+  // The leader is about to remove puts. absence_change() then covers the store's note of that.
+  void note_delete();
   // The change of the store that recorded the last absence.
   uint64_t absence_change() const { return absence_change_; }
   // Stores the removal for the member, or writes the member off. Returns the store's change.
   uint64_t owe(NodeId node, const Tombstone& tombstone);
   // The member has durably applied it.
   void settle(NodeId node, const Tombstone& tombstone);
+
+  // The table lacks puts that the node counts as confirmed, so a repeated removal could hit them.
+  void on_refused(NodeId node);
 
   // DirectoryService.
   bool on_message(NodeId from, std::span<const std::byte> message) override;
@@ -77,6 +82,9 @@ class MemberService : public DirectoryService {
   struct Link {
     uint64_t incarnation = 0;
     bool has_records = false;
+    // Until the first Proceed of a node that joins this store for the first time:
+    bool is_new = false;          // it may hold puts from before
+    bool is_stranger = false;     // it was a member of another store
     bool may_have_missed = true;  // removals that the leader did not keep
     uint64_t orders = 0;          // that it must have applied for its next stage
     uint64_t change = 0;          // of the store that must be durable for its next stage
@@ -107,6 +115,8 @@ class MemberService : public DirectoryService {
   template <class Change>
   uint64_t update(NodeId node, Change&& change);
   void queue_missed_removals(NodeId node, Link& link);
+  void queue_first_removals(NodeId node);
+  bool has_all_removals() const;
   Tombstone spare_survivors(Tombstone tombstone, bool is_of_this_epoch);
   void mark_absent(NodeId node);
   void unlink(NodeId node);

@@ -45,10 +45,11 @@ void MessageWriter::add(const NodeAnswer& answer) {
 }
 
 std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
-                                           bool is_first, const Protocol& protocol) {
+                                           bool is_first, const Protocol& protocol,
+                                           const StoreSight& seen) {
   OBJ_CHECK(!info.address.empty() && info.address.size() <= kAddressBytesMax &&
             info.node.node != kNoNode);
-  return encode_fields(writer, Type::kRegister, Register{info, is_first, protocol});
+  return encode_fields(writer, Type::kRegister, Register{info, is_first, protocol, seen});
 }
 
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load) {
@@ -61,8 +62,9 @@ std::span<const std::byte> encode_registered(MessageWriter& writer, const Regist
   return encode_fields(writer, Type::kRegistered, answer);
 }
 
-std::span<const std::byte> encode_cluster_features(MessageWriter& writer, uint64_t features) {
-  return encode_fields(writer, Type::kClusterFeatures, ClusterFeatures{features});
+std::span<const std::byte> encode_cluster_features(MessageWriter& writer, uint64_t features,
+                                                   const std::string& trouble) {
+  return encode_fields(writer, Type::kClusterFeatures, ClusterFeatures{features, trouble});
 }
 
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after) {
@@ -127,7 +129,9 @@ struct Encoder {
   Bytes operator()(const Located& m) { return list(Type::kLocated, m.cookie, m.answers, Answer{}); }
   Bytes operator()(const Subscribed& m) { return records(Type::kSubscribed, m.cookie, m.changes); }
   Bytes operator()(const Changes& m) { return records(Type::kChanges, 0, m.changes); }
-  Bytes operator()(const ClusterFeatures& m) { return encode_cluster_features(writer, m.features); }
+  Bytes operator()(const ClusterFeatures& m) {
+    return encode_cluster_features(writer, m.features, m.trouble);
+  }
   Bytes operator()(const Unknown&) { return encode_bare(writer, Type{0}, 0); }
   Bytes operator()(const TopicMessage& m) { return encode_topic(writer, m); }
   Bytes operator()(const PromoteOrders& m) { return records(Type::kPromoteOrders, 0, m.orders); }

@@ -106,12 +106,14 @@ class MessageWriter {
 // REQUIRES: the address is 1..255 printable bytes without spaces.
 std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
                                            bool is_first = true,
-                                           const Protocol& protocol = kDirectoryProtocol);
+                                           const Protocol& protocol = kDirectoryProtocol,
+                                           const StoreSight& seen = {});
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load);
 std::span<const std::byte> encode_registered(MessageWriter& writer, const Registered& answer);
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after);
 std::span<const std::byte> encode_topic(MessageWriter& writer, const TopicMessage& message);
-std::span<const std::byte> encode_cluster_features(MessageWriter& writer, uint64_t features);
+std::span<const std::byte> encode_cluster_features(MessageWriter& writer, uint64_t features,
+                                                   const std::string& trouble = {});
 // Any type that is nothing but its number.
 std::span<const std::byte> encode_bare(MessageWriter& writer, Type type, uint64_t sequence);
 

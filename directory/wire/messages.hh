@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <cstring>
 #include <span>
+#include <string>
 #include <tuple>
 #include <utility>
 #include <variant>
@@ -103,8 +104,9 @@ struct Register {
   NodeInfo info;
   bool is_first = true;  // of the node's list, so it leads unless etcd elects
   Protocol protocol = kDirectoryProtocol;
+  StoreSight seen{};
 
-  static auto fields(auto& m) { return std::tie(m.protocol, m.info, m.is_first); }
+  static auto fields(auto& m) { return std::tie(m.protocol, m.info, m.is_first, m.seen); }
 };
 struct Heartbeat {
   NodeLoad load;
@@ -169,11 +171,12 @@ struct Registered {
                     m.cluster_features);
   }
 };
-// The features that all nodes have, whenever they change.
+// The directory sends it whenever a field changes.
 struct ClusterFeatures {
-  uint64_t features = 0;
+  uint64_t features = 0;  // that all nodes have
+  std::string trouble{};  // why this directory cannot use its decision store
 
-  static auto fields(auto& m) { return std::tie(m.features); }
+  static auto fields(auto& m) { return std::tie(m.features, m.trouble); }
 };
 struct Reported {
   uint64_t sequence;

@@ -189,7 +189,9 @@ Lists
 
 *etcd_prefix* = _NAME_
 	The beginning of this cluster's keys in etcd. Clusters that share an etcd need different ones. A missing
-	slash at the end is added. Default: /objd/.
+	slash at the end is added. The keys include a fingerprint of the secret. A directory that finds another
+	one does not lead; it logs *etcd_prefix_taken* with the command that replaces the fingerprint after a
+	change of the secret. Default: /objd/.
 
 *etcd_ca_file* = _PATH_
 	With https: a PEM file with the authorities that etcd's certificates must be signed by. Default: empty,

@@ -44,8 +44,10 @@ class LocationReporter : private StoreListener, private RecordListener {
 
   // StoreListener.
   void on_sealed(const Placement& placement) override {
-    if (placement.origin == 0) puts_.add(placement.version);  // a client has put it here
     report_sealed(placement);
+    if (placement.origin != 0) return;
+    puts_.add(placement.version);  // a client has put it here
+    directory_.follow_put(placement.version);
   }
   void on_gone(const Placement& placement, Departure why) override;
   void on_relocated(const Placement&, const Placement& to) override { report_sealed(to); }

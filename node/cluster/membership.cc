@@ -27,11 +27,13 @@ Membership::Membership(const ClusterParts& parts, directory::DirectoryClient& di
   review_.set_policy(policy);
   parts.tombstones.on_dropped([this] { want_flush(); });
   directory_.listen(directory::Topic::kMembers, *this);
+  directory_.set_put_observer([this](Version put) { on_acknowledged(put); });
   directory_.hold_inventory(holds_inventory_);
   if (parts.journal == nullptr) return;
   for (const JournalEntry& entry : parts.journal->load(JournalTable::kMembership)) {
     record_ = decode_record<Record>(entry.value).value_or(Record());
   }
+  directory_.set_mark(record_.mark);
   if (record_.unconfirmed_from == 0) return;
   parts.store.clock().observe(record_.unconfirmed_from);
   puts_.add(record_.unconfirmed_from);
@@ -54,16 +56,15 @@ void Membership::step(uint64_t now_ns) {
   }
   if (is_reviewed) {
     stage_ = Stage::kListing;
+    reported_put_ = puts_.last();
     directory_.report_to_leader();
   }
   if (is_reviewed || (stage_ >= Stage::kListing && has_hidden_copies() != told_hidden_))
     send_ready();
-  if (now_ns >= ping_ns()) {
-    is_pinging_ = true;
-    send(membership::Ping{puts_.last()});
-  }
-  if (now_ns >= save_ns()) save({record_.store, puts_.first()});
-  timer_.fire_by(std::min({holds_inventory_ ? hold_until_ns_ : kForeverNs, ping_ns(), save_ns()}));
+  if (now_ns >= save_ns()) save(record_.store, puts_.first());
+  if (now_ns >= save_mark_ns()) save(record_.store, record_.unconfirmed_from);
+  timer_.fire_by(
+      std::min({holds_inventory_ ? hold_until_ns_ : kForeverNs, save_ns(), save_mark_ns()}));
 }
 
 void Membership::send(const membership::ToLeader& message) {
@@ -74,7 +75,7 @@ bool Membership::on_topic_message(size_t /*directory*/, std::span<const std::byt
   const auto batch = decode_batch<membership::ToNode>(message);
   if (!batch) return false;
   for (const membership::ToNode& each : *batch) {
-    std::visit([this](const auto& decoded) { take(decoded); }, each);
+    std::visit([this](const auto& decoded) { this->take(decoded); }, each);
   }
   timer_.wake();
   return true;
@@ -86,7 +87,7 @@ void Membership::on_directory_queried(size_t /*directory*/) {
   stage_ = Stage::kAway;
   connection_++;
   timer_.wake();
-  is_pinging_ = wants_flush_ = false;
+  wants_flush_ = false;
   if (!directory_.has_leader() || is_stopping_) return;
   stage_ = Stage::kGreeting;
   pages_sent_ = 0;
@@ -98,7 +99,9 @@ void Membership::greet() {
   hello_ns_ = parts_.store.clock().now_ns();
   send(membership::Hello{.store = record_.store,
                          .has_records = had_records_ && !was_admitted_,
-                         .has_standby = directory_.directory_count() > 1});
+                         .has_standby = directory_.directory_count() > 1,
+                         .mark = directory_.mark(),
+                         .has_puts = !puts_.empty() || puts_.has_new()});
 }
 
 void Membership::take(const membership::More& /*more*/) {
@@ -131,7 +134,7 @@ void Membership::take(const membership::Proceed& proceed) {
               {{"note", "the leader has forgotten which deletes absent nodes have missed"},
                {"mend", "give the directory a state_directory that lasts, or keep etcd's data"}});
   }
-  save({epoch->store, record_.unconfirmed_from});
+  save(epoch->store, record_.unconfirmed_from);
   directory::Doubt doubt = inherited_.is_doubted() ? directory::Doubt::kAll : proceed.doubt;
   // A new process has pulled without knowing who is absent. If it had no records, all else that it
   // holds was put by its own clients.
@@ -160,6 +163,7 @@ void Membership::take(const membership::Admitted& /*admitted*/) {
   if (stage_ != Stage::kListing) return;
   stage_ = Stage::kAdmitted;
   was_admitted_ = true;
+  on_acknowledged(reported_put_);
   inherited_.erase();
   events_.on_admitted();
 }
@@ -203,26 +207,45 @@ directory::Tombstone Membership::narrow(directory::Tombstone tombstone) const {
   return tombstone;
 }
 
-uint64_t Membership::ping_ns() const {
-  const bool may_ping = stage_ == Stage::kAdmitted && !is_pinging_ && !puts_.empty();
-  return may_ping ? puts_.first_ns() + kPingAfterNs : kForeverNs;
+// Until the node is admitted, a delete may have returned whose order is still on its way.
+void Membership::on_acknowledged(Version put) {
+  reported_put_ = std::max(reported_put_, put);
+  if (stage_ != Stage::kAdmitted) return;
+  puts_.confirm(reported_put_);
+  if (record_.unconfirmed_from == 0) return;
+  save(record_.store, 0);
+  timer_.wake();  // later puts may be late too
+  if (parts_.journal == nullptr) return;
+  syncs_++;
+  parts_.journal->sync([this](const Result<void>&, const std::string&) {
+    if (--syncs_ > 0) return;
+    for (const auto& done : std::exchange(waiting_, {})) done();
+  });
 }
 
-void Membership::take(const membership::Ping& echo) {
-  is_pinging_ = false;
-  puts_.confirm(echo.last_put);
-  save({record_.store, 0});
+void Membership::when_confirmed(std::function<void()> done) {
+  directory_.when_reported([this, done = std::move(done)] {
+    const bool is_saved = record_.unconfirmed_from == 0 && syncs_ == 0;
+    if (is_saved || parts_.journal == nullptr) return done();
+    waiting_.push_back(done);
+  });
 }
 
 // After a crash, the journal tells the records that may be newer than a delete.
 uint64_t Membership::save_ns() const {
   if (parts_.storage == nullptr || puts_.empty() || record_.unconfirmed_from != 0)
     return kForeverNs;
-  return stage_ == Stage::kAdmitted ? puts_.first_ns() + 2 * kPingAfterNs : 0;
+  return stage_ == Stage::kAdmitted ? puts_.first_ns() + kLateNs : 0;
 }
 
-void Membership::save(const Record& record) {
+uint64_t Membership::save_mark_ns() const {
+  return record_.mark == directory_.mark() ? kForeverNs : saved_ns_ + kMarkPauseNs;
+}
+
+void Membership::save(uint64_t store, Version unconfirmed_from) {
+  const Record record{store, unconfirmed_from, directory_.mark()};
   if (std::exchange(record_, record) == record || parts_.journal == nullptr) return;
+  saved_ns_ = parts_.store.clock().now_ns();
   parts_.journal->put(JournalTable::kMembership, {}, encode_record(record).bytes());
 }
 
@@ -230,6 +253,7 @@ void Membership::save(const Record& record) {
 
 void Membership::say_goodbye(bool is_leaving) {
   is_stopping_ = true;
+  save(record_.store, record_.unconfirmed_from);  // with the last mark
   send(membership::Goodbye{is_leaving});
   stage_ = Stage::kAway;
   timer_.wake();
@@ -248,7 +272,7 @@ void Membership::take(const membership::Restarting& restarting) {
 
 void Membership::prepare_handover() {
   note_puts(parts_.store.clock().now_ns());
-  if (!puts_.empty()) save({record_.store, puts_.first()});
+  save(record_.store, puts_.empty() ? 0 : puts_.first());
 }
 
 void Membership::take(const membership::Left& /*left*/) { has_left_ = true; }

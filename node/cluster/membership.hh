@@ -60,6 +60,9 @@ class Membership : private directory::TopicListener {
   // The part of a tombstone that covers no put that this node may have made after its delete.
   directory::Tombstone narrow(directory::Tombstone tombstone) const;
   UnconfirmedPuts& puts() { return puts_; }
+  // Calls `done` when a leader has applied all reports so far, and the puts among them count as
+  // confirmed after a crash too. Never from inside this call.
+  void when_confirmed(std::function<void()> done);
   // See membership::FlushWanted.
   void want_flush();
 
@@ -83,8 +86,10 @@ class Membership : private directory::TopicListener {
  private:
   // How long a standby waits for withheld records.
   static constexpr uint64_t kHoldInventoryNs = 5'000'000'000;
-  // A put is confirmed this long after it, and noted in the journal if that takes twice as long.
-  static constexpr uint64_t kPingAfterNs = 250'000'000;
+  // The journal notes a put that is still unconfirmed after this time.
+  static constexpr uint64_t kLateNs = 500'000'000;
+  // A busy leader names a new mark many times a second.
+  static constexpr uint64_t kMarkPauseNs = 1'000'000'000;
   static constexpr uint64_t kAnswerNs = 5'000'000'000;
 
   enum class Stage : uint8_t { kAway, kGreeting, kOwing, kReviewing, kListing, kAdmitted };
@@ -93,8 +98,9 @@ class Membership : private directory::TopicListener {
   struct Record {
     uint64_t store = 0;
     Version unconfirmed_from = 0;  // 0: the leader has confirmed all puts, or is about to
+    directory::StoreMark mark{};
 
-    static auto fields(auto& m) { return std::tie(m.store, m.unconfirmed_from); }
+    static auto fields(auto& m) { return std::tie(m.store, m.unconfirmed_from, m.mark); }
     friend bool operator==(const Record&, const Record&) = default;
   };
   // A Forget or a Confirm. `done` gets null if no answer comes.
@@ -113,7 +119,8 @@ class Membership : private directory::TopicListener {
   void take(const directory::membership::Proceed& proceed);
   void take(const directory::membership::Admitted& admitted);
   void take(const directory::membership::Flush& flush);
-  void take(const directory::membership::Ping& echo);
+  static void take(const directory::membership::Ping& /*echo*/) {}
+  void take(const directory::membership::Stored& stored) { directory_.set_mark(stored.mark); }
   void take(const directory::membership::Left& left);
   void take(const directory::membership::Owed& owed);
   void take(const directory::membership::Restarting& restarting);
@@ -127,9 +134,10 @@ class Membership : private directory::TopicListener {
   bool has_hidden_copies() const;
   void ask(const directory::membership::ToLeader& message, uint64_t now_ns,
            std::function<void(const directory::membership::ToNode*)> done);
-  uint64_t ping_ns() const;
+  void on_acknowledged(Version put);
   uint64_t save_ns() const;
-  void save(const Record& record);
+  uint64_t save_mark_ns() const;
+  void save(uint64_t store, Version unconfirmed_from);
   void send(const directory::membership::ToLeader& message);
 
   const ClusterParts parts_;
@@ -149,7 +157,10 @@ class Membership : private directory::TopicListener {
   uint64_t hello_ns_ = 0;
   Version hello_clock_ = 0;
   VersionClock leader_clock_;
-  bool is_pinging_ = false;
+  Version reported_put_ = 0;  // the leader has the puts up to this one when it admits this node
+  size_t syncs_ = 0;          // of a record that confirms puts
+  std::vector<std::function<void()>> waiting_;  // for that
+  uint64_t saved_ns_ = 0;
   bool told_hidden_ = false;
   bool wants_flush_ = false;
 

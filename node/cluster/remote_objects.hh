@@ -101,7 +101,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
     return exclusive_puts_.end(put, has_copies, done);
   }
   void when_visible(std::function<void()> done) override {
-    directory_.when_reported(std::move(done));
+    membership_.when_confirmed(std::move(done));
   }
   Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
                            DoneCallback done) override {

@@ -30,7 +30,7 @@ class UnconfirmedPuts {
     groups_.back().ended_ns = now_ns;
     new_first_ = 0;
   }
-  // The leader has heard from this node after that put.
+  // The leader has acknowledged the reports up to that put.
   void confirm(Version put) {
     while (!groups_.empty() && groups_.front().last <= put) groups_.pop_front();
     if (!groups_.empty()) groups_.front().first = std::max(groups_.front().first, put + 1);

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/etcd/election.hh"
 
+#include <openssl/evp.h>
+
 #include <algorithm>
 
+#include "base/check.hh"
 #include "base/jitter.hh"
+#include "base/log.hh"
+#include "base/object_id.hh"
 #include "base/parse.hh"
 #include "base/result.hh"
 #include "node/etcd/keys.hh"
@@ -17,7 +22,32 @@ constexpr uint64_t kLeaseSMax = 3600;
 // A second of etcd's counts as this much, since its clock may run faster than ours.
 constexpr uint64_t kLeaseSecondNs = 980'000'000;
 
+Json read_step(const std::string& key) { return {{"request_range", {{"key", encoded(key)}}}}; }
+
+// Puts the key unless it exists.
+Json create_step(const std::string& key, const std::string& value, uint64_t lease_id = 0) {
+  const Json is_absent{{"key", encoded(key)}, {"target", "CREATE"}, {"create_revision", 0}};
+  const Json put{
+      {"key", encoded(key)}, {"value", encoded(value)}, {"lease", std::to_string(lease_id)}};
+  const Json txn{{"compare", Json::array({is_absent})},
+                 {"success", Json::array({{{"request_put", put}}})}};
+  return {{"request_txn", txn}};
+}
+
 }  // namespace
+
+// Whoever reads etcd can test guesses of the secret against it, so each guess costs some time.
+std::string fingerprint_of(std::string_view secret) {
+  constexpr std::string_view kSalt = "objd cluster fingerprint";
+  constexpr int kRounds = 10'000;
+  ObjectId digest;
+  OBJ_CHECK(::PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()),
+                                reinterpret_cast<const unsigned char*>(kSalt.data()),
+                                static_cast<int>(kSalt.size()), kRounds, ::EVP_sha256(),
+                                static_cast<int>(digest.bytes.size()),
+                                reinterpret_cast<unsigned char*>(digest.bytes.data())) == 1);
+  return to_hex(digest);
+}
 
 Answer<void> Election::turn(uint64_t now_ns) { return tenure_ ? renew(now_ns) : campaign(); }
 
@@ -26,8 +56,40 @@ void Election::resign() {
   if (lease_id_ != 0 && revoke()) lease_id_ = 0;
 }
 
+// If this fails, the next leader finds the store behind again.
+void Election::drop_identity() {
+  if (!tenure_) return;
+  const Json leads{{"key", encoded(prefix_ + kLeaderKey)},
+                   {"target", "LEASE"},
+                   {"lease", std::to_string(lease_id_)}};
+  const Json erase{{"request_delete_range", {{"key", encoded(prefix_ + kIdentityKey)}}}};
+  (void)gateway_.call("kv/txn",
+                      {{"compare", Json::array({leads})}, {"success", Json::array({erase})}});
+}
+
+// Reads the leader's key, if the keys are this cluster's. Keys without a fingerprint become that.
+Answer<Json> Election::look() {
+  const std::string key = prefix_ + kFingerprintKey;
+  const Json reads = Json::array({read_step(key), read_step(prefix_ + kLeaderKey)});
+  OBJ_TRY(const Json seen, gateway_.call("kv/txn", {{"success", reads}}));
+  Json found = part_at(seen, "/responses/0/response_range/kvs/0");
+  if (found.is_null()) {
+    const Json steps = Json::array({create_step(key, fingerprint_), read_step(key)});
+    OBJ_TRY(const Json created, gateway_.call("kv/txn", {{"success", steps}}));
+    found = part_at(created, "/responses/1/response_range/kvs/0");
+  }
+  const bool was_foreign = std::exchange(is_foreign_, bytes_at(found, "/value") != fingerprint_);
+  if (!is_foreign_) return part_at(seen, "/responses/1/response_range");
+  const std::string why = "etcd's keys under " + prefix_ +
+                          " belong to a cluster with another secret; give this cluster its own "
+                          "etcd_prefix, or if its secret has changed, run `etcdctl put " +
+                          key + " " + fingerprint_ + "`";
+  if (!was_foreign) log::error("etcd_prefix_taken", {{"cause", why}});
+  return std::unexpected(why);
+}
+
 Answer<void> Election::campaign() {
-  OBJ_TRY(const Json seen, read_leader());
+  OBJ_TRY(const Json seen, look());
   if (!part_at(seen, "/kvs/0").is_null()) {
     // The key may be ours from a tenure that has ended, or from a campaign whose answer was lost.
     if (lease_id_ == 0 || number_at(seen, "/kvs/0/lease") != lease_id_) return {};
@@ -39,19 +101,15 @@ Answer<void> Election::campaign() {
 
   // An etcd that has lost its data counts revisions anew, so it must not get its old identity.
   random_ = Jitter(random_).next();
-  const auto create = [this](const char* name, const std::string& value, uint64_t lease_id) {
-    const std::string key = encoded(prefix_ + name);
-    const Json is_absent{{"key", key}, {"target", "CREATE"}, {"create_revision", 0}};
-    const Json put{{"key", key}, {"value", encoded(value)}, {"lease", std::to_string(lease_id)}};
-    const Json read{{"request_range", {{"key", key}}}};
-    const Json txn{{"compare", Json::array({is_absent})},
-                   {"success", Json::array({{{"request_put", put}}})}};
-    return std::pair(Json{{"request_txn", txn}}, read);
-  };
-  const auto [put_leader, get_leader] = create(kLeaderKey, name_, lease_id_);
-  const auto [put_identity, get_identity] = create(kIdentityKey, std::to_string(random_ | 1), 0);
-  const Json steps = Json::array({put_leader, put_identity, get_leader, get_identity});
-  OBJ_TRY(const Json outcome, gateway_.call("kv/txn", {{"success", steps}}));
+  const Json is_ours{{"key", encoded(prefix_ + kFingerprintKey)},
+                     {"target", "VALUE"},
+                     {"value", encoded(fingerprint_)}};
+  const Json steps =
+      Json::array({create_step(prefix_ + kLeaderKey, name_, lease_id_),
+                   create_step(prefix_ + kIdentityKey, std::to_string(random_ | 1)),
+                   read_step(prefix_ + kLeaderKey), read_step(prefix_ + kIdentityKey)});
+  OBJ_TRY(const Json outcome,
+          gateway_.call("kv/txn", {{"compare", Json::array({is_ours})}, {"success", steps}}));
 
   // The key says who has won, also if this answer is that of a repeated request.
   const Json& leader = part_at(outcome, "/responses/2/response_range/kvs/0");

@@ -73,7 +73,8 @@ class EtcdDecisionStore::Threads {
   // What belongs to one tenure.
   struct Office {
     etcd::Tenure tenure{};
-    bool is_over = false;  // the directory does not lead, and never will in this tenure
+    bool is_over = false;    // the directory does not lead, and never will in this tenure
+    bool is_behind = false;  // so the store needs a new identity
     bool is_loaded = false;
     std::vector<directory::Decision> loaded{};
     std::vector<Commit> commits{};
@@ -83,11 +84,11 @@ class EtcdDecisionStore::Threads {
 
   Threads(std::unique_ptr<etcd::HttpGateway> lease_gateway,
           std::unique_ptr<etcd::HttpGateway> log_gateway, const std::string& prefix,
-          const std::string& name, uint64_t random)
+          const std::string& secret, const std::string& name, uint64_t random)
       : lease_gateway_(std::move(lease_gateway)),
         log_gateway_(std::move(log_gateway)),
         prefix_(prefix),
-        election_(*lease_gateway_, prefix, name, random),
+        election_(*lease_gateway_, prefix, etcd::fingerprint_of(secret), name, random),
         lease_thread_([this] { hold_lease(); }),
         log_thread_([this] { keep_logs(); }) {}
   ~Threads();
@@ -145,8 +146,9 @@ void EtcdDecisionStore::Threads::hold_lease() {
   Lock lock(mutex);
   while (!is_stopping_) {
     if (office && office->is_over) {
-      office = nullptr;
+      const bool is_behind = std::exchange(office, nullptr)->is_behind;
       lock.unlock();
+      if (is_behind) election_.drop_identity();
       election_.resign();
       lock.lock();
       if (!format_trouble.empty()) {
@@ -237,14 +239,15 @@ void EtcdDecisionStore::Threads::write_commits(Office& served, etcd::FencedLog& 
 // ---- on the reactor thread ----------------------------------------------------------------------
 
 std::expected<std::unique_ptr<EtcdDecisionStore>, std::string> EtcdDecisionStore::start(
-    const EtcdOptions& options, const std::string& name, uint64_t random, Reactor& reactor) {
+    const EtcdOptions& options, const std::string& secret, const std::string& name, uint64_t random,
+    Reactor& reactor) {
   if (auto checked = check_tls_files(options); !checked) return std::unexpected(checked.error());
   OBJ_TRY(auto for_lease, open_etcd_gateway(options, kEtcdLeasePatience));
   OBJ_TRY(auto for_log, open_etcd_gateway(options, kEtcdLogPatience));
   log::info("etcd_in_use", {{"etcd", join_list(options.urls)}, {"etcd_prefix", options.prefix}});
   std::unique_ptr<EtcdDecisionStore> store(
       new EtcdDecisionStore(std::make_unique<Threads>(std::move(for_lease), std::move(for_log),
-                                                      options.prefix, name, random),
+                                                      options.prefix, secret, name, random),
                             reactor));
   const auto watched = reactor.watch_edges(store->threads_->bell.get(), *store);
   if (!watched) return std::unexpected("etcd: eventfd: " + log::Field("", watched.error()).value);
@@ -289,6 +292,15 @@ void EtcdDecisionStore::commit(const directory::Epoch& epoch, uint64_t number,
   Threads::Office* const office = threads_->office.get();
   if (office == nullptr || office->tenure.lease.epoch != epoch) return;
   office->commits.push_back({number, std::move(changes)});
+  threads_->has_changed.notify_all();
+}
+
+void EtcdDecisionStore::change_identity() {
+  const std::optional<directory::Lease> ended = std::exchange(lease_, std::nullopt);
+  const std::lock_guard lock(threads_->mutex);
+  Threads::Office* const office = threads_->office.get();
+  if (!ended || office == nullptr || office->tenure.lease.epoch != ended->epoch) return;
+  office->is_over = office->is_behind = true;
   threads_->has_changed.notify_all();
 }
 

@@ -23,10 +23,11 @@ namespace obj {
 // Lifetime: the reactor must outlive it.  Threads: the reactor thread.
 class EtcdDecisionStore : public directory::DecisionStore, private FdHandler {
  public:
-  // Does not wait for etcd. `name` tells administrators who leads. On failure: a sentence with
-  // cause and fix.
+  // Does not wait for etcd. `secret` is the cluster's, and `name` tells administrators who leads.
+  // On failure: a sentence with cause and fix.
   static std::expected<std::unique_ptr<EtcdDecisionStore>, std::string> start(
-      const EtcdOptions& options, const std::string& name, uint64_t random, Reactor& reactor);
+      const EtcdOptions& options, const std::string& secret, const std::string& name,
+      uint64_t random, Reactor& reactor);
   // Revokes the lease, which takes seconds if etcd does not answer.
   // REQUIRES: the directory answers nobody any more.
   ~EtcdDecisionStore() override;
@@ -38,6 +39,7 @@ class EtcdDecisionStore : public directory::DecisionStore, private FdHandler {
   void commit(const directory::Epoch& epoch, uint64_t number,
               std::vector<directory::Decision> changes) override;
   uint64_t committed() const override { return committed_; }
+  void change_identity() override;
   bool is_elected() const override { return true; }
   std::string trouble() const override { return trouble_; }
 

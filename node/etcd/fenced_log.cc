@@ -30,7 +30,17 @@ Answer<FencedLog::Progress> FencedLog::write_some() {
     steps.push_back({{"request_delete_range", range}});
   }
   const Json once{{"compare", Json::array({is_last})}, {"success", std::move(steps)}};
-  const Json request{{"compare", fence()}, {"success", Json::array({{{"request_txn", once}}})}};
+  Json conditions = fence();
+  // An etcd that was restored within one lease has the leader's key, and lacks the last values.
+  if (write->number > 1) {
+    conditions.push_back({{"key", key_of(write->number - 1)},
+                          {"range_end", encoded(prefix_ + kValuesEnd)},
+                          {"target", "CREATE"},
+                          {"result", "GREATER"},
+                          {"create_revision", 0}});
+  }
+  const Json request{{"compare", std::move(conditions)},
+                     {"success", Json::array({{{"request_txn", once}}})}};
   OBJ_TRY(const Json answer, gateway_.call("kv/txn", request));
   if (part_at(answer, "/succeeded") != true) return Progress::kDeposed;
   history_bytes_ += write->value.size() + kRevisionBytes;

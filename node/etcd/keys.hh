@@ -12,6 +12,7 @@ namespace obj::etcd {
 // In their order.
 inline constexpr const char* kValuesBegin = "decisions/";
 inline constexpr const char* kValuesEnd = "decisions/:";  // the colon follows the digits
+inline constexpr const char* kFingerprintKey = "fingerprint";
 inline constexpr const char* kIdentityKey = "identity";
 inline constexpr const char* kLeaderKey = "leader";
 

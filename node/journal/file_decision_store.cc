@@ -6,6 +6,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/jitter.hh"
 #include "base/log.hh"
 #include "node/journal/journal_file.hh"
 
@@ -45,6 +46,14 @@ void FileDecisionStore::commit(const directory::Epoch& epoch, uint64_t number,
   if (store_) store_->commit(epoch, number, std::move(changes));
 }
 
+void FileDecisionStore::change_identity() {
+  store_.reset();
+  journal_.reset();
+  random_ = Jitter(random_).next();
+  drops_identity_ = true;
+  retry_ns_ = 0;
+}
+
 void FileDecisionStore::try_to_open() {
   const auto opened = open();
   const std::string why = opened ? "" : opened.error();
@@ -60,6 +69,8 @@ std::expected<void, std::string> FileDecisionStore::open() {
   // A link must never lead to a file that has not been made yet. A failure shows in later writes.
   if (!file.state().empty() || file.write({})) leave_links_to(path);
   journal_.emplace(std::move(file), timers_, workers_);
+  // Only the first load of a table returns anything, so the store then finds no identity.
+  if (std::exchange(drops_identity_, false)) journal_->load(JournalTable::kEpoch);
   store_.emplace(*journal_, random_);
   log::info("decisions_opened", {{"file", path}});
   return {};

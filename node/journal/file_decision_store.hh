@@ -38,6 +38,7 @@ class FileDecisionStore : public directory::DecisionStore {
   void commit(const directory::Epoch& epoch, uint64_t number,
               std::vector<directory::Decision> changes) override;
   uint64_t committed() const override { return store_ ? store_->committed() : 0; }
+  void change_identity() override;
   bool is_elected() const override { return false; }
   std::string trouble() const override { return store_ ? store_->trouble() : why_closed_; }
 
@@ -48,7 +49,7 @@ class FileDecisionStore : public directory::DecisionStore {
   void leave_links_to(const std::string& path) const;
 
   const std::vector<std::string> places_;
-  const uint64_t random_;
+  uint64_t random_;
   Workers& workers_;
   const WhyAway why_away_;
   TimerQueue timers_;
@@ -57,6 +58,7 @@ class FileDecisionStore : public directory::DecisionStore {
   std::optional<JournalDecisionStore> store_;
   std::string why_closed_;
   uint64_t retry_ns_ = 0;
+  bool drops_identity_ = false;  // at the next opening
 };
 
 }  // namespace obj

@@ -114,7 +114,7 @@ int main(int argc, char** argv) {
   const obj::EtcdOptions options{.urls = obj::split_list(argv[1]), .prefix = argv[2]};
   obj::Reactor reactor = obj::Reactor::create().value();
   const auto store =
-      obj::EtcdDecisionStore::start(options, argv[3], std::random_device()(), reactor).value();
+      obj::EtcdDecisionStore::start(options, "", argv[3], std::random_device()(), reactor).value();
   obj::etcd_probe::Probe probe(options, *store);
   reactor.watch(STDIN_FILENO, probe).value();
   while (!probe.has_ended) {

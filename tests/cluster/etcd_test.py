@@ -6,9 +6,11 @@ Store drives the store alone, through etcd_probe.cc. Daemons runs objd and objdi
 OBJ_ETCD_RECORDS sets the number of records in the test of many.
 Usage: etcd_test.py PROBE OBJD OBJDIR OBJCTL [TEST]...
 """
+import base64
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -31,6 +33,18 @@ class WithEtcd(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         cls.etcd = cls.enterClassContext(EtcdMembers(HOSTS, cls.folder))
+
+    def back_up(self):
+        return {key: entry["value"] for key, entry in self.etcd.entries(self.prefix).items()
+                if key != self.prefix + "leader"}
+
+    def restore(self, backup):
+        """The leader's key and its lease stay, as in a backup of the same term."""
+        steps = [{"request_delete_range": {"key": encoded(key)}}
+                 for key in self.back_up().keys() - backup.keys()]
+        steps += [{"request_put": {"key": encoded(key), "value": base64.b64encode(value).decode()}}
+                  for key, value in backup.items()]
+        self.etcd.call("kv/txn", {"success": steps})
 
     def setUp(self):
         self.prefix = f"/{self.id()}/"
@@ -214,6 +228,16 @@ class Store(WithEtcd):
                          (before["store"], [5, 50], False))
         wait_until(lambda: not probe.ask()["trouble"])
 
+    def test_a_leader_writes_nothing_behind_values_that_etcd_has_lost(self):
+        probe = self.leader()
+        before = probe.set(0, 1, 10)
+        backup = self.back_up()
+        probe.set(1, 1, 10)
+        self.restore(backup)
+        probe.ask("set", 2, 1, 10)
+        wait_until(lambda: probe.ask()["term"] > before["term"])
+        self.assertEqual(probe.ask()["loaded"], [1, 10])
+
     def test_nobody_leads_with_decisions_that_it_cannot_read(self):
         self.etcd.call("kv/put", {"key": encoded(f"{self.prefix}decisions/{1:020}"),
                                   "value": encoded("objd9")})
@@ -326,6 +350,40 @@ class Daemons(WithEtcd):
         wait_until(holder.can_decide)
         self.assertEqual(holder.get("kept"), "kept")
         self.assertEqual(holder.get("deleted", timeout_ms=100), "")
+
+    def test_a_restored_etcd_gets_a_new_identity_and_frees_nothing(self):
+        directories, (holder, reader) = self.start_cluster()
+        backup = self.back_up()
+        self.assertEqual(holder.run("scope", "create", "models", "--lasting").returncode, 0)
+        late = Node(self, 2, "--directory", ",".join(directories))
+        wait_until(late.can_decide)
+        late.put("kept")
+        self.restore(backup)
+        directories[self.etcd.leading_directory(self.prefix)].terminate()
+        identity = self.prefix + "identity"
+        wait_until(lambda: self.back_up().get(identity) not in (None, backup[identity]))
+        wait_until(lambda: holder.can_decide() and late.can_decide())
+        self.assertEqual(reader.get("kept"), "kept")
+        self.assertIn("models", reader.run("scopes", timeout_ms=10_000).stdout)
+
+    def test_a_directory_with_another_secret_leads_only_after_the_command_that_it_names(self):
+        flags = ("--etcd", self.etcd.setting, "--etcd-prefix", self.prefix)
+        first = self.objdir(0, *flags)
+        wait_until(lambda: self.etcd.leading_directory(self.prefix))
+        first.terminate()
+        first.wait(60)
+        secret = self.folder / "secret"
+        secret.touch(0o600)
+        secret.write_text("of another cluster")
+        log = self.folder / "second.log"
+        self.objdir(1, *flags, "--secret-file", secret, "--log-file", log)
+        node = Node(self, 1, "--directory", f"{Hosts.address(1)}:7462", "--secret-file", secret)
+        advice = wait_until(lambda: re.search(r"etcd_prefix.*`etcdctl put (\S+) (\w+)`",
+                                              " ".join(node.run("doctor").stdout.split())))
+        self.assertIn(advice[0], log.read_text())
+        self.assertIsNone(self.etcd.leading_directory(self.prefix))
+        self.etcd.call("kv/put", {"key": encoded(advice[1]), "value": encoded(advice[2])})
+        wait_until(node.can_decide)
 
     def test_embedded_directories_use_etcd_too(self):
         addresses = [f"{Hosts.address(host)}:7462" for host in HOSTS]

@@ -5,7 +5,7 @@
 // directory is killed or loses the lease first, a random prefix of the open changes is durable,
 // and nobody is told. An elected service may be away, or cut off from one directory: it then
 // renews no lease, grants none and stores nothing. A directory that does not step renews nothing.
-// The disk may be wiped.
+// The disk may be wiped, or restored from a backup.
 #pragma once
 
 #include <algorithm>
@@ -18,6 +18,7 @@
 #include <random>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -69,6 +70,14 @@ class FakeDecisionService {
     holder_ = nullptr;
   }
 
+  void back_up() { backup_ = {identity_, term_, entries_}; }
+  // As wipe(), but the service returns to the state of the last back_up().
+  void restore() {
+    wipe();
+    std::tie(identity_, term_, entries_) = backup_;
+  }
+
+  uint64_t identity() const { return identity_; }
   bool is_elected() const { return is_elected_; }
   // The directory that got the last lease, if it still runs. The lease may have run out.
   std::optional<size_t> holder() const;
@@ -81,6 +90,7 @@ class FakeDecisionService {
 
  private:
   friend class FakeDecisionStore;
+  using Entries = std::map<std::pair<DecisionTable, ObjectId>, std::vector<std::byte>>;
 
   void apply(Decision change) {
     changes_stored_++;
@@ -98,7 +108,8 @@ class FakeDecisionService {
   FakeDecisionStore* holder_ = nullptr;  // the only store whose commits pass
   uint64_t free_from_ns_ = 0;            // no other lease is granted before
   std::set<size_t> cut_off_;
-  std::map<std::pair<DecisionTable, ObjectId>, std::vector<std::byte>> entries_;
+  Entries entries_;
+  std::tuple<uint64_t, uint64_t, Entries> backup_;
   uint64_t changes_stored_ = 0;
 };
 
@@ -156,6 +167,14 @@ class FakeDecisionStore : public DecisionStore {
     open_.push_back({number, now_ns_ + service_.commit_delay_ns, std::move(changes)});
   }
   uint64_t committed() const override { return committed_; }
+  void change_identity() override {
+    if (service_.holder_ == this) {
+      service_.identity_ = service_.random_() | 1;
+      service_.free_from_ns_ = 0;
+    }
+    stop_writing();
+    lease_.reset();
+  }
 
   bool is_elected() const override { return service_.is_elected_; }
   std::string trouble() const override { return trouble_; }

@@ -64,7 +64,7 @@ class LineTransport : public s3::HttpTransport {
 };
 
 void elect(Gateway& gateway, const FuzzInput& input) {
-  Election election(gateway, kPrefix, "fuzz", 1);
+  Election election(gateway, kPrefix, "f", "fuzz", 1);
   for (uint64_t now_ns = kSecondNs; !input.is_empty(); now_ns += kSecondNs) {
     const std::optional<Tenure> before = election.tenure();
     const Answer<void> turned = election.turn(now_ns);

@@ -32,6 +32,13 @@ class ScriptedElection : public testing::Test, public etcd::Gateway {
     const Json key{{"lease", std::to_string(lease)}, {"create_revision", "40"}};
     return {{"header", {{"raft_term", std::to_string(raft_term)}}}, {"kvs", Json::array({key})}};
   }
+  static Json fingerprint(const char* value) {
+    return {{"response_range", {{"kvs", Json::array({{{"value", etcd::encoded(value)}}})}}}};
+  }
+  void will_look(const Json& leader, const Json& found = fingerprint("ours")) {
+    script_.emplace_back("kv/txn",
+                         Json{{"responses", Json::array({found, {{"response_range", leader}}})}});
+  }
   void will_campaign(int lease, int winner) {
     const Json identity{{"kvs", Json::array({{{"value", etcd::encoded("77")}}})}};
     const Json responses = Json::array(
@@ -40,7 +47,7 @@ class ScriptedElection : public testing::Test, public etcd::Gateway {
     script_.emplace_back("kv/txn", Json{{"responses", responses}});
   }
   void win(int lease) {
-    script_.emplace_back("kv/range", Json::object());
+    will_look(Json::object());
     will_campaign(lease, lease);
     ASSERT_TRUE(election_.turn(0));
     ASSERT_TRUE(election_.tenure());
@@ -54,7 +61,7 @@ class ScriptedElection : public testing::Test, public etcd::Gateway {
   uint64_t until_ns() const { return election_.tenure()->lease.until_ns; }
 
   std::deque<std::pair<std::string, etcd::Answer<Json>>> script_;
-  etcd::Election election_{*this, "/objd/", "here:1", 1};
+  etcd::Election election_{*this, "/objd/", "ours", "here:1", 1};
 };
 
 TEST_F(ScriptedElection, times_the_granted_lease_from_before_the_renewal) {
@@ -79,20 +86,30 @@ TEST_F(ScriptedElection, ends_the_tenure_when_the_key_is_anothers) {
 }
 
 TEST_F(ScriptedElection, waits_after_losing_a_race) {
-  script_.emplace_back("kv/range", Json::object());
+  will_look(Json::object());
   will_campaign(5, 6);
-  script_.emplace_back("kv/range", key_of(6));
+  will_look(key_of(6));
   ASSERT_TRUE(election_.turn(0));
   ASSERT_TRUE(election_.turn(0));
   EXPECT_FALSE(election_.tenure());
 }
 
+TEST_F(ScriptedElection, does_not_campaign_after_losing_the_race_for_the_fingerprint) {
+  will_look(Json::object(), Json::object());
+  script_.emplace_back("kv/txn",
+                       Json{{"responses", Json::array({nullptr, fingerprint("theirs")})}});
+  const etcd::Answer<void> turned = election_.turn(0);
+  ASSERT_FALSE(turned);
+  EXPECT_NE(turned.error().find("etcdctl put /objd/fingerprint ours"), std::string::npos);
+  EXPECT_FALSE(election_.tenure());
+}
+
 TEST_F(ScriptedElection, frees_the_key_of_a_campaign_whose_answer_was_lost) {
-  script_.emplace_back("kv/range", Json::object());
+  will_look(Json::object());
   will_campaign(5, 5);
   script_.back().second = std::unexpected("lost");
   EXPECT_FALSE(election_.turn(0));
-  script_.emplace_back("kv/range", key_of(5));
+  will_look(key_of(5));
   script_.emplace_back("lease/revoke", Json::object());
   will_campaign(6, 6);
   ASSERT_TRUE(election_.turn(0));

@@ -114,6 +114,20 @@ TEST_F(DecisionFile, begins_another_epoch_when_a_disk_with_decisions_is_mounted_
   expect_decisions(2);
 }
 
+TEST_F(DecisionFile, keeps_its_decisions_under_a_new_identity) {
+  restart({a_});
+  decide(1);
+  store_->change_identity();
+  EXPECT_FALSE(store_->lease());
+  expect_decisions(1);
+  const uint64_t identity = store_->lease()->epoch.store;
+  EXPECT_NE(identity, 41U);
+  decide(2);
+  restart({a_});
+  expect_decisions(2);
+  EXPECT_EQ(store_->lease()->epoch.store, identity);
+}
+
 TEST_F(DecisionFile, is_not_shared_with_another_directory) {
   restart({a_});
   const FileDecisionStore second({a_ + "/objd.decisions"}, 1, *workers_);

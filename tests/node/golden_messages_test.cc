@@ -98,7 +98,8 @@ TEST(GoldenMessages, deletes) {
 TEST(GoldenMessages, members_to_the_leader) {
   namespace members = directory::membership;
   Goldens<members::ToLeader> all;
-  all.expect(members::Hello{2, true, false}, "000a0002000000000000000100");
+  all.expect(members::Hello{2, true, false, {3, 4, 5}, true},
+             "00250002000000000000000100180003000000000000000400000000000000050000000000000001");
   all.expect(members::Ready{true}, "01010001");
   all.expect(members::Flushed{1}, "0208000100000000000000");
   all.expect(members::FlushWanted{}, "030000");
@@ -130,6 +131,8 @@ TEST(GoldenMessages, members_from_the_leader) {
   all.expect(members::More{}, "090000");
   all.expect(members::Owed{1}, "0a08000100000000000000");
   all.expect(members::Restarting{1}, "0b040001000000");
+  all.expect(members::Stored{{3, 4, 5}},
+             "0c1a001800030000000000000004000000000000000500000000000000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
@@ -267,10 +270,17 @@ void expect_fixed(std::span<const std::byte> bytes, std::string_view golden) {
 TEST(GoldenMessages, fixed_ones_to_the_directory) {
   using enum wire::Type;
   wire::MessageWriter writer;
-  expect_fixed(wire::encode_register(writer, wire::sample_info(), true, {5, 6, 7}),
-               "4f4a44520500010057000000000000000000000000000000000000000000000035000c0005000600"
+  expect_fixed(
+      wire::encode_register(writer, wire::sample_info(), true, {5, 6, 7}, {{1, 2}, {3, 4, 5}}),
+      "4f4a44520500010083000000000000000000000000000000000000000000000061000c0005000600"
+      "0700000000000000240007000000630000000000000000000040000000000e005b666538303a3a31"
+      "5d3a37303030012a0001000000000000000200000000000000180003000000000000000400000000"
+      "0000000500000000000000");
+  // Release 0.2 ends it earlier.
+  EXPECT_TRUE(wire::decode_any(
+      from_hex("4f4a44520500010057000000000000000000000000000000000000000000000035000c0005000600"
                "0700000000000000240007000000630000000000000000000040000000000e005b666538303a3a31"
-               "5d3a3730303001");
+               "5d3a3730303001")));
   expect_fixed(wire::encode_heartbeat(writer, {1, 2}),
                "4f4a4452050002003000000000000000000000000000000000000000000000000100000000000000"
                "0200000000000000");
@@ -360,9 +370,12 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
                "4f4a445205008b005500000001000000090000000000000000000000000000003300022400070000"
                "00630000000000000000000040000000000e005b666538303a3a315d3a3730303003000000000000"
                "0004000000");
-  expect_fixed(wire::encode_cluster_features(writer, 5),
-               "4f4a445205008d002a00000000000000000000000000000000000000000000000800050000000000"
-               "0000");
+  expect_fixed(wire::encode_cluster_features(writer, 5, "t"),
+               "4f4a445205008d002d00000000000000000000000000000000000000000000000b00050000000000"
+               "0000010074");
+  EXPECT_TRUE(wire::decode_any(
+      from_hex("4f4a445205008d002a00000000000000000000000000000000000000000000000800050000000000"
+               "0000")));
 }
 
 TEST(GoldenMessages, reads) {

@@ -62,8 +62,10 @@ class DeleteCosts : public ::testing::Test {
 
 TEST_F(DeleteCosts, a_known_object_with_two_holders_takes_twelve_messages_among_a_thousand_nodes) {
   start(1'000);
-  // The first delete after nodes have joined may have to tell them all the time.
+  // The first delete after nodes have joined may have to tell them all the time. The store notes
+  // it, and the second one tells them the mark of that commit.
   ASSERT_EQ(ask(kDeleter, op::Delete{whole_id(1)}), Outcome::kOk);
+  ASSERT_EQ(ask(kDeleter, op::Delete{whole_id(3)}), Outcome::kOk);
   put_with_two_holders(2);
   cluster.run_ms(1'000);
 
@@ -93,6 +95,7 @@ TEST_F(DeleteCosts, ids_that_an_absent_member_never_held_store_nothing) {
   cluster.kill_node(kHolder);
   cluster.run_ms(15'000);  // it is recorded as absent, and as lost
 
+  ASSERT_EQ(ask(kDeleter, op::Delete{whole_id(99)}), Outcome::kOk);  // a store notes its first
   const directory::FakeDecisionService& decisions = cluster.decisions(0);
   const uint64_t before = decisions.changes_stored();
   for (uint32_t id = 100; id < 200; id++) {

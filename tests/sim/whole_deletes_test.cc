@@ -323,6 +323,140 @@ TEST_F(Deletes, remove_what_a_cut_off_node_put_before_them_and_nothing_that_it_p
   }
 }
 
+// Without a leader, the node notes in its journal which of its puts are unconfirmed.
+TEST_F(Deletes, remove_a_put_that_the_leader_had_acknowledged_just_before_all_died) {
+  start_and_settle({1, 2});
+  put_and_spill(2, 1, 11);
+  ASSERT_TRUE(cluster.settle());
+  cluster.kill_directory();
+  cluster.run_ms(300);
+  cluster.kill_node(2);
+  restart_directory();
+  start_and_settle({1});
+  ASSERT_TRUE(erase(1, 1));
+  start_and_settle({2});
+  EXPECT_EQ(read(2, 1) + read(1, 1), 0U);
+}
+
+TEST_F(Deletes, a_put_is_visible_only_when_the_journal_has_stopped_sparing_it) {
+  start_and_settle({1, 2});
+  cluster.kill_directory();
+  cluster.run_ms(100);
+  put_and_spill(2, 1, 11);
+  bool is_visible = false;
+  node(2).objects.membership().when_confirmed([&] { is_visible = true; });
+  cluster.run_ms(100);
+  node(2).journal.is_stalled = true;
+  restart_directory();
+  ASSERT_TRUE(cluster.settle());
+  cluster.run_ms(100);
+  EXPECT_FALSE(is_visible);
+  node(2).journal.is_stalled = false;
+  ASSERT_TRUE(cluster.run_until([&] { return is_visible; }, 100));
+  cluster.kill_node(2);
+  restart_directory();
+  ASSERT_TRUE(erase(1, 1));
+  start_and_settle({2});
+  EXPECT_EQ(read(2, 1), 0U);
+}
+
+// Node 2's clock is behind, so the leader's tombstone covers the put that follows the delete.
+TEST_F(Deletes, that_are_repeated_spare_an_acknowledged_put_even_if_its_report_was_refused) {
+  start_and_settle({1, 2});
+  for (const bool is_refused : {false, true}) {
+    const uint32_t id = is_refused ? 2 : 1;
+    ASSERT_TRUE(put(1, id, 11));
+    ASSERT_TRUE(cluster.settle());
+    node(1).store.clock().observe(node(1).store.clock().now() + kHourNs);
+    node(2).freeze_directory_link(true);
+    ASSERT_TRUE(erase(1, id));
+    cluster.directory_state().set_takes_objects(!is_refused);
+    ASSERT_TRUE(put(2, id, 22));
+    node(2).freeze_directory_link(false);
+    ASSERT_TRUE(cluster.settle());
+    ASSERT_TRUE(node(2).objects.membership().puts().empty());
+    cut_off(2, true);
+    cluster.run_ms(1200);
+    cut_off(2, false);
+    cluster.run_ms(5000);
+    EXPECT_EQ(read(2, id), 22U) << is_refused;
+  }
+}
+
+// Node 1 and the directory lose their disks while node 2 is cut off, so nobody expects node 2.
+class NewStore : public Deletes {
+ protected:
+  void replace_the_directory() {
+    start_and_settle({1, 2});
+    put_and_spill(2, 1, 11);
+    put_and_spill(2, 2, 22);
+    cluster.run_ms(100);
+    cut_off(2, true);
+    cluster.kill_node(1);
+    journals[1] = {};
+    cluster.kill_directory();
+    cluster.decisions().wipe();
+    restart_directory();
+    start(1);
+    cluster.run_ms(100);
+  }
+  void let_it_join() {
+    cut_off(2, false);
+    cluster.run_ms(6000);
+    ASSERT_TRUE(node(2).objects.membership().is_admitted());
+  }
+};
+
+TEST_F(NewStore, sends_its_deletes_to_a_node_that_comes_late_and_spares_later_puts) {
+  replace_the_directory();
+  ASSERT_TRUE(erase(1, 1) && erase(1, 3));
+  cluster.run_ms(100);
+  ASSERT_TRUE(put(2, 3, 33));
+  cluster.run_ms(30'000);
+  let_it_join();
+  EXPECT_EQ(read(1, 1) + read(2, 1), 0U);
+  EXPECT_EQ(read(1, 2), 22U);
+  EXPECT_EQ(read(1, 3), 33U);
+}
+
+TEST_F(NewStore, removes_the_record_of_a_restarted_node_whose_clock_is_ahead) {
+  options[2].clock_skew_ns = kHourNs;
+  replace_the_directory();
+  cluster.kill_node(2);
+  ASSERT_TRUE(erase(1, 1));
+  start(2);
+  let_it_join();
+  EXPECT_EQ(read(1, 1) + read(2, 1), 0U);
+  EXPECT_EQ(read(1, 2), 22U);
+}
+
+TEST_F(NewStore, has_a_late_node_withhold_if_it_has_forgotten_deletes) {
+  replace_the_directory();
+  ASSERT_TRUE(erase(1, 1));
+  restart_directory();
+  let_it_join();
+  EXPECT_EQ(read(1, 1) + read(2, 1), 0U);
+  EXPECT_EQ(review(2).withheld(), 2U);
+}
+
+TEST_F(NewStore, doubts_nothing_after_a_restart_if_it_has_deleted_nothing) {
+  replace_the_directory();
+  restart_directory();
+  let_it_join();
+  EXPECT_EQ(read(1, 1) + read(1, 2), 33U);
+}
+
+TEST_F(NewStore, removes_what_a_node_put_before_it_joined_any_store) {
+  start_and_settle({1});
+  cut_off(2, true);
+  start(2);
+  ASSERT_TRUE(put(2, 1, 11));
+  cluster.run_ms(100);
+  ASSERT_TRUE(erase(1, 1));
+  let_it_join();
+  EXPECT_EQ(read(1, 1) + read(2, 1), 0U);
+}
+
 TEST_F(Deletes, that_have_failed_do_not_take_effect_later) {
   start_and_settle({1, 2});
   ASSERT_TRUE(put(2, 1, 11));

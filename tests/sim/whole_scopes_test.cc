@@ -595,6 +595,89 @@ TEST(WholeScopes, a_new_store_learns_of_a_lasting_scope_that_has_no_objects) {
   EXPECT_TRUE(world.holds(1, 1));
 }
 
+// Restores the decision store to before a scope became lasting and node 3 joined.
+class Restored : public World, public testing::TestWithParam<size_t> {
+ protected:
+  Restored() : World(2, GetParam()) {
+    EXPECT_EQ(call({1}, op::OpenScope{"models"}), Outcome::kOk);
+    EXPECT_EQ(call({1}, op::Delete{whole_id(9)}), Outcome::kOk);
+    cluster.run_ms(100);
+  }
+  void go_on() {
+    ASSERT_EQ(call({1}, op::OpenScope{.name = "models", .is_lasting = true}), Outcome::kOk);
+    store({1}, 1, "models");
+    leave({1});
+    start(3);
+    store({3}, 2, "");
+    cluster.run_ms(2'000);
+  }
+  void restart_directories(bool restores) {
+    for (size_t index = 0; index < GetParam(); index++) cluster.kill_directory(index);
+    if (restores) cluster.decisions().restore();
+    for (size_t index = 0; index < GetParam(); index++) cluster.start_directory(index);
+  }
+  void expect_both_objects() {
+    cluster.run_ms(kEverythingMs);
+    EXPECT_NE(cluster.decisions().identity(), identity);
+    fetch(2, 1);
+    fetch(2, 2);
+    EXPECT_EQ(end({2}, "models"), Outcome::kOk);
+  }
+
+  const uint64_t identity = cluster.decisions().identity();
+};
+
+TEST_P(Restored, store_of_the_same_term_frees_and_withholds_nothing) {
+  cluster.decisions().back_up();
+  go_on();
+  restart_directories(true);
+  expect_both_objects();
+}
+
+TEST_P(Restored, store_of_an_earlier_term_frees_and_withholds_nothing) {
+  cluster.decisions().back_up();
+  for (int count = 0; count < 3; count++) {
+    restart_directories(false);
+    cluster.run_ms(6'000);
+  }
+  go_on();
+  EXPECT_EQ(cluster.decisions().identity(), identity) << "a restart loses nothing";
+  restart_directories(true);
+  expect_both_objects();
+}
+
+TEST_P(Restored, store_is_noticed_by_restarted_nodes_after_it_has_made_more_commits) {
+  cluster.decisions().back_up();
+  go_on();
+  for (const uint32_t number : {1U, 2U, 3U}) cluster.kill_node(number);
+  restart_directories(true);
+  start(4);
+  cluster.run_ms(3'000);
+  for (SessionId session = 1; session <= 20; session++) {
+    ASSERT_EQ(call({4, session}, op::OpenScope{std::to_string(session)}), Outcome::kOk);
+  }
+  for (const uint32_t number : {1U, 2U, 3U}) start(number);
+  expect_both_objects();
+}
+
+TEST_P(Restored, store_still_doubts_a_node_that_was_forgotten_before_the_backup) {
+  start(4);
+  store({4}, 3, "");
+  cluster.run_ms(2'000);
+  cluster.kill_node(4);
+  cluster.run_ms(3'000);
+  ASSERT_EQ(call({1}, op::Forget{4}), Outcome::kOk);
+  cluster.decisions().back_up();
+  go_on();
+  restart_directories(true);
+  expect_both_objects();
+  start(4);
+  cluster.run_ms(3'000);
+  EXPECT_EQ(node(4).objects.membership().review().withheld(), 1U);
+}
+
+INSTANTIATE_TEST_SUITE_P(InAJournalOrInEtcd, Restored, testing::Values(1, 3));
+
 TEST(WholeScopes, a_node_with_an_old_record_cannot_end_a_scope_that_was_made_lasting) {
   World world;
   world.store({1}, 1, "job");
