@@ -690,6 +690,23 @@ void ObjectStore::withdraw(const ObjectId& id) {
   parts_->reaper.on_withdrawn();
 }
 
+Placement ObjectStore::seal_withdrawn(ObjectRef ref) {
+  Inventory& inventory = parts_->inventory;
+  OBJ_CHECK(inventory.holds(ref) && inventory.entry(ref.slot).place == Place::kUnsealed);
+  if (inventory.entry(ref.slot).is_indexed) inventory.unlink(ref.slot);
+  inventory.withdraw_adopted(ref.slot);
+  parts_->reaper.on_withdrawn();
+  return inventory.placement(ref.slot);
+}
+
+std::optional<Placement> ObjectStore::withdrawn(ObjectRef ref) const {
+  const Inventory& inventory = parts_->inventory;
+  if (!inventory.holds(ref) || inventory.entry(ref.slot).place != Place::kWithdrawn) {
+    return std::nullopt;
+  }
+  return inventory.placement(ref.slot);
+}
+
 void ObjectStore::reap_withdrawn() {
   if (parts_->reaper.is_due()) reap();
 }

@@ -250,6 +250,12 @@ class ObjectStore {
   // The same without a look at who reads it, for many: its memory returns with reap_withdrawn(), or
   // when a create() finds no room without it.
   void withdraw(const ObjectId& id);
+  // Ends an unsealed copy as if it were sealed and withdrawn, so that only its `ref` leads to it.
+  // The caller must pin it before the next reap(). REQUIRES: it is unsealed, and all of it is
+  // there.
+  Placement seal_withdrawn(ObjectRef ref);
+  // The withdrawn object, for as long as its memory has not returned.
+  std::optional<Placement> withdrawn(ObjectRef ref) const;
   // All sealed and withheld objects, with one look at who reads them.
   void remove_all();
 

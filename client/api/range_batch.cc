@@ -17,6 +17,7 @@ namespace {
 using session::RangeVerdict;
 
 constexpr uint32_t kPieceAlignment = 64;
+constexpr Window kNoWindow{UINT64_MAX, 0};
 // A round that begins this close to the deadline may lack the time for a lookup.
 constexpr uint64_t kLastMomentNs = 100'000'000;
 
@@ -80,7 +81,7 @@ void RangeBatch::add(obj_range& range, BufferPlace place, uint64_t if_version) {
 // A range whose place is unknown, or overflows, is asked for without bytes, which tells the size.
 Window RangeBatch::first_window(const obj_range& range) const {
   const bool overflows = range.size_bytes > UINT64_MAX - range.offset;
-  if (overflows || counts_from_end(range)) return {UINT64_MAX, 0};
+  if (overflows || counts_from_end(range)) return kNoWindow;
   return {range.offset, range.size_bytes};
 }
 
@@ -95,6 +96,9 @@ uint32_t RangeBatch::fill(session::RangeLane& lane, std::vector<Piece>& pieces) 
   for (; has_unsent() && pieces.size() < session::kLaneRangesMax; skip_inactive()) {
     Entry& entry = entries_[round_[next_]];
     const obj_range& range = *entry.range;
+    const std::optional<Put>& put = objects_[entry.object].put;
+    // objd cannot place a range in a put that was replaced.
+    if (put) entry.window = window_of(range, put->object_bytes, flags_).value_or(kNoWindow);
     const Window& window = entry.window;
     const bool is_direct = entry.place.number != 0;
     const uint64_t left_bytes = window.size_bytes - std::min(window.size_bytes, entry.sent_bytes);
@@ -106,6 +110,7 @@ uint32_t RangeBatch::fill(session::RangeLane& lane, std::vector<Piece>& pieces) 
                at, objects_[entry.object].holder,    0};
     std::memcpy(request.id, range.id.bytes, sizeof request.id);
     lane.results[pieces.size()] = std::bit_cast<session::RangeResult>(entry.failure);
+    lane.results[pieces.size()].origin = put ? put->origin : 0;
     pieces.push_back({round_[next_], &range, entry.sent_bytes, size_bytes, at, is_direct});
     if (is_direct) {
       request.at = entry.place.number;
@@ -125,9 +130,10 @@ void RangeBatch::copy(const session::RangeLane& lane, std::span<const Piece> pie
   for (size_t i = 0; i < pieces.size(); i++) {
     const Piece& piece = pieces[i];
     const session::RangeResult result = lane.results[i];
-    if (piece.is_direct || piece.size_bytes == 0 || result.verdict != RangeVerdict::kOk ||
-        !window_of(*piece.range, result.object_bytes, flags_))
-      continue;
+    const bool has_bytes = result.verdict == RangeVerdict::kReplaced ||
+                           (result.verdict == RangeVerdict::kOk &&
+                            window_of(*piece.range, result.object_bytes, flags_));
+    if (piece.is_direct || piece.size_bytes == 0 || !has_bytes) continue;
     streaming_copy(static_cast<std::byte*>(piece.range->buffer) + piece.begin, lane.data + piece.at,
                    piece.size_bytes);
   }
@@ -143,7 +149,9 @@ void RangeBatch::take(const session::RangeLane* lane, std::span<const Piece> pie
     }
     const session::RangeResult result = lane->results[i];
     if (result.holder.node != 0) objects_[entry.object].holder = result.holder;
-    if (session::names_put(result.verdict)) {
+    if (result.verdict == RangeVerdict::kReplaced) {
+      take_replaced(entry, pieces[i], result.origin);
+    } else if (session::names_put(result.verdict)) {
       take_bytes(entry, pieces[i], result);
     } else {
       take_failure(entry, is_judged_ ? std::bit_cast<session::RangeFailure>(result)
@@ -173,6 +181,13 @@ void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::Ran
   if (result.verdict == RangeVerdict::kOk) return;
   has_learned_size_ = true;
   conclude(entry, OBJ_ETIMEOUT, false);
+}
+
+// A call may begin only with a put that a holder still shows.
+void RangeBatch::take_replaced(Entry& entry, const Piece& piece, uint32_t origin) {
+  const std::optional<Put>& put = objects_[entry.object].put;
+  if (!put || put->origin != origin) return conclude(entry, OBJ_ETIMEOUT, false);
+  take_bytes(entry, piece, {put->object_bytes, put->version, origin, RangeVerdict::kOk, {}});
 }
 
 void RangeBatch::start_again(Object& object) {

@@ -58,7 +58,8 @@ struct BufferPlace {
 // A *round* asks once for all that is missing of each open range, in pieces that fit a lane. A
 // range whose piece fails continues in the next round, unless objd calls the failure final. If a
 // piece is from another put than an earlier piece of its id, all ranges of that id start again. A
-// range that counts from the end first asks for the object's size.
+// range that counts from the end first asks for the object's size. Later pieces name the put of the
+// first, so that objd can go on with it after a replace.
 class RangeBatch {
  public:
   // A lane names so many bytes in registered buffers at most.
@@ -140,6 +141,7 @@ class RangeBatch {
 
   Window first_window(const obj_range& range) const;
   void take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result);
+  void take_replaced(Entry& entry, const Piece& piece, uint32_t origin);
   void take_failure(Entry& entry, session::RangeFailure failure);
   static void conclude(Entry& entry, int status, bool is_final);
   void start_again(Object& object);

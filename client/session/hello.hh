@@ -37,10 +37,11 @@ inline constexpr uint16_t kFeatureHandover = 256;      // the session outlasts `
 inline constexpr uint16_t kFeatureReplace = 0x200;     // also PutTerms and VersionedPresence
 inline constexpr uint16_t kFeatureDelimiter = 0x4000;  // ListQuery::delimiter
 inline constexpr uint16_t kFeatureUses = 0x400;        // touches are in the LongTouchRings
+inline constexpr uint16_t kFeatureReplacedRanges = 0x2000;  // RangeVerdict::kReplaced
 inline constexpr uint16_t kFeatures =
-    kFeatureReplace | kFeatureUses | kFeatureDelimiter | kFeatureUnsupported | kFeatureDurablePuts |
-    kFeatureEvictingDrain | kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges |
-    kFeatureResume | kFeatureHandover;
+    kFeatureReplacedRanges | kFeatureReplace | kFeatureUses | kFeatureDelimiter |
+    kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain | kFeatureSilentRanges |
+    kFeatureBuffers | kFeatureJudgedRanges | kFeatureResume | kFeatureHandover;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {

@@ -49,10 +49,12 @@ enum class RangeVerdict : uint32_t {
   kHolderDied = 14,  // no node has the object, and the request's holder has ended
   kSilent = 15,      // its last holder is silent; kMissing without kFeatureSilentRanges
   kBadBuffer = 16,   // its registered buffer is unknown, too small or has shrunk
+  kReplaced = 17,    // the bytes are those of a replaced put, which only `origin` names
 };
 
 constexpr bool names_put(RangeVerdict verdict) {
-  return verdict == RangeVerdict::kOk || verdict == RangeVerdict::kOutside;
+  return verdict == RangeVerdict::kOk || verdict == RangeVerdict::kOutside ||
+         verdict == RangeVerdict::kReplaced;
 }
 
 // If the verdict names_put(), the first three fields identify it.
@@ -70,7 +72,7 @@ static_assert(sizeof(RangeResult) == 32);
 struct RangeFailure {
   uint64_t verdict_since_ns;  // 0: by objd's clock
   uint64_t faults_since_ns;   // 8: the first of the failed reads in a row
-  uint32_t flags;             // 16
+  uint32_t flags;             // 16: from objd
   RangeVerdict verdict;       // 20: kOk before the first failure
   RangeHolder holder;         // 24
 };
@@ -79,8 +81,9 @@ static_assert(sizeof(RangeFailure) == sizeof(RangeResult));
 inline constexpr uint32_t kRangeIsFinal = 1;        // it gets no further attempt
 inline constexpr uint32_t kRangeForgetsHolder = 2;  // further requests of its id name no holder
 
-// The client writes `requests`, and each range's last failure to `results`. The daemon writes
-// `results` and `data`.
+// The client writes `requests`, and each range's last failure to `results`. With
+// kFeatureReplacedRanges, `origin` there names the put that the call has begun to read, or is 0.
+// The daemon writes `results` and `data`.
 struct RangeLane {
   RangeRequest requests[kLaneRangesMax];
   RangeResult results[kLaneRangesMax];

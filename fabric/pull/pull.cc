@@ -415,6 +415,25 @@ bool Pull::wants_record_check(const PullSource& source) const {
   return source.unverified.count > 0 && chunks_.missing() == 0 && chunks_.in_flight() == 0;
 }
 
+// ---- replaced puts ------------------------------------------------------------------------------
+
+void Pull::outdate(uint64_t now_ns, Actions& out) {
+  put_ = Put::kOutdated;
+  for (const PullSource& entry : sources_) {
+    const bool is_gone =
+        entry.state == PullSource::State::kEmpty || entry.state == PullSource::State::kDead;
+    if (is_gone || entry.source.ready_bytes < shape_.transfer_bytes) continue;
+    keepers_.push_back(replaced_put_at(entry.source.node, shape_.origin, shape_.transfer_bytes));
+  }
+  on_sources({}, std::nullopt, now_ns, out);
+}
+
+void Pull::turn_to_keepers(uint64_t now_ns, Actions& out) {
+  put_ = Put::kFromKeepers;
+  for (PullSource& entry : sources_) chunks_.lose(entry.unverified);
+  on_sources(keepers_, std::nullopt, now_ns, out);
+}
+
 // ---- what follows -------------------------------------------------------------------------------
 
 void Pull::tick(uint64_t now_ns, Actions& out) {

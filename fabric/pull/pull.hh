@@ -114,6 +114,10 @@ class Pull {
   void hurry_all(Actions& out);
   // Fails with the last cause. REQUIRES: Waiting or Reading.
   void give_up(Actions& out) { fail(last_cause_, out); }
+  // Its put was replaced. It posts no further read until turn_to_keepers().
+  void outdate(uint64_t now_ns, Actions& out);
+  // Reads the rest from the holders that keep the replaced put. REQUIRES: awaits_keepers().
+  void turn_to_keepers(uint64_t now_ns, Actions& out);
   // Time passed. Needed at next_deadline_ns(), harmless at any time.
   void tick(uint64_t now_ns, Actions& out);
 
@@ -146,6 +150,12 @@ class Pull {
            hope_until_ns_ != kForeverNs;
   }
   bool is_parked() const { return is_parked_; }
+  bool is_outdated() const { return put_ != Put::kCurrent; }
+  // It is outdated, and the earlier reads have verified all that they can.
+  bool awaits_keepers() const {
+    return put_ == Put::kOutdated && (parts_in_flight_ == 0 || state_ == State::kSealed);
+  }
+  bool has_lost_keepers() const { return put_ == Put::kFromKeepers && !has_live_source(); }
   // Who could deliver all of it, now or once it has room.
   bool has_whole_source() const;
   uint64_t in_flight_bytes() const { return chunks_.in_flight_bytes(); }
@@ -155,6 +165,7 @@ class Pull {
 
  private:
   enum class Memory : uint8_t { kNotAsked, kAsked, kGranted };
+  enum class Put : uint8_t { kCurrent, kOutdated, kFromKeepers };
 
   // Sources.
   bool merge_source(const Source& source);
@@ -220,6 +231,7 @@ class Pull {
   State state_ = State::kWaiting;
   State end_ = State::kCancelled;  // valid while Draining: how it will end
   Memory memory_ = Memory::kNotAsked;
+  Put put_ = Put::kCurrent;
   bool presence_checked_ = false;  // some look at a source agreed with its location
   bool is_parked_ = false;
   bool is_broadcast_ = false;     // the directory assigns its senders
@@ -232,6 +244,7 @@ class Pull {
   uint64_t shown_bytes_ = 0;
   ChunkMap chunks_;
   std::vector<PullSource> sources_;  // entries keep their index
+  std::vector<Source> keepers_;      // of an outdated pull: its holders of whole copies
   Jitter jitter_;
 
   std::optional<SourceNode> spilled_at_;

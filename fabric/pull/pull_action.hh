@@ -53,6 +53,9 @@ struct Seal {
   ObjectId id;
   bool is_awaited = false;  // a client waits for it, and it is no replica
   PullTimeline timeline{};
+  // Its put was replaced: only the wants that may_take_replaced() get it, and on_seal_failed() is
+  // the answer.
+  bool is_outdated = false;
 };
 // The extent goes back, or the request for it is withdrawn; after that no answer to it may come.
 struct Release {

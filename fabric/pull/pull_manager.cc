@@ -70,12 +70,18 @@ Result<uint64_t> PullManager::want(Want& want, const ObjectId& id, uint64_t now_
   if (objects_.size() >= kObjectsMax / 4 * (4 - index_of(want.pull_class))) {
     return std::unexpected(Error{ErrorCode::kLimit, 0, "objects wanted at once"});
   }
+  bool is_new = false;
   WantedObject& object = objects_.find_or_insert(id, [&]() -> WantedObject& {
+    is_new = true;
     WantedObject& spare = *spares_.take().release();
     spare.id = id;
     spare.deaths_seen = death_count_;
     return spare;
   });
+  if (!is_new) [[unlikely]] {
+    want.joined_at_bytes = object.sealing ? Want::kTooLate : 0;
+    if (object.pull != kNoPull) want.joined_at_bytes = runner_.asked_bytes(object.pull);
+  }
   want.object = &object;
   want.next_want = nullptr;
   want.previous_want = std::exchange(object.last_want, &want);
@@ -230,7 +236,24 @@ void PullManager::on_seal_failed(const ObjectId& id) {
   // Another put of that id may have been sealed here meanwhile, and answered everybody.
   if (object == nullptr || !object->sealing) return;
   object->sealing = false;
-  mark(*object);
+  on_pull_ended(*object);
+}
+
+void PullManager::on_pull_ended(WantedObject& object) {
+  mark(object);
+  if (object.sealing) return;
+  for (Want* want = object.wants; want != nullptr; want = want->next_want) {
+    want->joined_at_bytes = 0;
+  }
+}
+
+void PullManager::finish_replaced(WantedObject& object,
+                                  const std::function<bool(const Want&)>& takes, uint64_t now_ns) {
+  for (Want* want = object.wants; want != nullptr; want = want->next_want) {
+    if (!takes(*want)) want->joined_at_bytes = Want::kTooLate;
+  }
+  has_news_ = true;
+  runner_.outdate(object.pull, now_ns);
 }
 
 // Partial copies are holders only as long as none is whole: they are being filled from elsewhere.
@@ -367,7 +390,8 @@ void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
   // What another node left half done stands in the way of this node's own restore.
   const bool is_in_the_way =
       record.spilled_at && record.sources.empty() && runner_.wants_memory(object.pull);
-  const bool is_right = needs_pull && !is_in_the_way && runner_.shape(object.pull) == *record.shape;
+  const bool is_right = is_finishing(object) || (needs_pull && !is_in_the_way &&
+                                                 runner_.shape(object.pull) == *record.shape);
   is_right ? runner_.refresh(object.pull, now_ns) : runner_.cancel(object.pull, now_ns);
 }
 

@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -68,6 +69,15 @@ class PullManager final : private PullListener {
     return object;
   }
   void on_located(WantedObject& object, ObjectRecord& record, uint64_t now_ns);
+  // Whether the object's pull is of a put that the record replaces, and finish_replaced() has not
+  // been called for it.
+  bool is_newly_replaced(const WantedObject& object, const ObjectRecord& record) const {
+    return object.pull != kNoPull && record.replaces(pulled_shape(object)) && !is_finishing(object);
+  }
+  // The pull goes on for the wants that `takes` accepts and that it had begun to serve. Other wants
+  // wait for the next pull. REQUIRES: is_newly_replaced(), and on_located() follows.
+  void finish_replaced(WantedObject& object, const std::function<bool(const Want&)>& takes,
+                       uint64_t now_ns);
   // Sealed in this node's memory, whoever brought it. Not wanted: ignored.
   void on_local(const ObjectId& id);
   // The directory declared this life of the node dead. One that was only stopped comes back: then
@@ -138,6 +148,14 @@ class PullManager final : private PullListener {
   bool is_single_read(const WantedObject& object) const {
     return runner_.is_single_read(object.pull);
   }
+  // REQUIRES: it has a pull.
+  const ObjectShape& pulled_shape(const WantedObject& object) const {
+    return runner_.shape(object.pull);
+  }
+  // Its pull is of a put that was replaced.
+  bool is_finishing(const WantedObject& object) const {
+    return object.pull != kNoPull && runner_.is_outdated(object.pull);
+  }
   size_t running_pulls() const { return runner_.size(); }
   std::vector<TransferDescription> transfers(uint64_t now_ns) { return runner_.transfers(now_ns); }
   // Aborts the process if any account differs from the same counted anew. For tests; slow.
@@ -186,7 +204,7 @@ class PullManager final : private PullListener {
   void start_pull(WantedObject& object, uint64_t now_ns);
   void settle_pull(WantedObject& object, uint64_t now_ns);
 
-  void on_pull_ended(WantedObject& object) override { mark(object); }
+  void on_pull_ended(WantedObject& object) override;
   void on_pull_failed(const WantedObject& object, const PullFailure& failure) override {
     failures_.push_back({failure, object.is_stalled});
   }

@@ -92,7 +92,7 @@ CompletedPart PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof
                              static_cast<uint32_t>(reader.shape.transfer_bytes), true};
     scheduler_.on_completed(reader.read);
     end_single();
-    seal(reader);
+    seal(reader, false);
     reader.object->pull = kNoPull;
     running_.remove(reader);
     return part;
@@ -223,6 +223,33 @@ void PullRunner::cancel(PullKey key, uint64_t now_ns) {
   after_event(cancelled, now_ns);
 }
 
+void PullRunner::outdate(PullKey key, uint64_t now_ns) {
+  RunningPull& outdated = running(key);
+  expand(outdated, now_ns).outdate(now_ns, pull_actions_);
+  after_event(outdated, now_ns);
+}
+
+uint64_t PullRunner::asked_bytes(PullKey key) const {
+  const RunningPull& asked = running(key);
+  if (asked.pull == nullptr) return asked.posted_ns == kForeverNs ? 0 : asked.shape.transfer_bytes;
+  if (asked.is_outdated()) return Want::kTooLate;
+  return asked.shape.transfer_bytes - asked.pull->missing_bytes();
+}
+
+// An outdated pull that cannot go on is cancelled, and the next one reads the new put.
+void PullRunner::review_outdated(Pull& pull, const WantedObject& object, uint64_t now_ns) {
+  const bool turns = pull.awaits_keepers();
+  bool has_reader = false;
+  for (Want* want = object.wants; want != nullptr; want = want->next_want) {
+    if (turns && want->joined_at_bytes >= pull.verified_bytes()) {
+      want->joined_at_bytes = Want::kTooLate;
+    }
+    has_reader = has_reader || want->may_take_replaced();
+  }
+  if (turns && has_reader) pull.turn_to_keepers(now_ns, pull_actions_);
+  if (!has_reader || pull.is_parked() || pull.has_lost_keepers()) pull.cancel(pull_actions_);
+}
+
 void PullRunner::hurry_all(uint64_t now_ns) {
   running_.for_each([&](RunningPull& running) {
     expand(running, now_ns).hurry_all(pull_actions_);
@@ -266,7 +293,8 @@ std::vector<WantedObject*> PullRunner::park_stalled(bool is_memory_wanted, uint6
   std::vector<RunningPull*> stalled;
   running_.for_each([&](RunningPull& running) {
     if (running.pull == nullptr) return;
-    const bool may_park = is_memory_wanted || running.pull->has_nothing_to_lose();
+    const bool may_park =
+        is_memory_wanted || running.pull->has_nothing_to_lose() || running.is_outdated();
     if (may_park && is_stalled(running, now_ns)) stalled.push_back(&running);
   });
   std::vector<WantedObject*> parked;
@@ -297,6 +325,10 @@ void PullRunner::park(Pull& pull, WantedObject& object, uint64_t now_ns) {
 void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
   RunningPull& told = running(key);
   const ObjectRecord& record = told.object->record;
+  if (told.is_outdated()) {
+    if (!record.replaces(told.shape)) cancel(key, now_ns);  // it was deleted
+    return;
+  }
   if (record.shape != told.shape) {
     // Deleted, or put again with other bytes. At once: its last read may be over, and what is
     // sealed after the delete was answered would be served.
@@ -311,18 +343,22 @@ void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
   after_event(told, now_ns);
 }
 
-inline void PullRunner::seal(RunningPull& sealed) {
+inline void PullRunner::seal(RunningPull& sealed, bool is_outdated) {
   WantedObject& object = *sealed.object;
   object.sealing = true;
   using enum Want::Purpose;
   const bool is_awaited = object.is_wanted_for(kClient) && !object.is_wanted_for(kReplica) &&
                           !object.is_wanted_for(kSparingReplica);
-  actions_.emplace_back(pull_action::Seal{sealed.key, object.id, is_awaited, object.timeline});
+  actions_.emplace_back(
+      pull_action::Seal{sealed.key, object.id, is_awaited, object.timeline, is_outdated});
 }
 
 // Carries out what the pull decided and brings flows, timers and the tables in step with it.
 // `changed` may be gone afterwards.
 [[gnu::noinline]] void PullRunner::after_event(RunningPull& changed, uint64_t now_ns) {
+  if (changed.is_outdated() && changed.object != nullptr) {
+    review_outdated(*changed.pull, *changed.object, now_ns);
+  }
   for (const Pull::Action& action : pull_actions_) carry_out(changed, action);
   pull_actions_.clear();
   if (changed.pull->ended() && changed.object != nullptr) {
@@ -360,12 +396,13 @@ void PullRunner::carry_out(RunningPull& from, const Pull::Action& action) {
             actions_.emplace_back(ReportStale{id, stale.source});
           },
           [&](const Pull::ShowReady& show) {
+            if (from.is_outdated()) return;
             actions_.emplace_back(ShowReady{from.key, id, show.ready_bytes});
           },
           [&](const Pull::TellFailure& told) {
-            listener_.on_pull_failed(*from.object, told.failure);
+            if (!from.is_outdated()) listener_.on_pull_failed(*from.object, told.failure);
           },
-          [&](const Pull::Seal&) { seal(from); },
+          [&](const Pull::Seal&) { seal(from, from.is_outdated()); },
           [&](const Pull::Release&) { actions_.emplace_back(Release{from.key, id}); },
       },
       action);

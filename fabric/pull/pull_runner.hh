@@ -47,7 +47,7 @@ class PullListener {
 
 // Feeds events to each Pull, turns its decisions into PullActions, and gives the ReadScheduler one
 // flow for each source of each pull. Of a WantedObject it writes only `pull`, `sealing`, the
-// stalls and the time of the first read.
+// stalls and the time of the first read, and of its wants `joined_at_bytes`.
 //
 // Lifetime: the constructor's arguments must outlive it; an object must outlive its pull.
 // Threads:  the reactor thread.
@@ -60,7 +60,7 @@ class PullRunner {
 
   // Sets `object.pull`. REQUIRES: the object's shape is known.
   void start(WantedObject& object, PullClass pull_class, uint64_t now_ns);
-  // REQUIRES, for the next six: `key` is an object's current pull.
+  // REQUIRES, for the next nine: `key` is an object's current pull.
   const ObjectShape& shape(PullKey key) const { return running(key).shape; }
   bool wants_memory(PullKey key) const;
   void on_record_changed(PullKey key, uint64_t now_ns);
@@ -68,6 +68,10 @@ class PullRunner {
   // The object's class may have changed, so its flows are offered again.
   void refresh(PullKey key, uint64_t now_ns);
   void cancel(PullKey key, uint64_t now_ns);
+  void outdate(PullKey key, uint64_t now_ns);
+  bool is_outdated(PullKey key) const { return running(key).is_outdated(); }
+  // For Want::joined_at_bytes.
+  uint64_t asked_bytes(PullKey key) const;
 
   // The driver's answers to actions; PullManager states their contracts.
   // True: a single read was posted, and nothing else follows.
@@ -124,7 +128,8 @@ class PullRunner {
 
   CompletedPart on_chunk_done(RunningPull& reader, ReadTicket ticket,
                               const Result<ReadProof>& result, uint64_t now_ns);
-  void seal(RunningPull& sealed);
+  void seal(RunningPull& sealed, bool is_outdated);
+  void review_outdated(Pull& pull, const WantedObject& object, uint64_t now_ns);
   void after_event(RunningPull& changed, uint64_t now_ns);
   void carry_out(RunningPull& from, const Pull::Action& action);
   void fit_flows(RunningPull& fitted, uint64_t now_ns);

@@ -22,6 +22,8 @@ struct RunningPull {
   RunningPull(TimerQueue& timers, const OnDue& on_due)
       : timer(timers, [this, &on_due](uint64_t now_ns) { on_due(*this, now_ns); }) {}
 
+  bool is_outdated() const { return pull != nullptr && pull->is_outdated(); }
+
   PullKey key = kNoPull;
   WantedObject* object = nullptr;  // null once the pull has ended and only checks are still due
   ObjectShape shape;

@@ -42,6 +42,10 @@ inline constexpr uint32_t kRecordSlot = UINT32_MAX;
 // under a *pass*, which the first check names and a last check confirms (docs/internals/spill.md).
 inline constexpr uint64_t kVerifiedRecordBytes = uint64_t{1} << 20;
 
+// Added to the generation of a record, it names a put that was replaced while it was read. The
+// holder serves that from its arena. No directory gives such a location, so no later read finds it.
+inline constexpr uint64_t kReplacedPut = uint64_t{1} << 32;
+
 // One holder's copy. The same node, slot and generation always mean the same bytes.
 struct Source {
   SourceNode node;
@@ -53,12 +57,17 @@ struct Source {
 
   bool is_standby() const { return use == SourceUse::kStandby; }
   bool is_record() const { return slot == kRecordSlot; }
+  bool is_replaced_put() const { return is_record() && generation >= kReplacedPut; }
   bool same_copy(const Source& other) const {
     return node == other.node && slot == other.slot && generation == other.generation &&
            offset == other.offset;
   }
   friend bool operator==(const Source&, const Source&) = default;
 };
+
+inline Source replaced_put_at(SourceNode node, uint32_t origin, uint64_t transfer_bytes) {
+  return {node, kRecordSlot, kReplacedPut + origin, 0, transfer_bytes};
+}
 
 // What the directory says about one object, whole: it replaces what was said before.
 struct ObjectRecord {
@@ -72,6 +81,10 @@ struct ObjectRecord {
   std::optional<SourceNode> absent_holder{};
 
   bool is_to_be_had() const { return shape && !being_made && (!sources.empty() || spilled_at); }
+
+  bool replaces(const ObjectShape& older) const {
+    return shape && shape->attributes.is_replacing() && shape->version > older.version;
+  }
 
   // These two keep the capacity of `sources` for the next object.
   void clear() {

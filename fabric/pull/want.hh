@@ -23,7 +23,11 @@ struct Want {
     kSparingReplica,  // a replica whose pull may drop no only copy
   };
 
+  static constexpr uint64_t kTooLate = UINT64_MAX;
+
   bool is_linked() const { return object != nullptr; }
+  // Says nothing unless the put that is being pulled has been replaced.
+  bool may_take_replaced() const { return is_pulling && joined_at_bytes != kTooLate; }
 
   // Fixed while it is linked.
   PullClass pull_class = PullClass::kGet;
@@ -31,6 +35,9 @@ struct Want {
 
   // The pull manager's.
   bool is_pulling = false;
+  // How much the object's pull had asked for when the want was linked. Once the pull has verified
+  // more, a holder has served that put after the call began.
+  uint64_t joined_at_bytes = 0;
   WantedObject* object = nullptr;
   Want* next_want = nullptr;
   Want* previous_want = nullptr;

@@ -102,7 +102,7 @@ uint32_t ReadAnswerer::serve(PeerId peer, Reader& reader) {
 }
 
 void ReadAnswerer::answer(PeerId peer, Reader& reader, const OrderRecord& order) {
-  const bool is_record = order.slot == kRecordSlot && order.generation <= UINT32_MAX;
+  const bool is_record = order.slot == kRecordSlot && order.generation < 2 * kReplacedPut;
   if (is_record && source_.records() != nullptr) return ask_record(peer, reader, order);
   if (order.kind == OrderKind::kRead) return answer_read(peer, reader, order);
   answer_check(peer, order);

@@ -15,6 +15,7 @@
 #include "directory/delete_messages.hh"
 #include "directory/tombstone.hh"
 #include "fabric/pull/want.hh"
+#include "node/base/daemon_pins.hh"
 #include "node/base/done_callback.hh"
 #include "store/memory_budget.hh"
 #include "store/object_ref.hh"
@@ -68,6 +69,10 @@ class ClusterClient {
   // The object of a linked want is late, so its holder should keep it. False: its single read is
   // posted, and nothing was done; that read may still fail.
   virtual bool claim_copy(const Want& want, uint64_t now_ns) = 0;
+  // This node's copy is about to be removed. Other nodes may finish reading one that is replaced.
+  virtual void before_removal(const ObjectId& id, bool is_replaced) = 0;
+  // They keep the memory of replaced puts for the calls that have read them.
+  virtual DaemonPins& pins() = 0;
   // The call of CallListener::fetch_replica() has ended. kOk: the object is on this node.
   virtual void on_replica_fetched(const ObjectId& id, session::Outcome outcome) = 0;
   virtual Availability availability(const ObjectId& id) = 0;
@@ -123,6 +128,10 @@ class CallListener {
   virtual void on_located_batch(uint64_t now_ns) = 0;
   // A pulled copy was sealed on this node.
   virtual void on_pulled(const Placement& placement) = 0;
+  // Whether the want's call would finish with a put that is replaced while it is pulled.
+  virtual bool takes_replaced(const Want& want) const = 0;
+  // Such a put has arrived, as a withdrawn object. It is for the wants that may_take_replaced().
+  virtual void on_replaced_pulled(const Placement& placement) = 0;
   // The batch of on_pulled() calls is over. Clients need not wait for the bookkeeping that follows.
   virtual void on_pulled_batch() = 0;
   // The last copy of a kept object is gone, and nobody is going to put it again.

@@ -13,8 +13,8 @@
 
 namespace obj {
 
-// Evictions spare them while other victims will do, so that readers need not begin again. Nothing
-// depends on it: a reader looks at the generation whatever we promised.
+// Evictions spare them while other victims will do, so that readers need not begin again, and a
+// replace keeps them. No byte depends on it: a reader looks at the generation whatever we promised.
 //
 // A lease lasts from kLeaseNs to twice that, and is renewed by adding it again. There are two sets
 // by age and no deadline of each, so that nobody must wake up for one to end.
@@ -29,6 +29,11 @@ class ReadLeases {
   // Anything at all: only what is in the store counts.
   void add(ObjectRef ref) {
     if (young_.size() < kLeasesMax) young_.insert(make_pin(ref.slot, ref.generation));
+  }
+
+  bool contains(ObjectRef ref) const {
+    const uint64_t word = make_pin(ref.slot, ref.generation);
+    return young_.contains(word) || old_.contains(word);
   }
 
   // Time passed. Late: leases last longer, and the next eviction spares them once more.

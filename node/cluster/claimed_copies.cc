@@ -8,15 +8,15 @@
 
 namespace obj {
 
-ClaimedCopies::ClaimedCopies(const ClusterParts& parts) : parts_(parts) {
-  if (parts_.storage != nullptr) return;
-  parts_.store.add_listener(*this);
-  parts_.admission.set_last_resort([this] { return set_level(Level::kNone); });
+ClaimedCopies::ClaimedCopies(const ClusterParts& parts, ReplacedCopies& replaced)
+    : parts_(parts), replaced_(replaced) {
+  if (parts_.storage == nullptr) parts_.store.add_listener(*this);
+  parts_.admission.set_last_resort(
+      [this] { return replaced_.drop_all() || set_level(Level::kNone); });
 }
 
 ClaimedCopies::~ClaimedCopies() {
-  if (parts_.storage != nullptr) return;
-  parts_.store.remove_listener(*this);
+  if (parts_.storage == nullptr) parts_.store.remove_listener(*this);
   parts_.admission.set_last_resort(nullptr);
 }
 
@@ -31,6 +31,7 @@ bool ClaimedCopies::on_claim(const RecordRequest& request, uint64_t now_ns) {
   const auto sight = parts_.store.look_up(request.id);
   if (!sight || !sight->sealed ||
       shape_of(sight->placement, parts_.self).origin != request.origin) {
+    replaced_.renew(request.id, static_cast<uint32_t>(request.origin));
     return true;
   }
   parts_.leases.add(sight->placement.ref);

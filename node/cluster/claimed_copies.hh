@@ -13,6 +13,7 @@
 #include "base/timer_queue.hh"
 #include "fabric/record_source.hh"
 #include "node/cluster/cluster_parts.hh"
+#include "node/cluster/replaced_copies.hh"
 
 namespace obj {
 
@@ -21,7 +22,7 @@ namespace obj {
 // kYieldNs the rest. Of two nodes that need each other's only copy, one therefore keeps its own.
 // All pins yield before an allocation would fail at its deadline.
 //
-// Lifetime: the parts must outlive it.  Threads: the reactor thread.
+// Lifetime: both arguments must outlive it.  Threads: the reactor thread.
 // Limits:   kClaimsMax; further claims only get a lease.
 class ClaimedCopies : private ChangeListener {
  public:
@@ -29,7 +30,7 @@ class ClaimedCopies : private ChangeListener {
   static constexpr uint64_t kYieldNs = 1'000'000'000;
   static constexpr size_t kClaimsMax = 4096;
 
-  explicit ClaimedCopies(const ClusterParts& parts);
+  ClaimedCopies(const ClusterParts& parts, ReplacedCopies& replaced);
   ~ClaimedCopies() override;
 
   // False: this node has storage, and so loses nothing by evicting.
@@ -60,6 +61,7 @@ class ClaimedCopies : private ChangeListener {
   Claims::iterator erase(Claims::iterator claim);
 
   const ClusterParts parts_;
+  ReplacedCopies& replaced_;
   Claims claims_;
   Level level_ = Level::kAll;
   uint64_t waiting_since_ns_ = kForeverNs;  // of allocations, while there are claims

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -68,13 +69,19 @@ class PeerTable final : public ReadCompletions {
     suspects_.add(node, now_ns);
     timer_.fire_by(suspects_.next_ns());
   }
-  // Whether the directory has reported the end of a node that this one has read from. If not, the
-  // node becomes a suspect. `life`: the lower half of its incarnation.
-  bool check_ended(uint32_t number, uint32_t life, uint64_t now_ns) {
+  // A node that this one has read from, unless the directory has reported its end. `life`: the
+  // lower half of its incarnation.
+  std::optional<SourceNode> find(uint32_t number, uint32_t life) const {
     const auto* const address = queries_.address_of(number);
-    if (address == nullptr || static_cast<uint32_t>(address->incarnation) != life) return true;
-    suspect({number, address->incarnation}, now_ns);
-    return false;
+    if (address == nullptr || static_cast<uint32_t>(address->incarnation) != life)
+      return std::nullopt;
+    return SourceNode{number, address->incarnation};
+  }
+  // Whether find() fails. If not, the node becomes a suspect.
+  bool check_ended(uint32_t number, uint32_t life, uint64_t now_ns) {
+    const std::optional<SourceNode> node = find(number, life);
+    if (node) suspect(*node, now_ns);
+    return !node;
   }
 
  private:

@@ -116,8 +116,17 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
     peers_.suspect(object->last_holder, now_ns);
   }
   if (const auto& absent = object->record.absent_holder) peers_.suspect(*absent, now_ns);
-  claims_.on_located(id, record);
+  if (!is_first && manager_.is_newly_replaced(*object, record)) finish_replaced(*object, now_ns);
+  // The claim of a replaced put keeps it at its holder.
+  if (is_first || !manager_.is_finishing(*object)) claims_.on_located(id, record);
   manager_.on_located(*object, record, now_ns);
+}
+
+// If a lookup has shown the new put already, any of the calls may have begun after that lookup.
+[[gnu::noinline]] void PullDriver::finish_replaced(WantedObject& object, uint64_t now_ns) {
+  if (store_.floors().refuses(object.id, manager_.pulled_shape(object).version)) return;
+  manager_.finish_replaced(
+      object, [this](const Want& want) { return calls_.takes_replaced(want); }, now_ns);
 }
 
 void PullDriver::retry_refused(const ObjectId& id, Version shown) {
@@ -354,6 +363,8 @@ void PullDriver::handle(const pull_action::Seal& action) {
   Copy& copy = copies_[slot_of_pull(action.pull)];
   OBJ_CHECK(copy.pull == action.pull && copy.ref);
   copy.pull = kNoPull;
+  if (action.is_outdated) [[unlikely]]
+    return deliver_replaced(copy);
   // If it was deleted meanwhile, seal() frees it, which must wait while another node reads it.
   if (pins_.size() > 0 && pins_.holds(*copy.ref) && !store_.look(*copy.ref)) {
     give_up(*copy.ref);
@@ -379,6 +390,16 @@ void PullDriver::handle(const pull_action::Seal& action) {
   }
   calls_.on_pulled(*sealed);
   has_pulled_ = true;
+}
+
+// The copy never becomes visible, so no later call finds it.
+[[gnu::noinline]] void PullDriver::deliver_replaced(const Copy& copy) {
+  const Placement replaced = store_.seal_withdrawn(*copy.ref);
+  claims_.end(replaced.id);
+  if (!scopes_.covers(copy.spec, CopyArrival::kInMemory)) calls_.on_replaced_pulled(replaced);
+  has_pulled_ = true;
+  admission_.wake();
+  manager_.on_seal_failed(replaced.id);
 }
 
 void PullDriver::count_latency() {

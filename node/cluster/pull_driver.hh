@@ -106,6 +106,8 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
   [[gnu::noinline]] void work(bool is_due, uint64_t now_ns);
   void count_latency();
   void retry_refused(const ObjectId& id, Version shown);
+  void finish_replaced(WantedObject& object, uint64_t now_ns);
+  void deliver_replaced(const Copy& copy);
   void park_stalled(uint64_t now_ns);
   void tell_completions();
   void note_use(PullKey pull, const CompletedPart& part, ReadVia via);

@@ -51,6 +51,9 @@ void RecordServer::release(Ticket ticket) {
 }
 
 void RecordServer::give_back(Request& request) {
+  if (const auto pinned = std::exchange(request.pinned, std::nullopt)) {
+    if (parts_.pins.remove(*pinned)) parts_.admission.wake();
+  }
   if (request.buffer == nullptr) return;
   window_.release(*request.buffer);
   request.buffer = nullptr;
@@ -112,6 +115,10 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
         RecordReply{.sighting = {.id = request.what.id, .ready_bytes = needs_claims ? 1U : 0U}});
     return true;
   }
+  if (request.what.origin >= kReplacedPut && replaced_ != nullptr) {
+    request.done(serve_replaced(request));
+    return true;
+  }
   const std::optional<Object> object = find(request.what);
   if (!object || !has_stated_sizes(request.what, object->copy)) return fail(kNoSuchRecord);
   request.object = *object;
@@ -144,6 +151,28 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
     request.buffer->waiting.push_back(ticket);
   }
   return true;
+}
+
+// Its bytes are in the arena, so they need no window, and any pass of theirs is intact.
+Result<RecordReply> RecordServer::serve_replaced(Request& request) {
+  const RecordRequest& what = request.what;
+  const std::optional<Placement> put =
+      replaced_->renew(what.id, static_cast<uint32_t>(what.origin));
+  if (!put || !has_stated_sizes(what, *put)) return std::unexpected(kNoSuchRecord);
+  const uint64_t whole_bytes = transfer_bytes(put->data_bytes, put->metadata_bytes);
+  if (what.offset > whole_bytes || what.size_bytes > whole_bytes - what.offset ||
+      what.size_bytes > kRecordReadBytesMax) {
+    return std::unexpected(kNoSuchRecord);
+  }
+  request.pinned = put->ref;
+  parts_.pins.add(put->ref);
+  return RecordReply{.bytes = parts_.arena.subspan(put->offset + what.offset, what.size_bytes),
+                     .sighting = {.id = what.id,
+                                  .generation = what.origin,
+                                  .offset = 1,
+                                  .data_bytes = put->data_bytes,
+                                  .metadata_bytes = put->metadata_bytes,
+                                  .ready_bytes = whole_bytes}};
 }
 
 // ---- what a request needs -----------------------------------------------------------------------

@@ -27,10 +27,12 @@ class RecordServer : public RecordSource {
  public:
   static constexpr uint64_t kShareBytes = RecordWindow::kBytes / 4;
 
-  // `claims` may be null if no request is a claim.
-  explicit RecordServer(const ClusterParts& parts, ClaimedCopies* claims = nullptr)
+  // The last two may be null if no request comes from another node.
+  explicit RecordServer(const ClusterParts& parts, ClaimedCopies* claims = nullptr,
+                        ReplacedCopies* replaced = nullptr)
       : parts_(parts),
         claims_(claims),
+        replaced_(replaced),
         timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
         window_(parts, timer_) {}
 
@@ -58,6 +60,7 @@ class RecordServer : public RecordSource {
     Done done;
     Object object{};  // as it was when the request began
     RecordWindow::BufferPtr buffer{};
+    std::optional<ObjectRef> pinned{};  // the replaced put whose bytes the reply names
     uint64_t charged_bytes = 0;
     bool needs_pieces = false;  // its blocks differed from their sums
   };
@@ -73,6 +76,7 @@ class RecordServer : public RecordSource {
   void reposition(uint32_t number);
   void begin_waiting();
   bool begin(Ticket ticket, Request& request);
+  Result<RecordReply> serve_replaced(Request& request);
   std::optional<Object> find(const RecordRequest& request) const;
   Result<Range> range_of_read(const Request& request);
   bool reads_blocks(const Request& request, const Range& pieces) const;
@@ -84,6 +88,7 @@ class RecordServer : public RecordSource {
 
   const ClusterParts parts_;
   ClaimedCopies* const claims_;
+  ReplacedCopies* const replaced_;
   Timer timer_;
   RecordWindow window_;
   RecordPasses passes_;

@@ -56,8 +56,8 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
                  driver_.on_locations(id, located, now_ns_);
                }),
       peers_(to_nodes, pushes_, locator_.holders(), uses_),
-      claims_(parts),
-      records_(parts, &claims_),
+      claims_(parts, replaced_),
+      records_(parts, &claims_, &replaced_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }),
       replication_({parts, directory_, membership_, driver_, deletes_,

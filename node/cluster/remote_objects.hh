@@ -87,6 +87,10 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   bool claim_copy(const Want& want, uint64_t now_ns) override {
     return driver_.claim_copy(want, now_ns);
   }
+  void before_removal(const ObjectId& id, bool is_replaced) override {
+    is_replaced ? replaced_.keep(id) : replaced_.drop(id);
+  }
+  DaemonPins& pins() override { return parts_.pins; }
   void on_replica_fetched(const ObjectId& id, session::Outcome outcome) override {
     replication_.on_fetched(id, outcome);
   }
@@ -183,6 +187,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   PullDriver driver_;
   ClusterLocator locator_;
   PeerRouter peers_;
+  ReplacedCopies replaced_{parts_};
   ClaimedCopies claims_;
   RecordServer records_;
   HeldCopies held_;

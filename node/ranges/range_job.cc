@@ -35,7 +35,15 @@ uint64_t RangeSources::next_turn_ns() const {
   return std::min(paid_at_ns, scheduler->ready_at_ns(PullClass::kGet));
 }
 
+void RangeSources::refund(uint32_t size_bytes) {
+  credit_bytes = std::min(credit_bytes + size_bytes, 2 * session::kLaneDataBytes);
+  paid_at_ns = 0;
+}
+
 void RangeSources::charge(uint32_t size_bytes) {
+  const uint32_t credited_bytes = std::min(credit_bytes, size_bytes);
+  credit_bytes -= credited_bytes;
+  size_bytes -= credited_bytes;
   scheduler->charge(PullClass::kGet, size_bytes, now_ns);
   paid_at_ns = scheduler->ready_at_ns(PullClass::kGet);
 }
@@ -48,9 +56,11 @@ void RangeJob::begin(SessionId session, session::RangeLane& lane, uint32_t count
   features_ = features;
   buffers_.clear();
   if (entries_.size() < count) entries_.resize(count);
+  const bool takes_replaced = (features & session::kFeatureReplacedRanges) != 0;
   for (uint32_t index = 0; index < count; index++) {
     Entry& entry = entries_[index];
-    entry.task.begin(lane.requests[index]);
+    entry.task.begin(lane.requests[index],
+                     takes_replaced ? std::optional(lane.results[index].origin) : std::nullopt);
     entry.stage = Stage::kNew;
     entry.is_located = false;
     entry.via.reset();
@@ -136,7 +146,9 @@ void RangeJob::look_here(uint32_t index) {
     if (parts.is_withheld(id)) task.result().verdict = RangeVerdict::kNotReady;
     return locate(index);
   }
-  if (!task.set_put(shape_of(shape_of(record->copy)))) return close(entry);
+  const ObjectShape shape = shape_of(shape_of(record->copy));
+  if (const auto next = pick_replaced(entry, shape)) return carry_out(index, *next);
+  if (!task.set_put(shape)) return close(entry);
   if (is_local_) {
     task.note_failure(RangeVerdict::kLate);
     return close(entry);
@@ -149,7 +161,9 @@ void RangeJob::copy_from_memory(uint32_t index, const Placement& placement) {
   Entry& entry = entries_[index];
   const ClusterParts& parts = sources_.parts;
   RangeTask& task = entry.task;
-  if (!task.set_put(shape_of(shape_of(placement, parts.self)))) return close(entry);
+  const ObjectShape shape = shape_of(shape_of(placement, parts.self));
+  if (const auto next = pick_replaced(entry, shape)) return carry_out(index, *next);
+  if (!task.set_put(shape)) return close(entry);
   if (placement.offset >= parts.arena.size()) {  // in the fallback file
     entry.path = Path::kOwnRecord;
     return carry_out(index, task.use_own_record());
@@ -252,7 +266,9 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
     return Next::kDone;
   }
   const std::optional<ObjectShape>& shape = entry.untried.shape;
-  if (!shape || !task.set_put(*shape)) return Next::kDone;
+  if (!shape) return Next::kDone;
+  if (const auto next = pick_replaced(entry, *shape)) return *next;
+  if (!task.set_put(*shape)) return Next::kDone;
   const ClusterParts& parts = sources_.parts;
   const FailedPaths& paths = sources_.peers->failed_paths();
   std::vector<Source>& untried = entry.untried.sources;
@@ -280,6 +296,17 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
   return task.use_own_record();
 }
 
+// Nothing: the range is read from the put that was found.
+std::optional<RangeJob::Next> RangeJob::pick_replaced(Entry& entry, const ObjectShape& found) {
+  if (!entry.task.is_overtaken_by(found) || is_local_ || sources_.peers == nullptr)
+    return std::nullopt;
+  const session::RangeHolder named = entry.task.request().holder;
+  const std::optional<SourceNode> holder = sources_.peers->find(named.node, named.life);
+  if (!holder || sources_.cluster->directory().is_absent(named.node)) return std::nullopt;
+  entry.path = Path::kOtherNode;
+  return entry.task.use_replaced(*holder, found);
+}
+
 // The verdict names an absent holder, so that the call fails as if it had tried that node.
 void RangeJob::note_no_source(Entry& entry) {
   for (const directory::Location& each : entry.located.shown()) {
@@ -299,7 +326,7 @@ void RangeJob::carry_out(uint32_t index, Next next) {
     next = pick_source(entry);
   }
   if (next == Next::kDone) return close(entry);
-  if (next == Next::kPostRead && entry.path == Path::kOtherNode) {
+  if (next == Next::kPostRead && entry.path == Path::kOtherNode && !entry.task.is_repeating()) {
     entry.next = next;
     if (!has_turn_) return throttled_.push_back(index);
     sources_.charge(entry.task.request().size_bytes);
@@ -307,6 +334,15 @@ void RangeJob::carry_out(uint32_t index, Next next) {
     if (turn_bytes_ >= kTurnBytes) has_turn_ = sources_.next_turn_ns() <= sources_.now_ns;
   }
   post(index, next == Next::kPostCheck);
+}
+
+// Whether other reads of the copy are likely to follow, so that it needs a lease. Over verbs that
+// costs a round trip, so of a lane's small pieces only the first asks for one.
+bool RangeJob::is_part(uint32_t index) const {
+  const RangeTask& task = entries_[index].task;
+  if (task.source().is_record() || task.is_whole()) return false;
+  if (task.request().size_bytes >= session::kLaneDataBytes / 2) return true;
+  return index == 0 && (task.has_begun() || (count_ > 1 && entries_[1].task.id() == task.id()));
 }
 
 void RangeJob::post(uint32_t index, bool is_check) {
@@ -317,6 +353,7 @@ void RangeJob::post(uint32_t index, bool is_check) {
   if (entry.path == Path::kOtherNode) {
     sources_.remote_reads++;
     entry.posted_ns = sources_.now_ns;
+    order.is_part = is_part(index);
     if (!is_check) return sources_.peers->post(order);
     return sources_.peers->post(CheckOrder{order.cookie, order.copy});
   }
@@ -348,6 +385,9 @@ void RangeJob::on_read_done(uint32_t index, const Result<ReadProof>& result, Rea
   if (result && entry.path == Path::kOtherNode) {
     entry.via = via;
     sources_.peers->on_delivered(entry.task.source().node, via, entry.task.request().size_bytes);
+  }
+  if (!result && entry.task.source().is_replaced_put()) {
+    sources_.refund(entry.task.request().size_bytes);
   }
   if (!take_completion(entry, result ? nullptr : &result.error())) return;
   schedule(index, entry.task.on_read_done(result));

@@ -34,6 +34,8 @@ struct RangeSources {
   uint64_t next_turn_ns() const;
   // REQUIRES: `cluster` is not null.
   void charge(uint32_t size_bytes);
+  // A read has found its put gone. The next one takes its turn, or its lookup would be as stale.
+  void refund(uint32_t size_bytes);
 
   const ClusterParts parts;
   const BufferTable& buffers;
@@ -44,7 +46,8 @@ struct RangeSources {
   ReadScheduler* scheduler;
   size_t remote_reads = 0;  // in flight
   uint64_t now_ns = 0;
-  uint64_t paid_at_ns = 0;  // when the token buckets have paid for the last of those reads
+  uint64_t paid_at_ns = 0;    // when the token buckets have paid for the last of those reads
+  uint32_t credit_bytes = 0;  // charged, and not read
 };
 
 // Tries each copy of an object once: in this node's memory, in its storage, in other nodes' memory,
@@ -122,6 +125,8 @@ class RangeJob {
   void cancel_lookups();
   void note_no_copy(Entry& entry);
   Next pick_source(Entry& entry);
+  std::optional<Next> pick_replaced(Entry& entry, const ObjectShape& found);
+  bool is_part(uint32_t index) const;
   void note_no_source(Entry& entry);
   void carry_out(uint32_t index, Next next);
   void post(uint32_t index, bool is_check);

@@ -8,7 +8,8 @@ namespace obj {
 
 using session::RangeVerdict;
 
-void RangeTask::begin(const session::RangeRequest& request) {
+void RangeTask::begin(const session::RangeRequest& request, std::optional<uint32_t> begun) {
+  begun_ = begun;
   request_ = request;
   result_ = {};
   result_.verdict = RangeVerdict::kAbsent;
@@ -34,6 +35,20 @@ RangeTask::Next RangeTask::use(const Source& source) {
   return read_.needs_pass(shape_) ? Next::kPostCheck : Next::kPostRead;
 }
 
+RangeTask::Next RangeTask::use_replaced(SourceNode holder, const ObjectShape& successor) {
+  result_ = {successor.data_bytes, successor.version, successor.origin, RangeVerdict::kOutside, {}};
+  shape_ = {};  // the sizes of the replaced put are unknown
+  read_ = {.source = replaced_put_at(holder, std::exchange(begun_, 0).value_or(0), 0)};
+  return request_.size_bytes > 0 ? Next::kPostRead : end_replaced(true);
+}
+
+RangeTask::Next RangeTask::end_replaced(bool is_read) {
+  if (!is_read) return has_failed_ ? Next::kPickSource : Next::kDone;
+  result_.origin = static_cast<uint32_t>(source().generation);
+  set_verdict(RangeVerdict::kReplaced);
+  return Next::kDone;
+}
+
 ReadOrder RangeTask::order(ReadCookie cookie, std::byte* destination) const {
   return {.cookie = cookie,
           .copy = remote_copy(id_, read_.address()),
@@ -45,6 +60,8 @@ ReadOrder RangeTask::order(ReadCookie cookie, std::byte* destination) const {
 }
 
 RangeTask::Next RangeTask::on_read_done(const Result<ReadProof>& result) {
+  if (source().is_replaced_put())
+    return end_replaced(result && *result == ReadProof::kSameGeneration);
   if (!result) return fail(fault_of(result.error(), source().is_record()));
   return read_.is_proven(result, shape_) ? succeed() : Next::kPostCheck;
 }
@@ -72,7 +89,10 @@ RangeTask::Next RangeTask::fail(ReadFault fault) {
     case ReadFault::kNoAnswer:
       note_failure(source().is_record() ? RangeVerdict::kUnreadable : RangeVerdict::kStalled);
   }
-  return Next::kPickSource;
+  if (fault != ReadFault::kMoved || source().is_record() || !begun_) return Next::kPickSource;
+  // The put may have been replaced since the lookup.
+  read_ = {.source = replaced_put_at(source().node, shape_.origin, 0)};
+  return Next::kPostRead;
 }
 
 void RangeTask::note_failure(RangeVerdict why) {

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "client/session/range_lane.hh"
 #include "fabric/pull/copy_read.hh"
@@ -21,8 +22,20 @@ class RangeTask {
   // What the driver must do next.
   enum class Next : uint8_t { kPickSource, kPostRead, kPostCheck, kDone };
 
-  // The verdict is kAbsent until more is known.
-  void begin(const session::RangeRequest& request);
+  // The verdict is kAbsent until more is known. `begun`: the origin of the put that the call has
+  // begun to read, or 0. Nothing: the client does not know kReplaced.
+  void begin(const session::RangeRequest& request, std::optional<uint32_t> begun = std::nullopt);
+
+  bool has_begun() const { return begun_.value_or(0) != 0; }
+  // Whether this put has replaced the one that the call has begun to read.
+  bool is_overtaken_by(const ObjectShape& shape) const {
+    return has_begun() && begun_ != shape.origin && shape.attributes.is_replacing();
+  }
+  // Reads the replaced put from its holder. If that fails, the result names the successor, so the
+  // call starts again. REQUIRES: is_overtaken_by(successor).
+  Next use_replaced(SourceNode holder, const ObjectShape& successor);
+  // The next read repeats one that found its copy gone.
+  bool is_repeating() const { return has_failed_ && source().is_replaced_put(); }
 
   // False, and the verdict is final: the range is outside the object or empty, so nothing is read.
   bool set_put(const ObjectShape& shape);
@@ -43,11 +56,13 @@ class RangeTask {
   const Source& source() const { return read_.source; }
   const session::RangeRequest& request() const { return request_; }
   session::RangeResult& result() { return result_; }
+  bool is_whole() const { return request_.size_bytes == shape_.data_bytes; }
   bool has_failed() const { return has_failed_; }
 
  private:
   Next fail(ReadFault fault);
   Next succeed();
+  Next end_replaced(bool is_read);
   void set_verdict(session::RangeVerdict verdict);
 
   session::RangeRequest request_{};
@@ -55,6 +70,7 @@ class RangeTask {
   ObjectId id_;
   ObjectShape shape_;
   CopyRead read_;
+  std::optional<uint32_t> begun_;
   bool has_failed_ = false;
 };
 

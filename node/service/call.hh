@@ -51,6 +51,7 @@ struct CallMember : Want {
   GetHints hints{};
   State state = State::kMissing;
   bool is_held = false;       // by ObjectStore::hold()
+  bool is_replaced = false;   // and then by a pin instead, because it has left the index
   bool is_duplicate = false;  // an earlier member has the same id
   bool has_arrived = false;   // says the cluster; the loader has not looked yet
   session::Outcome outcome = session::Outcome::kNotFound;  // if it is not in memory at the end
@@ -93,6 +94,8 @@ struct Call {
 
   bool is_background() const { return kind >= Kind::kWait; }
   bool has_client() const { return kind <= Kind::kWait; }
+  // A get that still waits for some put may wait for long, so it fetches the new one instead.
+  bool takes_replaced() const { return kind <= Kind::kLongGet && is_loading && missing() == 0; }
   // The space to plan for. Objects of a page or more start on a page boundary.
   Space size() const { return {arena_bytes + padding_bytes, slots}; }
   uint32_t& count(CallMember::State state) { return counts[static_cast<size_t>(state)]; }

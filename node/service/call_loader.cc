@@ -88,6 +88,14 @@ void CallLoader::on_sealed(CallMember& member, const Placement& placement) {
     member.is_held = context_.store.hold(member.ref);
 }
 
+void CallLoader::hold_replaced(CallMember& member, const Placement& placement) {
+  release_hold(member);
+  set_state(member, State::kInMemory, extent_bytes(placement));
+  member.ref = placement.ref;
+  member.is_held = member.is_replaced = true;
+  context_.cluster->pins().add(member.ref);
+}
+
 void CallLoader::fail(CallMember& member, Outcome outcome, const std::string& why) {
   release_hold(member);
   set_state(member, State::kFailed, 0);
@@ -142,7 +150,12 @@ void CallLoader::release_holds(Call& call) {
 
 inline void CallLoader::release_hold(CallMember& member) {
   if (!std::exchange(member.is_held, false)) return;
-  context_.store.release_hold(member.ref);
+  if (member.is_replaced) [[unlikely]] {
+    member.is_replaced = false;
+    context_.cluster->pins().remove(member.ref);
+  } else {
+    context_.store.release_hold(member.ref);
+  }
   context_.admission.wake();
 }
 

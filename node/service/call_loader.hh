@@ -48,6 +48,8 @@ class CallLoader final : public WantListener {
   // Looks for the member on this node again.
   void look_again(CallMember& member);
   void on_sealed(CallMember& member, const Placement& placement);
+  // The member is this withdrawn object for as long as its call is loading.
+  void hold_replaced(CallMember& member, const Placement& placement);
   void fail(CallMember& member, session::Outcome outcome, const std::string& why);
 
   // WantListener.

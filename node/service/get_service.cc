@@ -24,7 +24,8 @@ bool is_absent(const CallMember& member) {
 inline std::optional<Placement> peek_sealed(const ObjectStore& store, const CallMember& member) {
   const bool has_ref = member.state == CallMember::State::kInMemory;
   std::optional<Placement> found = has_ref ? store.sealed(member.ref) : std::nullopt;
-  if (!found) found = peek_sealed(store, member.id);
+  if (!found)
+    found = member.is_replaced ? store.withdrawn(member.ref) : peek_sealed(store, member.id);
   return found;
 }
 
@@ -374,7 +375,7 @@ bool GetService::find_all(Call& call) {
   bool are_all_there = true;
   for (CallMember& member : call.members) {
     if (member.state != CallMember::State::kInMemory) continue;
-    if (context_.store.is_sealed(member.ref)) continue;
+    if (context_.store.is_sealed(member.ref) || member.is_replaced) continue;
     loader_.look_again(member);
     are_all_there = false;
   }
@@ -478,6 +479,24 @@ void GetService::on_sealed(const Placement& placement) {
   if (has_prefetch || has_reader) settle();
 }
 
+void GetService::on_replaced_pulled(const Placement& placement) {
+  calls_.for_each_member(placement.id, [&](CallMember& member) {
+    if (member.is_linked() && member.may_take_replaced()) loader_.hold_replaced(member, placement);
+  });
+  admission_.on_progress();
+  settle();
+}
+
+// Otherwise a multi-get of objects that change often would never have all of them at once.
+bool GetService::keep_replaced(CallMember& member) {
+  if (context_.cluster == nullptr || !member.is_held || !member.call->takes_replaced())
+    return false;
+  const std::optional<Placement> replaced = context_.store.withdrawn(member.ref);
+  if (!replaced || member.arena_bytes == 0) return false;
+  loader_.hold_replaced(member, *replaced);
+  return true;
+}
+
 // A pin or a restore meant the deleted object, and so did a multi-get whose objects were all on
 // this node. Other gets go on waiting, for another put of the id.
 void GetService::on_deleted(const ObjectId& id, bool is_replaced) {
@@ -487,6 +506,7 @@ void GetService::on_deleted(const ObjectId& id, bool is_replaced) {
     const bool was_here =
         member.state == CallMember::State::kInMemory || member.state == CallMember::State::kStored;
     if (!was_here || peek_sealed(context_.store, id)) return;
+    if (is_replaced && keep_replaced(member)) return;
     const Call& call = *member.call;
     const bool is_single_get = call.kind == Call::Kind::kGet && call.members.size() == 1;
     const bool is_any_get = call.kind == Call::Kind::kGet || call.kind == Call::Kind::kLongGet;

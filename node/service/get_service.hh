@@ -74,6 +74,10 @@ class GetService : public CallListener, public RestoreListener {
   WantListener& wants() override { return loader_; }
   void on_located_batch(uint64_t now_ns) override;
   void on_pulled(const Placement& placement) override { on_sealed(placement); }
+  bool takes_replaced(const Want& want) const override {
+    return static_cast<const CallMember&>(want).call->takes_replaced();
+  }
+  void on_replaced_pulled(const Placement& placement) override;
   void on_pulled_batch() override { context_.answers.flush(); }
   void on_lost(const ObjectId& id, const std::string& why) override;
   void on_nowhere(const ObjectId& id, uint64_t last_get) override;
@@ -129,6 +133,7 @@ class GetService : public CallListener, public RestoreListener {
   void fail_if_not_waiting(CallMember& member);
   void admit();
   bool find_all(Call& call);
+  bool keep_replaced(CallMember& member);
   void expire(Call& call);
   void keep_transfers(const Call& call, uint64_t until_ns);
   void finish(Call& call);

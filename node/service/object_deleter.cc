@@ -18,6 +18,7 @@ void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replace
   if (scope != Scope::kStorageOnly) {
     const auto sight = context_.storage != nullptr ? context_.store.look_up(id) : std::nullopt;
     if (sight && sight->is_being_spilled) tombstones_.note_removal(id);
+    if (context_.cluster != nullptr) context_.cluster->before_removal(id, is_replaced);
     context_.store.withdraw(id);
   }
   if (scope != Scope::kMemoryOnly && context_.storage != nullptr) tombstones_.remove_record(id);

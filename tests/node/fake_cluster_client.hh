@@ -47,6 +47,8 @@ class FakeClusterClient : public ClusterClient {
     requested.push_back(id);
     return manager_.want(want, id, now_ns);
   }
+  void before_removal(const ObjectId& /*id*/, bool /*is_replaced*/) override {}
+  DaemonPins& pins() override { return pins_; }
   void set_pulling(Want& want, bool is_pulling) override { manager_.set_pulling(want, is_pulling); }
   void drop(Want& want) override {
     const WantedObject& object = *want.object;
@@ -85,6 +87,7 @@ class FakeClusterClient : public ClusterClient {
 
  private:
   CallListener& calls_;
+  DaemonPins pins_;
   PullManager manager_;
 };
 

@@ -50,6 +50,7 @@ gtest_programs += {
     'whole_record_reads',
     'whole_replicas',
     'whole_replace',
+    'whole_replaced_reads',
     'whole_reports',
     'whole_returns',
     'whole_scopes',
