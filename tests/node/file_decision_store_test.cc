@@ -6,12 +6,15 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "directory/server/decisions.hh"
+#include "directory/server/members.hh"
+#include "directory/server/removals.hh"
 #include "base/reactor.hh"
 #include "base/worker_pool.hh"
 #include "tests/temp_dir.hh"
@@ -60,6 +63,26 @@ class DecisionFile : public testing::Test {
   uint64_t starts_ = 0;
   std::optional<FileDecisionStore> store_;
 };
+
+TEST_F(DecisionFile, of_release_0_2_keeps_its_members_and_what_they_owe) {
+  const char* const folder = std::getenv("RELEASE_0_2");
+  ASSERT_NE(folder, nullptr) << "RELEASE_0_2 names tests/node/release_0_2";
+  fs::copy_file(fs::path(folder) / "objdir.decisions", a_ + "/objd.decisions");
+  restart({a_});
+  directory::Decisions decisions(*store_);
+  while (!decisions.advance(1)) {
+    ASSERT_EQ(store_->trouble(), "");
+    reactor_.run_before(store_->next_deadline_ns());
+  }
+  const auto members = decisions.load<directory::MemberRecord>(directory::DecisionTable::kMembers);
+  EXPECT_EQ(members.size(), 2U);
+  for (const auto& member : members) EXPECT_EQ(member.is_lost, member.node == 2);
+  directory::Removals removals(decisions, 1);
+  removals.on_epoch();
+  ASSERT_EQ(removals.owed_count(), 1U);
+  EXPECT_EQ(removals.owed().at(2).begin()->second,
+            directory::Tombstone::of_put(object_id_from_name("held"), 1798578412671553538));
+}
 
 TEST_F(DecisionFile, gives_no_lease_until_its_folder_is_back) {
   restart({a_});
