@@ -20,14 +20,15 @@ inline constexpr UserId kUnknownOwner = kNoUser - 1;
 // A node sends no more requests before it has answers.
 inline constexpr size_t kRequestsMax = 16'384;
 
-// How a replace has ended. From the leader it precedes each order that belongs to that replace,
-// and is not acknowledged itself.
+// Names a published replacing put, so the older puts go. From the leader it precedes each order
+// that belongs to that replace, and is not acknowledged itself.
 struct Verdict {
-  PutName put{};           // the replacing one; version 0: there is no replace
-  bool is_undone = false;  // it goes, and the older puts stay; otherwise they go
+  PutName put{};  // version 0: there is no replace
+  // Only from a node of release 0.2, which publishes first. That put goes instead.
+  bool has_failed = false;
 
   bool is_valid() const { return put.version != 0 && put.version <= VersionClock::kObservedMax; }
-  static auto fields(auto& m) { return std::tie(m.put, m.is_undone); }
+  static auto fields(auto& m) { return std::tie(m.put, m.has_failed); }
 };
 
 // ---- from a node --------------------------------------------------------------------------------
@@ -38,8 +39,11 @@ struct OwnCopy {
   bool is_primary = false;
   bool may_return = false;  // its storage has not confirmed the removal yet
   Access deleter{};         // the client; a leader without kFeatureOwners ignores it
+  uint32_t origin = 0;      // of the put
 
-  static auto fields(auto& m) { return std::tie(m.put, m.is_primary, m.may_return, m.deleter); }
+  static auto fields(auto& m) {
+    return std::tie(m.put, m.is_primary, m.may_return, m.deleter, m.origin);
+  }
 };
 
 struct Request {
@@ -49,12 +53,15 @@ struct Request {
   Version called = 0;
   Version expires = 0;  // by the leader's clock; the node has given up by then
   OwnCopy own{};
+  bool is_repeat = false;  // a leader may have carried it out, and its answer was lost
 
   bool is_valid() const {
     return own.put <= VersionClock::kObservedMax && called <= VersionClock::kObservedMax &&
            (called != 0 || own.put != 0);
   }
-  static auto fields(auto& m) { return std::tie(m.cookie, m.id, m.called, m.expires, m.own); }
+  static auto fields(auto& m) {
+    return std::tie(m.cookie, m.id, m.called, m.expires, m.own, m.is_repeat);
+  }
 };
 
 // A node that may have read the put by ticket. It precedes the Applied or follows the Request that
@@ -62,9 +69,10 @@ struct Request {
 struct Reader {
   PutName put{};
   NodeId node = kNoNode;
+  uint32_t origin = 0;  // of the put
 
   bool is_valid() const { return put.version != 0 && put.version <= VersionClock::kObservedMax; }
-  static auto fields(auto& m) { return std::tie(m.put, m.node); }
+  static auto fields(auto& m) { return std::tie(m.put, m.node, m.origin); }
 };
 
 // The node has carried out so many further orders.
@@ -76,15 +84,15 @@ struct Applied {
 };
 
 // The request of a replace, which follows the report of its put. `called` is the version before
-// that put, or 0 if it is undone. It needs kFeatureReplace.
+// that put, or 0 if it has failed. It needs kFeatureReplace.
 struct ReplaceEnded {
   Request request{};
   Verdict verdict{};
-  bool has_replicas = false;  // so any member may have set an older put aside
+  bool has_replicas = false;  // so other nodes have removed older puts without an order
 
   bool is_valid() const {
     return verdict.put.id == request.id &&
-           request.called == (verdict.is_undone ? 0 : verdict.put.version - 1);
+           request.called == (verdict.has_failed ? 0 : verdict.put.version - 1);
   }
   static auto fields(auto& m) { return std::tie(m.request, m.verdict, m.has_replicas); }
 };
@@ -100,7 +108,8 @@ struct Answer {
     kMinority,   // the same; the leader hears fewer than half of the members
     kNotStored,  // a member is absent, and the decision store cannot take the removal
     kNotOwner,   // only the node's own put was removed; sent only for a deleter that is limited
-    kLast = kNotOwner,
+    kOvertaken,  // of a repeat: a later put may build on the first try, and stays
+    kLast = kOvertaken,
   };
 
   uint64_t cookie = 0;

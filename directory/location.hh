@@ -89,6 +89,23 @@ struct Location {
   friend bool operator==(const Location&, const Location&) = default;
 };
 
+// A put and one whole copy of it, for a node that is to fetch it without asking where it is.
+struct PutSource {
+  ObjectShape shape{};
+  Location location{};
+
+  bool is_valid() const {
+    return shape.version != 0 && shape.version <= VersionClock::kObservedMax &&
+           shape.data_bytes <= kCopyGenerationMax;
+  }
+  static auto fields(auto& m) {
+    auto& [holder, copy] = m.location;
+    return std::tie(m.shape.data_bytes, m.shape.metadata_bytes, m.shape.origin, m.shape.version,
+                    m.shape.attributes, holder.node, holder.incarnation, copy.offset,
+                    copy.generation, copy.slot, copy.state);
+  }
+};
+
 // What a node says of its own copy, or of the record that `writer` left on shared storage.
 // kRemoved: there is none any more; slot and generation are those of the last copy, which the
 // directory need not have heard of, and the rest is zero.

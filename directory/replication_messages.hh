@@ -169,12 +169,13 @@ struct Order {
   bool may_drop = false;  // the pull may drop only copies that are not kept, as a put would
   uint64_t stamp_ns = 0;  // kRelease: a stamp that the node sent before the others confirmed
   Terms terms{};
-  Version replacing = 0;  // of the put, if older ones give way to it
-  uint64_t bytes = 0;     // that the new copy takes
+  Version unused = 0;  // a node of release 0.2 would hide the puts below it
+  uint64_t bytes = 0;  // that the new copy takes
+  std::optional<directory::PutSource> source{};  // kKeepForPut
 
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms,
-                    m.replacing, m.bytes);
+    return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms, m.unused,
+                    m.bytes, m.source);
   }
 };
 

@@ -19,13 +19,14 @@ enum class Topic : uint8_t {
   kProgress = 6,
   kMembers = 7,
   kRoom = 8,
+  kCommits = 9,
 };
-inline constexpr size_t kTopics = 9;
+inline constexpr size_t kTopics = 10;
 
 // Nodes and standbys ignore each other's messages of these topics.
 inline constexpr bool needs_leader(Topic topic) {
   return topic == Topic::kDeletes || topic == Topic::kScopes || topic == Topic::kClaims ||
-         topic == Topic::kMembers;
+         topic == Topic::kMembers || topic == Topic::kCommits;
 }
 
 // Of one message of a topic.

@@ -20,6 +20,7 @@ NodeCore::NodeCore(const Parts& parts)
       admission_(store_),
       service_(store_, admission_, readers_, answers_, arena_, timers_, workers_) {
   store_.set_origin_of([this](const Placement& placement) { return origin_of(placement); });
+  service_.puts().set_origin_of(std::bind_front(&NodeCore::origin_of, this));
   store_.set_workers(workers_, [this] { admission_.wake(); });
   store_.clock() = parts.clock;
   service_.set_ranges(ranges_);
@@ -73,6 +74,8 @@ ClusterParts NodeCore::cluster_parts() {
           .storage = storage_,
           .journal = journal_,
           .tombstones = service_.tombstones(),
+          .staged = service_.staged(),
+          .puts = service_.puts(),
           .machine_clock = machine_clock_,
           .fallback = fallback_,
           .scopes = &*lifetimes_};

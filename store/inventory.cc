@@ -247,10 +247,11 @@ bool Inventory::adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bo
   return true;
 }
 
-void Inventory::withdraw_adopted(uint32_t slot) {
+void Inventory::withdraw_unsealed(uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
   leave(entry);
   entry.creator = 0;
+  entry.is_staged = false;
   table_.seal(slot);
   table_.begin_eviction(slot);
   enter(entry, Place::kWithdrawn);
@@ -357,6 +358,17 @@ void Inventory::link_staged(uint32_t slot) {
   entry.is_staged = false;
   entry.is_indexed = true;
   table_.link(slot);
+}
+
+void Inventory::complete_staged(uint32_t slot, Version version, uint32_t origin) {
+  ObjectEntry& entry = entries_[slot];
+  OBJ_CHECK(entry.is_staged);
+  unsealed_.remove(entry);
+  entry.creator = kStagedSession;
+  unsealed_.add(entry);
+  puts_[slot].version = version;
+  table_.set_origin(slot, origin);
+  table_.show_ready(slot, table_.transfer_bytes(slot));
 }
 
 void Inventory::leave_index(uint32_t slot, ObjectEntry& entry, Departure why) {

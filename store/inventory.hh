@@ -185,7 +185,7 @@ class Inventory {
   // As add(), with this slot, generation and offset. False: that place is not to be had.
   bool adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bool is_kept);
   // Unsealed and unlinked -> withdrawn.
-  void withdraw_adopted(uint32_t slot);
+  void withdraw_unsealed(uint32_t slot);
   void end_adoption(bool is_file_used);
 
   // A reader is expected. Until he comes it counts in unread_bytes(), as long as it is evictable.
@@ -234,6 +234,7 @@ class Inventory {
   void unlink(uint32_t slot);
   // REQUIRES: it is staged, its id is free, and the chain of that has room.
   void link_staged(uint32_t slot);
+  void complete_staged(uint32_t slot, Version version, uint32_t origin);
   // Evictable and unlinked -> Evicting, and in no list: scan the pins, then withdraw() or discard()
   // it.
   void stop_pins(uint32_t slot);

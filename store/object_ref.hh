@@ -28,7 +28,9 @@ inline constexpr SessionId kPullSession = UINT32_MAX;
 inline constexpr SessionId kDaemonSession = UINT32_MAX - 1;
 // Who creates what comes back from storage, and whose pins are on what goes there.
 inline constexpr SessionId kSpillSession = UINT32_MAX - 2;
-inline constexpr SessionId kClientSessionMax = UINT32_MAX - 3;
+// Who has the staged puts that wait for the leader's commit.
+inline constexpr SessionId kStagedSession = UINT32_MAX - 3;
+inline constexpr SessionId kClientSessionMax = UINT32_MAX - 4;
 
 // Whether the bytes of a primary are anywhere but in memory.
 enum class Safety : uint8_t {

@@ -383,6 +383,16 @@ bool ObjectStore::can_link(const ObjectId& id) const {
 
 void ObjectStore::link_staged(ObjectRef ref) { parts_->inventory.link_staged(ref.slot); }
 
+Placement ObjectStore::complete_staged(ObjectRef ref, Version version, uint32_t origin) {
+  parts_->inventory.complete_staged(ref.slot, version, origin);
+  return parts_->inventory.placement(ref.slot);
+}
+
+void ObjectStore::drop_staged(ObjectRef ref) {
+  parts_->inventory.withdraw_unsealed(ref.slot);
+  parts_->reaper.on_withdrawn();
+}
+
 void ObjectStore::remove_staged(ObjectRef ref) {
   if (parts_->inventory.holds(ref)) parts_->inventory.entry(ref.slot).is_staged = false;
 }
@@ -519,6 +529,10 @@ std::optional<Sight> ObjectStore::look(ObjectRef ref) const {
   if (!parts_->inventory.holds(ref) || !parts_->inventory.entry(ref.slot).is_indexed)
     return std::nullopt;
   return sight(ref.slot);
+}
+
+std::optional<Sight> ObjectStore::look_staged(ObjectRef ref) const {
+  return staged(ref, kStagedSession) ? std::optional(sight(ref.slot)) : std::nullopt;
 }
 
 std::optional<Sight> ObjectStore::look_up(const ObjectId& id) const {
@@ -694,7 +708,7 @@ Placement ObjectStore::seal_withdrawn(ObjectRef ref) {
   Inventory& inventory = parts_->inventory;
   OBJ_CHECK(inventory.holds(ref) && inventory.entry(ref.slot).place == Place::kUnsealed);
   if (inventory.entry(ref.slot).is_indexed) inventory.unlink(ref.slot);
-  inventory.withdraw_adopted(ref.slot);
+  inventory.withdraw_unsealed(ref.slot);
   parts_->reaper.on_withdrawn();
   return inventory.placement(ref.slot);
 }

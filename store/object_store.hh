@@ -65,9 +65,10 @@ struct CreateSpec {
   Version version = 0;  // of that put; a client's object gets its own when it is sealed
   AttributesRef attributes{};
 
-  // A client's replacing put is filled beside the object that has its id.
+  // A replacing put is filled beside the object that has its id.
   [[nodiscard]] bool is_staged() const {
-    return attributes.is_replacing() && creator <= kClientSessionMax;
+    return attributes && (creator == kStagedSession ||
+                          (attributes->is_replacing && creator <= kClientSessionMax));
   }
 };
 
@@ -199,6 +200,11 @@ class ObjectStore {
   bool can_link(const ObjectId& id) const;
   // Makes it an ordinary unsealed object. REQUIRES: staged(), can_link(), and its id is free.
   void link_staged(ObjectRef ref);
+  // It is filled, so other nodes may read it. It becomes that put, and belongs to kStagedSession.
+  // REQUIRES: staged().
+  Placement complete_staged(ObjectRef ref, Version version, uint32_t origin);
+  // Its memory returns when nobody reads it. REQUIRES: staged() of kStagedSession.
+  void drop_staged(ObjectRef ref);
   // Makes it an object that was removed before its seal. Anything else: no effect.
   void remove_staged(ObjectRef ref);
 
@@ -301,6 +307,8 @@ class ObjectStore {
 
   // The object `ref`, sealed or not, if it is in the index. Costs no look at anybody's pins.
   std::optional<Sight> look(ObjectRef ref) const;
+  // The same for a staged put of kStagedSession.
+  std::optional<Sight> look_staged(ObjectRef ref) const;
   // The same by id.
   std::optional<Sight> look_up(const ObjectId& id) const;
   // The same by slot. No object is in a slot from slots_used() on.

@@ -131,6 +131,10 @@ class ObjectTable {
   // How much of a Creating object may be read by those who know how to read a part of one.
   // REQUIRES: Creating or moving; not less than before; <= transfer_bytes().
   void show_ready(uint32_t slot, uint64_t ready_bytes);
+  // REQUIRES: Creating. Release, as in add().
+  void set_origin(uint32_t slot, uint32_t origin) {
+    slots_[slot].origin.store(origin, std::memory_order_release);
+  }
   // REQUIRES: the state that the diagram shows; so for the next four.
   void seal(uint32_t slot);
   // Readers may pin the slot until this returns, never after: scan their pins next.

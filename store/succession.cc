@@ -44,7 +44,12 @@ SavedObject saved_object_of(const Inventory& inventory, const OwnerPins& owner_p
 SavedStore save_objects(Inventory& inventory, const OwnerPins& owner_pins,
                         const std::function<void(SavedObject&)>& visit) {
   const auto save = [&](const ObjectEntry& entry) {
-    if (entry.place == Place::kUnsealed && entry.creator > kClientSessionMax) return;
+    if (entry.place == Place::kUnsealed && entry.creator > kClientSessionMax) {
+      const uint32_t slot = inventory.slot_of(entry);
+      const bool is_filled =
+          inventory.table().ready_bytes(slot) == inventory.table().transfer_bytes(slot);
+      if (entry.creator != kStagedSession || !is_filled) return;
+    }
     SavedObject object = saved_object_of(inventory, owner_pins, entry);
     visit(object);
   };
@@ -107,7 +112,7 @@ bool Adoption::add(const SavedObject& object) {
     entry.is_staged = false;
     if (entry.is_indexed) inventory_.unlink(slot);
   }
-  if (object.state == kDeleted) inventory_.withdraw_adopted(slot);
+  if (object.state == kDeleted) inventory_.withdraw_unsealed(slot);
   if (object.state != kWithheld) return true;
   inventory_.seal(slot);
   inventory_.withhold(slot);

@@ -15,39 +15,41 @@
 namespace obj {
 
 // The floor of an id is the highest version of a replace that a lookup on this node has returned.
+// It also keeps back this node's own put while the leader shows another one.
 //
 // Threads: the reactor thread.
 // Limits:  a floor lasts until at least kIdsMin other ids have been raised.
 class VersionFloors {
  public:
   static constexpr size_t kIdsMin = 65'536;
-  // It must find out whether the put of that floor still stands, and may call lower() later.
+  // It must find out which put the leader shows, and call on_shown() later.
   using OnRefused = std::function<void(const ObjectId& id, Version floor)>;
 
   void set_on_refused(OnRefused on_refused) { on_refused_ = std::move(on_refused); }
 
   void raise(const ObjectId& id, Version version) {
-    if (recent_.size() >= kIdsMin) older_ = std::exchange(recent_, {});
-    recent_.insert(older_.extract(id));
-    Floor& floor = recent_[id];
-    if (version == floor.version) return;
-    floor.before = std::max(floor.before, std::min(floor.version, version));
+    Floor& floor = make_recent(id);
     floor.version = std::max(floor.version, version);
   }
-  // The leader has said that the object has version `to`. It was asked when the floor was `from`.
-  void lower(const ObjectId& id, Version from, Version to) {
+  void hide(const ObjectId& id, Version own) { make_recent(id).hidden = own; }
+  // The object has version `shown`, or none if that is 0. The leader was asked when the floor was
+  // `from`. A floor falls only if its put is gone with all its holders.
+  void on_shown(const ObjectId& id, Version from, Version shown) {
     Floor* const floor = find(id);
-    if (floor != nullptr && floor->version == from && to < from) *floor = {to, to};
+    if (floor == nullptr) return;
+    if (floor->version == from) floor->version = std::min(from, shown);
+    if (shown == 0 || shown == floor->hidden) floor->hidden = 0;
   }
-  // The replace with this version has failed.
-  void undo(const ObjectId& id, Version version) {
-    if (const Floor* const floor = find(id)) lower(id, version, floor->before);
+  void show_hidden() {
+    for (auto* const floors : {&recent_, &older_}) {
+      for (auto& [id, floor] : *floors) floor.hidden = 0;
+    }
   }
 
   // True: the put must not become readable on this node yet.
   bool refuses(const ObjectId& id, Version version) {
     const Floor* const floor = recent_.empty() ? nullptr : find(id);
-    if (floor == nullptr || version >= floor->version) return false;
+    if (floor == nullptr || (version >= floor->version && version != floor->hidden)) return false;
     if (on_refused_) on_refused_(id, floor->version);
     return true;
   }
@@ -55,9 +57,14 @@ class VersionFloors {
  private:
   struct Floor {
     Version version = 0;
-    Version before = 0;  // the next lower one that was returned
+    Version hidden = 0;
   };
 
+  Floor& make_recent(const ObjectId& id) {
+    if (recent_.size() >= kIdsMin) older_ = std::exchange(recent_, {});
+    recent_.insert(older_.extract(id));
+    return recent_[id];
+  }
   Floor* find(const ObjectId& id) {
     for (auto* const floors : {&recent_, &older_}) {
       if (const auto found = floors->find(id); found != floors->end()) return &found->second;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/server/claim_service.hh"
 
+#include <algorithm>
 #include <utility>
 
 namespace obj::directory {
@@ -8,15 +9,24 @@ namespace obj::directory {
 using wire::ClaimMessage;
 
 ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
-                           MemberService& members, DeleteCoordinator& deletes)
-    : state_(state), nodes_(nodes), missing_(missing), members_(members), deletes_(deletes) {
+                           MemberService& members, DeleteCoordinator& deletes,
+                           const CommitLog& commits, RivalPuts& rivals)
+    : state_(state),
+      nodes_(nodes),
+      missing_(missing),
+      members_(members),
+      deletes_(deletes),
+      commits_(commits),
+      rivals_(rivals) {
   state_.add_observer(*this);
-  deletes_.set_hold_up([this](const ObjectId& id) { return awaits_conditional_put(id); });
   // An object that is deleted at once may never be reported.
   state_.add_delete_observer([this](const Tombstone& tombstone) {
     const auto found = claims_.find(tombstone.id);
-    if (found == claims_.end() || found->second.sealed == 0) return;
-    const Claim& claim = found->second;
+    if (found == claims_.end()) return;
+    Claim& claim = found->second;
+    claim.deleted = std::max(claim.deleted, tombstone.version);
+    // The end of a staged put is that of its claim, and not the reverse.
+    if (claim.sealed == 0 || claim.is_staging) return;
     const bool ends_replace =
         claim.is_replacing && !tombstone.names_put() && tombstone.version == claim.sealed - 1;
     if (ends_replace || tombstone.covers(claim.sealed)) claims_.erase(found);
@@ -56,14 +66,13 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   }
   if (!located.copies.empty()) return {.kind = kRetry, .node = located.copies.front().node.node};
   if (const NodeId silent = silent_holder(id)) return {.kind = kRetry, .node = silent};
-  if (const NodeId rival = missing_.undoing_node(id)) return {.kind = kRetry, .node = rival};
   if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
   if (missing != nullptr && missing->loss_number == 0)
     return {.kind = kRetry, .node = missing->node};
 
   const auto claim = claims_.find(id);
-  if (claim != claims_.end() && claim->second.node != claimant) {
+  if (claim != claims_.end() && (claim->second.node != claimant || claim->second.is_replacing)) {
     return {.kind = kRetry, .node = claim->second.node};
   }
   ClaimMessage granted = grant(claimant, id, false);
@@ -127,7 +136,7 @@ ClaimMessage ClaimService::judge_replace(Queued& queued) {
     if (compared.kind != kGranted) return compared;
   }
   const ClaimMessage granted = grant(queued.node, id, true);
-  claims_.at(id).has_condition = queued.request.version.value_or(0) != 0;
+  claims_.at(id).condition = queued.request.version;
   return granted;
 }
 
@@ -136,12 +145,16 @@ bool ClaimService::awaits_conditional_put(const ObjectId& id) {
   const auto found = claims_.find(id);
   if (found == claims_.end()) return false;
   const Claim claim = found->second;
-  if (!claim.has_condition || state_.peer_of(claim.node) != claim.peer) return false;
-  bool is_reported = false;
-  state_.for_each_put(id, [&](NodeId /*holder*/, Version put, const Copy& /*copy*/) {
-    is_reported = is_reported || put == claim.sealed;
+  return claim.condition.value_or(0) != 0 && !claim.is_staging &&
+         state_.peer_of(claim.node) == claim.peer && !is_reported({id, claim.sealed});
+}
+
+bool ClaimService::is_reported(const PutName& put) {
+  bool is_found = false;
+  state_.for_each_put(put.id, [&](NodeId /*holder*/, Version version, const Copy& /*copy*/) {
+    is_found = is_found || version == put.version;
   });
-  return !is_reported;
+  return is_found;
 }
 
 // As for a delete, a flush finds a put that has returned and whose report is still on its node.
@@ -155,19 +168,19 @@ bool ClaimService::has_all_reports(Queued& queued) {
   return queued.round != 0 && members_.is_flushed(queued.round);
 }
 
-// The node whose claim must end first. One that has lost its connection may have sealed its put, so
-// a comparison waits until it has reported again. Any other replace supersedes that put.
+// The node whose claim must end first. One that has lost its connection may have published its put,
+// so a rival waits until it has reported again, unless it would replace that put in any case.
 NodeId ClaimService::rival_of(const Queued& queued) {
-  if (const NodeId undoing = missing_.undoing_node(queued.request.id)) return undoing;
   const auto found = claims_.find(queued.request.id);
-  if (found == claims_.end()) return kNoNode;
+  if (found == claims_.end() || found->second.is_yielding) return kNoNode;
   const Claim& claim = found->second;
   if (state_.peer_of(claim.node) != claim.peer) {
-    return queued.request.version && !state_.members().is_present(claim.node) ? claim.node
-                                                                              : kNoNode;
+    const bool supersedes = !queued.request.version && claim.sealed != 0;
+    return supersedes || state_.members().is_present(claim.node) ? kNoNode : claim.node;
   }
   // A node asks again if a grant has come too late.
-  return claim.node == queued.node && claim.sealed == 0 ? kNoNode : claim.node;
+  return claim.node == queued.node && claim.is_replacing && claim.sealed == 0 ? kNoNode
+                                                                              : claim.node;
 }
 
 // kGranted: the object has that version.
@@ -182,21 +195,64 @@ ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
     return {.kind = kRetry, .node = missing->node};
   }
   if (shown.version == wanted) return {.kind = kGranted};
-  // The node of the last replace has died before its end. The claimant may have read an older put,
-  // and would do so again.
-  bool has_older = false;
-  state_.for_each_put(id, [&](NodeId /*holder*/, Version put, const Copy& /*copy*/) {
-    has_older = has_older || replaces(shown, put);
-  });
-  if (has_older) deletes_.complete_replace({id, shown.version}, shown.attributes->replicas > 1);
-  return {.kind = kTaken, .version = shown.version};
+  const bool is_replaced =
+      wanted != 0 && replaces(shown, wanted) && rivals_.is_committed(id, shown);
+  return {.kind = kTaken, .version = shown.version, .is_replaced = is_replaced};
+}
+
+// ---- staged puts --------------------------------------------------------------------------------
+
+ClaimService::Claim* ClaimService::find(const PutName& put) {
+  const auto found = claims_.find(put.id);
+  const bool is_it = found != claims_.end() && found->second.sealed == put.version;
+  return is_it && found->second.is_replacing ? &found->second : nullptr;
+}
+
+bool ClaimService::begin_staging(NodeId node, const PutName& put) {
+  Claim* const claim = find(put);
+  if (claim == nullptr || claim->node != node || claim->peer != state_.peer_of(node)) return false;
+  claim->is_staging = put.version > claim->deleted;
+  if (claim->is_staging) return true;
+  end(put);
+  return false;
+}
+
+ClaimMessage::Kind ClaimService::judge_commit(const PutName& put) {
+  using enum ClaimMessage::Kind;
+  Claim* const claim = find(put);
+  if (claim == nullptr) return kTaken;
+  claim->is_yielding = false;
+  if (members_.is_minority() || !members_.may_delete()) return kRetry;
+  const std::optional<Version> condition = claim->condition;
+  return condition ? compare(put.id, *condition).kind : kGranted;
+}
+
+bool ClaimService::yield(const PutName& put) {
+  Claim* const claim = find(put);
+  if (claim != nullptr) claim->is_yielding = true;
+  return claim != nullptr;
+}
+
+void ClaimService::end(const PutName& put) {
+  if (find(put) != nullptr) claims_.erase(put.id);
 }
 
 // ---- the end of a claim -------------------------------------------------------------------------
 
-// A member that may have a put that is newer than the one that the table shows. One that has been
-// absent for the loss timeout no longer counts, also if its heartbeats pass.
+// A member that has been absent for the loss timeout no longer counts, also if its heartbeats pass.
+bool ClaimService::may_return(NodeId node) const {
+  const Members::Entry& entry = *state_.members().find(node);
+  const uint64_t away_ms = (state_.now_ns() - entry.absent_since_ns) / 1'000'000;
+  const bool is_overdue =
+      away_ms >= state_.options().loss_timeout_ms && state_.members().hears_half();
+  return entry.record.is_absent && !entry.record.is_lost && !is_overdue;
+}
+
+// A member that may have a put that is newer than the one that the table shows.
 NodeId ClaimService::silent_holder(const ObjectId& id, Version shown) const {
+  for (const NodeId node : commits_.unpublished(id, shown)) {
+    if (!state_.members().is_absent(node) || may_return(node)) return node;
+  }
   const Members& members = state_.members();
   for (const NodeId node : members.irregular()) {
     const Members::Entry& entry = *members.find(node);
@@ -204,9 +260,7 @@ NodeId ClaimService::silent_holder(const ObjectId& id, Version shown) const {
     const bool may_hold =
         members.holds_unknown(node) ||
         (held != entry.held.end() && (held->second.put == 0 || held->second.put > shown));
-    const uint64_t away_ms = (state_.now_ns() - entry.absent_since_ns) / 1'000'000;
-    const bool is_overdue = away_ms >= state_.options().loss_timeout_ms && members.hears_half();
-    if (may_hold && entry.record.is_absent && !entry.record.is_lost && !is_overdue) return node;
+    if (may_hold && may_return(node)) return node;
   }
   return kNoNode;
 }
@@ -224,6 +278,23 @@ void ClaimService::on_done(NodeId claimant, const ObjectId& id, Version sealed, 
     claims_.erase(found);
   } else if (!found->second.is_replacing && !will_confirm) {
     deletes_.supersede({id, sealed});
+  }
+}
+
+// A writer owes nothing once its put is published. It may not have removed its own older record
+// for good, and the table has forgotten that one.
+void ClaimService::on_disconnected(NodeId node) {
+  std::vector<PutName> puts;
+  for (const auto& [id, claim] : claims_) {
+    if (claim.node == node && claim.is_replacing && !claim.is_staging)
+      puts.push_back({id, claim.sealed});
+  }
+  for (const PutName& put : puts) {
+    const ObjectShape shown = state_.describe(put.id).shape;
+    if (put.version == 0 || shown.version != put.version || !rivals_.is_committed(put.id, shown))
+      continue;
+    members_.owe(node, Tombstone::of_older(put));
+    deletes_.remove_older(put);
   }
 }
 

@@ -4,8 +4,8 @@
 //
 // A node claims the id before it seals. The claim stands in for the object until its copy is
 // reported. Other claimants retry meanwhile, so a loser can read the winner's object at once. The
-// claim of a replacing put lasts until its node has said how the replace has ended, and such claims
-// queue.
+// claim of a replacing put lasts until the removal of the older puts is decided, or the put has
+// failed, and such claims queue.
 #pragma once
 
 #include <cstdint>
@@ -16,9 +16,11 @@
 #include <vector>
 
 #include "base/seeded_id_hash.hh"
+#include "directory/server/commit_log.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/member_service.hh"
 #include "directory/server/missing_objects.hh"
+#include "directory/server/rival_puts.hh"
 #include "directory/wire/claim_message.hh"
 #include "directory/server/delete_coordinator.hh"
 
@@ -28,9 +30,29 @@ namespace obj::directory {
 class ClaimService : public DirectoryService, private ObjectObserver {
  public:
   ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
-               MemberService& members, DeleteCoordinator& deletes);
+               MemberService& members, DeleteCoordinator& deletes, const CommitLog& commits,
+               RivalPuts& rivals);
+
+  // ---- for a put that is staged under its claim ------------------------------------------------
+  // False: the node's connection does not hold the claim for this put.
+  bool begin_staging(NodeId node, const PutName& put);
+  // kGranted: the claim lasts, and its condition holds now. kRetry: that is not known yet.
+  wire::ClaimMessage::Kind judge_commit(const PutName& put);
+  // Also true if the put has lost its claim.
+  bool has_condition(const PutName& put) {
+    const Claim* const claim = find(put);
+    return claim == nullptr || claim->condition.has_value();
+  }
+  // The put lacks nodes or room, so a rival may take its claim. False: one has.
+  bool yield(const PutName& put);
+  // No effect if the claim is not that of this put.
+  void end(const PutName& put);
+
+  // Whether a delete of the id must wait.
+  bool awaits_conditional_put(const ObjectId& id);
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
+  void on_disconnected(NodeId node) override;
   void on_epoch() override;
   void step(uint64_t now_ns) override;
   uint64_t next_deadline_ns() const override {
@@ -47,7 +69,10 @@ class ClaimService : public DirectoryService, private ObjectObserver {
     Version sealed = 0;    // 0: not yet
     bool is_replacing = false;
     std::optional<PeerId> peer{};  // the connection on which it was granted
-    bool has_condition = false;
+    std::optional<Version> condition{};
+    Version deleted = 0;  // the id was deleted up to this version since the grant
+    bool is_staging = false;
+    bool is_yielding = false;
   };
   // The claim of a replacing put, before its answer.
   struct Queued {
@@ -67,9 +92,11 @@ class ClaimService : public DirectoryService, private ObjectObserver {
   wire::ClaimMessage judge_replace(Queued& queued);
   wire::ClaimMessage compare(const ObjectId& id, Version wanted);
   bool has_all_reports(Queued& queued);
-  bool awaits_conditional_put(const ObjectId& id);
+  Claim* find(const PutName& put);
+  bool is_reported(const PutName& put);
   NodeId rival_of(const Queued& queued);
   wire::ClaimMessage grant(NodeId claimant, const ObjectId& id, bool is_replacing);
+  bool may_return(NodeId node) const;
   NodeId silent_holder(const ObjectId& id, Version shown = 0) const;
   void answer(NodeId node, const wire::ClaimMessage& request, wire::ClaimMessage message);
   void serve_queue();
@@ -80,6 +107,8 @@ class ClaimService : public DirectoryService, private ObjectObserver {
   MissingObjects& missing_;
   MemberService& members_;
   DeleteCoordinator& deletes_;
+  const CommitLog& commits_;
+  RivalPuts& rivals_;
   std::unordered_map<ObjectId, Claim, SeededIdHash> claims_{16, SeededIdHash::random()};
   std::deque<Ending> endings_;  // the earliest first; some are outdated
   std::vector<Queued> queue_;   // the same

@@ -21,7 +21,8 @@ enum class DecisionTable : uint8_t {
   kRemovals,
   kScopes,
   kLosses,
-  kHistory = 5,
+  kCommits,
+  kHistory,
   kLast = kHistory
 };
 inline constexpr size_t kDecisionTables = static_cast<size_t>(DecisionTable::kLast) + 1;

@@ -95,9 +95,8 @@ class Decisions {
   bool is_stored(uint64_t change) const { return store_.committed() >= change; }
   // A sole directory whose disk has failed goes on. It fails only the requests that it cannot
   // store.
-  bool is_stored_or_failing(uint64_t change) const {
-    return is_stored(change) || (!store_.is_elected() && !store_.trouble().empty());
-  }
+  bool is_failing() const { return !store_.is_elected() && !store_.trouble().empty(); }
+  bool is_stored_or_failing(uint64_t change) const { return is_stored(change) || is_failing(); }
 
  private:
   uint64_t add(Decision change) {

@@ -2,8 +2,8 @@
 #include "directory/server/delete_coordinator.hh"
 
 #include <algorithm>
-#include <variant>
 #include <set>
+#include <variant>
 
 #include "base/fields.hh"
 
@@ -22,7 +22,8 @@ bool add_once(std::vector<Value>& values, const Value& value) {
 
 // The deleting node has removed this put itself, for good.
 bool has_removed(const deletes::OwnCopy& own, const Tombstone& tombstone) {
-  return own.put != 0 && !own.may_return && tombstone.from == own.put;
+  return own.put != 0 && !own.may_return && tombstone.from == own.put &&
+         tombstone.covers(own.put, own.origin);
 }
 
 }  // namespace
@@ -40,13 +41,16 @@ void DeleteCoordinator::on_epoch() {
   is_behind_ = false;
   for (const auto& [member, owed] : state_.removals().owed()) {
     for (const auto& [key, tombstone] : owed) {
+      if (tombstone.is_staged) continue;
       const ObjectId id = key.first;
-      std::vector<Version> puts;
-      state_.for_each_put(id, [&](NodeId holder, Version put, const Copy& copy) {
-        const bool is_record = copy.state == CopyState::kShared;
-        if (state_.removals().covers(holder, is_record, {id, put})) add_once(puts, put);
+      std::vector<Tombstone> puts;
+      state_.for_each_copy(id, [&](const ObjectShape& put, const Location& each) {
+        if (state_.removals().covers(each.node.node, each.copy.state == CopyState::kShared, id,
+                                     put)) {
+          add_once(puts, Tombstone::of_put(id, put.version, put.origin));
+        }
       });
-      for (const Version put : puts) state_.delete_up_to(Tombstone::of_put(id, put));
+      for (const Tombstone& put : puts) state_.delete_up_to(put);
       state_.tell_of_delete(tombstone);
     }
   }
@@ -70,11 +74,9 @@ bool DeleteCoordinator::on_message(NodeId from, std::span<const std::byte> messa
 bool DeleteCoordinator::take(NodeId from, const deletes::Request& request) {
   if (open_of_[from] >= deletes::kRequestsMax) return false;
   open_of_[from]++;
-  last_number_++;
-  open_[last_number_] = {.number = last_number_, .asker = from, .request = request};
-  arrived_.push_back(last_number_);
+  add({.asker = from, .request = request});
   // Its withdrawal follows, and is no loss.
-  if (request.own.put != 0) state_.tell_of_delete(Tombstone::of_put(request.id, request.own.put));
+  if (request.own.put != 0) state_.tell_of_delete(open_.at(last_number_).own());
   return true;
 }
 
@@ -82,46 +84,42 @@ bool DeleteCoordinator::take(NodeId from, const deletes::ReplaceEnded& ended) {
   if (!take(from, ended.request)) return false;
   Delete& open = open_.at(last_number_);
   open.verdict = ended.verdict;
-  open.reaches_all = ended.has_replicas;
-  if (open.restores()) missing_->begin_undo(open.request.id, from);
+  open.has_replicas = ended.has_replicas;
   return true;
 }
 
-void DeleteCoordinator::complete_replace(const PutName& put, bool has_replicas) {
-  last_number_++;
-  open_[last_number_] = {
-      .number = last_number_,
-      .request = {.id = put.id, .called = put.version - 1, .expires = VersionClock::kObservedMax},
-      .verdict = {.put = put},
-      .reaches_all = has_replicas};
-  arrived_.push_back(last_number_);
-  is_behind_ = true;
+void DeleteCoordinator::remove_older(const PutName& put) {
+  add({.request = {.id = put.id, .called = put.version - 1, .expires = VersionClock::kObservedMax},
+       .verdict = {.put = put},
+       .has_replicas = true});
 }
 
 void DeleteCoordinator::remove_put(const PutName& put) {
-  last_number_++;
-  open_[last_number_] = {
-      .number = last_number_,
-      .request = {
-          .id = put.id, .expires = VersionClock::kObservedMax, .own = {.put = put.version}}};
+  add({.request = {
+           .id = put.id, .expires = VersionClock::kObservedMax, .own = {.put = put.version}}});
+}
+
+void DeleteCoordinator::add(Delete open) {
+  open.number = ++last_number_;
+  open_[last_number_] = std::move(open);
   arrived_.push_back(last_number_);
   is_behind_ = true;
 }
 
 bool DeleteCoordinator::take(NodeId from, const deletes::Reader& reader) {
+  const Holding held{reader.node,
+                     Tombstone::of_put(reader.put.id, reader.put.version, reader.origin)};
   Delete* const last = find(last_number_);
   if (last != nullptr && last->asker == from && !last->is_ordered &&
       last->request.id == reader.put.id) {
-    add_once(last->readers, {reader.node, reader.put.version});
+    add_once(last->readers, held);
     return true;
   }
   const auto latest = latest_.find(reader.put.id);
-  const bool is_new = latest == latest_.end() ? is_news(reader)
-                                              : add_once(open_.at(latest->second).namings,
-                                                         {from, {reader.node, reader.put.version}});
-  if (is_new) {
-    on_order(reader.node, {.tombstone = Tombstone::of_put(reader.put.id, reader.put.version)});
-  }
+  const bool is_new = latest == latest_.end()
+                          ? is_news(reader)
+                          : add_once(open_.at(latest->second).namings, {from, held});
+  if (is_new) on_order(reader.node, {.tombstone = held.put});
   return true;
 }
 
@@ -264,7 +262,7 @@ void DeleteCoordinator::decide(Delete& open) {
   if (state_.clock().now() >= request.expires) return answer(open, DeleteOutcome::kExpired);
   if (members_.is_minority()) return answer(open, DeleteOutcome::kMinority);
   const bool is_delete = request.called != 0 && open.verdict.put.version == 0;
-  if (is_delete && holds_up_ && holds_up_(request.id)) return held_up_.push_back(open.number);
+  if (hooks_.holds_up(request.id, is_delete)) return held_up_.push_back(open.number);
   open.refused_for = foreign_owner(request.id, request.own.deleter);
   if (open.refused_for == kNoUser && is_delete && is_blind(request))
     open.refused_for = deletes::kUnknownOwner;
@@ -275,34 +273,56 @@ void DeleteCoordinator::decide(Delete& open) {
   open.is_ordered = true;
   members_.note_delete();
   open.earlier = std::exchange(latest_[request.id], open.number);
-  // An earlier delete may have failed because the store had not taken this yet.
-  if (state_.removals().is_owed(request.id)) open.change = state_.removals().last_change();
 
   name_puts(open);
-  if (open.reaches_all) reach_all_members(open);
   reach_irregular_members(open);
-  for (const Version put : open.puts) {
-    state_.removals().remember(Tombstone::of_put(request.id, put), kNoNode, state_.now_ns());
-  }
+  for (const Tombstone& put : open.puts) state_.removals().remember(put, kNoNode, state_.now_ns());
   if (open.all.version != 0) {
     state_.removals().remember(open.all, open.asker, state_.now_ns());
     state_.tell_of_delete(open.all);
   }
   if (request.own.may_return && request.own.put != 0) {
-    open.holdings.push_back({open.asker, request.own.put});
-    give_order(open, open.asker, {.tombstone = Tombstone::of_put(request.id, request.own.put)});
+    open.holdings.push_back({open.asker, open.own()});
+    give_order(open, open.asker, {.tombstone = open.own()});
   }
-  for (const auto& [node, put] : open.readers) {
-    give_order(open, node, {.tombstone = Tombstone::of_put(request.id, put)});
+  for (const auto& [node, put] : open.readers) give_order(open, node, {.tombstone = put});
+  // The table may have lost the put that they are pulling, since its holders have published.
+  if (open.has_replicas && open.all.version != 0) {
+    for (const NodeId node : state_.subscribers_of(request.id)) give_order(open, node, {open.all});
+  }
+  for (const NodeId node : hooks_.fetchers(request.id)) {
+    for (const Tombstone& put : open.puts) give_order(open, node, {.tombstone = put});
   }
   remove_puts(open);
+  hooks_.on_decided(open.all.version != 0 ? open.all : open.own(), is_delete);
+  // That includes what an earlier delete has failed to store.
+  if (state_.removals().is_owed(request.id)) {
+    open.change = std::max(open.change, state_.removals().last_change());
+  }
+}
+
+// An exclusive or conditional put may have succeeded only because of the request's first try.
+bool DeleteCoordinator::has_later_grant(const deletes::Request& request) {
+  const Version called = std::max(request.called, request.own.put);
+  bool is_found = false;
+  state_.for_each_copy(request.id, [&](const ObjectShape& put, const Location& /*location*/) {
+    const bool was_granted = put.attributes->is_exclusive || put.attributes.is_replacing();
+    is_found = is_found || (was_granted && put.version > called);
+  });
+  // The leader does not know what kind of put a silent member has.
+  return is_found || std::ranges::any_of(state_.members().irregular(), [&](NodeId node) {
+           const auto& held = state_.members().find(node)->held;
+           const auto found = held.find(request.id);
+           return found != held.end() && found->second.put > called;
+         });
 }
 
 void DeleteCoordinator::name_puts(Delete& open) {
   const deletes::Request& request = open.request;
-  if (request.own.put != 0) open.puts.push_back(request.own.put);
+  if (request.own.put != 0) open.puts.push_back(open.own());
   if (request.called == 0) return;
-  if (open.verdict.put.version != 0) {
+  open.is_overtaken = request.is_repeat && has_later_grant(request);
+  if (open.is_bounded()) {
     open.all = {.id = request.id, .version = request.called};
   } else {
     open.all = {.id = request.id, .version = state_.clock().stamp()};
@@ -314,19 +334,10 @@ void DeleteCoordinator::name_puts(Delete& open) {
       }
     });
   }
-  state_.for_each_put(request.id, [&](NodeId /*holder*/, Version put, const Copy& /*copy*/) {
+  state_.for_each_copy(request.id, [&](const ObjectShape& shape, const Location& /*location*/) {
+    const Tombstone put = Tombstone::of_put(request.id, shape.version, shape.origin);
     if (!open.spares(put)) add_once(open.puts, put);
   });
-}
-
-// A node that has set an older put aside for a replica shows neither of the two for a while.
-void DeleteCoordinator::reach_all_members(Delete& open) {
-  const PutName& put = open.verdict.put;
-  const Tombstone tombstone =
-      open.verdict.is_undone ? Tombstone::of_put(put.id, put.version) : open.all;
-  for (const auto& [node, entry] : state_.members().all()) {
-    if (node != open.asker) give_order(open, node, {.tombstone = tombstone});
-  }
 }
 
 // The table does not show all that these members hold.
@@ -342,17 +353,16 @@ void DeleteCoordinator::reach_irregular_members(Delete& open) {
       open.may_hold.push_back(node);
       continue;
     }
-    if (held->put == 0 || open.spares(held->put)) {
+    const Tombstone put = Tombstone::of_put(id, held->put, held->origin);
+    if (held->put == 0 || open.spares(put)) {
       members.note_held(node, id, *held);
       continue;
     }
-    add_once(open.puts, held->put);
-    add_once(open.holdings, {node, held->put});
+    add_once(open.puts, put);
+    add_once(open.holdings, {node, put});
   }
   for (const NodeId node : irregular) {
-    for (const Version put : open.puts) {
-      give_order(open, node, {.tombstone = Tombstone::of_put(id, put)});
-    }
+    for (const Tombstone& put : open.puts) give_order(open, node, {.tombstone = put});
     Tombstone all = open.all;
     if (node == open.asker) all.version = std::min(all.version, open.request.called);
     if (all.version != 0) give_order(open, node, {.tombstone = all});
@@ -365,24 +375,28 @@ void DeleteCoordinator::remove_puts(Delete& open) {
   const ObjectId& id = open.request.id;
   bool must_wait = false;
   std::vector<Holding> found;
-  state_.for_each_put(id, [&](NodeId holder, Version put, const Copy& copy) {
-    if (std::ranges::find(open.puts, put) == open.puts.end()) return;
-    const bool is_record = copy.state == CopyState::kShared;
+  state_.for_each_copy(id, [&](const ObjectShape& shape, const Location& location) {
+    const auto covers = [&](const Tombstone& put) {
+      return put.covers(shape.version, shape.origin);
+    };
+    if (std::ranges::none_of(open.puts, covers)) return;
+    const NodeId holder = location.node.node;
+    const bool is_record = location.copy.state == CopyState::kShared;
     // Others may remove a writer's record only when its lease has ended.
     must_wait = must_wait || (is_record && state_.is_alive(holder) && !state_.peer_of(holder));
-    if (holder != open.asker || put != open.request.own.put) found.push_back({holder, put});
+    if (holder != open.asker || !covers(open.own())) {
+      found.push_back({holder, Tombstone::of_put(id, shape.version, shape.origin)});
+    }
   });
   if (must_wait) return repeat(open);
   for (const Holding& each : found) {
     if (!add_once(open.holdings, each)) continue;
-    give_order(open, each.node, {.tombstone = Tombstone::of_put(id, each.put)});
+    give_order(open, each.node, {.tombstone = each.put});
     const Members::Entry* const entry = state_.members().find(each.node);
     if (entry != nullptr && !entry->is_awaited()) owe(open, each.node);
   }
   is_removing_ = true;
-  for (const Version put : open.puts) {
-    state_.delete_up_to(Tombstone::of_put(id, put), state_.peer_of(open.asker));
-  }
+  for (const Tombstone& put : open.puts) state_.delete_up_to(put, state_.peer_of(open.asker));
   is_removing_ = false;
   if (open.awaited == 0) ending_.push_back(open.number);
 }
@@ -398,9 +412,7 @@ void DeleteCoordinator::give_order(Delete& open, NodeId node, const FreeOrder& o
 void DeleteCoordinator::queue_order(Delete& open, NodeId node, const FreeOrder& order) {
   const Members::Entry* const entry = state_.members().find(node);
   if (entry == nullptr || !entry->is_linked()) return;
-  FreeOrder given = order;
-  given.tombstone = open.for_member(order.tombstone);
-  queues_.add(node, {given, entry->is_awaited() ? open.number : 0, open.verdict});
+  queues_.add(node, {order, entry->is_awaited() ? open.number : 0, open.verdict});
   if (entry->is_awaited()) open.awaited++;
 }
 
@@ -411,25 +423,20 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
   const auto store = [&](const Tombstone& tombstone) {
     // The asker gets no order for it, so nothing would settle it.
     if (node == open.asker && has_removed(open.request.own, tombstone)) return;
-    open.change = std::max(open.change, members_.owe(node, open.for_member(tombstone)));
+    open.change = std::max(open.change, members_.owe(node, tombstone));
   };
   for (const Holding& each : open.holdings) {
-    if (each.node == node) store(Tombstone::of_put(open.request.id, each.put));
+    if (each.node == node) store(each.put);
   }
-  // A later delete must reach the put that the member restores.
-  if (open.restores() && !entry->is_linked() && !entry->held.contains(open.request.id)) {
-    state_.members().note_held(node, open.request.id, {});
-  }
-  if (entry->are_copies_known && !open.reaches_all && std::ranges::count(open.may_hold, node) == 0)
-    return;
+  if (entry->are_copies_known && std::ranges::count(open.may_hold, node) == 0) return;
   Tombstone all = open.all;
   if (node == open.asker) all.version = std::min(all.version, open.request.called);
-  store(all.version != 0 ? all : Tombstone::of_put(open.request.id, open.request.own.put));
+  store(all.version != 0 ? all : open.own());
 }
 
 void DeleteCoordinator::supersede(const PutName& winner) {
   Members& members = state_.members();
-  const Tombstone older{.id = winner.id, .version = winner.version - 1};
+  const Tombstone older = Tombstone::of_older(winner);
   for (const NodeId node : std::set(members.irregular())) {
     const std::optional<Members::Held> held = members.take_held(node, winner.id);
     const std::optional<Version> put = held ? std::optional(held->put) : std::nullopt;
@@ -439,8 +446,7 @@ void DeleteCoordinator::supersede(const PutName& winner) {
     }
     if (!put && members.find(node)->are_copies_known) continue;
     const Tombstone tombstone = put.value_or(0) != 0 ? Tombstone::of_put(winner.id, *put) : older;
-    members_.owe(node, tombstone);
-    if (queues_.find(node) != nullptr) queues_.add(node, {{.tombstone = tombstone}});
+    members_.owe_and_order(node, tombstone);
   }
 }
 
@@ -453,10 +459,6 @@ void DeleteCoordinator::repeat(Delete& open) {
 // False: not yet.
 bool DeleteCoordinator::end(Delete& open) {
   if (open_.contains(open.earlier)) return false;
-  if (open.restores()) {  // the reports of the restored copies come first
-    if (open.round == 0) open.round = members_.flush();
-    if (open.round == 0 || !members_.is_flushed(open.round)) return false;
-  }
   const Decisions& decisions = state_.decisions();
   if (!decisions.is_stored_or_failing(std::max(open.change, members_.absence_change())))
     return false;
@@ -467,6 +469,7 @@ bool DeleteCoordinator::end(Delete& open) {
 void DeleteCoordinator::answer(Delete& open, DeleteOutcome outcome) {
   if (outcome == DeleteOutcome::kDone && open.refused_for != kNoUser)
     outcome = DeleteOutcome::kNotOwner;
+  if (outcome == DeleteOutcome::kDone && open.is_overtaken) outcome = DeleteOutcome::kOvertaken;
   if (open.asker != kNoNode) {
     queues_.answer(open.asker,
                    {open.request.cookie, outcome, state_.clock().now(), open.refused_for});
@@ -476,7 +479,6 @@ void DeleteCoordinator::answer(Delete& open, DeleteOutcome outcome) {
 }
 
 void DeleteCoordinator::forget(Delete& open) {
-  if (open.restores()) missing_->end_undo(open.request.id);
   const ObjectId id = open.request.id;
   const auto latest = latest_.find(id);
   if (latest != latest_.end() && latest->second == open.number) extract(latest_, id);

@@ -37,8 +37,18 @@ class DeleteCoordinator : public DirectoryService {
   DeleteCoordinator(DirectoryState& state, MemberService& members)
       : state_(state), members_(members), queues_(members.queues()) {}
 
-  // Call it before the first message.
+  // What other services have under way with an id.
+  struct Hooks {
+    // A removal waits while this is true. `is_delete`: it is of all puts.
+    std::function<bool(const ObjectId&, bool is_delete)> holds_up;
+    std::function<void(const Tombstone&, bool is_delete)> on_decided;
+    // Those that were told where to fetch the object, and may not have subscribed yet.
+    std::function<std::vector<NodeId>(const ObjectId&)> fetchers;
+  };
+
+  // Call these two before the first message.
   void set_missing(MissingObjects& missing) { missing_ = &missing; }
+  void set_hooks(Hooks hooks) { hooks_ = std::move(hooks); }
 
   // The table wants the node to carry out this order.
   void on_order(NodeId node, const FreeOrder& order);
@@ -50,12 +60,9 @@ class DeleteCoordinator : public DirectoryService {
   void supersede(const PutName& winner);
   // The owner of a put of the id that this client may not remove; kNoUser: there is none.
   UserId foreign_owner(const ObjectId& id, const Access& access);
-  // A delete waits while `holds_up` is true of its id.
-  void set_hold_up(std::function<bool(const ObjectId&)> holds_up) {
-    holds_up_ = std::move(holds_up);
-  }
-  // Removes the puts that are older than this replacing one, for a node that has not asked for it.
-  void complete_replace(const PutName& put, bool has_replicas);
+  // Removes the puts that are older than this published one, for a writer that has not asked for
+  // it.
+  void remove_older(const PutName& put);
 
   // DirectoryService.
   bool on_message(NodeId from, std::span<const std::byte> message) override;
@@ -71,32 +78,30 @@ class DeleteCoordinator : public DirectoryService {
 
   struct Holding {
     NodeId node;
-    Version put;
+    Tombstone put;
 
     friend bool operator==(const Holding&, const Holding&) = default;
   };
   struct Delete {
-    [[nodiscard]] bool spares(Version put) const {
-      if (all.version == 0) return put != request.own.put;
-      return verdict.put.version != 0 ? put > all.version : put == all.spared;
+    [[nodiscard]] bool spares(const Tombstone& put) const {
+      if (all.version == 0) return !own().covers(put.version, put.origin);
+      return is_bounded() ? put.version > all.version : put.version == all.spared;
     }
-    // Other nodes may have set an older put aside, which must return.
-    [[nodiscard]] bool restores() const { return verdict.is_undone && reaches_all; }
-    // As a member must get or owe it.
-    [[nodiscard]] Tombstone for_member(const Tombstone& tombstone) const {
-      const bool is_undone = verdict.is_undone && tombstone.from == verdict.put.version;
-      return is_undone ? Tombstone::of_undone(tombstone.id, tombstone.from) : tombstone;
+    [[nodiscard]] bool is_bounded() const { return verdict.put.version != 0 || is_overtaken; }
+    [[nodiscard]] Tombstone own() const {
+      return Tombstone::of_put(request.id, request.own.put, request.own.origin);
     }
 
     uint64_t number = 0;
     NodeId asker = kNoNode;  // kNoNode: it has disconnected
     deletes::Request request;
     deletes::Verdict verdict{};  // of a replace
-    bool reaches_all = false;    // members
+    bool has_replicas = false;   // the same
     uint64_t round = 0;          // the flush that it waits for; 0: none
     uint64_t earlier = 0;        // a delete of the same id that must end first
+    bool is_overtaken = false;   // see deletes::Answer
     bool is_ordered = false;
-    std::vector<Version> puts{};
+    std::vector<Tombstone> puts{};
     std::vector<Holding> holdings{};  // to be stored for a holder that does not confirm
     std::vector<Holding> readers{};   // by ticket
     std::vector<NodeId> may_hold{};   // absent members that may have a put of unknown version
@@ -114,14 +119,15 @@ class DeleteCoordinator : public DirectoryService {
   bool take(NodeId from, const deletes::Applied& applied);
   bool take(NodeId from, const deletes::ReplaceEnded& ended);
 
+  void add(Delete open);
   bool is_news(const deletes::Reader& reader);
   Delete* find(uint64_t number);
   void start(Delete& open);
   bool is_known(const Delete& open);
   bool is_blind(const deletes::Request& request);
+  bool has_later_grant(const deletes::Request& request);
   void decide(Delete& open);
   void name_puts(Delete& open);
-  void reach_all_members(Delete& open);
   void remove_puts(Delete& open);
   void reach_irregular_members(Delete& open);
   void give_order(Delete& open, NodeId node, const FreeOrder& order);
@@ -144,7 +150,7 @@ class DeleteCoordinator : public DirectoryService {
   std::deque<uint64_t> arrived_;
   std::deque<uint64_t> flushing_;
   std::vector<uint64_t> repeating_;
-  std::function<bool(const ObjectId&)> holds_up_;
+  Hooks hooks_;
   std::vector<uint64_t> held_up_;
   std::vector<uint64_t> ending_;
   bool is_behind_ = false;

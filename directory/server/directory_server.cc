@@ -6,6 +6,7 @@
 
 #include "base/log.hh"
 #include "directory/server/claim_service.hh"
+#include "directory/server/commit_service.hh"
 #include "directory/server/loss_service.hh"
 #include "directory/server/name_service.hh"
 #include "directory/server/progress_service.hh"
@@ -76,14 +77,29 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
     return scopes.has_freed(scope, put);
   });
   deletes_->set_missing(losses_->missing());
-  add_service<ClaimService>(Topic::kClaims, losses_->missing(), members, *deletes_);
+  commits_ =
+      std::make_unique<CommitLog>(state_, static_cast<NodeChannel&>(*this), members, *deletes_);
+  rivals_ = std::make_unique<RivalPuts>(state_, *deletes_);
+  auto& claims = add_service<ClaimService>(Topic::kClaims, losses_->missing(), members, *deletes_,
+                                           *commits_, *rivals_);
   add_service<ProgressService>(Topic::kProgress);
   if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom);
-  const auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
+  auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
+  auto& staging = add_service<CommitService>(
+      Topic::kCommits, CommitService::Parts{members, claims, replicas, *commits_, *rivals_});
+  deletes_->set_hooks(
+      {.holds_up =
+           [this, &claims](const ObjectId& id, bool is_delete) {
+             return commits_->is_publishing(id) || (is_delete && claims.awaits_conditional_put(id));
+           },
+       .on_decided = std::bind_front(&CommitService::on_removal, &staging),
+       .fetchers = std::bind_front(&replication::Reconciler::ordered, &replicas.reconciler())});
   add_service<NameService>(Topic::kNames, started, losses_->missing(), replicas.reconciler(),
                            members);
   begin_epoch();
 }
+
+DirectoryServer::~DirectoryServer() = default;
 
 // A connection belongs to one epoch, so no order or request outlives it. The other services look
 // at the members.

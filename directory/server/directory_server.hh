@@ -28,9 +28,11 @@
 
 namespace obj::directory {
 
+class CommitLog;
 class DeleteCoordinator;
 class LossService;
 class MemberService;
+class RivalPuts;
 
 // Lifetime: `transport` must outlive it and, once told to, call it as its handler.
 // Threads:  the reactor thread.
@@ -42,6 +44,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   // one, the decisions are in memory only.
   DirectoryServer(MessageTransport& transport, const DirectoryOptions& options, uint64_t seed,
                   uint64_t started, uint64_t now_ns, DecisionStore* store = nullptr);
+  ~DirectoryServer() override;
 
   // Time passes, put-off work goes on, and news leave. Call it after each progress() of the
   // transport, and at next_step_ns() at the latest. Returns the work done; 0: nothing is left to
@@ -148,6 +151,8 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   MemberService* members_ = nullptr;      // one of services_
   DeleteCoordinator* deletes_ = nullptr;  // one of services_
   LossService* losses_ = nullptr;         // one of services_
+  std::unique_ptr<CommitLog> commits_;
+  std::unique_ptr<RivalPuts> rivals_;
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
   std::map<NodeId, uint64_t> features_;  // of connected nodes, and of members seen in this epoch

@@ -146,6 +146,13 @@ class DirectoryState {
   void for_each_put(const ObjectId& id, Visit&& visit) {
     holdings_.for_each_put(id, visit);
   }
+  template <class Visit>
+  void for_each_copy(const ObjectId& id, Visit&& visit) {
+    holdings_.for_each_copy(id, visit);
+  }
+  void set_on_rivals(std::function<void(const ObjectId&)> listener) {
+    holdings_.set_on_rivals(std::move(listener));
+  }
   UserId foreign_owner(const ObjectId& id, const Access& access) {
     return holdings_.foreign_owner(id, access);
   }

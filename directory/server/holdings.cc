@@ -30,6 +30,10 @@ bool lies_in_arena(const CopyReport& report, uint64_t arena_bytes) {
   return true;
 }
 
+bool needs_watching(const ObjectShape& put) {
+  return put.attributes.is_replacing() || put.attributes->replicas > 1;
+}
+
 // A replace is no conflict.
 Holdings::Outcome outcome_of_hidden(const ObjectRecord& record, const CopyReport& report) {
   return replaces(record.shape(), report.shape.version) ? Holdings::Outcome::kTaken
@@ -157,14 +161,17 @@ Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& re
 Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& report,
                                      ObjectRecord& record, bool was_freed) {
   bool contradicts = false;
+  bool has_rival = false;
   copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& shape) {
     contradicts |= !entry.freeing() && shape.origin == report.shape.origin && shape != report.shape;
+    has_rival |= shape.origin != report.shape.origin && !entry.freeing() &&
+                 (needs_watching(shape) || needs_watching(report.shape));
   });
   if (contradicts) return Outcome::kRefused;
+  if (has_rival && on_rivals_) on_rivals_(record.id);
 
   CopyEntry entry = CopyEntry::of(report.copy, holder.tenure);
-  was_freed = was_freed ||
-              removals_.covers(holder.node, holder.is_writer, {report.id, report.shape.version});
+  was_freed = was_freed || removals_.covers(holder.node, holder.is_writer, report.id, report.shape);
   if (was_freed) entry.generation_and_flags |= CopyEntry::kFreeing;
   const Copies::Position position = copies_.add(record, entry, report.shape);
   tenures_.count(entry);
@@ -274,7 +281,8 @@ void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) 
   const NodeEntry* const holder = nodes_.find(tenures_.node(entry.tenure).node);
   if (holder != nullptr && holder->stage != NodeStage::kComplete && !entry.freeing()) {
     const ObjectShape shape = copies_.shape(record, position);
-    members_.note_held(holder->info.node.node, record.id, {shape.version, shape.attributes->owner});
+    members_.note_held(holder->info.node.node, record.id,
+                       {shape.version, shape.attributes->owner, shape.origin});
   }
   erase_copy(record, position, ChangeCause::kRetired);
 }
@@ -304,7 +312,7 @@ void Holdings::erase_if_unused(uint32_t number) {
 
 void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry,
                           const ObjectShape& shape, std::optional<PeerId> asker) {
-  FreeOrder order{.tombstone = Tombstone::of_put(record.id, shape.version)};
+  FreeOrder order{.tombstone = Tombstone::of_put(record.id, shape.version, shape.origin)};
   const NodeId holder = tenures_.node(entry.tenure).node;
   std::optional<PeerId> peer = tenures_.peer(entry.tenure);
   if (entry.is_shared() && is_alive(holder)) {
@@ -323,11 +331,12 @@ uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker)
   if (number == 0) return 0;
   ObjectRecord& record = objects_[number];
   settle(record);
-  const bool hides_shown = Copies::shows_any(record) && tombstone.covers(record.version);
+  const bool hides_shown =
+      Copies::shows_any(record) && tombstone.covers(record.version, record.origin);
   const bool was_broadcast = hides_shown && broadcasts_.end(record.id);
   bool uncovers = false;
   copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& shape) {
-    uncovers = uncovers || (!entry.freeing() && !tombstone.covers(shape.version));
+    uncovers = uncovers || (!entry.freeing() && !tombstone.covers(shape.version, shape.origin));
   });
   const bool is_postponing = hides_shown && uncovers && postpone_removals(record);
   if (hides_shown) {
@@ -337,7 +346,7 @@ uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker)
   }
   uint32_t covered = 0;
   copies_.for_each(record, [&](CopyEntry& entry, const ObjectShape& shape) {
-    if (!tombstone.covers(shape.version)) return;
+    if (!tombstone.covers(shape.version, shape.origin)) return;
     covered++;
     if (entry.freeing()) return;
     mark(entry, CopyEntry::kFreeing);

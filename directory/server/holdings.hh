@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
@@ -122,13 +123,26 @@ class Holdings {
   // Calls visit(holder, version, copy) for each copy that is not being freed, whether shown or not.
   template <class Visit>
   void for_each_put(const ObjectId& id, Visit&& visit) {
+    for_each_copy(id, [&](const ObjectShape& put, const Location& each) {
+      visit(each.node.node, put.version, each.copy);
+    });
+  }
+  // The same with visit(shape, location).
+  template <class Visit>
+  void for_each_copy(const ObjectId& id, Visit&& visit) {
     const uint32_t number = objects_.find(id, objects_.hash_of(id));
     if (number == 0) return;
     settle(objects_[number]);
     copies_.for_each(objects_[number], [&](const CopyEntry& entry, const ObjectShape& shape) {
-      if (!entry.freeing()) visit(tenures_.node(entry.tenure).node, shape.version, entry.copy());
+      if (!entry.freeing()) visit(shape, location(entry));
     });
     erase_if_unused(number);
+  }
+
+  // `listener` hears of each id that gets a second put, if one of the two is replacing or
+  // replicated. It must not use the table.
+  void set_on_rivals(std::function<void(const ObjectId&)> listener) {
+    on_rivals_ = std::move(listener);
   }
 
   // The owner of a put of the id that `access` may not change; kNoUser if there is none.
@@ -242,6 +256,7 @@ class Holdings {
   std::vector<ObjectObserver*> observers_;
   ObjectObserver* plain_observer_ = nullptr;
   MissingPuts* missing_ = nullptr;
+  std::function<void(const ObjectId&)> on_rivals_;  // may be empty
 
   bool rebuilding_ = true;
   bool is_leading_ = true;

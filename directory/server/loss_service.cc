@@ -142,8 +142,7 @@ void LossService::end_orphaned_subscriptions(uint64_t now_ns) {
 wire::ObjectState LossService::state_of(const ObjectId& id) {
   const MissingObjects::Entry* const entry = missing_.find(id);
   if (entry == nullptr) {
-    NodeId holder = missing_.undoing_node(id);
-    if (holder == kNoNode) holder = missing_.unrecorded_holder();
+    const NodeId holder = missing_.unrecorded_holder();
     return {id, holder == kNoNode ? LossState::kNone : LossState::kSilent, holder};
   }
   if (!entry->attributes.is_kept()) return {id, LossState::kSilent, entry->node};

@@ -58,6 +58,14 @@ class MemberService : public DirectoryService {
   uint64_t absence_change() const { return absence_change_; }
   // Stores the removal for the member, or writes the member off. Returns the store's change.
   uint64_t owe(NodeId node, const Tombstone& tombstone);
+  // The same, and a member that is connected gets the order, for which nobody waits.
+  void owe_and_order(NodeId node, const Tombstone& tombstone) {
+    owe(node, tombstone);
+    order(node, tombstone);
+  }
+  void order(NodeId node, const Tombstone& tombstone) {
+    if (queues_.find(node) != nullptr) queues_.add(node, {{.tombstone = tombstone}});
+  }
   // The member has durably applied it.
   void settle(NodeId node, const Tombstone& tombstone);
 

@@ -49,6 +49,7 @@ class Members {
   struct Held {
     Version put = 0;  // 0: a put that it may have made
     UserId owner = kNoUser;
+    uint32_t origin = 0;
   };
   struct Entry {
     bool is_linked() const { return stage != MemberStage::kAway; }

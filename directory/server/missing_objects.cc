@@ -34,7 +34,9 @@ MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended, OnMiss
   state_.set_missing_puts(*this);
   state_.add_delete_observer([this](const Tombstone& tombstone) {
     const auto found = entries_.find(tombstone.id);
-    if (found != entries_.end() && tombstone.covers(found->second.version)) erase(tombstone.id);
+    if (found != entries_.end() && tombstone.covers(found->second.version, found->second.origin)) {
+      erase(tombstone.id);
+    }
   });
 }
 
@@ -120,16 +122,6 @@ const MissingObjects::Entry* MissingObjects::find(const ObjectId& id) {
   if (!is_freed(found->second)) return &found->second;
   erase(id);
   return nullptr;
-}
-
-void MissingObjects::begin_undo(const ObjectId& id, NodeId node) {
-  undoing_.emplace(id, node);
-  on_missing_(id);
-}
-
-void MissingObjects::end_undo(const ObjectId& id) {
-  undoing_.erase(undoing_.find(id));
-  changed_.push_back(id);
 }
 
 // ---- time passes --------------------------------------------------------------------------------
@@ -284,7 +276,6 @@ void MissingObjects::store(const ObjectId& id, Entry& entry) {
 // Between two epochs the lost objects stay lost.
 void MissingObjects::on_epoch() {
   last_change_ = 0;
-  while (!undoing_.empty()) end_undo(ObjectId(undoing_.begin()->first));
   if (!state_.decisions().epoch()) return;
   stored_bytes_ = 0;
   for (const auto& [number, id] : std::exchange(losses_in_order_, {})) {

@@ -61,17 +61,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   const Entry* find(const ObjectId& id);
   // A silent node with more objects than there was room for, so that any id may be one of them.
   NodeId unrecorded_holder() const { return unrecorded_holder_; }
-  bool empty() const { return entries_.empty() && undoing_.empty(); }
-
-  // A replace by this node has failed, and other nodes are restoring the put that they had set
-  // aside. Until as many calls of end_undo(), the id is not absent. The next epoch ends all.
-  void begin_undo(const ObjectId& id, NodeId node);
-  void end_undo(const ObjectId& id);
-  // The node of begin_undo(), or kNoNode.
-  NodeId undoing_node(const ObjectId& id) const {
-    const auto found = undoing_.find(id);
-    return found == undoing_.end() ? kNoNode : found->second;
-  }
+  bool empty() const { return entries_.empty(); }
 
   const Losses& losses() const { return losses_; }
   const std::map<uint64_t, ObjectId>& losses_in_order() const { return losses_in_order_; }
@@ -125,7 +115,6 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   std::unordered_map<ObjectId, Entry, SeededIdHash> entries_{16, SeededIdHash::random()};
   size_t kept_ = 0;  // of them
   std::map<NodeId, LastHolder> holders_;
-  std::multimap<ObjectId, NodeId> undoing_;
   NodeId unrecorded_holder_ = kNoNode;
   uint64_t check_holders_ns_ = 0;
   // How many nodes were alive before those that are silent now fell silent.

@@ -6,6 +6,8 @@
 #include <utility>
 #include <variant>
 
+#include "base/log.hh"
+
 namespace obj::replication {
 namespace {
 
@@ -263,7 +265,6 @@ void Reconciler::forget_outdated(Job& job, const std::optional<PutView>& put) {
     job.heirs.clear();
     job.served = 0;
     job.origin = put ? put->origin : 0;
-    job.replacing = put ? put->replacing : 0;
   }
   // A holder that is back has reported its copy once the directory is not rebuilding.
   std::erase_if(job.absent, [&](NodeId node) {
@@ -392,6 +393,12 @@ void Reconciler::secure(Job& job, const PutView& put, const Waiter& waiter) {
     job.terms = request.terms;
     job.terms.must_store |= put.is_durable;
     renew_orders(job, action);
+  }
+  // Only a node of release 0.2 publishes a replacing put before it has its replicas.
+  if (waiter.is_put() && put.is_replacing) {
+    log::warn("replace_refused", {{"node", waiter.node},
+                                  {"mend", "upgrade that node to replace objects with replicas"}});
+    return finish(job, {.id = job.id, .verdict = Verdict::kUnknown});
   }
   if (refuser(job, Reply::kDamaged) != kNoNode) {
     return finish(job, {.id = job.id, .verdict = Verdict::kDamaged});
@@ -700,18 +707,20 @@ void Reconciler::place(Job& job, Wish& wish, size_t wanted, Action action) {
     members_.at(node).promised_bytes += bytes;
     // A drain has one attempt, which must not depend on how well the node's state is known.
     job.orders.push_back({node, 0, action, is_drain ? wish.may_drop : target->needs_drop, bytes});
-    send_order(job, job.orders.back());
+    const bool names_source = action == Action::kKeepForPut && is_new;
+    send_order(job, job.orders.back(), names_source ? put.source : std::nullopt);
     wish.chosen.push_back(node);
   }
 }
 
-void Reconciler::send_order(const Job& job, SentOrder& order) {
+void Reconciler::send_order(const Job& job, SentOrder& order,
+                            const std::optional<directory::PutSource>& source) {
   order.number = ++last_number_;
   order.done_ns = kForeverNs;
   Terms terms = job.terms;
   terms.must_store &= has_storage(order.node);
   host_.send(order.node, Order{job.id, job.origin, order.number, order.action, order.may_drop,
-                               job.surplus_stamp_ns, terms, job.replacing, order.promised_bytes});
+                               job.surplus_stamp_ns, terms, 0, order.promised_bytes, source});
 }
 
 void Reconciler::end_promise(SentOrder& order) {

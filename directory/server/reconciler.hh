@@ -74,6 +74,16 @@ class Reconciler {
     const auto found = jobs_.find(id);
     return found != jobs_.end() && found->second.is_under_replicated;
   }
+  // The nodes that have an order about the id.
+  std::vector<NodeId> ordered(const ObjectId& id) const {
+    const auto found = jobs_.find(id);
+    return found == jobs_.end() ? std::vector<NodeId>() : ordered_nodes(found->second);
+  }
+  // A put, a drain or a move of the id waits for an answer.
+  bool has_request(const ObjectId& id) const {
+    const auto found = jobs_.find(id);
+    return found != jobs_.end() && !found->second.waiters.empty();
+  }
   size_t jobs() const { return jobs_.size(); }
 
  private:
@@ -129,7 +139,6 @@ class Reconciler {
     // The orders serve one waiter at a time, and have its terms. 0: none.
     uint64_t served = 0;
     Terms terms;
-    Version replacing = 0;  // see PutView
     NodeId surplus = directory::kNoNode;
     uint64_t surplus_stamp_ns = 0;
     uint64_t short_since_ns = kForeverNs;
@@ -187,7 +196,8 @@ class Reconciler {
   bool may_start_background(Job& job);
 
   void place(Job& job, Wish& wish, size_t wanted, Action action);
-  void send_order(const Job& job, SentOrder& order);
+  void send_order(const Job& job, SentOrder& order,
+                  const std::optional<directory::PutSource>& source = {});
   void end_promise(SentOrder& order);
   template <class Matches>
   void drop_orders(Job& job, Matches matches);

@@ -25,12 +25,18 @@ bool Removals::is_owed(const ObjectId& id) const {
   });
 }
 
-bool Removals::owes(NodeId holder, bool is_record, const PutName& put) const {
+bool Removals::is_recent(const ObjectId& id, const ObjectShape& put) const {
+  return removed_.contains(Tombstone::of_put(id, put.version, put.origin)) ||
+         removed_.contains(Tombstone::of_put(id, put.version));
+}
+
+bool Removals::owes(NodeId holder, bool is_record, const ObjectId& id,
+                    const ObjectShape& put) const {
   const auto has_covering = [&](NodeId member, Version named) {
     const auto owed = owed_.find(member);
     if (owed == owed_.end()) return false;
-    const auto found = owed->second.find({put.id, named});
-    return found != owed->second.end() && found->second.covers(put.version);
+    const auto found = owed->second.find({id, named});
+    return found != owed->second.end() && found->second.covers(put.version, put.origin);
   };
   return has_covering(holder, put.version) ||
          (is_record && (has_covering(holder, 0) || has_covering(kNoNode, 0)));
@@ -41,7 +47,7 @@ bool Removals::owes(NodeId holder, bool is_record, const PutName& put) const {
 void Removals::remember(const Tombstone& tombstone, NodeId asker, uint64_t now_ns) {
   if (recent_.size() == kRecentMax) forget_oldest();
   recent_.push_back({tombstone, asker, ++last_number_, now_ns});
-  if (tombstone.names_put()) removed_[{tombstone.id, tombstone.version}]++;
+  if (tombstone.names_put()) removed_[tombstone]++;
 }
 
 void Removals::forget_before(uint64_t time_ns) {
@@ -50,8 +56,7 @@ void Removals::forget_before(uint64_t time_ns) {
 
 void Removals::forget_oldest() {
   const Tombstone& oldest = recent_.front().tombstone;
-  const PutName put{oldest.id, oldest.version};
-  if (oldest.names_put() && --removed_.at(put) == 0) extract(removed_, put);
+  if (oldest.names_put() && --removed_.at(oldest) == 0) extract(removed_, oldest);
   forgotten_ns_ = recent_.front().decided_ns;
   recent_.pop_front();
 }
@@ -68,6 +73,9 @@ uint64_t Removals::owe(NodeId member, const Tombstone& tombstone) {
   const auto [place, is_new] = owed_[member].try_emplace({tombstone.id, tombstone.from}, tombstone);
   if (is_new) owed_count_++;
   if (tombstone.version > place->second.version) place->second = tombstone;
+  if (tombstone.names_put() && tombstone != place->second) {
+    place->second = Tombstone::of_put(tombstone.id, tombstone.version);  // which covers both
+  }
   return last_change_ = decisions_.put(DecisionTable::kRemovals, key_of(member, tombstone),
                                        Record{member, place->second});
 }

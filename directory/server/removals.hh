@@ -41,9 +41,9 @@ class Removals {
 
   // The copy is of a put that was removed. `is_record`: it lies on shared storage, where others
   // can read it without `holder`.
-  bool covers(NodeId holder, bool is_record, const PutName& put) const {
-    return (!removed_.empty() && removed_.contains(put)) ||
-           (!owed_.empty() && owes(holder, is_record, put));
+  bool covers(NodeId holder, bool is_record, const ObjectId& id, const ObjectShape& put) const {
+    return (!removed_.empty() && is_recent(id, put)) ||
+           (!owed_.empty() && owes(holder, is_record, id, put));
   }
 
   void remember(const Tombstone& tombstone, NodeId asker, uint64_t now_ns);
@@ -73,19 +73,20 @@ class Removals {
     static auto fields(auto& m) { return std::tie(m.member, m.tombstone); }
   };
   struct PutHash {
-    size_t operator()(const PutName& put) const {
+    size_t operator()(const Tombstone& put) const {
       return of_id(put.id) ^ NumberHash()(put.version);
     }
     SeededIdHash of_id;
   };
 
   static ObjectId key_of(NodeId member, const Tombstone& tombstone);
-  bool owes(NodeId holder, bool is_record, const PutName& put) const;
+  bool is_recent(const ObjectId& id, const ObjectShape& put) const;
+  bool owes(NodeId holder, bool is_record, const ObjectId& id, const ObjectShape& put) const;
   void forget_oldest();
 
   Decisions& decisions_;
   std::deque<Recent> recent_;
-  FlatMap<PutName, uint32_t, PutHash> removed_;  // how often recent_ names each put
+  FlatMap<Tombstone, uint32_t, PutHash> removed_;  // how often recent_ names each put
   uint64_t last_number_ = 0;
   uint64_t forgotten_ns_ = 0;
   std::map<NodeId, Owed> owed_;  // none is empty

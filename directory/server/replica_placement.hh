@@ -29,12 +29,23 @@ struct PutView {
   std::vector<NodeId> rivals{};  // have another put of the id
   bool is_durable = false;
   bool has_uncounted = false;  // a node that is not admitted yet has a copy too
-  Version replacing = 0;       // its version, if it is a replacing put
+  bool is_replacing = false;   // and published
+  std::optional<directory::PutSource> source{};
 
   // Whether the reconciler hears of its copies, and keeps their number.
   bool is_managed() const { return replicas > 1 || is_durable; }
   bool is_at(NodeId node) const { return has(primaries, node) || has(secondaries, node); }
 };
+
+// Without its copies.
+inline PutView view_of(const directory::ObjectShape& put) {
+  PutView view;
+  view.origin = put.origin;
+  view.bytes = put.data_bytes + put.metadata_bytes;
+  view.replicas = put.attributes->replicas;
+  view.is_durable = put.attributes.is_durable();
+  return view;
+}
 
 // A node that has sent its state to this directory.
 struct Member {

@@ -68,17 +68,11 @@ void ReplicationService::on_copy_changed(const LocationChange& change, ChangeCau
 // is not admitted may yet be deleted.
 std::optional<replication::PutView> ReplicationService::describe(const ObjectId& id) {
   const Located located = state_.describe(id);
-  if (located.copies.empty()) return std::nullopt;
-  replication::PutView put;
-  put.origin = located.shape.origin;
-  put.bytes = located.shape.data_bytes + located.shape.metadata_bytes;
-  put.replicas = located.shape.attributes->replicas;
-  put.is_durable = located.shape.attributes.is_durable();
-  if (located.shape.attributes.is_replacing()) put.replacing = located.shape.version;
+  if (located.copies.empty()) return staging_.describe(id);
+  replication::PutView put = replication::view_of(located.shape);
+  put.is_replacing = located.shape.attributes.is_replacing();
   // Two plain puts can have one version, so a rival is any holder that is not shown.
-  state_.for_each_put(id, [&](NodeId node, Version version, const Copy&) {
-    if (version >= put.replacing) put.rivals.push_back(node);
-  });
+  state_.for_each_put(id, [&](NodeId node, Version, const Copy&) { put.rivals.push_back(node); });
   for (const auto& [node, copy] : located.copies) {
     std::erase(put.rivals, node.node);
     if (is_being_pulled(copy) || copy.state == CopyState::kShared) continue;
@@ -87,6 +81,7 @@ std::optional<replication::PutView> ReplicationService::describe(const ObjectId&
       continue;
     }
     (copy.role == CopyRole::kPrimary ? put.primaries : put.secondaries).push_back(node.node);
+    if (!put.source && copy.state == CopyState::kSealed) put.source = {located.shape, {node, copy}};
   }
   return put;
 }
@@ -106,6 +101,7 @@ bool ReplicationService::is_lost(NodeId node) const {
 }
 
 void ReplicationService::send(NodeId node, const replication::ToNode& message) {
+  if (staging_.divert(node, message)) return;
   ByteWriter& batch = batches_[node];
   write_message(batch, message);
   if (batch.size() < replication::kBatchBytes) return;

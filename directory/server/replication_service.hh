@@ -5,9 +5,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <span>
+#include <utility>
 
 #include "base/byte_codec.hh"
 #include "directory/server/directory_service.hh"
@@ -24,7 +26,16 @@ class ReplicationService : public DirectoryService,
  public:
   ReplicationService(DirectoryState& state, NodeChannel& channel, uint64_t seed);
 
-  const replication::Reconciler& reconciler() const { return reconciler_; }
+  // The puts that are not in the table, because they are staged.
+  struct Staging {
+    std::function<std::optional<replication::PutView>(const ObjectId& key)> describe;
+    // True: the message is about one of them, and has been dealt with.
+    std::function<bool(NodeId, const replication::ToNode&)> divert;
+  };
+
+  // Call it before the first message.
+  void set_staging(Staging staging) { staging_ = std::move(staging); }
+  replication::Reconciler& reconciler() { return reconciler_; }
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void on_connected(const NodeRef& node) override { on_disconnected(node.node); }
@@ -50,6 +61,7 @@ class ReplicationService : public DirectoryService,
   DirectoryState& state_;
   NodeChannel& channel_;
   replication::Reconciler reconciler_;
+  Staging staging_;
   std::map<NodeId, ByteWriter> batches_;  // sent at the end of the step
 };
 

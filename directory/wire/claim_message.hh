@@ -38,11 +38,13 @@ struct ClaimMessage {
   // has its version and that node, and each answer echoes the version. A node or leader that knows
   // only the first step supersedes at kDone.
   std::optional<Version> version{};
-  Access access{};         // kClaim of a replace: its client's
-  UserId owner = kNoUser;  // kNotOwner
+  Access access{};           // kClaim of a replace: its client's
+  UserId owner = kNoUser;    // kNotOwner
+  bool is_replaced = false;  // kTaken: the object has replaced the version of the claim
 
   static auto fields(auto& m) {
-    return std::tie(m.kind, m.id, m.number, m.node, m.is_replacing, m.version, m.access, m.owner);
+    return std::tie(m.kind, m.id, m.number, m.node, m.is_replacing, m.version, m.access, m.owner,
+                    m.is_replaced);
   }
   ByteWriter encode() const { return encode_record(*this); }
   static std::optional<ClaimMessage> decode(std::span<const std::byte> bytes) {

@@ -188,7 +188,8 @@ the wait for other nodes; *obj_seal*() of the buffer may wait as long again. The
 
 	With OBJ_PUT_REPLACE, the put takes the place of the object with its id. Readers on all nodes get the old object or
 	the new one, and only the new one once the put has returned. Views of the old one stay valid, and both need memory
-	until the seal. A replace that fails leaves the old object, unless its message says that it is replaced. With
+	until the put has its copies. Nobody sees it before. A replace that fails has changed nothing; if its outcome is
+	unknown, it takes effect wholly or not at all. With
 	OBJ_PUT_VISIBLE, the put returns when a lookup on any node finds it, as replacing, exclusive and replicated puts do.
 
 *if_version*

@@ -37,6 +37,8 @@ struct PutClaim {
   bool is_replacing = false;
   std::optional<Version> if_version{};  // that the object must have; 0: there must be none
   Access access{};                      // of the client that replaces
+  bool is_staged = false;               // it needs other nodes or storage before it is published
+  bool has_replicas = false;
 };
 
 // Why a compare-and-set has failed.
@@ -47,8 +49,15 @@ inline std::string mismatch_text(Version found, Version wanted) {
          (wanted == 0 ? "that it does not exist" : "for version " + std::to_string(wanted));
 }
 
-// Hears whether the put may be sealed. Returns the version that it sealed, or 0.
-using ClaimCallback = std::function<Version(const Result<void>&, const std::string& why)>;
+struct ClaimAnswer {
+  Result<void> grant{};
+  std::string why{};
+  uint32_t lost = 0;         // of an exclusive put: a lost node whose put it would supersede
+  Version shown = 0;         // of a comparison that has failed
+  bool is_replaced = false;  // the same: that put has replaced the version that was asked for
+};
+// Returns the version that the put has taken, or 0.
+using ClaimCallback = std::function<Version(const ClaimAnswer&)>;
 
 // The error with which the leader refuses to change an object of that owner.
 inline Error refusal_for(UserId owner) {
@@ -85,15 +94,15 @@ class ClusterClient {
   // after 5 s. kVersion: the leader is too old. It may also get refusal_for().
   virtual void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns,
                      ClaimCallback done) = 0;
-  // An exclusive put has all its copies, or else has failed. True: it has, and supersedes a lost
-  // put. `done` is then called when the leader has heard of that, never from inside this call.
-  virtual bool end_exclusive(const directory::PutName& /*put*/, bool /*has_copies*/,
-                             const DoneCallback& /*done*/) {
-    return false;
-  }
+  // The exclusive put has all its copies, so the put of that lost node gives way. `done` is called
+  // when the leader has heard of that, never from inside this call.
+  virtual void supersede(const directory::PutName& /*put*/, uint32_t /*lost*/,
+                         const std::function<void()>& /*done*/) {}
+  // Withholds this node's own put for as long as the leader shows another one.
+  virtual void hide(const directory::PutName& /*put*/) {}
   // Calls `done` when the leader shows this node's puts so far, never from inside this call.
   virtual void when_visible(std::function<void()> done) = 0;
-  // Has the other nodes carry out the verdict on a replace. On kLimit, `done` is not called.
+  // Has all nodes remove the puts that a published one replaces. On kLimit, `done` is not called.
   virtual Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
                                    DoneCallback done) = 0;
 
@@ -103,9 +112,11 @@ class ClusterClient {
                               const directory::deletes::OwnCopy& own, uint64_t now_ns,
                               DoneCallback done) = 0;
   // The same for one put of this node, which it has deleted here.
-  Result<void> remove_put(const ObjectId& id, Version put, uint64_t now_ns, DoneCallback done) {
-    return remove(id, 0, {.put = put, .is_primary = true, .may_return = true}, now_ns,
-                  std::move(done));
+  Result<void> remove_put(const directory::Tombstone& put, uint64_t now_ns, DoneCallback done) {
+    return remove(
+        put.id, 0,
+        {.put = put.version, .is_primary = true, .may_return = true, .origin = put.origin}, now_ns,
+        std::move(done));
   }
   // Asks `node` to prefetch the object. On kLimit, `done` is not called.
   virtual Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns,
@@ -168,12 +179,8 @@ class DeleteListener {
   virtual void delete_here(const ObjectId& id, Scope scope) = 0;
   // Deletes what the tombstone covers here: in memory, in storage, or on its way.
   virtual void delete_up_to(const directory::Tombstone& tombstone) = 0;
-
-  // Frees the id for a replica of this replacing put, if an older put has it.
-  virtual void set_aside(const directory::PutName& successor) = 0;
-  virtual bool has_set_aside(const ObjectId& id) const = 0;
-  // Deletes the older puts, or else the replacing one, and brings back what was set aside for it.
-  virtual void end_replace(const directory::deletes::Verdict& verdict) = 0;
+  // The same for the puts that this one has replaced. Gets that wait go on with the new one.
+  virtual void delete_older(const directory::PutName& put) = 0;
 };
 
 struct ClusterListeners {

@@ -66,6 +66,13 @@ struct RangeRead {
   bool is_exposed = false;                    // see RangeOrder
 };
 
+struct ExtraRecord {
+  FoundRecord record;
+  // Otherwise a start has found it behind a newer record, which may be a staged put's. It takes
+  // that one's place if that is removed, and goes once that is served.
+  bool is_staged = false;
+};
+
 // What becomes of a record that turns up after the start.
 enum class Screening : uint8_t { kServe, kWithhold, kRemove };
 
@@ -134,15 +141,15 @@ class ColdStorage {
   virtual void remove_withheld(const ObjectId& id) = 0;
   virtual void set_screen(std::function<Screening(const SpillCopy&)> screen) = 0;
 
-  // A start can find records of two puts of one id. The newer may be a deleted one, or a replace
-  // that will be undone, so the older stays as its predecessor until the newer goes. No other call
-  // sees it.
-  // The caller must offer() what it takes.
-  virtual std::optional<FoundRecord> take_predecessor(const directory::PutName& successor) = 0;
-  // Treats it as a record that has turned up.
-  virtual void offer(const FoundRecord& record) = 0;
-  // False: the tombstone covers none.
-  virtual bool remove_predecessor(const directory::Tombstone& tombstone) = 0;
+  // Records beside the one that their id has. No other call sees them.
+  virtual std::vector<ExtraRecord> extras(const ObjectId& id) const = 0;
+  // These two have no effect without such a record. The first treats it as one that has turned up.
+  virtual void offer_extra(const directory::PutName& put) = 0;
+  virtual void remove_extra(const directory::PutName& put) = 0;
+  // Writes a staged put as an extra record. `done` is called later, with kCancelled after
+  // cancel_staged(), which keeps the memory from reuse for as long as the write needs it.
+  virtual void write_staged(const Placement& staged, const DoneCallback& done) = 0;
+  virtual void cancel_staged(ObjectRef ref) = 0;
 
   // An object for which it returns true is leaving for another node, and is not written to make
   // room. It is asked again each time.

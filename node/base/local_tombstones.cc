@@ -36,21 +36,20 @@ void LocalTombstones::attach(ColdStorage& storage) {
   storage.set_screen([this](const SpillCopy& copy) {
     return covers(copy) ? Screening::kRemove : Screening::kServe;
   });
-  for (const auto& [id, kept] : kept_) {
-    storage.remove_predecessor(kept.tombstone);
-    const SpilledObject* const record = storage.find(id);
-    if (record == nullptr || !covers(record->copy)) continue;
-    const auto spared = storage.take_predecessor({id, record->copy.version});
-    storage.remove(id);
-    if (spared) storage.offer(*spared);
+  if (kept_.empty()) return;
+  // An older record that takes the place of one of these passes the screen.
+  for (const ObjectId& id : storage.list_cold()) {
+    if (covers(storage.find(id)->copy)) storage.remove(id);
   }
 }
 
 // ---- the set ------------------------------------------------------------------------------------
 
-// Storage has one record of an id, so the tombstone may as well cover all older puts.
+// Storage serves one record of an id, so the tombstone may as well cover all older puts. That of a
+// staged put must not, and has a key of its own.
 void LocalTombstones::keep(const directory::Tombstone& tombstone) {
-  const ObjectId& id = tombstone.id;
+  const ObjectId id =
+      tombstone.is_staged ? directory::staged_key({tombstone.id, tombstone.version}) : tombstone.id;
   directory::Tombstone& kept = kept_[id].tombstone;
   kept = {.id = id, .version = std::max(kept.version, tombstone.version)};
   const SpilledObject* record = storage_->find(id);
@@ -62,10 +61,11 @@ void LocalTombstones::keep(const directory::Tombstone& tombstone) {
 
 // A put that follows the delete has a lower version if its node's clock was behind.
 void LocalTombstones::on_recorded(const SpilledObject& object) {
-  if (!covers(object.copy)) return;
-  directory::Tombstone& kept = kept_.at(object.copy.id).tombstone;
-  kept.spared = object.copy.version;
-  write(kept);
+  while (const std::optional<ObjectId> key = covering_key(object.copy)) {
+    directory::Tombstone& kept = kept_.at(*key).tombstone;
+    kept.spared = object.copy.version;
+    write(kept);
+  }
 }
 
 void LocalTombstones::write(const directory::Tombstone& tombstone) {
@@ -100,9 +100,13 @@ void LocalTombstones::forget(const std::vector<ObjectId>& ids) {
   }
 }
 
-bool LocalTombstones::covers(const SpillCopy& copy) const {
-  const auto found = kept_.find(copy.id);
-  return found != kept_.end() && found->second.tombstone.covers(copy.version);
+std::optional<ObjectId> LocalTombstones::covering_key(const SpillCopy& copy) const {
+  if (kept_.empty()) return std::nullopt;
+  for (const ObjectId& key : {copy.id, directory::staged_key({copy.id, copy.version})}) {
+    const auto found = kept_.find(key);
+    if (found != kept_.end() && found->second.tombstone.covers(copy.version)) return key;
+  }
+  return std::nullopt;
 }
 
 std::vector<directory::Tombstone> LocalTombstones::all() const {

@@ -9,6 +9,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <vector>
 #include <utility>
 
@@ -40,7 +41,7 @@ class LocalTombstones : private RecordListener {
   // Those from the journal stay until they are released.
   void release(const directory::Tombstone& tombstone);
   void release_all();
-  bool covers(const SpillCopy& copy) const;
+  bool covers(const SpillCopy& copy) const { return covering_key(copy).has_value(); }
   std::vector<directory::Tombstone> all() const;
   size_t size() const { return kept_.size(); }
 
@@ -86,6 +87,7 @@ class LocalTombstones : private RecordListener {
 
   size_t bucket_of(const ObjectId& id) const { return hash(id, 0) % last_removals_.size(); }
   bool are_all_stores_open() const { return storage_ == nullptr || storage_->are_all_open(); }
+  std::optional<ObjectId> covering_key(const SpillCopy& copy) const;
   void keep(const directory::Tombstone& tombstone);
   void write(const directory::Tombstone& tombstone);
   void step(uint64_t now_ns);

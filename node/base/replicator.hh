@@ -8,6 +8,7 @@
 #include <string>
 
 #include "client/session/layout.hh"
+#include "directory/commit_messages.hh"
 #include "store/ledger.hh"
 #include "store/object_ref.hh"
 
@@ -33,18 +34,31 @@ struct PutNews {
   bool is_shortage = false;  // of nodes or room: the put would fail like this now, but may wait
 };
 
+// How the leader's words reach the open puts. None is called from inside a call of Replicator.
+struct PutEvents {
+  // Any number of shortages, and then the end. A failure removes nothing.
+  std::function<void(const ObjectId& id, uint32_t origin, const PutNews&)> on_news;
+  std::function<void(const directory::commits::Refused&)> on_refused;
+  // The leader forgets a node's requests and claims with its connection.
+  std::function<void()> on_new_connection;
+  std::function<void()> on_admitted;
+};
+
 class Replicator {
  public:
-  using PutListener = std::function<void(const PutNews&)>;
-
   virtual ~Replicator() = default;
 
   // Call it right before the seal of a put. `is_pending`: it waits for other nodes or for storage.
   virtual void set_version_apart(bool is_pending) = 0;
-  // Has enough nodes keep the sealed object. The listener hears from later steps of any number of
-  // shortages, and then of the end, unless withdraw() comes first. A failure removes nothing.
-  virtual void replicate(const Placement& object, PutListener listener) = 0;
-  virtual void withdraw(const Placement& object) = 0;
+  virtual void set_put_events(PutEvents events) = 0;
+  // Asks that enough nodes keep the sealed object, or withdraws that request.
+  virtual void replicate(const Placement& object, bool is_withdrawn) = 0;
+  // Whether the leader commits staged puts, as one of release 0.2 does not.
+  virtual bool has_commits() const = 0;
+  // These three tell the leader of this node's staged put: see directory/commit_messages.hh.
+  virtual void begin(const Placement& staged) = 0;
+  virtual void commit(const directory::PutName& put) = 0;
+  virtual void abort(const directory::PutName& put) = 0;
   // A sentence, or empty if this node reaches the leader.
   virtual std::string why_no_leader() const = 0;
 

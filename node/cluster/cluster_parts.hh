@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <span>
 
 #include "base/timer_queue.hh"
@@ -15,6 +16,7 @@
 #include "node/base/daemon_pins.hh"
 #include "node/base/ended_scopes.hh"
 #include "node/base/journal.hh"
+#include "node/base/local_puts.hh"
 #include "node/base/local_tombstones.hh"
 #include "node/base/read_leases.hh"
 #include "store/admission.hh"
@@ -44,6 +46,8 @@ struct ClusterParts {
   ColdStorage* storage;  // null: there is none
   Journal* journal;      // null: there is none
   LocalTombstones& tombstones;
+  StagedPuts& staged;
+  const LocalPuts& puts;
   const VersionClock& machine_clock;       // as the node started, before it observed anything
   const FallbackFile* fallback = nullptr;  // the same
   EndedScopes* scopes = nullptr;           // null only without a cluster
@@ -53,11 +57,17 @@ struct ClusterParts {
     return foreign_records != nullptr && foreign_records->contains(id);
   }
   // In memory or in storage: see docs/internals/returns.md.
-  bool is_withheld(const ObjectId& id) const {
-    return store.withheld(id) || (storage != nullptr && storage->withheld().find(id) != nullptr);
-  }
-  uint64_t withheld_count() const {
-    return store.withheld_count() + (storage != nullptr ? storage->withheld().totals().objects : 0);
+  bool is_withheld(const ObjectId& id) const { return puts.withheld(id).has_value(); }
+  uint64_t withheld_count() const { return puts.withheld_count(); }
+  // A whole copy of that put in the arena or the fallback file, which may be staged.
+  std::optional<Placement> find_in_memory(const ObjectId& id, uint64_t origin) const {
+    const auto sight = store.look_up(id);
+    if (sight && sight->sealed && puts.origin_of(sight->placement) == origin)
+      return sight->placement;
+    for (const Placement& each : staged.of(id)) {
+      if (each.origin == origin) return each;
+    }
+    return std::nullopt;
   }
   // The foreign record of the object, or else this node's record in storage, or null.
   const SpilledObject* find_record(const ObjectId& id) const {

@@ -92,12 +92,13 @@ void DeleteAgent::send(uint64_t cookie) {
   Mail& mail = open.is_replace() ? replaces_ : mail_;
   if (!open.is_replace()) {
     mail.add(open.request);
+    open.request.is_repeat = true;
   } else if (directory_.leader_lacks(directory::wire::kFeatureReplace)) {
     return;  // it would skip the request
   } else {
     mail.add(deletes::ReplaceEnded{open.request, open.verdict, open.has_replicas});
   }
-  name_readers({open.request.id, open.request.own.put}, mail);
+  name_readers(directory::Tombstone::of_put(open.request.id, own.put, own.origin), mail);
   in_flight_++;
 }
 
@@ -116,6 +117,10 @@ void DeleteAgent::take(const deletes::Answer& answer) {
                     "it: look for journal_failed in the directory's log, and check its "
                     "state_directory");
     case kNotOwner: return finish(answer.cookie, std::unexpected(refusal_for(answer.owner)), "");
+    case kOvertaken:
+      return finish(answer.cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "delete"}),
+                    "this node lost the leader during the delete, and the id has been put again "
+                    "meanwhile; that put stays, so delete again if it should go too");
     case kExpired:
     case kMinority: break;
   }
@@ -161,7 +166,7 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
   for (const deletes::ToNode& each : *batch) {
     if (const auto* const answer = std::get_if<deletes::Answer>(&each)) take(*answer);
     if (const auto* const verdict = std::get_if<deletes::Verdict>(&each)) {
-      parts_.listeners.deletes.end_replace(*verdict);
+      if (!verdict->has_failed) parts_.listeners.deletes.delete_older(verdict->put);
     }
     if (!std::holds_alternative<directory::FreeOrder>(each)) continue;
     directory::FreeOrder order = std::get<directory::FreeOrder>(each);
@@ -176,8 +181,10 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
 // The order for a dead node's record goes to the node that asked for the delete.
 void DeleteAgent::apply(const directory::FreeOrder& order) {
   const directory::Tombstone& tombstone = order.tombstone;
+  on_order_(tombstone);
   parts_.listeners.deletes.delete_up_to(tombstone);
-  name_readers({tombstone.id, tombstone.from}, mail_);
+  if (tombstone.is_staged) return;
+  name_readers(tombstone, mail_);
   // This node may be about to read another node's record of the put.
   if (parts_.storage != nullptr && parts_.find_record(tombstone.id) == nullptr &&
       directory_.is_subscribed(tombstone.id)) {
@@ -191,9 +198,11 @@ void DeleteAgent::apply(const directory::FreeOrder& order) {
       {{.id = tombstone.id, .origin = order.origin}, place_of(order.record, order.writer)});
 }
 
-void DeleteAgent::name_readers(const directory::PutName& put, Mail& mail) {
-  if (put.version == 0) return;
-  readers_.for_each(put.id, [&](uint32_t node) { mail.add(deletes::Reader{put, node}); });
+void DeleteAgent::name_readers(const directory::Tombstone& put, Mail& mail) {
+  if (!put.names_put()) return;
+  readers_.for_each(put.id, [&](uint32_t node) {
+    mail.add(deletes::Reader{{put.id, put.version}, node, put.origin});
+  });
 }
 
 // Storage that cannot confirm the removals leaves them to the journal.

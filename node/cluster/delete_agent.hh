@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <set>
 #include <span>
 #include <utility>
@@ -33,6 +34,10 @@ class DeleteAgent : private directory::TopicListener {
   // See ClusterClient::end_replace().
   Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
                            DoneCallback done);
+  // `listener` hears of each order before it is carried out.
+  void set_on_order(std::function<void(const directory::Tombstone&)> listener) {
+    on_order_ = std::move(listener);
+  }
   // Open requests go to the new leader.
   void on_welcome();
 
@@ -75,7 +80,7 @@ class DeleteAgent : private directory::TopicListener {
   void take(const directory::deletes::Answer& answer);
   void apply(const directory::FreeOrder& order);
   void acknowledge(std::vector<directory::Tombstone> applied);
-  void name_readers(const directory::PutName& put, Mail& mail);
+  void name_readers(const directory::Tombstone& put, Mail& mail);
   void on_due(uint64_t cookie, bool is_late);
   void send();
   void send(uint64_t cookie);
@@ -85,6 +90,7 @@ class DeleteAgent : private directory::TopicListener {
   directory::DirectoryClient& directory_;
   Membership& membership_;
   TicketReaders readers_;
+  std::function<void(const directory::Tombstone&)> on_order_;
 
   OpenRequests<Open> open_;
   uint64_t unsent_from_ = 0;    // no cookie from this one on was sent to this leader

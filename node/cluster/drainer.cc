@@ -205,7 +205,7 @@ void Drainer::add(const Item& item, bool is_kept) {
     return;
   }
   listed_.insert_or_assign(item.id, item);
-  erase_&& is_kept ? queue_.push_front(item) : queue_.push_back(item);
+  queue_.insert(is_kept && erase_ ? queue_.begin() : queue_.end(), item);
   status_.total.objects++;
   status_.total.bytes += item.bytes;
 }
@@ -263,6 +263,10 @@ void Drainer::finish_if_empty() {
     list_objects(false);
     fill_window();
     has_left_ = open_.empty();
+    return;
+  }
+  if (parts_.puts.staged_count() > 0) {
+    status_.why = "it waits until the leader has decided the replaces that are staged here";
     return;
   }
   uint64_t unsealed = 0;

@@ -36,24 +36,21 @@ void ExclusivePuts::claim(const PutClaim& put, uint64_t deadline_ns, uint64_t no
 }
 
 // It has no deadline, since the put stands once its client has waited long enough.
-bool ExclusivePuts::end(const directory::PutName& put, bool has_copies, const DoneCallback& done) {
-  const auto ended = superseding_.extract(put);
-  if (ended.empty() || !has_copies) return false;
-  const auto tell = [done](const Result<void>& result, const std::string& why) {
-    done(result, why);
+void ExclusivePuts::supersede(const directory::PutName& put, directory::NodeId lost,
+                              const std::function<void()>& done) {
+  const auto tell = [done](const ClaimAnswer& /*answer*/) {
+    done();
     return Version{0};
   };
-  pending_.add(
-      {.put = {.id = put.id, .if_version = put.version}, .done = tell, .lost = ended.mapped()},
-      kForeverNs, 0);
-  return true;
+  pending_.add({.put = {.id = put.id, .if_version = put.version}, .done = tell, .lost = lost},
+               kForeverNs, 0);
 }
 
 // No put has this version, so the leader grants nothing. It answers with the version of the object,
 // once no replace is open and no silent node may have a newer put.
 void ExclusivePuts::check_floor(const ObjectId& id, Version floor) {
   constexpr Version kImpossible = VersionClock::kObservedMax * 2;
-  if (pending_.any_of([&](const Pending& each) { return each.floor != 0 && each.put.id == id; })) {
+  if (pending_.any_of([&](const Pending& each) { return each.floor && each.put.id == id; })) {
     return;
   }
   pending_.add({.put = {.id = id, .is_replacing = true, .if_version = kImpossible},
@@ -92,7 +89,14 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
     return finish(cookie, std::unexpected(Error{ErrorCode::kExists, 0, "replace"}),
                   "a client of this node is deleting it");
   }
-  if (is_granted && is_current) return finish(cookie, {}, "");
+  const char* const lacking = lacking_feature(pending.put);
+  const bool must_wait =
+      lacking != nullptr || (pending.put.is_staged && directory_.is_deleting(pending.put.id));
+  if (is_granted && is_current && !must_wait) return finish(cookie, {}, "");
+  if (is_granted && must_wait && !is_late) {
+    pending_.at(cookie).answer = {};
+    return pending_.set_due(cookie, pending_.now_ns() + kRetryLastNs);
+  }
   if (answer.kind == ClaimMessage::Kind::kTaken) {
     return finish(cookie, std::unexpected(Error{ErrorCode::kExists, 0, "exclusive put"}),
                   answer.version
@@ -102,21 +106,35 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   if (answer.kind == ClaimMessage::Kind::kNotOwner) {
     return finish(cookie, std::unexpected(refusal_for(answer.owner)), "");
   }
-  if (pending.put.is_replacing && directory_.leader_lacks(directory::wire::kFeatureReplace)) {
-    return finish(cookie, std::unexpected(Error{ErrorCode::kVersion, 0, "replace"}),
-                  "the leading directory is of a release that cannot replace objects: upgrade it");
-  }
   // A leader that has just started may not know the features of all members yet.
-  if (pending.put.is_replacing && directory_.has_leader() &&
-      (directory_.cluster_features() & directory::wire::kFeatureReplace) == 0) {
+  if (lacking != nullptr) {
+    const uint64_t needed = pending.put.has_replicas ? directory::wire::kFeatureCommits
+                                                     : directory::wire::kFeatureReplace;
+    const std::string what =
+        std::string(pending.put.has_replicas ? "a replace with replicas" : "a replace") +
+        " needs the feature \"" + lacking + "\" on all nodes and directories, and ";
+    const Error too_old{ErrorCode::kVersion, 0, "replace"};
+    if (directory_.leader_lacks(needed)) {
+      return finish(cookie, std::unexpected(too_old),
+                    what + "the leading directory lacks it: upgrade it");
+    }
     if (!is_late) return pending_.set_due(cookie, pending_.now_ns() + kRetryLastNs);
-    return finish(cookie, std::unexpected(Error{ErrorCode::kVersion, 0, "replace"}),
-                  "a replace needs the feature \"replace\" on all nodes, and a member lacks it: "
-                  "upgrade that node, or remove it with `objctl forget` if it is gone for good");
+    return finish(cookie, std::unexpected(too_old),
+                  what +
+                      "a member lacks it: upgrade that node, or remove it with `objctl forget` if "
+                      "it is gone for good");
   }
   if (!is_late) return ask(pending_.retag(cookie));
   finish(cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "exclusive put"}),
          why_undecided(pending.put, answer, directory_));
+}
+
+// Null: the cluster can take the put, or there is no leader to say so.
+const char* ExclusivePuts::lacking_feature(const PutClaim& put) const {
+  if (!put.is_replacing || !directory_.has_leader()) return nullptr;
+  const uint64_t features = directory_.cluster_features();
+  if (put.has_replicas && (features & directory::wire::kFeatureCommits) == 0) return "commits";
+  return (features & directory::wire::kFeatureReplace) == 0 ? "replace" : nullptr;
 }
 
 // Each request has a cookie of its own, so that the age of a grant is known. One that gets no
@@ -138,23 +156,27 @@ void ExclusivePuts::ask(uint64_t cookie) {
 
 void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Pending pending = pending_.take(cookie);
-  if (pending.floor != 0) {
+  if (pending.floor) {
     if (pending.answer.kind != ClaimMessage::Kind::kTaken) return;
-    return floors_.lower(pending.put.id, pending.floor, pending.answer.version.value_or(0));
+    return floors_.on_shown(pending.put.id, *pending.floor, pending.answer.version.value_or(0));
   }
+  const ClaimMessage& last = pending.answer;
+  const bool is_taken = last.kind == ClaimMessage::Kind::kTaken;
+  const ClaimAnswer answer{
+      .grant = result,
+      .why = why,
+      .lost = result && !pending.put.is_replacing ? last.node : directory::kNoNode,
+      .shown = is_taken ? last.version.value_or(0) : 0,
+      .is_replaced = last.is_replaced};
   ClaimMessage done{
-      .kind = ClaimMessage::Kind::kDone, .id = pending.put.id, .number = pending.done(result, why)};
-  if (pending.is_second_step() && pending.answer.version) return;  // it has got no claim
-  if (done.number != 0 && !pending.put.is_replacing && pending.answer.node != directory::kNoNode) {
-    superseding_[{done.id, done.number}] = pending.answer.node;
-    done.version = 0;
-  }
+      .kind = ClaimMessage::Kind::kDone, .id = pending.put.id, .number = pending.done(answer)};
+  if (pending.is_second_step() && last.version) return;  // it has got no claim
+  if (done.number != 0 && answer.lost != directory::kNoNode) done.version = 0;
   // A put that was deleted while it waited may have a successor, whose claim this must not end.
   const bool is_claimed_again = done.number == 0 && pending_.any_of([&](const Pending& other) {
-    return other.put.id == pending.put.id && !other.is_second_step() && other.floor == 0;
+    return other.put.id == pending.put.id && !other.is_second_step() && !other.floor;
   });
-  const bool may_hold_claim = pending.answer.kind != ClaimMessage::Kind::kTaken;
-  if (may_hold_claim && !is_claimed_again) {
+  if (!is_taken && !is_claimed_again) {
     directory_.send_to_leader(directory::Topic::kClaims, done.encode().bytes());
   }
 }

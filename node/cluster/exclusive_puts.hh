@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <span>
 #include <utility>
 #include <optional>
@@ -35,8 +34,9 @@ class ExclusivePuts : private directory::TopicListener {
 
   // See ClusterClient::claim().
   void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
-  // See ClusterClient::end_exclusive().
-  bool end(const directory::PutName& put, bool has_copies, const DoneCallback& done);
+  // See ClusterClient::supersede().
+  void supersede(const directory::PutName& put, directory::NodeId lost,
+                 const std::function<void()>& done);
 
  private:
   static constexpr uint64_t kRetryFirstNs = 1'000'000;
@@ -50,7 +50,7 @@ class ExclusivePuts : private directory::TopicListener {
     PutClaim put;
     ClaimCallback done;
     directory::NodeId lost = directory::kNoNode;  // whose put it supersedes
-    Version floor = 0;                            // above 0: it only checks this floor
+    std::optional<Version> floor{};               // it only checks this floor
     uint64_t asked_ns = 0;                        // the last time
     std::optional<directory::Epoch> epoch{};      // of the leader that was asked
     uint64_t pause_ns = kRetryFirstNs;
@@ -60,14 +60,13 @@ class ExclusivePuts : private directory::TopicListener {
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
   void check_floor(const ObjectId& id, Version floor);
   void decide(uint64_t cookie, bool is_late);
+  const char* lacking_feature(const PutClaim& put) const;
   void ask(uint64_t cookie);
   void finish(uint64_t cookie, const Result<void>& result, const std::string& why);
 
   directory::DirectoryClient& directory_;
   VersionFloors& floors_;
   OpenRequests<Pending> pending_;
-  // The puts that are sealed and before their second step, each with its lost holder.
-  std::map<directory::PutName, directory::NodeId> superseding_;
 };
 
 }  // namespace obj

@@ -4,7 +4,9 @@
 namespace obj {
 
 Result<SlotSighting> HeldCopies::look(const ObjectId& id, uint32_t slot, uint64_t generation) {
-  const auto sight = store_.look({slot, generation});
+  auto sight = store_.look({slot, generation});
+  if (!sight) [[unlikely]]
+    sight = store_.look_staged({slot, generation});
   if (!sight || sight->placement.id != id) {
     return std::unexpected(Error{ErrorCode::kStale, 0, "look at a copy"});
   }

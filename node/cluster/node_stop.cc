@@ -50,7 +50,9 @@ bool NodeStop::is_handing_on(uint64_t now_ns) {
   Replication& replication = objects_.replication();
   if (now_ns >= deadline_ns_) return false;
   const bool is_moving = replication.giver().is_handing_on() || replication.drainer().is_leaving();
-  if (is_moving && objects_.membership().is_admitted()) return true;
+  // A commit may count on a staged copy.
+  const bool is_needed = is_moving || parts_.puts.staged_count() > 0;
+  if (is_needed && objects_.membership().is_admitted()) return true;
   if (std::exchange(needs_sync_, false)) parts_.tombstones.secure({}, [](bool) {});  // it syncs
   return may_erased_return();
 }
@@ -118,10 +120,11 @@ bool NodeStop::tell_losses() const {
 // Objects in memory end here, so the node cannot return with them. The leader reports their loss.
 bool NodeStop::say_goodbye() {
   const ColdStorage* const storage = parts_.storage;
-  const bool has_stored = storage != nullptr &&
-                          (storage->spilled().totals().objects > 0 || parts_.withheld_count() > 0 ||
-                           parts_.store.ledger().being_spilled.objects > 0 ||
-                           !storage->are_all_open() || may_erased_return());
+  const bool has_stored =
+      storage != nullptr &&
+      (storage->spilled().totals().objects > 0 || parts_.withheld_count() > 0 ||
+       parts_.puts.staged_count() > 0 || parts_.store.ledger().being_spilled.objects > 0 ||
+       !storage->are_all_open() || may_erased_return());
   objects_.membership().say_goodbye(!has_stored);
   return !has_stored;
 }

@@ -27,7 +27,7 @@ namespace obj {
 class PeerTable final : public ReadCompletions {
  public:
   // The upper half of a cookie names the reader: one of these, or else a PullKey.
-  enum class Reader : PullKey { kProbes = kNoPull - 2, kRanges, kClaims };
+  enum class Reader : PullKey { kStaged = kNoPull - 3, kProbes, kRanges, kClaims };
   static ReadCookie cookie_for(Reader reader, uint32_t number) {
     return uint64_t{std::to_underlying(reader)} << 32 | number;
   }
@@ -41,6 +41,7 @@ class PeerTable final : public ReadCompletions {
   // Before the first post.
   void attach(ReadTransport& reads) { reads_ = &reads; }
   void attach_ranges(ReadCompletions& ranges) { ranges_ = &ranges; }
+  void attach_staged(ReadCompletions& staged) { staged_ = &staged; }
 
   // Each completes once. The node's address is looked up if necessary, and the avoided nodes that
   // are due get a probe.
@@ -88,6 +89,8 @@ class PeerTable final : public ReadCompletions {
   static constexpr uint64_t kLookupTimeoutNs = 2'000'000'000;
 
   ReadCompletions& completions_of(ReadCookie cookie) {
+    if (reader_of(cookie) < Reader::kStaged) return pulls_;
+    if (reader_of(cookie) == Reader::kStaged) return *staged_;
     return reader_of(cookie) == Reader::kRanges ? *ranges_ : pulls_;
   }
   void probe_paths();
@@ -103,6 +106,7 @@ class PeerTable final : public ReadCompletions {
   DirectoryQueries& queries_;
   ReadCompletions& pulls_;
   ReadCompletions* ranges_ = nullptr;
+  ReadCompletions* staged_ = nullptr;
   FailedPaths& paths_;
   std::map<uint32_t, SourceNode> probed_;  // by number: the nodes whose probe is in flight
   const std::function<void(SourceNode)> on_dead_;

@@ -181,16 +181,15 @@ std::optional<RecordServer::Object> RecordServer::find(const RecordRequest& requ
   Object object;
   const SpilledObject* const record = parts_.find_record(request.id);
   object.has_record = record != nullptr && record->copy.origin == request.origin;
-  const auto sight = parts_.store.look_up(request.id);
-  object.is_in_memory = sight && sight->sealed && !sight->placement.is_moving &&
-                        shape_of(sight->placement, parts_.self).origin == request.origin;
+  const std::optional<Placement> held = parts_.find_in_memory(request.id, request.origin);
+  object.is_in_memory = held && !held->is_moving;
   if (object.has_record) {
     object.copy = record->copy;
   } else if (object.is_in_memory) {
     object.copy = {.id = request.id,
                    .origin = static_cast<uint32_t>(request.origin),
-                   .data_bytes = sight->placement.data_bytes,
-                   .metadata_bytes = sight->placement.metadata_bytes};
+                   .data_bytes = held->data_bytes,
+                   .metadata_bytes = held->metadata_bytes};
   } else {
     return std::nullopt;
   }

@@ -29,20 +29,21 @@ Result<RecordWindow::BufferPtr> RecordWindow::acquire(const Range& range) {
     buffer = found->second;
     clear_idle(*buffer);
   } else {
-    const auto sight =
-        range.from == Range::From::kMemory ? parts_.store.look_up(range.id) : std::nullopt;
-    const bool is_in_file = sight && sight->placement.offset >= parts_.arena.size();
+    const auto held = range.from == Range::From::kMemory
+                          ? parts_.find_in_memory(range.id, range.origin)
+                          : std::nullopt;
+    const bool is_in_file = held && held->offset >= parts_.arena.size();
     const SpilledObject* const record = parts_.find_record(range.id);
-    if (sight ? is_in_file && is_late(kFileStore) : !can_read(*record)) {
+    if (held ? is_in_file && is_late(kFileStore) : !can_read(*record)) {
       return std::unexpected(kSilentStore);
     }
     if (!make_room(weight_of(range))) return nullptr;
     buffer = std::make_shared<Buffer>(range);
     if (is_in_file) {
-      read_file(buffer, sight->placement);
-    } else if (sight) {
-      std::memcpy(buffer->memory.bytes().data(),
-                  parts_.arena.data() + sight->placement.offset + range.offset, range.size_bytes);
+      read_file(buffer, *held);
+    } else if (held) {
+      std::memcpy(buffer->memory.bytes().data(), parts_.arena.data() + held->offset + range.offset,
+                  range.size_bytes);
       buffer->result.emplace();
     } else {
       read(buffer, *record);
@@ -135,8 +136,8 @@ void RecordWindow::read_file(const BufferPtr& buffer, const Placement& object) {
         *result = file->read(offset, buffer->memory.bytes());
       },
       [this, buffer, result, ref = object.ref] {
-        const auto sight = parts_.store.look_up(buffer->range.id);
-        if (!sight || sight->placement.ref != ref) {
+        const auto held = parts_.find_in_memory(buffer->range.id, buffer->range.origin);
+        if (!held || held->ref != ref) {
           *result = std::unexpected(Error{ErrorCode::kStale, 0, "it has left the fallback file"});
         }
         finished_->add(buffer, *result);

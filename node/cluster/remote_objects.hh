@@ -74,7 +74,10 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
     replication_.flush();
   }
   // Cancels all pulls. The arena can be unmapped once reads_in_flight() is 0.
-  void stop(uint64_t now_ns) { driver_.stop(now_ns); }
+  void stop(uint64_t now_ns) {
+    driver_.stop(now_ns);
+    replication_.commits().cancel_fetches();
+  }
 
   // ClusterClient.
   Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns) override {
@@ -100,10 +103,11 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
              ClaimCallback done) override {
     exclusive_puts_.claim(put, deadline_ns, now_ns, std::move(done));
   }
-  bool end_exclusive(const directory::PutName& put, bool has_copies,
-                     const DoneCallback& done) override {
-    return exclusive_puts_.end(put, has_copies, done);
+  void supersede(const directory::PutName& put, uint32_t lost,
+                 const std::function<void()>& done) override {
+    exclusive_puts_.supersede(put, lost, done);
   }
+  void hide(const directory::PutName& put) override { membership_.review().hide(put); }
   void when_visible(std::function<void()> done) override {
     membership_.when_confirmed(std::move(done));
   }
@@ -130,7 +134,9 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   directory::DirectoryClient& directory() { return directory_; }
   ClusterListing& listing() { return listing_; }
   DirectoryRoom& directory_room() { return directory_room_; }
-  size_t reads_in_flight() const { return driver_.reads_in_flight(); }
+  size_t reads_in_flight() const {
+    return driver_.reads_in_flight() + replication_.commits().reads_in_flight();
+  }
   uint64_t pulled_bytes() const { return received_bytes().total(); }
   const ReceivedBytes& received_bytes() const { return driver_.peers().received_bytes(); }
   uint64_t window_bytes() const { return records_.window().used_bytes(); }

@@ -86,9 +86,6 @@ void ReplicaKeeper::keep(const replication::Order& order, PoolHost& host) {
   if (is_draining_) return reply(order, Reply::kNotNow);
   if (host.is_closed()) return reply(order, Reply::kNoRoom);
   if (order.terms.must_store && parts_.storage == nullptr) return reply(order, Reply::kFailed);
-  if (order.replacing != 0 && order.action != Action::kConfirm) {
-    parts_.listeners.deletes.set_aside({order.id, order.replacing});
-  }
   if (order.action == Action::kConfirm || held_origin(parts_, order.id)) {
     return check_put(order, false);
   }
@@ -110,6 +107,9 @@ void ReplicaKeeper::start_pull(const Fetch& fetch) {
   parts_.listeners.pulls.fetch_replica(
       order.id, order.action == Action::kKeepForPut ? PullClass::kWait : PullClass::kPrefetch,
       order.may_drop ? Want::Purpose::kReplica : Want::Purpose::kSparingReplica);
+  // The read begins at once, and the subscription travels beside it.
+  if (order.source)
+    driver_.on_locations(order.id, {order.source->shape, 1, {order.source->location}}, now_ns_);
 }
 
 void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome) {

@@ -51,6 +51,7 @@ class ReplicaKeeper {
   // Ends all orders without a reply.
   void forget_orders();
 
+  void count_copy(replication::Action action);
   const ReplicaCounters& counters() const { return counters_; }
 
  private:
@@ -77,7 +78,6 @@ class ReplicaKeeper {
   bool has_stalled(Fetch& fetch, bool has_pulled) const;
   void stop_pull(const ObjectId& id);
   void reply(const replication::Order& order, replication::Reply reply);
-  void count_copy(replication::Action action);
 
   const ClusterParts parts_;
   PullDriver& driver_;

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "base/fields.hh"
+#include "node/cluster/put_news.hh"
 
 namespace obj {
 namespace {
@@ -27,14 +28,20 @@ Replication::Replication(const Parts& parts, std::string failure_domain, PoolMod
       timer_(parts.node.timers, [this](uint64_t now_ns) { run(now_ns); }),
       digests_(parts.node),
       keeper_(parts.node, parts.pulls, *this, digests_, parts.report, parts.now_ns),
-      puts_(parts.node.self, *this),
       drainer_(parts.node, *this, digests_, timer_, seed),
       pool_{.node = parts.node,
             .now_ns = parts.now_ns,
             .is_deleting = [this](const ObjectId& id) { return directory_.is_deleting(id); },
             .room_of = [](ScopeId /*scope*/) { return ScopeRoom{}; }},
       host_(pool_, pool == PoolMode::kOn),
-      giver_(pool_, *this, host_, pool != PoolMode::kOff) {
+      giver_(pool_, *this, host_, pool != PoolMode::kOff),
+      commits_({parts.node, directory_, parts.pulls, parts.deletes, parts.membership.review(),
+                host_, put_events_, is_draining_,
+                [this, report = parts.report](const Placement& copy, bool is_repair) {
+                  report(copy);
+                  keeper_.count_copy(is_repair ? replication::Action::kKeepForRepair
+                                               : replication::Action::kKeepForPut);
+                }}) {
   keeper_.set_on_released([this, &deletes = parts.deletes](const ObjectId& id, uint64_t bytes) {
     deletes.on_evicted(id);  // this node can no longer name who has read it by ticket
     giver_.on_released(id, bytes);
@@ -66,10 +73,10 @@ void Replication::on_directory_queried(size_t /*directory*/) {
   summary_.is_partial = true;
 }
 
-// Two nodes that have observed the same version would stamp the same next one, and the removal of
-// one put would hit the other. So the version's low bits become those of the node's number, and
-// bit 12 says whether the put is pending. Plain puts follow each other too fast for 12 bits of the
-// number: the clock would run ahead.
+// Two nodes that have observed the same version would stamp the same next one, and a node or leader
+// of release 0.2 tells puts apart by nothing else. So the version's low bits become those of the
+// node's number, and bit 12 says whether the put is pending. Plain puts follow each other too fast
+// for 12 bits of the number: the clock would run ahead.
 void Replication::set_version_apart(bool is_pending) {
   constexpr Version kPendingBit = 4096;
   const Version node_mask = is_pending ? kPendingBit - 1 : 255;
@@ -109,14 +116,20 @@ void Replication::start_session() {
   end_listings();
   outbox_.clear();
   must_tell_ = true;
-  puts_.on_reconnected();
+  put_events_.on_admitted();
   drainer_.start_over();
   giver_.start_over();
 }
 
+// A node that is deleting an id must not find its put again.
+void Replication::take(replication::Order order) {
+  if (directory_.is_deleting(order.id)) order.source.reset();
+  keeper_.on_order(order, host_);
+}
+
 void Replication::take(const replication::Answer& answer) {
   if (answer.purpose == replication::Purpose::kPut) {
-    puts_.on_answer(answer);
+    put_events_.on_news(answer.id, answer.origin, news_of(answer));
   } else {
     drainer_.on_answer(answer);
   }
@@ -125,6 +138,7 @@ void Replication::take(const replication::Answer& answer) {
 // ---- drain --------------------------------------------------------------------------------------
 
 void Replication::start_drain(bool may_evict, uint64_t now_ns) {
+  parts_.store.floors().show_hidden();  // or the drain would wait for them without end
   drainer_.start(may_evict, now_ns);
   follow_drain();
 }
@@ -207,6 +221,7 @@ bool Replication::is_state_due() {
 }
 
 void Replication::flush() {
+  commits_.flush();
   giver_.step(keeper_.is_fetching());
   if (is_new_session_) {
     outbox_.clear();  // start_session() repeats what is open

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/replication.hh -- a node's side of the replication topic. It routes the reconciler's
-// messages to the keeper, the replicated puts, the drainer and the pool, and reports the node's
+// messages to the keeper, the open puts, the drainer and the pool, and reports the node's
 // room.
 #pragma once
 
@@ -17,6 +17,7 @@
 #include "directory/client/directory_client.hh"
 #include "node/base/pool_mode.hh"
 #include "node/base/replicator.hh"
+#include "node/cluster/commit_agent.hh"
 #include "node/cluster/delete_agent.hh"
 #include "node/cluster/drainer.hh"
 #include "node/cluster/membership.hh"
@@ -24,7 +25,6 @@
 #include "node/cluster/pool_host.hh"
 #include "node/cluster/put_digests.hh"
 #include "node/cluster/replica_keeper.hh"
-#include "node/cluster/replicated_puts.hh"
 
 namespace obj {
 
@@ -34,7 +34,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   struct Parts {
     const ClusterParts& node;
     directory::DirectoryClient& directory;
-    const Membership& membership;
+    Membership& membership;
     PullDriver& pulls;
     DeleteAgent& deletes;
     ReplicaKeeper::Report report;
@@ -50,10 +50,20 @@ class Replication : public Replicator, private directory::TopicListener, private
 
   // Replicator.
   void set_version_apart(bool is_pending) override;
-  void replicate(const Placement& object, PutListener listener) override {
-    puts_.add(object, std::move(listener));
+  void set_put_events(PutEvents events) override { put_events_ = std::move(events); }
+  void replicate(const Placement& object, bool is_withdrawn) override {
+    send(replication::Request{object.id, object.origin, replication::Purpose::kPut, is_withdrawn});
   }
-  void withdraw(const Placement& object) override { puts_.withdraw(object); }
+  bool has_commits() const override {
+    return (directory_.leader_features() & directory::wire::kFeatureCommits) != 0;
+  }
+  void begin(const Placement& staged) override { commits_.begin(staged); }
+  void commit(const directory::PutName& put) override {
+    commits_.send(directory::commits::Commit{put});
+  }
+  void abort(const directory::PutName& put) override {
+    commits_.send(directory::commits::Abort{put});
+  }
   std::string why_no_leader() const override;
   std::string why_no_help() const override { return giver_.why_no_help(); }
   bool has_given(const ObjectId& id) const override {
@@ -82,6 +92,8 @@ class Replication : public Replicator, private directory::TopicListener, private
   bool is_closed() const override { return host_.is_closed(); }
   Drainer& drainer() { return drainer_; }
   PoolGiver& giver() { return giver_; }
+  CommitAgent& commits() { return commits_; }
+  const CommitAgent& commits() const { return commits_; }
   const PoolGiver& giver() const { return giver_; }
   PoolHost& host() { return host_; }
   const PoolHost& host() const { return host_; }
@@ -101,7 +113,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   bool is_connected() const override { return membership_.is_admitted(); }
   bool has_pool() const override;
 
-  void take(const replication::Order& order) { keeper_.on_order(order, host_); }
+  void take(replication::Order order);
   void take(const replication::GuestOrder& order) { keeper_.on_order(order, host_); }
   void take(const replication::Declined& declined) { giver_.on_declined(declined); }
   void take(const replication::Answer& answer);
@@ -126,13 +138,14 @@ class Replication : public Replicator, private directory::TopicListener, private
   Timer timer_;
   PutDigests digests_;
   ReplicaKeeper keeper_;
-  ReplicatedPuts puts_;
+  PutEvents put_events_;
   Drainer drainer_;
   PoolParts pool_;
   PoolHost host_;
   PoolGiver giver_;
   bool is_draining_ = false;
   bool is_stopping_ = false;
+  CommitAgent commits_;
 
   // Messages wait for the timer, because a release order must be judged by the current time.
   std::vector<replication::ToNode> inbox_;

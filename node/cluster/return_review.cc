@@ -66,6 +66,12 @@ void ReturnReview::on_heard(directory::Doubt doubt) {
   begin_pass();
 }
 
+void ReturnReview::hide(const PutName& put) {
+  parts_.store.floors().hide(put.id, put.version);
+  withhold(put);
+  want_pass();
+}
+
 // ---- doubts -------------------------------------------------------------------------------------
 
 void ReturnReview::load_doubts() {
@@ -87,15 +93,6 @@ void ReturnReview::load_doubts() {
 bool ReturnReview::is_doubted(const PutName& put) const {
   if (policy_ == UnconfirmedPolicy::kServe) return false;
   return (doubted_up_to_ != 0 && put.version <= doubted_up_to_) || unconfirmed_.contains(put);
-}
-
-bool ReturnReview::is_withheld(const PutName& put) const {
-  if (const auto held = parts_.store.withheld(put.id); held && held->version == put.version) {
-    return true;
-  }
-  if (parts_.storage == nullptr) return false;
-  const SpilledObject* const record = parts_.storage->withheld().find(put.id);
-  return record != nullptr && record->copy.version == put.version;
 }
 
 void ReturnReview::doubt_up_to(Version version) {
@@ -168,12 +165,7 @@ void ReturnReview::begin_pass() {
   if (policy_ == UnconfirmedPolicy::kServe && !unconfirmed_.empty()) {
     log::warn("unconfirmed_objects_served", {{"note", "deleted objects may be among them"}});
   }
-  for (const Placement& each : parts_.store.list_withheld(SIZE_MAX)) {
-    queue_.push_back({each.id, each.version});
-  }
-  if (parts_.storage == nullptr) return;
-  parts_.storage->withheld().for_each(
-      [this](const SpilledObject& each) { queue_.push_back({each.copy.id, each.copy.version}); });
+  for (const PutName& put : parts_.puts.all_withheld()) queue_.push_back(put);
 }
 
 void ReturnReview::step(uint64_t now_ns) {
@@ -258,7 +250,7 @@ void ReturnReview::judge(const PutName& put, bool is_answered, bool is_confirmed
 // A pulled copy of the id gives way. A later put on this node replaces the withheld one. An earlier
 // put, a floor, or a create that may yet be aborted, leaves it withheld until the next pass.
 void ReturnReview::release(const PutName& put) {
-  if (!is_withheld(put) || parts_.listeners.deletes.has_set_aside(put.id)) return;
+  if (!is_withheld(put)) return;
   if (parts_.store.floors().refuses(put.id, put.version)) {
     pass_ns_ = std::min(pass_ns_, timer_.now_ns() + kFloorRepeatNs);
     return;

@@ -49,6 +49,11 @@ class ReturnReview {
 
   void step(uint64_t now_ns);
 
+  // Withholds this node's put for as long as the leader shows another one.
+  void hide(const directory::PutName& put);
+  // A record of the put is withheld until another member confirms it.
+  void note_unconfirmed(const directory::PutName& put);
+
  private:
   using PutName = directory::PutName;
 
@@ -58,9 +63,10 @@ class ReturnReview {
 
   bool may_release() const { return has_heard_ || policy_ == UnconfirmedPolicy::kServe; }
   bool is_doubted(const PutName& put) const;
-  bool is_withheld(const PutName& put) const;
+  bool is_withheld(const PutName& put) const {
+    return parts_.puts.withheld(put.id, put.version).has_value();
+  }
   void doubt_up_to(Version version);
-  void note_unconfirmed(const PutName& put);
   void forget_doubts();
 
   uint64_t due_ns() const;

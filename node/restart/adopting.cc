@@ -50,9 +50,14 @@ bool adopt_store(const HandoverParts& parts, const Inheritance& inheritance, Sto
   std::vector<ObjectId> unstored;  // of durable puts
   const auto take = [&](const SavedObject& object) {
     const bool is_unsealed = object.state == kUnsealed || object.state == kDeletedUnsealed;
-    if (is_unsealed && parts.sessions.peek(object.creator) == nullptr) return true;
+    const bool is_staged = object.state == kUnsealed && object.creator == kStagedSession;
+    if (is_unsealed && (is_staged ? is_alone : parts.sessions.peek(object.creator) == nullptr))
+      return true;
     if (!adoption.add(object)) return false;
-    if (object.state == kUnsealed)
+    if (is_staged)
+      parts.core.service().staged().add({object.slot, object.generation}, object.version,
+                                        object.origin);
+    if (object.state == kUnsealed && !is_staged)
       parts.core.service().adopt_unsealed(object.creator, placement_of(object));
     const bool is_owed =
         object.attributes.is_durable() && object.state == kSealed && !object.is_secondary;

@@ -46,7 +46,8 @@ void save_long_gets(const HandoverParts& parts, Bequest& bequest) {
 SavedStore save_store(const HandoverParts& parts, Bequest& bequest, std::set<SessionId>& creators) {
   using enum SavedObject::State;
   return parts.core.store().save([&](SavedObject& object) {
-    if (object.state == kUnsealed || object.state == kDeletedUnsealed) {
+    const bool is_unsealed = object.state == kUnsealed || object.state == kDeletedUnsealed;
+    if (is_unsealed && object.creator != kStagedSession) {
       const Session* const creator = parts.sessions.peek(object.creator);
       if (creator == nullptr) return;
       if (!outlasts_handover(*creator)) object.state = kDeletedUnsealed;

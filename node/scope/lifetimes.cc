@@ -72,7 +72,8 @@ void Lifetimes::remove_late_puts(uint64_t now_ns) {
       late_puts_.push_back(put);
       remove_at_ns_ = store_.clock().now_ns() + kRemoveAgainNs;
     };
-    if (!cluster_->remove_put(put.id, put.version, now_ns, std::move(done))) {
+    if (!cluster_->remove_put(directory::Tombstone::of_put(put.id, put.version), now_ns,
+                              std::move(done))) {
       remove_at_ns_ = now_ns + kRemoveAgainNs;
       return;
     }

@@ -152,7 +152,7 @@ inline void CallLoader::release_hold(CallMember& member) {
   if (!std::exchange(member.is_held, false)) return;
   if (member.is_replaced) [[unlikely]] {
     member.is_replaced = false;
-    context_.cluster->pins().remove(member.ref);
+    if (context_.cluster != nullptr) context_.cluster->pins().remove(member.ref);
   } else {
     context_.store.release_hold(member.ref);
   }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <optional>
 #include <string>
 
 #include "base/size_text.hh"
@@ -14,17 +15,13 @@ using session::Outcome;
 
 namespace {
 
-bool withholds_kept(const ServiceContext& context, const ObjectId& id) {
-  if (const auto held = context.store.withheld(id)) return held->attributes.is_kept();
-  return context.storage->withheld().find(id)->copy.attributes.is_kept();
-}
-
 // A put would replace the withheld object, which may be an earlier winner or a kept object that
 // nobody has deleted. True: the request is answered.
 bool refuse_over_withheld(const ServiceContext& context, RequestId request, const ObjectId& id,
                           const AttributesRef& attributes) {
-  if (!context.is_withheld(id) || attributes.is_replacing()) return false;
-  if (!attributes->is_exclusive && !withholds_kept(context, id)) return false;
+  const std::optional<LocalPut> withheld = context.puts.withheld(id);
+  if (!withheld || attributes.is_replacing()) return false;
+  if (!attributes->is_exclusive && !withheld->attributes.is_kept()) return false;
   context.answer(request, Outcome::kUnavailable,
                  "the put cannot be decided: this node withholds an object with this id until it "
                  "knows whether that was deleted; try again, or delete the id");
@@ -61,7 +58,7 @@ bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
     return true;
   }
   if (!attributes) return false;
-  expect_seal(attributes);
+  puts_.expect(attributes);
   if (attributes->is_durable && context_.storage == nullptr) {
     context_.answer(request, Outcome::kUnavailable,
                     "a durable put needs storage, and this node has none: set spill_directory, or "
@@ -136,84 +133,16 @@ void CreateService::put(RequestId request, const op::PutInline& put,
   std::memcpy(arena_.data() + created->offset, staging.data() + block_start,
               metadata_offset(put.data_bytes) + put.metadata_bytes);
   context_.counters.puts++;
-  commit({request, created->ref, deadline_after_ms(context_.now_ns, put.timeout_ms), put.terms,
-          put.access});
+  puts_.add({request, created->ref, deadline_after_ms(context_.now_ns, put.timeout_ms), put.terms,
+             put.access});
 }
 
 void CreateService::seal(RequestId request, const op::Seal& seal) {
   context_.counters.seals++;
   // The object becomes evictable or, if it was deleted meanwhile, its memory comes back.
   context_.admission.wake();
-  commit({request, seal.ref, deadline_after_ms(context_.now_ns, seal.timeout_ms), seal.terms,
-          seal.access});
-}
-
-void CreateService::commit(const FilledPut& put) {
-  if (may_have_staged_) {
-    const auto staged = context_.store.staged(put.ref, put.request.session);
-    if (staged) return replacer_.add(put, staged->id);
-  }
-  const bool is_exclusive =
-      context_.cluster != nullptr && context_.store.is_exclusive(put.ref, put.request.session);
-  if (is_exclusive || is_given_away(put)) return claim(put, is_exclusive);
-  publish(put);
-}
-
-// This node has handed an earlier put of the id to another node, so the put may have to fail as it
-// would if that were still here.
-bool CreateService::is_given_away(const FilledPut& put) const {
-  if (context_.replicator == nullptr || !context_.replicator->has_given_any()) return false;
-  const auto sight = context_.store.look(put.ref);
-  if (!sight || sight->creator != put.request.session) return false;
-  // A client waits for the seal of a plain put without a deadline, and cannot cancel it.
-  const AttributesRef& attributes = sight->placement.attributes;
-  return attributes && context_.replicator->has_given(sight->placement.id) &&
-         attributes != AttributesRef::of_owner(attributes->owner);
-}
-
-void CreateService::claim(const FilledPut& put, bool is_exclusive) {
-  const uint64_t number = ++last_claim_;
-  const ObjectId id = context_.store.look(put.ref).value().placement.id;
-  claiming_[ticket_of(put.request).tag] = {number, put.ref};
-  const auto on_decided = [=, this](const Result<void>& grant, const std::string& why) -> Version {
-    const auto found = claiming_.find(ticket_of(put.request).tag);
-    if (found == claiming_.end() || found->second.number != number) return 0;
-    claiming_.erase(found);
-    context_.admission.wake();
-    if (grant && is_exclusive) return publish(put);
-    const bool exists = !grant && grant.error().code == ErrorCode::kExists;
-    if (exists || is_exclusive) {
-      (void)context_.store.abort(put.ref, put.request.session);
-      context_.answer(put.request, exists ? Outcome::kExists : Outcome::kUnavailable, why);
-      return 0;
-    }
-    if (grant) context_.replicator->forget_given(id);
-    publish(put);
-    return 0;  // a plain put supersedes nothing
-  };
-  context_.cluster->claim({.id = id}, is_exclusive ? put.deadline_ns : context_.now_ns,
-                          context_.now_ns, on_decided);
-}
-
-Version CreateService::publish(const FilledPut& put) {
-  if (context_.replicator != nullptr) {
-    const bool may_wait = may_have_pending_ || put.terms.is_visible();
-    const auto sight = may_wait ? context_.store.look(put.ref) : std::nullopt;
-    context_.replicator->set_version_apart(
-        sight && pending_.must_wait(sight->placement.attributes, put.terms));
-  }
-  const auto sealed = context_.store.seal(put.ref, put.request.session);
-  if (!sealed) {
-    context_.answer(put.request, outcome_of(sealed.error()));
-    return 0;
-  }
-  gets_.on_sealed(*sealed);
-  if (pending_.must_wait(sealed->attributes, put.terms)) {
-    pending_.add(put, *sealed);
-  } else {
-    context_.answer(put.request, *sealed);
-  }
-  return sealed->version;
+  puts_.add({request, seal.ref, deadline_after_ms(context_.now_ns, seal.timeout_ms), seal.terms,
+             seal.access});
 }
 
 void CreateService::abort(RequestId request, const op::Abort& abort) {
@@ -223,20 +152,12 @@ void CreateService::abort(RequestId request, const op::Abort& abort) {
 }
 
 bool CreateService::cancel(RequestId request) {
-  pending_.cancel(request);
-  if (const auto claim = claiming_.extract(ticket_of(request).tag)) {
-    (void)context_.store.abort(claim.mapped().ref, request.session);
-  } else if (!replacer_.cancel(request) && !context_.admission.cancel(ticket_of(request))) {
-    return false;
-  }
+  if (!context_.admission.cancel(ticket_of(request))) return false;
   context_.admission.wake();  // the creates behind it may fit
   return true;
 }
 
 void CreateService::end_session(SessionId session) {
-  std::erase_if(claiming_, [&](const auto& each) { return each.first >> 32 == session; });
-  pending_.end_session(session);
-  replacer_.end_session(session);
   context_.admission.cancel_session(session);
   context_.store.end_session(session);
   context_.admission.wake();

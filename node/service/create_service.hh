@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <span>
 #include <vector>
 
@@ -13,8 +12,7 @@
 #include "node/service/get_service.hh"
 #include "node/service/memory_governor.hh"
 #include "node/service/operation.hh"
-#include "node/service/pending_puts.hh"
-#include "node/service/replacer.hh"
+#include "node/service/put_service.hh"
 #include "node/service/service_context.hh"
 
 namespace obj {
@@ -26,14 +24,9 @@ namespace obj {
 // Threads: the reactor thread.
 class CreateService : private AdmissionListener {
  public:
-  CreateService(ServiceContext& context, GetService& gets, PendingPuts& pending, Replacer& replacer,
-                Readers& readers, std::span<std::byte> arena)
-      : context_(context),
-        gets_(gets),
-        pending_(pending),
-        replacer_(replacer),
-        readers_(readers),
-        arena_(arena) {}
+  CreateService(ServiceContext& context, GetService& gets, PutService& puts, Readers& readers,
+                std::span<std::byte> arena)
+      : context_(context), gets_(gets), puts_(puts), readers_(readers), arena_(arena) {}
 
   // There is a fallback file, and a create goes there after it has waited so long.
   void set_fallback_grace(uint64_t grace_ns) { fallback_grace_ns_ = grace_ns; }
@@ -41,14 +34,8 @@ class CreateService : private AdmissionListener {
   void create(RequestId request, const op::Create& create);
   void put(RequestId request, const op::PutInline& put, std::span<const std::byte> staging);
   void seal(RequestId request, const op::Seal& seal);
-  // An object with these attributes has been created.
-  void expect_seal(const AttributesRef& attributes) {
-    may_have_pending_ |= pending_.must_wait(attributes, {});
-    may_have_staged_ |= attributes->is_replacing;
-  }
   void abort(RequestId request, const op::Abort& abort);
-  // Does not answer. False: `request` is not a waiting create. A put that waits for its copies
-  // answers by itself, once they are removed.
+  // Does not answer. False: `request` is not a waiting create.
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
@@ -62,6 +49,7 @@ class CreateService : private AdmissionListener {
   }
   void advance();
 
+  const OpenPuts& open_puts() const { return puts_.open(); }
   MemoryGovernor& governor() { return governor_; }
   const MemoryGovernor& governor() const { return governor_; }
 
@@ -70,14 +58,6 @@ class CreateService : private AdmissionListener {
   // rings, because a client can misbehave. See docs/internals/pin_protocol.md.
   static constexpr uint64_t kRescanNs = 10'000'000;
 
-  // Ends every put and seal: seals the object and answers. The client of an object with attributes
-  // also accepts a later answer, or a failure with a message, and may cancel meanwhile.
-  void commit(const FilledPut& put);
-  bool is_given_away(const FilledPut& put) const;
-  // Asks the leader whether another node has the id. Only an exclusive put fails without an answer.
-  void claim(const FilledPut& put, bool is_exclusive);
-  // Returns the object's version, or 0 if the seal failed.
-  Version publish(const FilledPut& put);
   // True: this node cannot take such a put, and the request is answered.
   bool refuse_at_limit(RequestId request, const ObjectId& id);
   bool refuse(RequestId request, const AttributesRef& attributes);
@@ -90,22 +70,10 @@ class CreateService : private AdmissionListener {
   ServiceContext& context_;
   MemoryGovernor governor_{context_};
   GetService& gets_;
-  PendingPuts& pending_;
-  Replacer& replacer_;
+  PutService& puts_;
   Readers& readers_;
   const std::span<std::byte> arena_;
   Timer alarm_{context_.timers};
-
-  // Puts that wait for the directory, by their ticket's tag.
-  struct Claim {
-    uint64_t number;
-    ObjectRef ref;
-  };
-  std::map<uint64_t, Claim> claiming_;
-  uint64_t last_claim_ = 0;
-  // Until such a put comes, a seal saves a look at its object.
-  bool may_have_pending_ = false;
-  bool may_have_staged_ = false;
 
   bool releases_wanted_ = false;             // what clients were told last
   uint64_t rescan_at_ns_ = kForeverNs;       // kForeverNs: nothing waits for a release

@@ -58,8 +58,7 @@ Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& reader
       gets_(context_),
       prefetcher_(context_, gets_),
       deleter_(context_, gets_),
-      pending_(context_, deleter_),
-      creates_(context_, gets_, pending_, replacer_, readers, arena) {
+      creates_(context_, gets_, puts_, readers, arena) {
   store.set_arena(arena);
 }
 
@@ -126,6 +125,7 @@ void Dispatcher::end_session(SessionId session) {
   prefetcher_.end_session(session);
   gets_.end_session(session);
   lookups_.end_session(session);
+  puts_.end_session(session);
   creates_.end_session(session);
   if (scoped_) scoped_->end_session(session);
   drain_.end_session(session);
@@ -154,8 +154,9 @@ void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   if (ranges_ != nullptr) ranges_->cancel(target);
   if (gets_.cancel(target) || creates_.cancel(target) || lookups_.cancel(target) ||
       (scoped_ && scoped_->cancel(target))) {
-    context_.answer(target, Outcome::kCancelled);
+    return context_.answer(target, Outcome::kCancelled);
   }
+  puts_.cancel(target);
 }
 
 // A pin on another user's object carries the user in its name, so that this user can remove it and

@@ -17,8 +17,8 @@
 #include "node/service/lookup_service.hh"
 #include "node/service/object_deleter.hh"
 #include "node/service/operation.hh"
-#include "node/service/pending_puts.hh"
 #include "node/service/prefetcher.hh"
+#include "node/service/put_service.hh"
 #include "node/service/range_requests.hh"
 #include "node/service/scoped_puts.hh"
 #include "node/service/service_context.hh"
@@ -47,13 +47,18 @@ class Dispatcher {
   // The optional parts of a node. Set them before the first request.
   void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }
   void set_locator(Locator& locator) { context_.locator = &locator; }
-  void set_replicator(Replicator& replicator) { context_.replicator = &replicator; }
+  void set_replicator(Replicator& replicator) {
+    context_.replicator = &replicator;
+    puts_.attach(replicator);
+  }
   // Removes a dead member from the cluster.
   using Forgetter = std::function<void(uint32_t node, uint64_t now_ns, DoneCallback done)>;
   void set_forgetter(Forgetter forgetter) { forgetter_ = std::move(forgetter); }
   void set_ranges(RangeRequests& ranges) { ranges_ = &ranges; }
   void set_storage(ColdStorage& storage) {
     context_.storage = &storage;
+    context_.staged.attach(storage);
+    context_.puts.attach(storage);
     deleter_.tombstones().attach(storage);
   }
   void set_fallback_grace(uint64_t grace_ns) { creates_.set_fallback_grace(grace_ns); }
@@ -66,6 +71,8 @@ class Dispatcher {
   // REQUIRES: set_lifetimes().
   ScopeMembers& scope_members() { return scoped_->members(); }
   LocalTombstones& tombstones() { return deleter_.tombstones(); }
+  StagedPuts& staged() { return context_.staged; }
+  LocalPuts& puts() { return context_.puts; }
   MemoryGovernor& governor() { return creates_.governor(); }
   const MemoryGovernor& governor() const { return creates_.governor(); }
   RestoreListener& restore_listener() { return gets_; }
@@ -78,7 +85,7 @@ class Dispatcher {
   void end_session(SessionId session);
   // The session has created the object under a predecessor, and may seal it.
   void adopt_unsealed(SessionId session, const Placement& placement) {
-    creates_.expect_seal(placement.attributes);
+    puts_.expect(placement.attributes);
     if (placement.attributes->scope != kNoScope) scoped_->adopt_unsealed(session, placement);
   }
   // It logs the answer.
@@ -127,8 +134,7 @@ class Dispatcher {
   GetService gets_;
   Prefetcher prefetcher_;
   ObjectDeleter deleter_;
-  PendingPuts pending_;
-  Replacer replacer_{context_, gets_, deleter_, pending_};
+  PutService puts_{context_, gets_, deleter_};
   CreateService creates_;
   std::optional<ScopedPuts> scoped_;
   Forgetter forgetter_;  // empty: the node is alone

@@ -248,6 +248,7 @@ void GetService::cancel_oldest_prefetches(size_t count) {
 
 void GetService::fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose) {
   add_background(Call::Kind::kReplica, id, pull_class, purpose, kForeverNs);
+  if (pull_class == PullClass::kWait) settle();  // so that the caller can name its source
 }
 
 void GetService::cancel_replica(const ObjectId& id) {

@@ -6,15 +6,20 @@ namespace obj {
 void ObjectDeleter::delete_here(const ObjectId& id, Scope scope) { remove_copy(id, scope, false); }
 
 void ObjectDeleter::delete_up_to(const directory::Tombstone& tombstone) {
-  if (tombstone.is_undone()) {
-    return end_replace({.put = {tombstone.id, tombstone.version}, .is_undone = true});
-  }
   remove_up_to(tombstone, false);
 }
 
-// The put that was set aside for a deleted one must not come back.
+void ObjectDeleter::delete_older(const directory::PutName& put) {
+  remove_up_to(directory::Tombstone::of_older(put), true);
+}
+
+directory::deletes::OwnCopy ObjectDeleter::make_way(const ObjectId& id) {
+  const directory::deletes::OwnCopy own = own_copy(id);
+  remove_copy(id, Scope::kMemoryAndStorage, true);
+  return own;
+}
+
 void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replaced) {
-  if (!is_replaced && scope != Scope::kMemoryOnly) aside_.remove(id);
   if (scope != Scope::kStorageOnly) {
     const auto sight = context_.storage != nullptr ? context_.store.look_up(id) : std::nullopt;
     if (sight && sight->is_being_spilled) tombstones_.note_removal(id);
@@ -27,81 +32,51 @@ void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replace
   context_.admission.wake();
 }
 
+// A client's object has no version before it is sealed, and will get a later one.
 void ObjectDeleter::remove_up_to(const directory::Tombstone& tombstone, bool is_replaced) {
-  const ObjectId& id = tombstone.id;
-  ColdStorage* const storage = context_.storage;
-  if (storage != nullptr && storage->remove_predecessor(tombstone)) tombstones_.note_removal(id);
-  const SpilledObject* const withheld = storage != nullptr ? storage->withheld().find(id) : nullptr;
-  if (withheld != nullptr && tombstone.covers(withheld->copy.version)) {
-    storage->remove_withheld(id);
-    tombstones_.note_removal(id);
+  bool is_in_memory = false;
+  bool is_in_storage = false;
+  for (const LocalPut& put : context_.puts.list(tombstone.id)) {
+    const bool is_filling = put.hidden == LocalPut::Hidden::kFilling;
+    if ((is_filling && put.version == 0) || !tombstone.covers(put.version, put.origin)) continue;
+    if (put.hidden == LocalPut::Hidden::kNo || is_filling) {
+      (put.place == LocalPut::Place::kMemory ? is_in_memory : is_in_storage) = true;
+    } else {
+      remove(tombstone.id, put);
+    }
   }
-  if (const auto held = context_.store.withheld(id); held && tombstone.covers(held->version)) {
-    context_.store.remove_withheld(id);
-    if (storage != nullptr) tombstones_.note_removal(id);  // it may be being written
-    gets_.on_withheld_gone(id);
-    context_.admission.wake();
-  }
-  // A client's object has no version before it is sealed, and will get a later one.
-  const auto sight = context_.store.look_up(id);
-  const bool is_in_memory = sight && (sight->sealed || sight->placement.version != 0) &&
-                            tombstone.covers(sight->placement.version);
-  const SpilledObject* const record = storage != nullptr ? storage->find(id) : nullptr;
-  const bool is_in_storage = record != nullptr && tombstone.covers(record->copy.version);
   if (is_in_memory) {
-    remove_copy(id,
-                record == nullptr || is_in_storage ? Scope::kMemoryAndStorage : Scope::kMemoryOnly,
+    const bool has_other = !is_in_storage && context_.storage != nullptr &&
+                           context_.storage->find(tombstone.id) != nullptr;
+    remove_copy(tombstone.id, has_other ? Scope::kMemoryOnly : Scope::kMemoryAndStorage,
                 is_replaced);
   } else if (is_in_storage) {
-    remove_copy(id, Scope::kStorageOnly, is_replaced);
+    remove_copy(tombstone.id, Scope::kStorageOnly, is_replaced);
   }
 }
 
-// ---- replaces -----------------------------------------------------------------------------------
-
-void ObjectDeleter::make_way(const ObjectId& id) {
-  remove_copy(id, Scope::kMemoryAndStorage, true);
-}
-
-void ObjectDeleter::set_aside(const directory::PutName& successor, uint64_t until_ns) {
-  const directory::deletes::OwnCopy own = own_copy(successor.id);
-  if (own.put == 0 || own.put >= successor.version) return;
-  if (own.is_primary) aside_.add(successor, until_ns);
-  make_way(successor.id);
-}
-
-void ObjectDeleter::end_replace(const directory::deletes::Verdict& verdict) {
-  const auto& [id, version] = verdict.put;
-  const Version successor = aside_.successor(id);
-  if (!verdict.is_undone) {
-    if (successor <= version) aside_.remove(id);
-    return remove_up_to({.id = id, .version = version - 1}, true);
+// A put that no reader sees. One in memory may be being written to storage.
+void ObjectDeleter::remove(const ObjectId& id, const LocalPut& put) {
+  const bool is_in_memory = put.place == LocalPut::Place::kMemory;
+  if (put.hidden == LocalPut::Hidden::kStaged) return context_.staged.drop({id, put.version});
+  if (put.hidden == LocalPut::Hidden::kSuperseded) {
+    context_.storage->remove_extra({id, put.version});
+  } else if (is_in_memory) {
+    context_.store.remove_withheld(id);
+    gets_.on_withheld_gone(id);
+    context_.admission.wake();
+  } else {
+    context_.storage->remove_withheld(id);
   }
-  context_.store.floors().undo(id, version);
-  ColdStorage* const storage = context_.storage;
-  const auto predecessor =
-      storage != nullptr ? storage->take_predecessor(verdict.put) : std::nullopt;
-  remove_up_to(directory::Tombstone::of_put(id, version), true);
-  if (successor != version && !predecessor) return;
-  if (own_copy(id).put <= version) {
-    make_way(id);  // a pull may have brought the older put from another node
-    if (successor == version) aside_.restore(id);
-  } else if (successor == version) {
-    aside_.remove(id);  // a later put has taken the id
-  }
-  if (predecessor) storage->offer(*predecessor);
+  if (context_.storage != nullptr) tombstones_.note_removal(id);
 }
-
-// ---- deletes ------------------------------------------------------------------------------------
 
 directory::deletes::OwnCopy ObjectDeleter::own_copy(const ObjectId& id) const {
-  const SpilledObject* const record =
-      context_.storage != nullptr ? context_.storage->find(id) : nullptr;
-  if (record != nullptr) return {.put = record->copy.version, .is_primary = true};
-  const auto sight = context_.store.look_up(id);
-  if (!sight) return {};
-  return {.put = sight->placement.version,
-          .is_primary = sight->sealed && sight->placement.role == CopyRole::kPrimary};
+  const std::optional<LocalPut> put = context_.puts.current(id);
+  if (!put) return {};
+  return {.put = put->version,
+          .is_primary = put->is_primary && put->hidden == LocalPut::Hidden::kNo,
+          .origin = put->origin};
 }
 
 void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id, const Access& access) {
@@ -112,7 +87,10 @@ void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id, con
   const bool was_in_memory = has_storage && context_.store.look_up(id).has_value();
   directory::deletes::OwnCopy own = own_copy(id);
   delete_here(id, Scope::kMemoryAndStorage);
-  if (context_.is_withheld(id)) delete_up_to(tombstone);
+  // The leader decides whether a staged put comes before the delete.
+  for (const LocalPut& put : context_.puts.list(id)) {
+    if (put.hidden > LocalPut::Hidden::kStaged) remove(id, put);
+  }
   if (context_.cluster == nullptr) {
     return secure(tombstone, was_in_memory, context_.answer_when_done(request));
   }

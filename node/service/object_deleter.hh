@@ -8,7 +8,6 @@
 #include "node/base/local_tombstones.hh"
 #include "node/service/get_service.hh"
 #include "node/service/service_context.hh"
-#include "node/service/set_aside_puts.hh"
 
 namespace obj {
 
@@ -20,16 +19,10 @@ class ObjectDeleter : public DeleteListener {
   // The id is free when this returns. The memory comes back when the last view is released.
   void delete_here(const ObjectId& id, Scope scope) override;
   void delete_up_to(const directory::Tombstone& tombstone) override;
-  void set_aside(const directory::PutName& successor) override {
-    set_aside(successor, context_.now_ns + SetAsidePuts::kPatienceNs);
-  }
-  bool has_set_aside(const ObjectId& id) const override { return aside_.successor(id) != 0; }
-  void end_replace(const directory::deletes::Verdict& verdict) override;
+  void delete_older(const directory::PutName& put) override;
 
-  // A secondary copy is deleted instead.
-  void set_aside(const directory::PutName& successor, uint64_t until_ns);
-  // Frees the id for a replacing put. What is set aside stays.
-  void make_way(const ObjectId& id);
+  // Frees the id for a replacing put, and returns what had it.
+  directory::deletes::OwnCopy make_way(const ObjectId& id);
   directory::deletes::OwnCopy own_copy(const ObjectId& id) const;
   // For a node alone: calls `done`, perhaps at once, when no record that the tombstone covers can
   // return. `was_in_memory`: this node has removed the object from there.
@@ -49,12 +42,12 @@ class ObjectDeleter : public DeleteListener {
  private:
   DoneCallback answer_of_leader(RequestId request, const ObjectId& id, const Access& access);
   void remove_copy(const ObjectId& id, Scope scope, bool is_replaced);
+  void remove(const ObjectId& id, const LocalPut& put);
   void remove_up_to(const directory::Tombstone& tombstone, bool is_replaced);
 
   ServiceContext& context_;
   GetService& gets_;
   LocalTombstones tombstones_{context_.timers};
-  SetAsidePuts aside_{context_, gets_, tombstones_};
   std::function<void(const ObjectId&)> observer_;
 };
 

@@ -1,70 +1,61 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/service/replacer.hh -- decides whether a replacing put may take its id, and exchanges it for
-// the put that this node has. See docs/internals/replace.md.
+// node/service/replacer.hh -- runs a replacing put: it claims the id, waits for its copies while it
+// is staged, and has the older puts removed once it is published. See docs/internals/replace.md.
 #pragma once
 
-#include <cstdint>
-#include <deque>
-#include <map>
+#include <optional>
 #include <string>
-#include <vector>
 
-#include "base/timer_queue.hh"
+#include "node/service/get_service.hh"
 #include "node/service/object_deleter.hh"
-#include "node/service/pending_puts.hh"
+#include "node/service/open_puts.hh"
 #include "node/service/service_context.hh"
 
 namespace obj {
 
-// The replaces of one id run one after the other, in the order of their seals. PendingPuts carries
-// each on from its seal to its answer.
+// The replaces of one id run one after the other, in the order of their seals. Nothing is undone:
+// one that fails has never been published.
 //
 // Threads: the reactor thread.
 class Replacer {
  public:
-  Replacer(ServiceContext& context, GetService& gets, ObjectDeleter& deleter, PendingPuts& pending);
+  Replacer(ServiceContext& context, GetService& gets, ObjectDeleter& deleter, OpenPuts& puts);
 
-  // REQUIRES: the put's object is staged.
-  void add(const FilledPut& put, const ObjectId& id);
-  // Aborts the object, and does not answer. False: `request` is no replace before its seal.
-  bool cancel(RequestId request);
-  void end_session(SessionId session);
+  // REQUIRES: ObjectStore::staged() has returned `object`.
+  void add(const FilledPut& filled, const Placement& object);
+  // Its replicas, or else its record, are complete or have failed.
+  void on_copied(OpenPut& put, const PutFailure& end);
+  void on_refused(const directory::commits::Refused& refused);
+  void on_new_connection();
+  // Acts on its turn, its deadline and its cancellation.
+  void check(OpenPut& put);
 
  private:
-  // A replace waits so long for the earlier ones, whatever its timeout.
-  static constexpr uint64_t kLeastNs = 5'000'000'000;
-  static constexpr uint64_t kCheckEveryNs = 100'000'000;
+  using Stage = OpenPut::Stage;
+  using PutName = directory::PutName;
 
-  struct Waiting {
-    FilledPut put;
-    uint64_t until_ns;
-    uint64_t number;
-    bool has_begun = false;
-  };
-  struct Line {
-    std::deque<Waiting> waiting;
-    bool is_busy = false;  // with a claim, or with a put that is sealed and not answered
-  };
-
-  void begin_next(const ObjectId& id);
-  Version on_decided(const ObjectId& id, uint64_t number, const Result<void>& claim,
-                     const std::string& why);
-  Version swap(const ObjectId& id, const FilledPut& put);
-  bool is_refused(const ObjectId& id, const FilledPut& put);
-  void abort(const FilledPut& put);
-  void fail(const FilledPut& put, session::Outcome outcome, const std::string& why);
-  void on_ended(const ObjectId& id);
-  void step(uint64_t now_ns);
+  OpenPut* find_staged(const PutName& name);
+  OpenPut* first_in_line(const ObjectId& id);
+  void claim(OpenPut& put);
+  Version on_claimed(OpenPut& put, const ClaimAnswer& answer);
+  void correct_own_copy(const OpenPut& put, const ClaimAnswer& answer);
+  std::optional<PutFailure> hide_later_put(const OpenPut& put);
+  [[nodiscard]] std::optional<PutFailure> objection(const OpenPut& put) const;
+  Version stage(OpenPut& put);
+  void commit(OpenPut& put);
+  void begin_again(OpenPut& put);
+  void on_published(const Placement& object, const directory::deletes::OwnCopy& replaced);
+  void on_dropped(const PutName& name);
+  void begin_removal(OpenPut& put);
+  void remove_older(OpenPut& put);
+  void fail(OpenPut& put, PutFailure failure);
+  void give_back(OpenPut& put);
+  void end(OpenPut& put);
+  void let_next_begin(const ObjectId& id);
 
   ServiceContext& context_;
-  GetService& gets_;
   ObjectDeleter& deleter_;
-  PendingPuts& pending_;
-  std::map<ObjectId, Line> lines_;
-  std::vector<ObjectId> freed_;  // lines whose next replace may begin
-  uint64_t last_number_ = 0;
-  uint64_t check_ns_ = kForeverNs;  // of the puts that wait behind others
-  Timer timer_{context_.timers, [this](uint64_t now_ns) { step(now_ns); }};
+  OpenPuts& puts_;
 };
 
 }  // namespace obj

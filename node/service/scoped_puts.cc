@@ -93,7 +93,7 @@ uint64_t ScopedPuts::quota_of(ScopeId scope) const {
 
 uint64_t ScopedPuts::used_bytes(ScopeId scope) const {
   const auto reserved = reserved_bytes_.find(scope);
-  return lifetimes_.uses().of(scope).bytes +
+  return lifetimes_.uses().of(scope).bytes + creates_.open_puts().unpublished_bytes(scope) +
          (reserved != reserved_bytes_.end() ? reserved->second : 0);
 }
 

@@ -14,7 +14,9 @@ using session::Outcome;
 std::string blocker_text(const Blocker& blocker, const ServiceContext& context) {
   const Answers& answers = context.answers;
   switch (blocker.why) {
-    case Blocker::Why::kUnsealed: return "unsealed by " + answers.describe(blocker.session);
+    case Blocker::Why::kUnsealed:
+      if (blocker.session == kStagedSession) return "staged by replaces that wait for their copies";
+      return "unsealed by " + answers.describe(blocker.session);
     case Blocker::Why::kViewed: return "viewed by " + answers.describe(blocker.session);
     case Blocker::Why::kWithdrawn:
       return "deleted but still viewed by " + answers.describe(blocker.session);

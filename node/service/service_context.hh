@@ -10,6 +10,7 @@
 #include "base/workers.hh"
 #include "node/base/cluster_client.hh"
 #include "node/base/cold_storage.hh"
+#include "node/base/local_puts.hh"
 #include "node/base/locator.hh"
 #include "node/base/replicator.hh"
 #include "node/service/access_log.hh"
@@ -83,9 +84,7 @@ struct ServiceContext {
   // The record of an object that is in storage and not (yet) sealed in memory. Null otherwise.
   const SpillCopy* find_cold(const ObjectId& id) const;
   // This node has the object, but does not know yet whether it was deleted.
-  bool is_withheld(const ObjectId& id) const {
-    return store.withheld(id) || (storage != nullptr && storage->withheld().find(id) != nullptr);
-  }
+  bool is_withheld(const ObjectId& id) const { return puts.withheld(id).has_value(); }
   bool is_cold(const ObjectId& id) const { return find_cold(id) != nullptr; }
 
   // The name of a scope, or "id:" and its id in hex if this node does not know the name.
@@ -115,6 +114,8 @@ struct ServiceContext {
   std::function<std::string(ScopeId)> name_of_scope{};  // empty on a node without scopes
   AnswerObserver* observer = nullptr;  // null unless a create in a scope is unanswered
   AccessLog access_log{};
+  StagedPuts staged{store, admission};
+  LocalPuts puts{store, staged};
 };
 
 }  // namespace obj

@@ -184,7 +184,7 @@ void Spiller::begin_chosen(bool is_for_create) {
 // on_removed() keeps it if it is deleted.
 Spiller::Write& Spiller::begin(const Placement& placement, bool is_for_create) {
   const bool is_marked = store_.set_safety(placement.ref, Safety::kBeingSpilled);
-  OBJ_CHECK(is_marked);
+  OBJ_CHECK(is_marked || store_.staged(placement.ref, kStagedSession));
   if (free_writes_.empty()) {
     free_writes_.push_back(static_cast<uint32_t>(writes_.size()));
     writes_.emplace_back();
@@ -200,7 +200,8 @@ Spiller::Write& Spiller::begin(const Placement& placement, bool is_for_create) {
            .callbacks = {},
            .is_removed = false,
            .is_for_create = is_for_create,
-           .is_delayed = false};
+           .is_delayed = false,
+           .is_staged = !is_marked};
   if (placement.offset < arena_.size()) {
     orders_.push_back({index, write.copy, arena_.subspan(placement.offset, payload_bytes)});
   } else {
@@ -227,7 +228,7 @@ Spiller::Write* Spiller::find_write(ObjectRef ref) {
   const uint32_t index = write_of_slot_[ref.slot];
   if (index >= writes_.size()) return nullptr;
   Write& write = writes_[index];
-  return write.number != 0 && write.ref == ref ? &write : nullptr;
+  return write.number != 0 && write.ref == ref && !write.is_removed ? &write : nullptr;
 }
 
 void Spiller::copy_from_file(uint64_t now_ns) {
@@ -356,7 +357,7 @@ void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, ui
   if (!place) {
     store_.set_safety(write.ref, Safety::kOnlyCopy);
     note_error(place.error(), now_ns);
-    if (write.copy.attributes.is_durable()) owe(write.copy.id);
+    if (write.copy.attributes.is_durable() && !write.is_staged) owe(write.copy.id);
     return answer_all(write.callbacks, std::unexpected(place.error()));
   }
   if (failing_since_ns_ != kForeverNs && write.number > failed_up_to_) {
@@ -365,7 +366,9 @@ void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, ui
   }
   counters_.written.objects++;
   counters_.written.bytes += write.bytes;
-  if (store_.is_withheld(write.ref)) {
+  if (write.is_staged) {
+    events_.on_staged({write.copy, *place});
+  } else if (store_.is_withheld(write.ref)) {
     store_.remove_withheld(write.copy.id);
     events_.on_withheld_safe({write.copy, *place});
   } else {

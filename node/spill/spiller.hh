@@ -61,6 +61,7 @@ class Spiller {
     std::function<uint64_t(const SpillCopy&, uint64_t bytes)> on_full;
     // A withheld object is durable now, and has left memory.
     std::function<void(const FoundRecord&)> on_withheld_safe{};
+    std::function<void(const FoundRecord&)> on_staged{};
   };
 
   // `fallback`: the fallback file, or null.
@@ -82,6 +83,11 @@ class Spiller {
   // earliest: Ok once it is durable; kNotFound, kCancelled (removed meanwhile), or what storage
   // said.
   void request(const ObjectId& id, const DoneCallback& done);
+  // See ColdStorage.
+  void write_staged(const Placement& staged, const DoneCallback& done) {
+    next_deadline_ns_ = 0;
+    begin(staged, false).callbacks.push_back(done);
+  }
   // A durable primary lacks its record. It is written as soon as storage works.
   void owe(const ObjectId& id) {
     owed_.push_back(id);
@@ -143,6 +149,7 @@ class Spiller {
     bool is_removed = false;
     bool is_for_create = false;
     bool is_delayed = false;
+    bool is_staged = false;
   };
   struct Answer {
     DoneCallback done;

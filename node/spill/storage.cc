@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <functional>
+#include <ranges>
 #include <utility>
 
 #include "base/check.hh"
@@ -34,7 +35,11 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
                       for (RecordListener* const watcher : watchers_) watcher->on_recorded(object);
                     },
                 .on_full = std::bind_front(&Storage::evict_cache, this),
-                .on_withheld_safe = std::bind_front(&Storage::add_withheld, this)}),
+                .on_withheld_safe = std::bind_front(&Storage::add_withheld, this),
+                .on_staged =
+                    [this](const FoundRecord& record) {
+                      if (!extras_.add(record, true)) tier_.remove(record.place);
+                    }}),
       restorer_(
           parts.store, parts.admission, parts.arena, parts.fallback, parts.workers, tier, spilled_,
           options.restorer,
@@ -65,9 +70,8 @@ void Storage::add_found(const FoundRecord& record, SpilledObjects& to) {
   const bool is_same = is_same_put(known->copy, record.copy);
   // The same bytes twice: they were being moved, or are to be there twice.
   if (is_same && tier_.pair(known->place, record.place)) return;
-  if (record.copy.version < known->copy.version && predecessors_.find(record.copy.id) == nullptr) {
-    return predecessors_.add({record.copy, record.place, {}, false});
-  }
+  const bool is_served = has_stepped_ && &to == &spilled_;
+  if (record.copy.version < known->copy.version && !is_served && extras_.add(record, false)) return;
   if (!is_same) {
     log::warn("two_records_of_one_id",
               {{"id", to_hex(record.copy.id)}, {"kept", tier_.url(known->place)}});
@@ -92,6 +96,11 @@ void Storage::pair_with_memory(bool will_withhold) {
 
 void Storage::step(uint64_t now_ns) {
   now_ns_ = now_ns;
+  if (!std::exchange(has_stepped_, true)) {
+    for (const ObjectId& id : extras_.ids()) {
+      if (spilled_.find(id) != nullptr) remove_older(id);
+    }
+  }
   admission_.set_can_spill(!spiller_.is_failing());
   store_.set_storage_failing(spiller_.is_failing());
   store_.keep_room_in_file(spilled_.largest_bytes());
@@ -151,7 +160,7 @@ void Storage::forget(const ObjectId& id) {
   for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
   spilled_.erase(id);
   tier_.remove(object.place);
-  forget_predecessor(id);
+  if (!has_stepped_) uncover(id);
 }
 
 // Each round costs a sync, so it frees a share of the cache at least. The record of an object in
@@ -212,14 +221,13 @@ void Storage::withhold(const ObjectId& id) {
   unreadable_.erase(id);
   for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
   spilled_.erase(id);
-  remove_withheld(id);  // an older put
+  erase_withheld(id);  // an older put
   withheld_.add({object.copy, object.place, {}, false});
 }
 
 void Storage::add_withheld(const FoundRecord& record) {
   const SpilledObject* const known = withheld_.find(record.copy.id);
-  if (known != nullptr && known->copy.version < record.copy.version)
-    remove_withheld(record.copy.id);
+  if (known != nullptr && known->copy.version < record.copy.version) erase_withheld(record.copy.id);
   add_found(record, withheld_);
 }
 
@@ -232,45 +240,37 @@ void Storage::release_withheld(const ObjectId& id) {
   if (object == nullptr) return;
   const FoundRecord record{object->copy, object->place};
   withheld_.erase(id);
+  remove_older(id);
   serve_found(record);
 }
 
 void Storage::remove_withheld(const ObjectId& id) {
+  if (withheld_.find(id) == nullptr) return;
+  erase_withheld(id);
+  uncover(id);
+}
+
+void Storage::erase_withheld(const ObjectId& id) {
   const SpilledObject* const object = withheld_.find(id);
   if (object == nullptr) return;
   const SpillPlace place = object->place;
   withheld_.erase(id);
   tier_.remove(place);
-  forget_predecessor(id);
   listener_.on_withheld_gone(id);
 }
 
-std::optional<FoundRecord> Storage::take_predecessor(const directory::PutName& successor) {
-  const SpilledObject* const older = predecessors_.find(successor.id);
-  if (older == nullptr) return {};
-  const auto is_successor = [&](const SpilledObject* each) {
-    return each != nullptr && each->copy.version == successor.version;
-  };
-  if (!is_successor(spilled_.find(successor.id)) && !is_successor(withheld_.find(successor.id))) {
-    return {};
+// The record in front has gone, so the newest one behind it takes its place.
+void Storage::uncover(const ObjectId& id) {
+  for (const ExtraRecord& older : extras_.of(id) | std::views::reverse) {
+    if (spilled_.find(id) != nullptr || withheld_.find(id) != nullptr) return;
+    if (!older.is_staged) offer_extra({id, older.record.copy.version});
   }
-  FoundRecord record{older->copy, older->place};
-  predecessors_.erase(successor.id);
-  return record;
 }
 
-bool Storage::remove_predecessor(const directory::Tombstone& tombstone) {
-  const SpilledObject* const older = predecessors_.find(tombstone.id);
-  if (older == nullptr || !tombstone.covers(older->copy.version)) return false;
-  forget_predecessor(tombstone.id);
-  return true;
-}
-
-void Storage::forget_predecessor(const ObjectId& id) {
-  const SpilledObject* const older = predecessors_.find(id);
-  if (older == nullptr) return;
-  tier_.remove(older->place);
-  predecessors_.erase(id);
+void Storage::remove_older(const ObjectId& id) {
+  for (const ExtraRecord& older : extras_.of(id)) {
+    if (!older.is_staged) remove_extra({id, older.record.copy.version});
+  }
 }
 
 bool Storage::outlives(const Placement& placement) {
@@ -330,10 +330,9 @@ void Storage::on_range_failed(const SpillCopy& copy, const Error& error) {
 }
 
 void Storage::on_moved(const ObjectId& id, const SpillPlace& from, const SpillPlace& to) {
-  for (SpilledObjects* const unseen : {&withheld_, &predecessors_}) {
-    const SpilledObject* const record = unseen->find(id);
-    if (record != nullptr && record->place == from) return unseen->moved(id, to);
-  }
+  if (extras_.on_moved(id, from, to)) return;
+  const SpilledObject* const withheld = withheld_.find(id);
+  if (withheld != nullptr && withheld->place == from) return withheld_.moved(id, to);
   const SpilledObject* const object = spilled_.find(id);
   OBJ_CHECK(object != nullptr && object->place == from);  // or it would have been removed
   spilled_.moved(id, to);
@@ -348,11 +347,11 @@ void Storage::on_store_lost(uint16_t store) {
     });
     return ids;
   };
-  for (const ObjectId& id : ids_there(predecessors_)) predecessors_.erase(id);
+  extras_.on_store_lost(store);
   for (const ObjectId& id : ids_there(withheld_)) {
     withheld_.erase(id);
-    forget_predecessor(id);
     listener_.on_withheld_gone(id);
+    uncover(id);
   }
   std::vector<SpilledObject> gone;
   spilled_.for_each([&](const SpilledObject& object) {
@@ -362,7 +361,6 @@ void Storage::on_store_lost(uint16_t store) {
   for (const SpilledObject& object : gone) {
     for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
     spilled_.erase(object.copy.id);
-    forget_predecessor(object.copy.id);
     if (!object.in_memory) lost++;
     if (object.in_memory) store_.set_safety(object.ref, Safety::kOnlyCopy);
     if (object.in_memory && object.copy.attributes.is_durable()) spiller_.owe(object.copy.id);
@@ -394,7 +392,15 @@ void Storage::on_found(const FoundRecord& record) {
   if (verdict == Screening::kRemove) return tier_.remove(record.place);
   const ObjectId& id = record.copy.id;
   const SpilledObject* const withheld = withheld_.find(id);
-  if (withheld != nullptr && withheld->copy.version < record.copy.version) remove_withheld(id);
+  if (withheld != nullptr && withheld->copy.version < record.copy.version) {
+    // The newer one may be a staged put's.
+    if (verdict == Screening::kWithhold && extras_.add({withheld->copy, withheld->place}, false)) {
+      withheld_.erase(id);
+    } else {
+      erase_withheld(id);
+      remove_older(id);
+    }
+  }
   if (verdict == Screening::kServe && withheld_.find(id) == nullptr) return serve_found(record);
   const bool was_known = spilled_.find(id) != nullptr;
   remove_superseded(record);
@@ -411,8 +417,7 @@ void Storage::serve_found(const FoundRecord& record) {
   const auto sight = is_new ? store_.look_up(record.copy.id) : std::nullopt;
   if (sight) {
     if (sight->sealed && spiller_.adopt(sight->placement, record)) return;
-    tier_.remove(record.place);
-    return forget_predecessor(record.copy.id);
+    return tier_.remove(record.place);
   }
   const SpillCopy& copy = record.copy;
   if (is_new && scopes_ != nullptr && scopes_->covers(copy, CopyArrival::kFromStorage)) {

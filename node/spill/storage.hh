@@ -21,6 +21,7 @@
 #include "node/base/cold_storage.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/base/ended_scopes.hh"
+#include "node/spill/extra_records.hh"
 #include "node/spill/range_reader.hh"
 #include "node/spill/removal_sync.hh"
 #include "node/spill/restorer.hh"
@@ -70,7 +71,7 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   ~Storage() override;
 
   // A record that was there when the node started. Of several of one id, the first counts: tiers
-  // name the newest first. The others are removed, except a predecessor. Before the first step().
+  // name the newest first. Those of older puts become extra records. Before the first step().
   void found(const FoundRecord& record);
 
   // The store has taken over objects that found() has records of. A record of another put than
@@ -139,9 +140,17 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   void set_screen(std::function<Screening(const SpillCopy&)> screen) override {
     screen_ = std::move(screen);
   }
-  std::optional<FoundRecord> take_predecessor(const directory::PutName& successor) override;
-  void offer(const FoundRecord& record) override { on_found(record); }
-  bool remove_predecessor(const directory::Tombstone& tombstone) override;
+  std::vector<ExtraRecord> extras(const ObjectId& id) const override { return extras_.of(id); }
+  void offer_extra(const directory::PutName& put) override {
+    if (const auto record = extras_.take(put)) on_found(*record);
+  }
+  void remove_extra(const directory::PutName& put) override {
+    if (const auto record = extras_.take(put)) tier_.remove(record->place);
+  }
+  void write_staged(const Placement& staged, const DoneCallback& done) override {
+    spiller_.write_staged(staged, done);
+  }
+  void cancel_staged(ObjectRef ref) override { spiller_.on_removed(ref); }
   void remove_left(const LeftRecord& record) override { tier_.remove_left(record); }
   void look_for_left() override { tier_.look_for_left(); }
   bool is_looking_for_left() const override { return tier_.is_looking_for_left(); }
@@ -198,7 +207,9 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   void add_withheld(const FoundRecord& record);
   void serve_found(const FoundRecord& record);
   void forget(const ObjectId& id);
-  void forget_predecessor(const ObjectId& id);
+  void erase_withheld(const ObjectId& id);
+  void uncover(const ObjectId& id);
+  void remove_older(const ObjectId& id);
   uint64_t evict_cache(const SpillCopy& waiting, uint64_t bytes);
   void evict_record(const SpilledObject& record);
   void on_range_failed(const SpillCopy& copy, const Error& error);
@@ -220,7 +231,8 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   uint64_t now_ns_ = 0;                   // of the last step()
   SpilledObjects spilled_;
   SpilledObjects withheld_;
-  SpilledObjects predecessors_;                        // each of a record in one of those two
+  ExtraRecords extras_;
+  bool has_stepped_ = false;
   std::function<Screening(const SpillCopy&)> screen_;  // may be empty
   std::function<void()> before_found_;                 // the same
   // Whose records could not be read, while it is found out who else has them.

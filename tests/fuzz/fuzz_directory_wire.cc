@@ -8,6 +8,7 @@
 #include "base/log.hh"
 #include "directory/scope_message.hh"
 #include "base/fields.hh"
+#include "directory/commit_messages.hh"
 #include "directory/replication_messages.hh"
 #include "tests/directory/wire_samples.hh"
 #include "tests/fuzz/fuzz_directory_peers.hh"
@@ -24,6 +25,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   obj::directory::decode_merged_scope(bytes);
   obj::decode_batch<obj::replication::ToDirectory>(bytes);
   obj::decode_batch<obj::replication::ToNode>(bytes);
+  obj::decode_batch<obj::directory::commits::ToNode>(bytes);
   obj::directory::feed_server(bytes);
   obj::directory::feed_client(bytes);
   return 0;

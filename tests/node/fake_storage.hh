@@ -52,9 +52,11 @@ class FakeColdStorage : public ColdStorage {
   void release_withheld(const ObjectId&) override {}
   void remove_withheld(const ObjectId&) override {}
   void set_screen(std::function<Screening(const SpillCopy&)>) override {}
-  std::optional<FoundRecord> take_predecessor(const directory::PutName&) override { return {}; }
-  void offer(const FoundRecord&) override {}
-  bool remove_predecessor(const directory::Tombstone&) override { return false; }
+  std::vector<ExtraRecord> extras(const ObjectId&) const override { return {}; }
+  void offer_extra(const directory::PutName&) override {}
+  void remove_extra(const directory::PutName&) override {}
+  void write_staged(const Placement&, const DoneCallback&) override {}
+  void cancel_staged(ObjectRef) override {}
   void spill(const ObjectId&, const DoneCallback&) override {}
   std::string why_hopeless(uint64_t) const override { return {}; }
   std::string why_no_room() const override { return {}; }

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/fields.hh"
+#include "directory/commit_messages.hh"
 #include "directory/delete_messages.hh"
 #include "directory/listed.hh"
 #include "directory/member_messages.hh"
@@ -51,6 +52,13 @@ void expect_record(const Record& record, std::string_view golden) {
 }
 
 template <class Variant>
+void expect_older(const Variant& message, std::string_view golden) {
+  const auto decoded = decode_batch<Variant>(from_hex(golden)).value_or(std::vector<Variant>());
+  ASSERT_EQ(decoded.size(), 1U) << golden;
+  expect_bytes(encode_message(decoded.front()).bytes(), to_hex(encode_message(message).bytes()));
+}
+
+template <class Variant>
 class Goldens {
  public:
   void expect(const Variant& message, std::string_view golden) {
@@ -66,30 +74,36 @@ class Goldens {
   std::set<size_t> seen_;
 };
 
+directory::PutSource sample_source() {
+  return {
+      {1, 2, 3, 5, {}},
+      {{6, 7}, {.offset = 8, .generation = 9, .slot = 10, .state = directory::CopyState::kSealed}}};
+}
+
 TEST(GoldenMessages, deletes) {
   namespace deletes = directory::deletes;
-  const deletes::Request request{1, kId, 4, 9, {3, true, false, kLimitedUser}};
+  const deletes::Request request{1, kId, 4, 9, {3, true, false, kLimitedUser, 6}, true};
   Goldens<deletes::ToLeader> to_leader;
   to_leader.expect(
       request,
-      "003b000100000000000000a1a2000000000000000000000000000004000000000000000900000000"
-      "0000001100030000000000000001000500e903000001");
-  to_leader.expect(deletes::Reader{{kId, 1}, 2},
-                   "011e001800a1a20000000000000000000000000000010000000000000002000000");
+      "0040000100000000000000a1a2000000000000000000000000000004000000000000000900000000"
+      "0000001500030000000000000001000500e9030000010600000001");
+  to_leader.expect(deletes::Reader{{kId, 1}, 2, 3},
+                   "0122001800a1a2000000000000000000000000000001000000000000000200000003000000");
   to_leader.expect(deletes::Applied{2, true}, "0205000200000001");
   to_leader.expect(
       deletes::ReplaceEnded{request, {{kId, 5}, false}, true},
-      "035b003b000100000000000000a1a200000000000000000000000000000400000000000000090000"
-      "00000000001100030000000000000001000500e9030000011b001800a1a200000000000000000000"
-      "0000000005000000000000000001");
+      "03600040000100000000000000a1a200000000000000000000000000000400000000000000090000"
+      "00000000001500030000000000000001000500e90300000106000000011b001800a1a20000000000"
+      "00000000000000000005000000000000000001");
   EXPECT_EQ(to_leader.missing(), 0U);
 
   Goldens<deletes::ToNode> to_node;
-  to_node.expect(directory::FreeOrder{{kId, 2, 1, 0}, 3, 4, {5, 6, 7}},
-                 "0046002800a1a2000000000000000000000000000002000000000000000100000000000000000000"
-                 "000000000003000000040000000500000000000000060000000000000007000000");
-  to_node.expect(deletes::Answer{1, deletes::Answer::Outcome::kNotOwner, 2, 3},
-                 "011500010000000000000004020000000000000003000000");
+  to_node.expect(directory::FreeOrder{{kId, 2, 1, 0, 8, true}, 3, 4, {5, 6, 7}},
+                 "004b002d00a1a2000000000000000000000000000002000000000000000100000000000000000000"
+                 "0000000000080000000103000000040000000500000000000000060000000000000007000000");
+  to_node.expect(deletes::Answer{1, deletes::Answer::Outcome::kOvertaken, 2, 3},
+                 "011500010000000000000005020000000000000003000000");
   to_node.expect(deletes::Verdict{{kId, 5}, true},
                  "021b001800a1a20000000000000000000000000000050000000000000001");
   EXPECT_EQ(to_node.missing(), 0U);
@@ -109,8 +123,8 @@ TEST(GoldenMessages, members_to_the_leader) {
   all.expect(members::Confirm{1, {{kId, 2}}},
              "072400010000000000000001001800a1a200000000000000000000000000000200000000000000");
   all.expect(members::Inherited{{{2, true}}, {{kId, 3, 0, 3}}},
-             "08350001000500020000000101002800a1a200000000000000000000000000000300000000000000"
-             "00000000000000000300000000000000");
+             "083a0001000500020000000101002d00a1a200000000000000000000000000000300000000000000"
+             "000000000000000003000000000000000000000000");
   all.expect(members::Restarting{1}, "09040001000000");
   EXPECT_EQ(all.missing(), 0U);
 }
@@ -161,12 +175,14 @@ TEST(GoldenMessages, replicas_to_the_directory) {
 }
 
 TEST(GoldenMessages, replicas_from_the_directory) {
-  const replication::Order order{kId, 9, 2, replication::Action::kCancel, true, 3, kTerms, 4, 6};
+  const replication::Order order{
+      kId, 9, 2, replication::Action::kCancel, true, 3, kTerms, 4, 6, sample_source()};
   Goldens<replication::ToNode> all;
   all.expect(order,
-             "005700a1a20000000000000000000000000000090000000200000000000000050103000000000000"
+             "009500a1a20000000000000000000000000000090000000200000000000000050103000000000000"
              "001f000100011a00a1a2000000000000000000000000000007000000000000000001040000000000"
-             "00000600000000000000");
+             "00000600000000000000013b00010000000000000002000000030000000500000000000000000006"
+             "0000000700000000000000080000000000000009000000000000000a00000001");
   all.expect(replication::Answer{kId, 9, replication::Purpose::kDrain, replication::Verdict::kRival,
                                  2, 3, 4, true},
              "012300a1a2000000000000000000000000000009000000010802000000030000000400000001");
@@ -174,15 +190,83 @@ TEST(GoldenMessages, replicas_from_the_directory) {
   all.expect(replication::Summary{2, 3, true}, "0311000200000000000000030000000000000001");
   all.expect(replication::MemberInfo{2, "rack", true}, "040b000200000004007261636b01");
   all.expect(replication::GuestOrder{order, kGuest},
-             "057f005700a1a2000000000000000000000000000009000000020000000000000005010300000000"
+             "05bd009500a1a2000000000000000000000000000009000000020000000000000005010300000000"
              "0000001f000100011a00a1a200000000000000000000000000000700000000000000000104000000"
-             "00000000060000000000000024000100000000000000020000000000000001000100030000000000"
-             "00000400000000000000");
+             "000000000600000000000000013b0001000000000000000200000003000000050000000000000000"
+             "00060000000700000000000000080000000000000009000000000000000a00000001240001000000"
+             "0000000002000000000000000100010003000000000000000400000000000000");
   all.expect(replication::Declined{kId, 9, kVacancy, true},
              "065300a1a20000000000000000000000000000090000003c00010000000000000002000000000000"
              "00030000000000000010000400000000000000050000000000000010000600000000000000070000"
              "000000000001");
   EXPECT_EQ(all.missing(), 0U);
+}
+
+TEST(GoldenMessages, commits) {
+  namespace commits = directory::commits;
+  const directory::PutName put{kId, 5};
+  Goldens<commits::ToLeader> to_leader;
+  to_leader.expect(commits::Join{}, "000000");
+  to_leader.expect(
+      commits::Begin{kId, sample_source()},
+      "014d00a1a200000000000000000000000000003b0001000000000000000200000003000000050000"
+      "00000000000000060000000700000000000000080000000000000009000000000000000a00000001");
+  to_leader.expect(commits::Staged{put, 1, replication::Reply::kOtherPut},
+                   "0223001800a1a200000000000000000000000000000500000000000000010000000000000005");
+  to_leader.expect(commits::Commit{put},
+                   "031a001800a1a200000000000000000000000000000500000000000000");
+  to_leader.expect(commits::Abort{put},
+                   "041a001800a1a200000000000000000000000000000500000000000000");
+  to_leader.expect(commits::Published{put, true, false},
+                   "051c001800a1a2000000000000000000000000000005000000000000000100");
+  EXPECT_EQ(to_leader.missing(), 0U);
+
+  Goldens<commits::ToNode> to_node;
+  to_node.expect(commits::Stage{kId, sample_source(), 2, true, false},
+                 "005700a1a200000000000000000000000000003b0001000000000000000200000003000000050000"
+                 "00000000000000060000000700000000000000080000000000000009000000000000000a00000001"
+                 "02000000000000000100");
+  to_node.expect(commits::Refused{put, commits::Refused::Why::kNotStored},
+                 "011b001800a1a20000000000000000000000000000050000000000000002");
+  to_node.expect(commits::Publish{put, true},
+                 "021b001800a1a20000000000000000000000000000050000000000000001");
+  to_node.expect(commits::Settled{}, "030000");
+  to_node.expect(commits::Drop{put}, "041a001800a1a200000000000000000000000000000500000000000000");
+  EXPECT_EQ(to_node.missing(), 0U);
+}
+
+// The fields that have been added since get their defaults.
+TEST(GoldenMessages, of_release_0_2_keep_their_meaning) {
+  namespace deletes = directory::deletes;
+  const deletes::Request request{1, kId, 4, 9, {3, true, false, kLimitedUser}};
+  expect_older<deletes::ToLeader>(
+      request,
+      "003b000100000000000000a1a2000000000000000000000000000004000000000000000900000000"
+      "0000001100030000000000000001000500e903000001");
+  expect_older<deletes::ToLeader>(
+      deletes::Reader{{kId, 1}, 2},
+      "011e001800a1a20000000000000000000000000000010000000000000002000000");
+  expect_older<deletes::ToLeader>(
+      deletes::ReplaceEnded{request, {{kId, 5}, false}, true},
+      "035b003b000100000000000000a1a200000000000000000000000000000400000000000000090000"
+      "00000000001100030000000000000001000500e9030000011b001800a1a200000000000000000000"
+      "0000000005000000000000000001");
+  expect_older<deletes::ToNode>(
+      directory::FreeOrder{{kId, 2, 1, 0}, 3, 4, {5, 6, 7}},
+      "0046002800a1a2000000000000000000000000000002000000000000000100000000000000000000"
+      "000000000003000000040000000500000000000000060000000000000007000000");
+  const replication::Order order{kId, 9, 2, replication::Action::kCancel, true, 3, kTerms, 4, 6};
+  expect_older<replication::ToNode>(
+      order,
+      "005700a1a20000000000000000000000000000090000000200000000000000050103000000000000"
+      "001f000100011a00a1a2000000000000000000000000000007000000000000000001040000000000"
+      "00000600000000000000");
+  expect_older<replication::ToNode>(
+      replication::GuestOrder{order, kGuest},
+      "057f005700a1a2000000000000000000000000000009000000020000000000000005010300000000"
+      "0000001f000100011a00a1a200000000000000000000000000000700000000000000000104000000"
+      "00000000060000000000000024000100000000000000020000000000000001000100030000000000"
+      "00000400000000000000");
 }
 
 TEST(GoldenMessages, scopes) {
@@ -234,9 +318,10 @@ TEST(GoldenMessages, losses_and_progress) {
 
 TEST(GoldenMessages, claims_and_names) {
   using wire::ClaimMessage;
-  expect_record(ClaimMessage{ClaimMessage::Kind::kNotOwner, kId, 2, 3, true, 4, kLimitedUser, 6},
-                "320005a1a20000000000000000000000000000020000000000000003000000010104000000000000"
-                "000500e90300000106000000");
+  expect_record(
+      ClaimMessage{ClaimMessage::Kind::kNotOwner, kId, 2, 3, true, 4, kLimitedUser, 6, true},
+      "330005a1a20000000000000000000000000000020000000000000003000000010104000000000000"
+      "000500e9030000010600000001");
   const ListCursor cursor{ListPart::kEnd, 3, 4, "after"};
   const ListQuery query{.prefix = "a",
                         .from = cursor,

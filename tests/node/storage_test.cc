@@ -1074,13 +1074,14 @@ TEST(StorageVersions, of_found_records_advance_the_clock_and_the_later_put_wins)
   node.storage.on_found(add(3, 7000));
   EXPECT_GT(node.store.clock().stamp(), 9000U);
   EXPECT_EQ(node.storage.find(numbered_id(1))->copy.version, 9000U);
-  EXPECT_EQ(disk.records.size(), 2U);  // with its predecessor
+  node.settle();
+  EXPECT_EQ(disk.records.size(), 1U);
   node.storage.remove(numbered_id(1));
   node.settle();
   EXPECT_TRUE(disk.records.empty());
 }
 
-TEST(StorageVersions, a_put_in_memory_replaces_a_withheld_record_and_its_predecessor) {
+TEST(StorageVersions, a_put_in_memory_replaces_a_withheld_record_and_the_one_behind_it) {
   FakeTierDisk disk;
   for (const uint32_t put : {1U, 2U}) {
     const SpillCopy copy{numbered_id(1), 70 + put, kKiB, 0, put};

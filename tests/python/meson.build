@@ -29,4 +29,4 @@ test('python/kernels', package_python,
 
 # Its clients use the package. The tier `chaos` runs it for longer, and with other set-ups.
 test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), '--storage'],
-  env: python_test_env, depends: [python_package, objd, objdir], suite: 'cluster', timeout: 400)
+  env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)

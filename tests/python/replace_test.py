@@ -197,3 +197,17 @@ def test_a_counter_of_two_nodes_loses_no_step(nodes):
     for thread in threads:
         thread.join()
     assert [store.get("k") for store in nodes] == [100, 100]
+
+
+def test_a_replace_in_the_fallback_file_gets_its_replica(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo", "pool": "off"}
+    value = os.urandom(9 * MIB)
+    with (support.start("16M", directory_listen=directory, fallback_directory=tmp_path,
+                        fallback_capacity="64M", oom_grace_period_s=0,
+                        local_fs_capacity_threshold=1, **options) as writer,
+          support.start("64M", directory=directory, **options) as other):
+        writer.put("k", bytes(9 * MIB), replicas=2, timeout=support.DEADLINE)
+        writer.put("k", value, replace=True, replicas=2, timeout=support.DEADLINE)
+        assert (other.get("k", 0) == value) is True

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/whole_counts_test.cc -- what a delete costs: messages in a large cluster, and entries
-// of the decision store while a member is absent.
+// tests/sim/whole_counts_test.cc -- what deletes and puts cost: messages, trips, and entries of the
+// decision store.
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/log.hh"
+#include "directory/replication_messages.hh"
 #include "directory/wire/messages.hh"
 #include "tests/sim/whole_cluster.hh"
 
@@ -107,6 +108,88 @@ TEST_F(DeleteCosts, ids_that_an_absent_member_never_held_store_nothing) {
 
   ASSERT_EQ(ask(kDeleter, op::Delete{whole_id(1)}), Outcome::kOk);
   EXPECT_EQ(decisions.entries(DecisionTable::kRemovals), 1U) << "this one it holds";
+}
+
+class PutCosts : public DeleteCosts {
+ protected:
+  static constexpr uint32_t kWriter = 1;
+
+  // Returns the tag of the seal.
+  uint32_t start_put(uint8_t replicas, bool is_replacing) {
+    Attributes attributes;
+    attributes.retention = Retention::kKeep;
+    attributes.replicas = replicas;
+    attributes.is_replacing = is_replacing;
+    WholeNode& node = cluster.node(kWriter);
+    const uint32_t tag = node.ask(op::Create{whole_id(1), 100, 0, 0, AttributesRef(attributes)});
+    const session::Completion created = node.answer(tag)->completion;
+    return node.ask(op::Seal{{created.slot, created.generation}, 10'000});
+  }
+  void await(uint32_t tag) {
+    const auto answer = [&] { return cluster.node(kWriter).answer(tag); };
+    ASSERT_TRUE(cluster.run_until([&] { return answer() != nullptr; }));
+    ASSERT_EQ(answer()->completion.outcome, Outcome::kOk) << answer()->detail;
+    cluster.run_ms(300);  // for what follows the answer
+  }
+};
+
+TEST_F(PutCosts, a_replace_with_one_copy_sends_the_directory_six_messages_and_stores_nothing) {
+  start(3);
+  await(start_put(1, true));
+  ASSERT_EQ(ask(kReader, op::Get{whole_id(1), 10'000, 0}), Outcome::kOk);
+  cluster.node(kReader).release(0);
+  cluster.run_ms(1'000);
+  const uint64_t stored = cluster.decisions(0).changes_stored();
+  std::vector<std::string> senders;
+  cluster.network.on_send = [&](const std::string& from, std::span<const std::byte> bytes) {
+    const auto message = directory::wire::decode(bytes);
+    if (!message || std::holds_alternative<directory::wire::Heartbeat>(*message)) return;
+    const auto* const topic = std::get_if<directory::wire::TopicMessage>(&*message);
+    // A node tells of its room, whatever it does.
+    if (topic != nullptr && topic->topic == directory::Topic::kReplicas) return;
+    if (from.ends_with("/directory")) senders.push_back(from);
+  };
+  await(start_put(1, true));
+  cluster.network.on_send = nullptr;
+  EXPECT_GE(senders.size(), 4U) << "a claim, a report, a request and an acknowledgement";
+  EXPECT_LE(senders.size(), 6U) << ::testing::PrintToString(senders);
+  RecordProperty("messages", static_cast<int>(senders.size()));
+  EXPECT_EQ(cluster.decisions(0).changes_stored(), stored);
+}
+
+TEST_F(PutCosts, replaces_with_replicas_leave_no_record_in_the_decision_store) {
+  start(3);
+  const uint64_t stored = cluster.decisions(0).changes_stored();
+  for (int round = 0; round < 5; round++) await(start_put(3, true));
+  EXPECT_GE(cluster.decisions(0).changes_stored(), stored + 5);
+  EXPECT_EQ(cluster.decisions(0).entries(DecisionTable::kCommits), 0U);
+  EXPECT_EQ(cluster.decisions(0).entries(DecisionTable::kRemovals), 0U);
+}
+
+// Request, order, read, bytes, confirmation and answer. So the read needs nothing but the order.
+TEST_F(PutCosts, a_put_with_two_replicas_takes_six_trips) {
+  start(2);
+  put(kWriter, 2);  // the first read from a node asks for its address
+  ASSERT_EQ(ask(2, op::Get{whole_id(2), 10'000, 0}), Outcome::kOk);
+  const uint32_t tag = start_put(2, false);
+  bool is_ordered = false;
+  cluster.network.on_send = [&](const std::string& from, std::span<const std::byte> bytes) {
+    const auto message = directory::wire::decode(bytes);
+    const auto* const topic =
+        message ? std::get_if<directory::wire::TopicMessage>(&*message) : nullptr;
+    if (topic == nullptr || topic->topic != directory::Topic::kReplicas ||
+        from.ends_with("/directory")) {
+      return;
+    }
+    const std::vector batch = decode_batch<replication::ToNode>(topic->body).value();
+    for (const auto& each : batch) is_ordered |= std::holds_alternative<replication::Order>(each);
+  };
+  ASSERT_TRUE(cluster.run_until([&] { return is_ordered; }));
+  cluster.network.on_send = nullptr;
+  cluster.freeze_directory(true);
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.node(2).holds(whole_id(1)); }, 400));
+  cluster.freeze_directory(false);
+  await(tag);
 }
 
 }  // namespace

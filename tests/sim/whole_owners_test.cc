@@ -234,7 +234,7 @@ TEST(OwnersWire, golden_bytes_with_owners_and_from_before) {
   const auto hex = [](const auto& message) { return to_hex(encode_record(message).bytes()); };
   const auto golden = [](const char* text) { return to_hex(from_hex(text)); };
   EXPECT_EQ(hex(OwnCopy{5, true, false, Access(kPolicy, kBob)}),
-            golden("1100 0500000000000000 01 00 0500 ea030000 01"));
+            golden("1500 0500000000000000 01 00 0500 ea030000 01 00000000"));
   EXPECT_EQ(hex(Answer{1, Answer::Outcome::kNotOwner, 2, kAlice}),
             golden("1500 0100000000000000 04 0200000000000000 e9030000"));
   EXPECT_EQ(hex(directory::ScopeAnswer{1, 2, kAlice}),

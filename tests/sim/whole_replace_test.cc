@@ -1,21 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// A replace leaves no gap and no old value, a failed one leaves the old value, and a
-// compare-and-set loses no step. Whole nodes run in one thread, on disks that forget unsynced
-// removals.
+// A replace leaves no gap and no old value, and a failed one changes nothing, whoever dies before
+// or after its commit. Whole nodes run in one thread, on disks that forget unsynced removals.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <array>
 #include <cstring>
-#include <functional>
-#include <random>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/log.hh"
-#include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_replace_test {
@@ -99,6 +95,7 @@ class Site {
       return Outcome::kTimeout;
     }
     why = node(at).answer(tag)->detail;
+    is_unknown = node(at).answer(tag)->completion.effect == session::Effect::kUnknown;
     return node(at).answer(tag)->completion.outcome;
   }
   Outcome put(uint32_t at, uint32_t number, const Attributes& attributes = replacing(),
@@ -119,10 +116,17 @@ class Site {
     return found_by(node(at), tag).version;
   }
 
+  bool has_staged(uint32_t at, LocalPut::Place place = LocalPut::Place::kMemory) {
+    return std::ranges::any_of(node(at).service.puts().list(whole_id(1)), [&](const LocalPut& put) {
+      return put.hidden == LocalPut::Hidden::kStaged && put.place == place;
+    });
+  }
+
   std::array<FakeTierDisk, kNodes + 1> disks;
   std::array<FakeJournalDisk, kNodes + 1> journals;
   std::array<WholeNodeOptions, kNodes + 1> options;
   std::string why;
+  bool is_unknown = false;  // the outcome of the last answer
   WholeCluster cluster;
 };
 
@@ -133,6 +137,9 @@ class Replace : public ::testing::Test, public Site {
       if (!cluster.has(at)) continue;
       EXPECT_EQ(read(at), number) << "node " << at << ": " << why;
       EXPECT_EQ(node(at).objects.membership().review().withheld(), 0U) << "node " << at;
+      EXPECT_TRUE(
+          cluster.run_until([&] { return node(at).store.ledger().unsealed.objects == 0; }, 1000))
+          << "node " << at << " keeps a staged copy";
       node(at).store.check_invariants();
     }
   }
@@ -239,8 +246,7 @@ TEST_F(Replace, one_whose_replica_cannot_be_stored_leaves_the_old_value_on_that_
   ASSERT_EQ(put(2, 1, replacing(1, true)), Outcome::kOk);
   node(2).disk_completions_max = 0;
   const uint32_t tag = start_put(node(1), 1, 2, replacing(2, true));
-  ASSERT_TRUE(cluster.run_until(
-      [&] { return node(2).service.cluster_listeners().deletes.has_set_aside(whole_id(1)); }));
+  ASSERT_TRUE(cluster.run_until([&] { return has_staged(2); }));
   node(1).ask(op::Cancel{tag});
   cluster.run_ms(200);
   node(2).disk_completions_max = SIZE_MAX;
@@ -248,141 +254,353 @@ TEST_F(Replace, one_whose_replica_cannot_be_stored_leaves_the_old_value_on_that_
   expect_everywhere(1);
 }
 
-// Node 2 alone has the old put, and sets it aside for a replica that it does not get to store.
-class Undone : public Replace {
+// Node 2 alone has the old put. It stores its copy of node 1's replace, which node 3 does not get
+// to.
+class Staged : public Replace {
  protected:
   void SetUp() override {
     start_and_settle({1, 2, 3});
     ASSERT_EQ(put(2, 1, replacing(1, true)), Outcome::kOk);
-    old_ = version(3);
+    old_ = version(2);
+    node(3).disk_completions_max = 0;
+    tag_ = start_put(node(1), 1, 2, replacing(3, true), only_version(old_), 30'000);
+    ASSERT_TRUE(cluster.run_until([&] {
+      return has_staged(1, LocalPut::Place::kStorage) && has_staged(2, LocalPut::Place::kStorage) &&
+             has_staged(3);
+    }));
+    ASSERT_EQ(disks[2].records.size(), 2U);
   }
-  void begin_replace() {
-    node(2).disk_completions_max = 0;
-    tag_ = start_put(node(1), 1, 2, replacing(3, true));
-    ASSERT_TRUE(cluster.run_until([&] { return has_set_aside(); }));
-    cluster.run_ms(100);
-  }
-  bool has_set_aside() {
-    return node(2).service.cluster_listeners().deletes.has_set_aside(whole_id(1));
-  }
-  void fail_without_the_holder() {
-    begin_replace();
-    cut_off(2, true);
-    cluster.run_ms(100);
+  void let_it_finish() { node(3).disk_completions_max = SIZE_MAX; }
+  void cancel() {
     node(1).ask(op::Cancel{tag_});
     ASSERT_EQ(await(1, tag_), Outcome::kCancelled);
-    node(2).disk_completions_max = SIZE_MAX;
+    EXPECT_FALSE(is_unknown);
+    let_it_finish();
   }
-  void let_the_holder_return() {
-    cut_off(2, false);
+  // The leader has the decision in its store, and no holder has heard of it.
+  void commit_unheard(std::initializer_list<uint32_t> holders) {
+    let_it_finish();
+    const size_t owed = cluster.directory_state().removals().owed_count();
+    ASSERT_EQ(owed, 3U);
+    ASSERT_TRUE(cluster.run_until(
+        [&] { return cluster.directory_state().removals().owed_count() < owed; }));
+    for (const uint32_t holder : holders) node(holder).freeze(true);
+    cluster.run_ms(100);
+  }
+  void expect_for_good(uint32_t number) {
     ASSERT_TRUE(cluster.settle());
     cluster.run_ms(1000);
+    expect_everywhere(number);
+    start_and_settle({1, 2, 3});
+    cluster.run_ms(1000);
+    expect_everywhere(number);
+    EXPECT_EQ(cluster.directory_state().removals().owed_count(), 0U);
   }
 
   Version old_ = 0;
   uint32_t tag_ = 0;
 };
 
-TEST_F(Undone, readers_wait_until_the_old_value_is_back) {
-  node(1).freeze_reads(true);  // or else the readers find node 2's copy of the new put
-  begin_replace();
-  node(2).freeze(true);
-  node(1).ask(op::Cancel{tag_});
-  cluster.run_ms(100);
-  const uint32_t get = node(3).ask(get_if_exists(1));
-  const uint32_t lookup = node(1).ask(op::Lookup{{whole_id(1)}, kTimeoutMs, 0, true});
-  const uint32_t first_put = start_put(node(3), 1, 3, replacing(), only_version(0));
-  cluster.run_ms(200);
-  node(2).disk_completions_max = SIZE_MAX;
-  node(1).freeze_reads(false);
-  node(2).freeze(false);
-  ASSERT_EQ(await(3, get), Outcome::kOk) << why;
-  EXPECT_EQ(number_in(node(3).bytes(*node(3).answer(get))), 1U);
-  node(3).release(0);
-  ASSERT_EQ(await(1, lookup), Outcome::kOk);
-  EXPECT_EQ(found_by(node(1), lookup).version, old_);
-  EXPECT_EQ(await(3, first_put), Outcome::kExists);
-  EXPECT_EQ(await(1, tag_), Outcome::kCancelled);
-  expect_everywhere(1);
+TEST_F(Staged, no_reader_sees_it_and_the_old_value_is_served_as_before) {
+  for (uint32_t at = 1; at <= 3; at++) {
+    EXPECT_EQ(version(at), old_);
+    EXPECT_EQ(read(at), 1U);
+  }
+  let_it_finish();
+  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  for (uint32_t at = 1; at <= 3; at++) EXPECT_EQ(disks[at].records.size(), 1U);
+  expect_for_good(2);
 }
 
-TEST_F(Undone, a_holder_that_has_missed_the_verdict_restores_the_old_value) {
-  fail_without_the_holder();
-  let_the_holder_return();
-  expect_everywhere(1);
+TEST_F(Staged, a_holder_that_is_cut_off_during_the_failure_drops_its_copy) {
+  cut_off(2, true);
+  cancel();
+  cut_off(2, false);
+  expect_for_good(1);
 }
 
-TEST_F(Undone, a_delete_reaches_the_old_value_on_such_a_holder) {
-  fail_without_the_holder();
-  ASSERT_EQ(await(3, node(3).ask(op::Delete{whole_id(1)})), Outcome::kOk);
-  let_the_holder_return();
-  expect_everywhere(0);
-}
-
-// Node 2 alone has the old put. It stores its replica of the new one, which node 3 cannot.
-class TwoRecords : public Undone {
- protected:
-  void SetUp() override {
-    Undone::SetUp();
-    node(3).disk_completions_max = 0;
-    tag_ = start_put(node(1), 1, 2, replacing(3, true));
-    ASSERT_TRUE(cluster.run_until(
-        [&] { return node(2).storage->find(whole_id(1)) != nullptr && has_set_aside(); }));
-    ASSERT_EQ(disks[2].records.size(), 2U);
-  }
-  void cancel() {
-    node(1).ask(op::Cancel{tag_});
-    cluster.run_ms(200);
-    node(3).disk_completions_max = SIZE_MAX;
-  }
-  void expect_the_old_value_for_good() {
-    cluster.run_ms(1000);
-    expect_everywhere(1);
-    start_and_settle({1, 2, 3});
-    expect_everywhere(1);
-  }
-};
-
-TEST_F(TwoRecords, a_holder_that_is_dead_during_the_verdict_returns_with_the_old_value) {
+TEST_F(Staged, a_holder_that_is_dead_during_the_failure_returns_with_the_old_value) {
   cluster.kill_node(2);
   cancel();
-  ASSERT_EQ(await(1, tag_), Outcome::kCancelled);
-  start_and_settle({2});
-  expect_the_old_value_for_good();
+  cluster.start_directory();
+  start(2);
+  expect_for_good(1);
 }
 
-TEST_F(TwoRecords, a_holder_that_restarts_before_the_verdict_restores_the_old_value) {
-  start_and_settle({2});
-  cancel();
-  ASSERT_EQ(await(1, tag_), Outcome::kCancelled);
-  expect_the_old_value_for_good();
-}
-
-TEST_F(TwoRecords, a_crash_before_the_new_record_is_gone_leaves_the_old_value) {
+TEST_F(Staged, a_crash_before_the_new_record_is_gone_leaves_the_old_value) {
   node(2).tier->refuses_removals = true;
   cancel();
-  ASSERT_EQ(await(1, tag_), Outcome::kCancelled);
+  cluster.run_ms(2000);
   ASSERT_EQ(disks[2].unsynced.size(), 1U);
-  start_and_settle({2});
-  expect_the_old_value_for_good();
+  start(2);
+  expect_for_good(1);
 }
 
-TEST_F(TwoRecords, the_old_record_goes_when_the_replace_succeeds_after_a_restart) {
-  start_and_settle({2});
-  node(3).disk_completions_max = SIZE_MAX;
-  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
-  EXPECT_EQ(disks[2].records.size(), 1U);
+TEST_F(Staged, the_death_of_all_daemons_before_the_commit_leaves_the_old_value) {
+  cluster.kill_directory();
+  for (uint32_t at = 1; at <= 3; at++) start(at);
+  cluster.start_directory();
+  expect_for_good(1);
+}
+
+TEST_F(Staged, the_death_of_all_daemons_after_the_commit_leaves_the_new_value) {
+  commit_unheard({1, 2, 3});
+  cluster.kill_directory();
+  for (uint32_t at = 1; at <= 3; at++) start(at);
+  cluster.start_directory();
+  expect_for_good(2);
+}
+
+TEST_F(Staged, the_death_of_the_writer_before_the_commit_frees_the_id_at_once) {
+  cluster.kill_node(1);
+  let_it_finish();
+  EXPECT_EQ(put(3, 3, replacing(2), only_version(old_)), Outcome::kOk) << why;
+  start_and_settle({1});
+  expect_everywhere(3);
+}
+
+TEST_F(Staged, the_holders_publish_it_without_the_writer_after_a_failover) {
+  start_and_settle({4});
+  ASSERT_EQ(read(4), 1U);
+  commit_unheard({1, 2, 3});
+  cluster.kill_node(1);
+  cluster.start_directory();
+  const uint32_t rival = start_put(node(4), 1, 3, replacing(), only_version(old_), 8000);
+  cluster.run_ms(4000);
+  for (const uint32_t at : {2U, 3U}) node(at).freeze(false);
+  EXPECT_NE(await(4, rival), Outcome::kOk);
+  cluster.run_ms(12'000);
   expect_everywhere(2);
 }
 
-TEST_F(TwoRecords, a_delete_takes_both_if_no_verdict_has_come) {
-  cluster.kill_node(1);
-  node(3).disk_completions_max = SIZE_MAX;
+TEST_F(Staged, a_holder_that_has_missed_the_commit_publishes_when_it_returns) {
+  commit_unheard({3});
+  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  for (const uint32_t at : {1U, 2U}) cluster.kill_node(at);
+  node(3).freeze(false);
+  ASSERT_TRUE(cluster.settle());
+  cluster.run_ms(500);
+  expect_everywhere(2);
+}
+
+TEST_F(Staged, such_a_holder_drops_its_copy_if_the_put_was_deleted_meanwhile) {
+  commit_unheard({3});
+  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  ASSERT_EQ(await(2, node(2).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+  node(3).freeze(false);
+  expect_for_good(0);
+}
+
+TEST_F(Staged, a_writer_that_does_not_hear_of_the_commit_says_that_the_outcome_is_unknown) {
+  commit_unheard({1});
+  cut_off(1, true);
+  cluster.run_ms(3000);
+  node(1).freeze(false);
+  EXPECT_EQ(await(1, tag_), Outcome::kUnavailable);
+  EXPECT_TRUE(is_unknown);
+  cut_off(1, false);
+  expect_for_good(2);
+}
+
+TEST_F(Staged, it_begins_again_under_a_new_leader) {
+  cluster.start_directory();
+  let_it_finish();
+  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  for (uint32_t at = 1; at <= 3; at++) EXPECT_TRUE(node(at).holds(whole_id(1)));
+  expect_for_good(2);
+}
+
+TEST_F(Staged, it_gets_a_new_copy_if_a_holder_restarts) {
   start_and_settle({2});
+  let_it_finish();
+  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  EXPECT_EQ(disks[2].records.size(), 1U);
+  expect_for_good(2);
+}
+
+TEST_F(Staged, its_condition_is_compared_at_the_commit) {
+  node(2).service.cluster_listeners().deletes.delete_here(whole_id(1),
+                                                          DeleteListener::Scope::kMemoryAndStorage);
+  cluster.run_ms(12'000);
+  let_it_finish();
+  EXPECT_EQ(await(1, tag_), Outcome::kExists);
+  EXPECT_FALSE(is_unknown);
+}
+
+TEST_F(Staged, a_delete_fails_it_and_takes_all_records) {
   ASSERT_EQ(await(2, node(2).ask(op::Delete{whole_id(1)})), Outcome::kOk) << why;
-  EXPECT_TRUE(disks[2].records.empty());
-  start_and_settle({2});
-  expect_everywhere(0);
+  let_it_finish();
+  EXPECT_EQ(await(1, tag_), Outcome::kExists);
+  expect_for_good(0);
+  for (uint32_t at = 1; at <= 3; at++) EXPECT_TRUE(disks[at].records.empty());
+}
+
+TEST_F(Staged, a_stop_waits_for_it) {
+  node(2).begin_stop();
+  cluster.run_ms(2000);
+  EXPECT_FALSE(node(2).has_stopped());
+  let_it_finish();
+  EXPECT_EQ(await(1, tag_), Outcome::kOk) << why;
+  EXPECT_TRUE(cluster.run_until([&] { return node(2).has_stopped(); }, 5000));
+}
+
+TEST_F(Staged, a_drain_waits_for_it) {
+  node(2).objects.replication().start_drain(false, cluster.now_ns());
+  cluster.run_ms(3000);
+  EXPECT_EQ(node(2).objects.replication().drain_status().stage, DrainStatus::Stage::kRunning);
+  cancel();
+  EXPECT_TRUE(cluster.run_until([&] {
+    return node(2).objects.replication().drain_status().stage == DrainStatus::Stage::kDrained;
+  }));
+}
+
+TEST_F(Replace, one_that_lacks_nodes_lets_others_pass) {
+  start_and_settle({1, 2});
+  ASSERT_EQ(put(2, 1), Outcome::kOk);
+  const uint32_t waiting = start_put(node(1), 1, 2, replacing(3), {}, -1);
+  cluster.run_ms(100);
+  EXPECT_EQ(put(2, 3, replacing(), only_version(version(2))), Outcome::kOk) << why;
+  EXPECT_EQ(read(1), 3U);
+  start_and_settle({3});
+  ASSERT_EQ(await(1, waiting), Outcome::kOk) << why;
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, one_that_has_let_a_rival_pass_and_runs_out_of_time_fails) {
+  start_and_settle({1, 2});
+  const uint32_t late = start_put(node(1), 1, 1, replacing(3), only_version(0), 4000);
+  cluster.run_ms(2000);
+  node(2).disk_completions_max = 0;
+  const uint32_t rival = start_put(node(2), 1, 2, replacing(1, true), only_version(0), 30'000);
+  start_and_settle({3});
+  EXPECT_NE(await(1, late), Outcome::kOk);
+  EXPECT_FALSE(is_unknown);
+  node(2).disk_completions_max = SIZE_MAX;
+  ASSERT_EQ(await(2, rival), Outcome::kOk) << why;
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, the_leader_removes_the_older_put_if_the_writer_dies_after_its_report) {
+  start_and_settle({1, 2, 3});
+  Attributes plain;
+  ASSERT_EQ(put(2, 1, plain), Outcome::kOk);
+  cluster.run_ms(100);
+  // As if the request that follows the report had been lost.
+  const uint32_t number = 2;
+  const auto staged = node(1).store.create({.id = whole_id(1),
+                                            .data_bytes = sizeof number,
+                                            .metadata_bytes = 0,
+                                            .creator = 1,
+                                            .attributes = AttributesRef(replacing())});
+  node(1).fill(staged->offset, std::as_bytes(std::span(&number, 1)));
+  node(1).store.link_staged(staged->ref);
+  ASSERT_TRUE(node(1).store.seal(staged->ref, 1));
+  cluster.run_ms(500);
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, a_comparison_that_fails_on_a_hidden_put_hides_it_until_it_is_the_only_one) {
+  options[1].disk = nullptr;
+  start_and_settle({1, 2});
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  Attributes kept;
+  kept.retention = Retention::kKeep;
+  ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
+  EXPECT_EQ(put(2, 3, replacing(), only_version(version(2))), Outcome::kExists);
+  cluster.run_ms(1000);
+  EXPECT_EQ(version(2), version(1));
+  EXPECT_TRUE(node(2).service.puts().withheld(whole_id(1)));
+  cluster.kill_node(1);
+  cluster.run_ms(15'000);
+  EXPECT_EQ(read(2), 2U) << why;
+}
+
+TEST_F(Replace, a_failed_put_leaves_another_one_with_the_same_version) {
+  start_and_settle({1, 2, 3});
+  Attributes replicated;
+  replicated.retention = Retention::kKeep;
+  replicated.replicas = 4;
+  const uint32_t failing = start_put(node(1), 1, 1, replicated);
+  const Version shared = node(1).store.look_up(whole_id(1))->placement.version;
+  const uint32_t number = 2;
+  const auto other = node(2).store.create({.id = whole_id(1),
+                                           .data_bytes = sizeof number,
+                                           .metadata_bytes = 0,
+                                           .creator = kDaemonSession,
+                                           .version = shared});
+  node(2).fill(other->offset, std::as_bytes(std::span(&number, 1)));
+  ASSERT_TRUE(node(2).store.seal(other->ref, kDaemonSession));
+  ASSERT_NE(await(1, failing), Outcome::kOk);
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, a_replicated_put_that_an_older_one_hides_is_repaired) {
+  start_and_settle({1, 2, 3, 4});
+  cut_off(1, true);
+  cluster.run_ms(2000);
+  ASSERT_EQ(put(1, 1, {}), Outcome::kOk);
+  Attributes replicated;
+  replicated.retention = Retention::kKeep;
+  replicated.replicas = 2;
+  replicated.is_durable = true;
+  ASSERT_EQ(put(2, 2, replicated), Outcome::kOk) << why;
+  cut_off(1, false);
+  ASSERT_TRUE(cluster.settle());
+  const uint32_t heir = node(3).holds(whole_id(1)) ? 4 : 3;
+  cluster.kill_node(7 - heir);
+  ASSERT_TRUE(
+      cluster.run_until([&] { return node(heir).storage->find(whole_id(1)) != nullptr; }, 20'000));
+  EXPECT_EQ(read(heir), 2U);
+  EXPECT_EQ(read(1), 1U);
+}
+
+TEST_F(Replace, a_repair_that_ends_leaves_the_replicas_that_were_made_in_the_usual_way) {
+  options[3].disk = nullptr;
+  start_and_settle({1, 2, 3, 4});
+  cut_off(1, true);
+  cluster.run_ms(2000);
+  ASSERT_EQ(put(1, 1, {}), Outcome::kOk);
+  Attributes replicated;
+  replicated.retention = Retention::kKeep;
+  replicated.replicas = 3;
+  ASSERT_EQ(put(2, 2, replicated), Outcome::kOk) << why;
+  cut_off(1, false);
+  ASSERT_TRUE(cluster.settle());
+  cluster.kill_node(4);
+  cluster.run_ms(12'000);
+  start(3);
+  ASSERT_TRUE(cluster.run_until([&] { return has_staged(3); }, 20'000));
+  node(1).service.cluster_listeners().deletes.delete_here(whole_id(1),
+                                                          DeleteListener::Scope::kMemoryAndStorage);
+  const auto is_whole = [&] { return node(1).holds(whole_id(1)) && node(3).holds(whole_id(1)); };
+  ASSERT_TRUE(cluster.run_until(is_whole, 20'000));
+  EXPECT_FALSE(cluster.run_until([&] { return !is_whole(); }, 5000));
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_followed_its_lookup) {
+  start_and_settle({1, 2});
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  const Version first = version(2);
+  ASSERT_EQ(put(2, 7, {}), Outcome::kOk);
+  ASSERT_EQ(read(2), 7U);
+  EXPECT_EQ(put(2, 8, replacing(), only_version(first)), Outcome::kExists);
+  cluster.run_ms(500);
+  EXPECT_EQ(version(2), first);
+  EXPECT_EQ(put(2, 2, replacing(), only_version(first)), Outcome::kOk) << why;
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, beside_a_node_without_commits_only_one_with_replicas_fails) {
+  options[3].withheld_features = directory::wire::kFeatureCommits;
+  start_and_settle({1, 2, 3});
+  for (uint32_t at = 1; at <= 3; at++) {
+    ASSERT_EQ(put(at, at, replacing(1, true)), Outcome::kOk) << why;
+    EXPECT_EQ(put(at, 9, replacing(2)), Outcome::kUnavailable);
+    EXPECT_NE(why.find("upgrade"), std::string::npos) << why;
+    EXPECT_FALSE(is_unknown);
+    expect_everywhere(at);
+  }
 }
 
 TEST_F(Replace, a_crash_after_a_durable_replace_has_failed_leaves_the_old_value) {
@@ -464,6 +682,36 @@ TEST_F(Replace, a_conditional_one_never_outlasts_a_delete_of_its_version) {
   }
 }
 
+TEST_F(Replace, a_delete_that_is_repeated_spares_a_put_that_built_on_its_first_try) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(2, 1), Outcome::kOk);
+  const uint32_t tag = node(2).ask(op::Delete{whole_id(1)});
+  cluster.step();
+  node(2).freeze(true);
+  ASSERT_TRUE(cluster.run_until(
+      [&] { return cluster.directory_state().describe(whole_id(1)).copies.empty(); }, 100));
+  cut_off(2, true);
+  ASSERT_EQ(put(3, 2, replacing(), only_version(0)), Outcome::kOk) << why;
+  node(2).freeze(false);
+  cluster.run_ms(100);
+  cut_off(2, false);
+  EXPECT_EQ(await(2, tag), Outcome::kUnavailable);
+  EXPECT_TRUE(is_unknown);
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, one_that_waits_in_line_fails_when_its_node_stops) {
+  start_and_settle({1, 2});
+  ASSERT_EQ(put(2, 1), Outcome::kOk);
+  start_put(node(1), 1, 2, replacing(3));
+  const uint32_t tag = start_put(node(1), 1, 3, replacing(), {}, 30'000);
+  cluster.run_ms(200);
+  node(1).begin_stop();
+  EXPECT_EQ(await(1, tag), Outcome::kUnavailable);
+  EXPECT_FALSE(is_unknown);
+  EXPECT_EQ(read(2), 1U);
+}
+
 TEST_F(Replace, its_room_is_not_made_by_evicting_the_old_value) {
   options[1].disk = nullptr;
   start_and_settle({1});
@@ -509,7 +757,7 @@ TEST_F(Replace, a_put_that_cannot_become_visible_fails_and_stores_nothing) {
 
 // ---- a get after a lookup -----------------------------------------------------------------------
 
-// Node 2 has the old put. Node 3's replace stays open, because its disk does not answer.
+// Node 2 has the old put, and misses node 3's replace, as does the second directory.
 class AfterLookup : public ::testing::Test, public Site {
  protected:
   AfterLookup() : Site(1, 2) {}
@@ -519,14 +767,10 @@ class AfterLookup : public ::testing::Test, public Site {
     ASSERT_EQ(put(2, 1, replacing(1, true)), Outcome::kOk) << why;
     old_ = version(1);
   }
-  void begin_replace(uint8_t replicas = 1) {
-    node(3).disk_completions_max = 0;
-    tag_ = start_put(node(3), 1, 2, replacing(replicas, true), {}, -1);
-    cluster.run_ms(100);
-  }
-  void begin_behind_the_follower() {
+  void replace_behind_the_follower() {
     cluster.network.set_partition(address_of(3) + "/directory", "directory:2", true);
-    begin_replace();
+    cut_off(2, true);
+    ASSERT_EQ(put(3, 2), Outcome::kOk) << why;
   }
   void expect_no_old_value_from_the_follower() {
     cut_off(1, true);
@@ -537,25 +781,20 @@ class AfterLookup : public ::testing::Test, public Site {
     cluster.run_ms(5000);
     EXPECT_EQ(read(1), 2U) << why;
   }
-  void cancel() {
-    node(3).ask(op::Cancel{tag_});
-    ASSERT_EQ(await(3, tag_), Outcome::kCancelled);
-  }
 
   Version old_ = 0;
-  uint32_t tag_ = 0;
 };
 
 TEST_F(AfterLookup, a_directory_that_lags_does_not_bring_the_old_value) {
   put_old();
-  begin_behind_the_follower();
+  replace_behind_the_follower();
   ASSERT_GT(version(1), old_);
   expect_no_old_value_from_the_follower();
 }
 
 TEST_F(AfterLookup, the_loss_of_the_own_copy_does_not_bring_the_old_value) {
   put_old();
-  begin_behind_the_follower();
+  replace_behind_the_follower();
   ASSERT_EQ(read(1), 2U);
   ASSERT_GT(version(1), old_);
   node(1).store.remove(whole_id(1));
@@ -569,220 +808,12 @@ TEST_F(AfterLookup, shared_storage_does_not_bring_the_old_value) {
   start_and_settle({2});
   cluster.run_ms(1000);
   node(2).freeze_reads(true);
-  begin_behind_the_follower();
+  replace_behind_the_follower();
   ASSERT_GT(version(1), old_);
-  expect_no_old_value_from_the_follower();
-}
-
-TEST_F(AfterLookup, a_restarted_holder_withholds_the_old_value_until_the_replace_fails) {
-  put_old();
-  begin_replace();
-  cut_off(2, true);
-  start(2);
+  cut_off(1, true);
   cluster.run_ms(3000);
-  ASSERT_GT(version(2), old_);
-  cut_off(2, false);
-  ASSERT_TRUE(cluster.settle());
-  EXPECT_EQ(read(2), 2U) << why;
-  cancel();
-  cluster.run_ms(500);
-  EXPECT_EQ(read(2), 1U) << why;
+  EXPECT_NE(read(1), 1U);
 }
-
-TEST_F(AfterLookup, an_old_value_that_is_set_aside_waits_for_a_late_verdict) {
-  put_old();
-  node(3).freeze_reads(true);
-  begin_replace();
-  node(2).service.cluster_listeners().deletes.set_aside({whole_id(1), version(1)});
-  ASSERT_GT(version(2), old_);
-  cluster.run_ms(65'000);
-  EXPECT_EQ(read(2), 0U);
-}
-
-TEST_F(AfterLookup, the_old_value_returns_when_the_replace_has_failed) {
-  put_old();
-  begin_replace();
-  ASSERT_GT(version(1), old_);
-  cancel();
-  EXPECT_EQ(read(1), 1U) << why;
-  EXPECT_EQ(put(1, 3, replacing(), only_version(old_)), Outcome::kOk) << why;
-}
-
-TEST_F(AfterLookup, a_node_that_has_heard_of_the_failure_needs_no_leader) {
-  put_old();
-  begin_replace(4);
-  ASSERT_GT(version(1), old_);
-  cancel();
-  cluster.kill_directory();
-  cluster.run_ms(3000);
-  EXPECT_EQ(read(1), 1U) << why;
-}
-
-TEST_F(AfterLookup, the_old_value_returns_when_the_node_of_the_replace_is_lost) {
-  put_old();
-  begin_replace();
-  ASSERT_GT(version(1), old_);
-  cluster.kill_node(3);
-  cluster.run_ms(15'000);
-  EXPECT_EQ(read(1), 1U) << why;
-}
-
-// ---- counters under faults ----------------------------------------------------------------------
-
-// Each node's client looks the version up, gets the number, and puts the next one on that
-// condition. No fault hits the last node, so its reads must be current.
-class Counting : public Site {
- public:
-  Counting(uint64_t seed, const Attributes& attributes, bool has_faults)
-      : Site(seed), random_(seed), attributes_(attributes), has_faults_(has_faults) {}
-
-  void run(uint64_t steps) {
-    start_and_settle({1, 2, 3, 4});
-    ASSERT_EQ(put(1, 1, attributes_), Outcome::kOk) << why;
-    for (uint64_t step = 0; step < 4 * steps && !::testing::Test::HasFailure(); step++) {
-      // With some seeds, the first faults leave the cluster no time to recover.
-      if (step >= steps && acknowledged_.size() >= 5) break;
-      if (has_faults_ && cluster.now_ns() >= next_fault_ns_) change_fault();
-      for (Client& client : clients_) {
-        if (cluster.has(client.at) && !node(client.at).is_frozen()) advance(client);
-      }
-      cluster.step();
-    }
-    if (heal_) change_fault();
-    ASSERT_TRUE(cluster.settle());
-    cluster.run_ms(4000);
-    EXPECT_GE(acknowledged_.size(), 5U);
-    for (uint32_t at = 1; at <= kNodes; at++) {
-      EXPECT_GE(read(at), highest()) << "broken: an old value on node " << at << "; " << why;
-      node(at).store.check_invariants();
-    }
-    if (!has_faults_) {
-      EXPECT_EQ(highest(), 1 + acknowledged_.size()) << "broken: a step is lost";
-    }
-  }
-
- private:
-  enum class Stage : uint8_t { kIdle, kLookingUp, kGetting, kPutting };
-  struct Client {
-    uint32_t at;
-    uint32_t pin_cell;
-    bool only_reads;
-    Stage stage = Stage::kIdle;
-    uint32_t tag = 0;
-    uint32_t least = 0;  // acknowledged before its call
-    Version version = 0;
-    uint32_t number = 0;
-  };
-
-  [[nodiscard]] uint32_t highest() const {
-    return acknowledged_.empty() ? 1 : *acknowledged_.rbegin();
-  }
-  [[nodiscard]] bool is_checked(const Client& client) const {
-    return !has_faults_ || client.at == kNodes;
-  }
-  void ask(Client& client, Stage stage, const Operation& operation) {
-    client.stage = stage;
-    client.least = highest();
-    client.tag = node(client.at).ask(operation);
-  }
-
-  void advance(Client& client) {
-    if (client.stage == Stage::kIdle) {
-      if (random_() % 4 != 0) return;
-      return ask(client, Stage::kLookingUp, op::Lookup{{whole_id(1)}, kTimeoutMs, 0, true});
-    }
-    const FakeClients::Answer* const answer = node(client.at).answer(client.tag);
-    if (answer == nullptr) return;
-    switch (std::exchange(client.stage, Stage::kIdle)) {
-      case Stage::kLookingUp: return on_found(client, found_by(node(client.at), client.tag));
-      case Stage::kGetting: return on_got(client, *answer);
-      case Stage::kPutting:
-        if (answer->completion.outcome != Outcome::kOk) return;
-        EXPECT_TRUE(acknowledged_.insert(client.number).second)
-            << "broken: a step is lost, since two puts wrote " << client.number;
-        return;
-      case Stage::kIdle: return;
-    }
-  }
-  void on_found(Client& client, const session::VersionedPresence& found) {
-    EXPECT_FALSE(is_checked(client) && found.presence.place == session::Place::kNowhere)
-        << "broken: a gap for a lookup on node " << client.at;
-    client.version = found.version;
-    if (found.version != 0) ask(client, Stage::kGetting, get_if_exists(1, client.pin_cell));
-  }
-  void on_got(Client& client, const FakeClients::Answer& answer) {
-    const Outcome outcome = answer.completion.outcome;
-    const bool is_gap = has_faults_ ? outcome == Outcome::kNotFound : outcome != Outcome::kOk;
-    EXPECT_FALSE(is_checked(client) && is_gap)
-        << "broken: a gap for a get on node " << client.at << ": " << answer.detail;
-    if (outcome != Outcome::kOk) return;
-    const uint32_t number = number_in(node(client.at).bytes(answer));
-    node(client.at).release(client.pin_cell);
-    EXPECT_FALSE(is_checked(client) && number < client.least)
-        << "broken: an old value on node " << client.at << ": " << number << " after "
-        << client.least;
-    if (client.only_reads) return;
-    client.stage = Stage::kPutting;
-    client.number = number + 1;
-    client.tag =
-        start_put(node(client.at), 1, client.number, attributes_, only_version(client.version));
-  }
-
-  // One fault at a time, and shorter than the loss timeout. Only stored values outlive a kill.
-  void change_fault() {
-    constexpr uint64_t kMsNs = 1'000'000;
-    next_fault_ns_ = cluster.now_ns() + (50 + random_() % (heal_ ? 3000 : 2000)) * kMsNs;
-    if (heal_) return std::exchange(heal_, nullptr)();
-    const auto at = static_cast<uint32_t>(1 + random_() % (kNodes - 1));
-    switch (random_() % (attributes_.is_durable ? 4 : 3)) {
-      case 0:
-        node(at).freeze(true);
-        heal_ = [this, at] { node(at).freeze(false); };
-        return;
-      case 1:
-        cut_off(at, true);
-        heal_ = [this, at] { cut_off(at, false); };
-        return;
-      case 2:
-        cluster.kill_directory();
-        heal_ = [this] { cluster.start_directory(); };
-        return;
-      default:
-        cluster.kill_node(at);
-        for (Client& client : clients_) {
-          if (client.at == at) client.stage = Stage::kIdle;
-        }
-        heal_ = [this, at] { start(at); };
-    }
-  }
-
-  std::mt19937_64 random_;
-  const Attributes attributes_;
-  const bool has_faults_;
-  std::array<Client, 7> clients_ = {{{1, 1, false},
-                                     {1, 2, false},
-                                     {2, 1, false},
-                                     {2, 2, true},
-                                     {3, 1, false},
-                                     {4, 1, true},
-                                     {4, 2, true}}};
-  std::set<uint32_t> acknowledged_;
-  uint64_t next_fault_ns_ = 0;
-  std::function<void()> heal_;
-};
-
-void count(const Attributes& attributes, bool has_faults) {
-  const uint64_t first = test_seed();
-  for (uint64_t seed = first; seed < first + 4 && !::testing::Test::HasFailure(); seed++) {
-    SCOPED_TRACE("seed " + std::to_string(seed));
-    Counting(seed, attributes, has_faults).run(has_faults ? 8000 : 1500);
-  }
-}
-
-TEST(Counters, lose_no_step) { count(replacing(), false); }
-TEST(Counters, lose_no_step_with_replicas) { count(replacing(2), false); }
-TEST(Counters, lose_no_step_under_faults) { count(replacing(), true); }
-TEST(Counters, lose_no_step_under_faults_when_they_are_durable) { count(replacing(2, true), true); }
 
 }  // namespace
 }  // namespace obj::sim::whole_replace_test

@@ -10,23 +10,23 @@ namespace {
 
 ObjectId id_of(size_t number) { return object_id_from_name(std::to_string(number)); }
 
-TEST(VersionFloors, a_failed_replace_leaves_the_floor_of_the_one_before) {
+TEST(VersionFloors, a_hidden_put_is_refused_until_the_leader_shows_no_other) {
   VersionFloors floors;
-  for (const Version version : {30U, 20U, 30U, 10U}) floors.raise(id_of(0), version);
-  floors.undo(id_of(0), 20);
-  EXPECT_TRUE(floors.refuses(id_of(0), 29));
-  floors.undo(id_of(0), 30);
+  floors.hide(id_of(0), 30);
+  floors.on_shown(id_of(0), 0, 20);
+  EXPECT_TRUE(floors.refuses(id_of(0), 30));
   EXPECT_FALSE(floors.refuses(id_of(0), 20));
-  EXPECT_TRUE(floors.refuses(id_of(0), 19));
+  floors.on_shown(id_of(0), 0, 0);
+  EXPECT_FALSE(floors.refuses(id_of(0), 30));
 }
 
 TEST(VersionFloors, an_answer_does_not_lower_a_floor_that_has_risen_since_the_question) {
   VersionFloors floors;
   floors.raise(id_of(0), 20);
   floors.raise(id_of(0), 30);
-  floors.lower(id_of(0), 20, 10);
+  floors.on_shown(id_of(0), 20, 10);
   EXPECT_TRUE(floors.refuses(id_of(0), 29));
-  floors.lower(id_of(0), 30, 10);
+  floors.on_shown(id_of(0), 30, 10);
   EXPECT_FALSE(floors.refuses(id_of(0), 10));
 }
 

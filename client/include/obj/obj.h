@@ -269,9 +269,10 @@ struct obj_put_options {
  * durable put with OBJ_EUNAVAILABLE, and holds no replica of one.
  *
  * During a put with OBJ_PUT_REPLACE, readers on all nodes get the old object or the new one, and
- * after it only the new one. Views of the old one stay valid. Both need memory until the seal. A
- * replace that fails leaves the old object, unless its message says that it is replaced. It excludes
- * OBJ_PUT_EXCLUSIVE. Replacing, exclusive and replicated puts are visible without OBJ_PUT_VISIBLE.
+ * after it only the new one. Views of the old one stay valid. Both need memory until the put has
+ * its copies, and nobody sees it before. A replace that fails has changed nothing; if its outcome is
+ * unknown, it takes effect wholly or not at all. It excludes OBJ_PUT_EXCLUSIVE.
+ * Replacing, exclusive and replicated puts are visible without OBJ_PUT_VISIBLE.
  */
 int obj_put_with(struct obj_client *client, const struct obj_id *id, const void *data,
 		 uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
