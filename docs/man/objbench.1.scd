@@ -418,6 +418,9 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 	Median time of a replace of 4 KiB, of which one other node has a copy. Neither node runs the directory.
 	Baseline: an exclusive put of that size. Target: ratio at most 2.
 
+*replicated_replace_64m*
+	Median time of a replace of 64 MiB with two replicas. Baseline: a plain put with two. Target: ratio at most 1.3.
+
 *node_bytes_plain*, *node_bytes_named*, *directory_bytes_plain*, *directory_bytes_named*
 	Memory for each of 250,000 empty objects in their node, without the arena, and in the directory: bytes.
 	The named objects are kept, and have a TTL and a name of 32 bytes. Targets: at most 200, 500, 128 and 400.

@@ -30,6 +30,7 @@ FIGURES = """
     pull_rate_limit_error pull_fairness get_64k_beside_prefetch
     broadcast_holder_bytes broadcast_64m
     pooled_puts_1m replicated_put_64m repair_1g delete_only_copy delete_32_nodes replace_4k
+    replicated_replace_64m
     node_bytes_plain node_bytes_named directory_bytes_plain directory_bytes_named
     directory_updates directory_lookups directory_round_trip lookup_128 directory_updates_1_backup
     directory_updates_2_backups directory_failover verbs_pull_64m verbs_get_4k_cached

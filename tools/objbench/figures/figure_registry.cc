@@ -111,6 +111,8 @@ constexpr Figure kFigures[] = {
      ratio_at_most(2), measure_delete_32_nodes, ""},
     {"replace_4k", "replace of 4 KiB, with a copy on one other node", "us", kLower,
      "an exclusive put", ratio_at_most(2), measure_replace_4k, ""},
+    {"replicated_replace_64m", "replace of 64 MiB with two replicas", "ms", kLower,
+     "a plain put with two", ratio_at_most(1.3), measure_replicated_replace_64m, ""},
     {"node_bytes_plain", "a node's memory for each plain object", "bytes", kLower, "", at_most(200),
      measure_node_bytes_plain, ""},
     {"node_bytes_named", "the same with options and a name", "bytes", kLower, "", at_most(500),

@@ -84,6 +84,28 @@ Outcome<Measurement> compare_puts(const RemoteStage& stage) {
                                  percentile(replicated_ms, 1))};
 }
 
+// Each round makes a plain put with two replicas, and replaces it by another.
+Outcome<Measurement> compare_replaces(const RemoteStage& stage) {
+  const std::vector<std::byte> data(kReplicaBytes, std::byte{0x5a});
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.flags = OBJ_PUT_REPLACE;
+  options.replicas = 2;
+  std::vector<double> plain_ms;
+  std::vector<double> replacing_ms;
+  for (const obj_id& id : random_ids(kReplicaRounds)) {
+    uint64_t start_ns = obj::monotonic_ns();
+    OBJBENCH_DO(put_twice(stage.source, id, data));
+    plain_ms.push_back(seconds_since(start_ns) * 1e3);
+    start_ns = obj::monotonic_ns();
+    OBJBENCH_DO(put_with(stage.source, id, data, options));
+    replacing_ms.push_back(seconds_since(start_ns) * 1e3);
+    OBJBENCH_DO(remove(stage.source, id));
+  }
+  return Measurement{median(replacing_ms), median(plain_ms), kReplicaRounds,
+                     fmt::format("from {:.1f} to {:.1f}", percentile(replacing_ms, 0),
+                                 percentile(replacing_ms, 1))};
+}
+
 // ---- repair -------------------------------------------------------------------------------------
 
 Outcome<void> wait_for_count(const Client& client, const char* path, uint64_t least) {
@@ -238,6 +260,10 @@ Outcome<Measurement> bytes_per_object(const Surroundings& surroundings, bool of_
 
 Outcome<Measurement> measure_replicated_put_64m(const Surroundings& surroundings) {
   return on_remote_stage(surroundings, {.memory_bytes = 4 * kReplicaBytes}, compare_puts);
+}
+
+Outcome<Measurement> measure_replicated_replace_64m(const Surroundings& surroundings) {
+  return on_remote_stage(surroundings, {.memory_bytes = 4 * kReplicaBytes}, compare_replaces);
 }
 
 Outcome<Measurement> measure_repair_1g(const Surroundings& surroundings) {
