@@ -44,34 +44,50 @@ struct Holders {
 };
 
 struct Call {
-  enum class Kind : uint8_t { kPut, kDelete, kEndScope, kGet };
+  enum class Kind : uint8_t { kPut, kDelete, kEndScope, kDrain, kGet, kRange, kLookup };
 
   Kind kind = Kind::kPut;
   uint32_t number = 0;  // its index; a put's bytes begin with it
   uint32_t node = 0;
-  uint32_t name = 0;            // not for kEndScope
+  uint32_t name = 0;            // not for kEndScope and kDrain
   std::optional<size_t> job{};  // whose scope it puts into, or ends
   Time begin = 0;
   Time end = kNever;                          // when it was answered, or its node was killed
   std::optional<session::Outcome> outcome{};  // nothing: there was no answer
   std::string detail{};
-  // A removal without success may take effect until the cluster has recovered from its faults.
+  bool is_unknown = false;  // it has no answer, or an error that leaves its effect open
+  // A call without success may take effect until the cluster has recovered from its faults.
   Time acts_until = kNever;
 
   // A put.
   Attributes attributes{};
-  Time heard_at = kNever;  // by then a leader has certainly had its report
+  bool is_conditional = false;
+  uint64_t if_version = 0;
+  std::optional<uint32_t> expected{};  // the put whose version it names; nothing: version 0
+  std::optional<uint32_t> based_on{};  // of a counter's step: the put whose value it has read
+  Time heard_at = kNever;              // by then a leader has certainly had its report
   std::vector<Holders> holders{};
   NodeSet readers = 0;
+  uint64_t sealed_version = 0;
 
-  // A get.
+  // A read.
+  bool is_step = false;  // of a counter: its client goes on with the next call of the loop
+  uint64_t version = 0;  // that a lookup or get has found
+  std::optional<uint32_t> version_of{};  // the put that was seen with that version
   uint32_t ticket = 0;
   bool must_find = false;          // the cluster has recovered, and the get has plenty of time
   bool is_called_absent = false;   // it was told in time that no node has the object
-  std::optional<uint32_t> read{};  // the put whose bytes it got
+  std::optional<uint32_t> read{};  // the put whose bytes or version it got
 
   bool is_ok() const { return outcome == session::Outcome::kOk; }
   bool has_failed() const { return outcome && !is_ok(); }
+  bool has_failed_cleanly() const { return has_failed() && !is_unknown; }
+  bool is_read() const { return kind >= Kind::kGet; }
+  bool is_plain() const {
+    return kind == Kind::kPut && !attributes.is_replacing && !attributes.is_exclusive;
+  }
+  // Whether it succeeds only if there is no object.
+  bool needs_absence() const { return attributes.is_exclusive || (is_conditional && !expected); }
   Holders holders_at(Time time) const {
     Holders found;
     for (const Holders& each : holders) {
@@ -86,9 +102,10 @@ struct Absence {
   Time begin = 0;
   Time end = kNever;
   bool has_cause = false;  // a fault stood between the two, or the node was dead
+  Time cut_at = kNever;    // when that fault began, if that was before either side had noticed
 };
 
-// A node was killed.
+// A node was killed, or has stopped.
 struct Death {
   // By node: when it had got all that the leader sent until that knew of the death.
   std::map<uint32_t, Time> heard_at{};
@@ -100,6 +117,18 @@ struct Job {
   NodeSet nodes = 0;
   Time may_end_at = kNever;  // all members have died, or exception 3 applies
 };
+
+struct Violation {
+  std::string promise;
+  std::optional<uint32_t> name;
+  std::string what;
+  Time at = kNever;  // nothing later has a part in it
+};
+
+// A node is silent for up to a heartbeat timeout and a lease before its Absence begins.
+inline constexpr Time kDetection = 1'200 * kMs;
+// A giver that hears nothing more obeys a release for a second, and the observer needs 50 ms.
+inline constexpr Time kReleaseTime = 1'050 * kMs;
 
 struct History {
   Time loss_timeout = 0;
@@ -114,7 +143,7 @@ struct History {
   std::vector<std::pair<Time, std::string>> faults;
 
   // The calls that concern the name, and all faults: one line for each event, in order.
-  std::string text(std::optional<uint32_t> name) const;
+  std::string text(std::optional<uint32_t> name, Time until = kNever) const;
 };
 
 inline std::string time_text(Time time) {
@@ -131,15 +160,23 @@ inline std::string nodes_text(NodeSet set) {
   return "{" + text + "}";
 }
 
+inline constexpr std::array kKindNames{"put", "delete", "end of scope", "drain",
+                                       "get", "range",  "lookup"};
+
 inline std::string call_text(const Call& call) {
-  constexpr std::array kKinds{"put", "delete", "end of scope", "get"};
-  return kKinds.at(static_cast<size_t>(call.kind)) + (" #" + std::to_string(call.number)) +
+  return kKindNames.at(static_cast<size_t>(call.kind)) + (" #" + std::to_string(call.number)) +
          " on node " + std::to_string(call.node);
 }
 
 inline std::string options_text(const Call& call) {
   std::string text;
   if (call.attributes.is_exclusive) text += ", exclusive";
+  if (call.attributes.is_replacing && !call.is_conditional) text += ", replacing";
+  if (call.is_conditional) {
+    text += call.expected ? ", if #" + std::to_string(*call.expected) : ", if there is none";
+  }
+  if (call.based_on) text += ", built on #" + std::to_string(*call.based_on);
+  if (call.must_find) text += ", after the recovery";
   if (call.attributes.replicas > 1)
     text += ", replicas " + std::to_string(call.attributes.replicas);
   if (call.attributes.is_durable) text += ", durable";
@@ -151,11 +188,17 @@ inline std::string options_text(const Call& call) {
 inline std::string answer_text(const Call& call) {
   if (!call.outcome) return "no answer";
   if (call.read) return "read #" + std::to_string(*call.read);
-  if (call.is_ok()) return "ok";
-  return "outcome " + std::to_string(static_cast<int>(*call.outcome)) + " " + call.detail;
+  if (call.is_called_absent) return "absent";
+  constexpr std::array kOutcomes{"ok",        "not found", "timeout",    "out of memory",
+                                 "exists",    "too large", "not owner",  "read only",
+                                 "cancelled", "no room",   "limit",      "unavailable",
+                                 "damaged",   "lost",      "unsupported"};
+  return (call.is_unknown ? "UNKNOWN, " : "") +
+         std::string(kOutcomes.at(static_cast<size_t>(*call.outcome))) +
+         (call.detail.empty() ? "" : ": " + call.detail);
 }
 
-inline std::string History::text(std::optional<uint32_t> name) const {
+inline std::string History::text(std::optional<uint32_t> name, Time until) const {
   std::vector<std::pair<Time, std::string>> lines = faults;
   for (const auto& [node, periods] : absences) {
     for (const Absence& each : periods) {
@@ -165,7 +208,8 @@ inline std::string History::text(std::optional<uint32_t> name) const {
     }
   }
   for (const Call& call : calls) {
-    if (call.kind != Call::Kind::kEndScope && call.name != name) continue;
+    const bool has_name = call.kind != Call::Kind::kEndScope && call.kind != Call::Kind::kDrain;
+    if (has_name && call.name != name) continue;
     const std::string who = "    " + call_text(call);
     lines.emplace_back(call.begin, who + options_text(call));
     lines.emplace_back(call.end, who + ": " + answer_text(call));
@@ -178,7 +222,7 @@ inline std::string History::text(std::optional<uint32_t> name) const {
   std::ranges::sort(lines);
   std::string all;
   for (const auto& [time, line] : lines) {
-    if (time != kNever) all += time_text(time) + " " + line + "\n";
+    if (time != kNever && time <= until) all += time_text(time) + " " + line + "\n";
   }
   return all;
 }

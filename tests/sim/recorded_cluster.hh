@@ -1,58 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/recorded_cluster.hh -- whole nodes whose calls, faults and copies go into a History.
+// tests/sim/recorded_cluster.hh -- whole nodes whose faults and copies go into a History.
 #pragma once
 
-#include <gtest/gtest.h>
-
 #include <algorithm>
-#include <array>
-#include <bit>
 #include <cstdint>
-#include <cstring>
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "tests/sim/fault_plan.hh"
 #include "tests/sim/history.hh"
-#include "tests/sim/promises.hh"
+#include "tests/sim/hot_restart.hh"
+#include "tests/sim/recorded_calls.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::history {
-
-// Hosts 1..nodes run a node each, and the following ones a directory each.
-struct Shape {
-  uint32_t nodes = 3;
-  uint32_t directories = 1;
-  bool is_elected = false;
-  NodeSet with_storage = 0;
-  bool is_pooled = false;
-};
-
-// What is broken. The sets have a bit for each host.
-struct Faults {
-  NodeSet dead = 0;
-  NodeSet wiped = 0;  // of the dead ones: their disks are lost
-  NodeSet frozen = 0;
-  NodeSet without_etcd = 0;
-  std::set<std::pair<uint32_t, uint32_t>> dropping{};   // links, from one host to another
-  std::set<std::pair<uint32_t, uint32_t>> resetting{};  // from a node to a directory
-  bool fails_commits = false;
-
-  void add(const Faults& other) {
-    dead |= other.dead;
-    wiped |= other.wiped;
-    frozen |= other.frozen;
-    without_etcd |= other.without_etcd;
-    dropping.insert(other.dropping.begin(), other.dropping.end());
-    resetting.insert(other.resetting.begin(), other.resetting.end());
-    fails_commits = fails_commits || other.fails_commits;
-  }
-};
 
 class RecordedCluster {
  public:
@@ -69,80 +35,44 @@ class RecordedCluster {
     cluster.network.silent_steps_max = cluster.fabric.silent_steps_max = 900 * kMs / kStep;
     history.loss_timeout = kLossMs * kMs;
     history.is_pooled = shape.is_pooled;
-    for (uint32_t host = 1; host <= hosts(); host++) {
-      if (!is_node(host)) cluster.kill_directory(directory_of(host));
+    for (uint32_t host = 1; host <= shape.hosts(); host++) {
+      if (!shape.is_node(host)) cluster.kill_directory(directory_of(host));
       start(host);
     }
   }
 
-  uint32_t hosts() const { return shape_.nodes + shape_.directories; }
-  bool is_node(uint32_t host) const { return host <= shape_.nodes; }
-  std::string host_name(uint32_t host) const {
-    return is_node(host) ? address_of(host) : "directory:" + std::to_string(directory_of(host) + 1);
-  }
   std::optional<uint32_t> leader() {
     const auto index = cluster.decisions(0).holder();
     if (!index) return std::nullopt;
     return shape_.nodes + 1 + static_cast<uint32_t>(shape_.is_elected ? *index : 0);
   }
   bool takes_calls(uint32_t node) const {
-    return ((faults_.dead | faults_.frozen) & only(node)) == 0;
+    return runs(node) && !nodes_.at(node).restart && !nodes_.at(node).is_stopping;
   }
   bool have_all_joined() const {
-    return std::ranges::all_of(nodes_, [](const auto& each) { return each.second.has_joined; });
+    return std::ranges::all_of(nodes_, [this](const auto& each) {
+      return each.second.has_joined && takes_calls(each.first);
+    });
   }
-  size_t open_calls() const { return open_.size(); }
   // Each call gives a later time.
   Time now() { return last_ = std::max(last_ + 1, cluster.now_ns()); }
 
   void step() {
     cluster.step();
     observe_news();
-    std::vector<uint32_t> answered;
-    std::erase_if(open_, [&](OpenCall& each) {
-      if (!advance(each)) return false;
-      answered.push_back(each.number);
-      return true;
-    });
+    const std::vector<Call*> answered = calls.take_answers();
     if (!answered.empty() || now() >= observed_at_ + kObservationInterval) observe();
-    for (const uint32_t number : answered) history.calls[number].end = now();
-    for (const uint32_t number : answered) finish(history.calls[number]);
+    for (Call* call : answered) call->end = now();
+    for (Call* call : answered) finish(*call);
+    for (auto& [number, node] : nodes_) {
+      if (node.restart && runs(number)) advance_restart(number, node);
+      if (node.is_stopping && runs(number)) advance_stop(number, node);
+    }
   }
 
-  // ---- calls. REQUIRES: the node takes_calls()
-  // ---------------------------------------------------
-
-  // The seal follows the create after `fill_steps`.
-  const Call& put(Call call, int32_t timeout_ms, uint32_t fill_steps = 0) {
-    call.kind = Call::Kind::kPut;
-    call.attributes.retention = Retention::kKeep;
-    const std::string scope = call.job ? history.jobs.at(*call.job).scope : "";
-    if (call.job) call.attributes.scope = scope_id_of(scope);
-    const SessionId session = call.job ? session_of(*call.job) : 1;
-    const op::Create create{
-        whole_id(call.name), kBytes, 0, timeout_ms, AttributesRef(call.attributes), scope};
-    return begin(call, create,
-                 {.session = session, .seal_timeout_ms = timeout_ms, .fill_steps = fill_steps});
-  }
-  const Call& erase(uint32_t node, uint32_t name) {
-    return begin({.kind = Call::Kind::kDelete, .node = node, .name = name},
-                 op::Delete{whole_id(name)}, {});
-  }
-  const Call& get(Call call, int32_t timeout_ms, bool if_exists) {
-    call.kind = Call::Kind::kGet;
-    const op::Get get{.id = whole_id(call.name),
-                      .timeout_ms = timeout_ms,
-                      .pin_cell = static_cast<uint32_t>(history.calls.size()),
-                      .hints = {.holder = call.ticket, .if_exists = if_exists}};
-    return begin(call, get, {.if_exists = if_exists});
-  }
-  const Call& end_scope(uint32_t node, size_t job) {
-    return begin({.kind = Call::Kind::kEndScope, .node = node, .job = job},
-                 op::EndScope{scope_id_of(history.jobs.at(job).scope)}, {});
-  }
   // False: a node could not open the scope.
   bool start_job(const std::string& scope, NodeSet nodes) {
-    const SessionId session = session_of(history.jobs.size());
+    const SessionId session = RecordedCalls::session_of(history.jobs.size());
     note("job " + std::to_string(history.jobs.size()) + " opens " + scope + " on " +
          nodes_text(nodes));
     history.jobs.push_back({scope, nodes});
@@ -156,7 +86,6 @@ class RecordedCluster {
   }
 
   // ---- faults
-  // ------------------------------------------------------------------------------------
 
   void note(std::string text) { history.faults.emplace_back(now(), std::move(text)); }
 
@@ -164,14 +93,17 @@ class RecordedCluster {
   void set_faults(const Faults& faults) {
     observe();
     const Faults before = std::exchange(faults_, faults);
-    for (uint32_t host = 1; host <= hosts(); host++) {
+    for (uint32_t host = 1; host <= shape_.hosts(); host++) {
       const auto has = [host](NodeSet set) { return (set & only(host)) != 0; };
       if (has(faults.dead & ~before.dead)) kill(host);
       if (has(faults.wiped & ~before.wiped)) wipe(host);
+      for (uint32_t to = 1; to <= shape_.hosts(); to++) set_link(host, to);
+      if (shape_.is_node(host)) {
+        set_node_faults(host, before);
+        continue;
+      }
       if (has(before.dead & ~faults.dead)) start(host);
-      if (!has(faults.dead)) freeze(host, has(faults.frozen));
-      for (uint32_t to = 1; to <= hosts(); to++) set_link(host, to);
-      if (is_node(host)) continue;
+      if (!has(faults.dead)) cluster.freeze_directory(has(faults.frozen), directory_of(host));
       directory::FakeDecisionService& decisions = cluster.decisions(directory_of(host));
       decisions.write_failure = faults.fails_commits ? "the disk is full" : "";
       if (shape_.is_elected) decisions.set_cut_off(directory_of(host), has(faults.without_etcd));
@@ -188,26 +120,25 @@ class RecordedCluster {
 
   History history;
   std::function<void(const Call&)> on_answer;
+  int hot_restarts = 0;
+  int stops = 0;
 
  private:
-  static constexpr uint32_t kBytes = 64;
   static constexpr Time kObservationInterval = 50 * kMs;
   // A report waits for its timer, and a few steps on the network.
   static constexpr Time kReportTime = 150 * kMs;
 
-  struct OpenCall {
-    SessionId session = 1;
-    std::optional<int32_t> seal_timeout_ms{};  // it has a value until the seal is sent
-    uint32_t fill_steps = 0;
-    bool if_exists = false;
-    uint32_t number = 0;
-    uint32_t tag = 0;
-  };
   struct Node {
     FakeTierDisk disk;
     FakeJournalDisk journal;
+    int64_t skew_ns = 0;
+    std::optional<HotRestart> restart;
+    bool is_stopping = false;
+    bool has_stalled_in_stop = false;
+    bool is_retired = false;
     bool has_joined = false;
     Time disturbed_at = 0;
+    Time disturbed_since = kNever;
     Time quiet_since = 0;  // it has joined, and nothing delays its messages
     Time silent_for = 0;   // while the leader heard more than half of the members
   };
@@ -218,108 +149,94 @@ class RecordedCluster {
     uint32_t leader;
   };
 
-  static SessionId session_of(size_t job) { return static_cast<SessionId>(100 + job); }
   size_t directory_of(uint32_t host) const { return host - shape_.nodes - 1; }
-  static std::vector<std::byte> content(const Call& put) {
-    std::vector<std::byte> bytes = whole_content(put.name, kBytes, put.number);
-    std::memcpy(bytes.data(), &put.number, sizeof put.number);
-    return bytes;
-  }
-  static uint32_t put_of(std::span<const std::byte> bytes) {
-    uint32_t number = 0;
-    std::memcpy(&number, bytes.data(), sizeof number);
-    return number;
-  }
-
-  const Call& begin(Call call, const Operation& operation, OpenCall open) {
-    observe_nodes();
-    call.number = open.number = static_cast<uint32_t>(history.calls.size());
-    call.begin = now();
-    open.tag = cluster.node(call.node).ask(operation, open.session);
-    history.calls.push_back(std::move(call));
-    if (open.seal_timeout_ms) seal_if_due(open);
-    open_.push_back(open);
-    return history.calls.back();
-  }
-
-  void seal_if_due(OpenCall& open) {
-    const Call& put = history.calls[open.number];
-    WholeNode& node = cluster.node(put.node);
-    const FakeClients::Answer* const answer = node.answer(open.tag, open.session);
-    if (answer == nullptr) return;
-    const session::Completion created = answer->completion;
-    if (created.outcome != session::Outcome::kOk) return open.seal_timeout_ms.reset();
-    if (open.fill_steps-- > 0) return;
-    node.fill(created.offset, content(put));
-    open.tag =
-        node.ask(op::Seal{{created.slot, created.generation}, *open.seal_timeout_ms}, open.session);
-    open.seal_timeout_ms.reset();
-  }
-
-  // True: it has its answer.
-  bool advance(OpenCall& open) {
-    Call& call = history.calls[open.number];
-    WholeNode& node = cluster.node(call.node);
-    if (open.seal_timeout_ms && !node.is_frozen()) seal_if_due(open);
-    const FakeClients::Answer* const answer = node.answer(open.tag, open.session);
-    if (answer == nullptr || open.seal_timeout_ms) return false;
-    call.outcome = answer->completion.outcome;
-    call.detail = answer->detail;
-    call.is_called_absent = open.if_exists && call.outcome == session::Outcome::kNotFound;
-    if (call.kind != Call::Kind::kGet || !call.is_ok()) return true;
-    call.read = put_of(node.bytes(*answer));
-    Call& put = history.calls.at(*call.read);
-    EXPECT_TRUE(put.name == call.name && std::ranges::equal(node.bytes(*answer), content(put)))
-        << call_text(call) << " read wrong bytes";
-    put.readers |= only(call.node);
-    node.clients.pins.erase({1, call.number});
-    if (!node.is_frozen()) node.release(call.number);
-    return true;
-  }
+  bool runs(uint32_t node) const { return cluster.has(node) && (faults_.frozen & only(node)) == 0; }
 
   void finish(Call& call) {
     if (call.is_ok()) call.acts_until = call.end;
-    if (call.is_ok() && call.attributes.replicas > 1) {
+    if (call.is_ok() && (call.attributes.replicas > 1 || call.attributes.is_replacing)) {
       call.heard_at = std::min(call.heard_at, call.end);
+    }
+    const auto found = puts_by_version_.find({call.name, call.version});
+    if (found != puts_by_version_.end()) call.version_of = found->second;
+    if (call.kind == Call::Kind::kLookup) call.read = call.version_of;
+    if (call.kind == Call::Kind::kDrain && call.is_ok() &&
+        (faults_.retiring & only(call.node)) != 0 && takes_calls(call.node)) {
+      nodes_[call.node].is_retired = true;
+      nodes_[call.node].is_stopping = true;
     }
     if (on_answer) on_answer(call);
   }
 
+  // ---- the lives of hosts
+
+  void set_node_faults(uint32_t number, const Faults& before) {
+    const auto has = [number](NodeSet set) { return (set & only(number)) != 0; };
+    Node& node = nodes_[number];
+    node.is_retired = node.is_retired && has(faults_.retiring);
+    start_if_due(number);
+    if (!cluster.has(number)) return;
+    apply_node_faults(number);
+    if (has(before.draining & ~faults_.draining)) calls.cancel_drain(number);
+    if (node.restart || node.is_stopping) return;
+    if (has(faults_.stopped)) {
+      node.is_stopping = true;
+    } else if (has(faults_.restarting & ~before.restarting)) {
+      node.restart.emplace();
+    } else if (has(faults_.draining & ~before.draining) && runs(number)) {
+      calls.drain(number);
+    }
+  }
+  void apply_node_faults(uint32_t number) {
+    WholeNode& node = cluster.node(number);
+    node.freeze((faults_.frozen & only(number)) != 0);
+    node.disk_completions_max = (faults_.with_stalled_storage & only(number)) != 0 ? 0 : SIZE_MAX;
+  }
+  void start_if_due(uint32_t number) {
+    const bool is_kept_down = ((faults_.dead | faults_.stopped) & only(number)) != 0;
+    if (!cluster.has(number) && !is_kept_down && !nodes_[number].is_retired) start(number);
+  }
+
+  WholeNodeOptions options_of(uint32_t number) {
+    Node& node = nodes_[number];
+    return {.warm_connections = 1,
+            .disk = shape_.has_storage(number) ? &node.disk : nullptr,
+            .journal_disk = &node.journal,
+            .clock_skew_ns = node.skew_ns,
+            .scope_grace_ms = kGraceMs,
+            .pool = shape_.is_pooled ? PoolMode::kOn : PoolMode::kOff};
+  }
   void start(uint32_t host) {
-    if (!is_node(host)) {
+    if (!shape_.is_node(host)) {
       return cluster.start_directory(directory_of(host), {.loss_timeout_ms = kLossMs});
     }
-    Node& node = nodes_[host];
-    node.disk.has_lazy_removals = true;
+    nodes_[host].disk.has_lazy_removals = true;
+    nodes_[host].skew_ns = skew_ns_();
     if (history.absences[host].empty()) history.absences[host].push_back({.has_cause = true});
     history.starts[host].push_back(now());
-    cluster.start_node(host,
-                       {.warm_connections = 1,
-                        .disk = (shape_.with_storage & only(host)) != 0 ? &node.disk : nullptr,
-                        .journal_disk = &node.journal,
-                        .clock_skew_ns = skew_ns_(),
-                        .scope_grace_ms = kGraceMs,
-                        .pool = shape_.is_pooled ? PoolMode::kOn : PoolMode::kOff});
+    cluster.start_node(host, options_of(host));
+    apply_node_faults(host);
   }
   void kill(uint32_t host) {
-    if (!is_node(host)) return cluster.kill_directory(directory_of(host));
+    if (!shape_.is_node(host)) return cluster.kill_directory(directory_of(host));
+    if (cluster.has(host)) end_node(host, true);
+  }
+  void end_node(uint32_t number, bool may_lose_copies) {
     const std::optional<uint32_t> leading = leader();
-    cluster.kill_node(host);
-    observe_copies(true);
+    nodes_[number].restart.reset();
+    nodes_[number].is_stopping = false;
+    cluster.kill_node(number);
+    observe_copies(may_lose_copies);
     history.deaths[last_] = {};
-    if (leading && shape_.is_pooled) news_.push_back({last_, host, *leading});
-    std::erase_if(open_, [&](const OpenCall& each) {
-      Call& call = history.calls[each.number];
-      if (call.node == host) call.end = now();
-      return call.node == host;
-    });
+    if (leading && shape_.is_pooled) news_.push_back({last_, number, *leading});
+    calls.disconnect(number);
     for (Job& job : history.jobs) {
-      job.nodes &= ~only(host);
+      job.nodes &= ~only(number);
       if (job.nodes == 0) job.may_end_at = std::min(job.may_end_at, now() + kGraceMs * kMs);
     }
   }
   void wipe(uint32_t host) {
-    if (!is_node(host)) {
+    if (!shape_.is_node(host)) {
       observe_nodes();
       history.wipes.push_back(now());
       return cluster.decisions(directory_of(host)).wipe();
@@ -327,27 +244,72 @@ class RecordedCluster {
     nodes_[host].disk = {};
     nodes_[host].journal = {};
     observe_copies(true);
+    history.deaths[last_] = {};
   }
-  void freeze(uint32_t host, bool is_frozen) {
-    if (is_node(host)) return cluster.node(host).freeze(is_frozen);
-    cluster.freeze_directory(is_frozen, directory_of(host));
+
+  void advance_restart(uint32_t number, Node& node) {
+    using enum HotRestart::Event;
+    const bool is_busy = calls.has_unrepeatable(number);
+    switch (node.restart->advance(cluster.node(number), is_busy, cluster.now_ns())) {
+      case kNone: return;
+      case kRefused:
+        note("node " + std::to_string(number) + " refuses the restart");
+        return node.restart.reset();
+      case kSettled: return calls.suspend(number);
+      case kClosed:
+        note("node " + std::to_string(number) + " hands over");
+        observe();
+        node.disk.unsynced.clear();  // a tier that closes makes its removals durable
+        node.restart->hand_over(cluster, number, options_of(number));
+        apply_node_faults(number);
+        hot_restarts++;
+        return observe();
+      case kTakenOver:
+        note("node " + std::to_string(number) + " serves again");
+        node.restart.reset();
+        calls.resume(number);
+        return set_node_faults(number, faults_);
+    }
   }
+
+  // A node with storage keeps its kept objects there, unless a drain has handed them on.
+  void finish_stop(uint32_t number, Node& node) {
+    const bool has_stored = shape_.has_storage(number) && !node.has_stalled_in_stop &&
+                            !cluster.node(number).stop->is_after_drain() &&
+                            cluster.node(number).service.staged().size() == 0;
+    note("node " + std::to_string(number) + " has stopped");
+    observe();
+    node.disk.unsynced.clear();
+    end_node(number, !has_stored);
+    observe();
+    stops++;
+    start_if_due(number);
+  }
+  void advance_stop(uint32_t number, Node& node) {
+    WholeNode& stopping = cluster.node(number);
+    if (!stopping.stop) {
+      node.has_stalled_in_stop = false;
+      stopping.begin_stop();
+    }
+    if ((faults_.with_stalled_storage & only(number)) != 0) node.has_stalled_in_stop = true;
+    if (stopping.has_stopped()) finish_stop(number, node);
+  }
+
   void set_link(uint32_t from, uint32_t to) {
     const bool is_dropping = faults_.dropping.contains({from, to});
     if (is_dropping != cluster.fabric.dropping.contains({from, to})) {
-      cluster.network.set_dropping(host_name(from), host_name(to), is_dropping);
+      cluster.network.set_dropping(shape_.host_name(from), shape_.host_name(to), is_dropping);
     }
     if (is_dropping) {
       cluster.fabric.dropping.emplace(from, to);
     } else {
       cluster.fabric.dropping.erase({from, to});
     }
-    cluster.network.set_partition(host_name(from) + "/directory", host_name(to),
+    cluster.network.set_partition(shape_.host_name(from) + "/directory", shape_.host_name(to),
                                   faults_.resetting.contains({from, to}));
   }
 
   // ---- what no client sees
-  // -----------------------------------------------------------------------
 
   void observe() {
     observe_nodes();
@@ -365,9 +327,9 @@ class RecordedCluster {
       if (cluster.directory_state(directory_of(news.leader)).peer_of(news.node)) continue;
       std::map<uint32_t, Time>& heard_at = history.deaths.at(news.at).heard_at;
       for (const auto& [number, node] : nodes_) {
-        if (heard_at.contains(number) || !takes_calls(number) ||
+        if (heard_at.contains(number) || !runs(number) ||
             !cluster.network.has_heard_all(address_of(number) + "/directory",
-                                           host_name(news.leader))) {
+                                           shape_.host_name(news.leader))) {
           continue;
         }
         observe_copies(false);
@@ -377,7 +339,8 @@ class RecordedCluster {
   }
 
   bool is_connected(uint32_t node, std::optional<uint32_t> to) const {
-    return to && cluster.network.is_connected(address_of(node) + "/directory", host_name(*to));
+    return to &&
+           cluster.network.is_connected(address_of(node) + "/directory", shape_.host_name(*to));
   }
   bool is_disturbed(uint32_t node, std::optional<uint32_t> to) const {
     return !takes_calls(node) ||
@@ -394,40 +357,75 @@ class RecordedCluster {
           cluster.has(number) && is_connected(number, leading) &&
           (node.has_joined || cluster.node(number).objects.membership().is_admitted());
       if (has_joined && !node.has_joined) absences.back().end = now();
-      if (!has_joined && node.has_joined) absences.push_back({.begin = now()});
+      if (!has_joined && node.has_joined)
+        absences.push_back({.begin = now(), .cut_at = node.disturbed_since});
       node.has_joined = has_joined;
       const bool is_quiet = !is_disturbed(number, leading);
       if (!is_quiet) node.disturbed_at = now();
+      node.disturbed_since = is_quiet ? kNever : std::min(node.disturbed_since, now());
       if (!is_quiet || !has_joined) node.quiet_since = now();
       if (!has_joined && now() < node.disturbed_at + kDetection) absences.back().has_cause = true;
     }
   }
 
-  void observe_copies(bool is_by_kill) {
-    std::vector<Holders> found(history.calls.size(), {.since = now(), .is_by_kill = is_by_kill});
-    for (const auto& [number, node] : nodes_) {
-      for (const auto& [offset, record] : node.disk.records) {
-        Holders& holders = found.at(put_of(record.payload));
-        holders.nodes |= only(number);
-        holders.stored |= only(number);
-      }
-      if (!cluster.has(number)) continue;
-      WholeNode& running = cluster.node(number);
-      for (const Placement& each : running.store.list_withheld(running.store.withheld_count())) {
-        found.at(put_of(running.bytes(each))).nodes |= only(number);
-      }
-      for (uint32_t slot = 0; slot < running.store.slots_used(); slot++) {
-        const auto sight = running.store.look_at_slot(slot);
-        if (!sight || !sight->sealed || sight->placement.role != CopyRole::kPrimary) continue;
-        found.at(put_of(running.bytes(sight->placement))).nodes |= only(number);
-      }
+  // Calls `visit` with the bytes and version of each copy in memory, and whether the node keeps it.
+  template <class Visit>
+  static void visit_memory(WholeNode& node, Visit visit) {
+    for (const Placement& each : node.store.list_withheld(node.store.withheld_count())) {
+      visit(node.bytes(each), each.version, true);
     }
-    for (Call& call : history.calls) {
-      if (call.kind == Call::Kind::kPut) note_holders(call, found[call.number]);
+    for (const directory::PutName& put : node.service.staged().all()) {
+      visit(node.bytes(*node.service.staged().find(put)), put.version, true);
+    }
+    for (uint32_t slot = 0; slot < node.store.slots_used(); slot++) {
+      const auto sight = node.store.look_at_slot(slot);
+      if (!sight || !sight->sealed) continue;
+      const Placement& each = sight->placement;
+      visit(node.bytes(each), each.version, each.role == CopyRole::kPrimary);
     }
   }
-  void note_holders(Call& put, const Holders& holders) {
+  void observe_copies(bool is_by_kill) {
+    const Holders none{.since = now(), .is_by_kill = is_by_kill};
+    std::map<uint32_t, Holders> found;
+    for (const uint32_t put : held_) found.emplace_hint(found.end(), put, none);
+    const auto holders_of = [&](std::span<const std::byte> bytes, Version version) -> Holders& {
+      Call& put = history.calls.at(RecordedCalls::put_of(bytes));
+      if (std::exchange(put.sealed_version, version) != version) {
+        puts_by_version_[{put.name, version}] = put.number;
+      }
+      return found.try_emplace(put.number, none).first->second;
+    };
+    for (const auto& each : nodes_) {
+      const NodeSet node = only(each.first);
+      for (const auto& [offset, record] : each.second.disk.records) {
+        Holders& holders = holders_of(record.payload, record.copy.version);
+        holders.nodes |= node;
+        holders.stored |= node;
+      }
+      if (!cluster.has(each.first)) continue;
+      visit_memory(cluster.node(each.first),
+                   [&](std::span<const std::byte> bytes, Version version, bool is_kept) {
+                     holders_of(bytes, version).nodes |= is_kept ? node : 0;
+                   });
+    }
+    held_.clear();
+    for (const auto& [put, holders] : found) {
+      note_holders(history.calls[put], holders);
+      if (holders.nodes != 0) held_.push_back(put);
+    }
+  }
+  void note_holders(Call& put, Holders holders) {
     const Holders last = put.holders.empty() ? Holders{} : put.holders.back();
+    // A node that stops in or after a drain takes its copy along, also if too few nodes remain.
+    const std::vector<uint32_t> gone = nodes_in(last.nodes & ~holders.nodes);
+    const auto is_leaving = [this](uint32_t node) {
+      return cluster.has(node) && cluster.node(node).stop &&
+             cluster.node(node).objects.replication().drain_status().stage !=
+                 DrainStatus::Stage::kOff;
+    };
+    if (holders.nodes != 0 && !gone.empty() && std::ranges::all_of(gone, is_leaving)) {
+      holders.is_by_kill = true;
+    }
     if (last.nodes != holders.nodes || last.stored != holders.stored) {
       return put.holders.push_back(holders);
     }
@@ -469,13 +467,19 @@ class RecordedCluster {
 
  public:
   WholeCluster cluster;
+  // REQUIRES for each call: its node takes_calls().
+  RecordedCalls calls{cluster, history, [this] {
+                        observe_nodes();
+                        return now();
+                      }};
 
  private:
   const Shape shape_;
   const std::function<int64_t()> skew_ns_;
   Faults faults_;
-  std::vector<OpenCall> open_;
   std::vector<News> news_;
+  std::vector<uint32_t> held_;  // the puts that had a holder at the last look
+  std::map<std::pair<uint32_t, Version>, uint32_t> puts_by_version_;  // with their name
   Time last_ = 0;
   Time observed_at_ = 0;
 };

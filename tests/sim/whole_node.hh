@@ -83,6 +83,9 @@ struct WholeNodeOptions {
   uint64_t scope_grace_ms = 30'000;
   std::string failure_domain{};
   PoolMode pool = PoolMode::kOff;
+  // Fills the store before the node joins the cluster, as in a handover. `storage` may be null.
+  std::function<void(ObjectTable&, NodeCore&, std::span<std::byte> arena, Storage* storage)>
+      adopt{};
 };
 
 // The wall clock when the simulator's monotonic clock shows 0.
@@ -121,8 +124,8 @@ class WholeNode {
         tier(options.disk != nullptr ? std::make_unique<FakeTier>(*options.disk, self.node)
                                      : nullptr),
         storage(start_storage(options.storage)),
-        objects(core_.cluster_parts(), to_directory_, to_nodes_,
-                remote_options(self, options, seed), now_ns) {
+        objects(adopt(options), to_directory_, to_nodes_, remote_options(self, options, seed),
+                now_ns) {
     to_directory_.set_handler(objects.directory_handler());
     to_nodes_.set_handler(objects.node_handler());
     reads_.attach(objects.read_completions(), objects.read_source(), arena_);
@@ -134,6 +137,9 @@ class WholeNode {
   SourceNode self() const { return self_; }
   void load_returned_journal() { core_.load_returned_journal(); }
   ClusterParts cluster_parts() { return core_.cluster_parts(); }
+  ObjectTable& table() { return table_; }
+  NodeCore& core() { return core_; }
+  std::span<const std::byte> arena() const { return arena_; }
   void freeze(bool frozen) {
     frozen_ = frozen;
     to_directory_.frozen = to_nodes_.frozen = frozen;
@@ -167,6 +173,7 @@ class WholeNode {
          {&has_request_, &to_directory_.has_event, &to_nodes_.has_event, &reads_.has_event}) {
       if (std::exchange(*flag, false)) has_event = true;
     }
+    if (!serves_clients) return core_.step_cluster(now_ns);
     if (!may_sleep || has_event || core_.next_deadline_ns() <= now_ns) core_.step(now_ns);
     if (stop) step_stop();
   }
@@ -276,6 +283,10 @@ class WholeNode {
     core_.attach(*started, disks_);
     return started;
   }
+  ClusterParts adopt(const WholeNodeOptions& options) {
+    if (options.adopt) options.adopt(table_, core_, arena_, storage.get());
+    return core_.cluster_parts();
+  }
   static RemoteOptions remote_options(SourceNode self, const WholeNodeOptions& options,
                                       uint64_t seed) {
     RemoteOptions result;
@@ -325,6 +336,7 @@ class WholeNode {
   RemoteObjects objects;
   std::optional<NodeStop> stop;            // from begin_stop() on
   size_t disk_completions_max = SIZE_MAX;  // in one step
+  bool serves_clients = true;              // not amid a handover
 
  private:
   uint64_t now_ns_ = 0;

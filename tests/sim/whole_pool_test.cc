@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/sim/whole_pool_test.cc -- full or stopping nodes hand objects on, on whole nodes.
 //
-// The tests named Faults break a move at each of its steps. sim/whole_authority moves kept objects
+// The tests named Faults break a move at each of its steps. sim/whole_workload moves kept objects
 // among all other calls and faults.
 #include <gtest/gtest.h>
 

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/exceptions.hh -- when docs/lifetimes.md allows a put to be gone, or to be read although
+// it was removed.
+//
+// The functions named exception_N are the only exemptions, and are numbered as on that page.
+// Exception 3 is Job::may_end_at.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <iterator>
+#include <map>
+#include <vector>
+
+#include "tests/sim/history.hh"
+
+namespace obj::sim::history {
+
+using Calls = std::vector<const Call*>;
+
+// Lifetime: the history must outlive it.
+class Exceptions {
+ public:
+  explicit Exceptions(const History& history) : history_(history) {
+    for (const Call& call : history.calls) {
+      if (call.kind == Call::Kind::kPut) puts_[call.name].push_back(&call);
+    }
+    for (const Call& call : history.calls) {
+      if (call.kind == Call::Kind::kEndScope) {
+        for (const Call& put : history.calls) {
+          if (put.kind == Call::Kind::kPut && put.job == call.job) add_removal(put, call);
+        }
+      } else if (call.kind == Call::Kind::kDelete ||
+                 (call.attributes.is_replacing && !call.has_failed_cleanly())) {
+        for (const Call* put : puts_of(call.name)) {
+          if (put != &call && put->begin < call.acts_until) add_removal(*put, call);
+        }
+      }
+    }
+  }
+
+  // ---- the exceptions
+
+  // The reader's node has been cut off from the leader ever since the removal. That does not cover
+  // a record that it found at a start since then: it knows that it may have missed removals.
+  // Or it is cut off now, and fetches from a holder that has been ever since.
+  bool exception_1(const Call& put, const Call& removal, const Call& get) const {
+    const Holders holders = put.holders_at(removal.end);
+    const auto may_serve = [&](uint32_t node) {
+      const bool had_record = (holders.stored & only(node)) != 0;
+      return is_cut_off(node, removal.end, get.begin) &&
+             !(had_record && has_restarted(node, removal.end, get.begin));
+    };
+    return may_serve(get.node) ||
+           (is_cut_off(get.node, get.begin, get.begin) &&
+            std::ranges::any_of(nodes_in(holders.nodes | put.readers), may_serve));
+  }
+
+  // No leader had heard of the put, and its node was cut off or the leader knew another put.
+  bool exception_2(const Call& put, const Call& removal) const {
+    if (removal.kind == Call::Kind::kEndScope || put.attributes.is_replacing ||
+        put.heard_at < removal.begin) {
+      return false;
+    }
+    const bool is_node_cut_off = any_absence(put.node, [&](const Absence& each) {
+      return each.has_cause && each.begin < removal.end && removal.begin < each.end;
+    });
+    return is_node_cut_off || std::ranges::any_of(puts_of(put.name), [&](const Call* other) {
+             return other != &put && other != &removal && may_be_known(*other, removal);
+           });
+  }
+
+  // All holders of `old` were lost while the exclusive or conditional `put` was decided.
+  bool exception_4(const Call& old, const Call& put) const {
+    return (put.attributes.is_exclusive || put.is_conditional) &&
+           are_holders_lost(old, put.begin, put.end);
+  }
+
+  // A holder was absent from the removal until the directory lost its disk, or the other way round.
+  bool exception_5(const Call& put, const Call& removal, const Call& get) const {
+    return std::ranges::any_of(history_.wipes, [&](Time wipe) {
+      const Time from = std::min(wipe, removal.end);
+      const Time to = std::max(wipe, removal.end);
+      const NodeSet holders = put.holders_at(from).nodes | put.readers;
+      return wipe < get.end && std::ranges::any_of(
+                                   nodes_in(holders),
+                                   [&](uint32_t node) {
+                                     return any_absence(node, [&](const Absence& each) {
+                                       return each.begin <= from &&
+                                              to <= each.end;  // the wipe is cause enough
+                                     });
+                                   });
+    });
+  }
+
+  // ---- requests
+
+  const Calls& puts_of(uint32_t name) const { return calls_in(puts_, name); }
+  // The deletes, replaces and ends of its scope that may have removed the put.
+  const Calls& removals_of(const Call& put) const { return calls_in(removals_, put.number); }
+
+  // Whether the removal has succeeded, and certainly came after the put.
+  static bool removes(const Call& removal, const Call& put) {
+    const Time put_until = put.attributes.is_replacing ? put.acts_until : put.end;
+    return removal.is_ok() && (put_until < removal.begin || removal.expected == put.number);
+  }
+  bool may_have_lost_its_scope(const Call& put, Time time) const {
+    return (put.job && history_.jobs.at(*put.job).may_end_at <= time) ||
+           has_removal(put, Call::Kind::kEndScope, time);
+  }
+  bool may_be_deleted(const Call& put, Time time) const {
+    return may_have_lost_its_scope(put, time) || has_removal(put, Call::Kind::kDelete, time);
+  }
+  bool is_requested(const Call& put, Time time) const {
+    return may_be_deleted(put, time) || has_removal(put, Call::Kind::kPut, time);
+  }
+
+  // An exclusive or conditional put may have superseded it.
+  bool may_give_way(const Call& put, Time time) const {
+    return std::ranges::any_of(puts_of(put.name), [&](const Call* other) {
+      return other != &put && other->begin < time && !other->has_failed_cleanly() &&
+             exception_4(put, *other);
+    });
+  }
+
+  // Whether the put was acknowledged, and nothing until `time` allows it to be gone.
+  bool must_exist(const Call& put, Time time) const {
+    return put.is_ok() && put.end < time && !is_requested(put, time) && !is_killed(put, time) &&
+           !may_give_way(put, time);
+  }
+
+  // ---- faults
+
+  // Faults have destroyed all of its copies by then. A replace takes effect only with all its
+  // replicas, so it takes as many deaths to lose one, also if its outcome is unknown.
+  bool is_killed(const Call& put, Time time) const {
+    if (put.attributes.is_replacing && deaths(put.begin, time) < put.attributes.replicas) {
+      return false;
+    }
+    for (size_t at = 1; at < put.holders.size() && put.holders[at].since <= time; at++) {
+      const Holders& now = put.holders[at];
+      if (now.nodes == 0 && (now.is_by_kill || had_moved(put.holders[at - 1], now))) return true;
+    }
+    return false;
+  }
+  static int kills(const Call& put, Time from, Time to) {
+    return static_cast<int>(std::ranges::count_if(put.holders, [&](const Holders& each) {
+      return each.is_by_kill && from <= each.since && each.since <= to;
+    }));
+  }
+
+  // Whether, at some time in the period, all its holders had been silent for the loss timeout.
+  bool are_holders_lost(const Call& put, Time from, Time to) const {
+    for (size_t at = 0; at < put.holders.size(); at++) {
+      Time lost_from = std::max(from, put.holders[at].since);
+      Time lost_to = at + 1 < put.holders.size() ? std::min(to, put.holders[at + 1].since) : to;
+      const auto is_lost = [&](uint32_t node) {
+        return any_absence(node, [&](const Absence& each) {
+          const Time since = std::max(lost_from, each.begin + history_.loss_timeout - kDetection);
+          if (!each.has_cause || since > std::min(lost_to, each.end)) return false;
+          lost_from = since;
+          lost_to = std::min(lost_to, each.end);
+          return true;
+        });
+      };
+      const NodeSet nodes = put.holders[at].nodes;
+      if (nodes != 0 && std::ranges::all_of(nodes_in(nodes), is_lost)) return true;
+    }
+    return false;
+  }
+
+  template <class Predicate>
+  bool any_absence(uint32_t node, Predicate predicate) const {
+    return std::ranges::any_of(history_.absences.at(node), predicate);
+  }
+  bool is_cut_off(uint32_t node, Time from, Time to) const {
+    return any_absence(node, [&](const Absence& each) {
+      return each.has_cause && std::min(each.begin, each.cut_at) <= from && to <= each.end;
+    });
+  }
+  bool was_absent(uint32_t node, Time from, Time to) const {
+    return any_absence(node,
+                       [&](const Absence& each) { return each.begin <= to && from <= each.end; });
+  }
+  static bool has_between(const std::vector<Time>& times, Time from, Time to) {
+    return std::ranges::any_of(times, [&](Time time) { return from <= time && time <= to; });
+  }
+  bool has_restarted(uint32_t node, Time from, Time to) const {
+    return has_between(history_.starts.at(node), from, to);
+  }
+  bool is_wiped(Time from, Time to) const { return has_between(history_.wipes, from, to); }
+  Time last_recovery(Time before) const {
+    Time last = 0;
+    for (const Time time : history_.recoveries) {
+      if (time < before) last = time;
+    }
+    return last;
+  }
+
+ private:
+  static const Calls& calls_in(const std::map<uint32_t, Calls>& all, uint32_t key) {
+    static const Calls kNone;
+    const auto found = all.find(key);
+    return found == all.end() ? kNone : found->second;
+  }
+  void add_removal(const Call& put, const Call& removal) {
+    removals_[put.number].push_back(&removal);
+  }
+  bool has_removal(const Call& put, Call::Kind kind, Time before) const {
+    return std::ranges::any_of(removals_of(put), [&](const Call* removal) {
+      return removal->kind == kind && removal->begin < before;
+    });
+  }
+  int deaths(Time from, Time to) const {
+    return static_cast<int>(std::ranges::count_if(
+        history_.deaths, [&](const auto& each) { return from <= each.first && each.first <= to; }));
+  }
+
+  // The host of a move was killed after it had confirmed its copy, and the giver released its own
+  // before word of that could reach it. No giver can tell this from a death after its release:
+  // see "The last message" in docs/internals/pool.md.
+  bool had_moved(const Holders& after_death, const Holders& after_release) const {
+    if (!history_.is_pooled || !after_death.is_by_kill || after_death.nodes == 0) return false;
+    const auto next = history_.deaths.upper_bound(after_death.since);
+    if (next == history_.deaths.begin()) return false;
+    const Time died_at = std::prev(next)->first;
+    const Death& death = std::prev(next)->second;
+    return after_release.since <= died_at + kReleaseTime &&
+           std::ranges::all_of(nodes_in(after_death.nodes), [&](uint32_t giver) {
+             const auto heard = death.heard_at.find(giver);
+             return heard == death.heard_at.end() || after_release.since < heard->second;
+           });
+  }
+
+  // Whether the leader may have known the put when the removal came.
+  bool may_be_known(const Call& put, const Call& removal) const {
+    if (put.begin > removal.end) return false;
+    if (put.holders.empty()) return put.is_ok() && put.end >= removal.begin;  // removed in its step
+    if (put.holders.front().since > removal.end + kDetection) return false;
+    // It remembers a put that went with its node, and hears of any other departure soon.
+    const Holders last = put.holders_at(removal.begin);
+    if (last.nodes != 0 || last.is_by_kill || last.since == 0) return true;
+    return last.since > last_recovery(removal.begin);
+  }
+
+  const History& history_;
+  std::map<uint32_t, Calls> puts_;      // by name
+  std::map<uint32_t, Calls> removals_;  // by the number of the put
+};
+
+}  // namespace obj::sim::history

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/fault_plan.hh -- what can be wrong with a cluster of whole nodes, and a random choice
+// of it.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <random>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/sim/history.hh"
+
+namespace obj::sim::history {
+
+class Dice {
+ public:
+  explicit Dice(uint64_t seed) : random_(seed) {}
+
+  uint32_t below(size_t limit) { return static_cast<uint32_t>(random_() % limit); }
+  bool chance(uint32_t percent) { return below(100) < percent; }
+  template <class Value, size_t kCount>
+  Value one_of(const std::array<Value, kCount>& values) {
+    return values.at(below(kCount));
+  }
+
+ private:
+  std::mt19937_64 random_;
+};
+
+// Hosts 1..nodes run a node each, and the following ones a directory each.
+struct Shape {
+  uint32_t nodes = 3;
+  uint32_t directories = 1;
+  bool is_elected = false;
+  NodeSet with_storage = 0;
+  bool is_pooled = false;
+
+  uint32_t hosts() const { return nodes + directories; }
+  bool is_node(uint32_t host) const { return host <= nodes; }
+  bool has_storage(uint32_t node) const { return (with_storage & only(node)) != 0; }
+  std::string host_name(uint32_t host) const {
+    return is_node(host) ? "node:" + std::to_string(host)
+                         : "directory:" + std::to_string(host - nodes);
+  }
+};
+
+// What is broken. The sets have a bit for each host.
+struct Faults {
+  NodeSet dead = 0;
+  NodeSet wiped = 0;  // of the dead ones: their disks are lost
+  NodeSet frozen = 0;
+  NodeSet stopped = 0;     // as by SIGTERM
+  NodeSet restarting = 0;  // as by `objctl restart`, once
+  NodeSet draining = 0;
+  NodeSet retiring = 0;  // of the draining ones: they are stopped when the drain has succeeded
+  NodeSet with_stalled_storage = 0;
+  NodeSet without_etcd = 0;
+  std::set<std::pair<uint32_t, uint32_t>> dropping{};   // links, from one host to another
+  std::set<std::pair<uint32_t, uint32_t>> resetting{};  // from a node to a directory
+  bool fails_commits = false;
+
+  void add(const Faults& other) {
+    dead |= other.dead;
+    wiped |= other.wiped;
+    frozen |= other.frozen;
+    stopped |= other.stopped;
+    restarting |= other.restarting;
+    draining |= other.draining;
+    retiring |= other.retiring;
+    with_stalled_storage |= other.with_stalled_storage;
+    without_etcd |= other.without_etcd;
+    dropping.insert(other.dropping.begin(), other.dropping.end());
+    resetting.insert(other.resetting.begin(), other.resetting.end());
+    fails_commits = fails_commits || other.fails_commits;
+  }
+};
+
+struct Episode {
+  std::string text{};
+  Faults faults{};
+  Time begin = 0;
+  Time end = 0;
+};
+
+// Lifetime: the dice must outlive it.
+class FaultPlan {
+ public:
+  FaultPlan(Dice& dice, const Shape& shape) : dice_(dice), shape_(shape) {}
+
+  // Most of them overlap. The lengths are below the heartbeat timeout, the lease, the loss timeout,
+  // and beyond all.
+  std::vector<Episode> any_episodes(Time begin, std::optional<uint32_t> leader) {
+    std::vector<Episode> episodes(1 + dice_.below(4));
+    for (Episode& episode : episodes) {
+      const uint32_t node = 1 + dice_.below(shape_.nodes);
+      const uint32_t directory =
+          leader && dice_.chance(70) ? *leader : shape_.nodes + 1 + dice_.below(shape_.directories);
+      episode = dice_.chance(30) ? any_maintenance(node) : any_failure(node, directory);
+      begin += dice_.below(dice_.chance(50) ? 100 : 3'000) * kMs;
+      episode.begin = begin;
+      episode.end = begin + dice_.one_of(std::array<Time, 5>{50, 600, 1'500, 3'500, 9'000}) * kMs;
+      episode.end += dice_.below(500) * kMs;
+    }
+    return episodes;
+  }
+
+ private:
+  std::string hosts_text(NodeSet hosts) const {
+    std::string text;
+    for (const uint32_t host : nodes_in(hosts)) text += " " + shape_.host_name(host);
+    return text;
+  }
+  NodeSet all_hosts() const { return only(shape_.hosts() + 1) - 2; }
+  NodeSet all_directories() const { return all_hosts() & ~(only(shape_.nodes + 1) - 1); }
+
+  Episode any_partition(NodeSet side) {
+    const uint32_t roll = dice_.below(4);
+    const bool is_mute = roll != 0;
+    const bool is_deaf = roll != 1;
+    Episode episode{std::array{"deafen", "mute", "isolate", "isolate"}.at(roll) + hosts_text(side)};
+    for (const uint32_t inside : nodes_in(side)) {
+      for (const uint32_t outside : nodes_in(all_hosts() & ~side)) {
+        if (is_mute) episode.faults.dropping.emplace(inside, outside);
+        if (is_deaf) episode.faults.dropping.emplace(outside, inside);
+      }
+    }
+    if (shape_.is_elected && (side & all_directories()) != 0 && dice_.chance(60)) {
+      episode.faults.without_etcd = side & all_directories();
+      episode.text += ", also from etcd";
+    }
+    return episode;
+  }
+
+  Episode any_maintenance(uint32_t number) {
+    const NodeSet node = only(number);
+    const NodeSet all = all_hosts() & ~all_directories();
+    const uint32_t roll = dice_.below(100);
+    if (roll < 35) return {"restart" + hosts_text(node), {.restarting = node}};
+    if (roll < 45) return {"restart all nodes", {.restarting = all}};
+    if (roll < 70) return {"stop" + hosts_text(node), {.stopped = node}};
+    if (roll < 75) return {"stop all nodes", {.stopped = all}};
+    if (roll < 85) return {"drain" + hosts_text(node), {.draining = node}};
+    return {"drain and stop" + hosts_text(node), {.draining = node, .retiring = node}};
+  }
+
+  Episode any_failure(uint32_t node, uint32_t directory) {
+    const NodeSet host = only(dice_.chance(65) ? node : directory);
+    const uint32_t roll = dice_.below(100);
+    if (roll < 18) return {"kill" + hosts_text(host), {.dead = host}};
+    if (roll < 21) return {"kill all", {.dead = all_hosts()}};
+    if (roll < 26) {
+      const NodeSet wiped = only(shape_.directories == 1 && dice_.chance(70) ? directory : node);
+      return {"kill and wipe" + hosts_text(wiped), {.dead = wiped, .wiped = wiped}};
+    }
+    if (roll < 41) return {"pause" + hosts_text(host), {.frozen = host}};
+    if (roll < 45) {
+      return {"stall the storage of" + hosts_text(only(node)),
+              {.with_stalled_storage = only(node)}};
+    }
+    if (roll < 60) return any_partition(host);
+    if (roll < 68) return any_partition(only(node) | only(directory));
+    if (roll < 78) return any_partition(dice_.below(all_hosts()) & all_hosts());
+    const std::string link = hosts_text(only(node) | only(directory));
+    if (roll < 85) {
+      return {"drop between" + link, {.dropping = {{node, directory}, {directory, node}}}};
+    }
+    if (roll < 90) return {"reset between" + link, {.resetting = {{node, directory}}}};
+    if (roll < 94 || !shape_.is_elected) return {"fail commits", {.fails_commits = true}};
+    const NodeSet lonely = dice_.chance(50) ? all_directories() : only(directory);
+    return {"no etcd for" + hosts_text(lonely), {.without_etcd = lonely}};
+  }
+
+  Dice& dice_;
+  const Shape shape_;
+};
+
+}  // namespace obj::sim::history

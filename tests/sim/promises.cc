@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tests/sim/promises.hh"
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "tests/sim/exceptions.hh"
+#include "tests/sim/write_order.hh"
+
+namespace obj::sim::history {
+namespace {
+
+// Lifetime: the history must outlive it.
+class Promises : private Exceptions {
+ public:
+  explicit Promises(const History& history) : Exceptions(history), calls_(history.calls) {}
+
+  std::vector<Violation> check() {
+    std::map<uint32_t, Calls> by_name;
+    for (const Call& call : calls_) {
+      if (call.kind == Call::Kind::kDrain) {
+        if (call.is_ok()) check_drained(call);
+      } else if (call.kind != Call::Kind::kEndScope) {
+        by_name[call.name].push_back(&call);
+        check_call(call);
+      }
+    }
+    for (const auto& [name, calls] : by_name) check_order(calls);
+    std::ranges::stable_sort(found_, {}, &Violation::at);
+    return found_;
+  }
+
+ private:
+  void check_call(const Call& call) {
+    if (call.kind == Call::Kind::kPut && call.is_ok()) {
+      check_copies_at_answer(call);
+      check_not_freed(call);
+      check_one_winner(call);
+      check_step(call);
+    } else if (call.read) {
+      check_version(call);
+      check_not_removed(call, calls_.at(*call.read));
+      check_not_failed(call, calls_.at(*call.read));
+      check_winner_is_read(call, calls_.at(*call.read));
+    } else if (call.is_called_absent || (call.must_find && call.has_failed())) {
+      check_found(call);
+    }
+  }
+
+  // ---- writes
+
+  // Plain puts of one name all succeed, so a name that has no replace has no order of them.
+  void check_order(const Calls& calls) {
+    const auto replaces = [](const Call* call) { return call->attributes.is_replacing; };
+    if (std::ranges::any_of(calls, &Call::is_plain) && std::ranges::none_of(calls, replaces))
+      return;
+    WriteOrder order(*this);
+    const Call* const misfit = order.first_misfit(calls);
+    if (misfit == nullptr) return;
+    report(misfit->is_read() ? "all nodes agree on the last write" : "writes are linearizable",
+           *misfit,
+           "(" + answer_text(*misfit) + options_text(*misfit) + ") fits no order; the value was " +
+               order.values_text());
+  }
+
+  void check_step(const Call& put) {
+    if (!put.based_on || put.based_on == put.expected) return;
+    report("a step builds on the value that it replaces", put, "succeeded" + options_text(put));
+  }
+
+  void check_copies_at_answer(const Call& put) {
+    if (is_requested(put, put.end)) return;
+    const Holders holders = put.holders_at(put.end);
+    const int copies = std::popcount(put.attributes.is_durable ? holders.stored : holders.nodes);
+    if (copies + kills(put, put.begin, put.end) >= put.attributes.replicas) return;
+    if (may_give_way(put, put.end)) return;
+    report("an acknowledged put has its copies", put, "has " + std::to_string(copies));
+  }
+
+  // This also shows that a failed put removes nothing else, since it is no request.
+  void check_not_freed(const Call& put) {
+    for (size_t at = 1; at < put.holders.size(); at++) {
+      const Holders& now = put.holders[at];
+      const auto count = [&put](const Holders& holders) {
+        return std::popcount(put.attributes.is_durable ? holders.stored : holders.nodes);
+      };
+      if (now.is_by_kill || count(now) >= count(put.holders[at - 1])) continue;
+      // A surplus copy may be released on the word of a holder that is killed meanwhile.
+      const int killed = kills(put, last_recovery(now.since), now.since);
+      if (count(now) + killed >= put.attributes.replicas || !must_exist(put, now.since)) continue;
+      return report("nothing is freed without a request", put,
+                    "lost a copy at " + time_text(now.since), now.since);
+    }
+  }
+
+  void check_one_winner(const Call& later) {
+    if (!later.attributes.is_exclusive) return;
+    for (const Call* earlier : puts_of(later.name)) {
+      if (!earlier->attributes.is_exclusive || !earlier->is_ok() || earlier->end >= later.end) {
+        continue;
+      }
+      // Of two concurrent puts, either may have been decided first.
+      const auto makes_room = [&](const Call& first, const Call& second) {
+        return first.begin < second.end &&
+               (is_requested(first, second.end) || is_killed(first, second.end) ||
+                may_give_way(first, second.end));
+      };
+      if (makes_room(*earlier, later) || makes_room(later, *earlier)) continue;
+      report("one exclusive put wins", later, "won after " + call_text(*earlier));
+    }
+  }
+
+  void check_drained(const Call& drain) {
+    for (const Call& put : calls_) {
+      if (put.holders_at(drain.end).nodes != only(drain.node) || !must_exist(put, drain.end) ||
+          kills(put, last_recovery(drain.begin), drain.end) > 0) {
+        continue;
+      }
+      report("a drained node has no only copy", put, "is left by " + call_text(drain), drain.end);
+    }
+  }
+
+  // ---- reads
+
+  void check_version(const Call& read) {
+    if (!read.version_of || read.version_of == read.read) return;
+    report("a get gives the version of its bytes", read,
+           answer_text(read) + " with the version of #" + std::to_string(*read.version_of));
+  }
+
+  void check_not_removed(const Call& read, const Call& put) {
+    for (const Call* removal : removals_of(put)) {
+      if (!removes(*removal, put) || read.begin < removal->end) continue;
+      // The end of a scope waits until the objects are freed, and not for the reports of that.
+      if (removal->kind == Call::Kind::kEndScope && read.kind == Call::Kind::kLookup) continue;
+      if (exception_1(put, *removal, read) || exception_2(put, *removal) ||
+          exception_5(put, *removal, read)) {
+        continue;
+      }
+      return report(removal->kind == Call::Kind::kPut ? "nothing replaced is read again"
+                                                      : "nothing deleted is read again",
+                    read, answer_text(read) + " after " + call_text(*removal));
+    }
+  }
+
+  // Other puts than replaces can be read while they wait for their copies, and until the cluster
+  // has removed those.
+  void check_not_failed(const Call& read, const Call& put) {
+    if (!put.has_failed_cleanly()) return;
+    if (put.attributes.is_replacing) {
+      return report("a failed replace is never seen", read, answer_text(read),
+                    std::max(read.end, put.end));
+    }
+    if (read.must_find && !is_wiped(put.begin, read.begin)) {  // exception 5
+      report("a failed put leaves nothing", read, answer_text(read));
+    }
+  }
+
+  // After a recovery, nobody reads a put that an exclusive put has superseded.
+  void check_winner_is_read(const Call& get, const Call& put) {
+    if (!get.must_find || !put.attributes.is_exclusive || !put.is_ok()) return;
+    for (const Call* winner : puts_of(get.name)) {
+      if (!winner->attributes.is_exclusive || winner->begin < put.end) continue;
+      if (!must_exist(*winner, get.end) || is_requested(put, winner->end)) continue;
+      if (is_wiped(put.begin, get.begin)) continue;  // exception 5
+      return report("all nodes read the winner", get,
+                    answer_text(get) + ", not " + call_text(*winner));
+    }
+  }
+
+  // A replace leaves no gap, so a read finds the put or one that has replaced it.
+  void check_found(const Call& read) {
+    // A standby, or a leader that never saw the lost holders, knows no better.
+    if (!read.must_find && was_absent(read.node, read.begin, read.end)) return;
+    const auto may_be_gone = [&](const Call* put) {
+      return put->kind == Call::Kind::kPut && put->begin < read.end &&
+             (may_be_deleted(*put, read.end) || is_killed(*put, read.end) ||
+              (!read.must_find &&
+               (are_holders_lost(*put, read.begin, read.end) || is_wiped(put->begin, read.end))));
+    };
+    for (const Call* put : puts_of(read.name)) {
+      if (!put->is_ok() || std::max(put->end, put->heard_at) > read.begin || may_be_gone(put) ||
+          std::ranges::any_of(removals_of(*put), may_be_gone) || may_give_way(*put, read.end)) {
+        continue;
+      }
+      return report("a kept object is not absent", read, "missed #" + std::to_string(put->number));
+    }
+  }
+
+  void report(const std::string& promise, const Call& call, const std::string& what, Time at = 0) {
+    found_.push_back({promise, call.name, call_text(call) + " " + what, std::max(at, call.end)});
+  }
+
+  const std::deque<Call>& calls_;
+  std::vector<Violation> found_;
+};
+
+}  // namespace
+
+std::vector<Violation> broken_promises(const History& history) { return Promises(history).check(); }
+
+bool must_exist(const History& history, const Call& put) {
+  return Exceptions(history).must_exist(put, kNever - 1);
+}
+
+}  // namespace obj::sim::history

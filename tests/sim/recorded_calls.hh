@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/recorded_calls.hh -- does for whole nodes what libobj does, and writes each call and
+// its answer into a History.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <functional>
+#include <list>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/api/range_batch.hh"
+#include "tests/sim/history.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::history {
+
+// Lifetime: the cluster and the history must outlive it.
+class RecordedCalls {
+ public:
+  RecordedCalls(WholeCluster& cluster, History& history, std::function<Time()> now)
+      : cluster_(cluster), history_(history), now_(std::move(now)) {}
+
+  static SessionId session_of(size_t job) { return static_cast<SessionId>(100 + job); }
+  static uint32_t put_of(std::span<const std::byte> bytes) {
+    uint32_t number = 0;
+    std::memcpy(&number, bytes.data(), sizeof number);
+    return number;
+  }
+
+  // The seal follows the create after `fill_steps`.
+  const Call& put(Call call, int32_t timeout_ms, uint32_t fill_steps = 0) {
+    call.kind = Call::Kind::kPut;
+    call.attributes.retention = Retention::kKeep;
+    const std::string scope = call.job ? history_.jobs.at(*call.job).scope : "";
+    if (call.job) call.attributes.scope = scope_id_of(scope);
+    const SessionId session = call.job ? session_of(*call.job) : 1;
+    const op::Create create{
+        whole_id(call.name), kBytes, 0, timeout_ms, AttributesRef(call.attributes), scope};
+    return begin(call, {.request = create,
+                        .session = session,
+                        .seal_timeout_ms = timeout_ms,
+                        .fill_steps = fill_steps});
+  }
+  const Call& erase(uint32_t node, uint32_t name) {
+    return begin({.kind = Call::Kind::kDelete, .node = node, .name = name},
+                 {.request = op::Delete{whole_id(name)}});
+  }
+  const Call& get(Call call, int32_t timeout_ms, bool if_exists) {
+    call.kind = Call::Kind::kGet;
+    const op::Get get{.id = whole_id(call.name),
+                      .timeout_ms = timeout_ms,
+                      .pin_cell = static_cast<uint32_t>(history_.calls.size()),
+                      .hints = {.holder = call.ticket, .if_exists = if_exists}};
+    return begin(call, {.request = get});
+  }
+  const Call& look_up(Call call, int32_t timeout_ms) {
+    call.kind = Call::Kind::kLookup;
+    return begin(call, {.request = op::Lookup{{whole_id(call.name)}, timeout_ms, 0, true}});
+  }
+  // One round of obj_read_ranges(). It does nothing while the node's only lane is in use.
+  void read_range(uint32_t node, uint32_t name, int32_t timeout_ms) {
+    const auto has_lane = [&](const Open& each) { return each.range && each.call->node == node; };
+    if (std::ranges::any_of(open_, has_lane)) return;
+    SharedLanes& lanes = cluster_.node(node).range_lanes;
+    if (!lanes) lanes = std::make_shared<session::RangeLane[]>(1);
+    auto range = std::make_unique<Range>(name, deadline_after_ms(cluster_.now_ns(), timeout_ms));
+    range->batch.fill(lanes[0], range->pieces);
+    begin({.kind = Call::Kind::kRange, .node = node, .name = name},
+          {.request = op::ReadRanges{0, 1, timeout_ms}, .range = std::move(range)});
+  }
+  const Call& end_scope(uint32_t node, size_t job) {
+    return begin({.kind = Call::Kind::kEndScope, .node = node, .job = job},
+                 {.request = op::EndScope{scope_id_of(history_.jobs.at(job).scope)}});
+  }
+  void drain(uint32_t node) {
+    cluster_.node(node).ask(op::Drain{session::DrainAction::kStart, 0});
+    begin({.kind = Call::Kind::kDrain, .node = node},
+          {.request = op::Drain{session::DrainAction::kWait, -1}});
+  }
+  void cancel_drain(uint32_t node) {
+    cluster_.node(node).ask(op::Drain{session::DrainAction::kCancel, 0});
+  }
+
+  size_t open_calls() const { return open_.size(); }
+  size_t open_writes(uint32_t name) const {
+    return static_cast<size_t>(std::ranges::count_if(
+        open_, [&](const Open& each) { return !each.call->is_read() && each.call->name == name; }));
+  }
+
+  // The calls that have been answered since the last time. The caller sets their end.
+  std::vector<Call*> take_answers() {
+    std::vector<Call*> answered;
+    open_.remove_if([&](Open& each) {
+      if (each.is_suspended || !advance(each)) return false;
+      answered.push_back(each.call);
+      return true;
+    });
+    return answered;
+  }
+
+  // The node's open calls end without an answer.
+  void disconnect(uint32_t node) {
+    open_.remove_if([&](const Open& each) {
+      if (each.call->node != node) return false;
+      each.call->end = now_();
+      each.call->is_unknown = true;
+      return true;
+    });
+  }
+
+  // In a handover, the old daemon cancels the gets and lookups, and its successor repeats them.
+  bool has_unrepeatable(uint32_t node) const {
+    return std::ranges::any_of(open_, [&](const Open& each) {
+      return each.call->node == node && (!each.call->is_read() || each.range);
+    });
+  }
+  void suspend(uint32_t node) {
+    for (Open& each : open_) {
+      if (each.call->node != node) continue;
+      cluster_.node(node).ask(op::Cancel{each.tag}, each.session);
+      each.is_suspended = true;
+    }
+  }
+  void resume(uint32_t node) {
+    for (Open& each : open_) {
+      if (each.call->node != node || !std::exchange(each.is_suspended, false)) continue;
+      each.tag = cluster_.node(node).ask(each.request, each.session);
+    }
+  }
+
+ private:
+  static constexpr uint32_t kBytes = 64;
+
+  struct Range {
+    Range(uint32_t name, uint64_t deadline_ns) : batch(deadline_ns, false, OBJ_RANGE_NO_WAIT) {
+      std::memcpy(asked.id.bytes, whole_id(name).bytes.data(), OBJ_ID_BYTES);
+      batch.add(asked);
+    }
+
+    std::array<std::byte, kBytes / 2> bytes{};
+    obj_range asked{{}, 0, bytes.size(), bytes.data(), 0, 0, 0};
+    client::RangeBatch batch;
+    std::vector<client::RangeBatch::Piece> pieces;
+  };
+  struct Open {
+    Operation request;
+    SessionId session = 1;
+    std::optional<int32_t> seal_timeout_ms{};  // it has a value until the seal is sent
+    uint32_t fill_steps = 0;
+    std::unique_ptr<Range> range{};
+    Call* call = nullptr;
+    uint32_t tag = 0;
+    bool is_suspended = false;
+  };
+
+  static std::vector<std::byte> content(const Call& put) {
+    std::vector<std::byte> bytes = whole_content(put.name, kBytes, put.number);
+    std::memcpy(bytes.data(), &put.number, sizeof put.number);
+    return bytes;
+  }
+
+  const Call& begin(Call call, Open open) {
+    call.number = static_cast<uint32_t>(history_.calls.size());
+    call.begin = now_();
+    open.tag = cluster_.node(call.node).ask(open.request, open.session);
+    open.call = &history_.calls.emplace_back(std::move(call));
+    if (open.seal_timeout_ms) seal_if_due(open);
+    return *open_.emplace_back(std::move(open)).call;
+  }
+
+  void seal_if_due(Open& open) {
+    const Call& put = *open.call;
+    WholeNode& node = cluster_.node(put.node);
+    const FakeClients::Answer* const answer = node.answer(open.tag, open.session);
+    if (answer == nullptr) return;
+    const session::Completion created = answer->completion;
+    if (created.outcome != session::Outcome::kOk) return open.seal_timeout_ms.reset();
+    if (open.fill_steps-- > 0) return;
+    node.fill(created.offset, content(put));
+    const session::PutTerms terms{put.if_version,
+                                  put.is_conditional ? session::PutTerms::kIfVersion : 0};
+    open.tag = node.ask(op::Seal{{created.slot, created.generation}, *open.seal_timeout_ms, terms},
+                        open.session);
+    open.seal_timeout_ms.reset();
+  }
+
+  // True: it has its answer.
+  bool advance(Open& open) {
+    Call& call = *open.call;
+    WholeNode& node = cluster_.node(call.node);
+    if (open.seal_timeout_ms && !node.is_frozen()) seal_if_due(open);
+    const FakeClients::Answer* const answer = node.answer(open.tag, open.session);
+    if (answer == nullptr || open.seal_timeout_ms) return false;
+    call.outcome = answer->completion.outcome;
+    call.detail = answer->detail;
+    if (call.kind == Call::Kind::kGet) {
+      take_view(node, *answer, std::get<op::Get>(open.request).hints.if_exists, call);
+    } else if (!call.is_ok()) {
+      call.is_unknown = !call.is_read() && call.kind != Call::Kind::kDrain &&
+                        answer->completion.effect == session::Effect::kUnknown;
+    } else if (call.kind == Call::Kind::kLookup) {
+      take_version(node.clients.results.at({open.session, open.tag}), call);
+    } else if (open.range) {
+      take_range(node.range_lanes[0], *open.range, call);
+    }
+    return true;
+  }
+
+  void take_view(WholeNode& node, const FakeClients::Answer& answer, bool if_exists, Call& get) {
+    get.is_called_absent = if_exists && get.outcome == session::Outcome::kNotFound;
+    if (!get.is_ok()) return;
+    take_bytes(node.bytes(answer), get);
+    const uint32_t tag =
+        node.ask(op::ViewVersion{make_pin(answer.completion.slot, answer.completion.generation)});
+    get.version = node.answer(tag)->completion.generation;
+    node.clients.pins.erase({1, get.number});
+    if (!node.is_frozen()) node.release(get.number);
+  }
+  static void take_version(std::span<const std::byte> result, Call& lookup) {
+    session::VersionedPresence found;
+    std::memcpy(static_cast<void*>(&found), result.data(), sizeof found);
+    lookup.version = found.version;
+    lookup.is_called_absent = found.presence.place == session::Place::kNowhere;
+  }
+  void take_range(const session::RangeLane& lane, Range& range, Call& read) {
+    range.batch.copy(lane, range.pieces);
+    range.batch.take(&lane, range.pieces);
+    if (range.asked.status == OBJ_OK) return take_bytes(range.bytes, read);
+    read.is_called_absent = range.asked.status == OBJ_ENOTFOUND;
+    read.outcome = read.is_called_absent ? session::Outcome::kNotFound : session::Outcome::kTimeout;
+  }
+  void take_bytes(std::span<const std::byte> bytes, Call& read) {
+    const uint32_t number = put_of(bytes);
+    ASSERT_LT(number, history_.calls.size()) << call_text(read) << " read wrong bytes";
+    Call& put = history_.calls[number];
+    std::vector<std::byte> written = content(put);
+    if (read.kind == Call::Kind::kRange) written.resize(bytes.size());
+    ASSERT_TRUE(put.name == read.name && std::ranges::equal(bytes, written))
+        << call_text(read) << " read wrong bytes";
+    read.read = number;
+    put.readers |= only(read.node);
+  }
+
+  WholeCluster& cluster_;
+  History& history_;
+  const std::function<Time()> now_;
+  std::list<Open> open_;
+};
+
+}  // namespace obj::sim::history

@@ -1,0 +1,379 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/whole_workload_test.cc -- every call under every fault keeps the promises.
+//
+// The seed chooses the cluster, the calls of tests/sim/random_clients.hh and the faults of
+// tests/sim/fault_plan.hh. The run goes into a history, which tests/sim/promises.hh judges. A
+// failure prints its seed and the history of the name. OBJ_SIM_RUNS=N sets the number of seeds,
+// which count up from OBJ_SEED.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/log.hh"
+#include "tests/seed.hh"
+#include "tests/sim/fault_plan.hh"
+#include "tests/sim/promises.hh"
+#include "tests/sim/random_clients.hh"
+#include "tests/sim/recorded_cluster.hh"
+
+namespace obj::sim::history::whole_workload_test {
+namespace {
+
+constexpr int kRounds = 3;
+constexpr int64_t kHourNs = 3'600'000'000'000;
+constexpr Time kPatience = 30'000 * kMs;
+
+// What the runs have exercised, so that the test cannot pass by doing nothing.
+using Tally = std::map<std::string, int>;
+
+class RandomRun {
+ public:
+  explicit RandomRun(uint64_t seed)
+      : dice_(seed), shape_(any_shape()), site_(seed, shape_, [this] {
+          return (static_cast<int64_t>(dice_.below(3)) - 1) * kHourNs;
+        }) {
+    FakeFabric& fabric = site_.cluster.fabric;
+    fabric.proves = dice_.chance(50);
+    fabric.steps_max = dice_.one_of(std::array<uint32_t, 3>{4, 20, 60});
+    const Time commit_delay = dice_.one_of(std::array<Time, 3>{0, 20 * kMs, 150 * kMs});
+    for (size_t index = 0; index < shape_.directories; index++) {
+      site_.cluster.decisions(index).commit_delay_ns = commit_delay;
+    }
+    site_.note(std::to_string(shape_.nodes) + " nodes, storage on " +
+               nodes_text(shape_.with_storage) + (shape_.is_pooled ? ", a pool, " : ", no pool, ") +
+               std::to_string(shape_.directories) + " directories" +
+               (shape_.is_elected ? " with etcd" : "") + ", reads of up to " +
+               time_text(fabric.steps_max * RecordedCluster::kStep) + " s, commits of " +
+               time_text(commit_delay) + " s");
+  }
+
+  std::vector<Violation> run() {
+    bool is_serving = recover();
+    for (int round = 0; round < kRounds && is_serving; round++) {
+      expect(clients_.start_job(), "a scope could not be opened");
+      work_under(plan_.any_episodes(site_.now() + 1'000 * kMs, site_.leader()));
+      is_serving = recover();
+      if (is_serving) audit(round + 1 == kRounds);
+    }
+    if (is_serving) await_repairs();
+    if (is_serving) step_counters();
+    if (is_serving) leave_scopes();
+    if (is_serving) remove_everything();
+    if (is_serving) expect_empty_nodes();
+    std::vector<Violation> all = broken_promises(site_.history);
+    all.insert(all.end(), found_.begin(), found_.end());
+    return all;
+  }
+
+  const History& history() const { return site_.history; }
+
+  void count(Tally& tally) const {
+    tally["hot restarts"] += site_.hot_restarts;
+    tally["stops"] += site_.stops;
+    for (const Call& call : site_.history.calls) {
+      const auto count_if = [&](bool holds, const char* what) { tally[what] += holds ? 1 : 0; };
+      const auto is_elsewhere = [&](const Holders& each) {
+        return !each.is_by_kill && each.nodes != 0 && (each.nodes & only(call.node)) == 0;
+      };
+      if (call.kind == Call::Kind::kPut) {
+        count_if(true, call.is_ok() ? "puts" : "failed puts");
+        count_if(call.is_ok() && call.attributes.is_replacing, "replaces");
+        count_if(call.is_ok() && call.based_on, "steps");
+        count_if(call.is_conditional && call.outcome == session::Outcome::kExists, "conflicts");
+        count_if(call.is_unknown && call.attributes.is_replacing, "unknown replaces");
+        count_if(call.attributes.replicas == 1 && std::ranges::any_of(call.holders, is_elsewhere),
+                 "moves");
+      } else if (call.is_ok()) {
+        count_if(true, kKindNames.at(static_cast<size_t>(call.kind)));
+      }
+    }
+  }
+
+ private:
+  Shape any_shape() {
+    Shape shape{.nodes = 3 + dice_.below(3), .directories = dice_.chance(40) ? 1U : 3U};
+    shape.is_elected = shape.directories > 1 && dice_.chance(75);
+    shape.with_storage = dice_.one_of(std::array<NodeSet, 3>{0, 0b111110, 2 * dice_.below(32)});
+    shape.is_pooled = dice_.chance(50);
+    return shape;
+  }
+
+  bool run_until(const std::function<bool()>& done, Time limit = kPatience) {
+    const Time until = site_.now() + limit;
+    while (!done() && site_.now() < until) site_.step();
+    return done();
+  }
+  void run_for(Time time) {
+    run_until([] { return false; }, time);
+  }
+  const Call& await(const Call& call) {
+    run_until([&] { return call.end != kNever; });
+    return call;
+  }
+
+  // ---- under faults
+
+  void work_under(const std::vector<Episode>& episodes) {
+    const Time until = std::ranges::max(episodes, {}, &Episode::end).end + 1'500 * kMs;
+    const Time ends_job_at = dice_.chance(40) ? until - dice_.below(2'500) * kMs : kNever;
+    std::vector<bool> is_active(episodes.size());
+    clients_.is_working = true;
+    while (site_.now() < until || std::ranges::count(is_active, true) > 0) {
+      if (site_.now() > ends_job_at) clients_.end_job();
+      if (shape_.is_pooled) clients_.squeeze(dice_.chance(60));
+      clients_.burst();
+      // A fault meets the burst's messages on their way.
+      for (uint32_t steps = dice_.below(8); steps > 0; steps--) site_.step();
+      update_faults(episodes, is_active);
+      run_for(dice_.below(120) * kMs);
+    }
+    if (shape_.is_pooled) clients_.squeeze(true);
+    clients_.is_working = false;
+  }
+
+  void update_faults(const std::vector<Episode>& episodes, std::vector<bool>& is_active) {
+    const Time now = site_.now();
+    Faults all;
+    NodeSet returned = 0;
+    bool has_changed = false;
+    for (size_t at = 0; at < episodes.size(); at++) {
+      const Episode& episode = episodes[at];
+      const bool is_due = episode.begin <= now && now < episode.end;
+      if (is_due) all.add(episode.faults);
+      if (is_due == is_active[at]) continue;
+      site_.note((is_due ? "FAULT " : "END OF ") + episode.text);
+      if (!is_due) returned |= episode.faults.dead | episode.faults.frozen | episode.faults.stopped;
+      is_active[at] = is_due;
+      has_changed = true;
+    }
+    if (has_changed) site_.set_faults(all);
+    // A node that returns is asked for all that it holds, before it has heard any news.
+    for (const uint32_t host : nodes_in(returned)) {
+      if (!shape_.is_node(host)) continue;
+      for (int reads = 0; reads < 4; reads++) clients_.read(host, clients_.any_name());
+      for (size_t left = site_.history.calls.size(); left > 0; left--) {
+        const Call& put = site_.history.calls[left - 1];
+        if ((put.holders_at(now).nodes & only(host)) != 0) clients_.read(host, put.name);
+      }
+    }
+  }
+
+  // ---- after the faults
+
+  bool expect(bool holds, const std::string& what, std::optional<uint32_t> name = std::nullopt) {
+    if (!holds) found_.push_back({"service returns", name, what, site_.now()});
+    return holds;
+  }
+
+  // False: the cluster does not serve.
+  bool recover() {
+    if (!expect(run_until([&] { return site_.have_all_joined(); }), "a node has not joined"))
+      return false;
+    if (!run_until([&] { return site_.calls.open_calls() == 0; })) {
+      const Call& open = *std::ranges::find(site_.history.calls, kNever, &Call::end);
+      return expect(false, call_text(open) + " has no answer", open.name);
+    }
+    const uint32_t name = clients_.new_name({.exclusive = 100, .deletes = true});
+    const Attributes demanding{.is_exclusive = true, .replicas = 2};
+    const auto serves = [&] {
+      return await(site_.calls.erase(clients_.any_node(), name)).is_ok() &&
+             await(site_.calls.put(
+                       {.node = clients_.any_node(), .name = name, .attributes = demanding}, 2'000))
+                 .is_ok() &&
+             await(site_.calls.get({.node = clients_.any_node(), .name = name}, 2'000, false))
+                 .is_ok();
+    };
+    const Time until = site_.now() + kPatience;
+    while (!serves()) {
+      if (!expect(site_.now() < until, "calls still fail", name)) return false;
+      run_for(500 * kMs);
+    }
+    run_for(2'000 * kMs);
+    site_.note_recovery();
+    return true;
+  }
+
+  // A get leaves a copy, so only the last audit reads everything everywhere.
+  void audit(bool is_last) {
+    for (uint32_t name = 0; name < clients_.names(); name++) {
+      const uint32_t chosen = clients_.any_node();
+      for (uint32_t node = 1; node <= shape_.nodes; node++) {
+        if (!is_last && node != chosen) continue;
+        site_.calls.get({.node = node, .name = name, .must_find = true}, 10'000, true);
+      }
+    }
+    expect(run_until([&] { return site_.calls.open_calls() == 0; }), "a get has no answer");
+  }
+
+  // A step may find the version of a put that is hidden, but the next one must not.
+  void step_counters() {
+    for (uint32_t name = 0; name < clients_.names(); name++) {
+      if (clients_.habit_of(name).steps == 0) continue;
+      const uint32_t node = clients_.any_node();
+      const auto steps = [&] {
+        clients_.begin_step(node, name);
+        run_until([&] { return site_.calls.open_calls() == 0; });
+        const Call& last = site_.history.calls.back();
+        return last.kind == Call::Kind::kPut && last.is_ok();
+      };
+      if (steps()) continue;
+      run_for(500 * kMs);
+      expect(steps(), "a counter is stuck on node " + std::to_string(node), name);
+    }
+  }
+
+  // A node keeps one put of a name, so only a put without a rival is certain to find room.
+  void await_repairs() {
+    std::map<uint32_t, int> kept;
+    for (const Call& put : site_.history.calls) {
+      if (put.holders_at(kNever).nodes != 0) kept[put.name]++;
+    }
+    for (const Call& put : site_.history.calls) {
+      if (put.attributes.replicas == 1 || kept[put.name] != 1) continue;
+      const auto is_whole = [&] {
+        return std::popcount(put.holders_at(kNever).nodes) == put.attributes.replicas;
+      };
+      if (put.holders_at(kNever).nodes == 0 || is_whole() || !must_exist(site_.history, put))
+        continue;
+      if (!expect(run_until(is_whole) || !must_exist(site_.history, put),
+                  call_text(put) + " has too few or too many replicas", put.name))
+        return;
+    }
+  }
+
+  void leave_scopes() {
+    for (size_t index = 0; index < site_.history.jobs.size(); index++) {
+      Job& job = site_.history.jobs[index];
+      job.may_end_at = std::min(job.may_end_at, site_.now() + RecordedCluster::kGraceMs * kMs);
+      for (uint32_t node = 1; node <= shape_.nodes; node++) {
+        site_.cluster.node(node).service.end_session(RecordedCalls::session_of(index));
+      }
+    }
+    site_.note("all jobs leave their scopes");
+    for (const Call& put : site_.history.calls) {
+      const auto is_freed = [&] { return !put.job || put.holders_at(kNever).nodes == 0; };
+      if (!expect(run_until(is_freed), call_text(put) + " outlives its scope", put.name)) return;
+    }
+  }
+
+  void remove_everything() {
+    for (uint32_t name = 0; name < clients_.names(); name++)
+      site_.calls.erase(clients_.any_node(), name);
+    const auto kept = [&] {
+      return std::ranges::find_if(site_.history.calls, [](const Call& put) {
+        return !put.holders.empty() && put.holders.back().nodes != 0;
+      });
+    };
+    if (!run_until(
+            [&] { return site_.calls.open_calls() == 0 && kept() == site_.history.calls.end(); })) {
+      const bool is_kept = kept() != site_.history.calls.end();
+      expect(false, "a delete did not finish",
+             is_kept ? std::optional(kept()->name) : std::nullopt);
+    }
+    const directory::FakeDecisionService& decisions = site_.cluster.decisions(0);
+    expect(run_until([&] { return decisions.entries(directory::DecisionTable::kCommits) == 0; }),
+           "commits are still stored");
+    if (run_until([&] { return decisions.entries(directory::DecisionTable::kRemovals) == 0; }))
+      return;
+    expect(false, "removals are still stored", first_owed_name());
+  }
+  void expect_empty_nodes() {
+    for (uint32_t number = 1; number <= shape_.nodes; number++) {
+      WholeNode& node = site_.cluster.node(number);
+      const auto is_empty = [&] {
+        const Ledger& ledger = node.store.ledger();
+        return ledger.free_bytes == ledger.capacity_bytes && node.lifetimes.index().size() == 0 &&
+               node.lifetimes.uses().all().empty();
+      };
+      expect(run_until(is_empty), "something is left on node " + std::to_string(number));
+      node.store.check_invariants();
+    }
+  }
+  std::optional<uint32_t> first_owed_name() {
+    const size_t index = site_.leader().value() - shape_.nodes - 1;
+    const auto& owed = site_.cluster.directory_state(index).removals().owed();
+    if (owed.empty()) return std::nullopt;
+    uint32_t name = 0;
+    std::memcpy(&name, owed.begin()->second.begin()->second.id.bytes.data(), sizeof name);
+    site_.note("node " + std::to_string(owed.begin()->first) + " still owes a removal");
+    return name;
+  }
+
+  Dice dice_;
+  const Shape shape_;
+  RecordedCluster site_;
+  RandomClients clients_{dice_, shape_, site_};
+  FaultPlan plan_{dice_, shape_};
+  std::vector<Violation> found_;
+};
+
+std::string report(const History& history, const std::vector<Violation>& violations) {
+  constexpr size_t kShownMax = 5;
+  const Violation& first = violations.front();
+  std::string text = history.text(first.name, first.at);
+  for (size_t at = 0; at < std::min(violations.size(), kShownMax); at++) {
+    const Violation& each = violations[at];
+    text += time_text(each.at) + " broken: " + each.promise + ": " + each.what + "\n";
+  }
+  return text;
+}
+
+TEST(Workload, keeps_the_promises) {
+  constexpr int kUsualRuns = 24;
+  log::open(log::Level::kError, "/dev/null");
+  const char* const given = std::getenv("OBJ_SIM_RUNS");
+  const int runs =
+      given != nullptr ? static_cast<int>(std::strtol(given, nullptr, 10)) : kUsualRuns;
+  const int failures_max = given != nullptr ? 10 : 1;
+  uint64_t seed = test_seed();
+  Tally tally;
+  int failures = 0;
+  for (int done = 0; done < runs && failures < failures_max; done++, seed++) {
+    SCOPED_TRACE("OBJ_SEED=" + std::to_string(seed) + " OBJ_SIM_RUNS=1");
+    RandomRun run(seed);
+    const std::vector<Violation> violations = run.run();
+    EXPECT_TRUE(violations.empty()) << report(run.history(), violations);
+    if (!violations.empty()) failures++;
+    run.count(tally);
+  }
+  for (const auto& [what, count] : tally) std::printf("%s: %d\n", what.c_str(), count);
+  // Few runs may lack a kind of fault.
+  if (failures > 0 || runs < kUsualRuns) return;
+  const Tally least_in_ten_runs{{"puts", 500},   {"failed puts", 300}, {"replaces", 200},
+                                {"steps", 100},  {"conflicts", 50},    {"unknown replaces", 2},
+                                {"delete", 300}, {"get", 1000},        {"range", 100},
+                                {"lookup", 500}, {"end of scope", 2},  {"drain", 1},
+                                {"moves", 50},   {"hot restarts", 3},  {"stops", 3}};
+  for (const auto& [what, least] : least_in_ten_runs) {
+    EXPECT_GE(10 * tally[what], least * runs) << "too few: " << what;
+  }
+}
+
+TEST(Standbys, decide_nothing_while_the_first_directory_is_dead) {
+  RecordedCluster site(1, {.directories = 3}, [] { return 0; });
+  site.set_faults({.dead = only(4)});
+  site.cluster.run_ms(8'000);
+  const Call& erased = site.calls.erase(1, 1);
+  const Call& put =
+      site.calls.put({.node = 2, .name = 2, .attributes = {.is_exclusive = true}}, 2'000);
+  for (int steps = 0; site.calls.open_calls() > 0; steps++) {
+    ASSERT_LT(steps, 60'000);
+    site.step();
+  }
+  EXPECT_EQ(erased.outcome, session::Outcome::kUnavailable);
+  EXPECT_EQ(put.outcome, session::Outcome::kUnavailable);
+}
+
+}  // namespace
+}  // namespace obj::sim::history::whole_workload_test
