@@ -26,7 +26,7 @@ class Job:
 
 @dataclasses.dataclass(eq=False)
 class Call:
-    kind: str  # put, delete, end (of the job's scope), get, or audit: a get after a recovery
+    kind: str  # put, replace, delete, end (of the job's scope), get, or audit: a get at the end
     # A step is a compare-and-set of a counter. Its options have the count that it wrote.
     node: int
     name: str = ""
@@ -37,6 +37,7 @@ class Call:
     end: float = NEVER
     error: str = ""  # the name of the exception
     text: str = ""
+    is_unknown: bool = False  # the error says that the call may have taken effect
     read: int | None = None  # the number of the put; -1: no put has these bytes
 
     @property
@@ -69,6 +70,7 @@ class History:
     grace_s: float
     calls: list = dataclasses.field(default_factory=list)
     kills: list = dataclasses.field(default_factory=list)  # (from, until it ran again, node)
+    restarts: list = dataclasses.field(default_factory=list)  # the same, of `objctl restart`
     disconnects: list = dataclasses.field(default_factory=list)  # (time, node), from a directory
     recoveries: list = dataclasses.field(default_factory=list)  # times
     faults: list = dataclasses.field(default_factory=list)  # (time, text)
@@ -82,7 +84,7 @@ class History:
             if call.name != name and call.kind != "end":
                 continue
             answer = call.kind, call.read, call.error
-            if call.kind in {"put", "step"} or last.get(call.node) != answer:
+            if call.kind in {"put", "replace", "step"} or last.get(call.node) != answer:
                 lines.append((call.begin, f"    {call}"))
             last[call.node] = answer
         return "\n".join(f"{time % 1000:.3f} {line}" for time, line in sorted(lines))
@@ -95,6 +97,10 @@ KEPT = "nothing is freed without a request"
 DELETED = "nothing deleted is read again"
 ONE_WINNER = "one exclusive put wins"
 NO_LOST_STEP = "a counter loses no step"
+REPLACED = "nothing replaced is read again"
+UNSEEN = "a failed replace is never seen"
+NO_GAP = "a replaced name always has a value"
+AGREED = "all nodes agree on the last replace"
 
 
 class Promises:
@@ -102,11 +108,16 @@ class Promises:
         self.history = history
         self.puts = collections.defaultdict(list)  # by name
         self.removals = collections.defaultdict(list)  # by name, or by job
+        self.replaces = collections.defaultdict(list)  # by name
+        self.successors = {}
         self.by_number = {}
         self.decided = [[] for _ in range(history.nodes)]  # the calls that the leader answered
         for call in sorted(history.calls, key=lambda call: call.begin):
             if call.kind == "put":
                 self.puts[call.name].append(call)
+                self.by_number[call.number] = call
+            elif call.kind == "replace":
+                self.replaces[call.name].append(call)
                 self.by_number[call.number] = call
             elif call.kind in {"delete", "end"}:
                 self.removals[call.name or call.job].append(call)
@@ -117,16 +128,20 @@ class Promises:
         for time, node in [*history.disconnects, *((t, node) for t, _, node in history.kills)]:
             before = [call.begin for call in self.decided[node] if call.end < time]
             self.absences[node].add((max(before, default=0), self.contact_after(node, time)))
+        for begin, end, node in history.restarts:
+            self.absences[node].add((begin, self.contact_after(node, end)))
 
     def violations(self):
         found = []
         for call in self.history.calls:
             if call.kind == "put" and call.is_ok and call.is_exclusive:
                 found += self.check_one_winner(call)
+            elif call.kind in {"get", "audit"} and call.end != NEVER and call.name in self.replaces:
+                found += self.check_bytes(call) or self.check_current(call)
             elif call.kind in {"get", "audit"} and call.end != NEVER:
                 found += self.check_bytes(call) or [*self.check_kept(call),
                                                     *self.check_not_deleted(call)]
-        return found + [*self.check_steps()]
+        return found + [*self.check_steps(), *self.check_agreement()]
 
     # ---- the promises
 
@@ -137,6 +152,38 @@ class Promises:
                 other = steps.setdefault(step.options["count"], step)
                 if other is not step:
                     yield Violation(NO_LOST_STEP, step.name, f"{step}\n    after {other}")
+
+    def check_current(self, get):
+        """A get of a name that is only ever replaced."""
+        put = self.by_number.get(get.read)
+        if put is None:
+            yield from self.check_no_gap(get)
+        elif put.error and not put.is_unknown:
+            yield Violation(UNSEEN, get.name, f"{get}\n    of {put}")
+        elif (later := self.successor(put)) and later.end < get.begin:
+            if not self.exception_1(put, later, get):
+                yield Violation(REPLACED, get.name, f"{get}\n    after {later}")
+
+    def check_no_gap(self, get):
+        """A node that is cut off, or whose leader has lost the holders, knows no better."""
+        if get.kind == "get" and (get.error not in {"NotFoundError", "LostError"} or any(
+                begin <= get.end and get.begin <= end
+                for absences in self.absences for begin, end in absences)):
+            return
+        current = [put for put in self.replaces[get.name]
+                   if put.begin < get.end and (put.is_ok or put.is_unknown)
+                   and not ((later := self.successor(put)) and later.end < get.begin)]
+        acknowledged = [put for put in current if put.is_ok and put.end < get.begin]
+        if acknowledged and not any(self.may_have_died(put, get.end) for put in current):
+            yield Violation(NO_GAP, get.name, f"{get}\n    missed {acknowledged[-1]}")
+
+    def check_agreement(self):
+        first = {}
+        for audit in self.history.calls:
+            if audit.kind == "audit" and audit.name in self.replaces:
+                other = first.setdefault(audit.name, audit)
+                if other.read != audit.read:
+                    yield Violation(AGREED, audit.name, f"{audit}\n    after {other}")
 
     def check_bytes(self, get):
         put = self.by_number.get(get.read)
@@ -227,6 +274,15 @@ class Promises:
             other is not put and other.begin < time and not other.is_refused
             and self.exception_4(put, other) for other in self.puts[put.name]))
 
+    def successor(self, put):
+        """Of the replaces that have certainly followed this one, the first to succeed."""
+        if put not in self.successors:
+            settled = self.acts_until(put)
+            self.successors[put] = min(
+                (each for each in self.replaces[put.name] if each.is_ok and settled < each.begin),
+                key=lambda each: each.end, default=None)
+        return self.successors[put]
+
     def removals_of(self, put):
         return self.removals[put.name] + self.removals[put.job]
 
@@ -239,11 +295,11 @@ class Promises:
                    and (removal.kind == "end" or put.begin < self.acts_until(removal))
                    for removal in self.removals_of(put))
 
-    def acts_until(self, removal):
-        """A delete without success may take effect until the cluster has recovered."""
-        if removal.is_ok:
-            return removal.end
-        return min((time for time in self.history.recoveries if time > removal.end), default=NEVER)
+    def acts_until(self, write):
+        """A delete or replace without success may take effect until the cluster has recovered."""
+        if write.is_ok:
+            return write.end
+        return min((time for time in self.history.recoveries if time > write.end), default=NEVER)
 
     def is_gone(self, put, time):
         return any(removal.is_ok and self.heard_at(put) < removal.begin and removal.end < time

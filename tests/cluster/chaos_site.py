@@ -13,6 +13,7 @@ from etcd_members import EtcdMembers, Hosts
 
 LOSS_S = 3
 GRACE_S = 1
+RESTART_S = 120  # only a failing test waits that long
 NO_HOST = "02:00:00:00:00:01"  # a link address that nobody has
 
 
@@ -27,6 +28,7 @@ class Site(contextlib.ExitStack):
         self.has_etcd, self.has_storage = has_etcd, has_storage
         self.folder, self.etcd = None, None
         self.processes = {}
+        self.paused = set()
         self.dropping = set()
 
     def open(self):
@@ -78,6 +80,13 @@ class Site(contextlib.ExitStack):
 
     def pause(self, host):
         self.processes[host].send_signal(signal.SIGSTOP)
+        self.paused.add(host)
+
+    def restart(self, node):
+        """Runs `objctl restart`. Returns its complaint, which is empty after a success."""
+        done = subprocess.run(["objctl", "--socket", self.socket(node), "restart"], text=True,
+                              capture_output=True, timeout=RESTART_S, check=False)
+        return done.stderr or f"status {done.returncode}" if done.returncode else ""
 
     def drop(self, links):
         """Drops the packets of each (from, to), without telling either host."""
@@ -93,7 +102,7 @@ class Site(contextlib.ExitStack):
     def heal(self):
         for source, target in self.dropping:
             self.neighbour(source, "delete", target)
-        self.dropping = set()
+        self.dropping, self.paused = set(), set()
         for process in self.processes.values():
             process.send_signal(signal.SIGCONT)
         self.start(*(host for host in self.hosts if host not in self.processes))

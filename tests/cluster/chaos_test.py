@@ -4,8 +4,8 @@
 
 Clients on all nodes write the same names, and chaos_promises.py judges their calls. Before that,
 planted faults must make each check fire. OBJ_SEED fixes the faults and the clients' choices, but
-not the timing. Afterwards one node fills up, and faults hit its moves. objd and objdir must be on
-PATH.
+not the timing. Afterwards one node fills up, and faults hit its moves. objd, objdir and objctl
+must be on PATH.
 """
 import argparse
 import collections
@@ -28,8 +28,10 @@ from etcd_members import enter_namespaces
 PATIENCE_S = 60  # for what must happen; only a failing test waits that long
 SERVICE = "service returns"
 NO_CRASH = "no daemon crashes"
+RESTARTS = "a restart succeeds, or says to try again"
 HEAD = struct.Struct("<I")
 COUNTER = "counter"
+REPLACED = [f"replaced{number}" for number in range(3)]
 
 # What the writers of a name do. Without deletes, nothing excuses a loss.
 Habit = collections.namedtuple("Habit", "exclusive scoped deletes")
@@ -78,6 +80,7 @@ class Client:
             action(store, call)
         except objd.Error as error:
             call.error, call.text = type(error).__name__, error.args[0][:150]
+            call.is_unknown = error.outcome_unknown
         call.end = time.time()
         if call.error == "DisconnectedError":
             self.close()
@@ -91,6 +94,10 @@ class Client:
             with contextlib.suppress(objd.Error):
                 tickets[name] = self.store.ticket(name)
         return call
+
+    def replace(self, name, **options):
+        return self.call(Call("replace", self.node, name, options=options), lambda store, call: (
+            store.put(name, value_of(call.number), timeout=2, replace=True, **options)))
 
     def delete(self, name):
         return self.call(Call("delete", self.node, name), lambda store, _: store.delete(name))
@@ -192,6 +199,15 @@ class Run(contextlib.ExitStack):
         name = self.any_name(dice)
         client.get(name, self.tickets.get(name) if dice.random() < 0.4 else None)
 
+    def replace(self, client, dice):
+        """Nobody deletes these names, so a read has no excuse for finding none."""
+        self.stop.wait(0.05 * dice.random())
+        client.replace(dice.choice(REPLACED), replicas=dice.choice((2, 2, 3)),
+                       durable=self.site.has_storage and dice.random() < 0.5)
+
+    def read_replaced(self, client, dice):
+        client.get(dice.choice(REPLACED))
+
     def count(self, client, dice):
         self.stop.wait(0.05 * dice.random())
         client.count()
@@ -209,6 +225,24 @@ class Run(contextlib.ExitStack):
     def around(self, side):
         return [(inside, outside) for inside in side for outside in self.site.hosts
                 if outside not in side]
+
+    def restart(self, node):
+        """False: the node has refused, as it does while a put waits for other nodes."""
+        began = time.time()
+        complaint = self.site.restart(node)
+        if complaint and "try again" not in complaint:
+            self.found.append(Violation(RESTARTS, None, f"node {node}: {complaint}"))
+        if not complaint:
+            self.history.restarts.append((began, time.time(), node))
+        self.note(f"node {node} {'refuses the restart' if complaint else 'has restarted'}")
+        return not complaint
+
+    def restart_some(self):
+        """Tries the nodes that run until one restarts, amid the faults that have begun."""
+        nodes = [node for node in self.site.nodes
+                 if node in self.site.processes and node not in self.site.paused]
+        self.random.shuffle(nodes)
+        any(self.restart(node) for node in nodes)
 
     def inject(self, kind, leader):
         """Returns the nodes that it has killed."""
@@ -229,7 +263,9 @@ class Run(contextlib.ExitStack):
 
     def disturb(self, kinds, seconds):
         began, leader = time.time(), self.site.leader()
-        killed = [node for kind in kinds for node in self.inject(kind, leader)]
+        killed = [node for kind in kinds if kind != "restart" for node in self.inject(kind, leader)]
+        if "restart" in kinds:
+            self.restart_some()
         time.sleep(seconds)
         self.site.heal()
         self.history.kills += [(began, time.time(), node) for node in killed]
@@ -258,7 +294,8 @@ class Run(contextlib.ExitStack):
         return True
 
     def audit(self):
-        names = {call.name for call in self.history.calls if call.kind == "put" and call.is_ok}
+        names = {call.name for call in self.history.calls
+                 if call.kind in {"put", "replace"} and call.is_ok}
         for name, auditor in itertools.product(sorted(names), self.auditors):
             auditor.audit(name)
 
@@ -266,16 +303,17 @@ class Run(contextlib.ExitStack):
         threads = [threading.Thread(target=self.work, daemon=True, args=(
             step, self.client(node), random.Random(f"{self.seed} {node} {number}")))
             for node in self.site.nodes
-            for number, step in enumerate(
-                (self.write, self.replicate, self.replicate, self.read, self.count))]
+            for number, step in enumerate((self.write, self.replicate, self.replicate, self.read,
+                                           self.count, self.replace, self.read_replaced))]
         if not self.recover():
             return
         for thread in threads:
             thread.start()
-        # Even a short run has a kill, a pause, a partition, and a fault that outlasts all timeouts.
-        kinds = ["kill", "pause", "isolate", "mute", "deafen", "split"]
+        # Even a short run has a restart, a kill, a pause, a partition, and a fault that outlasts
+        # all timeouts.
+        kinds = ["kill", "pause", "isolate", "mute", "deafen", "split", "restart", "restart"]
         lengths = [0.3, 1.5, LOSS_S + GRACE_S + 2]
-        first = list(zip(kinds, self.random.sample(lengths, 3)))
+        first = list(zip(kinds, self.random.sample(lengths, 3))) + [("restart", 0.3)]
         deadline = time.monotonic() + seconds
         is_serving = True
         while is_serving and (first or time.monotonic() < deadline):
@@ -293,7 +331,11 @@ class Run(contextlib.ExitStack):
         if any(thread.is_alive() for thread in threads):
             self.found.append(Violation(SERVICE, None, "a call has no answer"))
         elif is_serving and self.recover():
-            self.audit()
+            # Without clients no node has a reason to refuse.
+            if not self.restart(self.random.choice(self.site.nodes)):
+                self.found.append(Violation(RESTARTS, None, "an idle node has refused"))
+            if self.recover():
+                self.audit()
 
 
 class PoolRun(Run):
@@ -404,6 +446,33 @@ def plant_lost_step(run, name):
             store.put(name, step.options["count"], replace=True)))
 
 
+def plant_idle_replace(run, name):
+    run.auditors[0].replace(name, replicas=2)
+    run.auditors[1].call(Call("replace", 1, name), lambda *_: None)
+    run.auditors[2].get(name, timeout=2)
+
+
+def plant_seen_failure(run, name):
+    replace = run.auditors[0].replace(name, replicas=2)
+    replace.error = "UnavailableError"
+    run.auditors[1].get(name, timeout=2)
+
+
+def plant_gap(run, name):
+    if run.auditors[0].replace(name, replicas=2).is_ok:
+        with contextlib.suppress(objd.Error):
+            run.auditors[1].connected().delete(name)
+        run.auditors[2].audit(name)
+
+
+def plant_disagreement(run, name):
+    for node in 0, 1:
+        run.auditors[node].call(Call("replace", node, name), lambda store, call: (
+            store.put(name, value_of(call.number))))
+    for auditor in run.auditors[:2]:
+        auditor.audit(name)
+
+
 def plant_crash(run, _):
     run.site.processes[0].kill()
     run.site.processes[0].wait()
@@ -418,6 +487,9 @@ def test_the_checks(site):
               chaos_promises.DELETED: plant_idle_delete,
               chaos_promises.ONE_WINNER: plant_two_winners,
               chaos_promises.NO_LOST_STEP: plant_lost_step,
+              chaos_promises.REPLACED: plant_idle_replace,
+              chaos_promises.UNSEEN: plant_seen_failure, chaos_promises.NO_GAP: plant_gap,
+              chaos_promises.AGREED: plant_disagreement,
               NO_CRASH: plant_crash, SERVICE: plant_outage}
     with Run(site, 0) as run:
         if not run.recover():
@@ -454,7 +526,9 @@ def test_the_daemons(site, seed, seconds):
     with Run(site, seed) as run:
         run.run(seconds)
         calls = judge(run)
-    if min(calls[kind] for kind in ("put", "put failed", "delete", "get", "audit", "step")) < 20:
+    print(f"{len(run.history.restarts)} hot restarts")
+    kinds = "put", "put failed", "replace", "delete", "get", "audit", "step"
+    if min(calls[kind] for kind in kinds) < 20:
         sys.exit("the clients made too few calls to show anything")
 
 
@@ -478,7 +552,7 @@ def main():
     parser.add_argument("--etcd", action="store_true")
     parser.add_argument("--storage", action="store_true")
     parser.add_argument("--seconds", type=float, default=0,
-                        help="go on after the first three faults until this time has passed")
+                        help="go on after the first four faults until this time has passed")
     arguments = parser.parse_args()
     enter_namespaces(needs_etcd=arguments.etcd)
     given = os.environ.get("OBJ_SEED", "2718281828")
