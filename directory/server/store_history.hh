@@ -17,6 +17,14 @@ namespace obj::directory {
 
 // Lifetime: `decisions` must outlive it.  Threads: the reactor thread.
 class StoreHistory {
+  struct Record {
+    uint64_t ordinal = 0;  // counts the epochs that have committed
+    StoreMark mark{};
+    bool has_deleted = false;
+
+    static auto fields(auto& m) { return std::tie(m.ordinal, m.mark, m.has_deleted); }
+  };
+
  public:
   explicit StoreHistory(Decisions& decisions) : decisions_(decisions) {}
 
@@ -76,14 +84,6 @@ class StoreHistory {
  private:
   // A mark from before these epochs counts as contained.
   static constexpr uint64_t kEpochsMax = 256;
-
-  struct Record {
-    uint64_t ordinal = 0;  // counts the epochs that have committed
-    StoreMark mark{};
-    bool has_deleted = false;
-
-    static auto fields(auto& m) { return std::tie(m.ordinal, m.mark, m.has_deleted); }
-  };
 
   Decisions& decisions_;
   std::vector<Record> earlier_;  // the oldest first

@@ -12,7 +12,7 @@ using Orders = std::vector<Ordered>;
 using Tolds = std::vector<Told>;
 
 Ordered order(PeerId peer, uint64_t id) {
-  return {peer, {Tombstone::of_put(id_of(id), kShape.version)}};
+  return {peer, {Tombstone::of_put(id_of(id), kShape.version, kShape.origin)}};
 }
 
 // Behaviour 42.
@@ -79,7 +79,8 @@ TEST(Free, reaches_copies_of_every_put_of_the_id) {
   directory.join(
       2, {sealed(5, 2, 20, {.data_bytes = 1, .metadata_bytes = 0, .origin = 1, .version = 6})});
   EXPECT_EQ(directory.state.delete_up_to({id_of(5), kDeleted}), 2u);
-  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), {2, {Tombstone::of_put(id_of(5), 6)}}}));
+  EXPECT_EQ(directory.take_orders(),
+            (Orders{order(1, 5), {2, {Tombstone::of_put(id_of(5), 6, 1)}}}));
   EXPECT_EQ(directory.holders(5), Holders{});
   directory.report(1, {gone(5)});
   EXPECT_EQ(directory.holders(5), Holders{});
@@ -167,7 +168,8 @@ TEST(Free, spares_a_later_put_which_then_comes_forward) {
   directory.subscribe(9, 5);
   directory.take_told();
   EXPECT_EQ(directory.free(5), 1U);
-  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), order(9, 5)})) << "9 may be pulling it";
+  const Ordered to_subscriber{9, {Tombstone::of_put(id_of(5), kShape.version)}};
+  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), to_subscriber})) << "9 may be pulling it";
   EXPECT_EQ(directory.take_told(),
             (Tolds{added(9, 2, sealed(5, 2, 20, kLaterShape)), lost(9, 1, sealed(5))}));
   EXPECT_EQ(directory.holders(5), Holders{2});

@@ -122,7 +122,8 @@ TEST(SharedStorage, free_is_for_the_writer_to_carry_out) {
   EXPECT_EQ(orders[0].peer, 1u);
   EXPECT_EQ(orders[0].order.writer, kNoNode);
   EXPECT_EQ(orders[1].peer, 1u);
-  EXPECT_EQ(orders[1].order, (FreeOrder{Tombstone::of_put(id_of(5), kShape.version)}));
+  EXPECT_EQ(orders[1].order,
+            (FreeOrder{Tombstone::of_put(id_of(5), kShape.version, kShape.origin)}));
   EXPECT_EQ(directory.lookup(5).status, LookupStatus::kUnknown);
   directory.report(1, {gone(5), withdrawn(5, 1)});
   EXPECT_EQ(directory.state.counts().objects, 0u);
@@ -157,7 +158,8 @@ TEST(SharedStorage, freed_record_does_not_return_with_its_writer) {
   directory.report(1, {record(5, 1)});
   const auto orders = directory.take_orders();
   ASSERT_EQ(orders.size(), 1u);
-  EXPECT_EQ(orders[0].order, (FreeOrder{Tombstone::of_put(id_of(5), kShape.version)}));
+  EXPECT_EQ(orders[0].order,
+            (FreeOrder{Tombstone::of_put(id_of(5), kShape.version, kShape.origin)}));
   EXPECT_EQ(directory.lookup(5).copies_known, 0u);
   directory.end_inventory(1);
   EXPECT_EQ(directory.lookup(5).status, LookupStatus::kUnknown);

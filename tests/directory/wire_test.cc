@@ -238,8 +238,8 @@ TEST(Wire, golden_bytes_of_a_replace) {
   const std::string id(32, '0');
   const ClaimMessage claim{.number = 1, .is_replacing = true, .version = 2};
   EXPECT_EQ(to_hex(claim.encode().bytes()),
-            to_hex(from_hex("3200 00" + id + "0100000000000000 00000000 01 01 0200000000000000" +
-                            "0500 ffffffff 00 ffffffff")));
+            to_hex(from_hex("3300 00" + id + "0100000000000000 00000000 01 01 0200000000000000" +
+                            "0500 ffffffff 00 ffffffff 00")));
   const deletes::Verdict verdict{.put = {{}, 5}};
   const std::string verdict_bytes = "1b00 1800" + id + "0500000000000000 00";
   EXPECT_EQ(to_hex(encode_message(deletes::ToNode(verdict)).bytes()),
@@ -247,9 +247,9 @@ TEST(Wire, golden_bytes_of_a_replace) {
   const deletes::ReplaceEnded ended{{1, {}, 4, 9, {3, true, false}}, verdict, true};
   EXPECT_EQ(to_hex(encode_message(deletes::ToLeader(ended)).bytes()),
             to_hex(from_hex(
-                "03 5b00 3b00 0100000000000000" + id +
-                "0400000000000000 0900000000000000 1100 0300000000000000 01 00 0500 ffffffff 00" +
-                verdict_bytes + "01")));
+                "03 6000 4000 0100000000000000" + id +
+                "0400000000000000 0900000000000000 1500 0300000000000000 01 00 0500 ffffffff 00" +
+                "00000000 00" + verdict_bytes + "01")));
 }
 
 TEST(Wire, golden_bytes_of_a_registration_are_read_whatever_version_the_header_has) {
@@ -322,7 +322,9 @@ TEST(Wire, refuses_impossible_values) {
 TEST(Wire, refuses_addresses_that_are_no_text) {
   for (const char byte : {'\0', '\n', ' ', '\x7f', '\xff'}) {
     Bytes bytes = sample(Type::kRegister);
-    put(bytes, bytes.size() - 3, byte);
+    const std::string text = sample_info().address;
+    const auto address = std::ranges::search(bytes, std::as_bytes(std::span(text)));
+    put(bytes, static_cast<size_t>(address.end() - bytes.begin()) - 2, byte);
     EXPECT_EQ(refusal(bytes), ErrorCode::kInvalid);
   }
 }

@@ -76,7 +76,7 @@ TEST_F(DecisionFile, of_release_0_2_keeps_its_members_and_what_they_owe) {
   }
   const auto members = decisions.load<directory::MemberRecord>(directory::DecisionTable::kMembers);
   EXPECT_EQ(members.size(), 2U);
-  for (const auto& member : members) EXPECT_EQ(member.is_lost, member.node == 2);
+  for (const auto& member : members) EXPECT_EQ(member.is_absent, member.node == 2);
   directory::Removals removals(decisions, 1);
   removals.on_epoch();
   ASSERT_EQ(removals.owed_count(), 1U);
