@@ -197,7 +197,9 @@ def test_other_replaces_work_or_change_nothing_until_all_are_upgraded(cluster, l
                 writer.store.put("key", expected + 1, replace=True, timeout=5, **options)
                 expected += 1
             except objd.Error as error:
-                assert may_fail and "upgrade" in str(error), (writer, options, error)
+                # A node of 0.2 has no such message, so the leader's log has it.
+                told = leader.log() if writer.release == OLD else str(error)
+                assert may_fail and "upgrade" in told, (writer, options, error)
                 assert writer.release == OLD or not error.outcome_unknown
             for node in cluster.nodes:
                 assert node.store.get("key", DEADLINE) == expected, (writer, options, node)
