@@ -16,6 +16,7 @@ void MemberService::on_epoch() {
   rounds_ = {};
   links_.clear();
   pending_.clear();
+  removed_.clear();
   mail_.clear();
   replies_.clear();
   needed_round_ = absence_change_ = inherited_until_ns_ = told_owed_ = 0;
@@ -125,6 +126,8 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     link.is_new = hello.store != 0 || hello.has_records || hello.has_puts;
     link.is_stranger = hello.store != 0;
   }
+  // It has lost its journal, or never had one, so no admission will end its absence.
+  if (removed_.erase(from) > 0 && !was_removed) tell_all(membership::Absence{from, false});
   // The store has kept no removals for it. advance() lifts this if memory had them all.
   const bool has_missed = link.is_stranger && (!has_all_removals() || !removals_.recent().empty());
   const uint64_t change = update(from, [&](Members::Entry& entry) {
@@ -404,6 +407,7 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
 uint64_t MemberService::remove(NodeId node) {
   members_.erase(node);
   links_.erase(node);
+  removed_.insert(node);
   absence_change_ = state_.decisions().erase(DecisionTable::kMembers, decision_key(node));
   removals_.settle_all(node);
   count_unaccounted();

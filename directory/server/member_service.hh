@@ -148,6 +148,7 @@ class MemberService : public DirectoryService {
   FlushRounds rounds_;
   std::map<NodeId, Link> links_;
   std::set<NodeId> pending_;  // whose links wait for something
+  std::set<NodeId> removed_;  // in this epoch, so the nodes still take them for absent
   std::map<NodeId, TopicBatch<membership::ToNode>> mail_;
   std::vector<Reply> replies_;
 

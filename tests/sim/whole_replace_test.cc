@@ -712,6 +712,16 @@ TEST_F(Replace, one_that_waits_in_line_fails_when_its_node_stops) {
   EXPECT_EQ(read(2), 1U);
 }
 
+TEST_F(Replace, a_node_that_has_left_and_lost_its_journal_is_read_from_again) {
+  options[1].disk = nullptr;
+  start_and_settle({1, 2});
+  cluster.stop_node(1);
+  journals[1] = {};
+  start_and_settle({1});
+  ASSERT_EQ(put(1, 1), Outcome::kOk) << why;
+  expect_everywhere(1);
+}
+
 TEST_F(Replace, its_room_is_not_made_by_evicting_the_old_value) {
   options[1].disk = nullptr;
   start_and_settle({1});
