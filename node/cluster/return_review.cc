@@ -166,6 +166,10 @@ void ReturnReview::begin_pass() {
     log::warn("unconfirmed_objects_served", {{"note", "deleted objects may be among them"}});
   }
   for (const PutName& put : parts_.puts.all_withheld()) queue_.push_back(put);
+  // A pass may begin during another. A put that is listed twice would be released, and then be
+  // taken for a served one that needs a confirmation.
+  std::ranges::sort(queue_);
+  queue_.erase(std::ranges::unique(queue_).begin(), queue_.end());
 }
 
 void ReturnReview::step(uint64_t now_ns) {
