@@ -34,8 +34,20 @@ MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended, OnMiss
   state_.set_missing_puts(*this);
   state_.add_delete_observer([this](const Tombstone& tombstone) {
     const auto found = entries_.find(tombstone.id);
-    if (found != entries_.end() && tombstone.covers(found->second.version, found->second.origin)) {
-      erase(tombstone.id);
+    if (found == entries_.end() || !tombstone.covers(found->second.version, found->second.origin))
+      return;
+    erase(tombstone.id);
+    // That entry may have taken the place of the one for a silent node's other put.
+    for (const NodeId node : state_.members().irregular()) {
+      const auto& held = state_.members().find(node)->held;
+      const auto other = held.find(tombstone.id);
+      if (other == held.end() || !tombstone.names_put()) continue;
+      const auto [version, owner, origin] = other->second;
+      if (version == 0 || tombstone.covers(version, origin)) continue;
+      on_retiring_hidden(
+          tombstone.id,
+          {.origin = origin, .version = version, .attributes = AttributesRef::of_owner(owner)},
+          node);
     }
   });
 }
