@@ -86,7 +86,7 @@ class FakeTier : public SpillTier {
     write_batches++;
     for (const WriteOrder& order : orders) {
       writes++;
-      EXPECT_TRUE(being_written_.insert({order.copy.id, order.copy.origin}).second)
+      EXPECT_TRUE(being_written_.insert({order.copy.id, order.payload.data()}).second)
           << "written twice at once";
       pending_.push_back(order);
     }
@@ -225,7 +225,7 @@ class FakeTier : public SpillTier {
     });
   }
   void finish(const WriteOrder& order) {
-    being_written_.erase({order.copy.id, order.copy.origin});
+    being_written_.erase({order.copy.id, order.payload.data()});
     if (write_error) return completions_->on_written(order.cookie, std::unexpected(*write_error));
     if (order.payload.size() > room_bytes()) {
       return completions_->on_written(order.cookie,
@@ -291,7 +291,7 @@ class FakeTier : public SpillTier {
   std::vector<std::variant<WriteOrder, RangeOrder>> pending_;
   std::vector<LeftRecord> left_;
   bool is_looking_ = false;
-  std::set<std::pair<ObjectId, uint32_t>> being_written_;
+  std::set<std::pair<ObjectId, const std::byte*>> being_written_;
   std::map<uint64_t, int> reading_;
   std::set<uint64_t> removed_later_;
   std::set<uint64_t> awaited_;  // by sync_removals()

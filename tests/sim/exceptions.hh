@@ -33,7 +33,9 @@ class Exceptions {
       } else if (call.kind == Call::Kind::kDelete ||
                  (call.attributes.is_replacing && !call.has_failed_cleanly())) {
         for (const Call* put : puts_of(call.name)) {
-          if (put != &call && put->begin < call.acts_until) add_removal(*put, call);
+          // A plain put asks nobody for its version, which may thus be below that of a replace.
+          const bool is_older = put->is_plain() && put->sealed_version < call.sealed_version;
+          if (put != &call && (put->begin < call.acts_until || is_older)) add_removal(*put, call);
         }
       }
     }
@@ -52,7 +54,7 @@ class Exceptions {
              !(had_record && has_restarted(node, removal.end, get.begin));
     };
     return may_serve(get.node) ||
-           (is_cut_off(get.node, get.begin, get.begin) &&
+           (was_absent(get.node, get.begin, get.begin) &&
             std::ranges::any_of(nodes_in(holders.nodes | put.readers), may_serve));
   }
 

@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -154,6 +155,7 @@ class RecordedCluster {
 
   void finish(Call& call) {
     if (call.is_ok()) call.acts_until = call.end;
+    if (call.has_failed() && forgotten_.contains(call.number)) call.is_unknown = true;
     if (call.is_ok() && (call.attributes.replicas > 1 || call.attributes.is_replacing)) {
       call.heard_at = std::min(call.heard_at, call.end);
     }
@@ -239,12 +241,24 @@ class RecordedCluster {
     if (!shape_.is_node(host)) {
       observe_nodes();
       history.wipes.push_back(now());
+      for (Call& put : history.calls) note_forgotten_removal(put);
       return cluster.decisions(directory_of(host)).wipe();
     }
     nodes_[host].disk = {};
     nodes_[host].journal = {};
     observe_copies(true);
     history.deaths[last_] = {};
+  }
+
+  // Exception 5: an absent holder owed the removal of a record that was staged.
+  void note_forgotten_removal(Call& put) {
+    const auto is_absent = [this](uint32_t node) { return !nodes_[node].has_joined; };
+    if (!put.attributes.is_replacing || put.is_ok() ||
+        std::ranges::none_of(nodes_in(put.holders_at(kNever).stored), is_absent)) {
+      return;
+    }
+    forgotten_.insert(put.number);
+    put.is_unknown = put.has_failed();
   }
 
   void advance_restart(uint32_t number, Node& node) {
@@ -375,7 +389,8 @@ class RecordedCluster {
       visit(node.bytes(each), each.version, true);
     }
     for (const directory::PutName& put : node.service.staged().all()) {
-      visit(node.bytes(*node.service.staged().find(put)), put.version, true);
+      const Placement& each = *node.service.staged().find(put);
+      visit(node.bytes(each), put.version, each.attributes.is_replacing());
     }
     for (uint32_t slot = 0; slot < node.store.slots_used(); slot++) {
       const auto sight = node.store.look_at_slot(slot);
@@ -478,7 +493,8 @@ class RecordedCluster {
   const std::function<int64_t()> skew_ns_;
   Faults faults_;
   std::vector<News> news_;
-  std::vector<uint32_t> held_;  // the puts that had a holder at the last look
+  std::set<uint32_t> forgotten_;  // puts: see note_forgotten_removal()
+  std::vector<uint32_t> held_;    // the puts that had a holder at the last look
   std::map<std::pair<uint32_t, Version>, uint32_t> puts_by_version_;  // with their name
   Time last_ = 0;
   Time observed_at_ = 0;

@@ -176,7 +176,11 @@ class WriteOrder {
       return may_be_absent(value, write) || !calls_.at(value)->attributes.is_replacing;
     }
     if (write.needs_absence()) return may_be_absent(value, write);
-    return !write.expected || write.expected == value || may_return(*write.expected, write);
+    if (!write.expected || write.expected == value) return true;
+    // The leader shows a plain put when the one that hid it is lost.
+    const bool is_uncovered = value != kNothing && calls_.at(*write.expected)->is_plain() &&
+                              exceptions_.exception_4(*calls_.at(value), write);
+    return is_uncovered || may_return(*write.expected, write);
   }
 
   bool sees(const Call& call, uint32_t value) {
