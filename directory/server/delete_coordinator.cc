@@ -175,7 +175,13 @@ void DeleteCoordinator::on_unlinked(NodeId node, const std::deque<OrderQueues::I
     Delete& open = each++->second;
     if (open.asker != node) continue;
     open.asker = kNoNode;
-    if (!open.is_ordered) forget(open);
+    if (open.is_ordered) continue;
+    // The table has lost the put that the node has removed, whose record may yet return.
+    const deletes::OwnCopy& own = open.request.own;
+    if (own.put != 0 && own.may_return) {
+      state_.members().note_held(node, open.request.id, {own.put, kNoUser, own.origin});
+    }
+    forget(open);
   }
 }
 
@@ -274,6 +280,11 @@ void DeleteCoordinator::decide(Delete& open) {
   members_.note_delete();
   open.earlier = std::exchange(latest_[request.id], open.number);
 
+  // A replace follows its report, so a writer that still shows the old put has fetched it again.
+  state_.for_each_put(request.id, [&](NodeId holder, Version put, const Copy& /*copy*/) {
+    if (open.verdict.put.version != 0 && holder == open.asker && put == request.own.put)
+      open.request.own.may_return = true;
+  });
   name_puts(open);
   reach_irregular_members(open);
   for (const Tombstone& put : open.puts) state_.removals().remember(put, kNoNode, state_.now_ns());
