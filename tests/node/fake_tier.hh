@@ -16,6 +16,7 @@
 #include <random>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -86,8 +87,7 @@ class FakeTier : public SpillTier {
     write_batches++;
     for (const WriteOrder& order : orders) {
       writes++;
-      EXPECT_TRUE(being_written_.insert({order.copy.id, order.payload.data()}).second)
-          << "written twice at once";
+      EXPECT_TRUE(being_written_.insert(key_of(order)).second) << "written twice at once";
       pending_.push_back(order);
     }
   }
@@ -224,8 +224,13 @@ class FakeTier : public SpillTier {
       return true;
     });
   }
+  // A write that was cancelled may still be under way when another copy of its put is written.
+  using WriteKey = std::tuple<ObjectId, uint32_t, const std::byte*>;
+  static WriteKey key_of(const WriteOrder& order) {
+    return {order.copy.id, order.copy.origin, order.payload.data()};
+  }
   void finish(const WriteOrder& order) {
-    being_written_.erase({order.copy.id, order.payload.data()});
+    being_written_.erase(key_of(order));
     if (write_error) return completions_->on_written(order.cookie, std::unexpected(*write_error));
     if (order.payload.size() > room_bytes()) {
       return completions_->on_written(order.cookie,
@@ -291,7 +296,7 @@ class FakeTier : public SpillTier {
   std::vector<std::variant<WriteOrder, RangeOrder>> pending_;
   std::vector<LeftRecord> left_;
   bool is_looking_ = false;
-  std::set<std::pair<ObjectId, const std::byte*>> being_written_;
+  std::set<WriteKey> being_written_;
   std::map<uint64_t, int> reading_;
   std::set<uint64_t> removed_later_;
   std::set<uint64_t> awaited_;  // by sync_removals()

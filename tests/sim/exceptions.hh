@@ -165,7 +165,9 @@ class Exceptions {
           return true;
         });
       };
-      const NodeSet nodes = put.holders[at].nodes;
+      // The leader does not hear that a silent node has deleted its copy.
+      const bool is_gone = put.holders[at].nodes == 0 && at > 0;
+      const NodeSet nodes = put.holders[is_gone ? at - 1 : at].nodes;
       if (nodes != 0 && std::ranges::all_of(nodes_in(nodes), is_lost)) return true;
     }
     return false;

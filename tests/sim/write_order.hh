@@ -180,7 +180,7 @@ class WriteOrder {
     // The leader shows a plain put when the one that hid it is lost.
     const bool is_uncovered = value != kNothing && calls_.at(*write.expected)->is_plain() &&
                               exceptions_.exception_4(*calls_.at(value), write);
-    return is_uncovered || may_return(*write.expected, write);
+    return is_uncovered || has_died_unanswered(value, write) || may_return(*write.expected, write);
   }
 
   bool sees(const Call& call, uint32_t value) {
@@ -188,7 +188,7 @@ class WriteOrder {
       if (!call.read) return may_be_absent(value, call);
       // The node of a plain put reads its own bytes.
       return call.read == value || calls_.at(*call.read)->is_plain() ||
-             may_return(*call.read, call);
+             has_died_unanswered(value, call) || may_return(*call.read, call);
     }
     if (call.expected ? call.expected != value || may_be_absent(value, call) : value != kNothing) {
       return true;
@@ -203,6 +203,12 @@ class WriteOrder {
   bool comes_between(const Call& put, const Call& call) const {
     return put.is_plain() && put.node == call.node && put.begin < call.end &&
            calls_.at(*call.expected)->begin < put.end;
+  }
+
+  // Its holders died before it had removed the older put for good, so that one may be back.
+  bool has_died_unanswered(uint32_t value, const Call& call) const {
+    return value != kNothing && calls_.at(value)->is_unknown &&
+           exceptions_.is_killed(*calls_.at(value), last_moment(call));
   }
 
   // A put that does not replace has its id on its own node from its create on.
