@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/scope_record.hh -- the leader's decisions about a scope, as they are sent and stored.
 //
-// See docs/internals/scopes.md.
+// See docs/internals/deletes.md.
 #pragma once
 
 #include <cstddef>

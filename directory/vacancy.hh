@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/vacancy.hh -- whether a node has room for an object that another node must give up.
 //
-// The giver, the leader and the host all judge by fit_of(). See docs/internals/pool.md.
+// The giver, the leader and the host all judge by fit_of(). See docs/internals/replicas.md.
 #pragma once
 
 #include <algorithm>

@@ -6,7 +6,7 @@
 
 namespace obj {
 
-// The numbers are part of the directory's wire format. See docs/internals/broadcast.md.
+// The numbers are part of the directory's wire format. See docs/internals/reads.md.
 enum class SourceUse : uint8_t {
   kAny = 0,      // the object is not being broadcast
   kSender = 1,   // read this copy

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/node_id_files.hh -- keeps the id that a node of a cluster was not given, so that it outlasts
-// a change of address. See "Identity" in docs/internals/returns.md.
+// a change of address. See "Identity" in docs/internals/leader.md.
 #pragma once
 
 #include <cstdint>

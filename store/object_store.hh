@@ -265,7 +265,7 @@ class ObjectStore {
   // All sealed and withheld objects, with one look at who reads them.
   void remove_all();
 
-  // ---- withholding: docs/internals/returns.md ---------------------------------------------------
+  // ---- withholding: docs/internals/leader.md ---------------------------------------------------
   // Takes a sealed object out of the index, so that only the calls of this section and
   // set_safety() see it, and its id is free. It keeps its place, views and owners' pins; its holds
   // end. An earlier withheld object of that id is removed. A create that lacks room drops withheld
@@ -336,7 +336,7 @@ class ObjectStore {
   void add_listener(ChangeListener& listener);
   void remove_listener(ChangeListener& listener);
 
-  // ---- pooled memory: docs/internals/pool.md ----------------------------------------------------
+  // ---- pooled memory: docs/internals/replicas.md ------------------------------------------------
   // While set, a create that is not urgent fails rather than drop a primary, also a cache object.
   void spare_primaries(bool are_spared);
   // These two learn the uses first. See store/cold_objects.hh.

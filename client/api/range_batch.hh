@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // client/api/range_batch.hh -- the ranges of one obj_read_ranges() that need the daemon: how they
-// are cut into lanes and joined again. Pure. See docs/internals/ranges.md.
+// are cut into lanes and joined again. Pure. See docs/internals/reads.md.
 #pragma once
 
 #include <obj/obj.h>

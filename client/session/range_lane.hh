@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // client/session/range_lane.hh -- the part of the session segment that one kReadRanges uses.
 //
-// See docs/internals/ranges.md.
+// See docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>

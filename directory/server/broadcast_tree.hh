@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/server/broadcast_tree.hh -- assigns a sender to each reader of one large object. Pure.
 //
-// The rules and their reasons are in docs/internals/broadcast.md.
+// The rules and their reasons are in docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/server/missing_objects.hh -- objects whose primary copy went with a silent node, and
-// kept objects that have none. See docs/internals/losses.md.
+// kept objects that have none. See docs/internals/replicas.md.
 //
 //              last primary gone             node_loss_timeout_s later, if it is kept
 //     (none) --------------------> missing -------------------------------------------> lost

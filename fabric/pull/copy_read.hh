@@ -20,7 +20,7 @@ enum class ReadProof : uint8_t {
 enum class ReadFault : uint8_t { kDamaged, kMoved, kUnreachable, kBusy, kNoAnswer };
 [[nodiscard]] ReadFault fault_of(const Error& error, bool is_record);
 
-// See "Verification" in docs/internals/pull_manager.md.
+// See "Verification" in docs/internals/reads.md.
 struct CopyRead {
   // What a check says of the bytes that had arrived when it was posted.
   enum class Check : uint8_t {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/pull/failed_paths.hh -- remembers across reads which nodes have failed to deliver. Pure.
-// See "Failed paths" in docs/internals/pull_manager.md.
+// See "Failed paths" in docs/internals/reads.md.
 #pragma once
 
 #include <cstdint>

@@ -15,7 +15,7 @@
 // whatever cancels or deadlines say: given back early, the memory would by then hold another
 // object.
 //
-// CopyRead decides when the bytes of a chunk are verified. See docs/internals/pull_manager.md.
+// CopyRead decides when the bytes of a chunk are verified. See docs/internals/reads.md.
 #pragma once
 
 #include <cstdint>

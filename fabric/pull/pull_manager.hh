@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/pull/pull_manager.hh -- locates the objects that calls want, and pulls those that they
-// are admitted for. Pure. See docs/internals/pull_manager.md.
+// are admitted for. Pure. See docs/internals/reads.md.
 //
 // An object has one subscription and one pull, however many calls want it. The manager has no
 // memory budget: CallAdmission decides which wants are pulling.

@@ -22,7 +22,7 @@ struct LocalPut {
     kNo,
     kFilling,     // a client or a pull is writing it
     kStaged,      // it waits for the leader's commit
-    kWithheld,    // it may have been deleted: see docs/internals/returns.md
+    kWithheld,    // it may have been deleted: see docs/internals/leader.md
     kSuperseded,  // a start has found it behind a newer record
   };
 

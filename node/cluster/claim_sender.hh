@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/claim_sender.hh -- tells the holder of an only copy that this node waits for it. See
-// "Claims" in docs/internals/several_nodes.md.
+// "Read claims" in docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>

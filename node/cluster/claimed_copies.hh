@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/claimed_copies.hh -- on a node without storage, keeps the only copies that other
-// nodes wait for. See "Claims" in docs/internals/several_nodes.md.
+// nodes wait for. See "Read claims" in docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>

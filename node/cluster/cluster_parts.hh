@@ -56,7 +56,7 @@ struct ClusterParts {
   bool is_foreign(const ObjectId& id) const {
     return foreign_records != nullptr && foreign_records->contains(id);
   }
-  // In memory or in storage: see docs/internals/returns.md.
+  // In memory or in storage: see docs/internals/leader.md.
   bool is_withheld(const ObjectId& id) const { return puts.withheld(id).has_value(); }
   uint64_t withheld_count() const { return puts.withheld_count(); }
   // A whole copy of that put in the arena or the fallback file, which may be staged.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/holder_queries.hh -- locates an object by asking the node that its ticket names, and
-// answers such queries. See docs/internals/tickets.md.
+// answers such queries. See docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/node_stop.hh -- the decisions of a node that stops: how its objects leave, which are
-// lost, and whether it stays a member. Pure. See docs/internals/pool.md.
+// lost, and whether it stays a member. Pure. See docs/internals/replicas.md.
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/pool_giver.hh -- decides which objects a full or stopping node offers to other
-// nodes, and whether allocations wait for that or drop objects. Pure. See docs/internals/pool.md.
+// nodes, and whether allocations wait or drop objects. Pure. See docs/internals/replicas.md.
 #pragma once
 
 #include <cstddef>

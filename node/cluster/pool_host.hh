@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/pool_host.hh -- decides which objects of other nodes this node takes, and knows its
-// guests. Pure. See docs/internals/pool.md.
+// guests. Pure. See docs/internals/replicas.md.
 #pragma once
 
 #include <cstdint>

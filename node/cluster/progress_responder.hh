@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/progress_responder.hh -- tells a directory that asks how much of an object is here.
-// The directory uses that to repair a broadcast (docs/internals/broadcast.md).
+// The directory uses that to repair a broadcast (docs/internals/reads.md).
 #pragma once
 
 #include <cstddef>

@@ -3,7 +3,7 @@
 // folder to the directory client and to the transports.
 //
 // No I/O of its own and no clock: it works on the seams MessageTransport and ReadTransport.
-// See docs/internals/several_nodes.md.
+// See docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/replaced_copies.hh -- keeps the bytes of replaced puts for the nodes that have begun
-// to read them. See "Reads that have begun" in docs/internals/several_nodes.md.
+// to read them. See "Reads that have begun" in docs/internals/reads.md.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/return_review.hh -- keeps a node that was away from serving objects that may have
-// been deleted meanwhile. See docs/internals/returns.md.
+// been deleted meanwhile. See docs/internals/leader.md.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/journal/journal_format.hh -- the bytes of a journal: docs/internals/journal.md.
+// node/journal/journal_format.hh -- the bytes of a journal: docs/internals/decision_stores.md.
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/journal/node_journal.hh -- the journal of a node whose spill directories may be away: see
-// "Several spill directories" in docs/internals/journal.md.
+// "Several spill directories" in docs/internals/decision_stores.md.
 #pragma once
 
 #include <array>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/ranges/range_job.hh -- one kReadRanges request: finds each range's object and reads it into
-// the lane or a registered buffer. See docs/internals/ranges.md.
+// the lane or a registered buffer. See docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>

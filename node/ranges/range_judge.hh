@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/ranges/range_judge.hh -- decides whether a range that has failed gets another attempt. Pure.
-// See "Retries" in docs/internals/ranges.md.
+// See "Retries" in docs/internals/reads.md.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/ranges/range_service.hh -- serves kReadRanges: gives each request its lane and its deadline.
-// See docs/internals/ranges.md.
+// See docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>

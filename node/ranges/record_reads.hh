@@ -25,7 +25,7 @@ struct RecordReadCounters {
 // Whole blocks of a record with block sums go from the disk straight to an aligned destination. All
 // other reads, and direct ones that fail, go through a RecordServer of its own. So only private
 // memory decides that a record is damaged, and local readers take nothing of the window that serves
-// other nodes. See "Reads from this node's storage" in docs/internals/ranges.md.
+// other nodes. See "Reads from this node's storage" in docs/internals/reads.md.
 //
 // Lifetime: the constructor's arguments must outlive it, and it must outlive storage's reads.
 // Threads:  the reactor thread.

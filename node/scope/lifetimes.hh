@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/scope/lifetimes.hh -- frees this node's copies when their scope ends or their TTL is over.
 //
-// It owns the other classes of this folder. No I/O and no clock. See docs/internals/scopes.md.
+// It owns the other classes of this folder. No I/O and no clock. See docs/internals/deletes.md.
 #pragma once
 
 #include <cstdint>

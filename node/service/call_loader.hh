@@ -35,8 +35,8 @@ class CallLoader final : public WantListener {
   void drop_wants(Call& call);
   void release_holds(Call& call);
 
-  // The members of a call are claimed at their holders if they do not arrive in time: see "Claims"
-  // in docs/internals/several_nodes.md.
+  // The members of a call are claimed at their holders if they do not arrive in time: see
+  // "Read claims" in docs/internals/reads.md.
   void start_claim_timer(Call& call);
   void claim_overdue();
   uint64_t next_deadline_ns() const {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/service/prefetcher.hh -- brings objects into memory before their readers ask for them.
-// See "Prefetches" in docs/internals/pull_manager.md.
+// See "Prefetches" in docs/internals/reads.md.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/service/put_service.hh -- takes a filled put to its answer. A plain or exclusive put is
-// sealed first, and removed again if it then fails. See docs/internals/replicas.md and losses.md.
+// sealed first, and removed again if it then fails. See docs/internals/replicas.md and leader.md.
 #pragma once
 
 #include <string>

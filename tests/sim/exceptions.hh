@@ -222,7 +222,7 @@ class Exceptions {
 
   // The host of a move was killed after it had confirmed its copy, and the giver released its own
   // before word of that could reach it. No giver can tell this from a death after its release:
-  // see "The last message" in docs/internals/pool.md.
+  // see "The last message" in docs/internals/replicas.md.
   bool had_moved(const Holders& after_death, const Holders& after_release) const {
     if (!history_.is_pooled || !after_death.is_by_kill || after_death.nodes == 0) return false;
     const auto next = history_.deaths.upper_bound(after_death.since);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The cluster in one thread: see "The simulator" in docs/internals/pull_manager.md.
+# The cluster in one thread: see "Promises under faults" in HACKING.md.
 sim_lib = static_library('sim',
   'random_run.cc',
   'sim_calls.cc',

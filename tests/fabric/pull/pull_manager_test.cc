@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/fabric/pull/pull_manager_test.cc -- what docs/internals/pull_manager.md promises of
+// tests/fabric/pull/pull_manager_test.cc -- what docs/internals/reads.md promises of
 // calls, with a driver that the test plays itself (tests/fabric/pull/manual_driver.hh).
 #include "fabric/pull/pull_manager.hh"
 
