@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A loaded cluster of three goes from an old release to today's as the administrators' guide says.
+"""A loaded cluster of three goes from an old release to today's as docs/upgrading.md says.
 
 The nodes have no storage, so only the handover can keep an object. Run by ci/tiers/39-upgrade, with
 the Python package and libobj of either release."""

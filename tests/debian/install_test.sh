@@ -9,6 +9,7 @@
 set -euo pipefail
 debs=$1
 guide=docs/guide/admin.md
+upgrading=docs/upgrading.md
 
 # Makes the system $scratch/one, with the packages' dependencies in apt's cache.
 bootstrap() {
@@ -73,11 +74,11 @@ eventually() {
   done
 }
 
-# Runs the commands below one heading of the guide. A person types more slowly than nodes connect,
-# so commands that only look are repeated until they succeed.
-follow() {
+# Runs the commands below one heading of the guide, or of another page. A person types more slowly
+# than nodes connect, so commands that only look are repeated until they succeed.
+follow() {  # follow HEADING [PAGE]
   local commands host command
-  commands=$(sed -n "/^## $1\$/,/^## /s/^    \\(one\\|two\\|both\\)# /\\1 /p" "$guide")
+  commands=$(sed -n "/^## $1\$/,/^## /s/^    \\(one\\|two\\|both\\)# /\\1 /p" "${2:-$guide}")
   [ -n "$commands" ] || return 1
   while read -r host command; do
     case $command in
@@ -141,13 +142,13 @@ check metrics follow Metrics
 on two "sed -i '/^access/d' /etc/objd/objd.conf"  # the upgrade must not add it
 on both 'sha256sum /etc/objd/* /etc/default/objd-metrics /run/objd.pid > /tmp/kept; cp /run/objd-metrics.pid /tmp'
 make_next_version
-check upgrade on both "$(sed -n '/^## Upgrade/,/^## /s/^    both# \(apt-get.*\)/\1/p' "$guide")
+check upgrade on both "$(sed -n '/^## Upgrade/,/^## /s/^    both# \(apt-get.*\)/\1/p' "$upgrading")
   dpkg-query -W objd | grep +next"
 check upgrade_keeps_configuration_secret_and_daemon on both "sha256sum -c /tmp/kept; $has_private_secret; objctl ls"
 check upgrade_runs_the_new_program on both '! readlink /proc/$(cat /run/objd.pid)/exe | grep deleted'
 check upgrade_restarts_the_exporter on both '! cmp -s /run/objd-metrics.pid /tmp/objd-metrics.pid'
 on two 'rm -f copy'
-check restart follow Upgrade
+check restart follow 'Upgrade a running cluster' "$upgrading"
 check restart_keeps_objects on two 'cmp copy /usr/bin/objd'
 
 check remove_stops_services_and_keeps_the_secret on two 'apt-get remove objd; [ -s /etc/objd/secret ]

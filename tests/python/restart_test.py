@@ -22,7 +22,7 @@ import support
 from support import DEADLINE, MIB, Background, wait_until
 
 OBJD = shutil.which("objd")
-GUIDE = pathlib.Path(__file__).parents[2] / "docs" / "guide" / "admin.md"
+GUIDE = pathlib.Path(__file__).parents[2] / "docs" / "upgrading.md"
 
 
 def content(key, size=MIB // 4):
@@ -196,7 +196,7 @@ def test_no_call_fails_during_restarts(start):
 
 @pytest.mark.parametrize("same_host", ["auto", "off"])
 def test_the_upgrade_of_the_guide_works_on_a_loaded_cluster(start, same_host):
-    section = GUIDE.read_text().split("\n## Upgrade\n")[1].split("\n##")[0]
+    section = GUIDE.read_text().split("\n## Upgrade a running cluster\n")[1].split("\n##")[0]
     commands = [line.split() for line in re.findall(r"^    \w+# objctl (.*)", section, re.M)]
     assert ["restart"] in commands
     nodes = start_cluster(start, same_host=same_host)
