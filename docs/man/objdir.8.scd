@@ -22,7 +22,8 @@ One directory, the leader, also decides about deletes, scopes, exclusive puts an
 in *state_directory* or in etcd.
 
 With several directories, lookups survive the loss of any of them, because each node reports to all. With *etcd*,
-another directory also takes over as leader within 5 seconds. Without it, only the first of the nodes' list leads.
+another directory also takes over as leader, usually within 5 seconds. That takes longer if etcd loses its own
+leader too, or if very many deletes are stored for absent nodes. Without etcd, only the first of the nodes' list leads.
 
 A stale location is harmless, because a reader verifies each copy at its holder.
 
