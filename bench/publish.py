@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures tables of docs/performance.md, and writes them into that page and the README.
+"""Measures and writes the tables of docs/performance.md, and the README's selection of them.
 
 A table stands between the lines "<!-- NAME -->" and "<!-- end -->". Use a release build and an
 idle machine.
@@ -15,16 +15,13 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "docs" / "peers.svg"
 TABLES = ["figures", "verbs", "peers", "instructions", "adapters"]
+# The README's figures, each with plain words for itself and for its baseline.
 HEADLINES = {
-    "local_get_hit_10k": "local get and release, 1 KiB",
-    "local_put_1k_awake": "local put, 1 KiB",
-    "local_put_1k_listening": "the same on a node of a cluster",
-    "local_put_1k_asleep": "local put, 1 KiB, while the daemon sleeps",
-    "local_put_64m": "local put, 64 MiB",
-    "ucx_tcp_get_4k_cold": "remote get over TCP, 4 KiB",
-    "ucx_tcp_pull_1g": "remote get over TCP, 1 GiB",
-    "verbs_pull_64m": "remote get over soft-RoCE in a guest, 64 MiB",
-    "spill_read_1m": "restore from disk, 1 MiB objects",
+    "local_get_hit_10k": ("local get and release, 1 KiB", "a round trip through shared memory"),
+    "local_put_64m": ("local put, 64 MiB", "the fastest copy in memory"),
+    "ucx_tcp_get_4k_cold": ("remote get over TCP, 4 KiB", "the same hops without objd"),
+    "verbs_pull_64m": ("remote get over soft-RoCE, 64 MiB", "`ib_read_bw`"),
+    "spill_read_1m": ("read of 1 MiB objects from disk", "`fio`"),
 }
 
 
@@ -43,12 +40,13 @@ def fill(path: pathlib.Path, name: str, text: str) -> None:
 
 def headlines(page: str) -> str:
     """Returns the README's selection of the page's figures, under their machine."""
-    cells = {name: f"{value} | {baseline}" for name, value, baseline in
+    cells = {name: (value, baseline.rpartition(": ")[2]) for name, value, baseline in
              re.findall(r"^\| `(\w+)` \| (.*?) \| (.*?) \|", page, re.MULTILINE)}
+    rows = [f"| {label} | {cells[name][0]} | {baseline}: {cells[name][1]} |"
+            for name, (label, baseline) in HEADLINES.items() if name in cells]
     machine = block(page, "figures")[1].strip().splitlines()[0]
     return "\n".join([machine, "", "| operation | result | baseline in the same run |",
-                      "|---|---|---|", *(f"| {label} | {cells[name]} |"
-                                         for name, label in HEADLINES.items() if name in cells)])
+                      "|---|---|---|", *rows])
 
 
 def output(*command: str | pathlib.Path) -> str:
@@ -73,8 +71,9 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
         print(*(line for line in lines if not line.startswith("|")), sep="\n", file=sys.stderr)
         return "\n".join(line for line in lines if line.startswith("|"))
     if table == "peers":
-        return output(ROOT / "bench/peers/compare.py", "--build", arguments.build, "--plot", PLOT,
+        text = output(ROOT / "bench/peers/compare.py", "--build", arguments.build, "--plot", PLOT,
                       "--ray-python", arguments.ray_python)
+        return f"![The times of the table below]({PLOT.name})\n\n{text}"
     if table == "adapters":
         plot = PAGE.with_name("adapters.svg")
         text = output(arguments.hosts_python, ROOT / "bench/adapters/measure.py", "--build",
@@ -87,10 +86,7 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
 
 def publish(table: str, text: str) -> None:
     fill(PAGE, table, text)
-    if table == "peers":
-        picture = f"![The times of the table below]({PLOT.relative_to(ROOT)})"
-        fill(README, table, f"{picture}\n\n{text}")
-    elif table in ("figures", "verbs"):
+    if table in ("figures", "verbs"):
         fill(README, "headlines", headlines(PAGE.read_text()))
 
 

@@ -22,10 +22,12 @@ class Publish(unittest.TestCase):
 
     def test_the_readme_has_the_values_of_the_performance_page(self):
         page, readme = publish.PAGE.read_text(), publish.README.read_text()
-        tables = {name: publish.block(page, name)[1].strip() for name in publish.TABLES}
+        for name in publish.TABLES:
+            self.assertTrue(publish.block(page, name)[1].strip())
         self.assertEqual(publish.block(readme, "headlines")[1].strip(), publish.headlines(page))
-        self.assertIn("| local get and release, 1 KiB |", readme)
-        self.assertIn(tables["peers"], publish.block(readme, "peers")[1])
+        for label, _ in publish.HEADLINES.values():
+            self.assertIn(f"| {label} |", readme)
+        self.assertIn(f"]({publish.PLOT.relative_to(publish.ROOT)})", readme)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The code of the guide and the examples runs, and the reference names the whole API."""
+"""The code of the README and the guide runs, and the reference names the whole API."""
 import os
 import pathlib
 import re
@@ -10,6 +10,13 @@ import objd
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 GUIDE = (SOURCE / "docs/guide/python.md").read_text()
+
+
+def test_the_put_and_get_of_the_readme_run():
+    code = re.search(r"^```python\n(.*?)^```$", (SOURCE / "README.md").read_text(),
+                     re.DOTALL | re.MULTILINE)[1]
+    command = [sys.executable, "-c", code.replace('"1G"', '"16M"')]
+    assert subprocess.check_output(command, timeout=120) == b"499500\n"
 
 
 def test_the_code_of_the_guide_runs():

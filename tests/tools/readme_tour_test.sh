@@ -34,7 +34,7 @@ run() {
   stop_daemons
 }
 
-commands "$root/README.md" Example | run readme
+commands "$root/README.md" 'Put and get' | run readme
 cmp /bin/bash "$dir/readme/copy.bin"
 
 commands "$guide" 'A tour' | run one

@@ -220,8 +220,8 @@ def test_the_code_of_the_guide_runs():
 
 
 def test_the_checkpoint_of_the_readme_is_on_two_nodes(nodes, monkeypatch):  # noqa: F811
-    [code] = re.findall(r"^```python\n(.*?)^```$", (SOURCE / "README.md").read_text(),
-                        re.DOTALL | re.MULTILINE)
+    _, code = re.findall(r"^```python\n(.*?)^```$", (SOURCE / "README.md").read_text(),
+                         re.DOTALL | re.MULTILINE)
     monkeypatch.setenv("OBJD_SOCKET", nodes[0].socket)
     model, other = torch.nn.Linear(8, 8), torch.nn.Linear(8, 8)
     exec(code, {"model": model})
