@@ -7,7 +7,7 @@
 namespace obj {
 
 // Longer than a get from another node takes while all on its way sleep. With less, they would find
-// that polling does not pay, because they do not poll: docs/internals/polling.md.
+// that polling does not pay, because they do not poll: docs/internals/threads.md.
 inline constexpr uint32_t kPollUsDefault = 200;
 
 // Polling pays when the next event comes soon. So: poll up to `max_ns` after the last event, less

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // base/tick.hh -- picks the iterations of a loop in which its parts do their housekeeping. Pure.
-// See "Timers" in docs/internals/polling.md.
+// See "Timers" in docs/internals/threads.md.
 #pragma once
 
 #include <cstdint>

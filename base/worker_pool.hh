@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// base/worker_pool.hh -- the threads behind Workers. See docs/internals/workers.md.
+// base/worker_pool.hh -- the threads behind Workers. See docs/internals/threads.md.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // base/workers.hh -- seam: runs work on bytes and blocking calls away from the core's thread.
 //
-// The daemon has a WorkerPool; the simulator runs the jobs itself. See docs/internals/workers.md.
+// The daemon has a WorkerPool; the simulator runs the jobs itself. See docs/internals/threads.md.
 #pragma once
 
 #include <cstdint>

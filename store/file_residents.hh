@@ -13,7 +13,7 @@
 
 namespace obj {
 
-// Into the arena, into storage, or for good; the oldest first. See docs/internals/fallback.md.
+// Into the arena, into storage, or for good; the oldest first. See docs/internals/spill.md.
 //
 // Lifetime: all must outlive it.  Threads: the reactor thread.
 class FileResidents {

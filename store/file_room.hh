@@ -3,7 +3,7 @@
 //
 //   free --allocate()--> held --give_back()--> dirty --cleaned()--> free
 //
-// Pure: whoever zeroes the file asks for what is dirty. See docs/internals/fallback.md.
+// Pure: whoever zeroes the file asks for what is dirty. See docs/internals/spill.md.
 #pragma once
 
 #include <algorithm>

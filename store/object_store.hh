@@ -371,7 +371,7 @@ class ObjectStore {
   // without a write, once it is sealed.
   Result<Placement> create_in_reserve(const CreateSpec& spec);
 
-  // ---- the fallback file: docs/internals/fallback.md --------------------------------------------
+  // ---- the fallback file: docs/internals/spill.md -----------------------------------------------
   // From now on there is one of so many bytes. REQUIRES: there was none.
   void set_fallback(uint64_t capacity_bytes);
 

@@ -42,7 +42,7 @@ struct NewObject {
   uint32_t origin = 0;
 };
 
-// The storage layout is docs/internals/control_segment.md; who may be looked at when is
+// The storage layout, and who may look at what and when, are described in
 // docs/internals/pin_protocol.md. It keeps the slots and the index consistent, and knows nothing of
 // memory, pins or eviction.
 //

@@ -14,7 +14,7 @@ namespace obj::client {
 
 // Unlike the arena, the file is never mapped: every client that may write to it can also cut it
 // short, and whoever had it mapped would die of that. So each view and each buffer in it is memory
-// of its own, read from the file or written to it as a whole. See docs/internals/fallback.md.
+// of its own, read from the file or written to it as a whole. See docs/internals/spill.md.
 //
 // Threads: any, but construction, destruction and leave_in_child(). Nothing here is on the hit
 // path.

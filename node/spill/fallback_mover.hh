@@ -26,7 +26,7 @@ struct FallbackCounters {
   uint64_t vain_moves = 0;  // copied, but somebody came to read the object meanwhile
 };
 
-// One job zeroes and one copies at a time. See "Leaving" in docs/internals/fallback.md.
+// One job zeroes and one copies at a time. See "Leaving" in docs/internals/spill.md.
 //
 // Lifetime: everything passed to the constructor must outlive it.
 // Threads:  the reactor thread.

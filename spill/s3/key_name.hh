@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// spill/s3/key_name.hh -- what the keys in a bucket are called: docs/internals/s3_format.md.
+// spill/s3/key_name.hh -- what the keys in a bucket are called: docs/internals/spill_format.md.
 #pragma once
 
 #include <cstdint>

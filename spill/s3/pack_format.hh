@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// spill/s3/pack_format.hh -- the bytes of keys: docs/internals/s3_format.md describes them.
+// spill/s3/pack_format.hh -- the bytes of keys: docs/internals/spill_format.md describes them.
 #pragma once
 
 #include <cstddef>

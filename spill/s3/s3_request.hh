@@ -43,7 +43,7 @@ struct S3Request {
 
 // True if `answer` is the complete result that S3 defines for `request`. A 2xx status alone proves
 // nothing: gateways send their own pages with it, and S3 sends the status of
-// CompleteMultipartUpload before it knows the outcome. docs/internals/s3_format.md has the table.
+// CompleteMultipartUpload before it knows the outcome. docs/internals/spill_format.md has a table.
 bool is_result_of(const S3Request& request, const HttpAnswer& answer);
 
 // True if `answer` consistently says that the key ends before the requested range does.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // store/shared/control_header.hh -- the first page of the control segment.
 //
-// Offsets: docs/internals/control_segment.md. The segment is this page, then `bucket_count`
+// Offsets: docs/internals/pin_protocol.md. The segment is this page, then `bucket_count`
 // 32-bit chain heads (slot + 1; 0: empty), then, 64-byte aligned, `slot_count` slots.
 #pragma once
 

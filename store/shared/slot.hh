@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // store/shared/slot.hh -- one object's entry in the control segment, shared with every process.
 //
-// Byte offsets and the protocol around them: docs/internals/control_segment.md.
+// Byte offsets and the protocol around them: docs/internals/pin_protocol.md.
 #pragma once
 
 #include <atomic>
