@@ -114,7 +114,7 @@ OrStatus<obj_request*> start_get(Client& client, const ObjectId& id, int32_t tim
   }
   const auto cell = reserve_cell(client);
   if (!cell) return std::unexpected(cell.error());
-  order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  order.deadline_ns = deadline_of_call(timeout_ms);
   order.pin_cell = *cell;
   order.out = &view;
   auto started = start(client, order);
@@ -138,7 +138,7 @@ OrStatus<obj_request*> start_wait(Client& client, const ObjectId& id, int32_t ti
   Order order{Order::Kind::kWait};
   order.id = id;
   if (client.reader().sees(id)) return client.progress().admit_done(order);
-  order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  order.deadline_ns = deadline_of_call(timeout_ms);
   return start(client, order);
 }
 
@@ -206,7 +206,7 @@ Status test(Client& client, obj_request*& request, int& done, int* status) {
 
 Status wait_all(Client& client, std::span<obj_request*> requests, int32_t timeout_ms,
                 int* statuses) {
-  const uint64_t deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  const uint64_t deadline_ns = deadline_of_call(timeout_ms);
   const auto standing = client.progress().wait_all(requests, deadline_ns);
   if (standing == Progress::Standing::kStale) return stale_request();
 
@@ -248,7 +248,7 @@ Status wait_any(Client& client, std::span<obj_request*> requests, int32_t timeou
   if (std::ranges::all_of(requests, [](const obj_request* each) { return each == nullptr; })) {
     return OBJ_OK;
   }
-  const uint64_t deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  const uint64_t deadline_ns = deadline_of_call(timeout_ms);
   switch (client.progress().wait_any(requests, deadline_ns)) {
     case Progress::Standing::kStale: return stale_request();
     case Progress::Standing::kPending:

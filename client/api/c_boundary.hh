@@ -40,10 +40,12 @@ int with_dead_or_alive(Client& session, Call&& call) {
     return session.why_unusable();
   try {
     const int status = call(session);
+    reconnect_began_ns = 0;
     if (!session.liveness().usable()) [[unlikely]]
       session.let_go();
     return status;
   } catch (const std::bad_alloc&) {
+    reconnect_began_ns = 0;
     return out_of_memory();
   }
 }

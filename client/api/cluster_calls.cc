@@ -52,7 +52,7 @@ Status prefetch_some(Client& client, std::span<const obj_id> ids, uint64_t deadl
 // Bit by bit, since each operation takes memory, and an epoch may have millions of ids.
 Status prefetch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms) {
   constexpr size_t kAtOnce = 4096;
-  const uint64_t deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  const uint64_t deadline_ns = deadline_of_call(timeout_ms);
   Status failure = OBJ_OK;
   while (!ids.empty()) {
     const auto some = ids.first(std::min(ids.size(), kAtOnce));
@@ -86,7 +86,7 @@ Status forget_node(Client& client, uint32_t node) {
 Status drain(Client& client, session::DrainAction action, int32_t timeout_ms) {
   Order order{Order::Kind::kDrain};
   order.drain = action;
-  order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  order.deadline_ns = deadline_of_call(timeout_ms);
   const auto finished = run(client, order);
   return finished ? OBJ_OK : finished.error();
 }
@@ -99,7 +99,7 @@ Status restart(Client& client, int32_t timeout_ms) {
     return fail(OBJ_EREFUSED,
                 "the running objd is too old to hand its objects over: stop it and start it");
   }
-  const uint64_t deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  const uint64_t deadline_ns = deadline_of_call(timeout_ms);
   const auto socket = client.status_channel().subscribe(
       {session::kStatusMagic, session::StatusTopic::kRestart, {}});
   if (!socket) return socket.error();

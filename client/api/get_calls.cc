@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/api/get_calls.hh"
 
-#include "base/clock.hh"
 #include "client/api/answers.hh"
 #include "client/api/blocking_run.hh"
 #include "client/api/fallback_calls.hh"
@@ -51,7 +50,7 @@ Status get_slowly(Client& client, const ObjectId& id, int32_t timeout_ms,
   if (!cell) return cell.error();
   Order order{Order::Kind::kGet};
   order.id = id;
-  order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  order.deadline_ns = deadline_of_call(timeout_ms);
   order.pin_cell = *cell;
   order.hints = hints;
   const auto finished = run(client, order);

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/clock.hh"
 #include "client/api/answers.hh"
 #include "client/api/batch_results.hh"
 #include "client/api/get_calls.hh"
@@ -28,10 +27,7 @@ obj_presence presence_from(const session::Presence& found) {
 
 LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
                          std::span<obj_presence> found, std::span<uint64_t> versions)
-    : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)),
-      client_(client),
-      found_(found),
-      versions_(versions) {
+    : Batch(deadline_of_call(timeout_ms)), client_(client), found_(found), versions_(versions) {
   std::ranges::fill(versions, uint64_t{0});
   std::ranges::fill(found, obj_presence{OBJ_ENOMEM, OBJ_PLACE_UNKNOWN, 0, 0});
   misses_.reserve(ids.size());

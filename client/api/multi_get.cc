@@ -80,7 +80,7 @@ OrStatus<obj_request*> start_get_many(Client& client, const GetMany& call) {
 }
 
 MultiGet::MultiGet(Client& client, const GetMany& call, Caller caller)
-    : Batch(deadline_after_ms(monotonic_ns(), call.timeout_ms)),
+    : Batch(deadline_of_call(call.timeout_ms)),
       client_(client),
       views_(call.views),
       statuses_(call.statuses),

@@ -41,7 +41,7 @@ OrStatus<Order> spill_order(const Client& client, const ObjectId& id) {
 
 Order restore_order(const ObjectId& id, int32_t timeout_ms) {
   Order order = order_about(Order::Kind::kRestore, id);
-  order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  order.deadline_ns = deadline_of_call(timeout_ms);
   return order;
 }
 
@@ -58,7 +58,7 @@ Status pin(Client& client, Order::Kind kind, const ObjectId& id, std::string_vie
   OBJ_CHECK(!owner.empty() && owner.size() < sizeof order.owner);
   std::memcpy(order.owner, owner.data(), owner.size());
   if (kind == Order::Kind::kPin) {
-    order.deadline_ns = deadline_after_ms(monotonic_ns(), kPinTimeoutMs);
+    order.deadline_ns = deadline_of_call(kPinTimeoutMs);
   }
   const auto finished = run(client, order);
   return finished ? OBJ_OK : finished.error();

@@ -41,7 +41,7 @@ uint64_t unsealed_bytes_of(const Order& order) { return order.data_bytes + order
 
 PutBatch::PutBatch(Client& client, std::span<const obj_put_entry> entries, int32_t timeout_ms,
                    std::span<int> statuses)
-    : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)),
+    : Batch(deadline_of_call(timeout_ms)),
       client_(client),
       entries_(entries),
       unsealed_bytes_max_(client.arena_bytes() / kUnsealedShare),

@@ -3,7 +3,6 @@
 
 #include <cinttypes>
 
-#include "base/clock.hh"
 #include "client/api/blocking_run.hh"
 #include "client/api/fallback_calls.hh"
 
@@ -20,7 +19,7 @@ OrStatus<Order> order_of(Order::Kind kind, const Client& client, const NewObject
   if (fits != OBJ_OK) return std::unexpected(fits);
   Order order{kind};
   order.id = object.id;
-  order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  order.deadline_ns = deadline_of_call(timeout_ms);
   order.data_bytes = object.data_bytes;
   order.metadata_bytes = static_cast<uint32_t>(object.metadata_bytes);
   order.data = object.data;
@@ -75,7 +74,7 @@ OrStatus<Order> buffer_order(Client& client, Order::Kind kind, const obj_buffer&
     order.terms = terms->put;
     order.has_options = true;
     if (kind == Order::Kind::kSeal) {
-      order.deadline_ns = deadline_after_ms(monotonic_ns(), terms->timeout_ms);
+      order.deadline_ns = deadline_of_call(terms->timeout_ms);
     }
   }
   return order;

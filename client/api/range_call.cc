@@ -165,7 +165,7 @@ OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ra
 
 RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses,
                      int32_t timeout_ms, const obj_range_options& options)
-    : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)),
+    : Batch(deadline_of_call(timeout_ms)),
       client_(client),
       ranges_(ranges),
       uses_(std::move(misses.uses)),

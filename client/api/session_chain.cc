@@ -26,6 +26,8 @@ std::unexpected<Status> still_gone() {
 
 }  // namespace
 
+constinit thread_local uint64_t reconnect_began_ns = 0;
+
 // It returns to the same socket, also if the search would find another daemon meanwhile.
 SessionChain::SessionChain(Client& first, OpenRequest request)
     : request_(std::move(request)), first_{&first, nullptr} {
@@ -57,6 +59,13 @@ std::unique_lock<TimedMutex> SessionChain::hold() {
 }
 
 OrStatus<Client*> SessionChain::recover() {
+  const uint64_t began_ns = monotonic_ns();
+  const OrStatus<Client*> session = find_daemon();
+  reconnect_began_ns = session ? began_ns : 0;
+  return session;
+}
+
+OrStatus<Client*> SessionChain::find_daemon() {
   if (!latest().liveness().is_own()) return std::unexpected(latest().why_unusable());
   if (!mutex_.try_lock_until(lock_deadline_ns())) {
     return std::unexpected(

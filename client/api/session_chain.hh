@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 
+#include "base/clock.hh"
 #include "client/connect/open_request.hh"
 #include "client/connect/timed_mutex.hh"
 #include "client/last_error.hh"
@@ -15,6 +16,15 @@
 namespace obj::client {
 
 class Client;
+
+// When this thread's present call began to reconnect, or 0.
+[[gnu::tls_model("initial-exec")]] extern constinit thread_local uint64_t reconnect_began_ns;
+
+// A starting objd can keep a call waiting for its new session, which counts against its timeout.
+inline uint64_t deadline_of_call(int32_t timeout_ms) {
+  return deadline_after_ms(reconnect_began_ns != 0 ? reconnect_began_ns : monotonic_ns(),
+                           timeout_ms);
+}
 
 // A session that has ended stays until the client is closed, because views, buffers and requests
 // name it, and other threads may be inside it.
@@ -56,6 +66,7 @@ class SessionChain {
     const Link* older;
   };
 
+  OrStatus<Client*> find_daemon();
   OrStatus<Client*> reconnect(Client& ended);
   OrStatus<void> relay_completions(Client& later) const;
   uint64_t lock_deadline_ns() const;

@@ -39,7 +39,7 @@ class ObjectWait {
         progress_(client.progress()),
         ids_(ids),
         wanted_(wanted),
-        deadline_ns_(deadline_after_ms(monotonic_ns(), timeout_ms)),
+        deadline_ns_(deadline_of_call(timeout_ms)),
         ready_(ready) {}
 
   // Returns the first failure other than a timeout, or OBJ_OK.

@@ -448,3 +448,20 @@ def test_a_client_that_closes_is_no_user_though_its_process_lives(start, when, j
         wait_until(lambda: not any(witness.lookup(["closed"])))
         assert staying.get("kept", DEADLINE) == 1
     del opened
+
+
+def test_the_wait_for_a_starting_daemon_counts_against_the_timeout_of_the_call(start):
+    daemon = start()
+    with objd.connect(daemon.socket) as store:
+        daemon.stop()
+        daemon.start()
+        support.stop(daemon.process.pid)
+        get = Background(lambda: store.get("late", timeout=2))
+        get.wait_until_blocked()
+        time.sleep(2.5)
+        daemon.process.send_signal(signal.SIGCONT)
+        # A get whose time began with its new session would still be waiting for this put.
+        get.join(1.5)
+        with objd.connect(daemon.socket) as other:
+            other.put("late", b"x")
+        assert isinstance(get.result(), objd.TimedOutError)
