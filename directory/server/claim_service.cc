@@ -94,7 +94,8 @@ ClaimMessage ClaimService::confirm(NodeId claimant, const PutName& winner, NodeI
   }
   state_.for_each_put(winner.id, [&](NodeId holder, Version put, const Copy& copy) {
     const bool has_returned = holder == lost && copy.role == CopyRole::kPrimary;
-    if (has_returned && put < winner.version) deletes_.remove_put({winner.id, put});
+    if (has_returned && put <= state_.members().superseded_up_to(lost, winner.version))
+      deletes_.remove_put({winner.id, put});
   });
   deletes_.supersede(winner);
   return {.kind = kGranted, .version = winner.version};

@@ -244,10 +244,8 @@ UserId DeleteCoordinator::foreign_owner(const ObjectId& id, const Access& access
   if (missing != nullptr && !access.may_change(missing->attributes->owner))
     return missing->attributes->owner;
   if (const UserId owner = state_.foreign_owner(id, access); owner != kNoUser) return owner;
-  for (const NodeId node : state_.members().irregular()) {
-    const auto& held = state_.members().find(node)->held;
-    const auto found = held.find(id);
-    if (found != held.end() && !access.may_change(found->second.owner)) return found->second.owner;
+  for (const auto& [node, held] : state_.members().silent_holders(id)) {
+    if (!access.may_change(held.owner)) return held.owner;
   }
   return kNoUser;
 }
@@ -321,11 +319,9 @@ bool DeleteCoordinator::has_later_grant(const deletes::Request& request) {
     is_found = is_found || (was_granted && put.version > called);
   });
   // The leader does not know what kind of put a silent member has.
-  return is_found || std::ranges::any_of(state_.members().irregular(), [&](NodeId node) {
-           const auto& held = state_.members().find(node)->held;
-           const auto found = held.find(request.id);
-           return found != held.end() && found->second.put > called;
-         });
+  return is_found ||
+         std::ranges::any_of(state_.members().silent_holders(request.id),
+                             [&](const auto& each) { return each.second.put > called; });
 }
 
 void DeleteCoordinator::name_puts(Delete& open) {
@@ -447,7 +443,6 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
 
 void DeleteCoordinator::supersede(const PutName& winner) {
   Members& members = state_.members();
-  const Tombstone older = Tombstone::of_older(winner);
   for (const NodeId node : std::set(members.irregular())) {
     const std::optional<Members::Held> held = members.take_held(node, winner.id);
     const std::optional<Version> put = held ? std::optional(held->put) : std::nullopt;
@@ -456,6 +451,7 @@ void DeleteCoordinator::supersede(const PutName& winner) {
       continue;
     }
     if (!put && members.find(node)->are_copies_known) continue;
+    const Tombstone older{winner.id, members.superseded_up_to(node, winner.version)};
     const Tombstone tombstone = put.value_or(0) != 0 ? Tombstone::of_put(winner.id, *put) : older;
     members_.owe_and_order(node, tombstone);
   }

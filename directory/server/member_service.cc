@@ -132,12 +132,13 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   const bool has_missed = link.is_stranger && (!has_all_removals() || !removals_.recent().empty());
   const uint64_t change = update(from, [&](Members::Entry& entry) {
     entry.stage = MemberStage::kOwing;
+    entry.joined_at = state_.clock().now();
     entry.record.features = events_.features_of(from);
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
     if (has_missed) entry.record.is_written_off = true;
   });
   queues_.open(from);
-  tell(from, membership::Welcome{state_.clock().now()});
+  tell(from, membership::Welcome{members_.find(from)->joined_at});
   tell(from, membership::Owed{told_owed_});
   for (const NodeId node : members_.irregular()) {
     if (members_.is_absent(node)) tell(from, membership::Absence{node, true});
@@ -221,10 +222,7 @@ Tombstone MemberService::spare_survivors(Tombstone tombstone, bool is_of_this_ep
     }
   });
   if (!is_of_this_epoch) return tombstone;
-  for (const NodeId node : members_.irregular()) {
-    const auto& held = members_.find(node)->held;
-    if (const auto found = held.find(tombstone.id); found != held.end()) spare(found->second.put);
-  }
+  for (const auto& [node, held] : members_.silent_holders(tombstone.id)) spare(held.put);
   return tombstone;
 }
 
@@ -336,10 +334,8 @@ void MemberService::take(NodeId from, const membership::Confirm& confirm) {
       const bool is_trusted = copy.state != CopyState::kPartial && !members_.is_absent(holder);
       is_held = is_held || (holder != from && version == put.version && is_trusted);
     });
-    for (const NodeId node : members_.irregular()) {
-      const auto& held = members_.find(node)->held;
-      const auto found = held.find(put.id);
-      is_held = is_held || (found != held.end() && found->second.put == put.version);
+    for (const auto& [node, held] : members_.silent_holders(put.id)) {
+      is_held = is_held || held.put == put.version;
     }
     answer.answers.push_back(is_held ? 1 : 0);
   }

@@ -9,12 +9,15 @@
 // See docs/internals/leader.md.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
 #include <tuple>
+#include <utility>
+#include <vector>
 
 #include "base/access.hh"
 #include "base/flat_map.hh"
@@ -66,6 +69,7 @@ class Members {
     MemberStage stage = MemberStage::kAway;
     bool are_copies_known = false;  // it has reported all that it holds, in this epoch
     uint64_t absent_since_ns = 0;   // or since when this directory leads
+    Version joined_at = 0;          // the clock of its Welcome, which its later puts exceed
     // Its copies that left the table with its lease.
     FlatMap<ObjectId, Held, SeededIdHash> held{0, SeededIdHash::random()};
   };
@@ -112,6 +116,21 @@ class Members {
   void note_held(NodeId node, const ObjectId& id, Held put) {
     const auto found = entries_.find(node);
     if (found != entries_.end()) found->second.held[id] = put;
+  }
+  // The silent members that held the id, with their puts.
+  std::vector<std::pair<NodeId, Held>> silent_holders(const ObjectId& id) const {
+    std::vector<std::pair<NodeId, Held>> holders;
+    for (const NodeId node : irregular_) {
+      const auto& held = find(node)->held;
+      if (const auto put = held.find(id); put != held.end())
+        holders.emplace_back(node, put->second);
+    }
+    return holders;
+  }
+  // The highest version that an exclusive put may supersede on a member. One that has been present
+  // since a put was made was not lost with it.
+  Version superseded_up_to(NodeId node, Version winner) const {
+    return is_present(node) ? std::min(find(node)->joined_at, winner - 1) : winner - 1;
   }
   // The put of the id that the member held when it fell silent, which is then forgotten.
   std::optional<Held> take_held(NodeId node, const ObjectId& id) {

@@ -38,11 +38,9 @@ MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended, OnMiss
       return;
     erase(tombstone.id);
     // That entry may have taken the place of the one for a silent node's other put.
-    for (const NodeId node : state_.members().irregular()) {
-      const auto& held = state_.members().find(node)->held;
-      const auto other = held.find(tombstone.id);
-      if (other == held.end() || !tombstone.names_put()) continue;
-      const auto [version, owner, origin] = other->second;
+    if (!tombstone.names_put()) return;
+    for (const auto& [node, held] : state_.members().silent_holders(tombstone.id)) {
+      const auto [version, owner, origin] = held;
       if (version == 0 || tombstone.covers(version, origin)) continue;
       on_retiring_hidden(
           tombstone.id,

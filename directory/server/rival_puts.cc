@@ -77,11 +77,10 @@ size_t RivalPuts::count_holders(const ObjectId& id, const ObjectShape& put,
     const Copy& copy = each.location.copy;
     return each.shape == put && copy.role == CopyRole::kPrimary && copy.state != CopyState::kShared;
   });
-  const auto silent = std::ranges::count_if(state_.members().irregular(), [&](NodeId node) {
-    const auto& held = state_.members().find(node)->held;
-    const auto found = held.find(id);
-    return found != held.end() && found->second.origin == put.origin && !state_.is_lost(node);
-  });
+  const auto silent =
+      std::ranges::count_if(state_.members().silent_holders(id), [&](const auto& each) {
+        return each.second.origin == put.origin && !state_.is_lost(each.first);
+      });
   return static_cast<size_t>(live + silent);
 }
 

@@ -44,6 +44,7 @@ OpenPut* Replacer::first_in_line(const ObjectId& id) {
 
 void Replacer::add(const FilledPut& filled, const Placement& object) {
   OpenPut& put = puts_.add(filled, object, Stage::kInLine);
+  put.later = later_put(put);
   if (first_in_line(object.id) == &put) claim(put);
 }
 
@@ -97,13 +98,22 @@ void Replacer::correct_own_copy(const OpenPut& put, const ClaimAnswer& answer) {
   context_.cluster->hide({put.id(), own});
 }
 
-// A get that followed the client's lookup has read this node's plain put, if that came between.
-std::optional<PutFailure> Replacer::hide_later_put(const OpenPut& put) {
+// This node's own put, if it is newer than the condition; or 0.
+Version Replacer::later_put(const OpenPut& put) const {
   const Version wanted = put.filled.terms.condition().value_or(0);
-  const directory::deletes::OwnCopy own = deleter_.own_copy(put.id());
-  if (wanted == 0 || !own.is_primary || own.put <= wanted) return std::nullopt;
-  context_.cluster->hide({put.id(), own.put});
-  return PutFailure{Outcome::kExists, mismatch_text(own.put, wanted)};
+  const directory::deletes::OwnCopy own =
+      wanted != 0 ? deleter_.own_copy(put.id()) : directory::deletes::OwnCopy{};
+  return own.is_primary && own.put > wanted ? own.put : 0;
+}
+
+// A get that followed the client's lookup has read this node's plain put, if that came between.
+// Another comparison may have hidden that put since this one was called.
+std::optional<PutFailure> Replacer::hide_later_put(const OpenPut& put) {
+  const Version visible = later_put(put);
+  if (visible != 0) context_.cluster->hide({put.id(), visible});
+  if (visible == 0 && put.later == 0) return std::nullopt;
+  return PutFailure{Outcome::kExists, mismatch_text(std::max(visible, put.later),
+                                                    put.filled.terms.condition().value_or(0))};
 }
 
 // What this node has against the put. In a cluster the leader has compared the version.

@@ -39,6 +39,7 @@ class Replacer {
   void claim(OpenPut& put);
   Version on_claimed(OpenPut& put, const ClaimAnswer& answer);
   void correct_own_copy(const OpenPut& put, const ClaimAnswer& answer);
+  [[nodiscard]] Version later_put(const OpenPut& put) const;
   std::optional<PutFailure> hide_later_put(const OpenPut& put);
   [[nodiscard]] std::optional<PutFailure> objection(const OpenPut& put) const;
   Version stage(OpenPut& put);

@@ -591,6 +591,40 @@ TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_followed_its_lookup) {
   expect_everywhere(2);
 }
 
+TEST_F(Replace, nor_does_it_if_another_comparison_hides_that_put_while_it_waits_in_line) {
+  start_and_settle({1, 2});
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  const Version first = version(2);
+  ASSERT_EQ(put(2, 7, {}), Outcome::kOk);
+  ASSERT_EQ(read(2), 7U);
+  const uint32_t hiding = start_put(node(2), 1, 9, replacing(), only_version(version(2)));
+  const uint32_t step = start_put(node(2), 1, 8, replacing(), only_version(first));
+  EXPECT_EQ(await(2, hiding), Outcome::kExists);
+  EXPECT_EQ(await(2, step), Outcome::kExists);
+  EXPECT_EQ(read(1), 1U);
+}
+
+// The leader does not know all that such a node has, and so tells it of each exclusive put.
+TEST_F(Replace, an_exclusive_put_leaves_a_racing_put_on_a_node_that_withholds_another_object) {
+  start_and_settle({1, 2});
+  ASSERT_EQ(await(1, start_put(node(1), 2, 1, replacing())), Outcome::kOk);
+  ASSERT_EQ(await(2, start_put(node(2), 2, 2, {})), Outcome::kOk);
+  ASSERT_EQ(await(2, start_put(node(2), 2, 3, replacing(), only_version(version(2, 2)))),
+            Outcome::kExists);
+  cluster.run_ms(500);
+  ASSERT_EQ(node(2).objects.membership().review().withheld(), 1U);
+  Attributes exclusive;
+  exclusive.is_exclusive = true;
+  const uint32_t winner = start_put(node(1), 1, 1, exclusive);
+  cluster.step();
+  const uint32_t racing = start_put(node(2), 1, 7, {});
+  ASSERT_EQ(await(1, winner), Outcome::kOk) << why;
+  ASSERT_EQ(await(2, racing), Outcome::kOk) << why;
+  cluster.run_ms(500);
+  EXPECT_EQ(read(1), 1U);
+  EXPECT_EQ(read(2), 7U);
+}
+
 TEST_F(Replace, beside_a_node_without_commits_only_one_with_replicas_fails) {
   options[3].withheld_features = directory::wire::kFeatureCommits;
   start_and_settle({1, 2, 3});
