@@ -138,6 +138,7 @@ class RecordedCluster {
     bool has_stalled_in_stop = false;
     bool is_retired = false;
     bool has_joined = false;
+    bool has_left = false;  // so the leader does not count it
     Time disturbed_at = 0;
     Time disturbed_since = kNever;
     Time quiet_since = 0;  // it has joined, and nothing delays its messages
@@ -293,6 +294,7 @@ class RecordedCluster {
                             cluster.node(number).service.staged().size() == 0;
     note("node " + std::to_string(number) + " has stopped");
     observe();
+    node.has_left = cluster.node(number).objects.membership().has_left();
     node.disk.unsynced.clear();
     end_node(number, !has_stored);
     observe();
@@ -370,7 +372,10 @@ class RecordedCluster {
       const bool has_joined =
           cluster.has(number) && is_connected(number, leading) &&
           (node.has_joined || cluster.node(number).objects.membership().is_admitted());
-      if (has_joined && !node.has_joined) absences.back().end = now();
+      if (has_joined && !node.has_joined) {
+        absences.back().end = now();
+        node.has_left = false;
+      }
       if (!has_joined && node.has_joined)
         absences.push_back({.begin = now(), .cut_at = node.disturbed_since});
       node.has_joined = has_joined;
@@ -461,7 +466,7 @@ class RecordedCluster {
       if (node.has_joined) node.silent_for = 0;
       const bool is_heard = node.has_joined || is_connected(number, leading);
       if (is_heard) heard++;
-      if (is_heard || node.silent_for + kDetection < kLossMs * kMs) counted++;
+      if (is_heard || (!node.has_left && node.silent_for + kDetection < kLossMs * kMs)) counted++;
     }
     // A directory that has lost its disk knows only the members that it hears.
     const bool is_wiped =
