@@ -24,7 +24,8 @@ NodeCore::NodeCore(const Parts& parts)
   store_.set_workers(workers_, [this] { admission_.wake(); });
   store_.clock() = parts.clock;
   service_.set_ranges(ranges_);
-  lifetimes_.emplace(store_, service_.cluster_listeners().deletes, journal_, timers_);
+  lifetimes_.emplace(store_, service_.puts(), service_.cluster_listeners().deletes, journal_,
+                     timers_);
   service_.set_lifetimes(*lifetimes_, parts.scope_grace_ms);
   if (journal_ != nullptr) service_.tombstones().attach(*journal_, store_.clock());
   if (self_.node == 0) service_.tombstones().release_all();  // no other node needs them

@@ -452,7 +452,8 @@ void DeleteCoordinator::supersede(const PutName& winner) {
     }
     if (!put && members.find(node)->are_copies_known) continue;
     const Tombstone older{winner.id, members.superseded_up_to(node, winner.version)};
-    const Tombstone tombstone = put.value_or(0) != 0 ? Tombstone::of_put(winner.id, *put) : older;
+    const Tombstone tombstone =
+        put.value_or(0) != 0 ? Tombstone::of_put(winner.id, *put, held->origin) : older;
     members_.owe_and_order(node, tombstone);
   }
 }

@@ -6,9 +6,10 @@
 
 namespace obj {
 
-Lifetimes::Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journal,
-                     TimerQueue& timers)
+Lifetimes::Lifetimes(ObjectStore& store, const LocalPuts& puts, DeleteListener& deleter,
+                     Journal* journal, TimerQueue& timers)
     : store_(store),
+      puts_(puts),
       deleter_(deleter),
       journal_(journal),
       timer_(timers, [this](uint64_t now_ns) { step(now_ns); }),
@@ -55,8 +56,13 @@ void Lifetimes::step(uint64_t now_ns) {
 }
 
 void Lifetimes::free(const LifetimeIndex::Due& due) {
+  if (due.is_late_put && cluster_ != nullptr) {
+    // Another node's put of the id may have the same version.
+    const std::optional<LocalPut> own = puts_.current(due.id);
+    const uint32_t origin = own && own->version == due.version ? own->origin : 0;
+    late_puts_.push_back(directory::Tombstone::of_put(due.id, due.version, origin));
+  }
   deleter_.delete_up_to(directory::Tombstone::of_put(due.id, due.version));
-  if (due.is_late_put && cluster_ != nullptr) late_puts_.push_back(due);
   Holding& counter = due.has_expired ? counters_.expired : counters_.freed;
   counter.objects++;
   counter.bytes += due.bytes;
@@ -64,7 +70,7 @@ void Lifetimes::free(const LifetimeIndex::Due& due) {
 
 void Lifetimes::remove_late_puts(uint64_t now_ns) {
   for (; !late_puts_.empty() && removals_ < kRemovalsMax; late_puts_.pop_front()) {
-    const LifetimeIndex::Due put = late_puts_.front();
+    const directory::Tombstone put = late_puts_.front();
     auto done = [this, put](const Result<void>& result, const std::string& /*why*/) {
       removals_--;
       timer_.wake();
@@ -72,8 +78,7 @@ void Lifetimes::remove_late_puts(uint64_t now_ns) {
       late_puts_.push_back(put);
       remove_at_ns_ = store_.clock().now_ns() + kRemoveAgainNs;
     };
-    if (!cluster_->remove_put(directory::Tombstone::of_put(put.id, put.version), now_ns,
-                              std::move(done))) {
+    if (!cluster_->remove_put(put, now_ns, std::move(done))) {
       remove_at_ns_ = now_ns + kRemoveAgainNs;
       return;
     }

@@ -14,6 +14,7 @@
 #include "base/timer_queue.hh"
 #include "node/base/cluster_client.hh"
 #include "node/base/ended_scopes.hh"
+#include "node/base/local_puts.hh"
 #include "node/base/spilled_objects.hh"
 #include "node/scope/lifetime_index.hh"
 #include "node/scope/scope_leaders.hh"
@@ -40,7 +41,8 @@ class Lifetimes final : public EndedScopes {
   static constexpr uint64_t kAnswerNs = 8'000'000'000;
 
   // `journal` may be null.
-  Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journal, TimerQueue& timers);
+  Lifetimes(ObjectStore& store, const LocalPuts& puts, DeleteListener& deleter, Journal* journal,
+            TimerQueue& timers);
   ~Lifetimes() override;
 
   // Both before the first keep_house(). Without a directory client the node is alone.
@@ -93,6 +95,7 @@ class Lifetimes final : public EndedScopes {
   void answer_lists(uint64_t now_ns);
 
   ObjectStore& store_;
+  const LocalPuts& puts_;
   DeleteListener& deleter_;
   Journal* const journal_;
   ClusterClient* cluster_ = nullptr;
@@ -103,9 +106,9 @@ class Lifetimes final : public EndedScopes {
   LifetimeIndex index_;
   std::optional<ClusterScopeLeader> leader_;
   std::optional<OwnScopeLeader> alone_;
-  std::vector<PendingList> lists_;            // oldest first
-  std::deque<LifetimeIndex::Due> late_puts_;  // to remove from the other nodes
-  uint32_t removals_ = 0;                     // of these, under way
+  std::vector<PendingList> lists_;              // oldest first
+  std::deque<directory::Tombstone> late_puts_;  // to remove from the other nodes
+  uint32_t removals_ = 0;                       // of these, under way
   uint64_t remove_at_ns_ = 0;
   LifetimeCounters counters_;
 };
