@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// base/fields.hh -- the codec of every message and stored record that is not a fixed struct.
+// base/fields.hh -- the codec of messages and stored records, except fixed structs and listings.
 //
 // A struct lists its fields in their order on the wire:
 //

@@ -647,16 +647,17 @@ int obj_restore(struct obj_client *client, const struct obj_id *id, int32_t time
  * have the object, and for the disk if the object was in storage. OBJ_EUNAVAILABLE: the object is
  * gone on this node, but no leading directory was reached, or the delete could not be made durable.
  *
- * objd frees a kept object only for a delete, at the end of its TTL, or with its scope, and one of
- * several exclusive puts succeeds. These promises have five exceptions:
+ * objd frees a kept object only for a delete or a replace, at the end of its TTL, or with its
+ * scope, and one of several exclusive puts succeeds. These promises have five exceptions:
  *  1. A cut-off node's own clients can read what it holds, or fetches from another such node.
  *  2. A put that the leader has not heard of, on a cut-off node or as the second put of a known id,
- *     may outlast a delete.
+ *     may outlast a delete or a replace.
  *  3. A job loses its scope if its nodes are all silent for the loss timeout and its grace period,
  *     in a cluster that is otherwise healthy.
- *  4. An exclusive put may supersede a put whose holders are all lost. The old one gives way if
- *     they return.
- *  5. A sole directory that loses its disk forgets the deletes that absent nodes have missed.
+ *  4. An exclusive or conditional put may supersede a put whose holders are all lost. The old one
+ *     gives way if they return.
+ *  5. Storage that loses its record of a removal may bring the object back, as when a sole
+ *     directory loses its disk while a node is absent. docs/lifetimes.md lists the cases.
  *
  * Views that are held stay valid; the memory comes back when the last one is released. An object
  * under construction goes when its creator seals or aborts it. Deleting an object that does not
