@@ -445,15 +445,14 @@ void DeleteCoordinator::supersede(const PutName& winner) {
   Members& members = state_.members();
   for (const NodeId node : std::set(members.irregular())) {
     const std::optional<Members::Held> held = members.take_held(node, winner.id);
-    const std::optional<Version> put = held ? std::optional(held->put) : std::nullopt;
     if (held && held->put >= winner.version) {
       members.note_held(node, winner.id, *held);
       continue;
     }
-    if (!put && members.find(node)->are_copies_known) continue;
+    if (!held && members.find(node)->are_copies_known) continue;
     const Tombstone older{winner.id, members.superseded_up_to(node, winner.version)};
     const Tombstone tombstone =
-        put.value_or(0) != 0 ? Tombstone::of_put(winner.id, *put, held->origin) : older;
+        held && held->put != 0 ? Tombstone::of_put(winner.id, held->put, held->origin) : older;
     members_.owe_and_order(node, tombstone);
   }
 }
