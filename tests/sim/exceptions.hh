@@ -33,8 +33,11 @@ class Exceptions {
       } else if (call.kind == Call::Kind::kDelete ||
                  (call.attributes.is_replacing && !call.has_failed_cleanly())) {
         for (const Call* put : puts_of(call.name)) {
-          // A plain put asks nobody for its version, which may thus be below that of a replace.
-          const bool is_older = put->is_plain() && put->sealed_version < call.sealed_version;
+          // A plain put asks nobody for its version, which may thus be below that of a replace. Its
+          // node may also have the replace staged, and publish that later.
+          const bool is_older =
+              put->is_plain() && (put->sealed_version < call.sealed_version ||
+                                  (call.holders_at(put->begin).nodes & only(put->node)) != 0);
           if (put != &call && (put->begin < call.acts_until || is_older)) add_removal(*put, call);
         }
       }
@@ -53,7 +56,11 @@ class Exceptions {
       return is_cut_off(node, removal.end, get.begin) &&
              !(had_record && has_restarted(node, removal.end, get.begin));
     };
-    return may_serve(get.node) ||
+    // Its lookups go to a directory that is cut off with it.
+    const bool is_stale_lookup = get.kind == Call::Kind::kLookup &&
+                                 (holders.nodes & only(get.node)) == 0 &&
+                                 is_cut_off(get.node, get.end, get.end);
+    return is_stale_lookup || may_serve(get.node) ||
            (was_absent(get.node, get.begin, get.begin) &&
             std::ranges::any_of(nodes_in(holders.nodes | put.readers), may_serve));
   }

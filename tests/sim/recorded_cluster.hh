@@ -259,7 +259,7 @@ class RecordedCluster {
       return;
     }
     forgotten_.insert(put.number);
-    put.is_unknown = put.has_failed();
+    put.is_unknown = put.is_unknown || put.has_failed();
   }
 
   void advance_restart(uint32_t number, Node& node) {

@@ -235,7 +235,11 @@ class WriteOrder {
   bool may_return(uint32_t number, const Call& call) const {
     if (!exceptions_.is_wiped(0, call.end)) return false;
     const Call& put = *calls_.at(number);
-    bool is_removed = false;
+    // A put that needs a free id removes the puts of absent nodes too.
+    bool is_removed = std::ranges::any_of(exceptions_.puts_of(put.name), [&](const Call* later) {
+      return later->needs_absence() && put.end < later->end && later->begin < call.end &&
+             !later->has_failed_cleanly() && exceptions_.exception_5(put, *later, call);
+    });
     for (const Call* removal : exceptions_.removals_of(put)) {
       if (removal->begin > call.end || removal == &call) continue;
       if (exceptions_.exception_5(put, *removal, call)) {
