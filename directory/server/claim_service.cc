@@ -67,6 +67,8 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   if (!located.copies.empty()) return {.kind = kRetry, .node = located.copies.front().node.node};
   if (const NodeId silent = silent_holder(id)) return {.kind = kRetry, .node = silent};
   if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
+  // Such a delete may have freed the id, and would then remove this put too.
+  if (deletes_.is_held_back()) return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
   if (missing != nullptr && missing->loss_number == 0)
     return {.kind = kRetry, .node = missing->node};

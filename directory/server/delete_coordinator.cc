@@ -300,7 +300,10 @@ void DeleteCoordinator::decide(Delete& open) {
     for (const NodeId node : state_.subscribers_of(request.id)) give_order(open, node, {open.all});
   }
   for (const NodeId node : hooks_.fetchers(request.id)) {
-    for (const Tombstone& put : open.puts) give_order(open, node, {.tombstone = put});
+    for (const Tombstone& put : open.puts) {
+      give_order(open, node, {.tombstone = put});
+      open.fetches.push_back({node, put});
+    }
   }
   remove_puts(open);
   hooks_.on_decided(open.all.version != 0 ? open.all : open.own(), is_delete);
@@ -432,8 +435,10 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
     if (node == open.asker && has_removed(open.request.own, tombstone)) return;
     open.change = std::max(open.change, members_.owe(node, tombstone));
   };
-  for (const Holding& each : open.holdings) {
-    if (each.node == node) store(each.put);
+  for (const auto* const known : {&open.holdings, &open.fetches}) {
+    for (const Holding& each : *known) {
+      if (each.node == node) store(each.put);
+    }
   }
   if (entry->are_copies_known && std::ranges::count(open.may_hold, node) == 0) return;
   Tombstone all = open.all;
@@ -453,6 +458,10 @@ void DeleteCoordinator::supersede(const PutName& winner) {
     const Tombstone older{winner.id, members.superseded_up_to(node, winner.version)};
     const Tombstone tombstone =
         held && held->put != 0 ? Tombstone::of_put(winner.id, held->put, held->origin) : older;
+    if (tombstone.names_put()) {  // absent members may have read it from this one
+      members_.note_delete();
+      state_.removals().remember(tombstone, kNoNode, state_.now_ns());
+    }
     members_.owe_and_order(node, tombstone);
   }
 }

@@ -58,6 +58,8 @@ class DeleteCoordinator : public DirectoryService {
   void remove_put(const PutName& put);
   // An exclusive put has won. Older puts of the id give way on members that could not show them.
   void supersede(const PutName& winner);
+  // Deletes wait for a member. Their nodes have already removed their own puts.
+  bool is_held_back() { return !arrived_.empty() && !members_.may_delete(); }
   // The owner of a put of the id that this client may not remove; kNoUser: there is none.
   UserId foreign_owner(const ObjectId& id, const Access& access);
   // Removes the puts that are older than this published one, for a writer that has not asked for
@@ -103,6 +105,7 @@ class DeleteCoordinator : public DirectoryService {
     bool is_ordered = false;
     std::vector<Tombstone> puts{};
     std::vector<Holding> holdings{};  // to be stored for a holder that does not confirm
+    std::vector<Holding> fetches{};   // the same, for replicas and moves that are not reported yet
     std::vector<Holding> readers{};   // by ticket
     std::vector<NodeId> may_hold{};   // absent members that may have a put of unknown version
     std::vector<std::pair<NodeId, FreeOrder>> orders{};  // that have been given

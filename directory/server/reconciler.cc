@@ -767,6 +767,17 @@ std::vector<NodeId> Reconciler::ordered_nodes(const Job& job) {
   return nodes;
 }
 
+std::vector<ObjectId> Reconciler::ordered_to_keep(NodeId node) const {
+  const auto keeps = [node](const SentOrder& order) {
+    return order.node == node && order.action != Action::kRelease;
+  };
+  std::vector<ObjectId> ids;
+  for (const auto& [id, job] : jobs_) {
+    if (std::ranges::any_of(job.orders, keeps)) ids.push_back(id);
+  }
+  return ids;
+}
+
 NodeId Reconciler::refuser(const Job& job, Reply reply) {
   const auto found = std::ranges::find(job.refusals, reply, &Refusal::reply);
   return found != job.refusals.end() ? found->node : kNoNode;

@@ -79,6 +79,8 @@ class Reconciler {
     const auto found = jobs_.find(id);
     return found == jobs_.end() ? std::vector<NodeId>() : ordered_nodes(found->second);
   }
+  // The ids of which the node was told to keep a copy.
+  std::vector<ObjectId> ordered_to_keep(NodeId node) const;
   // A put, a drain or a move of the id waits for an answer.
   bool has_request(const ObjectId& id) const {
     const auto found = jobs_.find(id);

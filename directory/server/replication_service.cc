@@ -31,7 +31,13 @@ bool ReplicationService::on_message(NodeId from, std::span<const std::byte> mess
   return true;
 }
 
+// The node may complete its orders without a report, and a delete must then be stored for it.
 void ReplicationService::on_disconnected(NodeId node) {
+  for (const ObjectId& id : reconciler_.ordered_to_keep(node)) {
+    const ObjectShape put = state_.describe(id).shape;
+    if (put.version == 0) continue;
+    state_.members().note_held(node, id, {put.version, put.attributes->owner, put.origin});
+  }
   reconciler_.on_node_down(node);
   batches_.erase(node);
 }

@@ -147,14 +147,14 @@ void CommitAgent::confirm(const PutName& put, uint64_t number) {
 
 // ---- publishing ---------------------------------------------------------------------------------
 
-// A restart may have served the put from its record. A repaired one takes the place of nothing but
-// a pulled copy.
+// A restart may have served the put from its record. A get may have pulled it from a holder that
+// has published sooner, but that copy is no replica. A repaired put takes the place of no other.
 bool CommitAgent::is_needless(const commits::Publish& publish) const {
   const std::optional<LocalPut> current = parts_.node.puts.current(publish.put.id);
   if (!current) return false;
-  if (publish.is_repair) return current->is_primary;
+  if (publish.is_repair || current->version == publish.put.version) return current->is_primary;
   const bool was_granted = current->attributes.is_replacing() || current->attributes->is_exclusive;
-  return was_granted && current->version >= publish.put.version;
+  return was_granted && current->version > publish.put.version;
 }
 
 // After a crash the put is a record, which needs no publishing.

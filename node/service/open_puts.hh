@@ -74,9 +74,10 @@ struct OpenPut {
   bool is_removal_open = false;
   bool is_answered = false;  // it could not wait any longer, and goes on without its client
 
-  uint32_t lost = 0;        // exclusive: see ClaimAnswer
-  bool is_leaders = false;  // replacing: the leader commits it, and not this node
-  Version later = 0;        // conditional: a newer put that this node showed at the call
+  uint32_t lost = 0;             // exclusive: see ClaimAnswer
+  bool is_leaders = false;       // replacing: the leader commits it, and not this node
+  bool has_lost_leader = false;  // replacing: after it was published
+  Version later = 0;             // conditional: a newer put that this node showed at the call
   directory::deletes::OwnCopy replaced{};  // replacing: what this node had of the id
 };
 

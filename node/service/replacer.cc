@@ -218,6 +218,7 @@ void Replacer::on_refused(const directory::commits::Refused& refused) {
 // A put whose commit was sent waits for what the next connection says.
 void Replacer::on_new_connection() {
   puts_.for_each([this](OpenPut& put) {
+    put.has_lost_leader = put.stage == Stage::kRemoving;
     if (!put.is_replacing() || put.stage != Stage::kCopying) return;
     if (put.is_leaders) return begin_again(put);
     fail(put, {Outcome::kUnavailable, "this node lost its leader during the replace: try again"});
@@ -263,6 +264,13 @@ void Replacer::begin_removal(OpenPut& put) {
   remove_older(put);
 }
 
+// A leader that had not heard of the put, and took this node for lost, has let another comparison
+// with the same version succeed.
+bool Replacer::may_be_superseded(const OpenPut& put) const {
+  return put.has_lost_leader && put.filled.terms.condition() &&
+         deleter_.own_copy(put.id()).put != put.object.version;
+}
+
 // The leader sees to it without being asked, so the request is for the answer. It is repeated for
 // a leader of release 0.2, which does not.
 void Replacer::remove_older(OpenPut& put) {
@@ -271,6 +279,11 @@ void Replacer::remove_older(OpenPut& put) {
     OpenPut& ended = *puts_.find(key);
     ended.is_removal_open = false;
     if (!result && context_.cluster != nullptr) return;
+    if (may_be_superseded(ended)) {
+      puts_.doubt(ended, {Outcome::kUnavailable,
+                          "this node lost the leader during the replace, and another put has taken "
+                          "its place: read the value to see whether that has built on it"});
+    }
     // The journal may still count its record as one that the leader has not heard of.
     if (context_.cluster != nullptr && ended.object.attributes.is_durable()) {
       ended.is_removal_open = true;

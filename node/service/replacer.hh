@@ -48,6 +48,7 @@ class Replacer {
   void on_published(const Placement& object, const directory::deletes::OwnCopy& replaced);
   void on_dropped(const PutName& name);
   void begin_removal(OpenPut& put);
+  [[nodiscard]] bool may_be_superseded(const OpenPut& put) const;
   void remove_older(OpenPut& put);
   void fail(OpenPut& put, PutFailure failure);
   void give_back(OpenPut& put);

@@ -32,6 +32,13 @@ Attributes replacing(uint8_t replicas = 1, bool is_durable = false) {
   return attributes;
 }
 
+Attributes exclusive() {
+  Attributes attributes;
+  attributes.retention = Retention::kKeep;
+  attributes.is_exclusive = true;
+  return attributes;
+}
+
 PutTerms only_version(Version version) { return {version, PutTerms::kIfVersion}; }
 
 // An object's content is one number.
@@ -89,6 +96,12 @@ class Site {
     cluster.network.set_partition(address_of(at) + "/directory", "directory:1", is_cut);
   }
 
+  // What the node has just sent is lost too.
+  void mute(uint32_t at, bool is_mute) {
+    cluster.network.silent_steps_max = 450;
+    cluster.network.set_dropping(address_of(at), "directory:1", is_mute);
+  }
+
   Outcome await(uint32_t at, uint32_t tag) {
     if (!cluster.run_until([&] { return node(at).answer(tag) != nullptr; })) {
       ADD_FAILURE() << "no answer";
@@ -103,8 +116,10 @@ class Site {
     return await(at, start_put(node(at), 1, number, attributes, terms));
   }
   // 0: the get has failed.
-  uint32_t read(uint32_t at) {
-    const uint32_t tag = node(at).ask(get_if_exists(1));
+  uint32_t read(uint32_t at, uint32_t ticket_of = 0) {
+    op::Get get = get_if_exists(1);
+    get.hints.holder = ticket_of;
+    const uint32_t tag = node(at).ask(get);
     if (await(at, tag) != Outcome::kOk) return 0;
     const uint32_t number = number_in(node(at).bytes(*node(at).answer(tag)));
     node(at).release(0);
@@ -383,6 +398,22 @@ TEST_F(Staged, a_holder_that_has_missed_the_commit_publishes_when_it_returns) {
   expect_everywhere(2);
 }
 
+TEST_F(Staged, such_a_holder_keeps_its_replica_if_a_client_has_pulled_the_put_meanwhile) {
+  commit_unheard({3});
+  cut_off(3, true);
+  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  node(3).freeze(false);
+  ASSERT_EQ(read(3, 1), 2U) << why;
+  cut_off(3, false);
+  ASSERT_TRUE(cluster.run_until([&] { return !has_staged(3); }));
+  EXPECT_TRUE(node(3)
+                  .service.puts()
+                  .current(whole_id(1))
+                  .value_or(LocalPut{.is_primary = false})
+                  .is_primary);
+  expect_for_good(2);
+}
+
 TEST_F(Staged, such_a_holder_drops_its_copy_if_the_put_was_deleted_meanwhile) {
   commit_unheard({3});
   ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
@@ -613,9 +644,7 @@ TEST_F(Replace, an_exclusive_put_leaves_a_racing_put_on_a_node_that_withholds_an
             Outcome::kExists);
   cluster.run_ms(500);
   ASSERT_EQ(node(2).objects.membership().review().withheld(), 1U);
-  Attributes exclusive;
-  exclusive.is_exclusive = true;
-  const uint32_t winner = start_put(node(1), 1, 1, exclusive);
+  const uint32_t winner = start_put(node(1), 1, 1, exclusive());
   cluster.step();
   const uint32_t racing = start_put(node(2), 1, 7, {});
   ASSERT_EQ(await(1, winner), Outcome::kOk) << why;
@@ -732,6 +761,80 @@ TEST_F(Replace, a_delete_that_is_repeated_spares_a_put_that_built_on_its_first_t
   EXPECT_EQ(await(2, tag), Outcome::kUnavailable);
   EXPECT_TRUE(is_unknown);
   expect_everywhere(2);
+}
+
+// A node that joins again asks for a flush, which waits for the frozen node.
+TEST_F(Replace, a_delete_that_waits_does_not_remove_the_put_that_it_has_made_room_for) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(1, 1, exclusive()), Outcome::kOk);
+  cut_off(1, true);
+  cluster.run_ms(2000);
+  const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
+  cut_off(1, false);
+  ASSERT_TRUE(cluster.run_until([&] { return node(1).objects.membership().is_welcome(); }));
+  node(3).freeze(true);
+  ASSERT_EQ(put(2, 2, exclusive()), Outcome::kOk) << why;
+  ASSERT_EQ(await(1, removal), Outcome::kOk) << why;
+  node(3).freeze(false);
+  ASSERT_TRUE(cluster.settle());
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, a_step_that_another_has_superseded_before_its_answer_does_not_succeed) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(2, 1), Outcome::kOk);
+  const Version first = version(2);
+  const uint32_t tag = start_put(node(1), 1, 2, replacing(), only_version(first), 60'000);
+  ASSERT_TRUE(cluster.run_until([&] { return node(1).holds(whole_id(1)); }));
+  mute(1, true);
+  cluster.run_ms(15'000);
+  ASSERT_EQ(put(3, 3, replacing(), only_version(first)), Outcome::kOk) << why;
+  mute(1, false);
+  EXPECT_EQ(await(1, tag), Outcome::kUnavailable);
+  EXPECT_TRUE(is_unknown);
+  expect_everywhere(3);
+}
+
+TEST_F(Replace, an_exclusive_put_supersedes_what_lost_nodes_have_read_from_each_other) {
+  options[4].warm_connections = 4;
+  start_and_settle({1, 2, 3, 4});
+  ASSERT_EQ(put(3, 1, exclusive()), Outcome::kOk);
+  cluster.run_ms(2000);
+  for (const uint32_t at : {3U, 4U}) cut_off(at, true);
+  cluster.run_ms(15'000);
+  ASSERT_EQ(read(4, 3), 1U) << why;
+  ASSERT_EQ(put(1, 2, exclusive()), Outcome::kOk) << why;
+  cut_off(3, false);
+  cluster.run_ms(3000);
+  cut_off(4, false);
+  ASSERT_TRUE(cluster.settle());
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, a_delete_is_stored_for_a_replica_that_was_never_reported) {
+  start_and_settle({1, 2, 3, 4});
+  Attributes replicated = exclusive();
+  replicated.replicas = 3;
+  const uint32_t tag = start_put(node(1), 1, 1, replicated, {}, 30'000);
+  uint32_t silent = 0;
+  ASSERT_TRUE(cluster.run_until([&] {
+    for (const uint32_t at : {2U, 3U, 4U}) {
+      if (node(at).holds(whole_id(1))) silent = at;
+    }
+    return silent != 0;
+  }));
+  mute(silent, true);
+  ASSERT_EQ(await(1, tag), Outcome::kOk) << why;
+  ASSERT_TRUE(node(silent).holds(whole_id(1)));
+  cut_off(silent, true);
+  mute(silent, false);
+  ASSERT_EQ(await(1, node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+  cluster.kill_directory();
+  cluster.start_directory();
+  cut_off(silent, false);
+  ASSERT_TRUE(cluster.settle());
+  cluster.run_ms(3000);
+  expect_everywhere(0);
 }
 
 TEST_F(Replace, one_that_waits_in_line_fails_when_its_node_stops) {
