@@ -217,6 +217,13 @@ bool MissingObjects::is_current(const Waiting& waiting) {
   return entry != nullptr && entry->since_ns == waiting.since_ns && entry->loss_number == 0;
 }
 
+bool MissingObjects::has_silent_rival(const ObjectId& id, const ObjectShape& put) const {
+  return std::ranges::any_of(state_.members().silent_holders(id), [&](const auto& each) {
+    const auto& [node, held] = each;
+    return held.put != 0 && held.put != put.version && !state_.is_lost(node);
+  });
+}
+
 // REQUIRES: the holder has reported, or is lost.
 void MissingObjects::end_waits(NodeId node, LastHolder& holder, size_t& work) {
   holder.has_unrecorded = false;
@@ -243,8 +250,8 @@ void MissingObjects::end_waits(NodeId node, LastHolder& holder, size_t& work) {
     Entry& entry = entries_.at(id);
     if (!entry.attributes.is_kept() || !is_leading) {
       erase(id);
-    } else if (has_copies) {
-      // A reader's copy is left. Its promotion or its eviction decides.
+    } else if (has_copies || has_silent_rival(id, entry)) {
+      // A reader's copy is left, whose promotion or eviction decides; or another put may return.
       entry.since_ns = state_.now_ns() + 1;
       holder.lasting.push_back({id, entry.since_ns});
     } else {

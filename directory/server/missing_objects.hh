@@ -102,6 +102,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   void examine(const ObjectId& id);
   void check_holders();
   bool is_still_silent(NodeId node, const LastHolder& holder) const;
+  bool has_silent_rival(const ObjectId& id, const ObjectShape& put) const;
   void end_waits(NodeId node, LastHolder& holder, size_t& work);
   void declare(const ObjectId& id, Entry& entry);
   void store(const ObjectId& id, Entry& entry);

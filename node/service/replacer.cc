@@ -237,7 +237,7 @@ void Replacer::begin_again(OpenPut& put) {
 void Replacer::on_published(const Placement& object, const directory::deletes::OwnCopy& replaced) {
   OpenPut* const put = find_staged({object.id, object.version});
   if (put == nullptr) return;
-  put->replaced = replaced;
+  if (replaced.put != object.version) put->replaced = replaced;  // not a pulled copy of itself
   begin_removal(*put);
 }
 

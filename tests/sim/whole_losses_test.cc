@@ -452,6 +452,18 @@ TEST_P(WholeSilence, the_higher_put_is_read_once_that_holder_is_lost) {
   EXPECT_NEAR(static_cast<double>(ms_since(stalled_ns)), kLossMs, 400);
 }
 
+TEST_F(WholeLosses, an_id_is_not_lost_while_the_holder_of_another_put_may_return) {
+  put(2, 1, kept(), 2);
+  put(3, 1, kept(), 3);
+  cluster.kill_node(2);
+  cluster.run_ms(kLossMs / 2);
+  cluster.node(3).freeze(true);
+  const uint32_t tag = start_get(1, 1);
+  cluster.run_ms(kLossMs * 3 / 4);
+  cluster.node(3).freeze(false);
+  EXPECT_TRUE(reads(1, tag, 1, 3));
+}
+
 TEST_P(WholeSilence, the_higher_put_is_not_absent_when_the_lower_one_expires) {
   put(2, 1, {.ttl_ms = 2000}, 2);
   put(3, 1, attributes(), 3);

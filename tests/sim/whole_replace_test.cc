@@ -414,6 +414,17 @@ TEST_F(Staged, such_a_holder_keeps_its_replica_if_a_client_has_pulled_the_put_me
   expect_for_good(2);
 }
 
+TEST_F(Staged, so_does_the_writer) {
+  commit_unheard({1});
+  cut_off(1, true);
+  cluster.run_ms(3000);
+  node(1).freeze(false);
+  ASSERT_EQ(read(1, 3), 2U) << why;
+  cut_off(1, false);
+  EXPECT_EQ(await(1, tag_), Outcome::kOk) << why;
+  expect_for_good(2);
+}
+
 TEST_F(Staged, such_a_holder_drops_its_copy_if_the_put_was_deleted_meanwhile) {
   commit_unheard({3});
   ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
