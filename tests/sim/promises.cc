@@ -70,6 +70,12 @@ class Promises : private Exceptions {
 
   void check_step(const Call& put) {
     if (!put.based_on || put.based_on == put.expected) return;
+    // The replace that the get has read hid the plain put only until its delete.
+    const Call& read = calls_.at(*put.based_on);
+    if (put.expected && calls_.at(*put.expected).is_plain() && read.attributes.is_replacing &&
+        may_be_deleted(read, put.end)) {
+      return;
+    }
     report("a step builds on the value that it replaces", put, "succeeded" + options_text(put));
   }
 
@@ -188,8 +194,18 @@ class Promises : private Exceptions {
           std::ranges::any_of(removals_of(*put), may_be_gone) || may_give_way(*put, read.end)) {
         continue;
       }
+      if (!read.must_find && was_hidden(*put, read.end)) continue;
       return report("a kept object is not absent", read, "missed #" + std::to_string(put->number));
     }
+  }
+
+  // A comparison has failed on it, so its node withholds it until it has asked the leader again.
+  bool was_hidden(const Call& put, Time before) const {
+    return put.is_plain() && std::ranges::any_of(puts_of(put.name), [&](const Call* step) {
+             return step->node == put.node && step->expected &&
+                    step->outcome == session::Outcome::kExists && put.begin < step->end &&
+                    step->begin < before;
+           });
   }
 
   void report(const std::string& promise, const Call& call, const std::string& what, Time at = 0) {

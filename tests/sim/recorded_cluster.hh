@@ -61,6 +61,10 @@ class RecordedCluster {
   void step() {
     cluster.step();
     observe_news();
+    for (const auto& [number, node] : nodes_) {
+      if (node.is_stopping && cluster.node(number).has_ended_connections())
+        calls.disconnect(number);
+    }
     const std::vector<Call*> answered = calls.take_answers();
     if (!answered.empty() || now() >= observed_at_ + kObservationInterval) observe();
     for (Call* call : answered) call->end = now();

@@ -185,6 +185,7 @@ class WholeNode {
     stop.emplace(core_.cluster_parts(), objects, stored, timeout_ms, now_ns_);
     has_request_ = true;
   }
+  bool has_ended_connections() const { return stop && stop_stage_ != StopStage::kHandingOn; }
   bool has_stopped() const { return stop_stage_ == StopStage::kStopped; }
 
   // ---- a client, by default of session 1

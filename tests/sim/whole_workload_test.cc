@@ -221,6 +221,10 @@ class RandomRun {
     for (uint32_t name = 0; name < clients_.names(); name++) {
       if (clients_.habit_of(name).steps == 0) continue;
       const uint32_t node = clients_.any_node();
+      // The directory that could say whether the put was committed has lost its disk.
+      const bool is_withheld =
+          site_.cluster.node(node).service.puts().withheld(whole_id(name)).has_value();
+      if (is_withheld && !site_.history.wipes.empty()) continue;
       const auto steps = [&] {
         clients_.begin_step(node, name);
         run_until([&] { return site_.calls.open_calls() == 0; });
