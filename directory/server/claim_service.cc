@@ -29,7 +29,9 @@ ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObj
     if (claim.sealed == 0 || claim.is_staging) return;
     const bool ends_replace =
         claim.is_replacing && !tombstone.names_put() && tombstone.version == claim.sealed - 1;
-    if (ends_replace || tombstone.covers(claim.sealed)) claims_.erase(found);
+    // A delete spares an exclusive put that is not reported yet, whatever its version.
+    const bool may_reach = claim.is_replacing || tombstone.names_put();
+    if (ends_replace || (may_reach && tombstone.covers(claim.sealed))) claims_.erase(found);
   });
 }
 

@@ -72,8 +72,10 @@ ObjectId Removals::key_of(NodeId member, const Tombstone& tombstone) {
 uint64_t Removals::owe(NodeId member, const Tombstone& tombstone) {
   const auto [place, is_new] = owed_[member].try_emplace({tombstone.id, tombstone.from}, tombstone);
   if (is_new) owed_count_++;
-  if (tombstone.version > place->second.version) place->second = tombstone;
-  if (tombstone.names_put() && tombstone != place->second) {
+  // The removal of a put takes its staged copy too.
+  if (tombstone.version > place->second.version || place->second.is_staged)
+    place->second = tombstone;
+  if (tombstone.names_put() && !tombstone.is_staged && tombstone != place->second) {
     place->second = Tombstone::of_put(tombstone.id, tombstone.version);  // which covers both
   }
   return last_change_ = decisions_.put(DecisionTable::kRemovals, key_of(member, tombstone),

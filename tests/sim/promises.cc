@@ -144,6 +144,7 @@ class Promises : private Exceptions {
       if (!removes(*removal, put) || read.begin < removal->end) continue;
       // The end of a scope waits until the objects are freed, and not for the reports of that.
       if (removal->kind == Call::Kind::kEndScope && read.kind == Call::Kind::kLookup) continue;
+      if (read.kind == Call::Kind::kLookup && awaits_report(put, *removal, read)) continue;
       if (exception_1(put, *removal, read) || exception_2(put, *removal) ||
           exception_5(put, *removal, read)) {
         continue;
@@ -152,6 +153,16 @@ class Promises : private Exceptions {
                                                       : "nothing deleted is read again",
                     read, answer_text(read) + " after " + call_text(*removal));
     }
+  }
+
+  // A holder that is joining lists the put, and reports its removal only behind that list.
+  bool awaits_report(const Call& put, const Call& removal, const Call& lookup) const {
+    return std::ranges::any_of(nodes_in(put.holders_at(removal.begin).nodes), [&](uint32_t node) {
+      return any_absence(node, [&](const Absence& each) {
+        return each.begin < removal.end && each.end < lookup.end + 100 * kMs &&
+               lookup.begin < each.end + 100 * kMs;
+      });
+    });
   }
 
   // Other puts than replaces can be read while they wait for their copies, and until the cluster

@@ -161,7 +161,9 @@ class RecordedCluster {
   void finish(Call& call) {
     if (call.is_ok()) call.acts_until = call.end;
     if (call.has_failed() && forgotten_.contains(call.number)) call.is_unknown = true;
-    if (call.is_ok() && (call.attributes.replicas > 1 || call.attributes.is_replacing)) {
+    // A plain put also succeeds if its own node deletes it while it waits.
+    const bool has_replicas = call.attributes.replicas > 1 && call.holders_at(call.end).nodes != 0;
+    if (call.is_ok() && (has_replicas || call.attributes.is_replacing)) {
       call.heard_at = std::min(call.heard_at, call.end);
     }
     const auto found = puts_by_version_.find({call.name, call.version});

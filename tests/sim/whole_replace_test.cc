@@ -791,6 +791,24 @@ TEST_F(Replace, a_delete_that_waits_does_not_remove_the_put_that_it_has_made_roo
   expect_everywhere(2);
 }
 
+TEST_F(Replace, a_delete_that_spares_an_exclusive_put_does_not_free_its_id) {
+  start_and_settle({1, 2, 3});
+  for (uint32_t id = 2; id < 42; id++) {
+    const uint32_t removal = node(1).ask(op::Delete{whole_id(id)});
+    const uint32_t later_removal = node(2).ask(op::Delete{whole_id(id)});
+    for (uint32_t steps = 0; steps < id % 4; steps++) cluster.step();
+    const std::array puts{start_put(node(2), id, 2, exclusive()),
+                          start_put(node(3), id, 3, exclusive())};
+    await(1, removal);
+    await(2, later_removal);
+    await(2, puts[0]);
+    await(3, puts[1]);
+    cluster.run_ms(50);
+    const auto is_winner = [&](uint32_t at) { return node(at).holds(whole_id(id)); };
+    EXPECT_FALSE(is_winner(2) && is_winner(3)) << id;
+  }
+}
+
 TEST_F(Replace, a_step_that_another_has_superseded_before_its_answer_does_not_succeed) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(2, 1), Outcome::kOk);
