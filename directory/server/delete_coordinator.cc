@@ -238,6 +238,13 @@ bool DeleteCoordinator::is_known(const Delete& open) {
   return has_primary;
 }
 
+bool DeleteCoordinator::is_unstored(const ObjectId& id) const {
+  const Decisions& decisions = state_.decisions();
+  if (decisions.is_failing()) return state_.removals().is_owed(id);
+  const auto latest = latest_.find(id);
+  return latest != latest_.end() && !decisions.is_stored(open_.at(latest->second).change);
+}
+
 UserId DeleteCoordinator::foreign_owner(const ObjectId& id, const Access& access) {
   if (access.may_administer()) return kNoUser;
   const MissingObjects::Entry* const missing = missing_->find(id);

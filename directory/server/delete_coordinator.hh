@@ -60,6 +60,8 @@ class DeleteCoordinator : public DirectoryService {
   void supersede(const PutName& winner);
   // Deletes wait for a member. Their nodes have already removed their own puts.
   bool is_held_back() { return !arrived_.empty() && !members_.may_delete(); }
+  // The table has lost a put whose removal the store does not have yet, so it may return.
+  bool is_unstored(const ObjectId& id) const;
   // The owner of a put of the id that this client may not remove; kNoUser: there is none.
   UserId foreign_owner(const ObjectId& id, const Access& access);
   // Removes the puts that are older than this published one, for a writer that has not asked for

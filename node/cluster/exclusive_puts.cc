@@ -83,15 +83,17 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   // The next leader does not know of the grant, and waits only for the reports of sealed objects.
   const bool is_current =
       pending_.now_ns() - pending.asked_ns < kGrantNs && pending.epoch == directory_.epoch();
-  // A delete spares the later puts of its own node, so it comes first.
-  if (is_granted && pending.put.if_version.value_or(0) != 0 &&
-      directory_.is_deleting(pending.put.id)) {
-    return finish(cookie, std::unexpected(Error{ErrorCode::kExists, 0, "replace"}),
-                  "a client of this node is deleting it");
+  // A delete spares the later puts of its own node, so it comes first. The leader holds it up for
+  // as long as a comparison has the claim.
+  const bool compares = pending.put.if_version.value_or(0) != 0;
+  const bool follows_delete =
+      (compares || pending.put.is_staged) && directory_.is_deleting(pending.put.id);
+  if (is_granted && compares && follows_delete) {
+    const ClaimMessage done{.kind = ClaimMessage::Kind::kDone, .id = pending.put.id};
+    directory_.send_to_leader(directory::Topic::kClaims, done.encode().bytes());
   }
   const char* const lacking = lacking_feature(pending.put);
-  const bool must_wait =
-      lacking != nullptr || (pending.put.is_staged && directory_.is_deleting(pending.put.id));
+  const bool must_wait = lacking != nullptr || follows_delete;
   if (is_granted && is_current && !must_wait) return finish(cookie, {}, "");
   if (is_granted && must_wait && !is_late) {
     pending_.at(cookie).answer = {};

@@ -809,6 +809,20 @@ TEST_F(Replace, a_delete_that_spares_an_exclusive_put_does_not_free_its_id) {
   }
 }
 
+TEST_F(Replace, no_put_takes_an_id_that_a_delete_has_freed_only_in_the_leaders_memory) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(3, 1, exclusive()), Outcome::kOk);
+  cut_off(3, true);
+  cluster.run_ms(2000);
+  cluster.decisions(0).write_failure = "the disk is full";
+  ASSERT_EQ(await(1, node(1).ask(op::Delete{whole_id(1)})), Outcome::kUnavailable);
+  EXPECT_EQ(put(2, 2, exclusive()), Outcome::kUnavailable);
+  EXPECT_EQ(put(2, 2, replacing(), only_version(0)), Outcome::kUnavailable);
+  EXPECT_FALSE(is_unknown);
+  cluster.decisions(0).write_failure = "";
+  EXPECT_EQ(put(2, 2, exclusive()), Outcome::kOk) << why;
+}
+
 TEST_F(Replace, a_step_that_another_has_superseded_before_its_answer_does_not_succeed) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(2, 1), Outcome::kOk);

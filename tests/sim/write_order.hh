@@ -237,8 +237,11 @@ class WriteOrder {
     const Call& put = *calls_.at(number);
     // A put that needs a free id removes the puts of absent nodes too.
     bool is_removed = std::ranges::any_of(exceptions_.puts_of(put.name), [&](const Call* later) {
-      return later->needs_absence() && put.end < later->end && later->begin < call.end &&
-             !later->has_failed_cleanly() && exceptions_.exception_5(put, *later, call);
+      if (!later->needs_absence() || later->has_failed_cleanly() || later->holders.empty())
+        return false;
+      const Call grant{.kind = later->kind, .end = later->holders.front().since};
+      return put.end < grant.end && grant.end < call.end &&
+             exceptions_.exception_5(put, grant, call);
     });
     for (const Call* removal : exceptions_.removals_of(put)) {
       if (removal->begin > call.end || removal == &call) continue;
