@@ -102,8 +102,7 @@ ClaimMessage ClaimService::confirm(NodeId claimant, const PutName& winner, NodeI
     if (has_returned && put <= state_.members().superseded_up_to(lost, winner.version))
       deletes_.remove_put({winner.id, put});
   });
-  deletes_.supersede(winner);
-  return {.kind = kGranted, .version = winner.version};
+  return {.kind = deletes_.supersede(winner) ? kGranted : kRetry, .version = winner.version};
 }
 
 ClaimMessage ClaimService::grant(NodeId claimant, const ObjectId& id, bool is_replacing) {

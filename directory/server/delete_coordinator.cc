@@ -38,6 +38,7 @@ void DeleteCoordinator::on_epoch() {
   repeating_.clear();
   held_up_.clear();
   ending_.clear();
+  superseded_change_ = 0;
   is_behind_ = false;
   for (const auto& [member, owed] : state_.removals().owed()) {
     for (const auto& [key, tombstone] : owed) {
@@ -453,7 +454,7 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
   store(all.version != 0 ? all : open.own());
 }
 
-void DeleteCoordinator::supersede(const PutName& winner) {
+bool DeleteCoordinator::supersede(const PutName& winner) {
   Members& members = state_.members();
   for (const NodeId node : std::set(members.irregular())) {
     const std::optional<Members::Held> held = members.take_held(node, winner.id);
@@ -470,7 +471,9 @@ void DeleteCoordinator::supersede(const PutName& winner) {
       state_.removals().remember(tombstone, kNoNode, state_.now_ns());
     }
     members_.owe_and_order(node, tombstone);
+    if (tombstone.names_put()) superseded_change_ = state_.removals().last_change();
   }
+  return state_.decisions().is_stored_or_failing(superseded_change_);
 }
 
 // ---- ending -------------------------------------------------------------------------------------

@@ -57,7 +57,8 @@ class DeleteCoordinator : public DirectoryService {
   // Removes one put on all nodes.
   void remove_put(const PutName& put);
   // An exclusive put has won. Older puts of the id give way on members that could not show them.
-  void supersede(const PutName& winner);
+  // False: the store does not have that yet.
+  bool supersede(const PutName& winner);
   // Deletes wait for a member. Their nodes have already removed their own puts.
   bool is_held_back() { return !arrived_.empty() && !members_.may_delete(); }
   // The table has lost a put whose removal the store does not have yet, so it may return.
@@ -158,6 +159,7 @@ class DeleteCoordinator : public DirectoryService {
   Hooks hooks_;
   std::vector<uint64_t> held_up_;
   std::vector<uint64_t> ending_;
+  uint64_t superseded_change_ = 0;  // of the store
   bool is_behind_ = false;
   bool is_removing_ = false;  // the table's orders answer a delete, and not a late report
   std::set<std::pair<NodeId, PutName>> named_;  // ticket readers that were ordered without a delete

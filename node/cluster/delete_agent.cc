@@ -131,7 +131,14 @@ void DeleteAgent::take(const deletes::Answer& answer) {
 void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Open open = open_.take(cookie);
   refused_.erase(cookie);
-  if (open.request.called != 0 && !open.is_replace()) directory_.end_delete(open.request.id);
+  if (open.request.called != 0 && !open.is_replace()) {
+    // A get may have pulled the put by ticket meanwhile, and the leader gives this node no order.
+    const ObjectId& id = open.request.id;
+    const auto copy = parts_.store.look_up(id);
+    if (copy && copy->placement.role == CopyRole::kSecondary)
+      parts_.listeners.deletes.delete_here(id, DeleteListener::Scope::kMemoryOnly);
+    directory_.end_delete(id);
+  }
   open.done(result, why);
 }
 

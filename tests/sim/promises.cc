@@ -194,6 +194,14 @@ class Promises : private Exceptions {
   void check_found(const Call& read) {
     // A standby, or a leader that never saw the lost holders, knows no better.
     if (!read.must_find && was_absent(read.node, read.begin, read.end)) return;
+    // Exception 5: a node has missed the end of a scope, so the others wait for a put that they
+    // refuse.
+    const auto has_returned = [&](const Call* put) {
+      return may_have_lost_its_scope(*put, read.begin) && is_wiped(put->begin, read.begin);
+    };
+    if (read.outcome == session::Outcome::kTimeout &&
+        std::ranges::any_of(puts_of(read.name), has_returned))
+      return;
     const auto may_be_gone = [&](const Call* put) {
       return put->kind == Call::Kind::kPut && put->begin < read.end &&
              (may_be_deleted(*put, read.end) || is_killed(*put, read.end) ||

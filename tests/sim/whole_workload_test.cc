@@ -325,7 +325,8 @@ class RandomRun {
 std::string report(const History& history, const std::vector<Violation>& violations) {
   constexpr size_t kShownMax = 5;
   const Violation& first = violations.front();
-  std::string text = history.text(first.name, first.at);
+  std::string text = first.name ? "the calls with id " + std::to_string(*first.name) + ":\n" : "";
+  text += history.text(first.name, first.at);
   for (size_t at = 0; at < std::min(violations.size(), kShownMax); at++) {
     const Violation& each = violations[at];
     text += time_text(each.at) + " broken: " + each.promise + ": " + each.what + "\n";
