@@ -5,6 +5,7 @@ Each daemon is started through a symbolic link, which a test can point at anothe
 import asyncio
 import contextlib
 import json
+import os
 import pathlib
 import random
 import re
@@ -456,12 +457,10 @@ def test_the_wait_for_a_starting_daemon_counts_against_the_timeout_of_the_call(s
         daemon.stop()
         daemon.start()
         support.stop(daemon.process.pid)
-        get = Background(lambda: store.get("late", timeout=2))
-        get.wait_until_blocked()
-        time.sleep(2.5)
-        daemon.process.send_signal(signal.SIGCONT)
         # A get whose time began with its new session would still be waiting for this put.
-        get.join(1.5)
-        with objd.connect(daemon.socket) as other:
-            other.put("late", b"x")
-        assert isinstance(get.result(), objd.TimedOutError)
+        script = f"sleep 2; kill -CONT {daemon.process.pid}; sleep 1; objctl put conf --name late"
+        with subprocess.Popen(["bash", "-ec", script], cwd=daemon.folder,
+                              env={**os.environ, "OBJD_SOCKET": daemon.socket}):
+            with pytest.raises(objd.TimedOutError):
+                store.get_buffer("late", timeout=2)
+        assert "late" in store
