@@ -415,12 +415,14 @@ TEST_F(Staged, such_a_holder_keeps_its_replica_if_a_client_has_pulled_the_put_me
 }
 
 TEST_F(Staged, so_does_the_writer) {
+  ASSERT_EQ(await(2, start_put(node(2), 2, 1, exclusive())), Outcome::kOk);
+  ASSERT_EQ(await(1, node(1).ask(get_if_exists(2, 1))), Outcome::kOk);  // which dials node 2
   commit_unheard({1});
-  cut_off(1, true);
-  cluster.run_ms(3000);
+  cluster.network.set_dropping("directory:1", address_of(1), true);
   node(1).freeze(false);
-  ASSERT_EQ(read(1, 3), 2U) << why;
-  cut_off(1, false);
+  ASSERT_EQ(read(1, 2), 2U) << why;
+  ASSERT_TRUE(has_staged(1));
+  cluster.network.set_dropping("directory:1", address_of(1), false);
   EXPECT_EQ(await(1, tag_), Outcome::kOk) << why;
   expect_for_good(2);
 }

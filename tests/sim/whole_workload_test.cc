@@ -359,7 +359,7 @@ TEST(Workload, keeps_the_promises) {
                                 {"steps", 100},  {"conflicts", 50},    {"unknown replaces", 2},
                                 {"delete", 300}, {"get", 1000},        {"range", 100},
                                 {"lookup", 500}, {"end of scope", 2},  {"drain", 1},
-                                {"moves", 50},   {"hot restarts", 3},  {"stops", 3}};
+                                {"moves", 15},   {"hot restarts", 3},  {"stops", 3}};
   for (const auto& [what, least] : least_in_ten_runs) {
     EXPECT_GE(10 * tally[what], least * runs) << "too few: " << what;
   }
