@@ -453,6 +453,7 @@ TEST_P(WholeSilence, the_higher_put_is_read_once_that_holder_is_lost) {
 }
 
 TEST_F(WholeLosses, an_id_is_not_lost_while_the_holder_of_another_put_may_return) {
+  for (const uint32_t node : {4U, 5U}) cluster.start_node(node);  // the leader must hear half
   put(2, 1, kept(), 2);
   put(3, 1, kept(), 3);
   cluster.kill_node(2);

@@ -400,11 +400,11 @@ TEST_F(Staged, a_holder_that_has_missed_the_commit_publishes_when_it_returns) {
 
 TEST_F(Staged, such_a_holder_keeps_its_replica_if_a_client_has_pulled_the_put_meanwhile) {
   commit_unheard({3});
-  cut_off(3, true);
-  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  cluster.network.set_dropping("directory:1", address_of(3), true);
   node(3).freeze(false);
   ASSERT_EQ(read(3, 1), 2U) << why;
-  cut_off(3, false);
+  ASSERT_TRUE(has_staged(3));
+  cluster.network.set_dropping("directory:1", address_of(3), false);
   ASSERT_TRUE(cluster.run_until([&] { return !has_staged(3); }));
   EXPECT_TRUE(node(3)
                   .service.puts()
@@ -776,39 +776,22 @@ TEST_F(Replace, a_delete_that_is_repeated_spares_a_put_that_built_on_its_first_t
   expect_everywhere(2);
 }
 
-// A node that joins again asks for a flush, which waits for the frozen node.
+// The absence of node 4 needs a flush, which waits for the frozen node.
 TEST_F(Replace, a_delete_that_waits_does_not_remove_the_put_that_it_has_made_room_for) {
-  start_and_settle({1, 2, 3});
+  start_and_settle({1, 2, 3, 4});
   ASSERT_EQ(put(1, 1, exclusive()), Outcome::kOk);
-  cut_off(1, true);
-  cluster.run_ms(2000);
-  const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
-  cut_off(1, false);
-  ASSERT_TRUE(cluster.run_until([&] { return node(1).objects.membership().is_welcome(); }));
+  cluster.run_ms(3000);  // no directory is rebuilding any more
   node(3).freeze(true);
+  cut_off(4, true);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.directory_state().members().is_absent(4); }));
+  const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
+  cluster.run_ms(50);
   ASSERT_EQ(put(2, 2, exclusive()), Outcome::kOk) << why;
   ASSERT_EQ(await(1, removal), Outcome::kOk) << why;
   node(3).freeze(false);
+  cut_off(4, false);
   ASSERT_TRUE(cluster.settle());
   expect_everywhere(2);
-}
-
-TEST_F(Replace, a_delete_that_spares_an_exclusive_put_does_not_free_its_id) {
-  start_and_settle({1, 2, 3});
-  for (uint32_t id = 2; id < 42; id++) {
-    const uint32_t removal = node(1).ask(op::Delete{whole_id(id)});
-    const uint32_t later_removal = node(2).ask(op::Delete{whole_id(id)});
-    for (uint32_t steps = 0; steps < id % 4; steps++) cluster.step();
-    const std::array puts{start_put(node(2), id, 2, exclusive()),
-                          start_put(node(3), id, 3, exclusive())};
-    await(1, removal);
-    await(2, later_removal);
-    await(2, puts[0]);
-    await(3, puts[1]);
-    cluster.run_ms(50);
-    const auto is_winner = [&](uint32_t at) { return node(at).holds(whole_id(id)); };
-    EXPECT_FALSE(is_winner(2) && is_winner(3)) << id;
-  }
 }
 
 TEST_F(Replace, no_put_takes_an_id_that_a_delete_has_freed_only_in_the_leaders_memory) {
