@@ -44,6 +44,8 @@ unset OBJD_SOCKET
 
 # An installed package finds objd without PATH, so this test fails with any daemon.
 left_out='not a_missing_program'
+# This one expects a stop to lose an object, which the node now hands on.
+left_out+=' and not stops_with_objects_in_memory_leaves_and_they_are_lost'
 if [ "$release" = 0.1 ]; then
   check restart env OBJ_TODAYS_BUILD="$build" PYTHONPATH="$PYTHONPATH:$source/tests/python" \
     /usr/bin/python3 -m pytest -q -p no:cacheprovider "$tests/first_clients_test.py"

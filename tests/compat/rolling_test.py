@@ -17,7 +17,7 @@ SIZES = [100, 20_000, MIB]
 
 
 def commands_of_the_guide():
-    section = GUIDE.read_text().split("\n## Upgrade\n")[1].split("\n##")[0]
+    section = GUIDE.read_text().split("\n## Upgrade a running cluster\n")[1].split("\n##")[0]
     commands = [line.split() for line in re.findall(r"^    \w+# objctl (.*)", section, re.M)]
     assert ["restart"] in commands and "systemctl restart objdir" in section
     return commands
