@@ -13,6 +13,11 @@ import sys
 DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh", "fabric/source_use.hh"]
 CLIENT = ["base", "store/shared", "client/*", "client/session"]
 NODE = ["base", "store", "client/session", "node/base"]
+# The folders of a node's requests call each other. None knows the daemon around it, or its reports.
+REQUESTS = [f"node/{name}" for name in [
+    "base", "session", "get", "lookup", "ranges", "put", "delete", "replicas", "serve", "members",
+    "scope", "storage"]]
+NODE_CORE = [*NODE, *REQUESTS, "node/network", "node/journal", "directory", "fabric", "spill"]
 OBJBENCH = ["base", "tools/objbench/harness"]
 MAY_INCLUDE = {
     "base": [],
@@ -35,19 +40,12 @@ MAY_INCLUDE = {
     "client/connect": CLIENT,
     "client/rpc": [*CLIENT, "client/local"],
     "node": [*NODE, "directory", "fabric", "spill"],
-    "node/base": [*NODE, "directory/*", "fabric", "spill/*"],
-    "node/scope": [*NODE, "directory", "node/journal/journal_decision_store.hh", "spill/*"],
-    "node/service": [*NODE, "directory/*", "fabric/pull", "node/scope", "spill/*"],
-    "node/session": [*NODE, "node/service"],
-    "node/cluster": [*NODE, "directory", "fabric", "node/directory_host.hh", "spill/*",
-                     "spill/io/aligned_buffer.hh"],
-    "node/ranges": [*NODE, "directory", "fabric", "node/cluster", "node/service", "spill/*"],
+    **{folder: NODE_CORE for folder in REQUESTS},
+    "node/network": [*NODE_CORE, "node/directory_host.hh"],
+    "node/status": NODE_CORE,
     "node/etcd": ["base", "directory/*", "directory/server/decision_store.hh",
                   "node/base/etcd_options.hh", "spill/s3/curl_transport.hh", "spill/s3/http.hh"],
     "node/journal": [*NODE, "directory/*", "directory/server/decision_store.hh", "spill/*"],
-    "node/spill": [*NODE, "directory/*", "spill"],
-    "node/status": [*NODE, "directory", "fabric", "spill", "node/cluster", "node/service",
-                    "node/scope", "node/session", "node/spill"],
     # Operators' tools use the public C API, like everyone else.
     "tools": [],
     # All programs read sizes, lists and choices with the same parsers.
@@ -91,7 +89,7 @@ ONLY_IN = {
     r"openssl/": ["fabric/ucx", "node/etcd", "spill/s3", "tools/objrun/meeting_key.cc"],
     r"curl/": ["spill/s3"],
     r"pugixml": ["spill/s3"],
-    r"numa(if)?\.h": ["store/numa_policy.hh", "node/cluster/numa_host.cc", "tests"],
+    r"numa(if)?\.h": ["store/numa_policy.hh", "node/network/numa_host.cc", "tests"],
     r"liburing": ["spill/io"],
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],

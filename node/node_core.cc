@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "node/cluster/locations.hh"
+#include "node/get/locations.hh"
 
 namespace obj {
 

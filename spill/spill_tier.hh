@@ -3,7 +3,7 @@
 //
 // Implemented by the segment files of local and shared directories, by S3, and by the simulator's
 // fake disk. When something is spilled or restored, and into which memory, is decided above
-// (node/spill/).
+// (node/storage/).
 #pragma once
 
 #include <cstddef>

@@ -62,7 +62,7 @@ class Admission {
  public:
   explicit Admission(ObjectStore& store) : store_(store), budget_(store) {}
 
-  // Calls are admitted against it (node/service/call_admission.hh) before their loads come here.
+  // Calls are admitted against it (node/get/call_admission.hh) before their loads come here.
   MemoryBudget& budget() { return budget_; }
 
   // The outcome if it is known at once, else nothing: it waits until `deadline_ns` (kForeverNs: no

@@ -10,17 +10,17 @@
 #include <string>
 #include <vector>
 
-#include "base/worker_pool.hh"
 #include "base/check.hh"
 #include "base/clock.hh"
+#include "base/worker_pool.hh"
 #include "bench/node/instant_adapter.hh"
 #include "bench/node/local_messages.hh"
 #include "bench/release_only.hh"
 #include "directory/server/directory_server.hh"
 #include "fabric/read_router.hh"
 #include "fabric/verbs/verbs_reads.hh"
-#include "node/cluster/readable_memory.hh"
 #include "node/node_core.hh"
+#include "node/serve/readable_memory.hh"
 
 namespace obj {
 namespace {

@@ -180,7 +180,7 @@ struct PeerQuery {
   char address[76];  // 4: numeric HOST:PORT; NUL-terminated or full
 };
 static_assert(sizeof(PeerQuery) == 80);
-// objd answers a PeerQuery within this time, even with 16 rails (node/cluster/peer_tests.hh).
+// objd answers a PeerQuery within this time, even with 16 rails (node/network/peer_tests.hh).
 inline constexpr uint64_t kPeerTestNsMax = 70'000'000'000;
 
 // An event on the socket of StatusTopic::kLosses. The packet ends with the name.

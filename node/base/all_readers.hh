@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "node/base/daemon_pins.hh"
-#include "node/base/read_leases.hh"
+#include "node/serve/read_leases.hh"
 #include "store/readers.hh"
 
 namespace obj {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/base/cluster_client.hh -- seam between the services (node/service/) and the cluster
-// (node/cluster/). All calls are made on the reactor thread.
+// node/base/cluster_client.hh -- seam between the services and the cluster.
+// All calls are made on the reactor thread.
 #pragma once
 
 #include <cstdint>

@@ -9,8 +9,8 @@
 #include "base/check.hh"
 #include "client/session/hello.hh"
 #include "fabric/pull/source_order.hh"
-#include "node/cluster/locations.hh"
-#include "node/cluster/remote_objects.hh"
+#include "node/get/locations.hh"
+#include "node/network/remote_objects.hh"
 #include "node/ranges/range_judge.hh"
 
 namespace obj {

@@ -15,7 +15,7 @@
 #include "client/session/range_lane.hh"
 #include "directory/client/batch_lookups.hh"
 #include "node/base/buffer_table.hh"
-#include "node/cluster/cluster_parts.hh"
+#include "node/base/cluster_parts.hh"
 #include "node/ranges/range_task.hh"
 #include "node/ranges/record_reads.hh"
 

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "node/base/locator.hh"
-#include "node/cluster/remote_objects.hh"
+#include "node/lookup/locator.hh"
+#include "node/network/remote_objects.hh"
 
 namespace obj {
 

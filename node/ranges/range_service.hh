@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "node/base/answers.hh"
 #include "node/ranges/range_job.hh"
-#include "node/service/answers.hh"
-#include "node/service/range_requests.hh"
+#include "node/ranges/range_requests.hh"
 
 namespace obj {
 

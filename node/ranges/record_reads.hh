@@ -11,8 +11,8 @@
 
 #include "base/timer_queue.hh"
 #include "fabric/read_transport.hh"
-#include "node/cluster/cluster_parts.hh"
-#include "node/cluster/record_server.hh"
+#include "node/base/cluster_parts.hh"
+#include "node/serve/record_server.hh"
 
 namespace obj {
 

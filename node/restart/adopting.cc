@@ -11,7 +11,7 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "node/client_memory.hh"
+#include "node/session/client_memory.hh"
 #include "node/session/peer_access.hh"
 #include "store/succession.hh"
 

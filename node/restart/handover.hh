@@ -10,12 +10,12 @@
 #include <string>
 #include <unordered_map>
 
-#include "node/buffer_service.hh"
-#include "node/cluster/pool_host.hh"
 #include "node/node_core.hh"
+#include "node/replicas/pool_host.hh"
 #include "node/restart/bequest.hh"
 #include "node/restart/inheritance.hh"
 #include "node/session/acceptor.hh"
+#include "node/session/buffer_service.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
 #include "store/object_table.hh"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "node/client_memory.hh"
+#include "node/session/client_memory.hh"
 
 namespace obj {
 namespace {

@@ -16,7 +16,7 @@
 #include "base/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "node/base/journal.hh"
-#include "node/service/scope_members.hh"
+#include "node/scope/scope_members.hh"
 #include "node/session/session_set.hh"
 
 namespace obj {

@@ -14,9 +14,9 @@
 #include "base/age_clock.hh"
 #include "base/clock.hh"
 #include "base/timer_queue.hh"
-#include "node/base/cold_storage.hh"
 #include "node/scope/scope_table.hh"
 #include "node/scope/scope_uses.hh"
+#include "node/storage/cold_storage.hh"
 #include "store/store_listener.hh"
 
 namespace obj {

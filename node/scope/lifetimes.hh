@@ -13,12 +13,12 @@
 
 #include "base/timer_queue.hh"
 #include "node/base/cluster_client.hh"
-#include "node/base/ended_scopes.hh"
-#include "node/base/local_puts.hh"
-#include "node/base/spilled_objects.hh"
+#include "node/put/local_puts.hh"
+#include "node/scope/ended_scopes.hh"
 #include "node/scope/lifetime_index.hh"
 #include "node/scope/scope_leaders.hh"
 #include "node/scope/scope_table.hh"
+#include "node/storage/spilled_objects.hh"
 #include "store/object_store.hh"
 
 namespace obj {

@@ -20,10 +20,10 @@
 #include "base/version_clock.hh"
 #include "directory/scope_message.hh"
 #include "directory/topic_batch.hh"
-#include "node/base/cold_storage.hh"
-#include "node/base/ended_scopes.hh"
 #include "node/base/journal.hh"
+#include "node/scope/ended_scopes.hh"
 #include "node/scope/scope_uses.hh"
+#include "node/storage/cold_storage.hh"
 
 namespace obj {
 

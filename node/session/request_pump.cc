@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "node/service/operation.hh"
+#include "node/session/operation.hh"
 
 namespace obj {
 

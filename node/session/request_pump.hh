@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/event_source.hh"
-#include "node/service/dispatcher.hh"
+#include "node/session/dispatcher.hh"
 #include "node/session/session_set.hh"
 
 namespace obj {

@@ -8,7 +8,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "node/service/answers.hh"
+#include "node/base/answers.hh"
 #include "node/session/session.hh"
 #include "store/readers.hh"
 #include "store/shared/control_header.hh"

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "base/object_id.hh"
-#include "node/cluster/cluster.hh"
+#include "node/network/cluster.hh"
 
 namespace obj {
 

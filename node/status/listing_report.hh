@@ -5,9 +5,9 @@
 #include <cstdint>
 
 #include "base/listing.hh"
-#include "node/base/spilled_objects.hh"
-#include "node/cluster/remote_objects.hh"
-#include "node/service/dispatcher.hh"
+#include "node/network/remote_objects.hh"
+#include "node/session/dispatcher.hh"
+#include "node/storage/spilled_objects.hh"
 #include "store/object_store.hh"
 
 namespace obj {

@@ -4,7 +4,7 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "node/cluster/peer_tests.hh"
+#include "node/network/peer_tests.hh"
 
 namespace obj {
 namespace {

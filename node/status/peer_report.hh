@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "node/cluster/cluster.hh"
+#include "node/network/cluster.hh"
 #include "node/status/cluster_report.hh"
 
 namespace obj {

@@ -5,13 +5,13 @@
 #include <cstdint>
 #include <string>
 
-#include "node/status/auditor.hh"
-#include "node/cluster/cluster.hh"
 #include "node/base/buffer_table.hh"
 #include "node/base/config.hh"
-#include "node/service/dispatcher.hh"
+#include "node/network/cluster.hh"
+#include "node/session/dispatcher.hh"
 #include "node/session/session_set.hh"
-#include "node/spill/storage_host.hh"
+#include "node/status/auditor.hh"
+#include "node/storage/storage_host.hh"
 #include "store/arena.hh"
 #include "store/object_store.hh"
 

@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "node/spill/storage_host.hh"
+#include "node/storage/storage_host.hh"
 
 namespace obj {
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "client/session/stored_page.hh"
-#include "node/base/spilled_objects.hh"
+#include "node/storage/spilled_objects.hh"
 
 namespace obj {
 

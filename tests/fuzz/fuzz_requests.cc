@@ -15,15 +15,15 @@
 #include <utility>
 #include <vector>
 
-#include "tests/base/fake_workers.hh"
 #include "base/check.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/ranges/range_service.hh"
-#include "node/service/dispatcher.hh"
-#include "node/service/operation.hh"
-#include "node/spill/storage.hh"
+#include "node/session/dispatcher.hh"
+#include "node/session/operation.hh"
+#include "node/storage/storage.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/fuzz/fuzz_request_input.hh"
 #include "tests/node/fake_cluster_client.hh"
 #include "tests/node/fake_tier.hh"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/node/call_admission_test.cc -- which background calls run, in a room that the test sets.
 // The rules for gets are tested on whole nodes, in tests/sim/whole_admission_test.cc.
-#include "node/service/call_admission.hh"
+#include "node/get/call_admission.hh"
 
 #include <gtest/gtest.h>
 

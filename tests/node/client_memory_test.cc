@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A client's file as objd maps it, and what becomes of the mapping when the file loses pages.
-#include "node/client_memory.hh"
+#include "node/session/client_memory.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

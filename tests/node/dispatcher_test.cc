@@ -4,7 +4,7 @@
 //
 // The store, the table and the admission queue are real, over a small arena; the test is the client
 // and the clock.
-#include "node/service/dispatcher.hh"
+#include "node/session/dispatcher.hh"
 
 #include <gtest/gtest.h>
 

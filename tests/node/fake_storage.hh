@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "node/base/cold_storage.hh"
+#include "node/storage/cold_storage.hh"
 
 namespace obj {
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The mover empties the fallback file, whatever part of it cannot be read or is gone.
-#include "node/spill/fallback_mover.hh"
+#include "node/storage/fallback_mover.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: what the tier has read lies in the fallback file where it should, one object at a time.
 // Method: a real file.
-#include "node/spill/file_arrivals.hh"
+#include "node/storage/file_arrivals.hh"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: what is copied out of the fallback file is what lies there, a bounded amount at a time;
 // what was cut off is an error. Method: a real file, cut by who may write to it.
-#include "node/spill/file_copies.hh"
+#include "node/storage/file_copies.hh"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

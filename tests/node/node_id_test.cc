@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The number of a node tells it from all others that write where it writes, or it does not start.
-#include "node/node_id.hh"
+#include "node/members/node_id.hh"
 
 #include <gtest/gtest.h>
 

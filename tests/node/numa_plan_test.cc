@@ -8,7 +8,7 @@
 
 #include <cerrno>
 
-#include "node/cluster/numa_host.hh"
+#include "node/network/numa_host.hh"
 #include "tests/store/fake_system.hh"
 
 namespace obj::numa_plan_test {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: the arithmetic of the pull metrics at its edges. tests/tools/get_metrics_test.py checks the
 // same metrics on real daemons.
-#include "node/cluster/pull_metrics.hh"
+#include "node/get/pull_metrics.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: what was prefetched is kept for its reader as long as he may come.
-#include "node/service/read_ahead.hh"
+#include "node/get/read_ahead.hh"
 
 #include <gtest/gtest.h>
 

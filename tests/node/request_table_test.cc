@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/node/request_table_test.cc -- values of requests, by session and tag.
-#include "node/service/request_table.hh"
+#include "node/base/request_table.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // A clean end on real directories, some of which do not work any more: all that memory holds goes
 // to the others, in the fallback file or not.
-#include "node/spill/storage_host.hh"
+#include "node/storage/storage_host.hh"
 
 #include <gtest/gtest.h>
 
 #include <filesystem>
 
-#include "base/worker_pool.hh"
 #include "base/clock.hh"
+#include "base/worker_pool.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "tests/store/test_store.hh"
 #include "tests/temp_dir.hh"

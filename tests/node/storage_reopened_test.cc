@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "node/spill/storage.hh"
-#include "spill/io/aligned_buffer.hh"
+#include "node/storage/storage.hh"
 #include "spill/disk/local_spill.hh"
+#include "spill/io/aligned_buffer.hh"
 #include "tests/base/fake_workers.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/store/test_store.hh"

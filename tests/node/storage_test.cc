@@ -3,7 +3,7 @@
 // each, and all books agree; storage that is slow, full, broken or damaged costs what it must and
 // no more. Method: the real store, admission queue, spiller and restorer on a fake tier; scripts,
 // then random operations against a model.
-#include "node/spill/storage.hh"
+#include "node/storage/storage.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/node/warm_up_test.cc -- who is connected to before anything is read, and that a thousand
 // nodes that start at once do not dial, nor ask the directory, all at once.
-#include "node/cluster/warm_up.hh"
+#include "node/get/warm_up.hh"
 
 #include <gtest/gtest.h>
 

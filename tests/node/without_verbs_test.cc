@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "node/cluster/without_verbs.hh"
+#include "node/network/without_verbs.hh"
 
 #include <gtest/gtest.h>
 

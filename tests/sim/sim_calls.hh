@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "fabric/pull/pull_manager.hh"
-#include "node/service/call_admission.hh"
+#include "node/get/call_admission.hh"
 #include "tests/sim/event_queue.hh"
 #include "tests/sim/sim_store.hh"
 #include "tests/sim/violation.hh"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "node/cluster/locations.hh"
+#include "node/get/locations.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 

@@ -15,12 +15,12 @@
 #include <utility>
 #include <vector>
 
-#include "tests/base/fake_workers.hh"
 #include "client/session/hello.hh"
-#include "node/cluster/node_stop.hh"
 #include "node/node_core.hh"
+#include "node/replicas/node_stop.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/directory/fake_network.hh"
 #include "tests/node/fake_journal.hh"
 #include "tests/node/fake_tier.hh"

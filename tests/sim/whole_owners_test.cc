@@ -12,7 +12,7 @@
 #include "directory/delete_messages.hh"
 #include "directory/scope_message.hh"
 #include "directory/wire/layout.hh"
-#include "node/service/access_log.hh"
+#include "node/session/access_log.hh"
 #include "tests/hex.hh"
 #include "tests/sim/whole_cluster.hh"
 

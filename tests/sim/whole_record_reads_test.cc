@@ -10,7 +10,7 @@
 #include <optional>
 #include <vector>
 
-#include "node/cluster/locations.hh"
+#include "node/get/locations.hh"
 #include "node/ranges/record_reads.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "store/fallback_file.hh"

@@ -9,7 +9,7 @@
 
 #include "base/clock.hh"
 #include "node/session/acceptor.hh"
-#include "node/service/dispatcher.hh"
+#include "node/session/dispatcher.hh"
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/base/service_context.hh"
+
+#include "base/check.hh"
+#include "base/scope_name.hh"
+#include "base/size_text.hh"
+#include "directory/delete_messages.hh"
+
+namespace obj {
+namespace {
+
+using session::Outcome;
+
+std::string blocker_text(const Blocker& blocker, const ServiceContext& context) {
+  const Answers& answers = context.answers;
+  switch (blocker.why) {
+    case Blocker::Why::kUnsealed:
+      if (blocker.session == kStagedSession) return "staged by replaces that wait for their copies";
+      return "unsealed by " + answers.describe(blocker.session);
+    case Blocker::Why::kViewed: return "viewed by " + answers.describe(blocker.session);
+    case Blocker::Why::kWithdrawn:
+      return "deleted but still viewed by " + answers.describe(blocker.session);
+    case Blocker::Why::kOwnerPinned: return "pinned by owner " + blocker.owner;
+    case Blocker::Why::kKept:
+      if (blocker.scope == kNoScope) return "kept objects (`objctl ls` lists them)";
+      return "kept objects of scope " + context.scope_text(blocker.scope);
+    case Blocker::Why::kWithheld:
+      return "withheld objects, which may have been deleted while this node was away (set "
+             "unconfirmed_objects to serve or drop, and reload objd)";
+    case Blocker::Why::kPulled: return "being pulled here";
+    case Blocker::Why::kSpilling: return "being written to storage";
+    case Blocker::Why::kRestoring: return "being read back from storage";
+    case Blocker::Why::kUnspilled: return "that are only copies and not in storage yet";
+    case Blocker::Why::kRemote: return "held by the daemon, for gets that wait or for other nodes";
+  }
+  return {};
+}
+
+}  // namespace
+
+Outcome outcome_of(const Error& error) {
+  switch (error.code) {
+    case ErrorCode::kNotFound:
+    case ErrorCode::kStale:
+    case ErrorCode::kInvalid: return Outcome::kNotFound;
+    case ErrorCode::kExists: return Outcome::kExists;
+    case ErrorCode::kTimeout: return Outcome::kTimeout;
+    case ErrorCode::kOutOfMemory: return Outcome::kOutOfMemory;
+    case ErrorCode::kTooLarge: return Outcome::kTooLarge;
+    case ErrorCode::kNotOwner: return Outcome::kNotOwner;
+    case ErrorCode::kReadOnly: return Outcome::kReadOnly;
+    case ErrorCode::kCancelled: return Outcome::kCancelled;
+    case ErrorCode::kLimit: return Outcome::kLimit;
+    case ErrorCode::kDisconnected:
+    case ErrorCode::kVersion:
+    case ErrorCode::kSystem: break;
+  }
+  check_failed(__FILE__, __LINE__, "an error that the store does not have");
+}
+
+session::Completion completion_of(uint32_t tag, const Placement& placement) {
+  session::Completion completion{};
+  completion.tag = tag;
+  completion.outcome = Outcome::kOk;
+  completion.generation = placement.ref.generation;
+  completion.slot = placement.ref.slot;
+  completion.offset = placement.offset;
+  completion.data_bytes = placement.data_bytes;
+  completion.metadata_bytes = placement.metadata_bytes;
+  return completion;
+}
+
+void ServiceContext::answer(RequestId request, Outcome outcome, const std::string& detail,
+                            uint16_t what_is_full) const {
+  if (observer != nullptr) observer->on_answer(request, nullptr);
+  session::Completion completion{};
+  completion.tag = request.tag;
+  completion.outcome = outcome;
+  completion.effect = session::Effect::kNone;
+  // The two sizes tell the client whether more memory would have helped.
+  if (outcome == Outcome::kOutOfMemory && !cached_holders.empty()) {
+    completion.offset = cached_fragmentation.largest_gap_bytes;
+    completion.data_bytes = cached_fragmentation.unheld_bytes;
+  }
+  if (outcome == Outcome::kOutOfMemory) completion.state = what_is_full;
+  answers.complete(request.session, completion, detail);
+}
+
+void ServiceContext::answer(RequestId request, const Result<void>& store_result) const {
+  answer(request, store_result ? Outcome::kOk : outcome_of(store_result.error()));
+}
+
+void ServiceContext::answer(RequestId request, const Placement& placement) const {
+  if (observer != nullptr) observer->on_answer(request, &placement);
+  answers.complete(request.session, completion_of(request.tag, placement), {});
+}
+
+void ServiceContext::answer_unknown(RequestId request, Outcome outcome,
+                                    const std::string& detail) const {
+  if (observer != nullptr) observer->on_answer(request, nullptr);
+  session::Completion completion{};
+  completion.tag = request.tag;
+  completion.outcome = outcome;
+  completion.effect = session::Effect::kUnknown;
+  answers.complete(request.session, completion, detail);
+}
+
+DoneCallback ServiceContext::answer_when_done(RequestId request) const {
+  return [this, request](const Result<void>& result, const std::string& why) {
+    if (result) return answer(request, Outcome::kOk, why);
+    const ErrorCode code = result.error().code;
+    if (code == ErrorCode::kNotFound || code == ErrorCode::kExists) {
+      return answer(request, Outcome::kUnavailable, why);
+    }
+    answer_unknown(request, Outcome::kUnavailable, why);
+  };
+}
+
+bool ServiceContext::permits(RequestId request, const Access& access, const Deed& deed) {
+  const bool is_allowed = access.may_change(deed.owner);
+  if (!is_allowed) {
+    refuse(request, access, deed);
+  } else if (access.is_checked()) {
+    access_log.write(access.user(), deed, true, now_ns);
+  }
+  return is_allowed;
+}
+
+bool ServiceContext::permits(RequestId request, const Access& access, const char* verb,
+                             const ObjectId& id) {
+  if (!access.is_checked()) return true;
+  const AttributesRef attributes = attributes_of(id);
+  const std::string name = attributes->name.empty() ? to_hex(id) : attributes->name;
+  return permits(request, access, {verb, "object " + name, attributes->owner});
+}
+
+bool ServiceContext::permits_command(RequestId request, const Access& access, const char* verb,
+                                     const std::string& target) {
+  const Deed deed{verb, target};
+  if (!access.may_administer()) {
+    refuse(request, access, deed);
+    return false;
+  }
+  access_log.write(access.user(), deed, true, now_ns);
+  return true;
+}
+
+void ServiceContext::refuse(RequestId request, const Access& access, const Deed& deed) {
+  constexpr size_t kTargetBytesMax = 512;  // so that the reason fits into a detail slot
+  access_log.write(access.user(), deed, false, now_ns);
+  std::string who =
+      deed.owner == kNoUser ? "" : "its owner (user " + std::to_string(deed.owner) + ") or ";
+  if (deed.owner == directory::deletes::kUnknownOwner) {
+    who = "its owner, who is unknown until all nodes are back or forgotten (objctl nodes), or ";
+  }
+  answer(request, Outcome::kNotOwner,
+         "user " + std::to_string(access.user()) + " may not " + deed.verb + " " +
+             deed.target.substr(0, kTargetBytesMax) + ": with access = owner, only " + who +
+             "an administrator may");
+}
+
+AttributesRef ServiceContext::attributes_of(const ObjectId& id) const {
+  if (const auto sight = store.look_up(id)) return sight->placement.attributes;
+  if (const auto held = store.withheld(id)) return held->attributes;
+  if (storage == nullptr) return {};
+  const SpilledObject* record = storage->find(id);
+  if (record == nullptr) record = storage->withheld().find(id);
+  return record != nullptr ? record->copy.attributes : AttributesRef{};
+}
+
+const SpillCopy* ServiceContext::find_cold(const ObjectId& id) const {
+  const SpilledObject* const object = storage != nullptr ? storage->find(id) : nullptr;
+  return object != nullptr && !object->in_memory ? &object->copy : nullptr;
+}
+
+std::string ServiceContext::scope_text(ScopeId scope) const {
+  return name_of_scope ? name_of_scope(scope) : scope_id_text(scope);
+}
+
+const std::string& ServiceContext::memory_holders() {
+  constexpr uint32_t kNamedMax = 6;
+  std::string& text = cached_holders;
+  if (!text.empty()) return text;
+  const Ledger& ledger = store.ledger();
+  if (store.is_table_full()) {
+    text = "the table is full of objects (raise objects_max); ";
+  }
+  text += size_text(ledger.free_bytes) + " of " + size_text(ledger.capacity_bytes) + " free";
+  cached_fragmentation = store.fragmentation();
+  if (cached_fragmentation.largest_gap_bytes < cached_fragmentation.unheld_bytes) {
+    text += "; objects in use split the arena, and the largest gap between them has " +
+            size_text(cached_fragmentation.largest_gap_bytes);
+  }
+  if (ledger.fallback_capacity_bytes > 0) {
+    text += "; " + size_text(ledger.fallback.bytes) + " of " +
+            size_text(ledger.fallback_capacity_bytes) + " in use in the fallback file";
+  }
+  for (const Blocker& blocker : store.blockers(kNamedMax)) {
+    text += "; " + size_text(blocker.held.bytes) + " in " + std::to_string(blocker.held.objects) +
+            " " + blocker_text(blocker, *this);
+  }
+  if (admission.waiting_creates() > 0) {
+    text += "; " + std::to_string(admission.waiting_creates()) + " other creates wait";
+  }
+  return text;
+}
+
+}  // namespace obj

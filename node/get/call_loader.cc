@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/get/call_loader.hh"
+
+#include <algorithm>
+#include <optional>
+#include <ranges>
+#include <utility>
+
+#include "fabric/pull/pull_options.hh"
+#include "store/object_extent.hh"
+
+namespace obj {
+namespace {
+
+using session::Outcome;
+
+// Only a replica's requester is told of a lack of memory.
+Outcome outcome_of_pull(const Call& call, const PullFailure& failure) {
+  const ErrorCode code = failure.error.code;
+  if (failure.is_damaged) return Outcome::kDamaged;
+  if (code == ErrorCode::kOutOfMemory && !call.has_client()) return Outcome::kOutOfMemory;
+  return code == ErrorCode::kTooLarge ? Outcome::kTooLarge : Outcome::kUnavailable;
+}
+
+// Only a client's request counts as a use of the object.
+std::optional<Placement> find_for(const Call& call, ObjectStore& store, const ObjectId& id) {
+  if (call.has_client()) return store.find_sealed(id);
+  const auto object = store.look_up(id);
+  return object && object->sealed ? std::optional(object->placement) : std::nullopt;
+}
+
+}  // namespace
+
+// ---- members ------------------------------------------------------------------------------------
+
+inline void CallLoader::set_state(CallMember& member, State state, uint64_t arena_bytes) {
+  Call& call = *member.call;
+  call.set_state(member, state, arena_bytes);
+  if (std::exchange(member.has_arrived, false)) call.arrivals--;
+  if (member.is_linked() && !member.is_elsewhere()) context_.cluster->drop(member);
+  if (state == State::kMissing && !member.is_linked()) call.needs_request = true;
+  note_change(call);
+}
+
+void CallLoader::add(Call& call) {
+  call.count(State::kMissing) = static_cast<uint32_t>(call.members.size());
+  call.is_resized = true;
+  call.needs_request = true;
+  note_change(call);
+  for (CallMember& member : std::views::reverse(call.members)) find_here(member);
+  if (call.has_client()) context_.counters.restores += call.stored();
+}
+
+inline void CallLoader::find_here(CallMember& member) {
+  const auto found = find_for(*member.call, context_.store, member.id);
+  if (found) return on_sealed(member, *found);
+  release_hold(member);
+  const SpillCopy* const copy = context_.find_cold(member.id);
+  if (copy == nullptr && member.is_linked()) return;  // the cluster says where it is
+  if (copy == nullptr && member.state == State::kMissing && member.call->needs_request) return;
+  if (copy == nullptr) return set_state(member, State::kMissing, 0);
+  set_state(member, State::kStored, extent_bytes(copy->data_bytes, copy->metadata_bytes));
+}
+
+// A background call whose object has gone to storage must be admitted for the restore.
+void CallLoader::look_again(CallMember& member) {
+  find_here(member);
+  if (member.call->is_loading && !member.call->is_background()) load(member);
+}
+
+void CallLoader::find_arrivals(Call& call) {
+  call.arrivals = 0;
+  for (CallMember& member : call.members) {
+    if (std::exchange(member.has_arrived, false)) look_again(member);
+  }
+}
+
+void CallLoader::on_sealed(CallMember& member, const Placement& placement) {
+  const bool is_in_arena = placement.offset < capacity_bytes_;
+  if (!is_in_arena) member.call->may_grow = true;
+  set_state(member, State::kInMemory, is_in_arena ? extent_bytes(placement) : 0);
+  if (member.is_held && member.ref != placement.ref) release_hold(member);
+  member.ref = placement.ref;
+  const Call& call = *member.call;
+  // The last object needs no hold, because GetService answers the call next.
+  const bool is_last = call.missing() + call.remote() + call.stored() == 0;
+  if (call.is_loading && !is_last && !member.is_held)
+    member.is_held = context_.store.hold(member.ref);
+}
+
+void CallLoader::hold_replaced(CallMember& member, const Placement& placement) {
+  release_hold(member);
+  set_state(member, State::kInMemory, extent_bytes(placement));
+  member.ref = placement.ref;
+  member.is_held = member.is_replaced = true;
+  context_.cluster->pins().add(member.ref);
+}
+
+void CallLoader::fail(CallMember& member, Outcome outcome, const std::string& why) {
+  release_hold(member);
+  set_state(member, State::kFailed, 0);
+  member.outcome = outcome;
+  std::vector<std::string>& reasons = member.call->reasons;
+  if (!why.empty() && (reasons.empty() || reasons.back() != why)) reasons.push_back(why);
+  member.reason = why.empty() ? 0 : static_cast<uint32_t>(reasons.size());
+}
+
+// ---- loading ------------------------------------------------------------------------------------
+
+// A restore cannot be cancelled. Those of a stopped call bring objects that nothing holds.
+void CallLoader::follow_admission(Call& call) {
+  if (std::exchange(call.is_loading, call.may_load) == call.may_load) return;
+  for (CallMember& member : call.members) {
+    if (member.is_linked()) {
+      context_.cluster->set_pulling(member, call.is_loading);
+    } else {
+      call.is_loading ? load(member) : release_hold(member);
+    }
+  }
+}
+
+// The object may have left memory or storage while the call waited.
+inline void CallLoader::load(CallMember& member) {
+  if (member.is_elsewhere()) return;
+  if (member.state == State::kInMemory && member.call->is_background()) {
+    return note_change(*member.call);  // it has only waited for its turn
+  }
+  if (member.state == State::kInMemory && !member.is_held) {
+    member.is_held = context_.store.hold(member.ref);
+    if (!member.is_held) find_here(member);
+  }
+  if (member.state == State::kStored && !context_.is_cold(member.id)) find_here(member);
+  if (member.state != State::kStored) return;
+  context_.storage->restore(member.id, member.call->deadline_ns, context_.now_ns);
+}
+
+void CallLoader::hold_all(Call& call) {
+  for (CallMember& member : call.members) {
+    if (member.is_held) continue;
+    const auto object = context_.store.look_up(member.id);
+    if (object) member.ref = object->placement.ref;
+    member.is_held = object && context_.store.hold(member.ref);
+  }
+}
+
+// Each becomes the warmest, so the later members will leave first.
+void CallLoader::release_holds(Call& call) {
+  for (CallMember& member : std::views::reverse(call.members)) release_hold(member);
+}
+
+inline void CallLoader::release_hold(CallMember& member) {
+  if (!std::exchange(member.is_held, false)) return;
+  if (member.is_replaced) [[unlikely]] {
+    member.is_replaced = false;
+    if (context_.cluster != nullptr) context_.cluster->pins().remove(member.ref);
+  } else {
+    context_.store.release_hold(member.ref);
+  }
+  context_.admission.wake();
+}
+
+// ---- other nodes --------------------------------------------------------------------------------
+
+// Without a cluster, or while the node shuts down, a client's members wait for a local put.
+void CallLoader::request_missing(Call& call) {
+  if (!std::exchange(call.needs_request, false)) return;
+  for (CallMember& member : call.members) {
+    if (member.state != State::kMissing || member.is_linked()) continue;
+    const Result<uint64_t> bytes = context_.cluster != nullptr
+                                       ? context_.cluster->want(member, member.id, context_.now_ns)
+                                       : std::unexpected(Error{ErrorCode::kDisconnected});
+    if (bytes) {
+      if (*bytes > 0) on_located(member, *bytes);
+      if (call.is_loading) context_.cluster->set_pulling(member, true);
+    } else if (bytes.error().code == ErrorCode::kLimit || !call.has_client()) {
+      if (call.has_client()) context_.counters.remote_failures++;
+      fail(member, Outcome::kLimit, "too many objects of other nodes are wanted at once");
+    }
+  }
+}
+
+void CallLoader::drop_wants(Call& call) {
+  if (call.claim_hook.is_linked()) claims_.erase(claims_.iterator_to(call));
+  if (call.missing() + call.remote() == 0) return;
+  for (CallMember& member : call.members) {
+    if (member.is_linked()) context_.cluster->drop(member);
+  }
+}
+
+void CallLoader::on_located(Want& want, uint64_t extent_bytes) {
+  auto& member = static_cast<CallMember&>(want);
+  Call& call = *member.call;
+  call.set_state(member, extent_bytes > 0 ? State::kRemote : State::kMissing, extent_bytes);
+  if (extent_bytes > 0) call.has_new_holders = call.has_progressed = true;
+  note_change(call);
+}
+
+// The store is in the middle of a seal, and on_sealed() normally follows.
+void CallLoader::on_arrived(Want& want) {
+  auto& member = static_cast<CallMember&>(want);
+  Call& call = *member.call;
+  member.has_arrived = call.has_progressed = true;
+  call.arrivals++;
+  note_change(call);
+}
+
+void CallLoader::on_failed(Want& want, const PullFailure& failure) {
+  auto& member = static_cast<CallMember&>(want);
+  if (member.call->has_client()) context_.counters.remote_failures++;
+  fail(member, outcome_of_pull(*member.call, failure), to_text(failure));
+}
+
+// ---- claims -------------------------------------------------------------------------------------
+
+void CallLoader::start_claim_timer(Call& call) {
+  constexpr uint64_t kDelayNs = 2'000'000;
+  constexpr uint64_t kDelayNsPerObject = 16'000;
+  call.has_new_holders = false;
+  if (call.claim_hook.is_linked() || call.kind == Call::Kind::kPrefetch) return;
+  call.has_progressed = false;
+  call.claim_at_ns =
+      context_.now_ns + kDelayNs + (call.missing() + call.remote()) * kDelayNsPerObject;
+  claims_.insert(claims_.end(), call);
+}
+
+// A claim costs as much as the read of a small object, so a call of small objects claims none while
+// it makes progress.
+void CallLoader::claim_overdue() {
+  while (next_deadline_ns() <= context_.now_ns) {
+    Call& call = *claims_.begin();
+    claims_.erase(claims_.begin());
+    uint64_t wants = 0;
+    uint64_t bytes = 0;
+    for (const CallMember& member : call.members) {
+      wants += member.is_linked() ? 1U : 0U;
+      bytes += member.is_linked() ? member.arena_bytes : 0;
+    }
+    const bool is_patient = call.has_progressed && bytes <= wants * PullOptions{}.small_bytes_max;
+    bool looks_again = is_patient;
+    for (const CallMember& member : call.members) {
+      if (is_patient || !member.is_linked()) continue;
+      looks_again |= !context_.cluster->claim_copy(member, context_.now_ns);
+    }
+    if (looks_again) start_claim_timer(call);
+  }
+}
+
+// ---- changed calls ------------------------------------------------------------------------------
+
+void CallLoader::forget(Call& call) {
+  if (!std::exchange(call.is_changed, false)) return;
+  const auto found = std::find(changed_.rbegin(), changed_.rend(), &call);
+  if (found != changed_.rend()) *found = nullptr;
+}
+
+}  // namespace obj

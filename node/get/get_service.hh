@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/get/get_service.hh -- requests that wait for objects: get, wait, pin and restore; and
+// the calls that no request waits for.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/timer_queue.hh"
+#include "directory/limits.hh"
+#include "node/base/service_context.hh"
+#include "node/get/call_admission.hh"
+#include "node/get/call_loader.hh"
+#include "node/get/call_table.hh"
+#include "node/get/miss_reasons.hh"
+#include "node/get/node_room.hh"
+#include "node/session/operation.hh"
+
+namespace obj {
+
+// A request that cannot be answered at once becomes a Call, and the gets of a multi-get become one.
+// CallLoader finds the objects, CallAdmission decides when they may be loaded, and this class
+// answers when all of them are in memory or have failed, or at the deadline. Prefetches and
+// replicas are calls too.
+//
+// Threads: the reactor thread.
+class GetService : public CallListener, public RestoreListener {
+ public:
+  // Of prefetches and left-over transfers. Each takes a directory subscription, which gets need
+  // too.
+  static constexpr size_t kUnawaitedMax = directory::kSubscriptionsMax / 2;
+
+  explicit GetService(ServiceContext& context)
+      : context_(context), misses_(context), room_(context), loader_(context), admission_(room_) {}
+
+  void get(RequestId request, const op::Get& get);
+  void wait(RequestId request, const op::Wait& wait);
+  void pin(RequestId request, const op::Pin& pin);
+  void restore(RequestId request, const op::Restore& restore);
+  // A long get: see "Multi-gets" in docs/internals/session_protocol.md.
+  void add_to_call(RequestId request, const op::CallAdd& add);
+  void wait_for_call(RequestId request, const op::CallWait& wait);
+  void end_call(RequestId request, const op::CallEnd& end);
+  // Does not answer. False: `request` is not waiting.
+  bool cancel(RequestId request);
+  void end_session(SessionId session);
+
+  // Hears that a prefetch has ended. `copy`: what it brought for a reader who has yet to come, or
+  // null. It must not call this class.
+  using PrefetchEnded = std::function<void(const Placement* copy)>;
+  void set_prefetch_listener(PrefetchEnded listener) { on_prefetch_ended_ = std::move(listener); }
+  void prefetch(const ObjectId& id, uint64_t deadline_ns);
+  void cancel_oldest_prefetches(size_t count);
+
+  // Ends calls at their deadlines, and admits others.
+  void advance() { is_idle() ? admission_.on_progress() : advance_calls(); }
+  void set_alarm() { is_idle() ? alarm_.cancel() : set_alarm_for_calls(); }
+  const CallTable& calls() const { return calls_; }
+  using LongGets = std::map<std::pair<SessionId, uint32_t>, Call*>;
+  const LongGets& long_gets() const { return long_gets_; }
+  const CallAdmission& admission() const { return admission_; }
+
+  void on_sealed(const Placement& placement);
+  // `is_replaced`: another put of the id takes its place, here or on another node.
+  void on_deleted(const ObjectId& id, bool is_replaced);
+
+  // CallListener.
+  WantListener& wants() override { return loader_; }
+  void on_located_batch(uint64_t now_ns) override;
+  void on_pulled(const Placement& placement) override { on_sealed(placement); }
+  bool takes_replaced(const Want& want) const override {
+    return static_cast<const CallMember&>(want).call->takes_replaced();
+  }
+  void on_replaced_pulled(const Placement& placement) override;
+  void on_pulled_batch() override { context_.answers.flush(); }
+  void on_lost(const ObjectId& id, const std::string& why) override;
+  void on_nowhere(const ObjectId& id, uint64_t last_get) override;
+  bool has_waiting_calls() const override { return admission_.waiting() + admission_.behind() > 0; }
+  std::optional<BlockedCall> blocked_call() const override { return admission_.blocked(); }
+  void fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose) override;
+  void cancel_replica(const ObjectId& id) override;
+
+  // Primary copies that were evicted without a record.
+  uint64_t evicted_primaries() const { return misses_.evicted_primaries(); }
+
+  // RestoreListener.
+  void on_restored(const Placement& placement) override { on_sealed(placement); }
+  void on_restore_failed(const ObjectId& id, const Error& error, const std::string& why) override;
+  void on_record_dropped(const ObjectId& id) override;
+  void on_withheld_gone(const ObjectId& id) override;
+  void on_record_evicted(const ObjectId& id) override {
+    misses_.on_evicted(id);
+    on_record_dropped(id);
+  }
+  void on_record_found(const ObjectId& id) override;
+
+ private:
+  // A transfer goes on for this long after its get polled or timed out. Otherwise each retry would
+  // start at the first byte again, and a loop of short gets would never finish.
+  static constexpr uint64_t kKeepAfterPollNs = 1'000'000'000;
+  // The same for the objects that obj_wait() no longer needed, but not beyond its deadline.
+  static constexpr uint64_t kKeepAfterWaitNs = 10'000'000'000;
+  // Storage does not report every end of a restore, so a prefetch waits for one at most this long.
+  static constexpr uint64_t kPrefetchRestoreNs = 10'000'000'000;
+
+  Call& add_single(RequestId request, Call::Kind kind, const ObjectId& id, int32_t timeout_ms);
+  Call& add_background(Call::Kind kind, const ObjectId& id, PullClass pull_class,
+                       Want::Purpose purpose, uint64_t deadline_ns);
+  void start_local(RequestId request, const ObjectId& id, int32_t timeout_ms,
+                   const std::string& owner);
+  void poll(RequestId request, const ObjectId& id, uint32_t pin_cell);
+  void take_view(RequestId request, const op::Get& get);
+  void start_arriving();
+  void start(Call& call);
+
+  bool is_idle() const { return calls_.is_empty() && !admission_.is_dirty(); }
+  void advance_calls();
+  void set_alarm_for_calls();
+  void settle() {
+    while (loader_.has_changed()) {
+      if (Call* const call = loader_.take_changed()) settle(*call);
+    }
+  }
+  void settle(Call& call);
+  void follow_admission(Call& call);
+  void follow_hints(Call& call);
+  void fail_if_not_waiting(CallMember& member);
+  void admit();
+  bool find_all(Call& call);
+  bool keep_replaced(CallMember& member);
+  void expire(Call& call);
+  void keep_transfers(const Call& call, uint64_t until_ns);
+  void finish(Call& call);
+  void finish_unrequested(Call& call);
+  void answer(RequestId request, const CallMember& member);
+  void discard(Call& call);
+  LongGets::iterator discard(LongGets::iterator long_get);
+
+  ServiceContext& context_;
+  PrefetchEnded on_prefetch_ended_;
+  MissReasons misses_;
+  NodeRoom room_;
+  CallTable calls_;
+  CallLoader loader_;
+  CallAdmission admission_;
+  Timer alarm_{context_.timers};
+  Call* arriving_ = nullptr;              // a multi-get whose last request has not come
+  LongGets long_gets_;                    // by session and the client's number
+  std::map<SessionId, size_t> long_ids_;  // the members of each session's long gets
+  std::vector<Call*> replanned_;          // scratch
+  bool has_seen_replace_ = false;
+};
+
+}  // namespace obj

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/get/peer_table.hh -- the nodes that this one reads from: their addresses, their
+// connections, whether they are alive, and what they have delivered. Every read passes here.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "base/timer_queue.hh"
+#include "fabric/node_book.hh"
+#include "fabric/pull/failed_paths.hh"
+#include "fabric/pull/pull_action.hh"
+#include "fabric/read_transport.hh"
+#include "node/get/pull_metrics.hh"
+#include "node/get/suspects.hh"
+#include "node/get/warm_up.hh"
+#include "node/lookup/directory_queries.hh"
+
+namespace obj {
+
+// Lifetime: the constructor's arguments and what is attached must outlive it.
+// Threads:  the reactor thread.
+class PeerTable final : public ReadCompletions {
+ public:
+  // The upper half of a cookie names the reader: one of these, or else a PullKey.
+  enum class Reader : PullKey { kStaged = kNoPull - 3, kProbes, kRanges, kClaims };
+  static ReadCookie cookie_for(Reader reader, uint32_t number) {
+    return uint64_t{std::to_underlying(reader)} << 32 | number;
+  }
+  static Reader reader_of(ReadCookie cookie) { return static_cast<Reader>(cookie >> 32); }
+
+  // `pulls` gets the completions of pulls and claims. `on_dead` is called when the directory
+  // confirms that an incarnation of a node has ended.
+  PeerTable(DirectoryQueries& queries, TimerQueue& timers, ReadCompletions& pulls,
+            FailedPaths& paths, std::function<void(SourceNode)> on_dead, WarmUp warm_up);
+
+  // Before the first post.
+  void attach(ReadTransport& reads) { reads_ = &reads; }
+  void attach_ranges(ReadCompletions& ranges) { ranges_ = &ranges; }
+  void attach_staged(ReadCompletions& staged) { staged_ = &staged; }
+
+  // Each completes once. The node's address is looked up if necessary, and the avoided nodes that
+  // are due get a probe.
+  void post(const ReadOrder& order);
+  void post(const CheckOrder& order);
+  // Makes a post complete as soon as it can.
+  void cancel(SourceNode node, ReadCookie cookie);
+
+  void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override {
+    completions_of(cookie).on_read_done(cookie, result);
+  }
+  void on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) override {
+    completions_of(cookie).on_read_arrived(cookie, proof, via);
+  }
+  void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override;
+
+  // The reader tells how its reads and checks of a node have ended. A check has no bytes.
+  void on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes);
+  void on_failed(SourceNode node, const Error& error, uint64_t now_ns);
+  FailedPaths& failed_paths() { return paths_; }
+  // Whether they were needed in the end or not.
+  const ReceivedBytes& received_bytes() const { return received_bytes_; }
+
+  // The node may have died: the directory is asked about it for a while, or until it is heard from.
+  void suspect(SourceNode node, uint64_t now_ns) {
+    suspects_.add(node, now_ns);
+    timer_.fire_by(suspects_.next_ns());
+  }
+  // A node that this one has read from, unless the directory has reported its end. `life`: the
+  // lower half of its incarnation.
+  std::optional<SourceNode> find(uint32_t number, uint32_t life) const {
+    const auto* const address = queries_.address_of(number);
+    if (address == nullptr || static_cast<uint32_t>(address->incarnation) != life)
+      return std::nullopt;
+    return SourceNode{number, address->incarnation};
+  }
+  // Whether find() fails. If not, the node becomes a suspect.
+  bool check_ended(uint32_t number, uint32_t life, uint64_t now_ns) {
+    const std::optional<SourceNode> node = find(number, life);
+    if (node) suspect(*node, now_ns);
+    return !node;
+  }
+
+ private:
+  static constexpr uint64_t kLookupTimeoutNs = 2'000'000'000;
+
+  ReadCompletions& completions_of(ReadCookie cookie) {
+    if (reader_of(cookie) < Reader::kStaged) return pulls_;
+    if (reader_of(cookie) == Reader::kStaged) return *staged_;
+    return reader_of(cookie) == Reader::kRanges ? *ranges_ : pulls_;
+  }
+  void probe_paths();
+  void post_one(SourceNode node, const ReadPost& post);
+  void run_timers(uint64_t now_ns);
+  Result<void> look_up(uint32_t number);
+  void on_looked_up(uint32_t number, const Result<directory::NodeAnswer>& answer);
+  void on_listed(const Result<DirectoryQueries::Nodes>& nodes);
+  void forget_dead(SourceNode node);
+  void send(const ReadPost& post);
+  void fail(const std::vector<ReadPost>& posts, const Error& why);
+
+  DirectoryQueries& queries_;
+  ReadCompletions& pulls_;
+  ReadCompletions* ranges_ = nullptr;
+  ReadCompletions* staged_ = nullptr;
+  FailedPaths& paths_;
+  std::map<uint32_t, SourceNode> probed_;  // by number: the nodes whose probe is in flight
+  const std::function<void(SourceNode)> on_dead_;
+  ReadTransport* reads_ = nullptr;
+  NodeBook nodes_;
+  Suspects suspects_;
+  WarmUp warm_up_;
+  ReceivedBytes received_bytes_;
+  Timer timer_;
+};
+
+}  // namespace obj

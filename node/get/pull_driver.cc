@@ -1,0 +1,498 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/get/pull_driver.hh"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "base/check.hh"
+#include "base/log.hh"
+#include "node/get/locations.hh"
+#include "node/lookup/locator.hh"
+#include "store/object_extent.hh"
+#include "store/shared/slot.hh"
+
+namespace obj {
+namespace {
+
+ReadCookie cookie_of(ReadTicket ticket) { return uint64_t{ticket.pull} << 32 | ticket.part; }
+ReadTicket ticket_of(ReadCookie cookie) {
+  return {static_cast<PullKey>(cookie >> 32), static_cast<uint32_t>(cookie)};
+}
+
+bool is_whole(const directory::Location& location) {
+  return location.copy.state != directory::CopyState::kPartial;
+}
+
+}  // namespace
+
+PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
+                       DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses,
+                       UseNotices& uses, WarmUp warm_up, const PullOptions& options, uint64_t seed)
+    : self_(parts.self),
+      store_(parts.store),
+      admission_(parts.admission),
+      pins_(parts.pins),
+      arena_(parts.arena),
+      directory_(directory),
+      restores_(restores),
+      losses_(losses),
+      uses_(uses),
+      calls_(parts.listeners.pulls),
+      scopes_(*parts.scopes),
+      manager_(options, calls_.wants(), seed),
+      peers_(
+          queries, parts.timers, *this, manager_.failed_paths(),
+          [this](SourceNode node) { manager().on_node_down(node, news_timer_.now_ns()); },
+          std::move(warm_up)),
+      claims_(parts.self, peers_, parts.timers,
+              [this](const ObjectId& id) { return is_awaited(id); }),
+      has_storage_(parts.storage != nullptr),
+      news_timer_(parts.timers, [this](uint64_t now_ns) { work(false, now_ns); }),
+      deadline_timer_(parts.timers, [this](uint64_t now_ns) { work(true, now_ns); }),
+      stalls_timer_(parts.timers, [this](uint64_t now_ns) { park_stalled(now_ns); }) {
+  store_.add_listener(*this);
+}
+
+// ---- what is wanted -----------------------------------------------------------------------------
+
+Result<uint64_t> PullDriver::want(Want& want, const ObjectId& id, uint64_t now_ns) {
+  if (is_stopped_) {
+    return std::unexpected(Error{ErrorCode::kDisconnected, 0, "this node is ending"});
+  }
+  losses_.on_requested(id, now_ns);
+  has_sparing_wants_ |= want.purpose == Want::Purpose::kSparingReplica;
+  return manager().want(want, id, now_ns);
+}
+
+bool PullDriver::claim_copy(const Want& want, uint64_t now_ns) {
+  const WantedObject& object = *want.object;
+  if (object.sealing || object.record.sources.empty()) return true;
+  if (manager_.is_single_read(object)) return false;
+  claims_.claim(object.id, object.record, now_ns);
+  return true;
+}
+
+void PullDriver::set_displacing(const ObjectId& id, bool is_displacing) {
+  if (is_displacing) {
+    displacing_.insert(id);
+  } else {
+    displacing_.erase(id);
+  }
+}
+
+bool PullDriver::is_awaited(const ObjectId& id) const {
+  using enum Want::Purpose;
+  const WantedObject* const object = manager_.find_wanted(id);
+  return object != nullptr && (object->is_wanted_for(kClient) || object->is_wanted_for(kReplica) ||
+                               object->is_wanted_for(kSparingReplica));
+}
+
+bool PullDriver::spares_only_copies(const ObjectId& id) const {
+  const WantedObject* const object = has_sparing_wants_ ? manager_.find_wanted(id) : nullptr;
+  return object != nullptr && object->is_wanted_for(Want::Purpose::kSparingReplica);
+}
+
+// ---- what happened ------------------------------------------------------------------------------
+
+void PullDriver::on_locations(const ObjectId& id, const directory::Located& located,
+                              uint64_t now_ns) {
+  if (!refused_.empty()) retry_refused(id, located.shape.version);
+  WantedObject* const object = manager_.find_to_locate(id, now_ns);
+  if (object == nullptr) return;
+  wake();
+  const bool is_first = !object->record.shape && object->pull == kNoPull;
+  ObjectRecord& record = is_first ? object->record : record_;
+  const bool has_shared = fill_record(located.shape, located.copies, self_, directory_, record);
+  if (has_shared && restores_.is_shared(id, located)) {
+    record.spilled_at = self_;
+    std::erase_if(record.sources, [](const Source& source) { return source.is_record(); });
+  }
+  record.being_made = losses_.is_expected(id) && !record.spilled_at &&
+                      std::ranges::none_of(located.copies, is_whole);
+  // The last copy was withdrawn, or its holder died: that is a difference. The last sources may
+  // have been partial copies, whose nodes live.
+  if (record.sources.empty() && !record.spilled_at && !object->record.sources.empty()) {
+    peers_.suspect(object->last_holder, now_ns);
+  }
+  if (const auto& absent = object->record.absent_holder) peers_.suspect(*absent, now_ns);
+  if (!is_first && manager_.is_newly_replaced(*object, record)) finish_replaced(*object, now_ns);
+  // The claim of a replaced put keeps it at its holder.
+  if (is_first || !manager_.is_finishing(*object)) claims_.on_located(id, record);
+  manager_.on_located(*object, record, now_ns);
+}
+
+// If a lookup has shown the new put already, any of the calls may have begun after that lookup.
+[[gnu::noinline]] void PullDriver::finish_replaced(WantedObject& object, uint64_t now_ns) {
+  if (store_.floors().refuses(object.id, manager_.pulled_shape(object).version)) return;
+  manager_.finish_replaced(
+      object, [this](const Want& want) { return calls_.takes_replaced(want); }, now_ns);
+}
+
+void PullDriver::retry_refused(const ObjectId& id, Version shown) {
+  const auto refused = refused_.find(id);
+  if (refused == refused_.end() || shown <= refused->second) return;
+  refused_.erase(refused);
+  manager().on_seal_failed(id);
+}
+
+void PullDriver::on_sealed(const Placement& placement) {
+  if (manager_.wanted_objects() == 0) return;
+  claims_.end(placement.id);
+  manager_.on_local(placement.id);
+  if (!is_awake_ && has_news()) wake();
+}
+
+void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result) {
+  if (result) return on_read_arrived(cookie, *result, ReadVia::kVerbs);
+  wake();
+  completions_.push_back({cookie, ReadVia::kVerbs, ReadProof::kNone, true});
+  details_.emplace_back(std::unexpected(result.error()));
+}
+
+void PullDriver::on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) {
+  wake();
+  completions_.push_back({cookie, via, proof, false});
+}
+
+void PullDriver::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
+  if (PeerTable::reader_of(cookie) == PeerTable::Reader::kClaims) {
+    return claims_.on_reply(cookie, result);
+  }
+  wake();
+  completions_.push_back({cookie, ReadVia::kVerbs, ReadProof::kNone, true});
+  details_.emplace_back(result);
+}
+
+void PullDriver::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
+  const auto pull = static_cast<PullKey>(outcome.ticket.tag);
+  Copy* const copy = find_copy(pull);
+  OBJ_CHECK(copy != nullptr);
+  if (!outcome.result) {
+    copy->pull = kNoPull;
+    return manager().on_refused(pull, outcome.result.error(), now_ns);
+  }
+  copy->ref = outcome.result->ref;
+  manager().on_granted(pull, outcome.result->offset, now_ns);
+}
+
+// ---- decisions and what follows -----------------------------------------------------------------
+
+// Decides and acts until there is nothing left to do.
+void PullDriver::work(bool is_due, uint64_t now_ns) {
+  now_ns_ = now_ns;
+  is_awake_ = true;
+  if (!completions_.empty()) tell_completions();
+  while (true) {
+    if (manager_.take_located()) calls_.on_located_batch(now_ns_);
+    if (std::exchange(is_due, false) || manager_.has_news()) {
+      manager_.advance(now_ns_, actions_);
+    } else if (manager_.has_actions()) {
+      manager_.take_actions(actions_);
+    } else {
+      if (!sparing_.empty()) resubmit_sparing();
+      if (!has_news()) break;
+    }
+    for (const PullAction& action : actions_) carry_out(action);
+    actions_.clear();
+    if (std::exchange(has_pulled_, false)) {
+      calls_.on_pulled_batch();
+      count_latency();
+    }
+    if (!completions_.empty()) tell_completions();
+  }
+  if (batch_uses_ > 0 && manager_.running_pulls() == 0) end_use_batch();
+  is_awake_ = false;
+  deadline_timer_.fire_by(manager_.next_deadline_ns());
+  if (manager_.running_pulls() > 0 || !refused_.empty()) {
+    stalls_timer_.fire_by(now_ns + kStallsEveryNs);
+  }
+}
+
+void PullDriver::park_stalled(uint64_t now_ns) {
+  if (manager_.running_pulls() == 0 && refused_.empty()) return;
+  for (const auto& [id, version] : std::exchange(refused_, {})) manager_.on_seal_failed(id);
+  manager().park_stalled(admission_.waiting() > 0 || calls_.has_waiting_calls(), now_ns);
+}
+
+// The reads of one turn mostly come from one node, so they are counted in runs.
+void PullDriver::tell_completions() {
+  SourceNode node;
+  ReadVia via{};
+  uint64_t size_bytes = 0;
+  const auto count_run = [&] {
+    if (node.node == 0) return;
+    peers_.on_delivered(std::exchange(node, {}), via, std::exchange(size_bytes, 0));
+  };
+  auto detail = details_.cbegin();
+  for (const Completion& done : completions_) {
+    const ReadTicket ticket = ticket_of(done.cookie);
+    const Error* const error = done.has_detail && !*detail ? &detail->error() : nullptr;
+    const CompletedPart part = done.has_detail ? tell_detail(ticket, *detail++)
+                                               : manager_.on_read_done(ticket, done.proof, now_ns_);
+    if (error != nullptr || part.node != node || done.via != via) count_run();
+    if (error == nullptr) {
+      node = part.node;
+      via = done.via;
+      size_bytes += part.size_bytes;
+      if (via != ReadVia::kUcx && part.size_bytes > 0) note_use(ticket.pull, part, via);
+    } else {
+      peers_.on_failed(part.node, *error, now_ns_);
+    }
+  }
+  count_run();
+  parts_in_flight_ -= completions_.size();
+  completions_.clear();
+  details_.clear();
+}
+
+// A cache object is noted when its read is posted, with ReadVia::kUcx whatever will carry it: the
+// holder cannot see the order of a batch, and reads end in any order. Another object is noted when
+// a one-sided read has ended.
+[[gnu::noinline]] void PullDriver::note_use(PullKey pull, const CompletedPart& part, ReadVia via) {
+  constexpr uint64_t kBatchNsMax = 100'000'000;
+  const Copy* const copy = find_copy(pull);
+  if (copy == nullptr) return;
+  if (copy->spec.attributes.is_cache() != (via == ReadVia::kUcx)) return;
+  const WantedObject* const object = manager_.find_wanted(copy->spec.id);
+  if (object == nullptr || !(object->is_wanted_for(Want::Purpose::kClient) ||
+                             object->is_wanted_for(Want::Purpose::kPrefetch))) {
+    return;
+  }
+  if (batch_uses_ > 0 && now_ns_ - batch_begun_ns_ > kBatchNsMax) end_use_batch();
+  if (batch_uses_++ == 0) batch_begun_ns_ = now_ns_;
+  uses_.note(part.node.node, copy->spec.id, batch_of(kPullSession, use_batch_));
+}
+
+void PullDriver::end_use_batch() {
+  use_batch_++;
+  if (std::exchange(batch_uses_, 0) > 1) uses_.hurry();
+}
+
+CompletedPart PullDriver::tell_detail(ReadTicket ticket, const Result<SlotSighting>& detail) {
+  if (ticket.part >= Pull::kCheckPart) return manager_.on_check_done(ticket, detail, now_ns_);
+  return manager_.on_read_done(ticket, std::unexpected(detail.error()), now_ns_);
+}
+
+inline void PullDriver::carry_out(const PullAction& action) {
+  std::visit([this](const auto& each) { this->handle(each); }, action);
+}
+
+// ---- directory ----------------------------------------------------------------------------------
+
+void PullDriver::handle(const pull_action::Subscribe& action) { directory_.subscribe(action.id); }
+
+void PullDriver::handle(const pull_action::Unsubscribe& action) {
+  directory_.unsubscribe(action.id);
+  losses_.forget(action.id);
+  claims_.end(action.id);
+}
+
+void PullDriver::handle(const pull_action::ReportStale& action) {
+  if (manager_.find_wanted(action.id) != nullptr) directory_.subscribe(action.id);
+}
+
+void PullDriver::handle(const pull_action::AskRestore& action) {
+  restores_.restore_shared(action.id);
+}
+
+// ---- memory -------------------------------------------------------------------------------------
+
+PullDriver::Copy* PullDriver::find_copy(PullKey pull) {
+  Copy& copy = copies_[slot_of_pull(pull)];
+  return copy.pull == pull ? &copy : nullptr;
+}
+
+// A pull that would drop only copies claims its object first. Of two nodes that want each other's
+// objects at the same moment, at least one then knows of the other's claim before it evicts.
+void PullDriver::handle(const pull_action::Reserve& action) {
+  const uint32_t slot = slot_of_pull(action.pull);
+  if (slot >= copies_.size()) copies_.resize(size_t{slot} + 1);
+  const ObjectShape& shape = action.shape;
+  Copy& copy = copies_[slot];
+  OBJ_CHECK(copy.pull == kNoPull);
+  copy.pull = action.pull;
+  copy.spec.id = action.id;
+  copy.spec.data_bytes = shape.data_bytes;
+  copy.spec.metadata_bytes = shape.metadata_bytes;
+  copy.spec.origin = shape.origin;
+  copy.spec.version = shape.version;
+  copy.spec.attributes = shape.attributes;
+  if (shape.attributes.is_cache()) has_pulled_cache_ = true;
+  copy.ref.reset();
+  copy.is_shown = false;
+  const bool would_drop = !has_storage_ && store_.room_for_copies() < shape.extent_bytes;
+  const WantedObject* const object = would_drop ? manager_.find_wanted(action.id) : nullptr;
+  const auto go_on = [this, pull = action.pull] {
+    now_ns_ = news_timer_.now_ns();
+    if (Copy* const waiting = find_copy(pull)) submit(*waiting);
+  };
+  if (object == nullptr || !claims_.claim_first(action.id, object->record, go_on, now_ns_)) {
+    submit(copy);
+  }
+}
+
+inline void PullDriver::submit(Copy& copy) {
+  copy.spec.spares_only_copies = spares_only_copies(copy.spec.id);
+  copy.spec.is_urgent = !displacing_.empty() && displacing_.contains(copy.spec.id);
+  const auto outcome = admission_.submit(copy.spec, {this, copy.pull}, now_ns_, kForeverNs);
+  if (outcome) {
+    on_admission(*outcome, now_ns_);
+  } else {
+    if (copy.spec.spares_only_copies) sparing_.push_back(copy.pull);
+    admission_.wake();  // it is in the queue now: whoever serves that must know
+  }
+}
+
+// A pull outlives its drain order if a client wants the object too. It may then drop only copies,
+// as any other pull does. REQUIRES: the manager has released the pulls that nobody wants.
+void PullDriver::resubmit_sparing() {
+  for (const PullKey pull : std::exchange(sparing_, {})) {
+    Copy* const copy = find_copy(pull);
+    if (copy == nullptr || copy->ref) continue;
+    if (spares_only_copies(copy->spec.id)) {
+      sparing_.push_back(pull);
+    } else if (admission_.cancel({this, pull})) {
+      submit(*copy);
+    }
+  }
+}
+
+// The store tells on_sealed(), and that tells the manager.
+void PullDriver::handle(const pull_action::Seal& action) {
+  Copy& copy = copies_[slot_of_pull(action.pull)];
+  OBJ_CHECK(copy.pull == action.pull && copy.ref);
+  copy.pull = kNoPull;
+  if (action.is_outdated) [[unlikely]]
+    return deliver_replaced(copy);
+  // If it was deleted meanwhile, seal() frees it, which must wait while another node reads it.
+  if (pins_.size() > 0 && pins_.holds(*copy.ref) && !store_.look(*copy.ref)) {
+    give_up(*copy.ref);
+    return manager_.on_seal_failed(action.id);
+  }
+  // A holder that has not heard of a scope's end still serves its copy. The next pull comes after
+  // a pause, in which that holder may go, or this node may hear of the scope's next life. A floor
+  // may fall in it too.
+  if (scopes_.covers(copy.spec, CopyArrival::kInMemory) ||
+      store_.floors().refuses(action.id, copy.spec.version)) {
+    refused_[action.id] = copy.spec.version;
+    return withdraw(copy, action.id);
+  }
+  const auto sealed = store_.seal(*copy.ref, kPullSession);
+  if (!sealed) {
+    admission_.wake();
+    return manager_.on_seal_failed(action.id);
+  }
+  if (action.is_awaited) {
+    if (action.timeline != timeline_) count_latency();
+    timeline_ = action.timeline;
+    timeline_count_++;
+  }
+  calls_.on_pulled(*sealed);
+  has_pulled_ = true;
+}
+
+// The copy never becomes visible, so no later call finds it.
+[[gnu::noinline]] void PullDriver::deliver_replaced(const Copy& copy) {
+  const Placement replaced = store_.seal_withdrawn(*copy.ref);
+  claims_.end(replaced.id);
+  if (!scopes_.covers(copy.spec, CopyArrival::kInMemory)) calls_.on_replaced_pulled(replaced);
+  has_pulled_ = true;
+  admission_.wake();
+  manager_.on_seal_failed(replaced.id);
+}
+
+void PullDriver::count_latency() {
+  if (timeline_count_ > 0) latency_.add(timeline_, now_ns_, std::exchange(timeline_count_, 0));
+}
+
+void PullDriver::handle(const pull_action::Release& action) {
+  Copy* const copy = find_copy(action.pull);
+  if (copy == nullptr) return;  // refused in this very turn
+  copy->pull = kNoPull;
+  if (!copy->ref) {
+    admission_.cancel({this, action.pull});
+    return;
+  }
+  withdraw(*copy, action.id);
+}
+
+void PullDriver::withdraw(const Copy& copy, const ObjectId& id) {
+  const ObjectRef ref = copy.ref.value();
+  // One that was deleted was withdrawn then. By now another copy may have its id.
+  if (copy.is_shown && store_.look(ref)) directory_.withdraw(id, ref.slot, ref.generation);
+  give_up(ref);
+}
+
+// While it is on its way to other nodes its memory is not ours to give back.
+void PullDriver::give_up(ObjectRef copy) {
+  if (pins_.holds(copy)) {
+    lingering_.insert(make_pin(copy.slot, copy.generation));
+  } else {
+    give_back(copy);
+  }
+}
+
+void PullDriver::on_unheld(ObjectRef ref) {
+  if (lingering_.erase(make_pin(ref.slot, ref.generation)) > 0) give_back(ref);
+  admission_.wake();
+}
+
+void PullDriver::give_back(ObjectRef copy) {
+  const auto aborted = store_.abort(copy, kPullSession);
+  // It may have been deleted meanwhile, which gives the memory back just the same.
+  if (!aborted) log::debug("pull_abort", {{"slot", copy.slot}, {"", aborted.error()}});
+  admission_.wake();
+}
+
+void PullDriver::handle(const pull_action::ShowReady& action) {
+  Copy& copy = copies_[slot_of_pull(action.pull)];
+  const auto shown = store_.show_ready(*copy.ref, kPullSession, action.ready_bytes);
+  if (!shown || std::exchange(copy.is_shown, true)) return;
+  const CreateSpec& spec = copy.spec;
+  directory_.report(
+      spec.id, {spec.data_bytes, spec.metadata_bytes, spec.origin, spec.version, spec.attributes},
+      obj::copy_of(store_.look(*copy.ref)->placement, directory::CopyState::kPartial));
+}
+
+// ---- reads --------------------------------------------------------------------------------------
+
+void PullDriver::handle(const pull_action::PostRead& action) {
+  const CreateSpec& spec = copies_[slot_of_pull(action.ticket.pull)].spec;
+  const bool is_part = action.size_bytes < transfer_bytes(spec.data_bytes, spec.metadata_bytes);
+  if (has_pulled_cache_) {
+    note_use(action.ticket.pull, {action.source.node, action.size_bytes}, ReadVia::kUcx);
+  }
+  parts_in_flight_++;
+  peers_.post(ReadOrder{.cookie = cookie_of(action.ticket),
+                        .copy = remote_copy(action.id, action.source),
+                        .object_offset = action.object_offset,
+                        .size_bytes = action.size_bytes,
+                        .destination = arena_.data() + action.destination_offset,
+                        .is_part = is_part,
+                        .data_bytes = spec.data_bytes,
+                        .metadata_bytes = spec.metadata_bytes});
+}
+
+void PullDriver::handle(const pull_action::PostCheck& action) {
+  parts_in_flight_++;
+  peers_.post(CheckOrder{.cookie = cookie_of(action.ticket),
+                         .copy = remote_copy(action.id, action.source)});
+}
+
+void PullDriver::handle(const pull_action::HurryPart& action) {
+  peers_.cancel(action.node, cookie_of(action.ticket));
+}
+
+// ---- ends ---------------------------------------------------------------------------------------
+
+void PullDriver::handle(const pull_action::Failed& action) {
+  log::warn("pull_failed", {{"why", to_text(action.first)}, {"others", action.wants - 1}});
+}
+
+void PullDriver::stop(uint64_t now_ns) {
+  is_stopped_ = true;
+  manager().stop(now_ns);
+}
+
+}  // namespace obj

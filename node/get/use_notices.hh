@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/get/use_notices.hh -- tells other nodes which of their objects this one has used, and
+// counts the uses that they tell. See "Uses from other nodes" in docs/internals/memory.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "base/object_id.hh"
+#include "base/timer_queue.hh"
+#include "directory/client/directory_client.hh"
+#include "fabric/message_transport.hh"
+#include "node/base/cluster_parts.hh"
+#include "node/lookup/directory_queries.hh"
+#include "node/network/peer_wire.hh"
+
+namespace obj {
+
+// A notice has no answer, and is dropped if it cannot be sent. That changes only the order of
+// eviction.
+//
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+// Limits:   kUnsentMax uses wait for one holder.
+class UseNotices {
+ public:
+  // A use waits this long for others that can share its message.
+  static constexpr uint64_t kDelayNs = 1'000'000;
+
+  UseNotices(const ClusterParts& parts, MessageTransport& transport,
+             const directory::DirectoryClient& directory, DirectoryQueries& queries)
+      : store_(parts.store),
+        transport_(transport),
+        directory_(directory),
+        queries_(queries),
+        timer_(parts.timers, [this](uint64_t now_ns) { send_all(now_ns); }) {}
+
+  // Each use of a batch counts as earlier than the one noted before it. Batch 0: a use of its own.
+  void note(uint32_t holder, const ObjectId& id, uint64_t batch);
+  // Sends what was noted in this step.
+  void hurry();
+
+  void take(PeerId peer, const peer_wire::UseNotice& notice);
+  void on_peer_down(PeerId peer);
+
+ private:
+  static constexpr size_t kUnsentMax = 65536;
+  static constexpr uint64_t kDialPauseNs = 1'000'000'000;
+
+  struct Holder {
+    std::optional<PeerId> peer;
+    uint64_t next_dial_ns = 0;  // 0: it was never dialled
+    bool is_being_found = false;
+    uint64_t batch = 0;  // of the last use
+    std::vector<peer_wire::UseNotice::Use> unsent;
+  };
+
+  void send_all(uint64_t now_ns);
+  void send(Holder& holder);
+  void connect(uint32_t node, Holder& holder, uint64_t now_ns);
+  void dial(uint32_t node, Holder& holder);
+
+  ObjectStore& store_;
+  MessageTransport& transport_;
+  const directory::DirectoryClient& directory_;
+  DirectoryQueries& queries_;
+  Timer timer_;
+  std::map<uint32_t, Holder> holders_;
+  std::vector<uint32_t> sendable_;     // the holders with unsent uses
+  std::map<PeerId, uint64_t> stamps_;  // of the last use that each reader has told
+};
+
+}  // namespace obj

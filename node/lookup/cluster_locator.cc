@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/lookup/cluster_locator.hh"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace obj {
+
+static_assert(Locator::kIdsMax <= directory::wire::kLookupIdsMax);
+
+ClusterLocator::ClusterLocator(
+    const HolderQueries::Parts& parts, UseNotices& uses,
+    std::function<void(const ObjectId&, const directory::Located&)> on_held)
+    : self_(parts.node.self.node),
+      gets_(parts.node.listeners.pulls),
+      directory_(parts.directory),
+      queries_(parts.queries),
+      floors_(parts.node.store.floors()),
+      uses_(uses),
+      holders_(parts, {.on_held = std::move(on_held),
+                       .on_not_held = [this](const ObjectId& id) { tell_if_nowhere(id); }}) {}
+
+// ---- gets ---------------------------------------------------------------------------------------
+
+uint64_t ClusterLocator::follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
+                                uint64_t /*now_ns*/) {
+  const uint64_t number = holders_.next_number();
+  if (hints.holder != 0 && hints.holder != self_) holders_.ask(id, hints.holder);
+  // What an earlier get's subscription shows may be older than this get.
+  if (hints.if_exists && directory_.is_subscribed(id)) confirm(id, deadline_ns);
+  return number;
+}
+
+void ClusterLocator::confirm(const ObjectId& id, uint64_t deadline_ns) {
+  if (const auto open = confirming_.find(id); open != confirming_.end()) {
+    open.value() = std::max(open->second, deadline_ns);
+    return;
+  }
+  const auto on_answer = [this, id, deadline_ns, last_get = holders_.next_number()](
+                             const Result<directory::Located>& located) {
+    on_confirmed(id, last_get, located);
+    // An earlier get with a later deadline may still wait for the answer.
+    const bool is_unanswered = !located && located.error().code != ErrorCode::kNotFound;
+    if (is_unanswered && !confirming_.contains(id) && directory_.is_nowhere(id)) {
+      confirm(id, deadline_ns + DirectoryQueries::kTimeoutNs);
+    }
+  };
+  if (queries_.locate(id, deadline_ns, on_answer)) confirming_[id] = 0;
+}
+
+void ClusterLocator::on_confirmed(const ObjectId& id, uint64_t last_get,
+                                  const Result<directory::Located>& located) {
+  const uint64_t deadline_ns = extract(confirming_, id).value_or(0);
+  if (deadline_ns != 0) confirm(id, deadline_ns);
+  const bool is_absent = located ? located->copies.empty() && !may_return(located->status)
+                                 : located.error().code == ErrorCode::kNotFound;
+  if (is_absent) tell_nowhere(id, last_get);
+}
+
+void ClusterLocator::on_no_copies(const ObjectId& id) {
+  holders_.doubt(id);
+  tell_if_nowhere(id);
+}
+
+void ClusterLocator::tell_if_nowhere(const ObjectId& id) {
+  if (directory_.is_nowhere(id) && !confirming_.contains(id)) tell_nowhere(id, UINT64_MAX);
+}
+
+void ClusterLocator::tell_nowhere(const ObjectId& id, uint64_t last_get) {
+  last_get = std::min(last_get, holders_.last_denied(id));
+  if (last_get != 0) gets_.on_nowhere(id, last_get);
+}
+
+// ---- lookups ------------------------------------------------------------------------------------
+
+uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, Found found) {
+  auto on_answers = [this, batch, asked = std::vector(ids.begin(), ids.end()),
+                     found = std::move(found)](directory::wire::Answers answers) {
+    found_.clear();
+    directory::Answer answer;
+    for (const ObjectId& id : asked) {
+      const auto presence = answers.next(answer) ? presence_of(id, answer) : session::Presence{};
+      const bool exists = presence.place > session::Place::kCreating;
+      found_.push_back({presence, exists ? answer.shape.version : 0});
+      if (exists && answer.shape.attributes.is_replacing()) floors_.raise(id, answer.shape.version);
+      if (presence.place == session::Place::kRemoteMemory) note_use(id, answer, batch);
+    }
+    uses_.hurry();
+    found(found_);
+  };
+  return directory_.lookup_batch(ids, std::move(on_answers));
+}
+
+// One copy is enough to keep the promise. A primary is the last to leave its node.
+void ClusterLocator::note_use(const ObjectId& id, const directory::Answer& answer, uint64_t batch) {
+  const directory::Location* kept = nullptr;
+  for (const directory::Location& each : answer.shown()) {
+    if (each.copy.state != directory::CopyState::kSealed || each.node.node == self_) continue;
+    if (kept == nullptr || each.copy.role > kept->copy.role) kept = &each;
+  }
+  if (kept != nullptr) uses_.note(kept->node.node, id, batch);
+}
+
+// The nearest copy counts. This node's own is out of date, because the caller has looked for it.
+session::Presence ClusterLocator::presence_of(const ObjectId& id,
+                                              const directory::Answer& answer) const {
+  using directory::CopyState;
+  using session::Place;
+  if (answer.status == directory::LookupStatus::kRetry) return {};
+  if (may_return(answer.status) && !directory_.is_deleting(id)) {
+    return {.metadata_bytes = answer.last_holder};
+  }
+  std::optional<Place> nearest;
+  for (const directory::Location& location : answer.shown()) {
+    const CopyState state = location.copy.state;
+    if (location.node.node == self_ && state != CopyState::kShared) continue;
+    Place place = state == CopyState::kSpilled ? Place::kRemoteStorage : Place::kRemoteMemory;
+    if (state == CopyState::kShared) place = Place::kSharedStorage;
+    nearest = std::min(nearest.value_or(place), place);
+  }
+  if (!nearest || directory_.is_deleting(id)) return {.place = Place::kNowhere};
+  return {answer.shape.data_bytes, answer.shape.metadata_bytes, *nearest};
+}
+
+}  // namespace obj

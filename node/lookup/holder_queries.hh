@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/lookup/holder_queries.hh -- locates an object by asking the node that its ticket names, and
+// answers such queries. See docs/internals/reads.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "base/clock.hh"
+#include "base/flat_map.hh"
+#include "base/seeded_id_hash.hh"
+#include "base/timer_queue.hh"
+#include "directory/client/directory_client.hh"
+#include "fabric/message_transport.hh"
+#include "node/base/cluster_parts.hh"
+#include "node/delete/delete_agent.hh"
+#include "node/lookup/directory_queries.hh"
+#include "node/network/peer_wire.hh"
+#include "node/put/location_reporter.hh"
+
+namespace obj {
+
+// A ticket supplies only the number of a node. The address comes from the directory, and all facts
+// about the object come from that node.
+//
+// Lifetime: all of `Parts` must outlive it.  Threads: the reactor thread.
+class HolderQueries : private directory::SubscriptionGate {
+ public:
+  // For so long, a query keeps its object's subscription back.
+  static constexpr uint64_t kWithoutDirectoryNs = 20'000'000;
+
+  struct Parts {
+    const ClusterParts& node;
+    MessageTransport& transport;  // to other nodes
+    directory::DirectoryClient& directory;
+    DirectoryQueries& queries;
+    DeleteAgent& deletes;
+    const LocationReporter& copies;
+  };
+  struct Events {
+    std::function<void(const ObjectId&, const directory::Located&)> on_held;
+    // The holder lacks the object or is out of reach, so last_denied() has grown.
+    std::function<void(const ObjectId&)> on_not_held;
+  };
+
+  HolderQueries(const Parts& parts, Events events);
+  ~HolderQueries() override { parts_.directory.set_gate(nullptr); }
+
+  void ask(const ObjectId& id, uint32_t holder);
+  // Numbers gets and questions in one sequence, which shows what began before a question was sent.
+  uint64_t next_number() { return ++last_number_; }
+  // For the gets up to this number, no holder has the object or may still say so.
+  uint64_t last_denied(const ObjectId& id) const;
+  // The holder's last answer may be out of date.
+  void doubt(const ObjectId& id);
+  // Sends the subscriptions that were kept back.
+  void subscribe_all();
+
+  void take(PeerId peer, const peer_wire::HolderQuery& query);
+  void take(PeerId peer, const peer_wire::HolderAnswer& answer);
+  void on_peer_down(PeerId peer);
+
+ private:
+  enum class Stage : uint8_t {
+    kAsked,
+    kHeld,
+    kPutOff,  // it has a copy, but the directory's answer is preferred, and it is asked again
+  };
+  struct Query {
+    uint32_t holder = 0;
+    uint64_t number = 0;       // a message with at least this tag was sent after the last ask()
+    uint64_t last_denied = 0;  // the tag of its last answer, if that was a no
+    uint64_t next_ask_ns = 0;
+    Stage stage = Stage::kAsked;
+    uint64_t defer_until_ns = 0;
+    bool is_deferred = false;  // the object's subscription is kept back
+  };
+  struct Holder {
+    std::optional<PeerId> peer;
+    bool is_being_found = false;
+    std::vector<ObjectId> unsent;
+  };
+  struct Deadline {
+    ObjectId id;
+    uint64_t due_ns;
+  };
+
+  // SubscriptionGate.
+  bool defers(const ObjectId& id) override;
+  void on_unsubscribed(const ObjectId& id) override;
+
+  // Of the request or the step that is being handled.
+  uint64_t now_ns() const { return parts_.node.store.clock().now_ns(); }
+  Query* find(const ObjectId& id);
+  void enqueue(const ObjectId& id, Query& query);
+  void start_timer(const ObjectId& id);
+  void run_due();
+  void on_timer(const ObjectId& id);
+  void subscribe(const ObjectId& id, Query& query);
+  void end(const ObjectId& id);
+  void erase(const ObjectId& id);
+
+  void send(uint32_t node);
+  bool connect(uint32_t node, Holder& holder);
+  void on_found(uint32_t node);
+  void give_up(uint32_t node);
+
+  void take(const peer_wire::HolderAnswer& answer, const peer_wire::HolderAnswer::Entry& entry);
+
+  const Parts parts_;
+  const Events events_;
+  Timer timer_{parts_.node.timers, [this](uint64_t) { run_due(); }};
+  uint64_t last_number_ = 0;
+  bool is_subscribing_ = false;  // the gate is open
+  FlatMap<ObjectId, Query, SeededIdHash> queries_{16, SeededIdHash::random()};
+  std::map<uint32_t, Holder> holders_;
+  std::vector<uint32_t> sendable_;  // holders with unsent ids
+  std::deque<Deadline> deadlines_;  // the earliest first
+};
+
+}  // namespace obj

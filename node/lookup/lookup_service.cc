@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/lookup/lookup_service.hh"
+
+#include <algorithm>
+#include <array>
+#include <iterator>
+#include <utility>
+
+namespace obj {
+namespace {
+
+bool is_place_unknown(const session::VersionedPresence& found) {
+  return found.presence.place == session::Place::kUnknown;
+}
+
+}  // namespace
+
+void LookupService::look_up(RequestId request, const op::Lookup& lookup) {
+  const uint64_t deadline_ns = deadline_after_ms(context_.now_ns, lookup.timeout_ms);
+  Batch& batch = batch_for(request.session, deadline_ns, lookup.ids.size());
+  batch.requests.push_back({request.tag, lookup.ids.size(), lookup.with_versions});
+  batch.call = lookup.batch;
+  batch.ids.insert(batch.ids.end(), lookup.ids.begin(), lookup.ids.end());
+  batch.found.resize(batch.ids.size());
+  timer_.wake();
+}
+
+LookupService::Batch& LookupService::batch_for(SessionId session, uint64_t deadline_ns,
+                                               size_t count) {
+  if (!batches_.empty()) {
+    Batch& last = batches_.back();
+    const bool is_alike = last.session == session && last.deadline_ns == deadline_ns;
+    if (is_alike && last.ask_ns == 0 && last.ids.size() + count <= Locator::kIdsMax) return last;
+  }
+  batches_.push_back({session, deadline_ns});
+  return batches_.back();
+}
+
+bool LookupService::cancel(RequestId request) {
+  for (auto batch = batches_.begin(); batch != batches_.end(); ++batch) {
+    if (batch->session != request.session) continue;
+    for (Request& each : batch->requests) {
+      if (each.tag != request.tag || std::exchange(each.is_cancelled, true)) continue;
+      if (std::ranges::all_of(batch->requests, &Request::is_cancelled)) discard(batch);
+      return true;
+    }
+  }
+  return false;
+}
+
+void LookupService::end_session(SessionId session) {
+  for (auto batch = batches_.begin(); batch != batches_.end();) {
+    batch = batch->session == session ? discard(batch) : std::next(batch);
+  }
+}
+
+void LookupService::run_due() {
+  for (auto batch = batches_.begin(); batch != batches_.end();) {
+    if (batch->ask_ns <= context_.now_ns) ask(batch);
+    const bool is_open = batch->lookup != 0 || std::ranges::any_of(batch->found, is_place_unknown);
+    if (is_open && context_.now_ns < batch->deadline_ns) {
+      timer_.fire_by(std::min(batch->ask_ns, batch->deadline_ns));
+      ++batch;
+    } else {
+      answer(*batch);
+      batch = discard(batch);
+    }
+  }
+}
+
+void LookupService::ask(Batches::iterator batch) {
+  const bool is_alone = context_.locator == nullptr;
+  unknown_.clear();
+  for (size_t i = 0; i < batch->ids.size(); i++) {
+    session::VersionedPresence& found = batch->found[i];
+    if (!is_place_unknown(found)) continue;
+    if (is_alone) found.presence.place = session::Place::kNowhere;
+    found = find_here(batch->ids[i], found);
+    if (is_place_unknown(found)) unknown_.push_back(batch->ids[i]);
+  }
+  batch->ask_ns = context_.now_ns + kAskAgainNs;
+  if (is_alone || unknown_.empty() || batch->deadline_ns <= context_.now_ns) return;
+  batch->ask_ns = kForeverNs;
+  batch->lookup = context_.locator->look_up(
+      unknown_, batch_of(batch->session, batch->call),
+      [this, batch](std::span<const session::VersionedPresence> found) { on_found(batch, found); });
+}
+
+void LookupService::on_found(Batches::iterator batch,
+                             std::span<const session::VersionedPresence> found) {
+  // The next get returns this node's copy, so a version must be that of this copy.
+  const bool prefers_own = std::ranges::any_of(batch->requests, &Request::with_versions);
+  auto next = found.begin();
+  for (size_t i = 0; i < batch->ids.size(); i++) {
+    if (!is_place_unknown(batch->found[i])) continue;
+    // The directory may not know yet what this node has got meanwhile.
+    const bool is_nowhere = next->presence.place == session::Place::kNowhere;
+    batch->found[i] = is_nowhere || prefers_own ? find_here(batch->ids[i], *next) : *next;
+    ++next;
+  }
+  batch->lookup = 0;
+  if (std::ranges::any_of(batch->found, is_place_unknown)) {
+    // The answers for objects with long names take several messages.
+    const bool has_advanced = !std::ranges::all_of(found, is_place_unknown);
+    batch->ask_ns = context_.now_ns + (has_advanced ? 1 : kAskAgainNs);
+    return timer_.fire_by(batch->ask_ns);
+  }
+  answer(*batch);
+  discard(batch);
+}
+
+// `elsewhere`: what is known of the other nodes.
+session::VersionedPresence LookupService::find_here(const ObjectId& id,
+                                                    session::VersionedPresence elsewhere) const {
+  using session::Place;
+  const auto sight = context_.store.look_up(id);
+  if (sight && sight->sealed) {
+    context_.store.refresh(sight->placement.ref);
+    const Placement& here = sight->placement;
+    note_shown(id, here.version, here.attributes);
+    return {{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version};
+  }
+  if (const SpillCopy* const copy = context_.find_cold(id)) {
+    note_shown(id, copy->version, copy->attributes);
+    return {{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version};
+  }
+  if (elsewhere.presence.place != Place::kNowhere) return elsewhere;
+  if (context_.is_withheld(id)) return {};
+  if (!sight) return elsewhere;
+  return {{sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kCreating}};
+}
+
+// This node may lose its copy before the next get.
+void LookupService::note_shown(const ObjectId& id, Version version,
+                               const AttributesRef& attributes) const {
+  if (attributes.is_replacing() && context_.locator != nullptr)
+    context_.store.floors().raise(id, version);
+}
+
+void LookupService::answer(const Batch& batch) {
+  std::span<const session::VersionedPresence> rest = batch.found;
+  for (const Request& request : batch.requests) {
+    const auto found = rest.first(request.count);
+    rest = rest.subspan(request.count);
+    if (request.is_cancelled) continue;
+    std::array<session::Presence, session::kLookupIdsMax> plain;
+    std::ranges::transform(found, plain.begin(), &session::VersionedPresence::presence);
+    const std::span<const std::byte> results =
+        request.with_versions ? std::as_bytes(found)
+                              : std::as_bytes(std::span(plain).first(found.size()));
+    context_.answers.set_results(batch.session, request.tag, results);
+    context_.answer({batch.session, request.tag}, session::Outcome::kOk);
+  }
+}
+
+LookupService::Batches::iterator LookupService::discard(Batches::iterator batch) {
+  if (batch->lookup != 0) context_.locator->cancel_lookup(batch->lookup);
+  if (batches_.size() == 1) timer_.cancel();
+  return batches_.erase(batch);
+}
+
+}  // namespace obj

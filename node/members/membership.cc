@@ -1,0 +1,327 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/members/membership.hh"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "base/fields.hh"
+#include "base/log.hh"
+
+namespace obj {
+
+namespace membership = directory::membership;
+
+Membership::Membership(const ClusterParts& parts, directory::DirectoryClient& directory,
+                       UnconfirmedPolicy policy, Events events)
+    : parts_(parts),
+      directory_(directory),
+      events_(std::move(events)),
+      timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
+      saved_clock_(parts.store.clock(), parts.machine_clock, parts.journal),
+      inherited_(parts.journal, parts.tombstones, parts.self.node),
+      review_(parts, timer_, std::bind_front(&Membership::confirm, this)),
+      had_records_(has_hidden_copies() || parts.store.slots_used() > 0),
+      holds_inventory_(review_.is_starting()) {
+  review_.set_policy(policy);
+  parts.tombstones.on_dropped([this] { want_flush(); });
+  directory_.listen(directory::Topic::kMembers, *this);
+  directory_.set_put_observer([this](Version put) { on_acknowledged(put); });
+  directory_.hold_inventory(holds_inventory_);
+  if (parts.journal == nullptr) return;
+  for (const JournalEntry& entry : parts.journal->load(JournalTable::kMembership)) {
+    record_ = decode_record<Record>(entry.value).value_or(Record());
+  }
+  directory_.set_mark(record_.mark);
+  if (record_.unconfirmed_from == 0) return;
+  parts.store.clock().observe(record_.unconfirmed_from);
+  puts_.add(record_.unconfirmed_from);
+  puts_.add(parts.store.clock().now());
+  puts_.note_time(parts.store.clock().now_ns());
+}
+
+void Membership::step(uint64_t now_ns) {
+  leader_clock_.advance(now_ns);
+  saved_clock_.step(now_ns);
+  review_.step(now_ns);
+  if (!directory_.has_leader()) stage_ = Stage::kAway;
+  if (holds_inventory_ && directory_.connected()) {
+    hold_until_ns_ = std::min(hold_until_ns_, now_ns + kHoldInventoryNs);
+  }
+  const bool is_reviewed = stage_ == Stage::kReviewing && review_.is_ready();
+  if (holds_inventory_ && (!review_.is_starting() || now_ns >= hold_until_ns_ || is_reviewed)) {
+    holds_inventory_ = false;
+    directory_.hold_inventory(false);
+  }
+  if (is_reviewed) {
+    stage_ = Stage::kListing;
+    reported_put_ = puts_.last();
+    directory_.report_to_leader();
+  }
+  if (is_reviewed || (stage_ >= Stage::kListing && has_hidden_copies() != told_hidden_))
+    send_ready();
+  if (now_ns >= save_ns()) save(record_.store, puts_.first());
+  if (now_ns >= save_mark_ns()) save(record_.store, record_.unconfirmed_from);
+  timer_.fire_by(
+      std::min({holds_inventory_ ? hold_until_ns_ : kForeverNs, save_ns(), save_mark_ns()}));
+}
+
+void Membership::send(const membership::ToLeader& message) {
+  directory_.send_to_leader(directory::Topic::kMembers, encode_message(message).bytes());
+}
+
+bool Membership::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
+  const auto batch = decode_batch<membership::ToNode>(message);
+  if (!batch) return false;
+  for (const membership::ToNode& each : *batch) {
+    std::visit([this](const auto& decoded) { this->take(decoded); }, each);
+  }
+  timer_.wake();
+  return true;
+}
+
+// ---- joining ------------------------------------------------------------------------------------
+
+void Membership::on_directory_queried(size_t /*directory*/) {
+  stage_ = Stage::kAway;
+  connection_++;
+  timer_.wake();
+  wants_flush_ = false;
+  if (!directory_.has_leader() || is_stopping_) return;
+  stage_ = Stage::kGreeting;
+  pages_sent_ = 0;
+  greet();
+}
+
+void Membership::greet() {
+  if (pages_sent_ < inherited_.pages()) return send(inherited_.page(pages_sent_++));
+  hello_ns_ = parts_.store.clock().now_ns();
+  send(membership::Hello{.store = record_.store,
+                         .has_records = had_records_ && !was_admitted_,
+                         .has_standby = directory_.directory_count() > 1,
+                         .mark = directory_.mark(),
+                         .has_puts = !puts_.empty() || puts_.has_new()});
+}
+
+void Membership::take(const membership::More& /*more*/) {
+  if (stage_ == Stage::kGreeting) greet();
+}
+
+void Membership::take(const membership::Welcome& welcome) {
+  if (stage_ != Stage::kGreeting) return;
+  stage_ = Stage::kOwing;
+  hello_clock_ = welcome.clock;
+  // It runs on only from a time that was read after this message.
+  leader_clock_ = VersionClock(0, parts_.store.clock().now_ns());
+  leader_clock_.observe(welcome.clock);
+  directory_.forget_absences();
+  asked_.for_each([this](uint64_t /*tag*/, const Question& question) { send(question.message); });
+  events_.on_welcome();
+}
+
+void Membership::take(const membership::Absence& absence) {
+  directory_.set_absent(absence.node, absence.is_absent);
+  if (!absence.is_absent) events_.on_restarting(absence.node, false);
+}
+
+void Membership::take(const membership::Proceed& proceed) {
+  const std::optional<directory::Epoch> epoch = directory_.epoch();
+  if (stage_ != Stage::kOwing || !epoch) return;
+  stage_ = Stage::kReviewing;
+  if (record_.store != 0 && record_.store != epoch->store) {
+    log::warn("decision_store_changed",
+              {{"note", "the leader has forgotten which deletes absent nodes have missed"},
+               {"mend", "give the directory a state_directory that lasts, or keep etcd's data"}});
+  }
+  save(epoch->store, record_.unconfirmed_from);
+  directory::Doubt doubt = inherited_.is_doubted() ? directory::Doubt::kAll : proceed.doubt;
+  // A new process has pulled without knowing who is absent. If it had no records, all else that it
+  // holds was put by its own clients.
+  if (!was_admitted_ && (!had_records_ || doubt == directory::Doubt::kNone)) {
+    doubt = directory::Doubt::kPulledCopies;
+  }
+  review_.on_heard(doubt);
+}
+
+bool Membership::has_hidden_copies() const {
+  return review_.withheld() > 0 || parts_.tombstones.is_storage_behind();
+}
+
+void Membership::send_ready() {
+  told_hidden_ = has_hidden_copies();
+  const ByteWriter ready = encode_message(membership::ToLeader(membership::Ready{told_hidden_}));
+  // The leader must not wait for the reports to hear that it lacks some.
+  if (told_hidden_ && stage_ == Stage::kAdmitted) {
+    directory_.send_to_leader(directory::Topic::kMembers, ready.bytes());
+  }
+  events_.on_flush();
+  directory_.send_after_reports(directory::Topic::kMembers, ready.bytes());
+}
+
+void Membership::take(const membership::Admitted& /*admitted*/) {
+  if (stage_ != Stage::kListing) return;
+  stage_ = Stage::kAdmitted;
+  was_admitted_ = true;
+  on_acknowledged(reported_put_);
+  inherited_.erase();
+  events_.on_admitted();
+}
+
+// The leader does not count on the reports of a node that is still listing them.
+void Membership::take(const membership::Flush& flush) {
+  wants_flush_ = false;
+  if (stage_ < Stage::kListing || (stage_ == Stage::kListing && directory_.is_listing())) {
+    return send(membership::Flushed{flush.round});
+  }
+  if (!parts_.tombstones.has_pending_removals()) return send_flushed(flush.round);
+  parts_.tombstones.secure({}, [this, flush, connection = connection_](bool /*is_durable*/) {
+    if (connection == connection_) send_flushed(flush.round);
+  });
+}
+
+// If storage has not confirmed its removals, the leader must send this node every delete.
+void Membership::send_flushed(uint64_t round) {
+  if (has_hidden_copies() != told_hidden_) send_ready();
+  events_.on_flush();
+  const membership::ToLeader flushed = membership::Flushed{round};
+  directory_.send_after_reports(directory::Topic::kMembers, encode_message(flushed).bytes());
+}
+
+void Membership::want_flush() {
+  if (is_welcome() && !std::exchange(wants_flush_, true)) send(membership::FlushWanted{});
+}
+
+void Membership::take(const membership::Owed& owed) { owed_removals_ = owed.removals; }
+
+// ---- puts that the leader has not confirmed -----------------------------------------------------
+
+// The leader's clock runs at least as fast as time, so the delete was decided no earlier than this.
+directory::Tombstone Membership::narrow(directory::Tombstone tombstone) const {
+  if (tombstone.names_put()) return tombstone;
+  constexpr uint64_t kDriftShift = 12;  // 244 parts in a million
+  uint64_t ago_ns = hello_clock_ - std::min(hello_clock_, tombstone.version);
+  ago_ns += ago_ns >> kDriftShift;
+  const uint64_t decided_ns = hello_ns_ - std::min(hello_ns_, ago_ns);
+  tombstone.version = std::min(tombstone.version, puts_.older_than(decided_ns));
+  return tombstone;
+}
+
+// Until the node is admitted, a delete may have returned whose order is still on its way.
+void Membership::on_acknowledged(Version put) {
+  reported_put_ = std::max(reported_put_, put);
+  if (stage_ != Stage::kAdmitted) return;
+  puts_.confirm(reported_put_);
+  if (record_.unconfirmed_from == 0) return;
+  save(record_.store, 0);
+  timer_.wake();  // later puts may be late too
+  if (parts_.journal == nullptr) return;
+  syncs_++;
+  parts_.journal->sync([this](const Result<void>&, const std::string&) {
+    if (--syncs_ > 0) return;
+    for (const auto& done : std::exchange(waiting_, {})) done();
+  });
+}
+
+void Membership::when_confirmed(std::function<void()> done) {
+  directory_.when_reported([this, done = std::move(done)] {
+    const bool is_saved = record_.unconfirmed_from == 0 && syncs_ == 0;
+    if (is_saved || parts_.journal == nullptr) return done();
+    waiting_.push_back(done);
+  });
+}
+
+// After a crash, the journal tells the records that may be newer than a delete.
+uint64_t Membership::save_ns() const {
+  if (parts_.storage == nullptr || puts_.empty() || record_.unconfirmed_from != 0)
+    return kForeverNs;
+  return stage_ == Stage::kAdmitted ? puts_.first_ns() + kLateNs : 0;
+}
+
+uint64_t Membership::save_mark_ns() const {
+  return record_.mark == directory_.mark() ? kForeverNs : saved_ns_ + kMarkPauseNs;
+}
+
+void Membership::save(uint64_t store, Version unconfirmed_from) {
+  const Record record{store, unconfirmed_from, directory_.mark()};
+  if (std::exchange(record_, record) == record || parts_.journal == nullptr) return;
+  saved_ns_ = parts_.store.clock().now_ns();
+  parts_.journal->put(JournalTable::kMembership, {}, encode_record(record).bytes());
+}
+
+// ---- going --------------------------------------------------------------------------------------
+
+void Membership::say_goodbye(bool is_leaving) {
+  is_stopping_ = true;
+  save(record_.store, record_.unconfirmed_from);  // with the last mark
+  send(membership::Goodbye{is_leaving});
+  stage_ = Stage::kAway;
+  timer_.wake();
+}
+
+void Membership::announce_restart() {
+  is_announcing_ =
+      is_welcome() && (directory_.cluster_features() & directory::wire::kFeatureRestarts) != 0;
+  if (is_announcing_) send(membership::Restarting{parts_.self.node});
+}
+
+void Membership::take(const membership::Restarting& restarting) {
+  if (restarting.node != parts_.self.node) return events_.on_restarting(restarting.node, true);
+  is_announcing_ = false;
+}
+
+void Membership::prepare_handover() {
+  note_puts(parts_.store.clock().now_ns());
+  save(record_.store, puts_.empty() ? 0 : puts_.first());
+}
+
+void Membership::take(const membership::Left& /*left*/) { has_left_ = true; }
+
+// ---- questions ----------------------------------------------------------------------------------
+
+// REQUIRES: the message has the cookie asked_.next_tag().
+void Membership::ask(const membership::ToLeader& message, uint64_t now_ns,
+                     std::function<void(const membership::ToNode*)> done) {
+  asked_.add({message, std::move(done)}, now_ns + kAnswerNs);
+  if (is_welcome()) send(message);
+}
+
+template <class Answer>
+void Membership::take(const Answer& answer) {
+  const membership::ToNode message = answer;
+  if (asked_.find(answer.cookie) != nullptr) asked_.take(answer.cookie).done(&message);
+}
+
+void Membership::confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done) {
+  const size_t count = puts.size();
+  ask(membership::Confirm{asked_.next_tag(), std::move(puts)}, timer_.now_ns(),
+      [count, done = std::move(done)](const membership::ToNode* message) {
+        const auto* const answer = std::get_if<membership::Confirmed>(message);
+        done(answer != nullptr && answer->answers.size() == count ? &answer->answers : nullptr);
+      });
+}
+
+void Membership::forget(directory::NodeId node, uint64_t now_ns, DoneCallback done) {
+  auto tell = [this, node, done = std::move(done)](const membership::ToNode* message) {
+    const auto fail = [&](ErrorCode code, const std::string& why) {
+      done(std::unexpected(Error{code, 0, "forget"}), why);
+    };
+    const std::string name = "node " + std::to_string(node);
+    const auto* const answer = std::get_if<membership::Forgotten>(message);
+    if (answer == nullptr) return fail(ErrorCode::kTimeout, directory_.why_no_leader());
+    using enum membership::Forgotten::Outcome;
+    switch (answer->outcome) {
+      case kDone: return done({}, "");
+      case kUnknown:
+        return fail(ErrorCode::kNotFound, name + " is no member: `objctl nodes` lists them");
+      case kAlive:
+        return fail(ErrorCode::kExists, name + " is alive: drain it and stop it, and it leaves");
+      case kNotStored:
+        return fail(ErrorCode::kSystem,
+                    "the directory cannot store that: check its state_directory and its log");
+    }
+  };
+  ask(membership::Forget{asked_.next_tag(), node}, now_ns, std::move(tell));
+}
+
+}  // namespace obj

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/members/membership.hh -- the node's side of Topic::kMembers: it joins each leader, answers
+// flushes, and says goodbye. See docs/internals/leader.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <tuple>
+#include <vector>
+
+#include "base/open_requests.hh"
+#include "base/timer_queue.hh"
+#include "directory/client/directory_client.hh"
+#include "directory/member_messages.hh"
+#include "node/base/cluster_parts.hh"
+#include "node/base/done_callback.hh"
+#include "node/members/inherited_journal.hh"
+#include "node/members/return_review.hh"
+#include "node/members/saved_clock.hh"
+#include "node/put/unconfirmed_puts.hh"
+
+namespace obj {
+
+// Lifetime: the arguments must outlive it.  Threads: the reactor thread.
+class Membership : private directory::TopicListener {
+ public:
+  struct Events {
+    // A leader takes this node's requests from now on. Those of earlier connections are void.
+    std::function<void()> on_welcome;
+    // is_admitted() has become true.
+    std::function<void()> on_admitted;
+    // Pulls that go by a holder's answer must subscribe now.
+    std::function<void()> on_flush;
+    // Another node has announced a restart, or is present again.
+    std::function<void(directory::NodeId, bool is_restarting)> on_restarting;
+  };
+
+  Membership(const ClusterParts& parts, directory::DirectoryClient& directory,
+             UnconfirmedPolicy policy, Events events);
+  ~Membership() override { parts_.tombstones.on_dropped(nullptr); }
+
+  // Call it in each step, with a time that was read after the clients' requests.
+  void note_puts(uint64_t now_ns) {
+    if (!puts_.has_new()) return;
+    if (puts_.empty()) timer_.wake();
+    puts_.note_time(now_ns);
+  }
+  // Call it on each tick. It follows the clocks, a lost leader, and storage that falls behind.
+  void keep_house() { timer_.wake(); }
+
+  bool is_welcome() const { return directory_.has_leader() && stage_ >= Stage::kOwing; }
+  bool is_admitted() const { return directory_.has_leader() && stage_ == Stage::kAdmitted; }
+  // It has applied the removals that it had missed.
+  bool is_up_to_date() const { return directory_.has_leader() && stage_ >= Stage::kReviewing; }
+  // The leader's clock shows at least this.
+  Version leader_clock() const { return leader_clock_.now(); }
+  void observe_leader(Version clock) { leader_clock_.observe(clock); }
+  // The part of a tombstone that covers no put that this node may have made after its delete.
+  directory::Tombstone narrow(directory::Tombstone tombstone) const;
+  UnconfirmedPuts& puts() { return puts_; }
+  // Calls `done` when a leader has applied all reports so far, and the puts among them count as
+  // confirmed after a crash too. Never from inside this call.
+  void when_confirmed(std::function<void()> done);
+  // See membership::FlushWanted.
+  void want_flush();
+
+  // The node serves nobody any more. One that leaves is no member afterwards.
+  void say_goodbye(bool is_leaving);
+  // Other nodes then wait for this node's objects. It is announcing until the leader's echo.
+  void announce_restart();
+  bool is_announcing() const { return is_announcing_ && is_welcome(); }
+  // A successor takes over the objects in memory, and must know which puts are unconfirmed.
+  void prepare_handover();
+  bool has_left() const { return has_left_; }
+  // Asks the leader which of at most kListMax puts another member has.
+  void confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done);
+  // Removes a dead member. `done` is called once, never from inside this call.
+  void forget(directory::NodeId node, uint64_t now_ns, DoneCallback done);
+
+  ReturnReview& review() { return review_; }
+  // The removals that the leader stores for absent members.
+  uint64_t owed_removals() const { return owed_removals_; }
+
+ private:
+  // How long a standby waits for withheld records.
+  static constexpr uint64_t kHoldInventoryNs = 5'000'000'000;
+  // The journal notes a put that is still unconfirmed after this time.
+  static constexpr uint64_t kLateNs = 500'000'000;
+  // A busy leader names a new mark many times a second.
+  static constexpr uint64_t kMarkPauseNs = 1'000'000'000;
+  static constexpr uint64_t kAnswerNs = 5'000'000'000;
+
+  enum class Stage : uint8_t { kAway, kGreeting, kOwing, kReviewing, kListing, kAdmitted };
+
+  // What the journal keeps.
+  struct Record {
+    uint64_t store = 0;
+    Version unconfirmed_from = 0;  // 0: the leader has confirmed all puts, or is about to
+    directory::StoreMark mark{};
+
+    static auto fields(auto& m) { return std::tie(m.store, m.unconfirmed_from, m.mark); }
+    friend bool operator==(const Record&, const Record&) = default;
+  };
+  // A Forget or a Confirm. `done` gets null if no answer comes.
+  struct Question {
+    directory::membership::ToLeader message;
+    std::function<void(const directory::membership::ToNode*)> done;
+  };
+
+  // TopicListener.
+  bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
+  void on_directory_queried(size_t directory) override;
+
+  void take(const directory::membership::More& more);
+  void take(const directory::membership::Welcome& welcome);
+  void take(const directory::membership::Absence& absence);
+  void take(const directory::membership::Proceed& proceed);
+  void take(const directory::membership::Admitted& admitted);
+  void take(const directory::membership::Flush& flush);
+  static void take(const directory::membership::Ping& /*echo*/) {}
+  void take(const directory::membership::Stored& stored) { directory_.set_mark(stored.mark); }
+  void take(const directory::membership::Left& left);
+  void take(const directory::membership::Owed& owed);
+  void take(const directory::membership::Restarting& restarting);
+  template <class Answer>
+  void take(const Answer& answer);
+
+  void step(uint64_t now_ns);
+  void greet();
+  void send_ready();
+  void send_flushed(uint64_t round);
+  bool has_hidden_copies() const;
+  void ask(const directory::membership::ToLeader& message, uint64_t now_ns,
+           std::function<void(const directory::membership::ToNode*)> done);
+  void on_acknowledged(Version put);
+  uint64_t save_ns() const;
+  uint64_t save_mark_ns() const;
+  void save(uint64_t store, Version unconfirmed_from);
+  void send(const directory::membership::ToLeader& message);
+
+  const ClusterParts parts_;
+  directory::DirectoryClient& directory_;
+  const Events events_;
+  Timer timer_;
+  SavedClock saved_clock_;
+  InheritedJournal inherited_;
+  ReturnReview review_;
+  UnconfirmedPuts puts_;
+  Record record_;
+
+  Stage stage_ = Stage::kAway;
+  uint64_t connection_ = 0;  // counts them
+  size_t pages_sent_ = 0;
+  // When the Hello left, and the leader's clock after it had arrived.
+  uint64_t hello_ns_ = 0;
+  Version hello_clock_ = 0;
+  VersionClock leader_clock_;
+  Version reported_put_ = 0;  // the leader has the puts up to this one when it admits this node
+  size_t syncs_ = 0;          // of a record that confirms puts
+  std::vector<std::function<void()>> waiting_;  // for that
+  uint64_t saved_ns_ = 0;
+  bool told_hidden_ = false;
+  bool wants_flush_ = false;
+
+  bool was_admitted_ = false;  // since the start
+  bool had_records_ = false;   // at the start, or objects of a predecessor
+  bool is_stopping_ = false;
+  bool is_announcing_ = false;
+  bool has_left_ = false;
+  bool holds_inventory_ = false;
+  uint64_t hold_until_ns_ = kForeverNs;
+  uint64_t owed_removals_ = 0;
+  OpenRequests<Question> asked_{
+      parts_.timers, [this](uint64_t tag, bool /*is_late*/) { asked_.take(tag).done(nullptr); }};
+};
+
+}  // namespace obj

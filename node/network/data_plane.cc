@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/network/data_plane.hh"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/clock.hh"
+#include "base/log.hh"
+#include "fabric/ucx/ucx_reads.hh"
+#include "fabric/verbs/device_list.hh"
+#include "fabric/verbs/verbs_reads.hh"
+#include "fabric/verbs/verbs_refusal.hh"
+#include "node/network/without_verbs.hh"
+#include "node/serve/readable_memory.hh"
+
+namespace obj {
+namespace {
+
+VerbsReadsOptions verbs_options(const ClusterConfig& config, const std::string& address,
+                                uint64_t seed) {
+  VerbsReadsOptions options;
+  options.devices = config.rdma_device;
+  options.address = address;
+  options.within = config.rdma_address;
+  options.pkey = config.rdma_pkey;
+  options.adapter.traffic_class = config.rdma_traffic_class;
+  options.adapter.service_level = static_cast<uint8_t>(config.rdma_service_level);
+  options.adapter.has_relaxed_ordering = config.rdma_relaxed_ordering;
+  options.adapter.timeout_exponent = static_cast<uint8_t>(config.rdma_timeout);
+  options.adapter.retries = static_cast<uint8_t>(config.rdma_retries);
+  options.adapter.mtu_bytes_max = config.rdma_mtu;
+  options.reader.lanes = config.rdma_lanes;
+  options.reader.hurry_ns = verbs::hurry_ns_for(options.adapter.timeout_exponent);
+  options.seed = seed;
+  return options;
+}
+
+bool expects_devices(const ClusterConfig& config) {
+  return !config.rdma_device.empty() || verbs::may_get_device() || !verbs::list_devices().empty();
+}
+
+}  // namespace
+
+class DataPlane::Impl {
+ public:
+  Impl(const ClusterConfig& config, const DataPlaneParts& parts, uint64_t seed)
+      : transport_(config.transport),
+        memory_(parts.arena, parts.table),
+        router_(parts.router),
+        ucx_(parts.fabric, parts.source, parts.completions, parts.timers,
+             {.seed = seed, .workers = &parts.workers}),
+        verbs_timer_(parts.timers, [](uint64_t) {}) {}
+
+  std::expected<void, std::string> start_verbs(const ClusterConfig& config,
+                                               const DataPlaneParts& parts, uint64_t seed) {
+    const bool may_fall_back = transport_ == Transport::kAuto;
+    UcxFabric& fabric = parts.fabric;
+    if (!expects_devices(config)) {
+      return std::unexpected("no usable RDMA port; this machine has no RDMA device");
+    }
+    auto verbs = VerbsReads::create(
+        verbs_options(config, fabric.listen_address(), seed), fabric.transport(Service::kVerbs),
+        [&fabric](PeerId peer) { return fabric.identity(peer); }, memory_, parts.completions,
+        parts.workers);
+    if (!verbs) return std::unexpected(verbs.error());
+    if (!(*verbs)->has_port()) {
+      const std::string why = "no usable RDMA port yet: " + (*verbs)->ports_text();
+      if (!may_fall_back) return std::unexpected(why);
+      note_downgrade(why);
+    }
+    verbs_ = std::move(*verbs);
+    verbs_->attach(parts.source);
+    if (may_fall_back) verbs_->set_failover(router_);
+    fabric.attach(Service::kVerbs, *verbs_);
+    return {};
+  }
+
+  // Records go over UCX whatever the transport, because only the holder's process can read them.
+  void add_routes() {
+    if (verbs_ != nullptr) {
+      ReadRoute route{.transport = &verbs_->transport()};
+      if (transport_ == Transport::kAuto) {
+        const verbs::Reader& reader = verbs_->reader();
+        route.reaches = [&reader](SourceNode node) {
+          return reader.path_state(node) != verbs::PathState::kDown;
+        };
+        route.trouble = [&reader](SourceNode node) { return reader.trouble(node); };
+      }
+      router_.add(std::move(route));
+    }
+    router_.add(
+        {.transport = &ucx_.transport(), .is_lazy = verbs_ != nullptr, .carries_records = true});
+  }
+
+  void note_downgrade(const std::string& why) {
+    log::warn("transport_downgrade", {{"to", "ucx"}, {"why", why}});
+    at_start_ = {
+        .is_everywhere = true, .count = 1, .last = verbs::Downgrade{0, why, monotonic_ns()}};
+  }
+
+  // Other nodes are told why this one cannot be read over verbs.
+  void refuse_verbs(UcxFabric& fabric, const std::string& why) {
+    why_not_ = why;
+    refusal_ = std::make_unique<VerbsRefusal>(fabric.transport(Service::kVerbs), why);
+    fabric.attach(Service::kVerbs, *refusal_);
+  }
+
+  ReadPath path_of(const verbs::PathReport& report) const {
+    const char* const other = transport_ == Transport::kAuto ? "ucx" : "none";
+    switch (report.state) {
+      case verbs::PathState::kUp: return {report.node, "verbs", report.text};
+      case verbs::PathState::kConnecting: return {report.node, "connecting", report.text};
+      case verbs::PathState::kDown: break;
+    }
+    return {report.node, other, "no verbs: " + report.text};
+  }
+
+  const Transport transport_;
+  ReadableMemory memory_;
+  ReadRouter& router_;
+  UcxReads ucx_;
+  Timer verbs_timer_;                      // only ends the sleep; set_time() does the rest
+  std::unique_ptr<VerbsReads> verbs_;      // null: not used
+  std::unique_ptr<VerbsRefusal> refusal_;  // then
+  std::string why_not_;
+  verbs::Downgrades at_start_;
+};
+
+std::expected<std::unique_ptr<DataPlane>, std::string> DataPlane::create(
+    const ClusterConfig& config, const DataPlaneParts& parts, uint64_t seed) {
+  auto impl = std::make_unique<Impl>(config, parts, seed);
+  if (config.transport == Transport::kUcx) {
+    impl->refuse_verbs(parts.fabric, "transport = ucx is set on this node");
+    impl->why_not_.clear();
+  } else if (const auto started = impl->start_verbs(config, parts, seed); !started) {
+    const std::string& why = started.error();
+    const auto level = without_verbs(config.transport, expects_devices(config), why);
+    if (!level) return std::unexpected(level.error());
+    if (*level == log::Level::kWarn) {
+      impl->note_downgrade(why);
+    } else {
+      log::write(*level, "transport", {{"to", "ucx"}, {"why", why}});
+    }
+    impl->refuse_verbs(parts.fabric, why);
+  }
+  impl->add_routes();
+  return std::unique_ptr<DataPlane>(new DataPlane(std::move(impl)));
+}
+
+std::vector<std::string> DataPlane::rdma_devices(const ClusterConfig& config) {
+  if (config.is_alone() || config.transport == Transport::kUcx) return {};
+  const auto listen = ucx::parse_socket_address(config.listen);
+  if (!listen) return {};  // the fabric will report it
+  return VerbsReads::chosen_devices(verbs_options(config, ucx::to_string(listen->storage), 0));
+}
+
+DataPlane::DataPlane(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+DataPlane::~DataPlane() = default;
+
+Result<void> DataPlane::add_to(Reactor& reactor) {
+  if (impl_->verbs_ != nullptr) {
+    const auto added = impl_->verbs_->add_to(reactor);
+    if (!added) return added;
+  }
+  return impl_->ucx_.add_to(reactor);
+}
+
+UcxReads& DataPlane::ucx_reads() { return impl_->ucx_; }
+
+DestinationRegistry* DataPlane::open_destinations(Workers& workers) {
+  if (impl_->verbs_ == nullptr) return nullptr;
+  verbs::Reader& reader = impl_->verbs_->reader();
+  reader.set_bypass([&router = impl_->router_, &reader](const ReadOrder& order) {
+    router.pass_on(reader, order);
+  });
+  reader.destinations().start(workers);
+  return &reader.destinations();
+}
+
+void DataPlane::flush() {
+  if (impl_->verbs_ != nullptr) {
+    impl_->verbs_->flush();
+    impl_->verbs_timer_.fire_by(impl_->verbs_->next_step_ns());
+  }
+  impl_->ucx_.flush();
+}
+
+void DataPlane::set_time(uint64_t now_ns) {
+  if (impl_->verbs_ == nullptr) return;
+  impl_->router_.step(now_ns);
+  impl_->verbs_->step(now_ns);
+}
+
+PayloadCounts DataPlane::payload() const { return impl_->ucx_.payload(); }
+
+std::string DataPlane::text() const {
+  if (impl_->verbs_ == nullptr) {
+    return impl_->why_not_.empty() ? "ucx" : "ucx (auto: " + impl_->why_not_ + ")";
+  }
+  if (!impl_->verbs_->has_port()) {
+    const std::string gone = impl_->verbs_->ports_text();
+    return impl_->transport_ == Transport::kAuto ? "ucx (auto: verbs waits for " + gone + ")"
+                                                 : "none: verbs had " + gone;
+  }
+  std::string text = "verbs over " + impl_->verbs_->ports_text();
+  if (impl_->transport_ != Transport::kAuto) return text;
+  const auto all = paths();
+  const auto over_ucx = std::ranges::count(all, "ucx", &ReadPath::transport);
+  if (over_ucx > 0) text += "; " + std::to_string(over_ucx) + " nodes over ucx";
+  return text;
+}
+
+std::vector<ReadPath> DataPlane::paths() const {
+  std::vector<ReadPath> all;
+  if (impl_->verbs_ == nullptr) return all;
+  for (const verbs::PathReport& report : impl_->verbs_->reader().paths()) {
+    all.push_back(impl_->path_of(report));
+  }
+  return all;
+}
+
+verbs::Downgrades DataPlane::downgrades() const {
+  if (impl_->verbs_ == nullptr) return impl_->at_start_;
+  verbs::Downgrades now = impl_->router_.downgrades();
+  now.is_everywhere = impl_->transport_ == Transport::kAuto && !impl_->verbs_->has_port();
+  now.count += impl_->at_start_.count;
+  if (!now.last) now.last = impl_->at_start_.last;
+  return now;
+}
+
+void DataPlane::test_rails(const SourceNode& node, const std::string& address, RailTestsDone done) {
+  if (impl_->verbs_ == nullptr) return done({});
+  impl_->verbs_->test_rails(node, address, std::move(done));
+}
+
+}  // namespace obj

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/network/remote_objects.hh"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.hh"
+#include "node/get/locations.hh"
+
+namespace obj {
+
+using directory::CopyState;
+
+namespace {
+
+directory::DirectoryClientOptions with_clock(directory::DirectoryClientOptions options,
+                                             VersionClock& clock) {
+  options.link.clock = &clock;
+  return options;
+}
+
+}  // namespace
+
+RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_directory,
+                             MessageTransport& to_nodes, const RemoteOptions& options,
+                             uint64_t now_ns)
+    : parts_(parts),
+      now_ns_(now_ns),
+      directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
+                 options.seed, now_ns),
+      queries_(directory_),
+      membership_(parts, directory_, options.unconfirmed,
+                  {.on_welcome = [this] { deletes_.on_welcome(); },
+                   .on_admitted = [this] { replication_.on_admitted(); },
+                   .on_flush = [this] { locator_.holders().subscribe_all(); },
+                   .on_restarting =
+                       [this](directory::NodeId node, bool is_restarting) {
+                         FailedPaths& paths = driver_.peers().failed_paths();
+                         is_restarting ? paths.expect_return(node, now_ns_)
+                                       : paths.end_expecting(node);
+                       }}),
+      pushes_(
+          to_nodes, parts.timers,
+          [this](const ObjectId& id) { return parts_.listeners.prefetches.on_push(id, now_ns_); }),
+      uses_(parts, to_nodes, directory_, queries_),
+      restores_(parts, directory_, queries_, now_ns_,
+                [this](const ObjectId& id, const directory::Located& located) {
+                  driver_.on_locations(id, located, now_ns_);
+                }),
+      reporter_(parts, directory_, membership_.puts(), deletes_),
+      driver_(parts, directory_, queries_, restores_, losses_, uses_,
+              WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
+              options.seed),
+      locator_({parts_, to_nodes, directory_, queries_, deletes_, reporter_}, uses_,
+               [this](const ObjectId& id, const directory::Located& located) {
+                 driver_.on_locations(id, located, now_ns_);
+               }),
+      peers_(to_nodes, pushes_, locator_.holders(), uses_),
+      claims_(parts, replaced_),
+      records_(parts, &claims_, &replaced_),
+      held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
+            [this](ObjectRef ref) { driver_.on_unheld(ref); }),
+      replication_({parts, directory_, membership_, driver_, deletes_,
+                    [this](const Placement& copy) { reporter_.report_sealed(copy); }, now_ns_},
+                   options.failure_domain, options.pool, options.seed) {}
+
+LossWatch::Events RemoteObjects::loss_events() {
+  return {.on_changed =
+              [this](const ObjectId& id) {
+                const auto* const located = directory_.known(id);
+                driver_.on_locations(id, located != nullptr ? *located : directory::Located{},
+                                     now_ns_);
+                // A get that waits for no put has waited for the silent holder.
+                if (directory_.is_nowhere(id)) locator_.on_no_copies(id);
+              },
+          .on_lost = [this](const ObjectId& id,
+                            const std::string& why) { parts_.listeners.pulls.on_lost(id, why); }};
+}
+
+void RemoteObjects::step(uint64_t now_ns) {
+  now_ns_ = now_ns;
+  membership_.note_puts(now_ns);
+  directory_.advance(now_ns);
+}
+
+void RemoteObjects::keep_house(uint64_t now_ns) {
+  membership_.keep_house();
+  deletes_.keep_house(now_ns);
+  losses_.health().check(replication_.summary().under_replicated, now_ns);
+  const Ledger& ledger = parts_.store.ledger();
+  directory_.set_load({.used_bytes = ledger.capacity_bytes - ledger.free_bytes,
+                       .load = static_cast<uint32_t>(driver_.reads_in_flight())});
+}
+
+Availability RemoteObjects::availability(const ObjectId& id) {
+  const auto* const located = directory_.known(id);
+  if (located == nullptr || located->copies.empty()) {
+    if (losses_.may_return(id)) return Availability::kSilent;
+    return directory_.is_nowhere(id) ? Availability::kNowhere : Availability::kUnknown;
+  }
+  const bool is_spilled = std::ranges::all_of(located->copies, [](const auto& location) {
+    return location.copy.state == CopyState::kSpilled || location.copy.state == CopyState::kShared;
+  });
+  return is_spilled ? Availability::kSpilled : Availability::kInMemory;
+}
+
+Result<void> RemoteObjects::push(const ObjectId& id, uint32_t node, uint64_t now_ns,
+                                 DoneCallback done) {
+  auto send = [this, id, done = std::move(done)](const Result<directory::NodeAnswer>& found) {
+    if (!found) {
+      return done(std::unexpected(found.error()), "the directory did not say where the node is: " +
+                                                      log::Field("", found.error()).value);
+    }
+    if (found->status != directory::NodeStatus::kAlive) {
+      return done(std::unexpected(Error{ErrorCode::kNotFound, 0, "node"}),
+                  "no node " + std::to_string(found->info.node.node) +
+                      " is alive: `objctl nodes` lists those that are");
+    }
+    const auto sent =
+        pushes_.push(id, found->info.address, done, now_ns_ + DirectoryQueries::kTimeoutNs);
+    if (!sent) done(sent, "too many pushes are in flight");
+  };
+  return queries_.find_node(node, now_ns + DirectoryQueries::kTimeoutNs, std::move(send));
+}
+
+std::string RemoteObjects::url_of(const ObjectId& id, const directory::Location& location) const {
+  const ColdStorage* const storage = parts_.storage;
+  if (storage == nullptr) return "";
+  if (location.copy.state == CopyState::kShared) {
+    return storage->url(place_of(location.copy, location.node.node));
+  }
+  if (location.node.node != parts_.self.node) return "";
+  // One that others reach too is a copy of its own in the directory.
+  const SpilledObject* const record = storage->find(id);
+  return record != nullptr && !storage->shared_place(*record) ? storage->url(id) : "";
+}
+
+void RemoteObjects::on_locations(const ObjectId& id, const directory::Located& located) {
+  // The object was deleted. If this node is reading another node's record of it, that must stop.
+  if (located.copies.empty() && parts_.storage != nullptr && parts_.find_record(id) == nullptr) {
+    parts_.storage->remove(id);
+  }
+  driver_.on_locations(id, located, now_ns_);
+  if (located.copies.empty()) locator_.on_no_copies(id);
+}
+
+void RemoteObjects::on_conflict(const ObjectId& id) {
+  if (directory_.is_deleting(id)) return;  // the other put is about to go
+  log::warn("two_puts_of_one_id",
+            {{"id", to_hex(id)},
+             {"note",
+              "another node put this id too: other nodes see that object, this node its "
+              "own until it is deleted or evicted"}});
+}
+
+}  // namespace obj

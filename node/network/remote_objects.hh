@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/network/remote_objects.hh -- the ClusterClient of a node. It connects the classes of this
+// folder to the directory client and to the transports.
+//
+// No I/O of its own and no clock: it works on the seams MessageTransport and ReadTransport.
+// See docs/internals/reads.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "directory/client/directory_client.hh"
+#include "fabric/message_transport.hh"
+#include "fabric/pull/pull_options.hh"
+#include "node/base/cluster_parts.hh"
+#include "node/delete/delete_agent.hh"
+#include "node/get/loss_watch.hh"
+#include "node/get/pull_driver.hh"
+#include "node/get/pushes.hh"
+#include "node/get/remote_restores.hh"
+#include "node/lookup/cluster_listing.hh"
+#include "node/lookup/cluster_locator.hh"
+#include "node/lookup/directory_queries.hh"
+#include "node/members/membership.hh"
+#include "node/network/peer_router.hh"
+#include "node/put/directory_room.hh"
+#include "node/put/exclusive_puts.hh"
+#include "node/put/location_reporter.hh"
+#include "node/replicas/replication.hh"
+#include "node/serve/held_copies.hh"
+#include "node/serve/progress_responder.hh"
+#include "node/serve/record_server.hh"
+
+namespace obj {
+
+struct RemoteOptions {
+  PullOptions pull;
+  directory::DirectoryClientOptions directory;
+  UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
+  uint32_t warm_connections = 0;  // see WarmUp
+  uint64_t seed = 0;              // random and secret
+  std::string failure_domain;
+  PoolMode pool = PoolMode::kOff;
+};
+
+// Threads: the reactor thread.
+class RemoteObjects : public ClusterClient, private directory::DirectoryClientOwner {
+ public:
+  // `to_directory` must call directory_handler(), and `to_nodes` node_handler().
+  RemoteObjects(const ClusterParts& parts, MessageTransport& to_directory,
+                MessageTransport& to_nodes, const RemoteOptions& options, uint64_t now_ns);
+
+  // Who the transports talk to.
+  MessageHandler& directory_handler() { return directory_; }
+  MessageHandler& node_handler() { return peers_; }
+  ReadCompletions& read_completions() { return driver_.peers(); }
+  ReadSource& read_source() { return held_; }
+  // The transport that calls read_completions(). Before the first step().
+  void attach(ReadTransport& reads) { driver_.peers().attach(reads); }
+
+  // Advances the directory client. Call it after each progress() of the transports and each
+  // batch of local requests, and at directory().next_step_ns() at the latest.
+  void step(uint64_t now_ns);
+  // Call it on each tick.
+  void keep_house(uint64_t now_ns);
+  // Tells the directory what the turn has decided. Call it after each step(), once the clients have
+  // their answers.
+  void flush() {
+    deletes_.flush();
+    directory_.flush();
+    replication_.flush();
+  }
+  // Cancels all pulls. The arena can be unmapped once reads_in_flight() is 0.
+  void stop(uint64_t now_ns) {
+    driver_.stop(now_ns);
+    replication_.commits().cancel_fetches();
+  }
+
+  // ClusterClient.
+  Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns) override {
+    return driver_.want(want, id, now_ns);
+  }
+  void set_pulling(Want& want, bool is_pulling) override {
+    driver_.manager().set_pulling(want, is_pulling);
+  }
+  void drop(Want& want) override { driver_.manager().drop(want); }
+  bool claim_copy(const Want& want, uint64_t now_ns) override {
+    return driver_.claim_copy(want, now_ns);
+  }
+  void before_removal(const ObjectId& id, bool is_replaced) override {
+    is_replaced ? replaced_.keep(id) : replaced_.drop(id);
+  }
+  DaemonPins& pins() override { return parts_.pins; }
+  void on_replica_fetched(const ObjectId& id, session::Outcome outcome) override {
+    replication_.on_fetched(id, outcome);
+  }
+  Availability availability(const ObjectId& id) override;
+  std::string explain_loss(const ObjectId& id) const override { return losses_.explain(id); }
+  void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns,
+             ClaimCallback done) override {
+    exclusive_puts_.claim(put, deadline_ns, now_ns, std::move(done));
+  }
+  void supersede(const directory::PutName& put, uint32_t lost,
+                 const std::function<void()>& done) override {
+    exclusive_puts_.supersede(put, lost, done);
+  }
+  void hide(const directory::PutName& put) override { membership_.review().hide(put); }
+  void when_visible(std::function<void()> done) override {
+    membership_.when_confirmed(std::move(done));
+  }
+  Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
+                           DoneCallback done) override {
+    return deletes_.end_replace(ended, now_ns, std::move(done));
+  }
+  Result<void> remove(const ObjectId& id, Version called, const directory::deletes::OwnCopy& own,
+                      uint64_t now_ns, DoneCallback done) override {
+    return deletes_.remove(id, called, own, now_ns, std::move(done));
+  }
+  Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done) override;
+
+  Locator& locator() { return locator_; }
+  UseNotices& uses() { return uses_; }
+
+  // ---- for operators ---------------------------------------------------------------------------
+  Membership& membership() { return membership_; }
+  DeleteAgent& deletes() { return deletes_; }
+  LossWatch& losses() { return losses_; }
+  const PullManager& pulls() const { return driver_.pulls(); }
+  PullDriver& driver() { return driver_; }
+  Replication& replication() { return replication_; }
+  directory::DirectoryClient& directory() { return directory_; }
+  ClusterListing& listing() { return listing_; }
+  DirectoryRoom& directory_room() { return directory_room_; }
+  size_t reads_in_flight() const {
+    return driver_.reads_in_flight() + replication_.commits().reads_in_flight();
+  }
+  uint64_t pulled_bytes() const { return received_bytes().total(); }
+  const ReceivedBytes& received_bytes() const { return driver_.peers().received_bytes(); }
+  uint64_t window_bytes() const { return records_.window().used_bytes(); }
+  uint64_t sent_bytes() const { return held_.sent_bytes(); }
+  const PullLatency& pull_latency() const { return driver_.latency(); }
+  // The URL of the record behind this location. Empty: there is none that this node can reach.
+  std::string url_of(const ObjectId& id, const directory::Location& location) const;
+  Result<void> locate(const ObjectId& id, uint64_t now_ns,
+                      DirectoryQueries::Callback<directory::Located> done) {
+    return queries_.locate(id, now_ns + DirectoryQueries::kTimeoutNs, std::move(done));
+  }
+  Result<void> list_nodes(uint64_t now_ns,
+                          DirectoryQueries::Callback<DirectoryQueries::Nodes> done) {
+    return queries_.list_nodes(now_ns + DirectoryQueries::kTimeoutNs, std::move(done));
+  }
+
+ private:
+  // DirectoryClientOwner.
+  size_t next_of_inventory(uint64_t& cursor, std::span<directory::CopyReport> chunk) override {
+    return reporter_.next_of_inventory(cursor, chunk);
+  }
+  void on_promote_order(const directory::PromoteOrder& order) override {
+    reporter_.on_promote_order(order);
+  }
+  void on_located(directory::RequestTag tag, const Result<directory::Located>& located) override {
+    queries_.on_answer(tag, located);
+  }
+  void on_node(directory::RequestTag tag, const Result<directory::NodeAnswer>& node) override {
+    queries_.on_answer(tag, node);
+  }
+  void on_nodes(directory::RequestTag tag, const Result<DirectoryQueries::Nodes>& nodes) override {
+    queries_.on_answer(tag, nodes);
+  }
+  void on_locations(const ObjectId& id, const directory::Located& located) override;
+  void on_conflict(const ObjectId& id) override;
+
+  LossWatch::Events loss_events();
+
+  const ClusterParts parts_;
+  uint64_t now_ns_;  // of the last step()
+  directory::DirectoryClient directory_;
+  DirectoryQueries queries_;
+  ClusterListing listing_{directory_, parts_.timers};
+  DirectoryRoom directory_room_{directory_};
+  Membership membership_;  // before all that look at the records, which it may withhold
+  DeleteAgent deletes_{parts_, directory_, membership_};
+  Pushes pushes_;
+  UseNotices uses_;
+  RemoteRestores restores_;
+  LocationReporter reporter_;
+  ExclusivePuts exclusive_puts_{directory_, parts_.store.floors(), parts_.timers};
+  ProgressResponder progress_{parts_.store, directory_};
+  LossWatch losses_{directory_, parts_.timers, loss_events()};
+  PullDriver driver_;
+  ClusterLocator locator_;
+  PeerRouter peers_;
+  ReplacedCopies replaced_{parts_};
+  ClaimedCopies claims_;
+  RecordServer records_;
+  HeldCopies held_;
+  Replication replication_;
+};
+
+}  // namespace obj

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/put/commit_agent.hh -- the node's side of Topic::kCommits: it speaks for this node's
+// staged puts, and stages and publishes those of others. See docs/internals/replace.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <span>
+
+#include "directory/client/directory_client.hh"
+#include "directory/commit_messages.hh"
+#include "directory/topic_batch.hh"
+#include "node/delete/delete_agent.hh"
+#include "node/members/return_review.hh"
+#include "node/put/staged_fetches.hh"
+#include "node/replicas/pool_host.hh"
+#include "node/replicas/replicator.hh"
+
+namespace obj {
+
+// It decides nothing: a staged copy stays until the leader has it published or dropped.
+//
+// Lifetime: all of `Parts` must outlive it.  Threads: the reactor thread.
+class CommitAgent : private directory::TopicListener {
+ public:
+  struct Parts {
+    const ClusterParts node;
+    directory::DirectoryClient& directory;
+    PullDriver& pulls;
+    DeleteAgent& deletes;
+    ReturnReview& review;
+    PoolHost& host;
+    const PutEvents& events;
+    const bool& is_draining;
+    // This node has published a copy of another node's put.
+    std::function<void(const Placement&, bool is_repair)> on_copy;
+  };
+
+  explicit CommitAgent(const Parts& parts);
+
+  void begin(const Placement& staged);
+  void send(const directory::commits::ToLeader& message) { mail_.add(message); }
+  // Call it at the end of each turn.
+  void flush() {
+    if (!mail_.empty()) send_mail();
+  }
+  // Ends all fetches without a reply.
+  void cancel_fetches();
+  [[nodiscard]] size_t reads_in_flight() const { return fetches_.reads_in_flight(); }
+
+ private:
+  using PutName = directory::PutName;
+
+  bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
+  void on_directory_queried(size_t directory) override;
+
+  void take(const directory::commits::Stage& order);
+  void take(const directory::commits::Refused& refused) const { parts_.events.on_refused(refused); }
+  void take(const directory::commits::Publish& publish);
+  void take(const directory::commits::Settled& settled);
+  void take(const directory::commits::Drop& drop);
+
+  void on_removal(const directory::Tombstone& tombstone);
+  void on_fetched(const PutName& put, replication::Reply reply);
+  void confirm(const PutName& put, uint64_t number);
+  [[nodiscard]] bool is_needless(const directory::commits::Publish& publish) const;
+  void send_mail();
+
+  const Parts parts_;
+  StagedFetches fetches_;
+  std::map<PutName, uint64_t> fetching_;  // with the number of the latest order
+  std::set<PutName> unsettled_;           // staged on earlier connections
+  uint64_t store_ = 0;                    // the last leader's decision store; 0: there was none
+  bool is_doubted_ = false;               // the next leader cannot know of their commits
+  uint64_t connection_ = 0;
+  directory::TopicBatch<directory::commits::ToLeader> mail_;
+};
+
+}  // namespace obj

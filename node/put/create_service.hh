@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/put/create_service.hh -- creates objects for clients, and runs the admission queue.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "base/clock.hh"
+#include "base/timer_queue.hh"
+#include "node/base/service_context.hh"
+#include "node/get/get_service.hh"
+#include "node/put/memory_governor.hh"
+#include "node/put/put_service.hh"
+#include "node/session/operation.hh"
+
+namespace obj {
+
+// The one class that reacts to memory pressure. It retries the admission queue, sends tickets to
+// the fallback file, and fails them when storage cannot make room. It hands each outcome to the
+// ticket's listener: this class for a client, PullDriver for a pull, Restorer for a restore.
+//
+// Threads: the reactor thread.
+class CreateService : private AdmissionListener {
+ public:
+  CreateService(ServiceContext& context, GetService& gets, PutService& puts, Readers& readers,
+                std::span<std::byte> arena)
+      : context_(context), gets_(gets), puts_(puts), readers_(readers), arena_(arena) {}
+
+  // There is a fallback file, and a create goes there after it has waited so long.
+  void set_fallback_grace(uint64_t grace_ns) { fallback_grace_ns_ = grace_ns; }
+
+  void create(RequestId request, const op::Create& create);
+  void put(RequestId request, const op::PutInline& put, std::span<const std::byte> staging);
+  void seal(RequestId request, const op::Seal& seal);
+  void abort(RequestId request, const op::Abort& abort);
+  // Does not answer. False: `request` is not a waiting create.
+  bool cancel(RequestId request);
+  void end_session(SessionId session);
+
+  // Something waits for memory or for a release, or moves. Every part that allocates or deletes can
+  // cause that, so Dispatcher looks in each iteration, and then calls advance().
+  bool has_pressure() const {
+    const Admission& admission = context_.admission;
+    return rescan_at_ns_ != kForeverNs || admission.waiting() > 0 || admission.needs_turn() ||
+           gets_.admission().waiting() > 0 || context_.store.has_withdrawn() ||
+           context_.store.moving();
+  }
+  void advance();
+
+  const OpenPuts& open_puts() const { return puts_.open(); }
+  MemoryGovernor& governor() { return governor_; }
+  const MemoryGovernor& governor() const { return governor_; }
+
+ private:
+  // While anything waits for views to be released, pins are scanned this often even if no client
+  // rings, because a client can misbehave. See docs/internals/pin_protocol.md.
+  static constexpr uint64_t kRescanNs = 10'000'000;
+
+  // True: this node cannot take such a put, and the request is answered.
+  bool refuse_at_limit(RequestId request, const ObjectId& id);
+  bool refuse(RequestId request, const AttributesRef& attributes);
+  void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
+  CreateTicket ticket_of(RequestId request);
+  void deliver_outcomes();
+  void handle_no_room();
+  void update_release_doorbell();
+
+  ServiceContext& context_;
+  MemoryGovernor governor_{context_};
+  GetService& gets_;
+  PutService& puts_;
+  Readers& readers_;
+  const std::span<std::byte> arena_;
+  Timer alarm_{context_.timers};
+
+  bool releases_wanted_ = false;             // what clients were told last
+  uint64_t rescan_at_ns_ = kForeverNs;       // kForeverNs: nothing waits for a release
+  uint64_t fallback_grace_ns_ = kForeverNs;  // kForeverNs: there is no fallback file
+  uint64_t fallback_at_ns_ = 0;              // the next attempt to use the file
+  std::vector<CreateOutcome> outcomes_;      // not delivered yet
+};
+
+}  // namespace obj

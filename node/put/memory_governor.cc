@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/put/memory_governor.hh"
+
+#include <algorithm>
+
+#include "base/log.hh"
+#include "base/name_index.hh"
+#include "base/size_text.hh"
+
+namespace obj {
+namespace {
+
+// One scan of the pins serves so many.
+constexpr uint32_t kGovernorBatch = 256;
+// Each notice of a directory costs a node this share of its objects.
+constexpr uint64_t kNoticeShare = 64;
+constexpr uint64_t kNoticeLifeNs = 1'000'000'000;
+constexpr uint64_t kLimitLogEveryNs = 60'000'000'000;
+
+// A spill adds a record and index entries, which hold the name once more. A stop begins the writes
+// of all kept objects at once. A start holds each record a second time while it reads the indexes.
+constexpr uint64_t kReservedForRecord = 256;
+constexpr uint64_t kReservedForWrite = 512;
+constexpr uint64_t kReservedForStart = 128;
+// The tables of a new segment for small records, and the cleaner's buffers. Few objects need
+// neither.
+constexpr uint64_t kReservedForSegment = uint64_t{24} << 20;
+constexpr uint64_t kSegmentShareOfObject = 4096;
+
+}  // namespace
+
+MemoryGovernor::MemoryGovernor(ServiceContext& context)
+    : context_(context), timer_(context.timers, [this](uint64_t) { keep_house(); }) {}
+
+uint64_t MemoryGovernor::objects() const {
+  const ColdStorage* const storage = context_.storage;
+  const uint64_t stored = storage == nullptr ? 0
+                                             : storage->spilled().totals().only_objects +
+                                                   storage->withheld().totals().objects;
+  return context_.store.slots_taken() + stored + context_.admission.waiting_creates();
+}
+
+// A node at its limit must still be able to spill all that it has, and to start again with that.
+uint64_t MemoryGovernor::reserved_bytes() const {
+  if (context_.storage == nullptr) return 0;
+  const Ledger& ledger = context_.store.ledger();
+  const uint64_t unspilled = ledger.sealed.objects + ledger.fallback.objects -
+                             ledger.secondary.objects - ledger.spilled.objects;
+  const NameIndex& names = context_.store.names();
+  const uint64_t name_bytes = names.name_bytes() / std::max<uint64_t>(names.size(), 1);
+  return unspilled * kReservedForRecord + std::min(unspilled, names.size()) * name_bytes * 3 / 2 +
+         std::min(unspilled, ledger.kept.objects) * kReservedForWrite +
+         (unspilled + context_.storage->spilled().totals().objects) * kReservedForStart +
+         std::min(objects() * kSegmentShareOfObject, kReservedForSegment);
+}
+
+void MemoryGovernor::measure_if_due(uint64_t objects) {
+  if (!headroom_.is_due(objects, context_.now_ns)) return;
+  limit_->set_reserved(reserved_bytes());
+  headroom_.measure(objects, context_.now_ns);
+  const Pressure pressure = headroom_.pressure(objects);
+  context_.admission.budget().set_takes_objects(pressure != Pressure::kFull);
+  if (pressure == Pressure::kNone || context_.now_ns < log_at_ns_) return;
+  log_at_ns_ = context_.now_ns + kLimitLogEveryNs;
+  log::warn("memory_limit_reached",
+            {{"limit", size_text(limit_->limit_bytes())},
+             {"objects", objects},
+             {"note", "objd evicts objects that it may drop, and then refuses puts"},
+             {"mend", "raise memory_limit, or lower object_store_memory"}});
+}
+
+bool MemoryGovernor::admits(const ObjectId& id) {
+  const uint64_t count = objects();
+  measure_if_due(count);
+  if (!is_over(count)) return true;
+  // Such a create adds no object.
+  if (context_.store.look_up(id) || context_.is_cold(id)) return true;
+  if (evict()) return true;
+  const bool is_full = headroom_.pressure(count) == Pressure::kFull ||
+                       (is_directory_full_ && count >= directory_allows_);
+  if (is_full) counters_.refused_puts++;
+  return !is_full;
+}
+
+std::string MemoryGovernor::why_refused() const {
+  const uint64_t count = objects();
+  if (headroom_.pressure(count) != Pressure::kFull) {
+    return "the directory is at its memory_limit (that of objdir, or of the node that runs it), "
+           "and this node has no object that it may drop";
+  }
+  return "objd is at its memory_limit of " + size_text(limit_->limit_bytes()) +
+         " with the names and records of " + std::to_string(count) +
+         " objects, and may drop none of them";
+}
+
+// False: nothing can go. A cache record is colder than any object in memory.
+bool MemoryGovernor::evict() {
+  ObjectStore& store = context_.store;
+  ColdStorage* const storage = context_.storage;
+  uint64_t evicted = storage != nullptr ? storage->evict_cold_cache(kGovernorBatch) : 0;
+  // Other objects with a record would leave memory and gain nothing.
+  const bool is_worth_it = storage == nullptr || storage->spilled().cache_bytes(true) > 0 ||
+                           store.has_unrecorded_droppable();
+  if (evicted == 0 && is_worth_it) {
+    if (store.moving()) return true;  // it ends within a few steps
+    evicted = store.evict_coldest(kGovernorBatch);
+    context_.admission.wake();
+  }
+  counters_.evicted_objects += evicted;
+  return evicted > 0;
+}
+
+void MemoryGovernor::on_notice(size_t directory, Pressure pressure) {
+  if (pressure == Pressure::kNone) {
+    notices_.erase(directory);
+  } else {
+    notices_.insert_or_assign(directory, Notice{pressure, context_.now_ns + kNoticeLifeNs});
+    const uint64_t count = objects();
+    directory_allows_ = count - count / kNoticeShare;
+    timer_.wake();
+  }
+  review_notices();
+}
+
+void MemoryGovernor::review_notices() {
+  std::erase_if(notices_,
+                [&](const auto& each) { return each.second.until_ns <= context_.now_ns; });
+  is_directory_full_ = std::ranges::any_of(
+      notices_, [](const auto& each) { return each.second.pressure == Pressure::kFull; });
+  if (notices_.empty()) directory_allows_ = UINT64_MAX;
+}
+
+void MemoryGovernor::keep_house() {
+  constexpr uint64_t kPauseNs = 1'000'000;
+  if (!notices_.empty()) review_notices();
+  const uint64_t count = objects();
+  measure_if_due(count);
+  if (count > 0 && is_over(count - 1) && evict()) timer_.fire_by(context_.now_ns + kPauseNs);
+}
+
+}  // namespace obj

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/put/memory_governor.hh -- keeps the number of a node's objects within its memory limit,
+// and within those of its directories. See "The memory limit" in docs/internals/memory.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "base/memory_limit.hh"
+#include "base/timer_queue.hh"
+#include "node/base/service_context.hh"
+
+namespace obj {
+
+// Lifetime: `context` and the limit must outlive it.  Threads: the reactor thread.
+class MemoryGovernor {
+ public:
+  struct Counters {
+    uint64_t evicted_objects = 0;  // and records
+    uint64_t refused_puts = 0;
+  };
+
+  explicit MemoryGovernor(ServiceContext& context);
+
+  // Without it, only directories limit the node.
+  void set_limit(MemoryLimit& limit) {
+    limit_ = &limit;
+    headroom_ = Headroom(limit_);
+  }
+  // Call it before each create of a client. It evicts where it must. False: refuse the create.
+  [[nodiscard]] bool admits(const ObjectId& id);
+  // A sentence with the cause, after admits() has returned false.
+  [[nodiscard]] std::string why_refused() const;
+
+  // A directory repeats its notice for as long as its pressure lasts.
+  void on_notice(size_t directory, Pressure pressure);
+  // Pulls, spills and the directory's thread take memory too.
+  void keep_house();
+
+  // Null: there is none.
+  [[nodiscard]] const MemoryLimit* limit() const { return limit_; }
+  [[nodiscard]] const Counters& counters() const { return counters_; }
+
+ private:
+  struct Notice {
+    Pressure pressure;
+    uint64_t until_ns;
+  };
+
+  [[nodiscard]] uint64_t objects() const;
+  [[nodiscard]] uint64_t reserved_bytes() const;
+  [[nodiscard]] bool is_over(uint64_t objects) const {
+    return objects >= headroom_.high_from() || objects >= directory_allows_;
+  }
+  void measure_if_due(uint64_t objects);
+  void review_notices();
+  bool evict();
+
+  ServiceContext& context_;
+  MemoryLimit* limit_ = nullptr;
+  Headroom headroom_{nullptr};
+  std::map<size_t, Notice> notices_;        // by directory; none has Pressure::kNone
+  uint64_t directory_allows_ = UINT64_MAX;  // objects on this node
+  bool is_directory_full_ = false;
+  uint64_t log_at_ns_ = 0;
+  Counters counters_;
+  Timer timer_;
+};
+
+}  // namespace obj

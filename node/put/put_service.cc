@@ -1,0 +1,254 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/put/put_service.hh"
+
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <utility>
+
+namespace obj {
+
+using session::Outcome;
+
+PutService::PutService(ServiceContext& context, GetService& gets, ObjectDeleter& deleter)
+    : context_(context), gets_(gets), deleter_(deleter) {
+  deleter_.set_observer([this](const ObjectId& id) { on_deleted(id); });
+}
+
+void PutService::attach(Replicator& replicator) {
+  const auto ask_again = [&replicator](const OpenPut& put) {
+    if (put.awaits_replicas && !put.is_replacing()) replicator.replicate(put.object, false);
+  };
+  replicator.set_put_events(
+      {.on_news = std::bind_front(&PutService::on_news, this),
+       .on_refused = std::bind_front(&Replacer::on_refused, &replacer_),
+       .on_new_connection = std::bind_front(&Replacer::on_new_connection, &replacer_),
+       .on_admitted = [this, ask_again] { puts_.for_each(ask_again); }});
+}
+
+// ---- up to the seal -----------------------------------------------------------------------------
+
+void PutService::add(const FilledPut& filled) {
+  const SessionId session = filled.request.session;
+  if (may_have_staged_) {
+    const auto staged = context_.store.staged(filled.ref, session);
+    if (staged) return replacer_.add(filled, *staged);
+  }
+  const bool is_exclusive =
+      context_.cluster != nullptr && context_.store.is_exclusive(filled.ref, session);
+  if (is_exclusive || is_given_away(filled)) return claim(filled, is_exclusive);
+  seal(filled);
+}
+
+// This node has handed an earlier put of the id to another node, so the put may have to fail as it
+// would if that were still here.
+bool PutService::is_given_away(const FilledPut& filled) const {
+  if (context_.replicator == nullptr || !context_.replicator->has_given_any()) return false;
+  const auto object = context_.store.look(filled.ref);
+  if (!object || object->creator != filled.request.session) return false;
+  // A client waits for the seal of a plain put without a deadline, and cannot cancel it.
+  const AttributesRef& attributes = object->placement.attributes;
+  return attributes && context_.replicator->has_given(object->placement.id) &&
+         attributes != AttributesRef::of_owner(attributes->owner);
+}
+
+// Asks the leader whether another node has the id. Only an exclusive put fails without an answer.
+void PutService::claim(const FilledPut& filled, bool is_exclusive) {
+  const OpenPut& put =
+      puts_.add(filled, context_.store.look(filled.ref).value().placement, Stage::kClaiming);
+  context_.cluster->claim(
+      {.id = put.id()}, is_exclusive ? filled.deadline_ns : context_.now_ns, context_.now_ns,
+      [this, key = put.key, is_exclusive](const ClaimAnswer& answer) {
+        const OpenPut* const claiming = puts_.find(key);
+        return claiming != nullptr ? on_claimed(*claiming, is_exclusive, answer) : 0;
+      });
+}
+
+Version PutService::on_claimed(const OpenPut& put, bool is_exclusive, const ClaimAnswer& answer) {
+  const FilledPut filled = put.filled;
+  const ObjectId id = put.id();
+  puts_.erase(put);
+  context_.admission.wake();
+  if (answer.grant && is_exclusive) return seal(filled, answer.lost);
+  const bool exists = !answer.grant && answer.grant.error().code == ErrorCode::kExists;
+  if (exists || is_exclusive) {
+    (void)context_.store.abort(filled.ref, filled.request.session);
+    context_.answer(filled.request, exists ? Outcome::kExists : Outcome::kUnavailable, answer.why);
+    return 0;
+  }
+  if (answer.grant) context_.replicator->forget_given(id);
+  seal(filled);
+  return 0;  // a plain put supersedes nothing
+}
+
+// Returns the object's version, or 0 if the seal has failed. One durable copy needs no directory.
+Version PutService::seal(const FilledPut& filled, uint32_t lost) {
+  if (context_.replicator != nullptr) {
+    const bool may_wait = may_have_pending_ || filled.terms.is_visible();
+    const auto object = may_wait ? context_.store.look(filled.ref) : std::nullopt;
+    context_.replicator->set_version_apart(object &&
+                                           must_wait(object->placement.attributes, filled.terms));
+  }
+  const auto sealed = context_.store.seal(filled.ref, filled.request.session);
+  if (!sealed) {
+    context_.answer(filled.request, outcome_of(sealed.error()));
+    return 0;
+  }
+  gets_.on_sealed(*sealed);
+  if (must_wait(sealed->attributes, filled.terms)) {
+    make_copies(puts_.add(filled, *sealed, Stage::kCopying), lost);
+  } else {
+    context_.answer(filled.request, *sealed);
+  }
+  return sealed->version;
+}
+
+// ---- after the seal -----------------------------------------------------------------------------
+
+[[gnu::noinline]] void PutService::make_copies(OpenPut& put, uint32_t lost) {
+  put.lost = lost;
+  put.object.origin = context_.puts.origin_of(put.object);
+  put.awaits_replicas = put.object.attributes->replicas > 1;
+  if (put.awaits_replicas) return context_.replicator->replicate(put.object, false);
+  if (!put.object.attributes.is_durable()) return on_copied(put, {});
+  context_.storage->spill(
+      put.id(), [this, key = put.key](const Result<void>& result, const std::string& why) {
+        OpenPut* const stored = puts_.find(key, Stage::kCopying);
+        if (stored == nullptr) return;
+        if (result) return on_copied(*stored, {});
+        on_copied(*stored,
+                  result.error().code != ErrorCode::kCancelled
+                      ? OpenPuts::storage_failure(why)
+                      : PutFailure{Outcome::kUnavailable,
+                                   "this node lost its copy before it was stored (see its log)"});
+      });
+}
+
+bool PutService::is_here(const OpenPut& put) const {
+  const std::optional<LocalPut> current = context_.puts.current(put.id());
+  return current && current->version == put.object.version && current->origin == put.object.origin;
+}
+
+// The answer waits for the timer, because the caller may be walking over a scope's objects.
+void PutService::on_deleted(const ObjectId& id) {
+  const auto is_gone = [this](const OpenPut& put) {
+    const bool is_waiting = put.stage == Stage::kCopying || put.stage == Stage::kReporting;
+    return is_waiting && !put.is_replacing() && !put.is_deleted && !is_here(put) &&
+           !context_.is_withheld(put.id());
+  };
+  while (OpenPut* const put = puts_.find(id, is_gone)) put->is_deleted = true;
+}
+
+void PutService::on_news(const ObjectId& id, uint32_t origin, const PutNews& news) {
+  OpenPut* const put = puts_.find(id, [origin](const OpenPut& each) {
+    return each.awaits_replicas && each.object.origin == origin;
+  });
+  const std::optional<PutFailure> end = put != nullptr ? puts_.take_news(*put, news) : std::nullopt;
+  if (!end) return;
+  put->awaits_replicas = false;
+  put->is_replacing() ? replacer_.on_copied(*put, *end) : on_copied(*put, *end);
+}
+
+// The reconciler has waited for the report itself. An object that is not kept may have been evicted
+// by the time that other nodes find it, as after any put.
+void PutService::on_copied(OpenPut& put, const PutFailure& end) {
+  const Attributes& attributes = *put.object.attributes;
+  if (put.is_deleted || put.is_cancelled) return;
+  if (end.outcome != Outcome::kOk) return fail(put, end);
+  if (needs_copies(put.object.attributes) && !is_here(put)) {
+    return fail(put,
+                {Outcome::kUnavailable, "this node lost its copy during the put (see its log)"});
+  }
+  // The journal may still count a record as one that the leader has not heard of.
+  const bool must_confirm = attributes.replicas > 1
+                                ? attributes.is_durable
+                                : put.filled.terms.is_visible() || attributes.is_exclusive;
+  if (!must_confirm || context_.cluster == nullptr) return succeed(put);
+  put.stage = Stage::kReporting;
+  context_.cluster->when_visible([this, key = put.key] {
+    OpenPut* const reported = puts_.find(key, Stage::kReporting);
+    if (reported != nullptr && !reported->is_cancelled) succeed(*reported);
+  });
+}
+
+void PutService::check(OpenPut& put) {
+  const bool is_late = context_.now_ns >= put.deadline_ns;
+  if (put.stage == Stage::kCopying || put.stage == Stage::kReporting) {
+    if (put.is_deleted) return succeed(put);
+    if (auto failure = puts_.overdue(put)) fail(put, std::move(*failure));
+  } else if (put.stage == Stage::kSuperseding && is_late) {
+    finish(put.key);  // the put stands, since the leader may have acted
+  } else if (put.stage == Stage::kRemoving) {
+    remove_elsewhere(put);
+    if (!is_late) return;
+    puts_.doubt(
+        put, {put.failure.outcome,
+              put.failure.why + "; other nodes may have copies until this one reaches the leader"});
+  }
+}
+
+// ---- ends ---------------------------------------------------------------------------------------
+
+void PutService::succeed(OpenPut& put) {
+  if (std::exchange(put.awaits_replicas, false)) context_.replicator->replicate(put.object, true);
+  put.failure = {};
+  if (put.lost == 0) return finish(put.key);
+  put.stage = Stage::kSuperseding;
+  put.deadline_ns = context_.now_ns + OpenPuts::kRemovalNs;
+  context_.cluster->supersede(put.name(), put.lost, [this, key = put.key] { finish(key); });
+}
+
+void PutService::fail(OpenPut& put, PutFailure failure) {
+  if (std::exchange(put.awaits_replicas, false)) context_.replicator->replicate(put.object, true);
+  put.stage = Stage::kRemoving;
+  put.failure = std::move(failure);
+  put.deadline_ns = context_.now_ns + OpenPuts::kRemovalNs;
+  deleter_.delete_up_to(put.tombstone());
+  context_.cluster != nullptr ? remove_elsewhere(put) : finish(put.key);
+}
+
+// It is repeated until it succeeds, or the reconciler would repair the copies of a failed put.
+void PutService::remove_elsewhere(OpenPut& put) {
+  if (put.is_removal_open) return;
+  const auto done = [this, key = put.key](const Result<void>& result, const std::string& /*why*/) {
+    puts_.find(key)->is_removal_open = false;
+    if (result) finish(key);
+  };
+  put.is_removal_open =
+      context_.cluster->remove_put(put.tombstone(), context_.now_ns, done).has_value();
+}
+
+void PutService::finish(const OpenPut::Key& key) {
+  OpenPut* const put = puts_.find(key);
+  if (put == nullptr) return;
+  put->failure.outcome == Outcome::kOk ? puts_.succeed(*put) : puts_.fail(*put, put->failure);
+  puts_.erase(*put);
+}
+
+void PutService::cancel(RequestId request) {
+  OpenPut* const put = puts_.find(request);
+  if (put == nullptr) return;
+  put->is_cancelled = true;
+  put->deadline_ns = std::min(put->deadline_ns, context_.now_ns + OpenPuts::kRemovalNs);
+  if (put->is_replacing()) return replacer_.check(*put);
+  if (put->stage != Stage::kClaiming) return puts_.check_soon(*put);
+  (void)context_.store.abort(put->filled.ref, request.session);
+  context_.admission.wake();
+  put->failure = {Outcome::kCancelled};
+  finish(put->key);
+}
+
+void PutService::end_session(SessionId session) {
+  puts_.for_each([&](OpenPut& put) {
+    if (put.filled.request.session != session) return;
+    put.shortage_ends_ns = 0;
+    if (put.is_replacing()) {
+      put.is_cancelled = put.is_answered = true;
+      replacer_.check(put);
+    } else if (put.stage == Stage::kClaiming) {
+      puts_.erase(put);
+    }
+  });
+}
+
+}  // namespace obj

@@ -1,0 +1,391 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/put/replacer.hh"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+namespace obj {
+
+using session::Outcome;
+
+Replacer::Replacer(ServiceContext& context, GetService& gets, ObjectDeleter& deleter,
+                   OpenPuts& puts)
+    : context_(context), deleter_(deleter), puts_(puts) {
+  context_.staged.set_hooks(
+      {.make_way = std::bind_front(&ObjectDeleter::make_way, &deleter),
+       .on_published =
+           [this, &gets](const Placement& object, const directory::deletes::OwnCopy& replaced) {
+             gets.on_sealed(object);
+             on_published(object, replaced);
+           },
+       .on_dropped = std::bind_front(&Replacer::on_dropped, this),
+       .on_record_removed = std::bind_front(&LocalTombstones::note_removal, &deleter.tombstones()),
+       .on_stored =
+           [this](const PutName& name, const Result<void>& result, const std::string& why) {
+             OpenPut* const put = find_staged(name);
+             if (put == nullptr || !std::exchange(put->awaits_storage, false)) return;
+             on_copied(*put, result ? PutFailure{} : OpenPuts::storage_failure(why));
+           }});
+}
+
+OpenPut* Replacer::find_staged(const PutName& name) {
+  return puts_.find(name.id, [&](const OpenPut& put) {
+    return put.is_replacing() && put.name() == name &&
+           (put.stage == Stage::kCopying || put.stage == Stage::kCommitting);
+  });
+}
+
+OpenPut* Replacer::first_in_line(const ObjectId& id) {
+  return puts_.find(id, [](const OpenPut& put) { return put.is_replacing() && !put.is_answered; });
+}
+
+// ---- the claim ----------------------------------------------------------------------------------
+
+void Replacer::add(const FilledPut& filled, const Placement& object) {
+  OpenPut& put = puts_.add(filled, object, Stage::kInLine);
+  put.later = later_put(put);
+  if (first_in_line(object.id) == &put) claim(put);
+}
+
+void Replacer::claim(OpenPut& put) {
+  put.stage = Stage::kClaiming;
+  if (context_.cluster == nullptr) {
+    on_claimed(put, {});
+    return;
+  }
+  context_.cluster->claim({.id = put.id(),
+                           .is_replacing = true,
+                           .if_version = put.filled.terms.condition(),
+                           .access = put.filled.access,
+                           .is_staged = needs_copies(put.object.attributes),
+                           .has_replicas = put.object.attributes->replicas > 1},
+                          put.filled.deadline_ns, context_.now_ns,
+                          [this, key = put.key](const ClaimAnswer& answer) {
+                            OpenPut* const claiming = puts_.find(key, Stage::kClaiming);
+                            return claiming != nullptr ? on_claimed(*claiming, answer) : 0;
+                          });
+}
+
+// Returns the version that the put has taken, or 0.
+Version Replacer::on_claimed(OpenPut& put, const ClaimAnswer& answer) {
+  const FilledPut& filled = put.filled;
+  std::optional<PutFailure> failure;
+  if (!answer.grant && answer.grant.error().code == ErrorCode::kNotOwner) {
+    context_.refuse(
+        filled.request, filled.access,
+        {"replace", "object " + to_hex(put.id()), owner_in_refusal(answer.grant.error())});
+    put.is_answered = true;
+  } else if (!answer.grant) {
+    correct_own_copy(put, answer);
+    const bool exists = answer.grant.error().code == ErrorCode::kExists;
+    failure = {exists ? Outcome::kExists : Outcome::kUnavailable, answer.why};
+  } else {
+    put.is_answered = !context_.permits(filled.request, filled.access, "replace", put.id());
+    failure = objection(put);
+    if (!failure && !put.is_answered) failure = hide_later_put(put);
+  }
+  if (!failure && !put.is_answered) return stage(put);
+  fail(put, failure.value_or(PutFailure{}));
+  return 0;
+}
+
+// A lookup prefers this node's copy, so a client would compare with that one for ever.
+void Replacer::correct_own_copy(const OpenPut& put, const ClaimAnswer& answer) {
+  const Version own = deleter_.own_copy(put.id()).put;
+  if (answer.shown == 0 || own == 0 || own != put.filled.terms.condition()) return;
+  if (answer.is_replaced) return deleter_.delete_older({put.id(), answer.shown});
+  context_.cluster->hide({put.id(), own});
+}
+
+// This node's own put, if it is newer than the condition; or 0.
+Version Replacer::later_put(const OpenPut& put) const {
+  const Version wanted = put.filled.terms.condition().value_or(0);
+  const directory::deletes::OwnCopy own =
+      wanted != 0 ? deleter_.own_copy(put.id()) : directory::deletes::OwnCopy{};
+  return own.is_primary && own.put > wanted ? own.put : 0;
+}
+
+// A get that followed the client's lookup has read this node's plain put, if that came between.
+// Another comparison may have hidden that put since this one was called.
+std::optional<PutFailure> Replacer::hide_later_put(const OpenPut& put) {
+  const Version visible = later_put(put);
+  if (visible != 0) context_.cluster->hide({put.id(), visible});
+  if (visible == 0 && put.later == 0) return std::nullopt;
+  return PutFailure{Outcome::kExists, mismatch_text(std::max(visible, put.later),
+                                                    put.filled.terms.condition().value_or(0))};
+}
+
+// What this node has against the put. In a cluster the leader has compared the version.
+std::optional<PutFailure> Replacer::objection(const OpenPut& put) const {
+  const ObjectId& id = put.id();
+  const SessionId creator = put.object.version != 0 ? kStagedSession : put.filled.request.session;
+  if (!context_.store.staged(put.object.ref, creator)) {
+    return PutFailure{Outcome::kNotFound};  // its scope has ended
+  }
+  if (context_.replicator != nullptr && context_.replicator->is_closed()) {
+    return PutFailure{Outcome::kUnavailable, "this node is stopping: use another node"};
+  }
+  if (!context_.store.can_link(id)) return PutFailure{Outcome::kLimit, "its index chain is full"};
+  const std::optional<Version> wanted = put.filled.terms.condition();
+  if (!wanted) return std::nullopt;
+  if (context_.is_withheld(id) && (*wanted == 0 || context_.cluster == nullptr)) {
+    return PutFailure{Outcome::kUnavailable,
+                      "its version cannot be compared: this node withholds an object with this id "
+                      "until it knows whether that was deleted; try again, or delete the id"};
+  }
+  const std::optional<LocalPut> current = context_.puts.current(id);
+  const Version held = current ? current->version : 0;
+  if (context_.cluster == nullptr && held != *wanted) {
+    return PutFailure{Outcome::kExists, mismatch_text(held, *wanted)};
+  }
+  if (*wanted == 0 && current && current->is_primary) {
+    return PutFailure{Outcome::kExists, "another client is putting it"};
+  }
+  return std::nullopt;
+}
+
+// ---- staged -------------------------------------------------------------------------------------
+
+// The grant carried the leader's clock, so the version is above all that the leader knows. For a
+// put that needs no copies, the grant was the commit.
+Version Replacer::stage(OpenPut& put) {
+  const AttributesRef attributes = put.object.attributes;
+  if (context_.replicator != nullptr) context_.replicator->set_version_apart(true);
+  const Version version = context_.store.clock().stamp();
+  // Storage tells records apart by their origin, so each attempt has its own.
+  const auto attempt =
+      static_cast<uint32_t>(hash(put.id(), version ^ context_.puts.origin_of(put.object)));
+  const uint32_t origin = needs_copies(attributes) ? std::max(attempt, 1U) : 0;
+  put.object = context_.staged.add(put.object.ref, version, origin);
+  put.stage = Stage::kCopying;
+  put.awaits_replicas = attributes->replicas > 1;
+  put.awaits_storage = attributes->is_durable;
+  put.is_leaders = needs_copies(attributes) && context_.replicator != nullptr &&
+                   context_.replicator->has_commits();
+  if (put.is_leaders) {
+    context_.replicator->begin(put.object);
+  } else if (put.awaits_storage) {
+    context_.staged.store(put.name(), [](const Result<void>&, const std::string&) {});
+  } else {
+    context_.staged.publish(put.name());
+  }
+  return version;
+}
+
+void Replacer::on_copied(OpenPut& put, const PutFailure& end) {
+  if (end.outcome != Outcome::kOk) return fail(put, end);
+  if (!put.awaits_replicas && !put.awaits_storage) commit(put);
+}
+
+// A node alone is its own leader. So is one whose leader is of release 0.2, which keeps its claim
+// for as long as the connection lasts.
+void Replacer::commit(OpenPut& put) {
+  if (put.is_leaders) {
+    put.stage = Stage::kCommitting;
+    put.failure = {};
+    put.short_at_ns = 0;
+    put.deadline_ns = std::max(put.deadline_ns, context_.now_ns + OpenPuts::kRemovalNs);
+    return context_.replicator->commit(put.name());
+  }
+  if (context_.replicator != nullptr) {
+    const std::string why = context_.replicator->why_no_leader();
+    if (!why.empty())
+      return fail(put, {Outcome::kUnavailable, "the replace needs a leader, but " + why});
+  }
+  if (auto failure = objection(put)) return fail(put, std::move(*failure));
+  if (context_.cluster == nullptr && deleter_.own_copy(put.id()).put > put.object.version) {
+    return begin_again(put);  // a start would prefer the record of that put
+  }
+  context_.staged.publish(put.name());
+}
+
+void Replacer::on_refused(const directory::commits::Refused& refused) {
+  using enum directory::commits::Refused::Why;
+  OpenPut* const put = find_staged(refused.put);
+  if (put == nullptr) return;
+  put->stage = Stage::kCopying;
+  if (refused.why == kAgain) return begin_again(*put);
+  if (refused.why == kNotStored) {
+    return fail(*put, {Outcome::kUnavailable,
+                       "the directory cannot record the replace, which stored nothing: look for "
+                       "journal_failed in the directory's log, and check its state_directory"});
+  }
+  give_back(*put);
+  begin_removal(*put);
+}
+
+// A put whose commit was sent waits for what the next connection says.
+void Replacer::on_new_connection() {
+  puts_.for_each([this](OpenPut& put) {
+    put.has_lost_leader = put.stage == Stage::kRemoving;
+    if (!put.is_replacing() || put.stage != Stage::kCopying) return;
+    if (put.is_leaders) return begin_again(put);
+    fail(put, {Outcome::kUnavailable, "this node lost its leader during the replace: try again"});
+  });
+}
+
+void Replacer::begin_again(OpenPut& put) {
+  context_.staged.take_back(put.name());
+  put.awaits_replicas = put.awaits_storage = false;
+  if (put.is_answered) return fail(put, {});
+  claim(put);
+}
+
+// ---- published ----------------------------------------------------------------------------------
+
+void Replacer::on_published(const Placement& object, const directory::deletes::OwnCopy& replaced) {
+  OpenPut* const put = find_staged({object.id, object.version});
+  if (put == nullptr) return;
+  if (replaced.put != object.version) put->replaced = replaced;  // not a pulled copy of itself
+  begin_removal(*put);
+}
+
+// After its commit was sent, the put may have been published and removed again without this node.
+void Replacer::on_dropped(const PutName& name) {
+  OpenPut* const put = find_staged(name);
+  if (put == nullptr) return;
+  if (put->stage == Stage::kCopying) {
+    return fail(*put,
+                {Outcome::kUnavailable, "its copy was removed before it took effect: try again"});
+  }
+  puts_.doubt(*put,
+              {Outcome::kUnavailable,
+               "this node lost the leader at the commit, so the replace may have taken effect"});
+  end(*put);
+}
+
+void Replacer::begin_removal(OpenPut& put) {
+  put.stage = Stage::kRemoving;
+  put.awaits_replicas = put.awaits_storage = false;
+  put.failure = {};
+  put.deadline_ns = std::max(put.deadline_ns, context_.now_ns + OpenPuts::kRemovalNs);
+  deleter_.delete_older(put.name());
+  remove_older(put);
+}
+
+// A leader that had not heard of the put, and took this node for lost, has let another comparison
+// with the same version succeed.
+bool Replacer::may_be_superseded(const OpenPut& put) const {
+  return put.has_lost_leader && put.filled.terms.condition() &&
+         deleter_.own_copy(put.id()).put != put.object.version;
+}
+
+// The leader sees to it without being asked, so the request is for the answer. It is repeated for
+// a leader of release 0.2, which does not.
+void Replacer::remove_older(OpenPut& put) {
+  if (std::exchange(put.is_removal_open, true)) return;
+  const auto done = [this, key = put.key](const Result<void>& result, const std::string& why) {
+    OpenPut& ended = *puts_.find(key);
+    ended.is_removal_open = false;
+    if (!result && context_.cluster != nullptr) return;
+    if (may_be_superseded(ended)) {
+      puts_.doubt(ended, {Outcome::kUnavailable,
+                          "this node lost the leader during the replace, and another put has taken "
+                          "its place: read the value to see whether that has built on it"});
+    }
+    // The journal may still count its record as one that the leader has not heard of.
+    if (context_.cluster != nullptr && ended.object.attributes.is_durable()) {
+      ended.is_removal_open = true;
+      return context_.cluster->when_visible([this, key] {
+        puts_.succeed(*puts_.find(key));
+        end(*puts_.find(key));
+      });
+    }
+    result ? puts_.succeed(ended)
+           : puts_.doubt(ended,
+                         {Outcome::kUnavailable, "it is replaced, and the old value is " + why});
+    end(ended);
+  };
+  const PutName name = put.name();
+  if (context_.cluster == nullptr) {
+    return deleter_.secure(directory::Tombstone::of_older(name), put.replaced.put != 0, done);
+  }
+  directory::deletes::ReplaceEnded ended{
+      .request = {.id = name.id, .called = name.version - 1, .own = put.replaced},
+      .verdict = {.put = name},
+      .has_replicas = put.object.attributes->replicas > 1};
+  ended.request.own.may_return = deleter_.tombstones().may_return(name.id);
+  put.is_removal_open = context_.cluster->end_replace(ended, context_.now_ns, done).has_value();
+}
+
+// ---- ends ---------------------------------------------------------------------------------------
+
+void Replacer::check(OpenPut& put) {
+  const bool is_late = context_.now_ns >= put.deadline_ns;
+  if (put.stage == Stage::kCommitting || put.stage == Stage::kRemoving) {
+    if (context_.cluster == nullptr || put.failure.outcome != Outcome::kOk) return;
+    if (put.stage == Stage::kRemoving) remove_older(put);
+    if (!is_late && !put.is_answered) return;
+    puts_.doubt(put, {Outcome::kUnavailable,
+                      put.stage == Stage::kCommitting
+                          ? "the leader has not confirmed the commit, so the replace may yet take "
+                            "effect: see `objctl doctor`"
+                          : "it is replaced on this node, but other nodes may read the old value "
+                            "until this one reaches the leader: see `objctl doctor`"});
+    return let_next_begin(put.id());
+  }
+  // The first claim has a deadline of its own, and names its cause.
+  const bool has_begun = put.object.version != 0;
+  if (auto failure = puts_.overdue(put); failure && (has_begun || put.is_cancelled)) {
+    return fail(put, std::move(*failure));
+  }
+  if (put.stage != Stage::kInLine) return;
+  if (first_in_line(put.id()) == &put) return claim(put);
+  if (is_late) {
+    fail(put, {Outcome::kTimeout,
+               "earlier replaces of it on this node have not ended: allow more time"});
+  }
+}
+
+// The leader keeps the removal of a record that it has ordered. One that this node has written by
+// itself would be served after a crash, so the answer waits until it is gone for good.
+void Replacer::fail(OpenPut& put, PutFailure failure) {
+  const bool is_staged = put.stage == Stage::kCopying;
+  put.stage = Stage::kRemoving;
+  put.awaits_replicas = put.awaits_storage = false;
+  put.failure = std::move(failure);
+  give_back(put);
+  if (is_staged && put.is_leaders) context_.replicator->abort(put.name());
+  if (put.is_leaders || put.object.version == 0) {
+    puts_.fail(put, put.failure);
+    return end(put);
+  }
+  if (context_.cluster != nullptr) {  // which ends the claim
+    (void)context_.cluster->remove_put(put.tombstone(), context_.now_ns,
+                                       [](const Result<void>&, const std::string&) {});
+  }
+  deleter_.secure(directory::Tombstone::of_staged(put.name()), false,
+                  [this, key = put.key](const Result<void>& result, const std::string& why) {
+                    OpenPut& failed = *puts_.find(key);
+                    result
+                        ? puts_.fail(failed, failed.failure)
+                        : puts_.doubt(failed, {failed.failure.outcome, "the new value is " + why});
+                    end(failed);
+                  });
+}
+
+void Replacer::give_back(OpenPut& put) {
+  context_.admission.wake();
+  if (put.object.version == 0) {
+    (void)context_.store.abort(put.object.ref, put.filled.request.session);
+    return;
+  }
+  context_.staged.take_back(put.name());
+  if (context_.store.staged(put.object.ref, kStagedSession))
+    context_.store.drop_staged(put.object.ref);
+}
+
+void Replacer::end(OpenPut& put) {
+  const ObjectId id = put.id();
+  puts_.erase(put);
+  let_next_begin(id);
+}
+
+// It waits for the timer, so that a long line does not nest its calls.
+void Replacer::let_next_begin(const ObjectId& id) {
+  const OpenPut* const next = first_in_line(id);
+  if (next != nullptr && next->stage == Stage::kInLine) puts_.check_soon(*next);
+}
+
+}  // namespace obj

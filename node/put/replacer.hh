@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/put/replacer.hh -- runs a replacing put: it claims the id, waits for its copies while it
+// is staged, and has the older puts removed once it is published. See docs/internals/replace.md.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "node/base/service_context.hh"
+#include "node/delete/object_deleter.hh"
+#include "node/get/get_service.hh"
+#include "node/put/open_puts.hh"
+
+namespace obj {
+
+// The replaces of one id run one after the other, in the order of their seals. Nothing is undone:
+// one that fails has never been published.
+//
+// Threads: the reactor thread.
+class Replacer {
+ public:
+  Replacer(ServiceContext& context, GetService& gets, ObjectDeleter& deleter, OpenPuts& puts);
+
+  // REQUIRES: ObjectStore::staged() has returned `object`.
+  void add(const FilledPut& filled, const Placement& object);
+  // Its replicas, or else its record, are complete or have failed.
+  void on_copied(OpenPut& put, const PutFailure& end);
+  void on_refused(const directory::commits::Refused& refused);
+  void on_new_connection();
+  // Acts on its turn, its deadline and its cancellation.
+  void check(OpenPut& put);
+
+ private:
+  using Stage = OpenPut::Stage;
+  using PutName = directory::PutName;
+
+  OpenPut* find_staged(const PutName& name);
+  OpenPut* first_in_line(const ObjectId& id);
+  void claim(OpenPut& put);
+  Version on_claimed(OpenPut& put, const ClaimAnswer& answer);
+  void correct_own_copy(const OpenPut& put, const ClaimAnswer& answer);
+  [[nodiscard]] Version later_put(const OpenPut& put) const;
+  std::optional<PutFailure> hide_later_put(const OpenPut& put);
+  [[nodiscard]] std::optional<PutFailure> objection(const OpenPut& put) const;
+  Version stage(OpenPut& put);
+  void commit(OpenPut& put);
+  void begin_again(OpenPut& put);
+  void on_published(const Placement& object, const directory::deletes::OwnCopy& replaced);
+  void on_dropped(const PutName& name);
+  void begin_removal(OpenPut& put);
+  [[nodiscard]] bool may_be_superseded(const OpenPut& put) const;
+  void remove_older(OpenPut& put);
+  void fail(OpenPut& put, PutFailure failure);
+  void give_back(OpenPut& put);
+  void end(OpenPut& put);
+  void let_next_begin(const ObjectId& id);
+
+  ServiceContext& context_;
+  ObjectDeleter& deleter_;
+  OpenPuts& puts_;
+};
+
+}  // namespace obj

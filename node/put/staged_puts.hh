@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/put/staged_puts.hh -- the complete copies of puts that no reader may see yet. Each ends by
+// being published or dropped. See docs/internals/replace.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "directory/delete_messages.hh"
+#include "node/storage/cold_storage.hh"
+#include "store/admission.hh"
+#include "store/object_store.hh"
+
+namespace obj {
+
+// Lifetime: the constructor's arguments and the storage must outlive it.
+// Threads:  the reactor thread.
+class StagedPuts {
+ public:
+  using PutName = directory::PutName;
+
+  struct Hooks {
+    // Removes the put that has the id, and says what that was.
+    std::function<directory::deletes::OwnCopy(const ObjectId&)> make_way;
+    // `replaced`: what make_way() has returned.
+    std::function<void(const Placement&, const directory::deletes::OwnCopy& replaced)> on_published;
+    std::function<void(const PutName&)> on_dropped;
+    // Storage is removing a record of the id, or the write of one.
+    std::function<void(const ObjectId&)> on_record_removed;
+    // The write that store() has begun has ended.
+    std::function<void(const PutName&, const Result<void>&, const std::string& why)> on_stored;
+  };
+
+  StagedPuts(ObjectStore& store, Admission& admission) : store_(store), admission_(admission) {}
+
+  void set_hooks(Hooks hooks) { hooks_ = std::move(hooks); }
+  void attach(ColdStorage& storage) { storage_ = &storage; }
+
+  // Takes a filled object over as that put. REQUIRES: ObjectStore::staged(), and !find() of the
+  // put.
+  Placement add(ObjectRef ref, Version version, uint32_t origin);
+  // Null: there is none.
+  [[nodiscard]] const Placement* find(const PutName& put) const;
+  [[nodiscard]] std::vector<Placement> of(const ObjectId& id) const;
+  [[nodiscard]] std::vector<PutName> all() const;
+  [[nodiscard]] size_t size() const { return entries_.size(); }
+
+  // Writes its record. `done` is called once, perhaps at once, unless the put ends first.
+  // REQUIRES: it is staged, and the node has storage.
+  void store(const PutName& put, DoneCallback done);
+
+  // In one step, it takes the place of the put that has the id. Nothing: it is not staged, or the
+  // index has no room for it, and it was dropped.
+  std::optional<Placement> publish(const PutName& put);
+  // Not staged: no effect. `keeps_record`: its record is treated as one that has turned up.
+  void drop(const PutName& put, bool keeps_record = false);
+  // The same, but its memory is the caller's again, who must add() it or drop it from the store.
+  void take_back(const PutName& put);
+
+ private:
+  struct Entry {
+    Placement object;
+    bool is_writing = false;
+    std::vector<DoneCallback> waiters{};
+  };
+
+  [[nodiscard]] bool has_record(const PutName& put) const;
+  std::optional<Placement> extract(const PutName& put);
+  void remove_record(const Placement& staged);
+
+  ObjectStore& store_;
+  Admission& admission_;
+  ColdStorage* storage_ = nullptr;
+  Hooks hooks_;
+  std::map<PutName, Entry> entries_;
+};
+
+}  // namespace obj

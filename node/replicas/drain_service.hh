@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/replicas/drain_service.hh -- starts and cancels the drain for clients, and answers those
+// that wait for its end.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "base/timer_queue.hh"
+#include "node/base/service_context.hh"
+#include "node/session/operation.hh"
+
+namespace obj {
+
+// Threads: the reactor thread.
+class DrainService {
+ public:
+  explicit DrainService(ServiceContext& context) : context_(context) {}
+
+  void handle(RequestId request, const op::Drain& drain, const Access& access);
+  void end_session(SessionId session);
+
+ private:
+  // How soon a waiting client hears that the drain has ended.
+  static constexpr uint64_t kLookEveryNs = 10'000'000;
+
+  struct Wait {
+    RequestId request;
+    uint64_t deadline_ns;
+  };
+
+  void advance();
+  bool answer(const Wait& wait) const;
+
+  ServiceContext& context_;
+  std::vector<Wait> waits_;
+  Timer timer_{context_.timers, [this](uint64_t) { advance(); }};
+};
+
+}  // namespace obj

@@ -1,0 +1,422 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/replicas/pool_giver.hh"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.hh"
+#include "store/footprint.hh"
+#include "store/object_extent.hh"
+
+namespace obj {
+namespace {
+
+// Open offers. They keep a network busy, and a look at all of them takes about 30 us.
+constexpr size_t kOffersMax = 512;
+constexpr uint64_t kOfferedBytesMax = uint64_t{64} << 20;
+constexpr size_t kColdLooksMax = 4 * kOffersMax;
+// Clients release views without a word, so a plan is repeated this often while anything waits.
+constexpr uint64_t kGiverReplanNs = 10'000'000;
+// After a look that found no cache object to offer.
+constexpr uint64_t kLookAheadNs = 1'000'000;
+// A move that is slower than 100 MB/s does not count as progress.
+constexpr uint64_t kPatienceNsEachByte = 10;
+// Kept objects leave this much beyond the need, so that small puts do not each wait for a move.
+constexpr uint64_t kKeptAheadShare = 128;
+constexpr uint64_t kKeptAheadBytesMax = uint64_t{256} << 10;
+// The slots that a stopping node looks at in one turn: a few milliseconds.
+constexpr uint32_t kRescueLooksMax = 1 << 16;
+// A refusal in spite of room usually has a cause that passes, such as a report that is under way.
+constexpr uint64_t kRescueRetryNs = 50'000'000;
+constexpr uint64_t kRescueHopeNs = 500'000'000;
+
+uint64_t memory_of(const Placement& object) { return Footprint::padded(extent_bytes(object)); }
+
+Space space_of(const Holding& holding) { return {holding.bytes, holding.objects}; }
+
+Space need_of(const CreateSpec& spec) {
+  return {Footprint::padded(extent_bytes(spec.data_bytes, spec.metadata_bytes)), 1};
+}
+
+// The first allocation has had its try, and fails only because the holes cannot be joined well
+// enough. What is free is then of no use to it, but more room would be.
+bool lacks_hole(const ClusterParts& node) {
+  const CreateSpec* const front = node.admission.front();
+  if (front == nullptr || node.admission.needs_turn()) return false;
+  const Fragmentation found = node.store.fragmentation();
+  return extent_bytes(front->data_bytes, front->metadata_bytes) <=
+         std::min(found.unheld_bytes, found.largest_gap_bytes);
+}
+
+// A load counts only if it is for a client.
+BlockedCall first_blocked(const Admission& admission, const std::optional<BlockedCall>& call,
+                          bool is_taking) {
+  const CreateSpec* const front = admission.front();
+  if (front != nullptr && front != admission.first_create() && !is_taking) {
+    return {front->id, need_of(*front)};
+  }
+  return call.value_or(BlockedCall{});
+}
+
+Space part_of(Space whole, uint64_t share) { return {whole.bytes / share, whole.slots / share}; }
+
+}  // namespace
+
+PoolGiver::PoolGiver(const PoolParts& parts, ReconcilerLink& link, const PoolHost& host, bool is_on)
+    : parts_(parts),
+      link_(link),
+      host_(host),
+      is_on_(is_on),
+      timer_(parts.node.timers, [this](uint64_t /*now_ns*/) { is_due_ = true; }) {
+  if (!is_on_ || parts_.node.storage == nullptr) return;
+  parts_.node.storage->set_diversion([this](const Placement& object) { return divert(object); });
+}
+
+PoolGiver::~PoolGiver() {
+  if (!is_on_) return;
+  parts_.node.admission.spare_primaries(false);
+  if (parts_.node.storage != nullptr) parts_.node.storage->set_diversion(nullptr);
+}
+
+// ---- events -------------------------------------------------------------------------------------
+
+void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
+  const auto found = open_.find(id);
+  if (found == open_.end()) return;
+  if (bytes > 0 && !found->second.is_cache) given_ids_.add(id);
+  close(found);
+  if (bytes == 0) return;
+  if (rescue_) rescue_->has_changed = true;
+  counters_.given.objects++;
+  counters_.given.bytes += bytes;
+  progress_ns_ = parts_.now_ns;
+  rest_until_ns_ = 0;
+}
+
+void PoolGiver::on_declined(const replication::Declined& declined) {
+  const auto found = open_.find(declined.id);
+  if (found == open_.end() || found->second.origin != declined.origin) return;
+  const bool has_room =
+      found->second.is_kept && found->second.bytes <= declined.vacancy.rescue_bytes;
+  close(found);
+  const auto put = held_put(parts_.node, declined.id);
+  if (!put || put->origin != declined.origin) return;
+  // The nodes with room may all have a replica.
+  if (rescue_ && has_room && put->attributes->replicas == 1) rescue_->has_hope = true;
+  counters_.declined++;
+  if (!vacancy_) refused_since_ns_ = parts_.now_ns;
+  vacancy_ = declined.vacancy;
+  vacancy_ns_ = parts_.now_ns;
+  refused_.insert(declined.id);
+  if (declined.has_failed) rest();
+}
+
+void PoolGiver::close(std::map<ObjectId, OpenOffer>::iterator offer) {
+  leaving_ = leaving_ - Space{offer->second.bytes, 1};
+  if (offer->second.is_kept) leaving_kept_ = leaving_kept_ - Space{offer->second.bytes, 1};
+  open_.erase(offer);
+  is_due_ = true;
+}
+
+void PoolGiver::start_over() {
+  open_.clear();
+  leaving_ = leaving_kept_ = {};
+  if (rescue_) rescue_->has_changed = true;
+  is_due_ = true;
+}
+
+void PoolGiver::hand_on(StoredAtStop stored) {
+  if (!is_on_) return;
+  rescue_ = Round{.stored = stored, .has_changed = true};
+  vacancy_.reset();
+  refused_.clear();
+  timer_.wake();
+}
+
+std::string PoolGiver::why_no_help() const {
+  if (open_.empty() && parts_.now_ns >= needed_until_ns_) return "";
+  if (!link_.is_connected()) return "no object can move to another node: " + link_.why_no_leader();
+  if (!link_.has_pool()) return "no object can move to another node until all run this release";
+  if (is_resting()) return "the node that was to take objects does not fetch them (see its log)";
+  return open_.empty() ? "no other node has room for this node's objects"
+                       : "objects are still moving to other nodes";
+}
+
+// ---- the plan -----------------------------------------------------------------------------------
+
+void PoolGiver::plan(bool is_taking) {
+  ObjectStore& store = parts_.node.store;
+  const uint64_t allocated_bytes = store.allocated_bytes();
+  const bool has_allocated = std::exchange(allocated_bytes_, allocated_bytes) != allocated_bytes;
+  wants_headroom_ = wants_headroom_ || (has_allocated && !is_taking && store.has_had_cache());
+  if (vacancy_ && parts_.now_ns >= refused_since_ns_ + kRefusalNs) {
+    vacancy_.reset();
+    refused_.clear();
+  }
+  if (!open_.empty()) check_progress();
+  if (rescue_) rescue();
+
+  const Admission::Demand demand = parts_.node.admission.demand();
+  const std::optional<BlockedCall> call = parts_.node.listeners.pulls.blocked_call();
+  if (is_spilling()) {
+    set_waiting(false);
+  } else if (demand.all.slots > 0 || (wants_headroom_ && parts_.now_ns >= look_ahead_ns_)) {
+    set_waiting(give_droppable(demand) && !is_resting());
+  } else if (!vacancy_ && !is_resting() && link_.has_pool()) {
+    set_waiting(true);
+  }
+  if (demand.all.slots > 0 || call) {
+    give_kept(demand, first_blocked(parts_.node.admission, call, is_taking));
+    timer_.fire_by(parts_.now_ns + kGiverReplanNs);
+  } else {
+    blocked_.reset();
+  }
+  if (vacancy_) timer_.fire_by(refused_since_ns_ + kRefusalNs);
+  if (is_resting()) timer_.fire_by(rest_until_ns_);
+  is_due_ = false;
+  mark_ = mark();
+}
+
+void PoolGiver::set_waiting(bool do_allocations_wait) {
+  Admission& admission = parts_.node.admission;
+  if (admission.spares_primaries() == do_allocations_wait) return;
+  admission.spare_primaries(do_allocations_wait);
+  if (do_allocations_wait || admission.waiting() == 0) return;
+  admission.wake();
+  timer_.wake();  // for the turn in which they try again
+}
+
+void PoolGiver::check_progress() {
+  if (!link_.has_pool()) return start_over();
+  timer_.fire_by(parts_.now_ns + ReconcilerLink::kCheckEveryNs);
+  if (parts_.now_ns >= progress_ns_ + kPatienceNs + leaving_.bytes * kPatienceNsEachByte) rest();
+}
+
+void PoolGiver::rest() {
+  if (is_resting()) return;
+  rest_until_ns_ = parts_.now_ns + kRestNs;
+  counters_.stalls++;
+  log::warn("pool_stalled", {{"note", "no node fetches the objects that this full node offers"},
+                             {"mend", "look for pull_failed in the other nodes' logs"}});
+}
+
+// The spiller then chooses what leaves memory, and calls divert().
+bool PoolGiver::is_spilling() const {
+  return parts_.node.storage != nullptr && !parts_.node.store.is_storage_failing();
+}
+
+bool PoolGiver::has_file_room(uint64_t bytes) const {
+  const Ledger& ledger = parts_.node.store.ledger();
+  return ledger.fallback.bytes + bytes <= ledger.fallback_capacity_bytes;
+}
+
+// Offers the primaries among the objects that eviction would take next: cache objects until the
+// headroom is free, and others only for allocations that wait. False: waiting is of no use.
+bool PoolGiver::give_droppable(const Admission::Demand& demand) {
+  ObjectStore& store = parts_.node.store;
+  const Admission& admission = parts_.node.admission;
+  const bool is_awaited = demand.all.slots > 0;
+  const Space headroom = part_of(parts_.node.admission.budget().capacity(), kPoolHeadroomShare);
+  const Space free = space_of(store.free_room(Footprint::kPageBytes));
+  Choice choice{.for_cache = demand.all + headroom, .gained = free + leaving_};
+  // With storage they are never dropped, so they move only for a put that would fail.
+  if (is_awaited && (parts_.node.storage == nullptr || !has_file_room(demand.first.bytes))) {
+    choice.for_others = demand.all + part_of(headroom, 2);
+  }
+  if (open_.size() > kOffersMax / 2) return true;
+  const ColdVisitor visit = [&](const ColdObject& cold) { return choose(cold, choice); };
+  if (is_awaited || !choice.for_cache.fits_into(choice.gained)) {
+    store.visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
+  }
+  if (open_.empty() && !choice.last && choice.has_victim && lacks_hole(parts_.node)) {
+    choice.gained.bytes = 0;
+    store.visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
+  }
+  wants_headroom_ = wants_headroom_ && choice.last == Fate::kLater;
+  if (!open_.empty()) return true;
+  if (choice.has_victim)
+    look_ahead_ns_ = parts_.now_ns + (choice.last ? kLookAheadNs : kGiverReplanNs);
+  // Allocations have had their try, so what is free or could be evicted has not been enough.
+  const bool is_stuck =
+      is_awaited && !admission.needs_turn() && (choice.has_victim || demand.all.fits_into(free));
+  return !choice.last && !is_stuck && link_.has_pool();
+}
+
+// False: that is enough.
+bool PoolGiver::choose(const ColdObject& cold, Choice& choice) {
+  const Placement& object = cold.placement;
+  if (cold.is_pinned || open_.contains(object.id)) return true;
+  choice.has_victim = true;
+  const bool is_other = cold.is_only_copy && !object.attributes.is_cache();
+  if ((is_other ? choice.for_others : choice.for_cache).fits_into(choice.gained)) return false;
+  choice.gained = choice.gained + Space{memory_of(object), 1};
+  if (!cold.is_only_copy) return true;
+  choice.last = offer(object, guest_of(object));
+  return choice.last == Fate::kLeaving || refused_.contains(object.id);
+}
+
+// Only as many leave as the waiting puts need, or the first get that cannot be admitted.
+void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<BlockedCall>& call) {
+  ObjectStore& store = parts_.node.store;
+  const Holding& kept = store.ledger().kept_in_place;
+  const CreateSpec* const create = parts_.node.admission.first_create();
+  const bool is_for_create = create != nullptr && !has_file_room(demand.first.bytes);
+  const BlockedCall first =
+      is_for_create ? BlockedCall{create->id, demand.first} : call.value_or(BlockedCall{});
+  if (kept.objects == 0 || first.need == Space{}) return blocked_.reset();
+  const Space padding{store.ledger().free_bytes - store.free_room(first.need.bytes).bytes, 0};
+  Space gained = room_beside_kept(first.id) - padding;
+  if (!first.need.fits_into(parts_.node.admission.budget().room() + space_of(kept))) return;
+  if (first.need.fits_into(gained)) {
+    const bool is_overdue = parts_.now_ns >= blocked_since_ns_ + kKeptGraceNs;
+    if (!is_overdue || !open_.empty() || !lacks_hole(parts_.node)) return;
+    blocked_since_ns_ = parts_.now_ns;
+    gained.bytes = 0;
+  }
+  gained = gained + leaving_kept_;
+
+  const Space need = first.need + (is_for_create ? demand.kept_behind : Space{});
+  const uint64_t ahead_bytes =
+      std::min(store.ledger().capacity_bytes / kKeptAheadShare, kKeptAheadBytesMax);
+  store.visit_coldest(Shelf::kKept, kColdLooksMax, [&](const ColdObject& cold) {
+    const Placement& object = cold.placement;
+    const Space after = gained + Space{memory_of(object), 1};
+    if (need.fits_into(gained) && after.bytes > need.bytes + ahead_bytes) return false;
+    if (cold.is_pinned || open_.contains(object.id)) return true;
+    const Fate fate = offer(object, guest_of(object));
+    if (fate != Fate::kLeaving) return fate == Fate::kUnwanted;
+    gained = after;
+    return true;
+  });
+}
+
+// What the blocked put or get can have without a move of kept objects.
+Space PoolGiver::room_beside_kept(const ObjectId& first) {
+  const ObjectStore& store = parts_.node.store;
+  MemoryBudget& budget = parts_.node.admission.budget();
+  if (std::exchange(blocked_, first) != first) blocked_since_ns_ = parts_.now_ns;
+  const bool is_overdue = parts_.now_ns >= blocked_since_ns_ + kKeptGraceNs;
+  if (is_overdue && parts_.now_ns >= budget.counted_at_ns() + kGiverReplanNs) {
+    budget.count_views(parts_.now_ns);
+    viewed_until_ns_ = parts_.now_ns + kPatienceNs;
+  }
+  if (is_overdue) return budget.room();
+  const Space pinned = space_of(store.ledger().owner_pinned) - space_of(store.held());
+  // Views that have outlasted one grace period are not waited for by each put.
+  const Space viewed = parts_.now_ns < viewed_until_ns_ ? budget.viewed() : Space{};
+  return budget.capacity() - space_of(store.ledger().kept_in_place) - pinned - viewed;
+}
+
+// True: the spiller must leave the object to another node's free memory.
+bool PoolGiver::divert(const Placement& object) {
+  if (!object.attributes.is_cache() || is_resting() ||
+      parts_.node.admission.is_hurried(parts_.now_ns)) {
+    return false;
+  }
+  replication::Guest guest = guest_of(object);
+  guest.has_disk = true;
+  is_due_ = true;
+  return offer(object, guest) != Fate::kUnwanted;
+}
+
+// ---- a stop -------------------------------------------------------------------------------------
+
+// Later rounds find what was sealed or promoted meanwhile, and what storage has failed to write.
+void PoolGiver::rescue() {
+  if (!rescue_ || !link_.has_pool()) return rescue_.reset();
+  timer_.fire_by(parts_.now_ns + kGiverReplanNs);
+  Round& round = *rescue_;
+  if (parts_.now_ns < round.begin_ns || (round.is_of_kept && !walk(round))) return;
+  if (std::exchange(round.is_of_kept, false)) round.slot = 0;
+  if (!walk(round) || parts_.node.store.ledger().being_spilled.objects > 0) return;
+  if (round.has_changed) hope_until_ns_ = parts_.now_ns + kRescueHopeNs;
+  const bool may_help = round.has_changed || (round.has_hope && parts_.now_ns < hope_until_ns_);
+  if (!round.has_found || !may_help) return rescue_.reset();
+  round = {.begin_ns = round.has_changed ? 0 : parts_.now_ns + kRescueRetryNs};
+  vacancy_.reset();
+  refused_.clear();
+  timer_.wake();
+}
+
+// True: it has seen all slots, and all offers have ended.
+bool PoolGiver::walk(Round& round) {
+  const ObjectStore& store = parts_.node.store;
+  for (uint32_t looks = 0; round.slot < store.slots_used(); round.slot++) {
+    if (looks++ == kRescueLooksMax) {
+      timer_.wake();
+      return false;
+    }
+    const auto sight = store.look_at_slot(round.slot);
+    if (!sight || !sight->sealed || sight->placement.role != CopyRole::kPrimary) continue;
+    if (sight->is_kept != round.is_of_kept || parts_.node.find_record(sight->placement.id))
+      continue;
+    round.has_found = true;
+    if (rescue_object(*sight, round.stored) == Fate::kLater) return false;
+  }
+  return open_.empty();
+}
+
+// A guest leaves also if storage would keep it, since its users need it while this node is down.
+PoolGiver::Fate PoolGiver::rescue_object(const Sight& sight, const StoredAtStop& stored) {
+  const Placement& object = sight.placement;
+  ColdStorage* const storage = parts_.node.storage;
+  if (sight.is_being_spilled) return Fate::kUnwanted;
+  const bool is_for_storage = storage != nullptr && !host_.is_guest(object.ref.slot) &&
+                              (sight.is_kept ? stored.kept : stored.others);
+  if (is_for_storage && !open_.contains(object.id) && storage->room_bytes() > 0) {
+    storage->spill(object.id, [](const Result<void>&, const std::string&) {});
+    return Fate::kUnwanted;
+  }
+  replication::Guest guest = guest_of(object);
+  guest.is_kept = sight.is_kept;
+  guest.has_disk = !sight.is_kept;  // so it takes only free memory
+  guest.is_rescued = true;
+  return offer(object, guest);
+}
+
+// ---- offers -------------------------------------------------------------------------------------
+
+// A node with storage never drops a plain object, so its host must not either.
+replication::Guest PoolGiver::guest_of(const Placement& object) const {
+  const ObjectStore& store = parts_.node.store;
+  const auto sight = store.look(object.ref);
+  const bool is_cache = object.attributes.is_cache();
+  const bool is_kept = (sight && sight->is_kept) || (parts_.node.storage != nullptr && !is_cache);
+  const ScopeId scope = object.attributes->scope;
+  return {.bytes = memory_of(object),
+          .age_ns = store.age_ns(object.ref).value_or(0),
+          .is_kept = is_kept,
+          .is_cache = is_cache && !is_kept,
+          .scope = scope,
+          .quota_bytes = scope != kNoScope ? parts_.room_of(scope).quota_bytes : 0};
+}
+
+PoolGiver::Fate PoolGiver::offer(const Placement& object, const replication::Guest& guest) {
+  if (open_.contains(object.id)) return Fate::kLeaving;
+  const bool may_fit = !vacancy_ || fit_of(aged(*vacancy_, parts_.now_ns - vacancy_ns_), guest) !=
+                                        replication::Fit::kNone;
+  const bool is_stored =
+      (object.attributes.is_durable() && !guest.is_rescued) || parts_.node.find_record(object.id);
+  needed_until_ns_ = parts_.now_ns + kPatienceNs;
+  if (!may_fit || is_stored || !link_.has_pool() || refused_.contains(object.id) ||
+      parts_.is_deleting(object.id)) {
+    return Fate::kUnwanted;
+  }
+  if (!has_window(guest.bytes)) return Fate::kLater;
+  if (open_.empty()) progress_ns_ = parts_.now_ns;
+  const uint32_t origin = shape_of(object, parts_.node.self).origin;
+  open_.emplace(object.id, OpenOffer{origin, guest.bytes, guest.is_kept, guest.is_cache});
+  leaving_ = leaving_ + Space{guest.bytes, 1};
+  if (guest.is_kept) leaving_kept_ = leaving_kept_ + Space{guest.bytes, 1};
+  link_.send(replication::Offer{object.id, origin, guest});
+  timer_.fire_by(parts_.now_ns + ReconcilerLink::kCheckEveryNs);
+  return Fate::kLeaving;
+}
+
+bool PoolGiver::has_window(uint64_t bytes) const {
+  // Two large objects, so that one is read while the other is settled.
+  return open_.size() < 2 ||
+         (open_.size() < kOffersMax && leaving_.bytes + bytes <= kOfferedBytesMax);
+}
+
+}  // namespace obj

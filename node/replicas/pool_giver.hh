@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/replicas/pool_giver.hh -- decides which objects a full or stopping node offers to other
+// nodes, and whether allocations wait or drop objects. Pure. See docs/internals/replicas.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "base/timer_queue.hh"
+#include "directory/replication_messages.hh"
+#include "node/replicas/given_ids.hh"
+#include "node/replicas/pool_host.hh"
+#include "node/replicas/pool_parts.hh"
+#include "node/replicas/reconciler_link.hh"
+
+namespace obj {
+
+// Counted since the start.
+struct GiverCounters {
+  Holding given;
+  uint64_t declined = 0;  // offers that no node took
+  uint64_t stalls = 0;    // times that it stopped waiting for other nodes
+};
+
+// The objects that a node writes to its storage, if it has any, when it stops.
+struct StoredAtStop {
+  bool kept = true;
+  bool others = false;
+};
+
+// An offer stays open until the leader orders the release or declines it.
+//
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node has one
+ public:
+  // Allocations stop waiting when no object has left for this long, plus 10 ns for each byte that
+  // is on its way. They then do not wait for kRestNs, unless an object leaves.
+  static constexpr uint64_t kPatienceNs = 1'000'000'000;
+  static constexpr uint64_t kRestNs = 10'000'000'000;
+  // How long the vacancy in a refusal is believed.
+  static constexpr uint64_t kRefusalNs = 200'000'000;
+  // Memory that clients view or fill may be free soon, so kept objects move only after this wait.
+  static constexpr uint64_t kKeptGraceNs = 100'000'000;
+
+  PoolGiver(const PoolParts& parts, ReconcilerLink& link, const PoolHost& host, bool is_on);
+  PoolGiver(const PoolGiver&) = delete;
+  PoolGiver& operator=(const PoolGiver&) = delete;
+  ~PoolGiver();
+
+  // Call it at the end of each turn, when allocations have had their try. `is_taking`: the node
+  // pulls for the leader, so its allocations say nothing about its clients.
+  void step(bool is_taking) {
+    if (is_on_ && (is_due_ || mark() != mark_)) plan(is_taking);
+  }
+  // The node has carried out an order to release the id. `bytes`: 0 if it had no copy any more.
+  void on_released(const ObjectId& id, uint64_t bytes);
+  void on_declined(const replication::Declined& declined);
+  // The leader has forgotten all offers.
+  void start_over();
+
+  // The node stops. It offers its guests and the primaries that storage will not keep, the kept
+  // ones first, until nothing more moves or there is no leader.
+  void hand_on(StoredAtStop stored);
+  [[nodiscard]] bool is_handing_on() const { return rescue_.has_value(); }
+
+  // Why other nodes make no room for a put, as a clause. Empty: they are not the cause.
+  [[nodiscard]] std::string why_no_help() const;
+  [[nodiscard]] const GiverCounters& counters() const { return counters_; }
+  // Without cache objects: a put of one must expect that the last one has gone.
+  [[nodiscard]] const GivenIds& given_ids() const { return given_ids_; }
+  void forget_given(const ObjectId& id) { given_ids_.erase(id); }
+
+ private:
+  struct OpenOffer {
+    uint32_t origin;
+    uint64_t bytes;
+    bool is_kept;
+    bool is_cache;
+  };
+  // What has become of an object that should leave.
+  enum class Fate : uint8_t { kLeaving, kLater, kUnwanted };
+  // One walk from the coldest object on.
+  struct Choice {
+    // The memory up to which cache objects leave, and other only copies.
+    Space for_cache{};
+    Space for_others{};
+    Space gained{};  // is free, or will be
+    bool has_victim = false;
+    std::optional<Fate> last{};  // of the only copies
+  };
+  // A round walks over all slots twice: for the kept objects, and for the others.
+  struct Round {
+    StoredAtStop stored{false, false};  // only in the first round: storage has had its try then
+    uint64_t begin_ns = 0;
+    bool is_of_kept = true;
+    uint32_t slot = 0;
+    bool has_found = false;    // an object that the stop would lose
+    bool has_changed = false;  // something, so that the next round may end differently
+    bool has_hope = false;     // a kept object was declined although a node has room for it
+  };
+
+  [[nodiscard]] uint64_t mark() const {
+    return parts_.node.admission.wakes() + parts_.node.store.allocated_bytes();
+  }
+  void plan(bool is_taking);
+  void check_progress();
+  void rest();
+  [[nodiscard]] bool is_resting() const { return parts_.now_ns < rest_until_ns_; }
+  [[nodiscard]] bool is_spilling() const;
+  [[nodiscard]] bool has_file_room(uint64_t bytes) const;
+  [[nodiscard]] bool give_droppable(const Admission::Demand& demand);
+  [[nodiscard]] bool choose(const ColdObject& cold, Choice& choice);
+  void give_kept(const Admission::Demand& demand, const std::optional<BlockedCall>& call);
+  [[nodiscard]] Space room_beside_kept(const ObjectId& first);
+  [[nodiscard]] bool divert(const Placement& object);
+  void rescue();
+  [[nodiscard]] bool walk(Round& round);
+  [[nodiscard]] Fate rescue_object(const Sight& sight, const StoredAtStop& stored);
+  [[nodiscard]] replication::Guest guest_of(const Placement& object) const;
+  Fate offer(const Placement& object, const replication::Guest& guest);
+  [[nodiscard]] bool has_window(uint64_t bytes) const;
+  void close(std::map<ObjectId, OpenOffer>::iterator offer);
+  void set_waiting(bool do_allocations_wait);
+
+  const PoolParts& parts_;
+  ReconcilerLink& link_;
+  const PoolHost& host_;
+  const bool is_on_;
+  Timer timer_;
+  bool is_due_ = true;
+  uint64_t mark_ = 0;             // as of the last plan
+  uint64_t allocated_bytes_ = 0;  // the same
+  bool wants_headroom_ = false;   // its clients have allocated since it last had enough
+  uint64_t look_ahead_ns_ = 0;    // the next look for cache objects that nothing waits for
+
+  std::map<ObjectId, OpenOffer> open_;
+  Space leaving_;       // their memory
+  Space leaving_kept_;  // a part of that
+  uint64_t progress_ns_ = 0;
+  uint64_t rest_until_ns_ = 0;
+
+  // From the refusals since `refused_since_ns_`.
+  std::optional<replication::Vacancy> vacancy_;
+  uint64_t vacancy_ns_ = 0;
+  std::set<ObjectId> refused_;
+  uint64_t refused_since_ns_ = 0;
+  uint64_t needed_until_ns_ = 0;  // errors name the lack of room until then
+
+  // The put or get that lacks room beside the kept objects.
+  std::optional<ObjectId> blocked_;
+  uint64_t blocked_since_ns_ = 0;
+  uint64_t viewed_until_ns_ = 0;  // the last count of views is believed until then
+
+  std::optional<Round> rescue_;
+  uint64_t hope_until_ns_ = 0;
+  GivenIds given_ids_;
+  GiverCounters counters_;
+};
+
+}  // namespace obj

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/replicas/pool_host.hh"
+
+#include <algorithm>
+
+#include "store/object_extent.hh"
+
+namespace obj {
+namespace {
+
+// Kept guests leave this part of the arena to the node's own clients.
+constexpr uint64_t kOwnClientsShare = 4;
+// Bounds the time of one search among the node's own objects.
+constexpr uint64_t kGuestLooksMax = 1 << 16;
+
+uint64_t bytes_beyond(uint64_t bytes, uint64_t limit) { return bytes - std::min(bytes, limit); }
+
+uint64_t plain_bytes_of(const Placement& guest) {
+  return guest.attributes->retention == Retention::kDefault ? extent_bytes(guest) : 0;
+}
+
+}  // namespace
+
+replication::Vacancy PoolHost::vacancy() const {
+  ObjectStore& store = parts_.node.store;
+  if (!takes_guests_ || !parts_.node.admission.budget().takes_objects()) return {};
+  const Ledger& ledger = store.ledger();
+  const SpareRoom spare = store.spare_room();
+  const uint64_t own_bytes = ledger.capacity_bytes / kOwnClientsShare;
+  const bool has_slots = spare.free.objects > store.arena_slot_count() / kPoolHeadroomShare;
+  const uint64_t free_bytes = has_slots ? spare.free.bytes + spare.new_copy_bytes : 0;
+  // Guests stay below the spiller's default threshold, or they would fill this node's disk. Those
+  // that a stop would lose may fill it.
+  if (parts_.node.storage != nullptr) {
+    const uint64_t bytes = bytes_beyond(free_bytes, own_bytes);
+    const uint64_t spillable_bytes =
+        std::min(parts_.node.storage->room_bytes(), ledger.capacity_bytes);
+    return {.free_bytes = bytes,
+            .kept_bytes = bytes,
+            .rescue_bytes = std::max(free_bytes, spillable_bytes)};
+  }
+  const uint64_t fixed_objects = ledger.kept_in_place.objects + ledger.owner_pinned.objects;
+  const uint64_t own_slots = store.arena_slot_count() / kOwnClientsShare;
+  const uint64_t room_bytes =
+      spare.free.bytes + spare.new_copy_bytes + spare.clean.bytes + spare.only_copies.bytes;
+  const bool has_kept_slots = fixed_objects + own_slots < store.arena_slot_count();
+  return {.free_bytes = bytes_beyond(free_bytes, ledger.capacity_bytes / kPoolHeadroomShare),
+          .kept_bytes = has_kept_slots ? bytes_beyond(room_bytes, own_bytes) : 0,
+          .rescue_bytes = room_bytes,
+          .clean = {spare.clean.bytes, spare.clean.age_ns},
+          .plain = {spare.only_copies.bytes, spare.only_copies.age_ns}};
+}
+
+replication::Fit PoolHost::fit(const replication::Guest& guest) const {
+  return is_within_quota(guest, 1) ? fit_of(vacancy(), guest) : replication::Fit::kNone;
+}
+
+bool PoolHost::is_within_quota(const replication::Guest& guest, uint64_t bytes) const {
+  return guest.quota_bytes == 0 ||
+         parts_.room_of(guest.scope).used_bytes + bytes <= guest.quota_bytes;
+}
+
+std::optional<Placement> PoolHost::take(const Placement& copy, const replication::Guest& guest) {
+  ObjectStore& store = parts_.node.store;
+  // The leader has made it one, because the giver's copy has gone.
+  if (copy.role == CopyRole::kPrimary) return guest.is_kept ? store.keep(copy.ref) : copy;
+  if (!takes_guests_ || parts_.is_deleting(copy.id) ||
+      !is_within_quota(guest, copy.data_bytes + copy.metadata_bytes)) {
+    return std::nullopt;
+  }
+  auto primary = guest.is_kept ? store.keep(copy.ref) : store.promote(copy.ref);
+  if (!primary) return std::nullopt;
+  store.set_age(copy.ref, guest.age_ns);
+  add_guest(copy);
+  taken_.objects++;
+  taken_.bytes += extent_bytes(copy);
+  return primary;
+}
+
+void PoolHost::give_way(uint64_t bytes) {
+  ObjectStore& store = parts_.node.store;
+  uint64_t room_bytes = store.room_for_copies();
+  if (room_bytes >= bytes || plain_guest_bytes_ == 0 || parts_.node.storage != nullptr) return;
+  std::vector<ObjectRef> victims;
+  store.visit_coldest(Shelf::kEvictable, kGuestLooksMax, [&](const ColdObject& cold) {
+    const Placement& each = cold.placement;
+    if (cold.is_pinned || !is_guest(each.ref.slot) || plain_bytes_of(each) == 0) return true;
+    victims.push_back(each.ref);
+    room_bytes += plain_bytes_of(each);
+    return room_bytes < bytes;
+  });
+  store.evict(victims);
+}
+
+void PoolHost::add_guest(const Placement& guest) {
+  add_foreign(guest.ref.slot);
+  is_guest_.resize(is_foreign_.size());
+  is_guest_[guest.ref.slot] = true;
+  guests_.objects++;
+  guests_.bytes += extent_bytes(guest);
+  plain_guest_bytes_ += plain_bytes_of(guest);
+}
+
+void PoolHost::add_foreign(uint32_t slot) {
+  is_foreign_.resize(std::max<size_t>(is_foreign_.size(), parts_.node.store.slots_used()));
+  is_foreign_[slot] = true;
+}
+
+void PoolHost::on_role_changed(const Placement& placement) {
+  if (placement.role == CopyRole::kPrimary) return add_foreign(placement.ref.slot);
+  on_gone(placement, Departure::kRemoved);
+}
+
+void PoolHost::on_gone(const Placement& placement, Departure /*why*/) {
+  if (!is_foreign(placement.ref.slot)) return;
+  is_foreign_[placement.ref.slot] = false;
+  if (!is_guest(placement.ref.slot)) return;
+  is_guest_[placement.ref.slot] = false;
+  guests_.objects--;
+  guests_.bytes -= extent_bytes(placement);
+  plain_guest_bytes_ -= plain_bytes_of(placement);
+}
+
+}  // namespace obj

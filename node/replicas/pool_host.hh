@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/replicas/pool_host.hh -- decides which objects of other nodes this node takes, and knows its
+// guests. Pure. See docs/internals/replicas.md.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "directory/vacancy.hh"
+#include "node/replicas/pool_parts.hh"
+#include "store/store_listener.hh"
+
+namespace obj {
+
+// A guest is a primary copy that came by pooling, for as long as it is in memory.
+//
+// Lifetime: `parts` must outlive it.  Threads: the reactor thread.
+class PoolHost : private ChangeListener {
+ public:
+  PoolHost(const PoolParts& parts, bool takes_guests) : parts_(parts), takes_guests_(takes_guests) {
+    parts_.node.store.add_listener(*this);
+  }
+  PoolHost(const PoolHost&) = delete;
+  PoolHost& operator=(const PoolHost&) = delete;
+  ~PoolHost() override { parts_.node.store.remove_listener(*this); }
+
+  [[nodiscard]] bool takes_guests() const { return takes_guests_; }
+  // The node stops, so it takes no guests and no other copies.
+  void close() {
+    takes_guests_ = false;
+    is_closed_ = true;
+  }
+  [[nodiscard]] bool is_closed() const { return is_closed_; }
+
+  [[nodiscard]] replication::Vacancy vacancy() const;
+  // Whether the node should pull the guest.
+  [[nodiscard]] replication::Fit fit(const replication::Guest& guest) const;
+  // Makes the sealed copy a primary of the guest's age. Nothing: the node cannot take it any more.
+  [[nodiscard]] std::optional<Placement> take(const Placement& copy,
+                                              const replication::Guest& guest);
+
+  // For replicas and drains. Plain guests give way to those, since they are here only for as long
+  // as the memory is spare.
+  [[nodiscard]] uint64_t room_for_copies() const {
+    return parts_.node.store.room_for_copies() + plain_guest_bytes_;
+  }
+  [[nodiscard]] uint64_t plain_guest_bytes() const { return plain_guest_bytes_; }
+  // Evicts the coldest plain guests until the store has this much room for copies.
+  void give_way(uint64_t bytes);
+
+  // Counts a primary as a guest.
+  void add_guest(const Placement& guest);
+  [[nodiscard]] bool is_guest(uint32_t slot) const {
+    return slot < is_guest_.size() && is_guest_[slot];
+  }
+  // A foreign primary has come from another node: as a guest or a replica, by a drain, or as a
+  // reader's copy that was promoted.
+  void add_foreign(uint32_t slot);
+  [[nodiscard]] bool is_foreign(uint32_t slot) const {
+    return slot < is_foreign_.size() && is_foreign_[slot];
+  }
+  [[nodiscard]] const Holding& guests() const { return guests_; }
+  // Since the start.
+  [[nodiscard]] const Holding& taken() const { return taken_; }
+
+ private:
+  void on_role_changed(const Placement& placement) override;
+  void on_gone(const Placement& placement, Departure why) override;
+  [[nodiscard]] bool is_within_quota(const replication::Guest& guest, uint64_t bytes) const;
+
+  const PoolParts& parts_;
+  bool takes_guests_;
+  bool is_closed_ = false;
+  std::vector<bool> is_guest_;    // by slot
+  std::vector<bool> is_foreign_;  // the same; it includes the guests
+  Holding guests_;
+  uint64_t plain_guest_bytes_ = 0;
+  Holding taken_;
+};
+
+}  // namespace obj

@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/replicas/replica_keeper.hh"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "store/object_extent.hh"
+
+namespace obj {
+
+using replication::Action;
+using replication::Reply;
+
+namespace {
+
+Reply reply_for(session::Outcome outcome) {
+  using enum session::Outcome;
+  if (outcome == kDamaged) return Reply::kDamaged;
+  return outcome == kOutOfMemory || outcome == kTooLarge ? Reply::kNoRoom : Reply::kFailed;
+}
+
+bool lasts_as_long(const AttributesRef& own, const replication::Likeness& other) {
+  return (own->scope == kNoScope || own->scope == other.scope) &&
+         (own->ttl_ms == 0 || other.has_ttl) && (!own.is_cache() || other.is_cache);
+}
+
+}  // namespace
+
+ReplicaKeeper::ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, ReconcilerLink& link,
+                             PutDigests& digests, Report report, const uint64_t& now_ns)
+    : parts_(parts),
+      driver_(driver),
+      link_(link),
+      digests_(digests),
+      report_(std::move(report)),
+      now_ns_(now_ns),
+      check_timer_(parts.timers, [this](uint64_t /*now_ns*/) { check_pulls(); }) {}
+
+void ReplicaKeeper::on_order(const replication::Order& order, PoolHost& host) {
+  stop_pull(order.id);
+  if (order.action == Action::kRelease) {
+    const auto sight = parts_.store.look_up(order.id);
+    const bool is_here = sight && held_origin(parts_, order.id) == order.origin;
+    const Reply outcome = release(order);
+    if (outcome == Reply::kDone && on_released_) {
+      on_released_(order.id, is_here ? extent_bytes(sight->placement) : 0);
+    }
+    reply(order, outcome);
+  } else if (order.action != Action::kCancel) {
+    keep(order, host);
+  }
+}
+
+void ReplicaKeeper::on_order(const replication::GuestOrder& order, PoolHost& host) {
+  const Fetch fetch{order.order, now_ns_, now_ns_, &host, order.guest, now_ns_};
+  stop_pull(fetch.order.id);
+  const replication::Fit fit = is_draining_ ? replication::Fit::kNone : host.fit(order.guest);
+  if (fit == replication::Fit::kNone) {
+    return link_.send(replication::OrderEnded{fetch.order.id, fetch.order.number, Reply::kNoRoom});
+  }
+  if (held_origin(parts_, fetch.order.id)) return take_guest(fetch);
+  driver_.set_displacing(fetch.order.id, fit == replication::Fit::kDisplacing);
+  start_pull(fetch);
+}
+
+// A copy that was here before the order keeps its own age if that is lower.
+void ReplicaKeeper::take_guest(const Fetch& fetch) {
+  const replication::Order& order = fetch.order;
+  const auto sight = parts_.store.look_up(order.id);
+  if (!sight || !sight->sealed || held_origin(parts_, order.id) != order.origin) {
+    return reply(order, Reply::kOtherPut);
+  }
+  replication::Guest guest = fetch.guest;
+  const uint64_t pulled_ns = now_ns_ - fetch.ordered_ns;
+  const uint64_t own_age_ns = parts_.store.age_ns(sight->placement.ref).value_or(0);
+  guest.age_ns = fetch.is_pulled ? guest.age_ns + pulled_ns : std::min(guest.age_ns, own_age_ns);
+  const std::optional<Placement> primary = fetch.host->take(sight->placement, guest);
+  if (primary) report_(*primary);
+  reply(order, primary ? Reply::kDone : Reply::kNoRoom);
+}
+
+void ReplicaKeeper::keep(const replication::Order& order, PoolHost& host) {
+  if (is_draining_) return reply(order, Reply::kNotNow);
+  if (host.is_closed()) return reply(order, Reply::kNoRoom);
+  if (order.terms.must_store && parts_.storage == nullptr) return reply(order, Reply::kFailed);
+  if (order.action == Action::kConfirm || held_origin(parts_, order.id)) {
+    return check_put(order, false);
+  }
+  if (!parts_.admission.budget().takes_objects()) return reply(order, Reply::kNoRoom);
+  if (host.guests().objects > 0) {
+    uint64_t needed_bytes = order.bytes;
+    for (const auto& [id, fetch] : pulls_) {
+      if (!parts_.store.look_up(id)) needed_bytes += fetch.order.bytes;
+    }
+    host.give_way(needed_bytes);
+  }
+  start_pull({order, now_ns_, now_ns_});
+}
+
+void ReplicaKeeper::start_pull(const Fetch& fetch) {
+  const replication::Order& order = fetch.order;
+  check_timer_.fire_by(now_ns_ + ReconcilerLink::kCheckEveryNs);
+  pulls_.emplace(order.id, fetch).first->second.is_pulled = true;
+  parts_.listeners.pulls.fetch_replica(
+      order.id, order.action == Action::kKeepForPut ? PullClass::kWait : PullClass::kPrefetch,
+      order.may_drop ? Want::Purpose::kReplica : Want::Purpose::kSparingReplica);
+  // The read begins at once, and the subscription travels beside it.
+  if (order.source)
+    driver_.on_locations(order.id, {order.source->shape, 1, {order.source->location}}, now_ns_);
+}
+
+void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome) {
+  const Fetch fetch = pulls_.extract(id).mapped();
+  driver_.set_displacing(fetch.order.id, false);
+  if (outcome != session::Outcome::kOk) return reply(fetch.order, reply_for(outcome));
+  fetch.host != nullptr ? take_guest(fetch) : check_put(fetch.order, true);
+}
+
+// This node may have a put of its own, or the id was deleted and put again since the order.
+void ReplicaKeeper::check_put(const replication::Order& order, bool is_fetched) {
+  const auto put = held_put(parts_, order.id);
+  if (!put) return reply(order, Reply::kFailed);
+  const auto& likeness = order.terms.likeness;
+  if (!likeness && put->origin == order.origin) return keep_here(order, is_fetched);
+  if (!likeness || !lasts_as_long(put->attributes, *likeness))
+    return reply(order, Reply::kOtherPut);
+  replication::Order own = order;
+  own.origin = put->origin;
+  digests_.compute(own.id, own.origin,
+                   [this, own, is_fetched, wanted = likeness->digest,
+                    since = forgotten_](const std::optional<ObjectId>& digest) {
+                     if (since != forgotten_) return;
+                     if (digest == wanted) return keep_here(own, is_fetched);
+                     reply(own, digest ? Reply::kOtherPut : Reply::kFailed);
+                   });
+}
+
+// The copy has the retention of its put. The directory counts each primary as a replica, so it
+// hears of a durable one only when that is stored. REQUIRES: this node has the order's put.
+void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) {
+  bool is_promoted = false;
+  bool is_unreported = false;
+  if (const auto sight = parts_.store.look_up(order.id); sight && sight->sealed) {
+    const Placement& copy = sight->placement;
+    const auto primary =
+        order.terms.must_keep ? parts_.store.keep(copy.ref) : parts_.store.promote(copy.ref);
+    is_promoted = primary && copy.role == CopyRole::kSecondary;
+    is_unreported = is_promoted && order.terms.must_store && copy.attributes.is_durable();
+    if (is_promoted && !is_unreported) report_(*primary);
+  }
+  if (is_fetched || is_promoted) count_copy(order.action);
+  order.terms.must_store ? store(order, is_unreported) : reply(order, Reply::kDone);
+}
+
+void ReplicaKeeper::store(const replication::Order& order, bool is_unreported) {
+  parts_.storage->spill(order.id, [this, order, is_unreported, since = forgotten_](
+                                      const Result<void>& result, const std::string&) {
+    const SpilledObject* const record = parts_.storage->find(order.id);
+    const bool is_stored = record != nullptr && record->copy.origin == order.origin;
+    if (is_unreported) settle_promotion(order, is_stored);
+    if (since != forgotten_) return;
+    if (is_stored) return reply(order, Reply::kDone);
+    const bool is_full = !result && result.error().code == ErrorCode::kLimit;
+    reply(order, is_full ? Reply::kNoRoom : Reply::kFailed);
+  });
+}
+
+// A copy that has left memory meanwhile was reported then.
+void ReplicaKeeper::settle_promotion(const replication::Order& order, bool is_stored) {
+  const auto sight = parts_.store.look_up(order.id);
+  if (!sight || !sight->sealed || held_origin(parts_, order.id) != order.origin) return;
+  const auto copy = is_stored ? sight->placement : parts_.store.demote(sight->placement.ref);
+  if (copy) report_(*copy);
+}
+
+// The other holders confirmed their copies after this node sent the order's stamp. An order that
+// waited in the socket of a frozen node is void, since they may have died meanwhile.
+Reply ReplicaKeeper::release(const replication::Order& order) {
+  if (now_ns_ - order.stamp_ns >= replication::kReleaseValidNs) return Reply::kNotNow;
+  if (held_origin(parts_, order.id) != order.origin) return Reply::kDone;
+  if (const auto sight = parts_.store.look_up(order.id); sight && sight->sealed) {
+    if (sight->is_being_spilled) return Reply::kNotNow;  // its record must go with it
+    if (sight->owner_pinned || sight->is_held) return demote(sight->placement.ref);
+    parts_.store.withdraw(order.id);
+  }
+  if (parts_.find_record(order.id) != nullptr) parts_.storage->drop_record(order.id);
+  parts_.admission.wake();
+  counters_.released++;
+  return Reply::kDone;
+}
+
+// A pinned copy must stay in memory. One that has a record cannot be demoted, and waits for its
+// unpin.
+Reply ReplicaKeeper::demote(ObjectRef ref) {
+  const auto secondary = parts_.store.demote(ref);
+  if (!secondary) return Reply::kNotNow;
+  report_(*secondary);
+  counters_.released++;
+  return Reply::kDone;
+}
+
+void ReplicaKeeper::set_draining(bool is_draining) {
+  is_draining_ = is_draining;
+  if (!is_draining) return;
+  for (const auto& [id, fetch] : pulls_) reply(fetch.order, Reply::kNotNow);
+  forget_orders();
+}
+
+void ReplicaKeeper::forget_orders() {
+  forgotten_++;
+  while (!pulls_.empty()) stop_pull(pulls_.begin()->first);
+}
+
+void ReplicaKeeper::check_pulls() {
+  if (pulls_.empty()) return;
+  check_timer_.fire_by(now_ns_ + ReconcilerLink::kCheckEveryNs);
+  const uint64_t pulled_bytes = driver_.peers().received_bytes().total();
+  const bool has_pulled = pulled_bytes != std::exchange(pulled_bytes_, pulled_bytes);
+  std::vector<replication::Order> stalled;
+  for (auto& [id, fetch] : pulls_) {
+    if (has_stalled(fetch, has_pulled)) stalled.push_back(fetch.order);
+  }
+  for (const replication::Order& order : stalled) {
+    stop_pull(order.id);
+    reply(order, Reply::kNoRoom);
+  }
+}
+
+// A pull that has its memory ends by itself. One without it would wait for ever.
+bool ReplicaKeeper::has_stalled(Fetch& fetch, bool has_pulled) const {
+  constexpr uint64_t kIdleNs = 3'000'000'000;
+  constexpr uint64_t kBusyNs = 120'000'000'000;
+  const ObjectId& id = fetch.order.id;
+  const auto sight = parts_.store.look_up(id);
+  const bool has_memory = sight && sight->creator > kClientSessionMax;
+  const bool is_behind_others = has_pulled && fetch.order.action != Action::kKeepForPut;
+  const bool waits_for_spill = parts_.store.ledger().being_spilled.objects > 0;
+  if (has_memory) fetch.granted_ns = now_ns_;
+  if (has_memory || is_behind_others || waits_for_spill) fetch.busy_ns = now_ns_;
+  return now_ns_ >= fetch.busy_ns + kIdleNs || now_ns_ >= fetch.granted_ns + kBusyNs;
+}
+
+void ReplicaKeeper::stop_pull(const ObjectId& id) {
+  const auto stopped = pulls_.extract(id);
+  if (stopped.empty()) return;
+  driver_.set_displacing(stopped.key(), false);
+  parts_.listeners.pulls.cancel_replica(stopped.key());
+}
+
+void ReplicaKeeper::reply(const replication::Order& order, Reply reply) {
+  if (reply != Reply::kDone && reply != Reply::kNotNow) counters_.refused++;
+  link_.send(replication::OrderEnded{order.id, order.number, reply});
+}
+
+void ReplicaKeeper::count_copy(Action action) {
+  if (action == Action::kKeepForPut) {
+    counters_.for_puts++;
+  } else if (action == Action::kKeepForDrain) {
+    counters_.for_drains++;
+  } else {
+    counters_.for_repairs++;
+  }
+}
+
+}  // namespace obj

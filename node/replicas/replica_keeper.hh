@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/replicas/replica_keeper.hh -- carries out the reconciler's orders: pulls a copy and keeps
+// it, or releases a surplus one.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "base/timer_queue.hh"
+#include "node/get/pull_driver.hh"
+#include "node/replicas/pool_host.hh"
+#include "node/replicas/put_digests.hh"
+#include "node/replicas/reconciler_link.hh"
+
+namespace obj {
+
+// Counted since the start.
+struct ReplicaCounters {
+  uint64_t for_puts = 0;  // these three: copies that this node took
+  uint64_t for_repairs = 0;
+  uint64_t for_drains = 0;
+  uint64_t refused = 0;  // orders that failed or lacked room
+  uint64_t released = 0;
+};
+
+// Lifetime: the constructor's arguments must outlive it. `now_ns` is the time of the current step.
+// Threads:  the reactor thread.
+class ReplicaKeeper {
+ public:
+  // Tells the directory of a copy whose role has changed.
+  using Report = std::function<void(const Placement&)>;
+
+  ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, ReconcilerLink& link,
+                PutDigests& digests, Report report, const uint64_t& now_ns);
+
+  // Hears of each release order that leaves no primary here, with the memory that the copy had.
+  using Released = std::function<void(const ObjectId& id, uint64_t bytes)>;
+  void set_on_released(Released on_released) { on_released_ = std::move(on_released); }
+
+  void on_order(const replication::Order& order, PoolHost& host);
+  // `host` must outlive the order.
+  void on_order(const replication::GuestOrder& order, PoolHost& host);
+  bool is_fetching() const { return !pulls_.empty(); }
+  // See ClusterClient::on_replica_fetched().
+  void on_fetched(const ObjectId& id, session::Outcome outcome);
+  // A draining node ends its pulls and refuses to keep anything.
+  void set_draining(bool is_draining);
+  // Ends all orders without a reply.
+  void forget_orders();
+
+  void count_copy(replication::Action action);
+  const ReplicaCounters& counters() const { return counters_; }
+
+ private:
+  struct Fetch {
+    replication::Order order;
+    uint64_t granted_ns;       // when it last had memory, or began
+    uint64_t busy_ns;          // when it last had memory or a reason to lack it
+    PoolHost* host = nullptr;  // null: it is no guest
+    replication::Guest guest{};
+    uint64_t ordered_ns = 0;
+    bool is_pulled = false;
+  };
+
+  void keep(const replication::Order& order, PoolHost& host);
+  void start_pull(const Fetch& fetch);
+  void take_guest(const Fetch& fetch);
+  void check_put(const replication::Order& order, bool is_fetched);
+  void keep_here(const replication::Order& order, bool is_fetched);
+  void store(const replication::Order& order, bool is_unreported);
+  void settle_promotion(const replication::Order& order, bool is_stored);
+  replication::Reply release(const replication::Order& order);
+  replication::Reply demote(ObjectRef ref);
+  void check_pulls();
+  bool has_stalled(Fetch& fetch, bool has_pulled) const;
+  void stop_pull(const ObjectId& id);
+  void reply(const replication::Order& order, replication::Reply reply);
+
+  const ClusterParts parts_;
+  PullDriver& driver_;
+  ReconcilerLink& link_;
+  PutDigests& digests_;
+  const Report report_;
+  Released on_released_;  // may be empty
+  const uint64_t& now_ns_;
+  bool is_draining_ = false;
+  std::map<ObjectId, Fetch> pulls_;
+  Timer check_timer_;
+  uint64_t pulled_bytes_ = 0;  // at the last check
+  uint64_t forgotten_ = 0;     // how often; work for an order that was forgotten sends no reply
+  ReplicaCounters counters_;
+};
+
+}  // namespace obj

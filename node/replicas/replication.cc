@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/replicas/replication.hh"
+
+#include <algorithm>
+#include <variant>
+
+#include "base/fields.hh"
+#include "node/put/put_news.hh"
+
+namespace obj {
+namespace {
+
+// Null: the message is no order with this action.
+const replication::Order* order_in(const replication::ToNode& message, replication::Action action) {
+  const auto* const order = std::get_if<replication::Order>(&message);
+  return order != nullptr && order->action == action ? order : nullptr;
+}
+
+}  // namespace
+
+Replication::Replication(const Parts& parts, std::string failure_domain, PoolMode pool,
+                         uint64_t seed)
+    : parts_(parts.node),
+      directory_(parts.directory),
+      membership_(parts.membership),
+      now_ns_(parts.now_ns),
+      failure_domain_(std::move(failure_domain)),
+      timer_(parts.node.timers, [this](uint64_t now_ns) { run(now_ns); }),
+      digests_(parts.node),
+      keeper_(parts.node, parts.pulls, *this, digests_, parts.report, parts.now_ns),
+      drainer_(parts.node, *this, digests_, timer_, seed),
+      pool_{.node = parts.node,
+            .now_ns = parts.now_ns,
+            .is_deleting = [this](const ObjectId& id) { return directory_.is_deleting(id); },
+            .room_of = [](ScopeId /*scope*/) { return ScopeRoom{}; }},
+      host_(pool_, pool == PoolMode::kOn),
+      giver_(pool_, *this, host_, pool != PoolMode::kOff),
+      commits_({parts.node, directory_, parts.pulls, parts.deletes, parts.membership.review(),
+                host_, put_events_, is_draining_,
+                [this, report = parts.report](const Placement& copy, bool is_repair) {
+                  report(copy);
+                  keeper_.count_copy(is_repair ? replication::Action::kKeepForRepair
+                                               : replication::Action::kKeepForPut);
+                }}) {
+  keeper_.set_on_released([this, &deletes = parts.deletes](const ObjectId& id, uint64_t bytes) {
+    deletes.on_evicted(id);  // this node can no longer name who has read it by ticket
+    giver_.on_released(id, bytes);
+  });
+  directory_.listen(directory::Topic::kReplicas, *this);
+}
+
+// A node that was paused may find a release together with its cancellation.
+bool Replication::on_topic_message(size_t directory, std::span<const std::byte> message) {
+  const auto batch = decode_batch<replication::ToNode>(message);
+  if (batch && directory == directory_.queried()) {
+    for (const replication::ToNode& each : *batch) {
+      if (const auto* const cancel = order_in(each, replication::Action::kCancel)) {
+        std::erase_if(inbox_, [&](const replication::ToNode& earlier) {
+          const auto* const release = order_in(earlier, replication::Action::kRelease);
+          return release != nullptr && release->id == cancel->id;
+        });
+      }
+      inbox_.push_back(each);
+    }
+    timer_.wake();
+  }
+  return batch.has_value();
+}
+
+void Replication::on_directory_queried(size_t /*directory*/) {
+  inbox_.clear();
+  is_new_session_ = true;
+  summary_.is_partial = true;
+}
+
+// Two nodes that have observed the same version would stamp the same next one, and a node or leader
+// of release 0.2 tells puts apart by nothing else. So the version's low bits become those of the
+// node's number, and bit 12 says whether the put is pending. Plain puts follow each other too fast
+// for 12 bits of the number: the clock would run ahead.
+void Replication::set_version_apart(bool is_pending) {
+  constexpr Version kPendingBit = 4096;
+  const Version node_mask = is_pending ? kPendingBit - 1 : 255;
+  VersionClock& clock = parts_.store.clock();
+  Version next = clock.now() + 1;
+  next += (parts_.self.node - next) & node_mask;
+  if (((next & kPendingBit) != 0) != is_pending) next += kPendingBit;
+  clock.observe(next - 1);
+}
+
+std::string Replication::why_no_leader() const {
+  if (is_connected()) return "";
+  if (!directory_.has_leader()) return directory_.why_no_leader();
+  return "the leader has not admitted this node yet (see `objctl doctor`)";
+}
+
+replication::Summary Replication::summary() const {
+  replication::Summary summary = summary_;
+  summary.is_partial |= !is_connected();
+  return summary;
+}
+
+void Replication::run(uint64_t now_ns) {
+  if (is_connected() && std::exchange(is_new_session_, false)) start_session();
+  if (!listings_.empty() && !is_connected()) end_listings();
+  for (const replication::ToNode& message : std::exchange(inbox_, {})) {
+    std::visit([this](const auto& each) { take(each); }, message);
+  }
+  drainer_.step(now_ns);
+  follow_drain();
+  if (!listings_.empty()) timer_.watch();  // for the connection to end
+}
+
+// The leader forgets a node's requests and orders with its connection.
+void Replication::start_session() {
+  keeper_.forget_orders();
+  end_listings();
+  outbox_.clear();
+  must_tell_ = true;
+  put_events_.on_admitted();
+  drainer_.start_over();
+  giver_.start_over();
+}
+
+// A node that is deleting an id must not find its put again.
+void Replication::take(replication::Order order) {
+  if (directory_.is_deleting(order.id)) order.source.reset();
+  keeper_.on_order(order, host_);
+}
+
+void Replication::take(const replication::Answer& answer) {
+  if (answer.purpose == replication::Purpose::kPut) {
+    put_events_.on_news(answer.id, answer.origin, news_of(answer));
+  } else {
+    drainer_.on_answer(answer);
+  }
+}
+
+// ---- drain --------------------------------------------------------------------------------------
+
+void Replication::start_drain(bool may_evict, uint64_t now_ns) {
+  parts_.store.floors().show_hidden();  // or the drain would wait for them without end
+  drainer_.start(may_evict, now_ns);
+  follow_drain();
+}
+
+void Replication::cancel_drain() {
+  drainer_.cancel();
+  follow_drain();
+}
+
+void Replication::follow_drain() {
+  const bool is_draining = is_stopping_ || drainer_.status().stage != DrainStatus::Stage::kOff;
+  if (std::exchange(is_draining_, is_draining) == is_draining) return;
+  keeper_.set_draining(is_draining);
+  must_tell_ = true;
+}
+
+// ---- pooled memory ------------------------------------------------------------------------------
+
+bool Replication::has_pool() const {
+  return is_connected() && !is_new_session_ &&
+         (directory_.cluster_features() & directory::wire::kFeaturePool) != 0;
+}
+
+// ---- members ------------------------------------------------------------------------------------
+
+void Replication::list_members(std::function<void(const Members&)> done) {
+  listings_.push_back(std::move(done));
+  outbox_.emplace_back(replication::ListMembers{});
+  timer_.wake();
+}
+
+void Replication::take(const replication::MemberInfo& member) {
+  if (listings_.empty()) return;
+  if (member.node != directory::kNoNode) return members_.push_back(member);
+  const auto done = std::move(listings_.front());
+  listings_.pop_front();
+  done(std::exchange(members_, {}));
+}
+
+void Replication::end_listings() {
+  members_.clear();
+  for (const auto& done : std::exchange(listings_, {})) done({});
+}
+
+// ---- what is sent -------------------------------------------------------------------------------
+
+replication::NodeState Replication::state() const {
+  const Ledger& ledger = parts_.store.ledger();
+  const bool has_storage = parts_.storage != nullptr;
+  const uint64_t fixed_bytes = ledger.secondary.bytes + ledger.owner_pinned.bytes +
+                               ledger.kept_in_place.bytes + host_.plain_guest_bytes();
+  const uint64_t droppable_bytes = ledger.sealed.bytes - std::min(ledger.sealed.bytes, fixed_bytes);
+  replication::NodeState state{.domain = failure_domain_,
+                               .is_draining = is_draining_,
+                               .capacity_bytes = ledger.capacity_bytes,
+                               .free_bytes = host_.room_for_copies(),
+                               .droppable_bytes = has_storage ? 0 : droppable_bytes,
+                               .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
+                               .stamp_ns = told_.stamp_ns,
+                               .has_storage = has_storage};
+  if (!parts_.admission.budget().takes_objects() || is_closed()) {
+    state.free_bytes = state.droppable_bytes = state.storage_bytes = 0;
+  }
+  return state;
+}
+
+// A large change of free memory is news at once. Others wait, and need no timer, because heartbeats
+// wake the node.
+bool Replication::is_state_due() {
+  constexpr uint64_t kCompareEveryNs = 200'000'000;
+  constexpr uint64_t kLargeShare = 16;
+  if (now_ns_ >= compare_at_ns_) {
+    compare_at_ns_ = now_ns_ + kCompareEveryNs;
+    return state() != told_ || has_vacancy() != told_vacancy_;
+  }
+  if (!parts_.admission.budget().takes_objects() || is_closed()) return false;
+  const uint64_t free_bytes = host_.room_for_copies();
+  const auto [less, more] = std::minmax(free_bytes, told_.free_bytes);
+  return more - less > told_.capacity_bytes / kLargeShare;
+}
+
+void Replication::flush() {
+  commits_.flush();
+  giver_.step(keeper_.is_fetching());
+  if (is_new_session_) {
+    outbox_.clear();  // start_session() repeats what is open
+    return;
+  }
+  if (std::exchange(must_tell_, false) || !outbox_.empty() || is_state_due()) send_state();
+}
+
+[[gnu::noinline]] void Replication::send_state() {
+  // The reconciler judges requests and replies by what this node has reported.
+  if (!outbox_.empty()) {
+    directory_.hurry_reports();
+    directory_.flush();
+  }
+  told_ = state();
+  told_.stamp_ns = now_ns_;
+  told_vacancy_ = has_vacancy();
+  auto next = outbox_.begin();
+  do {
+    ByteWriter batch;
+    write_message(batch, replication::ToDirectory(told_));
+    if (told_vacancy_) write_message(batch, replication::ToDirectory(host_.vacancy()));
+    for (; next != outbox_.end() && batch.size() < replication::kBatchBytes; ++next) {
+      write_message(batch, *next);
+    }
+    directory_.send_to_leader(directory::Topic::kReplicas, batch.bytes());
+  } while (next != outbox_.end());
+  outbox_.clear();
+}
+
+}  // namespace obj

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/serve/held_copies.hh -- what other nodes may read of this one's memory, and holds
+// meanwhile.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <span>
+
+#include "fabric/read_source.hh"
+#include "node/base/daemon_pins.hh"
+#include "node/serve/read_leases.hh"
+#include "store/object_store.hh"
+
+namespace obj {
+
+// Lifetime: everything passed to the constructor must outlive it.
+// Threads:  the reactor thread.
+class HeldCopies : public ReadSource {
+ public:
+  // `on_unheld`: nobody holds this copy any more.
+  HeldCopies(ObjectStore& store, DaemonPins& pins, ReadLeases& leases, RecordSource& records,
+             std::span<const std::byte> arena, std::function<void(ObjectRef)> on_unheld)
+      : store_(store),
+        pins_(pins),
+        leases_(leases),
+        records_(records),
+        arena_(arena),
+        on_unheld_(std::move(on_unheld)) {}
+
+  Result<Held> hold(const ObjectId& id, uint32_t slot, uint64_t generation) override;
+  void let_go(uint32_t slot, uint64_t generation) override;
+  void lease(uint32_t slot, uint64_t generation) override { leases_.add({slot, generation}); }
+  Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) override;
+  RecordSource* records() override { return &records_; }
+  void on_sent(uint64_t size_bytes) override { sent_bytes_ += size_bytes; }
+
+  // Over UCX. Reads through shared memory or verbs do not involve this process.
+  uint64_t sent_bytes() const { return sent_bytes_; }
+
+ private:
+  // What is longer comes in several reads, with moments between them in which nobody holds it.
+  static constexpr uint64_t kOneReadBytes = 1 << 20;
+
+  ObjectStore& store_;
+  DaemonPins& pins_;
+  ReadLeases& leases_;
+  RecordSource& records_;
+  std::span<const std::byte> arena_;
+  std::function<void(ObjectRef)> on_unheld_;
+  uint64_t sent_bytes_ = 0;
+};
+
+}  // namespace obj

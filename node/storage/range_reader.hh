@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/storage/range_reader.hh -- reads parts of records into memory outside the arena.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "node/storage/cold_storage.hh"
+#include "node/storage/spilled_objects.hh"
+#include "spill/spill_tier.hh"
+
+namespace obj {
+
+// All reads since the last step() go to the tier together, which merges neighbours. A read follows
+// a record that the cleaner moves, and is repeated once after an I/O error.
+//
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+class RangeReader {
+ public:
+  // `on_outcome`: a record was read to its end, or the tier could not read one that still exists.
+  using OnOutcome = std::function<void(const SpillCopy&, const Result<void>&)>;
+  RangeReader(SpillTier& tier, const SpilledObjects& spilled, OnOutcome on_outcome)
+      : tier_(tier), spilled_(spilled), on_outcome_(std::move(on_outcome)) {}
+
+  void read(RangeRead read);
+  void step();
+  bool has_work() const { return !unposted_.empty(); }
+  size_t in_flight() const { return reads_.size(); }
+
+  // Whether a completion of the tier is for this class.
+  static bool owns(SpillCookie cookie) { return cookie >= kFirstCookie; }
+  void on_read(SpillCookie cookie, const Result<void>& result);
+
+ private:
+  static constexpr SpillCookie kFirstCookie = SpillCookie{1} << 63;
+  struct Read {
+    RangeRead what;
+    SpillPlace place{};  // where it was last looked for
+    bool is_repeated = false;
+  };
+
+  const SpilledObject* record_of(const Read& read) const;
+  void end(SpillCookie cookie, const Result<void>& result);
+
+  SpillTier& tier_;
+  const SpilledObjects& spilled_;
+  const OnOutcome on_outcome_;
+  std::unordered_map<SpillCookie, Read> reads_;
+  std::vector<SpillCookie> unposted_;
+  SpillCookie next_cookie_ = kFirstCookie;
+};
+
+}  // namespace obj
