@@ -1,26 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 base_lib = static_library('base',
-  'adaptive_spin.cc',
   'attributes.cc',
-  'default_socket.cc',
+  'containers/id_index.cc',
+  'containers/name_index.cc',
+  'cpu/line_copy.cc',
+  'cpu/message_copy.cc',
+  'cpu/streaming_copy.cc',
   'error.cc',
-  'futex.cc',
-  'id_index.cc',
-  'line_copy.cc',
   'listing.cc',
-  'mapping.cc',
-  'memory_file.cc',
+  'loop/adaptive_spin.cc',
+  'loop/reactor.cc',
+  'loop/timer_queue.cc',
   'memory_limit.cc',
-  'message_copy.cc',
-  'name_index.cc',
   'name_pages.cc',
   'object_id.cc',
-  'packet.cc',
+  'os/default_socket.cc',
+  'os/futex.cc',
+  'os/mapping.cc',
+  'os/memory_file.cc',
+  'os/packet.cc',
   'parse.cc',
-  'reactor.cc',
   'size_text.cc',
-  'streaming_copy.cc',
-  'timer_queue.cc',
   include_directories: project_root,
   cpp_args: hot_args,
   dependencies: [threads, xxhash],
@@ -30,5 +30,5 @@ base_dep = declare_dependency(link_with: base_lib, include_directories: project_
   dependencies: [threads, xxhash])
 
 # Apart from base, so that libobj does not depend on spdlog, and starts no threads.
-log_lib = static_library('log', 'log.cc', 'worker_pool.cc', cpp_args: hot_args, dependencies: [base_dep, spdlog])
+log_lib = static_library('log', 'log.cc', 'loop/worker_pool.cc', cpp_args: hot_args, dependencies: [base_dep, spdlog])
 log_dep = declare_dependency(link_with: log_lib, dependencies: [base_dep, spdlog])

@@ -8,8 +8,8 @@
 #include <span>
 #include <string>
 
+#include "base/containers/name_index.hh"
 #include "base/listing.hh"
-#include "base/name_index.hh"
 
 namespace obj {
 

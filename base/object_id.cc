@@ -6,7 +6,7 @@
 #include <sys/random.h>
 
 #include "base/check.hh"
-#include "base/inline_id_hash.hh"
+#include "base/containers/inline_id_hash.hh"
 
 namespace obj {
 namespace {

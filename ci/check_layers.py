@@ -56,11 +56,11 @@ MAY_INCLUDE = {
     # What objd would make of the machine, also where no objd runs yet: its own code tells doctor.
     "tools/objctl/doctor/rdma_ports.cc": ["tools/objctl", "fabric/verbs"],
     "tools/objctl/doctor/tcp_attempt.cc": ["tools/objctl", "fabric/listen_address.hh"],
-    "tools/objctl/doctor/usable_memory.cc": ["tools/objctl", "store/shared_memory.hh",
-                                             "store/system_memory.hh"],
+    "tools/objctl/doctor/usable_memory.cc": ["tools/objctl", "store/host/shared_memory.hh",
+                                             "store/host/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
     "tools/daemon": ["base", "node"],
-    "tools/objd": ["base", "node", "fabric/verbs/pkey.hh", "tools/daemon",
+    "tools/objd": ["base", "node", "fabric/verbs/device/pkey.hh", "tools/daemon",
                    "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.
@@ -74,7 +74,7 @@ MAY_INCLUDE = {
     "tools/objbench/figures": [*OBJBENCH, "tools/objbench/baselines", "directory", "fabric",
                                "spill/checksum.hh"],
     # Sizes the arena by the cgroup limits that objd itself reads.
-    "tools/objrun": ["base", "store/system_memory.hh", "tools/standard_descriptors.hh"],
+    "tools/objrun": ["base", "store/host/system_memory.hh", "tools/standard_descriptors.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client"],
     "tests": ["base", "store", "fabric", "directory", "spill", "node", "client", "tools"],
@@ -89,11 +89,11 @@ ONLY_IN = {
     r"openssl/": ["fabric/ucx", "node/etcd", "spill/s3", "tools/objrun/meeting_key.cc"],
     r"curl/": ["spill/s3"],
     r"pugixml": ["spill/s3"],
-    r"numa(if)?\.h": ["store/numa_policy.hh", "node/network/numa_host.cc", "tests"],
+    r"numa(if)?\.h": ["store/host/numa_policy.hh", "node/network/numa_host.cc", "tests"],
     r"liburing": ["spill/io"],
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],
-    r"tsl/": ["base/flat_map.hh"],
+    r"tsl/": ["base/containers/flat_map.hh"],
     r"spdlog/": ["base/log.hh", "base/log.cc"],
     r"nlohmann/": ["node", "tools", "tests"],
     r"httplib\.h": ["tools/objctl/exporter"],

@@ -7,7 +7,7 @@
 
 #include <cerrno>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "fabric/ucx/socket_address.hh"
 
 namespace obj {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "store/control_groups.hh"
+#include "store/host/control_groups.hh"
 
 namespace obj {
 

@@ -11,12 +11,12 @@
 #include <thread>
 #include <vector>
 
-#include "base/reactor.hh"
-#include "base/worker_pool.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/stop_bell.hh"
+#include "base/loop/worker_pool.hh"
 #include "directory/server/decision_store.hh"
 #include "directory/server/directory_server.hh"
 #include "fabric/ucx/ucx_fabric.hh"
-#include "base/stop_bell.hh"
 #include "node/base/etcd_options.hh"
 #include "spill/why_away.hh"
 

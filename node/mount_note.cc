@@ -14,9 +14,9 @@
 #include <system_error>
 #include <vector>
 
-#include "base/kernel.hh"
 #include "base/object_id.hh"
-#include "base/unique_fd.hh"
+#include "base/os/kernel.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
 namespace {

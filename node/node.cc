@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/default_socket.hh"
+#include "base/containers/name_index.hh"
 #include "base/log.hh"
-#include "base/name_index.hh"
+#include "base/os/default_socket.hh"
 #include "base/size_text.hh"
 #include "node/journal/journal_path.hh"
 #include "node/members/node_id.hh"
@@ -37,8 +37,8 @@
 #include "node/status/status_report.hh"
 #include "node/status/stored_page.hh"
 #include "spill/disk/local_spill.hh"
+#include "store/host/shared_memory.hh"
 #include "store/object_extent.hh"
-#include "store/shared_memory.hh"
 
 namespace obj {
 namespace {

@@ -10,10 +10,10 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/mapping.hh"
-#include "base/reactor.hh"
-#include "base/stop_bell.hh"
-#include "base/worker_pool.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/stop_bell.hh"
+#include "base/loop/worker_pool.hh"
+#include "base/os/mapping.hh"
 #include "node/base/config.hh"
 #include "node/journal/node_journal.hh"
 #include "node/network/cluster.hh"
@@ -29,8 +29,8 @@
 #include "node/session/session_set.hh"
 #include "node/status/auditor.hh"
 #include "node/storage/storage_host.hh"
-#include "store/arena.hh"
-#include "store/fallback_file.hh"
+#include "store/file/fallback_file.hh"
+#include "store/host/arena.hh"
 #include "store/object_table.hh"
 
 namespace obj {

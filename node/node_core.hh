@@ -11,9 +11,9 @@
 #include <optional>
 #include <span>
 
-#include "base/tick.hh"
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
+#include "base/loop/tick.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "fabric/source_node.hh"
 #include "node/base/all_readers.hh"
 #include "node/base/buffer_table.hh"
@@ -27,10 +27,10 @@
 #include "node/session/dispatcher.hh"
 #include "node/storage/fallback_mover.hh"
 #include "node/storage/storage.hh"
-#include "store/admission.hh"
-#include "store/fallback_file.hh"
+#include "store/file/fallback_file.hh"
 #include "store/object_store.hh"
 #include "store/object_table.hh"
+#include "store/room/admission.hh"
 
 namespace obj {
 

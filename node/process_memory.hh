@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/memory_limit.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "node/base/config.hh"
 
 namespace obj {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/event_source.hh"
+#include "base/loop/event_source.hh"
 #include "spill/spill_status.hh"
 #include "spill/spill_tier.hh"
 

@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <span>
 
-#include "base/line_copy.hh"
+#include "base/cpu/line_copy.hh"
 
 namespace obj {
 

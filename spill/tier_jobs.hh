@@ -7,8 +7,8 @@
 #include <memory>
 #include <utility>
 
-#include "base/event_source.hh"
-#include "base/workers.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/workers.hh"
 
 namespace obj {
 

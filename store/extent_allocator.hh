@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "store/footprint.hh"
 #include "store/intrusive.hh"
 #include "store/node_pool.hh"
+#include "store/room/footprint.hh"
 
 namespace obj {
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "store/room/work_budget.hh"
 #include "store/shared/pin_cell.hh"
-#include "store/work_budget.hh"
 
 namespace obj {
 namespace {

@@ -10,14 +10,14 @@
 #include <span>
 #include <vector>
 
-#include "store/evicted_copies.hh"
 #include "store/extent_allocator.hh"
-#include "store/file_room.hh"
+#include "store/file/file_room.hh"
 #include "store/ledger.hh"
 #include "store/object_entry.hh"
 #include "store/object_store.hh"
 #include "store/object_table.hh"
-#include "store/recency.hh"
+#include "store/room/evicted_copies.hh"
+#include "store/room/recency.hh"
 #include "store/slot_names.hh"
 #include "store/store_listener.hh"
 #include "store/unsealed.hh"

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "base/kernel.hh"
+#include "base/os/kernel.hh"
 
 namespace obj {
 

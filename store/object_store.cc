@@ -7,20 +7,20 @@
 #include <utility>
 
 #include "base/check.hh"
-#include "store/arena_mover.hh"
-#include "store/blockers.hh"
-#include "store/cache_sacrifice.hh"
-#include "store/file_residents.hh"
+#include "store/file/file_residents.hh"
 #include "store/inventory.hh"
-#include "store/leased_moves.hh"
 #include "store/object_table.hh"
 #include "store/owner_pins.hh"
 #include "store/pin_scan.hh"
 #include "store/reaper.hh"
-#include "store/reserve_residents.hh"
-#include "store/room_maker.hh"
+#include "store/room/arena_mover.hh"
+#include "store/room/blockers.hh"
+#include "store/room/cache_sacrifice.hh"
+#include "store/room/leased_moves.hh"
+#include "store/room/reserve_residents.hh"
+#include "store/room/room_maker.hh"
+#include "store/room/spill_choice.hh"
 #include "store/shared/pin_cell.hh"
-#include "store/spill_choice.hh"
 #include "store/succession.hh"
 
 namespace obj {

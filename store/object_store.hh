@@ -11,7 +11,7 @@
 // A sealed object can also be withheld, and then released or removed.
 //
 // Pure of I/O and clocks: it moves entries in the object table and extents of the arena, and asks
-// `Readers` who reads what. Whoever waits, waits above (store/admission.hh, node/).
+// `Readers` who reads what. Whoever waits, waits above (store/room/admission.hh, node/).
 #pragma once
 
 #include <cstdint>
@@ -26,11 +26,11 @@
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "base/version_clock.hh"
-#include "store/cold_objects.hh"
-#include "store/file_room.hh"
+#include "store/file/file_room.hh"
 #include "store/ledger.hh"
 #include "store/object_ref.hh"
 #include "store/readers.hh"
+#include "store/room/cold_objects.hh"
 #include "store/store_listener.hh"
 #include "store/version_floors.hh"
 
@@ -47,7 +47,7 @@ struct SavedStore;
 struct StoreCounters {
   Holding evicted;
   Holding moved;           // within the arena
-  uint64_t work = 0;       // what create() spent on making room: see store/work_budget.hh
+  uint64_t work = 0;       // what create() spent on making room: see store/room/work_budget.hh
   uint64_t looks = 0;      // of all searches: see there too
   uint64_t pin_scans = 0;  // batches for which all pin cells were read
 };
@@ -142,8 +142,8 @@ class ObjectStore {
   // kLimit: the index chain of this id is full, which only ids built to collide bring about.
   // The object's extent is metadata_offset(data_bytes) + metadata_bytes long, at least 64 bytes,
   // 64-byte aligned, 4 KiB aligned from 4 KiB up.
-  // Spends about `work_max` units (store/work_budget.hh) in one call. If that was not enough it
-  // fails with kOutOfMemory, and is_clearing() says that the same call again will go on.
+  // Spends about `work_max` units (store/room/work_budget.hh) in one call. If that was not enough
+  // it fails with kOutOfMemory, and is_clearing() says that the same call again will go on.
   Result<Placement> create(const CreateSpec& spec, uint32_t work_max = UINT32_MAX,
                            Search search = Search::kThorough);
   // Whether the last create() stopped at its work_max.
@@ -339,7 +339,7 @@ class ObjectStore {
   // ---- pooled memory: docs/internals/replicas.md ------------------------------------------------
   // While set, a create that is not urgent fails rather than drop a primary, also a cache object.
   void spare_primaries(bool are_spared);
-  // These two learn the uses first. See store/cold_objects.hh.
+  // These two learn the uses first. See store/room/cold_objects.hh.
   void visit_coldest(Shelf shelf, uint64_t count_max, const ColdVisitor& visit);
   SpareRoom spare_room();
   // Evicts those that nobody reads. REQUIRES: visit_coldest() has just shown them as evictable.

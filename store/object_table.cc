@@ -8,11 +8,11 @@
 #include <utility>
 
 #include "base/check.hh"
-#include "base/memory_barrier.hh"
-#include "store/huge_page_pool.hh"
-#include "store/shared_memory.hh"
-#include "store/system_files.hh"
-#include "store/system_memory.hh"
+#include "base/cpu/memory_barrier.hh"
+#include "store/host/huge_page_pool.hh"
+#include "store/host/shared_memory.hh"
+#include "store/host/system_files.hh"
+#include "store/host/system_memory.hh"
 
 namespace obj {
 namespace {

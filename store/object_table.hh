@@ -10,12 +10,12 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "base/inline_id_hash.hh"
-#include "base/mapping.hh"
-#include "base/memory_file.hh"
+#include "base/containers/inline_id_hash.hh"
 #include "base/object_id.hh"
+#include "base/os/mapping.hh"
+#include "base/os/memory_file.hh"
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/unique_fd.hh"
 #include "store/object_ref.hh"
 #include "store/shared/control_header.hh"
 #include "store/shared/slot.hh"

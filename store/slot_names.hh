@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/attributes.hh"
-#include "base/name_index.hh"
+#include "base/containers/name_index.hh"
 
 namespace obj {
 

@@ -8,7 +8,7 @@
 
 #include <cstdint>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
 

@@ -3,7 +3,7 @@
 //
 // Depth 1 is a round trip; more in flight shows what the ring itself costs. Both threads spin, so
 // it needs two free cores.
-#include "base/spsc_ring.hh"
+#include "base/containers/spsc_ring.hh"
 
 #include <array>
 #include <atomic>
@@ -11,7 +11,7 @@
 #include <memory>
 #include <thread>
 
-#include "base/cpu_relax.hh"
+#include "base/cpu/cpu_relax.hh"
 #include "bench/release_only.hh"
 
 namespace obj {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // bench/base/streaming_copy_bench.cc -- non-temporal copies beside memcpy, to find where they pay.
-#include "base/streaming_copy.hh"
+#include "base/cpu/streaming_copy.hh"
 
 #include <cstdint>
 #include <cstring>

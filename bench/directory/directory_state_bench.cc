@@ -3,7 +3,7 @@
 //
 // Batches of 64 as they come in messages, objects in random order among 5 million (320 MB of
 // records: far more than any cache). Making the batches is not measured.
-#include "directory/server/directory_state.hh"
+#include "directory/server/table/directory_state.hh"
 
 #include <unistd.h>
 

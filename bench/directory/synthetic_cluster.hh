@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "directory/server/directory_state.hh"
+#include "directory/server/table/directory_state.hh"
 
 namespace obj::directory {
 

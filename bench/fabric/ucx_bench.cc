@@ -18,7 +18,7 @@
 
 #include "base/check.hh"
 #include "base/clock.hh"
-#include "base/reactor.hh"
+#include "base/loop/reactor.hh"
 #include "bench/release_only.hh"
 #include "fabric/ucx/ucx_reads.hh"
 

@@ -10,7 +10,7 @@
 #include <span>
 #include <vector>
 
-#include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/device/adapter.hh"
 #include "fabric/verbs/shared_table.hh"
 
 namespace obj {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // bench/node/storage_bench.cc -- what spilling a small object costs the node, the disk left out.
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
 #include "node/storage/storage.hh"
 
 #include <cstdint>

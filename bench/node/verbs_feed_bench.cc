@@ -12,7 +12,7 @@
 
 #include "base/check.hh"
 #include "base/clock.hh"
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
 #include "bench/node/instant_adapter.hh"
 #include "bench/node/local_messages.hh"
 #include "bench/release_only.hh"

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/reactor.hh"
+#include "base/loop/reactor.hh"
 #include "bench/release_only.hh"
 #include "spill/disk/local_spill.hh"
 #include "spill/io/open_disk.hh"

@@ -15,11 +15,11 @@
 #include <thread>
 #include <vector>
 
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
 #include "bench/release_only.hh"
 #include "bench/store/fixed_pins.hh"
-#include "store/admission.hh"
 #include "store/object_table.hh"
+#include "store/room/admission.hh"
 
 namespace obj {
 namespace {

@@ -9,15 +9,15 @@
 
 #include "base/object_id.hh"
 #include "client/api/client.hh"
-#include "client/api/cluster_calls.hh"
-#include "client/api/fallback_calls.hh"
-#include "client/api/get_calls.hh"
-#include "client/api/object_calls.hh"
-#include "client/api/object_list.hh"
+#include "client/calls/cluster_calls.hh"
+#include "client/calls/fallback_calls.hh"
+#include "client/calls/get_calls.hh"
+#include "client/calls/object_calls.hh"
+#include "client/calls/object_list.hh"
+#include "client/calls/put_calls.hh"
+#include "client/calls/wait_calls.hh"
 #include "client/connect/open_request.hh"
-#include "client/api/put_calls.hh"
 #include "client/session/hello.hh"
-#include "client/api/wait_calls.hh"
 
 using namespace obj::client;
 

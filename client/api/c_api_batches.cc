@@ -7,11 +7,11 @@
 #include <type_traits>
 #include <utility>
 
-#include "client/api/async_calls.hh"
 #include "client/api/c_boundary.hh"
-#include "client/api/delete_batch.hh"
-#include "client/api/multi_get.hh"
-#include "client/api/put_batch.hh"
+#include "client/calls/async_calls.hh"
+#include "client/calls/delete_batch.hh"
+#include "client/calls/multi_get.hh"
+#include "client/calls/put_batch.hh"
 
 namespace obj::client {
 namespace {

@@ -16,10 +16,10 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "base/kernel.hh"
-#include "base/mapping.hh"
-#include "base/memory_file.hh"
-#include "base/packet.hh"
+#include "base/os/kernel.hh"
+#include "base/os/mapping.hh"
+#include "base/os/memory_file.hh"
+#include "base/os/packet.hh"
 #include "client/api/buffer_calls.hh"
 #include "client/api/c_boundary.hh"
 #include "client/session/hello.hh"

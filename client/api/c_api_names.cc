@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "base/listing.hh"
-#include "client/api/async_calls.hh"
 #include "client/api/c_boundary.hh"
-#include "client/api/delete_batch.hh"
+#include "client/calls/async_calls.hh"
+#include "client/calls/delete_batch.hh"
 
 namespace obj::client {
 namespace {

@@ -6,7 +6,7 @@
 #include <span>
 
 #include "client/api/c_boundary.hh"
-#include "client/api/range_call.hh"
+#include "client/calls/range_call.hh"
 #include "client/options_struct.hh"
 
 namespace obj::client {

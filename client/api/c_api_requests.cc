@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "client/api/async_calls.hh"
+#include "client/calls/async_calls.hh"
 
 using obj::client::any_null;
 using obj::client::Client;

@@ -6,9 +6,9 @@
 #include <string_view>
 
 #include "base/scope_name.hh"
-#include "client/api/answers.hh"
-#include "client/api/blocking_run.hh"
 #include "client/api/c_boundary.hh"
+#include "client/calls/answers.hh"
+#include "client/calls/blocking_run.hh"
 #include "client/options_struct.hh"
 
 namespace obj::client {

@@ -7,11 +7,11 @@
 #include <optional>
 #include <span>
 
-#include "client/api/async_calls.hh"
 #include "client/api/c_boundary.hh"
-#include "client/api/get_calls.hh"
-#include "client/api/lookup_calls.hh"
 #include "client/api/ticket.hh"
+#include "client/calls/async_calls.hh"
+#include "client/calls/get_calls.hh"
+#include "client/calls/lookup_calls.hh"
 
 namespace obj::client {
 namespace {

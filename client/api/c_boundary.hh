@@ -8,9 +8,9 @@
 #include <new>
 
 #include "client/api/client.hh"
-#include "client/api/get_calls.hh"
+#include "client/calls/get_calls.hh"
+#include "client/calls/put_calls.hh"
 #include "client/last_error.hh"
-#include "client/api/put_calls.hh"
 
 namespace obj::client {
 

@@ -11,7 +11,7 @@
 #include <cstring>
 #include <utility>
 
-#include "base/kernel.hh"
+#include "base/os/kernel.hh"
 #include "client/local/page_use.hh"
 
 namespace obj::client {

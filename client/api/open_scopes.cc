@@ -7,7 +7,7 @@
 #include <system_error>
 #include <utility>
 
-#include "base/scope_locks.hh"
+#include "base/os/scope_locks.hh"
 
 namespace obj::client {
 namespace {

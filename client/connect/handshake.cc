@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 #include "client/connect/listener_check.hh"
 
 namespace obj::client {

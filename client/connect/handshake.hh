@@ -5,9 +5,9 @@
 #include <array>
 #include <string>
 
-#include "base/unique_fd.hh"
-#include "client/last_error.hh"
+#include "base/os/unique_fd.hh"
 #include "client/connect/open_request.hh"
+#include "client/last_error.hh"
 #include "client/session/hello.hh"
 
 namespace obj::client {

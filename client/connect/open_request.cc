@@ -8,8 +8,8 @@
 #include <bit>
 #include <cstring>
 
-#include "base/adaptive_spin.hh"
-#include "base/default_socket.hh"
+#include "base/loop/adaptive_spin.hh"
+#include "base/os/default_socket.hh"
 #include "client/options_struct.hh"
 #include "client/session/layout.hh"
 

@@ -14,7 +14,7 @@ namespace obj::client {
 
 struct OpenRequest {
   std::string socket_path;
-  bool is_named = true;  // by the user; false: found by the rule of base/default_socket.hh
+  bool is_named = true;  // by the user; false: found by the rule of base/os/default_socket.hh
   std::string machine_socket_path;  // who runs no objd of their own uses this one; empty: nobody
   std::string name;
   bool read_only = false;

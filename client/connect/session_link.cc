@@ -11,7 +11,7 @@
 #include <tuple>
 #include <utility>
 
-#include "base/memory_file.hh"
+#include "base/os/memory_file.hh"
 #include "client/session/first_touch.hh"
 
 namespace obj::client {

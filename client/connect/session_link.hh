@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <string>
 
-#include "base/mapping.hh"
-#include "base/unique_fd.hh"
+#include "base/os/mapping.hh"
+#include "base/os/unique_fd.hh"
 #include "client/connect/handshake.hh"
 #include "client/last_error.hh"
 #include "client/session/layout.hh"

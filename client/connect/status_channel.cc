@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 #include "client/session/stored_page.hh"
 
 namespace obj::client {

@@ -10,10 +10,10 @@
 #include <obj/obj.h>
 
 #include "base/listing.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
+#include "client/connect/timed_mutex.hh"
 #include "client/last_error.hh"
 #include "client/session/hello.hh"
-#include "client/connect/timed_mutex.hh"
 
 namespace obj::client {
 

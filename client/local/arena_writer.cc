@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "base/kernel.hh"
-#include "base/streaming_copy.hh"
+#include "base/cpu/streaming_copy.hh"
+#include "base/os/kernel.hh"
 #include "client/local/page_use.hh"
 #include "store/shared/slot.hh"
 

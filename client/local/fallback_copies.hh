@@ -7,8 +7,8 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/unique_fd.hh"
 
 namespace obj::client {
 

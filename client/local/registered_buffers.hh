@@ -13,8 +13,8 @@
 #include <optional>
 #include <vector>
 
-#include "base/mapping.hh"
-#include "base/unique_fd.hh"
+#include "base/os/mapping.hh"
+#include "base/os/unique_fd.hh"
 #include "client/last_error.hh"
 
 namespace obj::client {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "client/last_error.hh"
 #include "client/rpc/daemon_line.hh"
 #include "client/rpc/operation.hh"

@@ -9,8 +9,8 @@
 #include <cerrno>
 
 #include "base/clock.hh"
-#include "base/kernel.hh"
-#include "base/unique_fd.hh"
+#include "base/os/kernel.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj::client {
 namespace {

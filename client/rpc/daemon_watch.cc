@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "base/clock.hh"
-#include "base/cpu_relax.hh"
+#include "base/cpu/cpu_relax.hh"
 
 namespace obj::client {
 namespace {

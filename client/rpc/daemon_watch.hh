@@ -6,7 +6,7 @@
 #include <atomic>
 #include <cstdint>
 
-#include "base/adaptive_spin.hh"
+#include "base/loop/adaptive_spin.hh"
 #include "client/rpc/daemon_line.hh"
 #include "client/rpc/exchange.hh"
 

@@ -6,9 +6,9 @@
 #include <span>
 #include <vector>
 
-#include "base/futex.hh"
+#include "base/containers/spsc_ring.hh"
+#include "base/os/futex.hh"
 #include "base/result.hh"
-#include "base/spsc_ring.hh"
 #include "client/local/doorbell.hh"
 #include "client/local/extent_bounds.hh"
 #include "client/local/local_reader.hh"

@@ -11,7 +11,7 @@
 #include <optional>
 #include <type_traits>
 
-#include "base/spsc_ring.hh"
+#include "base/containers/spsc_ring.hh"
 #include "client/session/range_lane.hh"
 #include "store/shared/pin_cell.hh"
 

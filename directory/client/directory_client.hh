@@ -20,10 +20,10 @@
 #include <deque>
 #include <set>
 
-#include "base/flat_map.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "base/loop/tick.hh"
 #include "base/result.hh"
-#include "base/seeded_id_hash.hh"
-#include "base/tick.hh"
 #include "directory/client/batch_lookups.hh"
 #include "directory/client/directory_client_owner.hh"
 #include "directory/client/directory_link.hh"
@@ -33,10 +33,10 @@
 #include "directory/client/subscription_gate.hh"
 #include "directory/client/subscription_set.hh"
 #include "directory/client/topic_listener.hh"
+#include "directory/epoch.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"
 #include "fabric/message_transport.hh"
-#include "directory/epoch.hh"
 
 namespace obj::directory {
 

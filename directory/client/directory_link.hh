@@ -14,10 +14,10 @@
 #include <span>
 #include <string>
 
-#include "base/backoff.hh"
 #include "base/clock.hh"
 #include "base/error.hh"
-#include "base/jitter.hh"
+#include "base/loop/backoff.hh"
+#include "base/loop/jitter.hh"
 #include "directory/location.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"

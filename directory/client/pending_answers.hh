@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/flat_map.hh"
+#include "base/containers/flat_map.hh"
 #include "base/result.hh"
 
 namespace obj::directory {

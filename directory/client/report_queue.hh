@@ -8,8 +8,8 @@
 #include <span>
 #include <vector>
 
+#include "base/containers/seeded_id_hash.hh"
 #include "base/object_id.hh"
-#include "base/seeded_id_hash.hh"
 #include "directory/location.hh"
 
 namespace obj::directory {

@@ -8,9 +8,9 @@
 #include <deque>
 #include <vector>
 
-#include "base/id_table.hh"
+#include "base/containers/id_table.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "base/object_id.hh"
-#include "base/seeded_id_hash.hh"
 #include "directory/client/directory_client_owner.hh"
 #include "directory/limits.hh"
 #include "directory/location_answer.hh"

@@ -10,10 +10,10 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/seeded_id_hash.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "directory/location_answer.hh"
 #include "directory/server/broadcast_tree.hh"
-#include "directory/server/directory_listener.hh"
+#include "directory/server/table/directory_listener.hh"
 
 namespace obj::directory {
 

@@ -5,16 +5,16 @@
 #include <functional>
 
 #include "base/log.hh"
-#include "directory/server/claim_service.hh"
-#include "directory/server/commit_service.hh"
 #include "directory/server/loss_service.hh"
+#include "directory/server/member_service.hh"
 #include "directory/server/name_service.hh"
 #include "directory/server/progress_service.hh"
-#include "directory/server/replication_service.hh"
+#include "directory/server/replicas/replication_service.hh"
 #include "directory/server/room_service.hh"
 #include "directory/server/scope_service.hh"
-#include "directory/server/delete_coordinator.hh"
-#include "directory/server/member_service.hh"
+#include "directory/server/writes/claim_service.hh"
+#include "directory/server/writes/commit_service.hh"
+#include "directory/server/writes/delete_coordinator.hh"
 
 namespace obj::directory {
 namespace {

@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "base/log.hh"
-#include "directory/server/directory_listener.hh"
 #include "directory/server/directory_service.hh"
-#include "directory/server/directory_state.hh"
+#include "directory/server/table/directory_listener.hh"
+#include "directory/server/table/directory_state.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"
 #include "fabric/message_transport.hh"

@@ -15,9 +15,9 @@
 
 #include "directory/member_messages.hh"
 #include "directory/server/directory_service.hh"
-#include "directory/server/directory_state.hh"
-#include "directory/server/flush_rounds.hh"
-#include "directory/server/order_queues.hh"
+#include "directory/server/table/directory_state.hh"
+#include "directory/server/writes/flush_rounds.hh"
+#include "directory/server/writes/order_queues.hh"
 #include "directory/topic_batch.hh"
 
 namespace obj::directory {

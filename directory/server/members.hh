@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "base/access.hh"
-#include "base/flat_map.hh"
-#include "base/seeded_id_hash.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "directory/location.hh"
 
 namespace obj::directory {

@@ -7,7 +7,7 @@
 
 #include "base/fields.hh"
 #include "base/log.hh"
-#include "directory/server/copies.hh"
+#include "directory/server/table/copies.hh"
 
 namespace obj::directory {
 namespace {

@@ -19,9 +19,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/seeded_id_hash.hh"
-#include "directory/server/directory_state.hh"
-#include "directory/server/object_observer.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "directory/server/table/directory_state.hh"
+#include "directory/server/table/object_observer.hh"
 
 namespace obj::directory {
 

@@ -7,15 +7,15 @@
 #include <deque>
 #include <span>
 
+#include "base/containers/name_index.hh"
 #include "base/listing.hh"
-#include "base/name_index.hh"
 #include "directory/listed.hh"
 #include "directory/server/directory_service.hh"
-#include "directory/server/directory_state.hh"
 #include "directory/server/member_service.hh"
 #include "directory/server/missing_objects.hh"
-#include "directory/server/object_observer.hh"
-#include "directory/server/reconciler.hh"
+#include "directory/server/replicas/reconciler.hh"
+#include "directory/server/table/directory_state.hh"
+#include "directory/server/table/object_observer.hh"
 
 namespace obj::directory {
 

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "base/age_clock.hh"
-#include "directory/server/directory_state.hh"
-#include "directory/server/object_observer.hh"
 #include "directory/server/scope_coordinator.hh"
+#include "directory/server/table/directory_state.hh"
+#include "directory/server/table/object_observer.hh"
 
 namespace obj::directory {
 

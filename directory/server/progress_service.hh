@@ -7,7 +7,7 @@
 #include <span>
 
 #include "directory/server/directory_service.hh"
-#include "directory/server/directory_state.hh"
+#include "directory/server/table/directory_state.hh"
 
 namespace obj::directory {
 

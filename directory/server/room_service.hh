@@ -9,7 +9,7 @@
 
 #include "base/memory_limit.hh"
 #include "directory/server/directory_service.hh"
-#include "directory/server/directory_state.hh"
+#include "directory/server/table/directory_state.hh"
 
 namespace obj::directory {
 

@@ -9,9 +9,9 @@
 #include <span>
 
 #include "directory/server/directory_service.hh"
-#include "directory/server/directory_state.hh"
 #include "directory/server/orphaned_lifetimes.hh"
 #include "directory/server/scope_coordinator.hh"
+#include "directory/server/table/directory_state.hh"
 
 namespace obj::directory {
 

@@ -8,8 +8,8 @@
 #include <span>
 #include <vector>
 
-#include "base/message_copy.hh"
 #include "base/check.hh"
+#include "base/cpu/message_copy.hh"
 #include "directory/wire/messages.hh"
 
 namespace obj::directory::wire {

@@ -7,8 +7,8 @@
 #include <map>
 #include <vector>
 
-#include "base/backoff.hh"
-#include "base/jitter.hh"
+#include "base/loop/backoff.hh"
+#include "base/loop/jitter.hh"
 #include "fabric/source_node.hh"
 
 namespace obj {

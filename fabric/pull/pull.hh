@@ -24,9 +24,9 @@
 #include <variant>
 #include <vector>
 
-#include "base/backoff.hh"
 #include "base/clock.hh"
-#include "base/jitter.hh"
+#include "base/loop/backoff.hh"
+#include "base/loop/jitter.hh"
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "fabric/pull/chunk_map.hh"

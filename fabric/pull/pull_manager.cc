@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/check.hh"
-#include "base/jitter.hh"
-#include "base/seeded_id_hash.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "base/loop/jitter.hh"
 
 namespace obj {
 

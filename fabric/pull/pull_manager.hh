@@ -21,9 +21,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/id_table.hh"
+#include "base/containers/id_table.hh"
+#include "base/containers/spares.hh"
 #include "base/result.hh"
-#include "base/spares.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/pull/pull_runner.hh"

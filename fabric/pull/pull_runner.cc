@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "base/check.hh"
-#include "base/seeded_id_hash.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "fabric/pull/source_order.hh"
 
 namespace obj {

@@ -4,8 +4,8 @@
 
 #include <cstdint>
 
-#include "base/backoff.hh"
 #include "base/clock.hh"
+#include "base/loop/backoff.hh"
 #include "fabric/pull/chunk_map.hh"
 #include "fabric/pull/copy_read.hh"
 #include "fabric/pull/pull_options.hh"

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/timer_queue.hh"
-#include "fabric/pull/wanted_object.hh"
+#include "base/loop/timer_queue.hh"
 #include "fabric/pull/pull.hh"
 #include "fabric/pull/read_scheduler.hh"
+#include "fabric/pull/wanted_object.hh"
 
 namespace obj {
 

@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "base/clock.hh"
-#include "base/id_table.hh"
+#include "base/containers/id_table.hh"
 #include "base/object_id.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_class.hh"

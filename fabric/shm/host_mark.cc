@@ -10,7 +10,7 @@
 #include <cstring>
 #include <string_view>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
 namespace {

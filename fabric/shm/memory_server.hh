@@ -9,12 +9,12 @@
 #include <list>
 #include <unordered_map>
 
-#include "base/event_source.hh"
-#include "base/reactor.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/os/spare_descriptor.hh"
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/spare_descriptor.hh"
-#include "base/timer_queue.hh"
-#include "base/unique_fd.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/read_source.hh"
 #include "fabric/shm/same_host_wire.hh"

@@ -9,8 +9,8 @@
 #include <cerrno>
 #include <utility>
 
-#include "base/memory_barrier.hh"
-#include "base/streaming_copy.hh"
+#include "base/cpu/memory_barrier.hh"
+#include "base/cpu/streaming_copy.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {

@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <utility>
 
-#include "base/mapping.hh"
+#include "base/os/mapping.hh"
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/unique_fd.hh"
 #include "fabric/read_transport.hh"
 #include "store/shared/table_view.hh"
 

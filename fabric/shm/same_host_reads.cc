@@ -10,7 +10,7 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 #include "fabric/shm/abstract_address.hh"
 
 namespace obj {

@@ -14,7 +14,7 @@
 #include <variant>
 #include <vector>
 
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 #include "base/protocol.hh"
 #include "fabric/shm/host_mark.hh"
 

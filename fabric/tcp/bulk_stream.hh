@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/unique_fd.hh"
 #include "fabric/tcp/destinations.hh"
 #include "fabric/tcp/page_pipe.hh"
 

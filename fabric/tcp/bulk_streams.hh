@@ -16,12 +16,12 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/event_source.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
+#include "base/os/spare_descriptor.hh"
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/spare_descriptor.hh"
-#include "base/timer_queue.hh"
-#include "base/unique_fd.hh"
-#include "base/workers.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/payload_counts.hh"
 #include "fabric/tcp/bulk_stream.hh"

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <span>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj::ucx {
 

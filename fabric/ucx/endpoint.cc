@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "base/message_copy.hh"
+#include "base/cpu/message_copy.hh"
 #include "fabric/ucx/status.hh"
 
 namespace obj::ucx {

@@ -4,7 +4,7 @@
 #include <cerrno>
 
 #include "base/log.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "fabric/ucx/socket_address.hh"
 #include "fabric/ucx/status.hh"
 

@@ -6,9 +6,9 @@
 #include <memory>
 #include <string>
 
+#include "base/loop/worker_pool.hh"
+#include "base/loop/workers.hh"
 #include "base/result.hh"
-#include "base/worker_pool.hh"
-#include "base/workers.hh"
 #include "fabric/ucx/socket_address.hh"
 
 namespace obj::ucx {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/check.hh"
-#include "base/message_copy.hh"
 #include "base/clock.hh"
+#include "base/cpu/message_copy.hh"
 #include "fabric/record_source.hh"
 
 namespace obj::ucx {

@@ -14,15 +14,15 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/backoff.hh"
 #include "base/clock.hh"
-#include "base/jitter.hh"
+#include "base/containers/flat_map.hh"
+#include "base/loop/backoff.hh"
+#include "base/loop/jitter.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/tcp/bulk_streams.hh"
 #include "fabric/ucx/pending_reads.hh"
 #include "fabric/ucx/read_wire.hh"
 #include "fabric/ucx/ucx_fabric.hh"
-#include "base/flat_map.hh"
 
 namespace obj::ucx {
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/error.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "fabric/source_node.hh"
 #include "fabric/tcp/bulk_streams.hh"
 #include "fabric/ucx/probe_source.hh"

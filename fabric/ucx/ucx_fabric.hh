@@ -12,11 +12,11 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/event_source.hh"
 #include "base/log.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "base/result.hh"
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/pull/source.hh"
 #include "fabric/tcp/bulk.hh"

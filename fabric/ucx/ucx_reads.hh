@@ -7,10 +7,10 @@
 #include <list>
 #include <memory>
 
-#include "base/event_source.hh"
-#include "base/reactor.hh"
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "fabric/payload_counts.hh"
 #include "fabric/read_source.hh"
 #include "fabric/read_transport.hh"

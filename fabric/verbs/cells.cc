@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "base/memory_file.hh"
+#include "base/os/memory_file.hh"
 
 namespace obj::verbs {
 

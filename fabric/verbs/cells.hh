@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "base/mapping.hh"
+#include "base/os/mapping.hh"
 #include "base/result.hh"
 #include "fabric/verbs/shared_table.hh"
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/log.hh"
-#include "fabric/verbs/locked_memory.hh"
+#include "fabric/verbs/device/locked_memory.hh"
 
 namespace obj::verbs {
 namespace {

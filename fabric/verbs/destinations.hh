@@ -12,10 +12,10 @@
 #include <span>
 #include <utility>
 
-#include "base/workers.hh"
+#include "base/loop/workers.hh"
 #include "fabric/destination_registry.hh"
-#include "fabric/verbs/adapter.hh"
-#include "fabric/verbs/port_choice.hh"
+#include "fabric/verbs/device/adapter.hh"
+#include "fabric/verbs/device/port_choice.hh"
 #include "fabric/verbs/rails.hh"
 
 namespace obj::verbs {

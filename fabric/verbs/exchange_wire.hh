@@ -16,7 +16,7 @@
 
 #include "base/protocol.hh"
 #include "fabric/lease_notices.hh"
-#include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/device/adapter.hh"
 #include "fabric/verbs/memory_layout.hh"
 
 namespace obj::verbs {

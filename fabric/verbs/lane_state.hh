@@ -20,10 +20,10 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "base/backoff.hh"
 #include "base/check.hh"
 #include "base/clock.hh"
-#include "base/jitter.hh"
+#include "base/loop/backoff.hh"
+#include "base/loop/jitter.hh"
 
 namespace obj::verbs {
 

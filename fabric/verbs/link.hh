@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/backoff.hh"
+#include "base/loop/backoff.hh"
 #include "fabric/lease_notices.hh"
 #include "fabric/message_transport.hh"
-#include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/device/adapter.hh"
 #include "fabric/verbs/lane_state.hh"
 #include "fabric/verbs/operations.hh"
 #include "fabric/verbs/path_state.hh"

@@ -11,7 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/jitter.hh"
+#include "base/loop/jitter.hh"
 #include "fabric/verbs/exchange_wire.hh"
 #include "fabric/verbs/link.hh"
 #include "fabric/verbs/path_state.hh"

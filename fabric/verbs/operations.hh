@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "base/flat_map.hh"
+#include "base/containers/flat_map.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/read_window.hh"
 

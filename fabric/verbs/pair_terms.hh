@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/device/adapter.hh"
 
 namespace obj::verbs {
 

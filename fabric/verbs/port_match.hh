@@ -7,7 +7,7 @@
 #include <span>
 #include <string_view>
 
-#include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/device/adapter.hh"
 #include "fabric/verbs/exchange_wire.hh"
 
 namespace obj::verbs {

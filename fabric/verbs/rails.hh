@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "fabric/pull/rate_meter.hh"
-#include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/device/adapter.hh"
 
 namespace obj::verbs {
 

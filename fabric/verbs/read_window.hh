@@ -16,7 +16,7 @@
 #include <optional>
 #include <vector>
 
-#include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/device/adapter.hh"
 #include "fabric/verbs/ring.hh"
 
 namespace obj::verbs {

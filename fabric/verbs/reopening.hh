@@ -11,12 +11,12 @@
 #include <string>
 #include <utility>
 
-#include "base/backoff.hh"
 #include "base/clock.hh"
-#include "base/jitter.hh"
 #include "base/log.hh"
-#include "base/workers.hh"
-#include "fabric/verbs/adapter.hh"
+#include "base/loop/backoff.hh"
+#include "base/loop/jitter.hh"
+#include "base/loop/workers.hh"
+#include "fabric/verbs/device/adapter.hh"
 
 namespace obj::verbs {
 

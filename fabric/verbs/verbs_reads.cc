@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "base/log.hh"
-#include "fabric/verbs/address_port.hh"
-#include "fabric/verbs/device_list.hh"
-#include "fabric/verbs/locked_memory.hh"
-#include "fabric/verbs/port_choice.hh"
+#include "fabric/verbs/device/address_port.hh"
+#include "fabric/verbs/device/device_list.hh"
+#include "fabric/verbs/device/locked_memory.hh"
+#include "fabric/verbs/device/port_choice.hh"
 
 namespace obj {
 namespace {

@@ -11,13 +11,13 @@
 #include <string>
 #include <vector>
 
-#include "base/event_source.hh"
-#include "base/reactor.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/reactor.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/read_source.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/cells.hh"
-#include "fabric/verbs/ibv_adapter.hh"
+#include "fabric/verbs/device/ibv_adapter.hh"
 #include "fabric/verbs/rail_tester.hh"
 #include "fabric/verbs/rails.hh"
 #include "fabric/verbs/read_owner.hh"

@@ -17,8 +17,8 @@
 #include "fabric/pull/want.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/base/done_callback.hh"
-#include "store/memory_budget.hh"
 #include "store/object_ref.hh"
+#include "store/room/memory_budget.hh"
 
 namespace obj {
 

@@ -8,8 +8,8 @@
 #include <optional>
 #include <span>
 
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "fabric/source_node.hh"
 #include "node/base/cluster_client.hh"
 #include "node/base/daemon_pins.hh"
@@ -19,9 +19,9 @@
 #include "node/scope/ended_scopes.hh"
 #include "node/serve/read_leases.hh"
 #include "node/storage/cold_storage.hh"
-#include "store/admission.hh"
-#include "store/fallback_file.hh"
+#include "store/file/fallback_file.hh"
 #include "store/object_store.hh"
+#include "store/room/admission.hh"
 
 namespace obj {
 

@@ -8,18 +8,18 @@
 #include <vector>
 
 #include "base/access.hh"
-#include "base/adaptive_spin.hh"
+#include "base/loop/adaptive_spin.hh"
 #include "client/session/layout.hh"
 #include "directory/replication_messages.hh"
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_options.hh"
-#include "fabric/verbs/gid.hh"
+#include "fabric/verbs/device/gid.hh"
 #include "node/base/etcd_options.hh"
 #include "node/base/numa_plan.hh"
 #include "node/base/pool_mode.hh"
 #include "node/base/unconfirmed_policy.hh"
 #include "spill/segment_format.hh"
-#include "store/arena.hh"
+#include "store/host/arena.hh"
 
 namespace obj {
 

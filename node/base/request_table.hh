@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "base/flat_map.hh"
+#include "base/containers/flat_map.hh"
 #include "store/object_ref.hh"
 
 namespace obj {

@@ -6,8 +6,8 @@
 #include <functional>
 #include <string>
 
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "node/base/answers.hh"
 #include "node/base/cluster_client.hh"
 #include "node/lookup/locator.hh"
@@ -15,8 +15,8 @@
 #include "node/replicas/replicator.hh"
 #include "node/session/access_log.hh"
 #include "node/storage/cold_storage.hh"
-#include "store/admission.hh"
 #include "store/object_store.hh"
+#include "store/room/admission.hh"
 
 namespace obj {
 

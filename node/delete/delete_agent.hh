@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/open_requests.hh"
+#include "base/loop/open_requests.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/delete_messages.hh"
 #include "directory/topic_batch.hh"

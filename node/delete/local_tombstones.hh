@@ -13,7 +13,7 @@
 #include <vector>
 #include <utility>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/tombstone.hh"
 #include "node/base/journal.hh"
 #include "node/storage/cold_storage.hh"

@@ -6,8 +6,8 @@
 #include <algorithm>
 
 #include "base/check.hh"
-#include "base/jitter.hh"
 #include "base/log.hh"
+#include "base/loop/jitter.hh"
 #include "base/object_id.hh"
 #include "base/parse.hh"
 #include "base/result.hh"

@@ -15,8 +15,8 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "base/os/unique_fd.hh"
 #include "base/parse.hh"
-#include "base/unique_fd.hh"
 #include "node/etcd/election.hh"
 #include "node/etcd/fenced_log.hh"
 #include "node/etcd/http_gateway.hh"

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/reactor.hh"
+#include "base/loop/reactor.hh"
 #include "directory/server/decision_store.hh"
 #include "node/base/etcd_options.hh"
 

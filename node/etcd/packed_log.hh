@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "base/flat_map.hh"
-#include "base/seeded_id_hash.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "directory/server/decision_store.hh"
 
 namespace obj::etcd {

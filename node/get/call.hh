@@ -12,15 +12,15 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/containers/id_table.hh"
 #include "base/get_hints.hh"
-#include "base/id_table.hh"
 #include "base/object_id.hh"
 #include "client/session/layout.hh"
 #include "fabric/pull/want.hh"
 #include "store/extent_allocator.hh"
 #include "store/intrusive.hh"
-#include "store/memory_budget.hh"
 #include "store/object_ref.hh"
+#include "store/room/memory_budget.hh"
 
 namespace obj {
 

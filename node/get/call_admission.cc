@@ -6,10 +6,10 @@
 #include <optional>
 #include <utility>
 
-#include "base/flat_map.hh"
-#include "base/seeded_id_hash.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "fabric/pull/wanted_object.hh"
-#include "store/admission.hh"
+#include "store/room/admission.hh"
 
 namespace obj {
 namespace {

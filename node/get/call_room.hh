@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "base/object_id.hh"
-#include "store/memory_budget.hh"
+#include "store/room/memory_budget.hh"
 
 namespace obj {
 

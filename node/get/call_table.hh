@@ -9,8 +9,8 @@
 #include <map>
 #include <vector>
 
-#include "base/id_table.hh"
-#include "base/seeded_id_hash.hh"
+#include "base/containers/id_table.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "node/base/request_table.hh"
 #include "node/get/call.hh"
 

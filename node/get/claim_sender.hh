@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/flat_map.hh"
-#include "base/seeded_id_hash.hh"
-#include "base/timer_queue.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "base/loop/timer_queue.hh"
 #include "fabric/record_source.hh"
 #include "node/get/peer_table.hh"
 

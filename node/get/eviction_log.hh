@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "base/flat_map.hh"
-#include "base/seeded_id_hash.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "node/base/service_context.hh"
 
 namespace obj {

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/limits.hh"
 #include "node/base/service_context.hh"
 #include "node/get/call_admission.hh"

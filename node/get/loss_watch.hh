@@ -12,8 +12,8 @@
 #include <string>
 #include <unordered_map>
 
-#include "base/seeded_id_hash.hh"
-#include "base/timer_queue.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/wire/loss_message.hh"
 #include "node/members/cluster_health.hh"

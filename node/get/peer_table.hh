@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "fabric/node_book.hh"
 #include "fabric/pull/failed_paths.hh"
 #include "fabric/pull/pull_action.hh"

@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/base/service_context.hh"
 #include "node/get/get_service.hh"
 #include "node/get/prefetch_queue.hh"

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "base/flat_map.hh"
+#include "base/containers/flat_map.hh"
 #include "fabric/pull/pull_timeline.hh"
 #include "fabric/read_transport.hh"
 #include "node/base/duration_histogram.hh"

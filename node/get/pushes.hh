@@ -10,8 +10,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include "base/loop/open_requests.hh"
 #include "base/object_id.hh"
-#include "base/open_requests.hh"
 #include "base/result.hh"
 #include "fabric/message_transport.hh"
 #include "node/base/done_callback.hh"

@@ -9,8 +9,8 @@
 #include <optional>
 #include <vector>
 
+#include "base/loop/timer_queue.hh"
 #include "base/object_id.hh"
-#include "base/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "node/base/cluster_parts.hh"

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/jitter.hh"
+#include "base/loop/jitter.hh"
 #include "fabric/source_node.hh"
 
 namespace obj {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "node/base/journal.hh"
 #include "node/journal/journal_file.hh"
 #include "spill/why_away.hh"

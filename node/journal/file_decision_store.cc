@@ -6,8 +6,8 @@
 #include <system_error>
 #include <utility>
 
-#include "base/jitter.hh"
 #include "base/log.hh"
+#include "base/loop/jitter.hh"
 #include "node/journal/journal_file.hh"
 
 namespace obj {

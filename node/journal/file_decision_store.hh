@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "directory/server/decision_store.hh"
 #include "node/journal/durable_journal.hh"
 #include "node/journal/journal_decision_store.hh"

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/unique_fd.hh"
 #include "node/journal/journal_format.hh"
 #include "spill/why_away.hh"
 

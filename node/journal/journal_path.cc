@@ -7,7 +7,7 @@
 #include <system_error>
 #include <tuple>
 
-#include "base/default_socket.hh"
+#include "base/os/default_socket.hh"
 #include "spill/segment_name.hh"
 
 namespace obj {

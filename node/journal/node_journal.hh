@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "node/base/journal.hh"
 #include "node/journal/durable_journal.hh"
 #include "node/journal/journal_path.hh"

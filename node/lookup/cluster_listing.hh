@@ -8,7 +8,7 @@
 #include <span>
 
 #include "base/listing.hh"
-#include "base/open_requests.hh"
+#include "base/loop/open_requests.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/client/topic_listener.hh"
 

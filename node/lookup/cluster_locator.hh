@@ -7,8 +7,8 @@
 #include <span>
 #include <vector>
 
-#include "base/flat_map.hh"
-#include "base/seeded_id_hash.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "node/get/use_notices.hh"
 #include "node/lookup/holder_queries.hh"
 #include "node/lookup/locator.hh"

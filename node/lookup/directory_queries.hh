@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/flat_map.hh"
+#include "base/containers/flat_map.hh"
 #include "directory/client/directory_client.hh"
 
 namespace obj {

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/flat_map.hh"
-#include "base/seeded_id_hash.hh"
-#include "base/timer_queue.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "node/base/cluster_parts.hh"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/base/service_context.hh"
 #include "node/session/operation.hh"
 

@@ -10,8 +10,8 @@
 #include <tuple>
 #include <vector>
 
-#include "base/open_requests.hh"
-#include "base/timer_queue.hh"
+#include "base/loop/open_requests.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/member_messages.hh"
 #include "node/base/cluster_parts.hh"

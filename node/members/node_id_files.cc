@@ -14,8 +14,8 @@
 
 #include "base/log.hh"
 #include "base/object_id.hh"
-#include "base/small_file.hh"
-#include "base/unique_fd.hh"
+#include "base/os/small_file.hh"
+#include "base/os/unique_fd.hh"
 #include "node/journal/journal_path.hh"
 
 namespace obj {

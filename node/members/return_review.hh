@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/member_messages.hh"
 #include "node/base/cluster_parts.hh"
 #include "node/base/unconfirmed_policy.hh"

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "base/reactor.hh"
+#include "base/loop/reactor.hh"
 #include "fabric/shm/memory_server.hh"
 #include "fabric/shm/same_host_counts.hh"
 #include "node/base/config.hh"

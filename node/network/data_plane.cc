@@ -7,7 +7,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "fabric/ucx/ucx_reads.hh"
-#include "fabric/verbs/device_list.hh"
+#include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/verbs_reads.hh"
 #include "fabric/verbs/verbs_refusal.hh"
 #include "node/network/without_verbs.hh"

@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "base/reactor.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "base/result.hh"
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
 #include "fabric/destination_registry.hh"
 #include "fabric/payload_counts.hh"
 #include "fabric/read_router.hh"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "node/base/numa_plan.hh"
-#include "store/system_files.hh"
+#include "store/host/system_files.hh"
 
 namespace obj {
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "base/loop/timer_queue.hh"
 #include "base/result.hh"
-#include "base/timer_queue.hh"
 #include "fabric/read_router.hh"
 #include "fabric/shm/same_host_reads.hh"
 #include "fabric/ucx/read_probe.hh"

@@ -10,7 +10,7 @@
 #include <utility>
 #include <optional>
 
-#include "base/open_requests.hh"
+#include "base/loop/open_requests.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/wire/claim_message.hh"
 #include "node/base/cluster_client.hh"
@@ -18,7 +18,7 @@
 
 namespace obj {
 
-// The directory's side is directory/server/claim_service.hh.
+// The directory's side is directory/server/writes/claim_service.hh.
 //
 // Lifetime: `directory` and `floors` must outlive it.  Threads: the reactor thread.
 class ExclusivePuts : private directory::TopicListener {

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
+#include "base/containers/name_index.hh"
 #include "base/log.hh"
-#include "base/name_index.hh"
 #include "base/size_text.hh"
 
 namespace obj {

@@ -8,8 +8,8 @@
 #include <map>
 #include <string>
 
+#include "base/loop/timer_queue.hh"
 #include "base/memory_limit.hh"
-#include "base/timer_queue.hh"
 #include "node/base/service_context.hh"
 
 namespace obj {

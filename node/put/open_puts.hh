@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/base/service_context.hh"
 
 namespace obj {

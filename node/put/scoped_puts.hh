@@ -14,7 +14,7 @@
 #include <string>
 #include <utility>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/put/create_service.hh"
 #include "node/scope/scope_members.hh"
 

@@ -9,7 +9,7 @@
 #include <map>
 #include <optional>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/commit_messages.hh"
 #include "fabric/pull/copy_read.hh"
 #include "node/base/cluster_parts.hh"

@@ -14,8 +14,8 @@
 
 #include "directory/delete_messages.hh"
 #include "node/storage/cold_storage.hh"
-#include "store/admission.hh"
 #include "store/object_store.hh"
+#include "store/room/admission.hh"
 
 namespace obj {
 

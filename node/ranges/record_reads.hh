@@ -9,7 +9,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "fabric/read_transport.hh"
 #include "node/base/cluster_parts.hh"
 #include "node/serve/record_server.hh"

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/base/service_context.hh"
 #include "node/session/operation.hh"
 

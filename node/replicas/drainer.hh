@@ -10,9 +10,9 @@
 #include <map>
 #include <string>
 
-#include "base/flat_map.hh"
-#include "base/seeded_id_hash.hh"
-#include "base/timer_queue.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/replicas/put_digests.hh"
 #include "node/replicas/reconciler_link.hh"
 #include "node/replicas/replicator.hh"

@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <unordered_set>
 
+#include "base/containers/seeded_id_hash.hh"
 #include "base/object_id.hh"
-#include "base/seeded_id_hash.hh"
 
 namespace obj {
 

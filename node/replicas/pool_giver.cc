@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/log.hh"
-#include "store/footprint.hh"
 #include "store/object_extent.hh"
+#include "store/room/footprint.hh"
 
 namespace obj {
 namespace {

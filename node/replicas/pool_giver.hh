@@ -10,7 +10,7 @@
 #include <set>
 #include <string>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/replication_messages.hh"
 #include "node/replicas/given_ids.hh"
 #include "node/replicas/pool_host.hh"

@@ -9,7 +9,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/get/pull_driver.hh"
 #include "node/replicas/pool_host.hh"
 #include "node/replicas/put_digests.hh"

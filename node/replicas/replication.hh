@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "node/base/pool_mode.hh"
 #include "node/delete/delete_agent.hh"

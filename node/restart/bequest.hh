@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "node/restart/manifest.hh"
 
 namespace obj {

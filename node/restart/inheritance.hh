@@ -10,14 +10,14 @@
 #include <string>
 #include <vector>
 
-#include "base/mapping.hh"
-#include "base/unique_fd.hh"
+#include "base/os/mapping.hh"
+#include "base/os/unique_fd.hh"
 #include "node/base/config.hh"
 #include "node/restart/manifest.hh"
 #include "node/restart/way_back.hh"
 #include "node/session/socket_path.hh"
-#include "store/arena.hh"
-#include "store/fallback_file.hh"
+#include "store/file/fallback_file.hh"
+#include "store/host/arena.hh"
 #include "store/object_table.hh"
 
 namespace obj {

@@ -9,9 +9,9 @@
 #include <cerrno>
 #include <utility>
 
-#include "base/kernel.hh"
 #include "base/log.hh"
-#include "base/packet.hh"
+#include "base/os/kernel.hh"
+#include "base/os/packet.hh"
 #include "node/restart/bequest.hh"
 #include "node/restart/fixed_settings.hh"
 

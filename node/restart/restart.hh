@@ -9,9 +9,9 @@
 #include <span>
 #include <string>
 
+#include "base/loop/workers.hh"
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/unique_fd.hh"
-#include "base/workers.hh"
 #include "client/session/hello.hh"
 #include "node/base/config.hh"
 #include "node/restart/successor.hh"

@@ -12,8 +12,8 @@
 
 #include "base/clock.hh"
 #include "base/fields.hh"
-#include "base/kernel.hh"
 #include "base/object_id.hh"
+#include "base/os/kernel.hh"
 
 namespace obj {
 namespace {

@@ -9,11 +9,11 @@
 #include <tuple>
 
 #include "base/attributes.hh"
-#include "base/event_source.hh"
-#include "base/reactor.hh"
-#include "base/scope_locks.hh"
-#include "base/timer_queue.hh"
-#include "base/unique_fd.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/os/scope_locks.hh"
+#include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "node/base/journal.hh"
 #include "node/scope/scope_members.hh"

@@ -16,7 +16,7 @@
 #include <system_error>
 
 #include "base/clock.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "node/restart/bequest.hh"
 #include "node/restart/inheritance.hh"
 #include "node/restart/way_back.hh"

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "base/log.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
 namespace {

@@ -13,7 +13,7 @@
 
 #include "base/age_clock.hh"
 #include "base/clock.hh"
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/scope/scope_table.hh"
 #include "node/scope/scope_uses.hh"
 #include "node/storage/cold_storage.hh"

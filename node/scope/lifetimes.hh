@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/base/cluster_client.hh"
 #include "node/put/local_puts.hh"
 #include "node/scope/ended_scopes.hh"

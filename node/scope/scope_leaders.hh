@@ -10,7 +10,7 @@
 #include <optional>
 #include <span>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/server/scope_coordinator.hh"
 #include "node/journal/journal_decision_store.hh"

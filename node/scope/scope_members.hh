@@ -15,7 +15,7 @@
 #include <string>
 #include <utility>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/base/service_context.hh"
 #include "node/scope/lifetimes.hh"
 #include "node/session/operation.hh"

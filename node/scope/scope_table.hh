@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "base/version_clock.hh"
 #include "directory/scope_message.hh"
 #include "directory/topic_batch.hh"

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/scope_message.hh"
 
 namespace obj {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "fabric/record_source.hh"
 #include "node/base/cluster_parts.hh"
 #include "node/serve/replaced_copies.hh"

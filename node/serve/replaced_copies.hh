@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/base/cluster_parts.hh"
 
 namespace obj {

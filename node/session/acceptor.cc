@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "base/kernel.hh"
 #include "base/log.hh"
-#include "base/packet.hh"
+#include "base/os/kernel.hh"
+#include "base/os/packet.hh"
 #include "node/session/peer_access.hh"
 
 namespace obj {

@@ -12,11 +12,11 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/event_source.hh"
-#include "base/reactor.hh"
-#include "base/spare_descriptor.hh"
-#include "base/timer_queue.hh"
-#include "base/unique_fd.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/os/spare_descriptor.hh"
+#include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "node/session/refusals.hh"
 #include "node/session/session.hh"

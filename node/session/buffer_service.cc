@@ -8,7 +8,7 @@
 #include <expected>
 #include <span>
 
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 #include "base/size_text.hh"
 
 namespace obj {

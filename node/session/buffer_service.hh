@@ -12,11 +12,11 @@
 #include <string>
 #include <utility>
 
-#include "base/event_source.hh"
-#include "base/reactor.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/workers.hh"
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/unique_fd.hh"
-#include "base/workers.hh"
 #include "client/session/hello.hh"
 #include "client/session/range_lane.hh"
 #include "fabric/destination_registry.hh"

@@ -15,8 +15,8 @@
 #include <system_error>
 #include <utility>
 
-#include "base/kernel.hh"
-#include "base/memory_file.hh"
+#include "base/os/kernel.hh"
+#include "base/os/memory_file.hh"
 
 namespace obj {
 

@@ -10,7 +10,7 @@
 #include <span>
 #include <string>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "node/base/buffer_table.hh"
 

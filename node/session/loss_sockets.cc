@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 #include "client/session/hello.hh"
 
 namespace obj {

@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "base/attributes.hh"
-#include "base/event_source.hh"
-#include "base/reactor.hh"
-#include "base/unique_fd.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/reactor.hh"
+#include "base/os/unique_fd.hh"
 #include "node/get/loss_watch.hh"
 #include "store/object_ref.hh"
 

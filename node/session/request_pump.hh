@@ -6,7 +6,7 @@
 #include <functional>
 #include <vector>
 
-#include "base/event_source.hh"
+#include "base/loop/event_source.hh"
 #include "node/session/dispatcher.hh"
 #include "node/session/session_set.hh"
 

@@ -11,8 +11,8 @@
 #include <cstring>
 
 #include "base/check.hh"
+#include "base/os/memory_file.hh"
 #include "client/session/hello.hh"
-#include "base/memory_file.hh"
 #include "store/shared/pin_cell.hh"
 
 namespace obj {

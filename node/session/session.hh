@@ -13,10 +13,10 @@
 
 #include "base/access.hh"
 #include "base/clock.hh"
-#include "base/mapping.hh"
+#include "base/containers/spsc_ring.hh"
+#include "base/os/mapping.hh"
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/spsc_ring.hh"
-#include "base/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "client/session/layout.hh"
 #include "store/readers.hh"

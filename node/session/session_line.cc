@@ -10,8 +10,8 @@
 #include <span>
 #include <utility>
 
-#include "base/memory_file.hh"
-#include "base/packet.hh"
+#include "base/os/memory_file.hh"
+#include "base/os/packet.hh"
 #include "node/session/text_file.hh"
 
 namespace obj {

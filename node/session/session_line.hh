@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "base/event_source.hh"
 #include "base/listing.hh"
-#include "base/reactor.hh"
-#include "base/unique_fd.hh"
+#include "base/loop/event_source.hh"
+#include "base/loop/reactor.hh"
+#include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "store/object_ref.hh"
 

@@ -13,7 +13,7 @@
 #include <filesystem>
 #include <system_error>
 
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 
 namespace obj {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <string>
 
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/unique_fd.hh"
 
 namespace obj {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "store/ledger.hh"
 #include "store/object_store.hh"
 

@@ -12,7 +12,7 @@
 #include "node/session/session_set.hh"
 #include "node/status/auditor.hh"
 #include "node/storage/storage_host.hh"
-#include "store/arena.hh"
+#include "store/host/arena.hh"
 #include "store/object_store.hh"
 
 namespace obj {

@@ -12,12 +12,12 @@
 #include <unordered_map>
 
 #include "base/clock.hh"
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "node/base/daemon_pins.hh"
-#include "store/admission.hh"
-#include "store/fallback_file.hh"
+#include "store/file/fallback_file.hh"
 #include "store/object_store.hh"
+#include "store/room/admission.hh"
 
 namespace obj {
 

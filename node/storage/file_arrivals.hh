@@ -11,11 +11,11 @@
 #include <optional>
 #include <span>
 
+#include "base/loop/workers.hh"
 #include "base/result.hh"
-#include "base/workers.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "spill/spill_tier.hh"
-#include "store/fallback_file.hh"
+#include "store/file/fallback_file.hh"
 
 namespace obj {
 

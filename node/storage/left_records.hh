@@ -8,7 +8,7 @@
 #include <span>
 #include <vector>
 
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "spill/spill_tier.hh"
 

@@ -30,14 +30,14 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/flat_map.hh"
-#include "base/seeded_id_hash.hh"
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "node/base/duration_histogram.hh"
 #include "node/storage/file_arrivals.hh"
 #include "node/storage/spilled_objects.hh"
 #include "spill/spill_tier.hh"
-#include "store/admission.hh"
 #include "store/object_store.hh"
+#include "store/room/admission.hh"
 
 namespace obj {
 

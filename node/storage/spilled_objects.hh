@@ -7,10 +7,10 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "base/id_index.hh"
-#include "base/name_index.hh"
+#include "base/containers/id_index.hh"
+#include "base/containers/name_index.hh"
+#include "base/containers/slab.hh"
 #include "base/object_id.hh"
-#include "base/slab.hh"
 #include "spill/spill_tier.hh"
 #include "store/object_store.hh"
 

@@ -24,8 +24,8 @@
 #include "node/storage/file_copies.hh"
 #include "node/storage/spilled_objects.hh"
 #include "spill/spill_tier.hh"
-#include "store/admission.hh"
 #include "store/object_store.hh"
+#include "store/room/admission.hh"
 
 namespace obj {
 

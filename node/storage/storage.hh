@@ -15,9 +15,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/seeded_id_hash.hh"
-#include "base/timer_queue.hh"
-#include "base/workers.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/scope/ended_scopes.hh"
 #include "node/storage/cold_storage.hh"
@@ -29,8 +29,8 @@
 #include "node/storage/spilled_objects.hh"
 #include "node/storage/spiller.hh"
 #include "spill/spill_tier.hh"
-#include "store/admission.hh"
 #include "store/object_store.hh"
+#include "store/room/admission.hh"
 #include "store/shared/slot.hh"
 #include "store/store_listener.hh"
 

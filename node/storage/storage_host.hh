@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "base/reactor.hh"
-#include "base/timer_queue.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/timer_queue.hh"
 #include "node/base/config.hh"
 #include "node/base/io_driver.hh"
 #include "node/storage/storage.hh"

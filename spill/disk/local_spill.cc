@@ -15,7 +15,7 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "spill/io/open_disk.hh"
 #include "spill/segment_format.hh"
 

@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/workers.hh"
+#include "base/loop/workers.hh"
 #include "spill/disk/spill_directory.hh"
 #include "spill/spill_tier.hh"
 

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "base/loop/worker_pool.hh"
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "base/unique_fd.hh"
-#include "base/worker_pool.hh"
 #include "spill/io/disk_io.hh"
 
 namespace obj {

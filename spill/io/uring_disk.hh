@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "spill/io/disk_io.hh"
 #include "spill/io/posix_disk.hh"
 

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "base/os/unique_fd.hh"
 #include "base/parse.hh"
-#include "base/unique_fd.hh"
 
 namespace obj::s3 {
 namespace {

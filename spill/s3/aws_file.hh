@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/os/small_file.hh"
 #include "base/result.hh"
-#include "base/small_file.hh"
 
 namespace obj::s3 {
 

@@ -11,8 +11,8 @@
 #include <unordered_set>
 #include <utility>
 
-#include "base/unique_fd.hh"
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
+#include "base/os/unique_fd.hh"
 #include "spill/s3/http.hh"
 
 namespace obj::s3 {

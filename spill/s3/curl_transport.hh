@@ -10,7 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "spill/s3/http.hh"
 
 namespace obj::s3 {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "base/event_source.hh"
+#include "base/loop/event_source.hh"
 #include "base/result.hh"
 
 namespace obj::s3 {

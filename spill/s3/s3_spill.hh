@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "base/backoff.hh"
-#include "base/jitter.hh"
+#include "base/loop/backoff.hh"
+#include "base/loop/jitter.hh"
 #include "spill/driven_tier.hh"
 #include "spill/s3/http.hh"
 #include "spill/s3/s3_client.hh"

@@ -8,11 +8,11 @@
 #include <optional>
 #include <span>
 
+#include "base/containers/inline_id_hash.hh"
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "store/shared/control_header.hh"
 #include "store/shared/slot.hh"
-#include "base/inline_id_hash.hh"
 
 namespace obj {
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // When AdaptiveSpin polls and when it gives up. No clock: times are given.
-#include "base/adaptive_spin.hh"
+#include "base/loop/adaptive_spin.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/base/backoff_test.cc -- delays grow, stay in bounds, differ, and start over.
-#include "base/backoff.hh"
+#include "base/loop/backoff.hh"
 
 #include <gtest/gtest.h>
 

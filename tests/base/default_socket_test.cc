@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rule by which daemon and clients find the same socket, for root and for others.
-#include "base/default_socket.hh"
+#include "base/os/default_socket.hh"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

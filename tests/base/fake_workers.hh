@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/workers.hh"
+#include "base/loop/workers.hh"
 
 namespace obj {
 

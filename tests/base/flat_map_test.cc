@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What is ours of FlatMap: the hash of numbers, and extract().
-#include "base/flat_map.hh"
+#include "base/containers/flat_map.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The index against std::unordered_map: random inserts and removals over many splits, equal hashes,
 // and hashes that collide in everything but a few bits.
-#include "base/id_index.hh"
+#include "base/containers/id_index.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/base/id_table_test.cc -- IdTable against std::map, through growth, erases and replacements.
-#include "base/id_table.hh"
+#include "base/containers/id_table.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Mapping: alignment, sharing, access, move, and that nothing stays mapped afterwards.
-#include "base/mapping.hh"
+#include "base/os/mapping.hh"
 
 #include <gtest/gtest.h>
 #include <sys/mman.h>
@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "base/memory_file.hh"
+#include "base/os/memory_file.hh"
 
 namespace obj::mapping_test {
 namespace {

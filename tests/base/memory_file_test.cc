@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What holders of a memory file's descriptors can not do to it: resize it, write it after it was
 // closed to writers, or, as another user, turn a read-only descriptor into a writable one.
-#include "base/memory_file.hh"
+#include "base/os/memory_file.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@
 #include <functional>
 #include <string>
 
-#include "base/mapping.hh"
+#include "base/os/mapping.hh"
 
 namespace obj::memory_file_test {
 namespace {

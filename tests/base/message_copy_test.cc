@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/base/message_copy_test.cc -- every size and alignment copies its bytes and no others.
-#include "base/message_copy.hh"
+#include "base/cpu/message_copy.hh"
 
 #include <gtest/gtest.h>
 

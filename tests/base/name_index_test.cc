@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The index of names and its pages, against sets of strings.
-#include "base/name_index.hh"
+#include "base/containers/name_index.hh"
 
 #include <gtest/gtest.h>
 

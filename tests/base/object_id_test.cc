@@ -8,7 +8,7 @@
 #include <set>
 #include <unordered_set>
 
-#include "base/seeded_id_hash.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "tests/base/colliding_ids.hh"
 
 namespace obj {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/base/open_requests_test.cc -- when requests are due, and which answers still find theirs.
-#include "base/open_requests.hh"
+#include "base/loop/open_requests.hh"
 
 #include <gtest/gtest.h>
 

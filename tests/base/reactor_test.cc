@@ -2,7 +2,7 @@
 // The reactor's one recipe, drain, arm, drain, sleep, with a source that behaves like a completion
 // queue; and the descriptors it watches. Waits are bounded by the reactor's own time limit: a lost
 // wake-up shows as a run_once() that took the whole limit.
-#include "base/reactor.hh"
+#include "base/loop/reactor.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -4,8 +4,8 @@
 
 #include <memory>
 
-#include "base/worker_pool.hh"
-#include "base/workers.hh"
+#include "base/loop/worker_pool.hh"
+#include "base/loop/workers.hh"
 
 namespace obj {
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The slab: numbers from 1, records that stay where they are, reuse of what was released.
-#include "base/slab.hh"
+#include "base/containers/slab.hh"
 
 #include <gtest/gtest.h>
 

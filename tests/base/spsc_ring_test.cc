@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The ring between two processes: order, fullness, wrap-around, and what an impossible position of
 // the other side does: an error, and no entry touched.
-#include "base/spsc_ring.hh"
+#include "base/containers/spsc_ring.hh"
 
 #include <gtest/gtest.h>
 

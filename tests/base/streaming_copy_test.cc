@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // streaming_copy and each CPU's way of copying lines: every byte that should be copied is, no byte
 // beside it is touched, at all alignments and at sizes around each threshold.
-#include "base/streaming_copy.hh"
+#include "base/cpu/streaming_copy.hh"
 
 #include <gtest/gtest.h>
 
@@ -11,7 +11,7 @@
 #include <random>
 #include <span>
 
-#include "base/line_copy.hh"
+#include "base/cpu/line_copy.hh"
 #include "tests/seed.hh"
 
 namespace obj {

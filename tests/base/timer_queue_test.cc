@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The order in which timers fire, against a plain list of deadlines.
-#include "base/timer_queue.hh"
+#include "base/loop/timer_queue.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

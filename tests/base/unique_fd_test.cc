@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // UniqueFd closes its descriptor once, whoever it was moved to.
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Real threads under a real reactor: where jobs run, in which order, and how a queue ends.
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
 
 #include <gtest/gtest.h>
 #include <pthread.h>
@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/reactor.hh"
+#include "base/loop/reactor.hh"
 
 namespace obj::worker_pool_test {
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/client/answers_test.cc -- failures are told even where this process has no memory: whoever
 // tells of one may have others to collect yet, which know a waiter on its stack.
-#include "client/api/answers.hh"
+#include "client/calls/answers.hh"
 
 #include <gtest/gtest.h>
 

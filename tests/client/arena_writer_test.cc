@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "base/mapping.hh"
-#include "base/memory_file.hh"
+#include "base/os/mapping.hh"
+#include "base/os/memory_file.hh"
 #include "store/shared/slot.hh"
 
 namespace obj::client {

@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "client/api/async_calls.hh"
-#include "client/api/multi_get.hh"
+#include "client/calls/async_calls.hh"
+#include "client/calls/multi_get.hh"
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
 

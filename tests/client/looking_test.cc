@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/memory_file.hh"
-#include "client/api/object_list.hh"
-#include "client/session/hello.hh"
+#include "base/os/memory_file.hh"
+#include "client/calls/object_list.hh"
 #include "client/connect/status_channel.hh"
+#include "client/session/hello.hh"
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
 

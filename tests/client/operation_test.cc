@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "base/clock.hh"
-#include "client/api/answers.hh"
+#include "client/calls/answers.hh"
 
 namespace obj::client::operation_test {
 namespace {

@@ -15,7 +15,7 @@
 #include <string>
 #include <utility>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tests/cluster/cluster.hh"
 #include "tests/seed.hh"
 

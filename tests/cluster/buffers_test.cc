@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/packet.hh"
-#include "base/unique_fd.hh"
+#include "base/os/packet.hh"
+#include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "tests/cluster/cluster.hh"
 #include "tests/loopback/support/child.hh"

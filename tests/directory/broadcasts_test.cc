@@ -8,7 +8,7 @@
 #include <random>
 #include <string>
 
-#include "directory/server/directory_state.hh"
+#include "directory/server/table/directory_state.hh"
 #include "tests/seed.hh"
 
 namespace obj::directory::broadcasts_test {

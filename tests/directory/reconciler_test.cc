@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/directory/reconciler_test.cc -- the reconciler's decisions, against a scripted directory.
-#include "directory/server/reconciler.hh"
+#include "directory/server/replicas/reconciler.hh"
 
 #include <gtest/gtest.h>
 

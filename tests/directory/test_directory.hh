@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "directory/server/directory_state.hh"
+#include "directory/server/table/directory_state.hh"
 
 namespace obj::directory {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 #include "tests/fault/honest_witness.hh"
 
 namespace obj {

@@ -22,9 +22,9 @@
 #include <thread>
 #include <vector>
 
-#include "base/mapping.hh"
-#include "base/memory_file.hh"
-#include "base/packet.hh"
+#include "base/os/mapping.hh"
+#include "base/os/memory_file.hh"
+#include "base/os/packet.hh"
 #include "tests/fault/honest_witness.hh"
 
 namespace obj {

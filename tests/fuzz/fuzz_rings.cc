@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "base/spsc_ring.hh"
+#include "base/containers/spsc_ring.hh"
 #include "tests/fuzz/fuzz_input.hh"
 
 namespace {

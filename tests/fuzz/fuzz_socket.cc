@@ -17,7 +17,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 #include "client/session/hello.hh"
 #include "node/node.hh"
 #include "tests/fuzz/fuzz_input.hh"

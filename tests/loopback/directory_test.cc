@@ -12,7 +12,7 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "tests/directory/recording_owner.hh"

@@ -31,7 +31,7 @@
 #include <fstream>
 
 #include "base/check.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "spill/io/open_disk.hh"
 #include "tests/loopback/support/child.hh"
 #include "tests/loopback/support/objd_process.hh"

@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tests/loopback/support/child.hh"
 #include "tests/loopback/support/objd_process.hh"
 #include "tests/loopback/support/program.hh"

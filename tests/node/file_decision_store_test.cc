@@ -12,11 +12,11 @@
 #include <string>
 #include <vector>
 
+#include "base/loop/reactor.hh"
+#include "base/loop/worker_pool.hh"
 #include "directory/server/decisions.hh"
 #include "directory/server/members.hh"
-#include "directory/server/removals.hh"
-#include "base/reactor.hh"
-#include "base/worker_pool.hh"
+#include "directory/server/writes/removals.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::file_decision_store_test {

@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/default_socket.hh"
-#include "base/reactor.hh"
-#include "base/worker_pool.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/worker_pool.hh"
+#include "base/os/default_socket.hh"
 #include "node/journal/durable_journal.hh"
 #include "node/journal/journal_file.hh"
 #include "node/journal/journal_path.hh"

@@ -9,8 +9,8 @@
 #include <span>
 #include <vector>
 
-#include "base/mapping.hh"
-#include "base/memory_file.hh"
+#include "base/os/mapping.hh"
+#include "base/os/memory_file.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/shm/memory_server.hh"
 #include "store/object_table.hh"

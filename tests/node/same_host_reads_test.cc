@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/packet.hh"
+#include "base/os/packet.hh"
 #include "fabric/shm/abstract_address.hh"
 #include "tests/base/fake_workers.hh"
 #include "tests/fabric/told_leases.hh"

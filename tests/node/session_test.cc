@@ -12,9 +12,9 @@
 #include <cstring>
 #include <thread>
 
-#include "client/session/hello.hh"
 #include "base/clock.hh"
-#include "base/futex.hh"
+#include "base/os/futex.hh"
+#include "client/session/hello.hh"
 
 namespace obj {
 namespace {

@@ -8,7 +8,7 @@
 #include <filesystem>
 
 #include "base/clock.hh"
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "tests/store/test_store.hh"
 #include "tests/temp_dir.hh"

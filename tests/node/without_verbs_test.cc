@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "fabric/verbs/locked_memory.hh"
+#include "fabric/verbs/device/locked_memory.hh"
 
 namespace obj {
 namespace {

@@ -6,7 +6,7 @@
 #include <cstring>
 #include <span>
 
-#include "base/jitter.hh"
+#include "base/loop/jitter.hh"
 #include "base/object_id.hh"
 
 namespace obj::sim {

@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/api/range_batch.hh"
+#include "client/calls/range_batch.hh"
 #include "tests/sim/history.hh"
 #include "tests/sim/whole_cluster.hh"
 

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "base/jitter.hh"
+#include "base/loop/jitter.hh"
 #include "tests/sim/event_queue.hh"
 #include "tests/sim/sim_directory.hh"
 #include "tests/sim/sim_fabric.hh"

@@ -11,7 +11,7 @@
 #include <optional>
 #include <set>
 
-#include "base/jitter.hh"
+#include "base/loop/jitter.hh"
 #include "base/object_id.hh"
 #include "fabric/pull/source.hh"
 #include "tests/sim/event_queue.hh"

@@ -16,7 +16,7 @@
 #include <memory>
 #include <vector>
 
-#include "base/jitter.hh"
+#include "base/loop/jitter.hh"
 #include "fabric/pull/pull.hh"
 #include "fabric/pull/pull_action.hh"
 #include "tests/sim/event_queue.hh"

@@ -224,7 +224,7 @@ void SimNode::handle(const pull_action::Unsubscribe& action) {
 
 void SimNode::handle(const pull_action::Reserve& action) { waiting_.push_back(action); }
 
-// Strictly in order, as in store/admission.hh, but for one that fails for another reason.
+// Strictly in order, as in store/room/admission.hh, but for one that fails for another reason.
 void SimNode::grant_waiting() {
   while (!waiting_.empty()) {
     const pull_action::Reserve front = waiting_.front();

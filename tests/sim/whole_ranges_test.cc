@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/api/range_batch.hh"
+#include "client/calls/range_batch.hh"
 #include "node/ranges/range_judge.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "store/shared/slot.hh"

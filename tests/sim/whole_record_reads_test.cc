@@ -13,7 +13,7 @@
 #include "node/get/locations.hh"
 #include "node/ranges/record_reads.hh"
 #include "spill/io/aligned_buffer.hh"
-#include "store/fallback_file.hh"
+#include "store/file/fallback_file.hh"
 #include "tests/sim/whole_cluster.hh"
 #include "tests/temp_dir.hh"
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/log.hh"
-#include "client/api/range_batch.hh"
+#include "client/calls/range_batch.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_replaced_reads_test {

@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
 #include "tests/spill/fake_tier.hh"
 
 namespace obj {

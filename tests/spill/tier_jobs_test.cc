@@ -21,8 +21,8 @@
 #include <thread>
 #include <vector>
 
-#include "base/unique_fd.hh"
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
+#include "base/os/unique_fd.hh"
 #include "spill/io/open_disk.hh"
 #include "tests/base/fake_workers.hh"
 #include "tests/seed.hh"

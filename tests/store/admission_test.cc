@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: creates that lack memory are answered exactly once each, in order, by their deadline.
-#include "store/admission.hh"
+#include "store/room/admission.hh"
 
 #include <gtest/gtest.h>
 

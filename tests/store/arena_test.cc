@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: an arena is there whole or refused with cause and mend, and falls back loudly from pages
 // that cannot be had. Method: made-up /proc and /sys folders, and a small real arena.
-#include "store/arena.hh"
+#include "store/host/arena.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

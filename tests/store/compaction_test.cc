@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "store/admission.hh"
-#include "store/leased_moves.hh"
+#include "store/room/admission.hh"
+#include "store/room/leased_moves.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_arena.hh"
 #include "tests/store/test_store.hh"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: the CPUs that we may use are those that the affinity mask and every control group above us
 // allow. Method: made-up /proc and /sys folders, and this thread's own mask.
-#include "store/control_groups.hh"
+#include "store/host/control_groups.hh"
 
 #include <gtest/gtest.h>
 #include <sched.h>

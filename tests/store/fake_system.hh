@@ -7,7 +7,7 @@
 #include <fstream>
 #include <string>
 
-#include "store/system_files.hh"
+#include "store/host/system_files.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/store/file_room_test.cc -- room in the fallback file: given once, and only when clean.
-#include "store/file_room.hh"
+#include "store/file/file_room.hh"
 
 #include <gtest/gtest.h>
 

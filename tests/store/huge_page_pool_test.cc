@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: whether huge pages suffice, and what would mend it, is read rightly from the kernel's
 // files.
-#include "store/huge_page_pool.hh"
+#include "store/host/huge_page_pool.hh"
 
 #include <gtest/gtest.h>
 

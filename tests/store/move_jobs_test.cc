@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: workers move an object without harming it, in whatever order their jobs end, and others see
 // only bytes that have arrived. Method: fake workers and every kind of overlap; then real threads.
-#include "store/move_jobs.hh"
+#include "store/room/move_jobs.hh"
 
 #include <gtest/gtest.h>
 
@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/worker_pool.hh"
-#include "store/admission.hh"
+#include "base/loop/worker_pool.hh"
+#include "store/room/admission.hh"
 #include "tests/base/fake_workers.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_arena.hh"

@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "base/mapping.hh"
+#include "base/os/mapping.hh"
 #include "store/shared/table_view.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_segment.hh"

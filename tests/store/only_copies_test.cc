@@ -11,7 +11,7 @@
 #include <random>
 #include <vector>
 
-#include "store/admission.hh"
+#include "store/room/admission.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 

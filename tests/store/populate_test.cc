@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: populated memory is present and keeps its content.
-#include "store/populate.hh"
+#include "store/host/populate.hh"
 
 #include <gtest/gtest.h>
 #include <sys/mman.h>
@@ -8,8 +8,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/mapping.hh"
-#include "base/memory_file.hh"
+#include "base/os/mapping.hh"
+#include "base/os/memory_file.hh"
 
 namespace obj {
 namespace {

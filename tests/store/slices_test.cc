@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "store/admission.hh"
 #include "store/reaper.hh"
-#include "store/work_budget.hh"
+#include "store/room/admission.hh"
+#include "store/room/work_budget.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 

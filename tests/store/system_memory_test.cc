@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: the memory that we may use is what the machine and every cgroup above us allow. Method:
 // made-up /proc and /sys folders.
-#include "store/system_memory.hh"
+#include "store/host/system_memory.hh"
 
 #include <gtest/gtest.h>
 

@@ -4,8 +4,8 @@
 
 #include <cstdio>
 
-#include "fabric/verbs/device_list.hh"
-#include "fabric/verbs/port_choice.hh"
+#include "fabric/verbs/device/device_list.hh"
+#include "fabric/verbs/device/port_choice.hh"
 #include "tests/file_filter.hh"
 
 int main(int argc, char** argv) {

@@ -14,10 +14,10 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/reactor.hh"
+#include "base/loop/reactor.hh"
 #include "fabric/ucx/ucx_fabric.hh"
-#include "fabric/verbs/device_list.hh"
-#include "fabric/verbs/port_choice.hh"
+#include "fabric/verbs/device/device_list.hh"
+#include "fabric/verbs/device/port_choice.hh"
 #include "fabric/verbs/verbs_reads.hh"
 #include "tests/base/fake_workers.hh"
 #include "tests/base/shared_workers.hh"

@@ -8,8 +8,8 @@
 #include <chrono>
 #include <thread>
 
-#include "fabric/verbs/device_list.hh"
-#include "fabric/verbs/ibv_adapter.hh"
+#include "fabric/verbs/device/device_list.hh"
+#include "fabric/verbs/device/ibv_adapter.hh"
 #include "tests/base/shared_workers.hh"
 #include "tests/cluster/cluster.hh"
 #include "tests/cluster/slow_pull.hh"

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/small_file.hh"
+#include "base/os/small_file.hh"
 
 namespace obj {
 

@@ -12,8 +12,8 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "base/reactor.hh"
-#include "base/unique_fd.hh"
+#include "base/loop/reactor.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
 

@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <cstdlib>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
 

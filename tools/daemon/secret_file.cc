@@ -9,8 +9,8 @@
 #include <cerrno>
 #include <cstring>
 
-#include "base/small_file.hh"
-#include "base/unique_fd.hh"
+#include "base/os/small_file.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
 namespace {

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/default_socket.hh"
+#include "base/os/default_socket.hh"
 #include "base/parse.hh"
 #include "base/scope_name.hh"
 #include "base/size_text.hh"

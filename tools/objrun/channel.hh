@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objrun/message.hh"
 #include "tools/objrun/outcome.hh"
 

@@ -13,7 +13,7 @@
 #include <sstream>
 
 #include "base/clock.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objrun/process.hh"
 
 namespace objrun {

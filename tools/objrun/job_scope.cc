@@ -12,8 +12,8 @@
 #include <cstdlib>
 #include <memory>
 
-#include "base/kernel.hh"
-#include "base/unique_fd.hh"
+#include "base/os/kernel.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objrun/process.hh"
 
 namespace objrun {

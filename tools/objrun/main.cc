@@ -7,8 +7,8 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "base/default_socket.hh"
-#include "base/unique_fd.hh"
+#include "base/os/default_socket.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objrun/job_scope.hh"
 #include "tools/objrun/launch.hh"
 #include "tools/objrun/meeting_key.hh"

@@ -11,7 +11,7 @@
 #include <filesystem>
 #include <sstream>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace objrun {
 namespace {

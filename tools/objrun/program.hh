@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objrun/outcome.hh"
 
 namespace objrun {

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objrun/outcome.hh"
 
 namespace objrun {

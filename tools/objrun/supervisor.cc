@@ -11,7 +11,7 @@
 #include <algorithm>
 
 #include "base/clock.hh"
-#include "store/system_memory.hh"
+#include "store/host/system_memory.hh"
 #include "tools/objrun/daemon.hh"
 #include "tools/objrun/daemon_plan.hh"
 #include "tools/objrun/host_state.hh"

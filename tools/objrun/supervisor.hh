@@ -2,7 +2,7 @@
 // tools/objrun/supervisor.hh -- the process that owns a job's daemon on one host.
 #pragma once
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objrun/launch.hh"
 #include "tools/objrun/outcome.hh"
 

@@ -8,7 +8,7 @@
 #include <cerrno>
 
 #include "base/log.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
 
 namespace obj::ucx {

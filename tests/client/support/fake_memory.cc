@@ -5,7 +5,7 @@
 
 #include <bit>
 
-#include "base/memory_file.hh"
+#include "base/os/memory_file.hh"
 #include "store/shared/table_view.hh"
 
 namespace obj::test {

@@ -6,10 +6,10 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/mapping.hh"
+#include "base/containers/spsc_ring.hh"
 #include "base/object_id.hh"
-#include "base/spsc_ring.hh"
-#include "base/unique_fd.hh"
+#include "base/os/mapping.hh"
+#include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "client/session/layout.hh"
 #include "store/shared/control_header.hh"

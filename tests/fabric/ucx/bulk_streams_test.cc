@@ -17,7 +17,7 @@
 #include <random>
 
 #include "base/clock.hh"
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
 #include "tests/seed.hh"
 
 namespace obj::ucx {

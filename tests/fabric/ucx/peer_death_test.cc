@@ -7,7 +7,7 @@
 
 #include <random>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tests/fabric/ucx/peer_process.hh"
 #include "tests/fabric/ucx/read_peer.hh"
 #include "tests/seed.hh"

@@ -14,7 +14,7 @@
 #include <deque>
 #include <vector>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tests/tcp_filter.hh"
 
 namespace obj::ucx {

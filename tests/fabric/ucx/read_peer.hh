@@ -12,7 +12,7 @@
 #include <map>
 #include <vector>
 
-#include "base/worker_pool.hh"
+#include "base/loop/worker_pool.hh"
 #include "fabric/ucx/ucx_reads.hh"
 #include "tests/fabric/ucx/test_node.hh"
 

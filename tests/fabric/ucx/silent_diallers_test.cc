@@ -9,7 +9,7 @@
 
 #include <csignal>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
 #include "tests/fabric/ucx/test_node.hh"
 

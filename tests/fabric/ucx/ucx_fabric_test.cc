@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
-#include "base/reactor.hh"
+#include "base/loop/reactor.hh"
 #include "tests/fabric/ucx/name_server.hh"
 #include "tests/fabric/ucx/test_node.hh"
 

@@ -7,7 +7,7 @@
 #include <fstream>
 
 #include "base/log.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tests/fabric/ucx/test_node.hh"
 
 namespace obj {

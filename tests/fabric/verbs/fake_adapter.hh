@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "fabric/message_transport.hh"
-#include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/device/adapter.hh"
 #include "fabric/verbs/shared_table.hh"
 
 namespace obj::verbs {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/verbs/gid.hh"
+#include "fabric/verbs/device/gid.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/verbs/locked_memory.hh"
+#include "fabric/verbs/device/locked_memory.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/verbs/port_choice.hh"
+#include "fabric/verbs/device/port_choice.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

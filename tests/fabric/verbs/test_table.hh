@@ -13,8 +13,8 @@
 #include <new>
 #include <utility>
 
-#include "base/mapping.hh"
-#include "base/memory_file.hh"
+#include "base/os/mapping.hh"
+#include "base/os/memory_file.hh"
 #include "fabric/verbs/shared_table.hh"
 #include "store/object_table.hh"
 

@@ -7,7 +7,7 @@
 #include <functional>
 #include <string>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tests/loopback/support/client.hh"
 #include "tests/temp_dir.hh"
 

@@ -12,7 +12,7 @@
 #include <fstream>
 
 #include "base/check.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tests/loopback/support/child.hh"
 
 namespace obj {

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "base/mapping.hh"
 #include "base/object_id.hh"
-#include "base/unique_fd.hh"
+#include "base/os/mapping.hh"
+#include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "client/session/layout.hh"
 #include "store/shared/table_view.hh"

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "base/check.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tests/loopback/support/wait_until.hh"
 #include "tests/temp_dir.hh"
 

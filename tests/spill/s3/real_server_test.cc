@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "base/worker_pool.hh"
 #include "base/clock.hh"
+#include "base/loop/worker_pool.hh"
 #include "spill/s3/s3_spill.hh"
 #include "tests/spill/s3/support/s3_server.hh"
 #include "tests/spill/tier_probe.hh"

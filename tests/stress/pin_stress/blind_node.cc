@@ -13,7 +13,7 @@
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
-#include "store/arena.hh"
+#include "store/host/arena.hh"
 #include "store/object_store.hh"
 #include "store/object_table.hh"
 #include "tests/base/fake_workers.hh"

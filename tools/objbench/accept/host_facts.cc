@@ -9,7 +9,7 @@
 #include <set>
 #include <system_error>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objbench/harness/child_process.hh"
 #include "tools/objbench/harness/daemon_binary.hh"
 #include "tools/objbench/harness/machine.hh"

@@ -5,7 +5,7 @@
 
 #include "base/check.hh"
 #include "base/clock.hh"
-#include "base/streaming_copy.hh"
+#include "base/cpu/streaming_copy.hh"
 #include "tools/objbench/harness/percentiles.hh"
 
 namespace objbench {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objbench/harness/child_process.hh"
 #include "tools/objbench/harness/percentiles.hh"
 

@@ -10,10 +10,10 @@
 #include <span>
 #include <vector>
 
-#include "base/unique_fd.hh"
-#include "tools/objbench/harness/child_process.hh"
-#include "tools/objbench/baselines/paired_program.hh"
 #include "base/clock.hh"
+#include "base/os/unique_fd.hh"
+#include "tools/objbench/baselines/paired_program.hh"
+#include "tools/objbench/harness/child_process.hh"
 
 namespace objbench {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <netinet/in.h>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objbench/harness/outcome.hh"
 
 namespace objbench {

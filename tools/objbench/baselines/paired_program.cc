@@ -14,9 +14,9 @@
 #include <optional>
 
 #include "base/clock.hh"
-#include "base/unique_fd.hh"
-#include "tools/objbench/harness/cpu_place.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objbench/baselines/loopback_connection.hh"
+#include "tools/objbench/harness/cpu_place.hh"
 
 namespace objbench {
 namespace {

@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/unique_fd.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objbench/baselines/copy_speed.hh"
-#include "tools/objbench/harness/cpu_place.hh"
 #include "tools/objbench/baselines/loopback_connection.hh"
+#include "tools/objbench/harness/child_process.hh"
+#include "tools/objbench/harness/cpu_place.hh"
 #include "tools/objbench/harness/percentiles.hh"
 
 namespace objbench {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/cpu_relax.hh"
-#include "base/spsc_ring.hh"
+#include "base/containers/spsc_ring.hh"
+#include "base/cpu/cpu_relax.hh"
 #include "tools/objbench/harness/child_process.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/shared_value.hh"

@@ -7,8 +7,8 @@
 
 namespace objbench {
 
-// p50 in ns of a round trip of 64-byte entries through two base/spsc_ring.hh between two spinning
-// processes: what the cheapest possible message to another process costs on this machine.
+// p50 in ns of a round trip of 64-byte entries through two base/containers/spsc_ring.hh between two
+// spinning processes: what the cheapest possible message to another process costs on this machine.
 Outcome<double> ring_round_trip_ns();
 
 }  // namespace objbench

@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "base/kernel.hh"
+#include "base/os/kernel.hh"
 
 namespace objbench {
 namespace {

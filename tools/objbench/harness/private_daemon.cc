@@ -8,7 +8,7 @@
 #include <fstream>
 #include <utility>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objbench/harness/machine.hh"
 #include "tools/objbench/harness/readiness.hh"
 

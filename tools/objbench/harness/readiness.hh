@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objbench/harness/child_process.hh"
 #include "tools/objbench/harness/outcome.hh"
 

@@ -12,7 +12,7 @@
 #include <fstream>
 
 #include "base/clock.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace objbench {
 namespace {

@@ -5,10 +5,10 @@
 
 #include <utility>
 
-#include "fabric/verbs/device_list.hh"
-#include "fabric/verbs/locked_memory.hh"
-#include "fabric/verbs/pkey.hh"
-#include "fabric/verbs/port_choice.hh"
+#include "fabric/verbs/device/device_list.hh"
+#include "fabric/verbs/device/locked_memory.hh"
+#include "fabric/verbs/device/pkey.hh"
+#include "fabric/verbs/device/port_choice.hh"
 
 namespace objctl {
 namespace {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objctl/doctor/usable_memory.hh"
 
-#include "store/shared_memory.hh"
-#include "store/system_memory.hh"
+#include "store/host/shared_memory.hh"
+#include "store/host/system_memory.hh"
 
 namespace objctl {
 

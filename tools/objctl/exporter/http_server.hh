@@ -6,7 +6,7 @@
 #include <span>
 #include <string>
 
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace objctl {
 

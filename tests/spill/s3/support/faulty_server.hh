@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "base/unique_fd.hh"
+#include "base/os/unique_fd.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj {

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/calls/delete_batch.hh -- one obj_delete_many().
+#pragma once
+
+#include <obj/obj.h>
+
+#include <cstddef>
+#include <optional>
+#include <span>
+
+#include "client/calls/batch_results.hh"
+#include "client/rpc/batch.hh"
+
+namespace obj::client {
+
+// Keeps as many deletes in flight as it gets tags for. objd sends those that wait to the directory
+// together, and one round of barriers serves all of them.
+class DeleteBatch final : public Batch {
+ public:
+  DeleteBatch(std::span<const obj_id> ids, std::span<int> statuses)
+      : Batch(0), ids_(ids), results_(statuses) {}
+
+  bool has_more() const override { return started_ < ids_.size() && !is_stopped(); }
+  std::optional<size_t> next(const Room& room, Order& order) override;
+  void on_end(size_t entry, Operation& operation) override { results_.record(entry, operation); }
+  Status finish() override;
+
+ private:
+  const std::span<const obj_id> ids_;
+  BatchResults results_;
+  size_t started_ = 0;
+};
+
+}  // namespace obj::client

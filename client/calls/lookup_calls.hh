@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/calls/lookup_calls.hh -- one obj_lookup().
+#pragma once
+
+#include <obj/obj.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "client/api/client.hh"
+#include "client/rpc/batch.hh"
+
+namespace obj::client {
+
+// Answers for the objects in this node's memory at once, and asks objd for the others.
+class LookupBatch final : public Batch {
+ public:
+  // `found`: one for each id. So is `versions`, unless it is empty; only objd knows those.
+  LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
+              std::span<obj_presence> found, std::span<uint64_t> versions = {});
+
+  bool has_more() const override { return started_ < misses_.size() && !is_stopped(); }
+  bool may_abandon() const override { return true; }
+  std::optional<size_t> next(const Room& room, Order& order) override;
+  void on_end(size_t entry, Operation& operation) override;
+  Status finish() override;
+
+ private:
+  // As many ids as objd has in flight to the directory.
+  static constexpr uint32_t kRequestsMax = 32;
+
+  void note_local_hits();
+
+  Client& client_;
+  const std::span<obj_presence> found_;
+  const std::span<uint64_t> versions_;
+  std::vector<size_t> misses_;                         // indices in `found_`
+  std::vector<obj_id> ids_;                            // of those
+  std::vector<session::Presence> answers_;             // the same
+  std::vector<session::VersionedPresence> versioned_;  // in their place, with `versions_`
+  uint32_t number_ = 0;                                // see Order::batch
+  size_t started_ = 0;
+  size_t answered_ = 0;
+  uint32_t silent_node_ = 0;  // has one of the objects
+};
+
+}  // namespace obj::client

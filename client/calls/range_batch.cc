@@ -1,0 +1,264 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/calls/range_batch.hh"
+
+#include <algorithm>
+#include <bit>
+#include <cstring>
+#include <utility>
+
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "base/cpu/streaming_copy.hh"
+#include "base/object_id.hh"
+
+namespace obj::client {
+namespace {
+
+using session::RangeVerdict;
+
+constexpr uint32_t kPieceAlignment = 64;
+constexpr Window kNoWindow{UINT64_MAX, 0};
+// A round that begins this close to the deadline may lack the time for a lookup.
+constexpr uint64_t kLastMomentNs = 100'000'000;
+
+bool has_no_copy(RangeVerdict verdict) {
+  return verdict == RangeVerdict::kAbsent || verdict == RangeVerdict::kHolderDied ||
+         verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost;
+}
+
+int status_of(RangeVerdict verdict, bool is_final) {
+  if (!is_final) {
+    const bool is_absent = verdict == RangeVerdict::kAbsent || verdict == RangeVerdict::kHolderDied;
+    return is_absent ? OBJ_ENOTFOUND : OBJ_ETIMEOUT;
+  }
+  if (verdict == RangeVerdict::kBadBuffer) return OBJ_EINVAL;
+  if (verdict == RangeVerdict::kDamaged) return OBJ_EDAMAGED;
+  return verdict == RangeVerdict::kLost ? OBJ_ELOST : OBJ_EUNAVAILABLE;
+}
+
+// An objd of release 0.1 does not judge, so a range whose holder has failed gets no second attempt.
+session::RangeFailure unjudged_failure(const session::RangeResult& result) {
+  using enum RangeVerdict;
+  const RangeVerdict verdict = result.verdict;
+  const bool is_final = verdict == kDamaged || verdict == kLost || verdict == kHolderDied ||
+                        verdict == kUnreachable || verdict == kStalled || verdict == kUnreadable;
+  const uint32_t flags = is_final              ? session::kRangeIsFinal
+                         : verdict == kMissing ? session::kRangeForgetsHolder
+                                               : 0;
+  return {0, 0, flags, verdict, result.holder};
+}
+
+}  // namespace
+
+std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges) {
+  std::vector<obj_range*> grouped(ranges.size());
+  std::ranges::transform(ranges, grouped.begin(), [](obj_range& range) { return &range; });
+  if (ranges.size() < 3) return grouped;
+  FlatMap<ObjectId, const obj_range*, SeededIdHash> first_of_id;
+  first_of_id.reserve(ranges.size());
+  std::vector<const obj_range*> firsts;
+  firsts.reserve(ranges.size());
+  for (const obj_range& range : ranges) {
+    firsts.push_back(first_of_id.emplace(std::bit_cast<ObjectId>(range.id), &range).first->second);
+  }
+  if (std::ranges::is_sorted(firsts)) return grouped;
+  std::ranges::sort(grouped, {}, [&](const obj_range* range) {
+    return std::pair(firsts[static_cast<size_t>(range - ranges.data())], range);
+  });
+  return grouped;
+}
+
+void RangeBatch::add(obj_range& range, BufferPlace place, uint64_t if_version) {
+  range.status = OBJ_ETIMEOUT;
+  if (entries_.empty() || !has_same_id(*entries_.back().range, range)) {
+    objects_.push_back({entries_.size()});
+  }
+  objects_.back().entry_count++;
+  round_.push_back(entries_.size());
+  entries_.push_back({&range, objects_.size() - 1, first_window(range), place, if_version});
+}
+
+// A range whose place is unknown, or overflows, is asked for without bytes, which tells the size.
+Window RangeBatch::first_window(const obj_range& range) const {
+  const bool overflows = range.size_bytes > UINT64_MAX - range.offset;
+  if (overflows || counts_from_end(range)) return kNoWindow;
+  return {range.offset, range.size_bytes};
+}
+
+void RangeBatch::skip_inactive() {
+  while (has_unsent() && entries_[round_[next_]].state != State::kActive) next_++;
+}
+
+uint32_t RangeBatch::fill(session::RangeLane& lane, std::vector<Piece>& pieces) {
+  pieces.clear();
+  uint32_t at = 0;
+  uint64_t direct_bytes = 0;
+  for (; has_unsent() && pieces.size() < session::kLaneRangesMax; skip_inactive()) {
+    Entry& entry = entries_[round_[next_]];
+    const obj_range& range = *entry.range;
+    const std::optional<Put>& put = objects_[entry.object].put;
+    // objd cannot place a range in a put that was replaced.
+    if (put) entry.window = window_of(range, put->object_bytes, flags_).value_or(kNoWindow);
+    const Window& window = entry.window;
+    const bool is_direct = entry.place.number != 0;
+    const uint64_t left_bytes = window.size_bytes - std::min(window.size_bytes, entry.sent_bytes);
+    const uint32_t room_bytes = session::kLaneDataBytes - (is_direct ? 0 : at);
+    if (is_direct ? direct_bytes >= kDirectBytesMax : left_bytes > room_bytes && at > 0) break;
+    const auto size_bytes = static_cast<uint32_t>(std::min<uint64_t>(left_bytes, room_bytes));
+    session::RangeRequest& request = lane.requests[pieces.size()];
+    request = {{}, window.offset + entry.sent_bytes, size_bytes,
+               at, objects_[entry.object].holder,    0};
+    std::memcpy(request.id, range.id.bytes, sizeof request.id);
+    lane.results[pieces.size()] = std::bit_cast<session::RangeResult>(entry.failure);
+    lane.results[pieces.size()].origin = put ? put->origin : 0;
+    pieces.push_back({round_[next_], &range, entry.sent_bytes, size_bytes, at, is_direct});
+    if (is_direct) {
+      request.at = entry.place.number;
+      request.in_buffer = session::kInBuffer | (entry.place.offset + entry.sent_bytes);
+      direct_bytes += size_bytes;
+    } else {
+      at += (size_bytes + kPieceAlignment - 1) / kPieceAlignment * kPieceAlignment;
+    }
+    entry.sent_bytes += size_bytes;
+    if (size_bytes == left_bytes) next_++;
+  }
+  return at;
+}
+
+// Bytes that take() rejects are written again, or belong to a range that fails.
+void RangeBatch::copy(const session::RangeLane& lane, std::span<const Piece> pieces) const {
+  for (size_t i = 0; i < pieces.size(); i++) {
+    const Piece& piece = pieces[i];
+    const session::RangeResult result = lane.results[i];
+    const bool has_bytes = result.verdict == RangeVerdict::kReplaced ||
+                           (result.verdict == RangeVerdict::kOk &&
+                            window_of(*piece.range, result.object_bytes, flags_));
+    if (piece.is_direct || piece.size_bytes == 0 || !has_bytes) continue;
+    streaming_copy(static_cast<std::byte*>(piece.range->buffer) + piece.begin, lane.data + piece.at,
+                   piece.size_bytes);
+  }
+}
+
+void RangeBatch::take(const session::RangeLane* lane, std::span<const Piece> pieces) {
+  for (size_t i = 0; i < pieces.size(); i++) {
+    Entry& entry = entries_[pieces[i].entry];
+    if (entry.state != State::kActive) continue;
+    if (lane == nullptr) {
+      conclude(entry, is_last_moment_ ? entry.range->status : OBJ_ETIMEOUT, false);
+      continue;
+    }
+    const session::RangeResult result = lane->results[i];
+    if (result.holder.node != 0) objects_[entry.object].holder = result.holder;
+    if (result.verdict == RangeVerdict::kReplaced) {
+      take_replaced(entry, pieces[i], result.origin);
+    } else if (session::names_put(result.verdict)) {
+      take_bytes(entry, pieces[i], result);
+    } else {
+      take_failure(entry, is_judged_ ? std::bit_cast<session::RangeFailure>(result)
+                                     : unjudged_failure(result));
+    }
+  }
+  skip_inactive();
+}
+
+void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result) {
+  Object& object = objects_[entry.object];
+  const Put put{result.object_bytes, result.version, result.origin};
+  entry.failure = {};
+  if (object.put.value_or(put) != put) return start_again(object);
+  object.put = put;
+  if (entry.if_version != 0 && entry.if_version != put.version) {
+    return conclude(entry, OBJ_EEXISTS, true);
+  }
+  obj_range& range = *entry.range;
+  range.object_bytes = result.object_bytes;
+  range.status = OBJ_ETIMEOUT;
+  const std::optional<Window> window = window_of(range, result.object_bytes, flags_);
+  if (!window) return conclude(entry, OBJ_ERANGE, true);
+  entry.window = *window;
+  if (result.verdict == RangeVerdict::kOk) entry.done_bytes += piece.size_bytes;
+  if (entry.done_bytes == window->size_bytes) return conclude(entry, OBJ_OK, true);
+  if (result.verdict == RangeVerdict::kOk) return;
+  has_learned_size_ = true;
+  conclude(entry, OBJ_ETIMEOUT, false);
+}
+
+// A call may begin only with a put that a holder still shows.
+void RangeBatch::take_replaced(Entry& entry, const Piece& piece, uint32_t origin) {
+  const std::optional<Put>& put = objects_[entry.object].put;
+  if (!put || put->origin != origin) return conclude(entry, OBJ_ETIMEOUT, false);
+  take_bytes(entry, piece, {put->object_bytes, put->version, origin, RangeVerdict::kOk, {}});
+}
+
+void RangeBatch::start_again(Object& object) {
+  object.put.reset();
+  for (Entry& entry : entries_of(object)) {
+    entry.window = first_window(*entry.range);
+    entry.done_bytes = 0;
+    entry.failure = {};
+    conclude(entry, OBJ_ETIMEOUT, false);
+  }
+}
+
+void RangeBatch::take_failure(Entry& entry, session::RangeFailure failure) {
+  Object& object = objects_[entry.object];
+  if ((failure.flags & session::kRangeForgetsHolder) != 0) object.holder = {};
+  // A request that is sent at the call's deadline has a timeout of 0 too.
+  if (failure.verdict == RangeVerdict::kNotHere) {
+    failure.verdict = is_local_ ? RangeVerdict::kAbsent : RangeVerdict::kLate;
+  }
+  const RangeVerdict verdict = failure.verdict;
+  const bool is_cut_short = verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory;
+  if (is_cut_short && is_last_moment_) return conclude(entry, entry.range->status, false);
+  if ((flags_ & OBJ_RANGE_NO_WAIT) == 0 || !has_no_copy(verdict)) {
+    const bool is_final = (failure.flags & session::kRangeIsFinal) != 0;
+    entry.failure = failure;
+    return conclude(entry, status_of(verdict, is_final), is_final);
+  }
+  const bool was_kept = verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost;
+  const int status = was_kept && (flags_ & OBJ_RANGE_TELL_LOSS) != 0 ? OBJ_ELOST : OBJ_ENOTFOUND;
+  // All of them, so that a caller who repeats only the missing ranges does not mix two puts.
+  for (Entry& each : entries_of(object)) {
+    each.failure = failure;
+    conclude(each, status, true);
+  }
+}
+
+void RangeBatch::conclude(Entry& entry, int status, bool is_final) {
+  entry.range->status = status;
+  entry.state = is_final ? State::kFinal : State::kWaiting;
+}
+
+bool RangeBatch::has_open() const {
+  return std::ranges::any_of(entries_,
+                             [](const Entry& entry) { return entry.state != State::kFinal; });
+}
+
+void RangeBatch::next_round(uint64_t now_ns) {
+  round_.clear();
+  next_ = 0;
+  is_last_moment_ = now_ns + kLastMomentNs >= deadline_ns_;
+  for (size_t index = 0; index < entries_.size(); index++) {
+    Entry& entry = entries_[index];
+    if (entry.state == State::kFinal) continue;
+    entry.state = State::kActive;
+    entry.sent_bytes = entry.done_bytes;
+    round_.push_back(index);
+  }
+}
+
+void RangeBatch::fail_open(int status) {
+  for (Entry& entry : entries_) {
+    if (entry.state != State::kFinal) entry.range->status = status;
+    entry.state = State::kFinal;
+  }
+  next_ = round_.size();
+}
+
+RangeBatch::Failure RangeBatch::failure_of(const obj_range& range) const {
+  const auto entry = std::ranges::find(entries_, &range, &Entry::range);
+  if (entry == entries_.end()) return {};
+  return {entry->failure.verdict, entry->failure.holder.node};
+}
+
+}  // namespace obj::client

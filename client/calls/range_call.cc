@@ -1,0 +1,298 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/calls/range_call.hh"
+
+#include <algorithm>
+#include <cinttypes>
+#include <functional>
+#include <memory>
+#include <ranges>
+#include <string>
+#include <utility>
+
+#include "base/clock.hh"
+#include "client/calls/async_calls.hh"
+#include "client/calls/batch_results.hh"
+#include "client/calls/get_calls.hh"
+
+namespace obj::client {
+namespace {
+
+bool lacks_buffer(const obj_range& range) {
+  return range.buffer == nullptr && range.size_bytes > 0;
+}
+
+// Copies the ranges of one id under one pin. Nothing: the object is not in this node's memory, or
+// no pin cell is free. Else it returns the object's slot.
+std::optional<uint32_t> read_local_ranges(Client& client, std::span<obj_range* const> ranges,
+                                          uint32_t flags) {
+  obj_view view;
+  const auto attempt = client.reader().try_view<false>(id_of(ranges.front()->id), view);
+  if (attempt != LocalReader::Attempt::kViewed) return std::nullopt;
+  for (obj_range* const range : ranges) {
+    range->object_bytes = view.data_bytes;
+    const std::optional<Window> window = window_of(*range, view.data_bytes, flags);
+    range->status = window ? OBJ_OK : OBJ_ERANGE;
+    if (!window) continue;
+    std::copy_n(static_cast<const std::byte*>(view.data) + window->offset, window->size_bytes,
+                static_cast<std::byte*>(range->buffer));
+  }
+  const uint32_t slot = LocalReader::slot_of(view);
+  client.reader().release(view);
+  return slot;
+}
+
+std::string range_failure_text(RangeBatch::Failure failure) {
+  using enum session::RangeVerdict;
+  const std::string holder =
+      failure.node != 0 ? "node " + std::to_string(failure.node) : "this node";
+  switch (failure.verdict) {
+    case kAbsent: return "it was not found in the time given";
+    case kNotReady: return "it is not sealed yet, or no live node can read it";
+    case kNoDirectory: return "the directory did not say in time where it is";
+    case kMoved: return "it is not where the directory reports it, on " + holder;
+    case kUnreachable:
+    case kStalled: return "its holder, " + holder + ", does not answer";
+    case kHolderDied: return "its last holder, " + holder + ", has died or stopped";
+    case kUnreadable: return "the storage of " + holder + " does not answer or cannot read it";
+    case kDamaged: return "its record in storage is damaged, as read by " + holder;
+    case kBadBuffer: return "its registered buffer has lost pages, or objd does not know it";
+    case kSilent: return "its last copy was on " + holder + ", which may still return with it";
+    case kMissing:
+      return "its last copy was on " + holder + "; it has not returned, nor was it put again";
+    case kLost:
+      return "its last copy was on " + holder +
+             "; put it again or delete it, and use replicas to outlive a node";
+    default:
+      return "it did not arrive in the time given" + (failure.node != 0 ? " from " + holder : "");
+  }
+}
+
+std::vector<BufferUse> find_buffers(Client& client, std::span<const obj_range> ranges) {
+  std::vector<BufferUse> uses;
+  for (size_t i = 0; i < ranges.size(); i++) {
+    if (ranges[i].size_bytes == 0) continue;
+    auto use = client.buffers().use(ranges[i].buffer, ranges[i].size_bytes);
+    if (!use) continue;
+    uses.resize(ranges.size());
+    uses[i] = std::move(*use);
+  }
+  return uses;
+}
+
+// Reads into a registered buffer run side by side, so two of them must not share a byte.
+void refuse_overlaps(std::span<obj_range> ranges, std::span<const BufferUse> uses) {
+  const auto start_of = [](const obj_range* range) {
+    return reinterpret_cast<uintptr_t>(range->buffer);
+  };
+  const auto end_of = [&](const obj_range* range) { return start_of(range) + range->size_bytes; };
+  std::vector<obj_range*> direct;
+  for (size_t i = 0; i < uses.size(); i++) {
+    if (uses[i].number != 0) direct.push_back(&ranges[i]);
+  }
+  std::ranges::sort(direct, {}, start_of);
+  obj_range* furthest = nullptr;
+  for (obj_range* const range : direct) {
+    if (furthest != nullptr && start_of(range) < end_of(furthest)) {
+      furthest->status = range->status = OBJ_EINVAL;
+    }
+    if (furthest == nullptr || end_of(range) > end_of(furthest)) furthest = range;
+  }
+}
+
+// 0: any.
+uint64_t version_for(const obj_range* range, std::span<const obj_range> ranges,
+                     const obj_range_options& options) {
+  return options.if_versions != nullptr ? options.if_versions[range - ranges.data()] : 0;
+}
+
+// Only objd knows an object's version.
+RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges,
+                               const obj_range_options& options) {
+  RangeMisses misses{{}, find_buffers(client, ranges)};
+  refuse_overlaps(ranges, misses.uses);
+  std::vector<obj_range*> grouped = grouped_by_id(ranges);
+  std::erase_if(grouped, [](obj_range* range) {
+    if (lacks_buffer(*range)) range->status = OBJ_EINVAL;
+    return range->status == OBJ_EINVAL;
+  });
+  std::vector<uint32_t> later_slots;
+  std::optional<uint32_t> first_slot;  // apart, so that one object costs no allocation
+  for (auto begin = grouped.begin(); begin != grouped.end();) {
+    const auto end = std::find_if(begin + 1, grouped.end(), [&](const obj_range* range) {
+      return !has_same_id(*range, **begin);
+    });
+    const bool names_version = std::any_of(begin, end, [&](const obj_range* range) {
+      return version_for(range, ranges, options) != 0;
+    });
+    const std::optional<uint32_t> slot =
+        names_version ? std::nullopt : read_local_ranges(client, {begin, end}, options.flags);
+    if (!slot) {
+      misses.ranges.insert(misses.ranges.end(), begin, end);
+    } else if (first_slot) {
+      later_slots.push_back(*slot);
+    } else {
+      first_slot = slot;
+    }
+    begin = end;
+  }
+  TouchLog& touches = client.reader().touches();
+  for (const uint32_t slot : std::views::reverse(later_slots)) touches.note(slot);
+  if (first_slot) touches.note(*first_slot);
+  return misses;
+}
+
+bool has_failed(const obj_range& range) { return range.status != OBJ_OK; }
+
+}  // namespace
+
+Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
+                   const obj_range_options& options) {
+  RangeMisses misses = read_what_is_local(client, ranges, options);
+  if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
+  const auto is_cancelled = [&] { return options.is_cancelled(options.context) != 0; };
+  return run_batch(
+      client, std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, options),
+      options.is_cancelled != nullptr ? std::function<bool()>(is_cancelled) : nullptr);
+}
+
+OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ranges,
+                                         int32_t timeout_ms, const obj_range_options& options) {
+  RangeMisses misses = read_what_is_local(client, ranges, options);
+  std::unique_ptr<Batch> call =
+      std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, options);
+  return client.progress().start_batch(call);
+}
+
+RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses,
+                     int32_t timeout_ms, const obj_range_options& options)
+    : Batch(deadline_of_call(timeout_ms)),
+      client_(client),
+      ranges_(ranges),
+      uses_(std::move(misses.uses)),
+      batch_(deadline_ns(), timeout_ms == 0, options.flags,
+             client.has(session::kFeatureJudgedRanges)),
+      is_over_(misses.ranges.empty()) {
+  for (obj_range* const range : misses.ranges) {
+    const BufferUse* const use =
+        uses_.empty() ? nullptr : &uses_[static_cast<size_t>(range - ranges.data())];
+    batch_.add(*range, use != nullptr ? BufferPlace{use->number, use->offset} : BufferPlace{},
+               version_for(range, ranges, options));
+  }
+  if (batch_.object_count() > 1) number_ = next_batch_number();
+  // next() must not allocate, and a long range in a buffer is several pieces of one lane.
+  const size_t direct_pieces =
+      uses_.empty() ? 0 : RangeBatch::kDirectBytesMax / session::kLaneDataBytes;
+  for (Flight& flight : flights_) {
+    flight.pieces.reserve(
+        std::min<size_t>(misses.ranges.size() + direct_pieces, session::kLaneRangesMax));
+  }
+}
+
+std::optional<size_t> RangeCall::next(const Room&, Order& order) {
+  if (resumes_ns_ != kForeverNs && !begin_round()) return std::nullopt;
+  if (!batch_.has_unsent() || sent_ - received_ == kLanesMax) return std::nullopt;
+  RangeLanes& lanes = client_.range_lanes();
+  const std::optional<uint32_t> lane = lanes.take(claim_, sent_ > received_);
+  if (!lane) return std::nullopt;
+  Flight& flight = flight_of(sent_);
+  flight.lane = *lane;
+  flight.is_copied = flight.is_back = false;
+  order.data_bytes = batch_.fill(lanes[*lane], flight.pieces);
+  lanes.expect_data(*lane, order.data_bytes);
+  order.kind = Order::Kind::kReadRanges;
+  order.deadline_ns = deadline_ns();
+  order.lane = *lane;
+  order.batch = number_;
+  order.count = static_cast<uint32_t>(flight.pieces.size());
+  order.fills_buffer = std::ranges::any_of(flight.pieces, &RangeBatch::Piece::is_direct);
+  return sent_++;
+}
+
+// False: the pause goes on, or the deadline has come.
+bool RangeCall::begin_round() {
+  const uint64_t now_ns = monotonic_ns();
+  if (now_ns < resumes_ns_) return false;
+  is_over_ = now_ns >= deadline_ns() && resumes_ns_ != 0;
+  resumes_ns_ = kForeverNs;
+  if (!is_over_) batch_.next_round(now_ns);
+  return !is_over_;
+}
+
+void RangeCall::end_round(uint64_t now_ns) {
+  // A range that has only waited for its object's size goes on at once, even without time.
+  if (std::exchange(is_first_round_, false) && batch_.has_learned_size()) {
+    resumes_ns_ = 0;
+  } else if (now_ns < deadline_ns() && batch_.has_open()) {
+    resumes_ns_ = std::min(now_ns + pause_ns_, deadline_ns());
+    pause_ns_ = std::min(2 * pause_ns_, kLongestPauseNs);
+  }
+  is_over_ = resumes_ns_ == kForeverNs || !batch_.has_open();
+}
+
+void RangeCall::copy_results(size_t entry) {
+  Flight& flight = flight_of(entry);
+  batch_.copy(client_.range_lanes()[flight.lane], flight.pieces);
+  flight.is_copied = true;
+}
+
+void RangeCall::on_end(size_t entry, Operation& operation) {
+  is_unfenced_ |= operation.order().fills_buffer && operation.is_disconnected();
+  if (is_stopped()) return;
+  Flight& ended = flight_of(entry);
+  ended.is_back = true;
+  ended.has_results = operation.succeeded();
+  ended.is_lane_busy = operation.answer().state == session::kLaneIsBusy;
+  if (ended.has_results && !ended.is_copied) copy_results(entry);
+  RangeLanes& lanes = client_.range_lanes();
+  for (; received_ < sent_ && flight_of(received_).is_back; received_++) {
+    const Flight& flight = flight_of(received_);
+    batch_.take(flight.has_results ? &lanes[flight.lane] : nullptr, flight.pieces);
+    lanes.give_back(flight.lane, flight.is_lane_busy);
+  }
+  if (received_ == sent_ && !batch_.has_unsent()) end_round(monotonic_ns());
+}
+
+bool RangeCall::release() {
+  RangeLanes& lanes = client_.range_lanes();
+  lanes.leave(claim_);
+  for (; received_ < sent_; received_++) lanes.give_back(flight_of(received_).lane, true);
+  return lanes.has_queue() && is_stopped();
+}
+
+Status RangeCall::finish() {
+  if (is_unfenced_) client_.progress().await_daemon_exit();
+  uses_.clear();
+  if (!is_over_) batch_.fail_open(stop_cause());
+  const auto first = std::ranges::find_if(ranges_, has_failed);
+  if (first == ranges_.end()) return OBJ_OK;
+  const std::string others =
+      ranges_.size() == 1 ? ""
+                          : std::to_string(std::ranges::count_if(ranges_, has_failed)) + " of " +
+                                std::to_string(ranges_.size()) + " ranges failed, the first being ";
+  const std::string offset = batch_.counts_from_end(*first)
+                                 ? std::to_string(static_cast<int64_t>(first->offset))
+                                 : std::to_string(first->offset);
+  return fail(static_cast<Status>(first->status),
+              "%s%" PRIu64 " bytes at offset %s of object %s: %s", others.c_str(),
+              first->size_bytes, offset.c_str(), hex_text(id_of(first->id)).data(),
+              explain(*first).c_str());
+}
+
+std::string RangeCall::explain(const obj_range& range) const {
+  if (lacks_buffer(range)) return "its buffer is NULL";
+  if (range.status == OBJ_EINVAL &&
+      batch_.failure_of(range).verdict != session::RangeVerdict::kBadBuffer) {
+    return "its part of a registered buffer overlaps that of another range; give each its own";
+  }
+  if (range.status == OBJ_EEXISTS) return "the object has another version: it was replaced";
+  if (range.status == OBJ_ERANGE) {
+    return "the object has only " + std::to_string(range.object_bytes) + " bytes";
+  }
+  if (is_over_ || range.status != stop_cause()) return range_failure_text(batch_.failure_of(range));
+  if (stop_cause() == OBJ_ETIMEOUT) return "objd does not answer (stopped or overloaded?)";
+  if (stop_cause() != OBJ_ELIMIT) return text_of_stop(stop_cause());
+  return "other calls kept all " + std::to_string(client_.layout().range_lanes) +
+         " range lanes of this client, or all its requests: use a further client";
+}
+
+}  // namespace obj::client

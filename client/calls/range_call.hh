@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/calls/range_call.hh -- one obj_read_ranges(): copies local objects, and runs a RangeBatch
+// with the daemon for the others.
+#pragma once
+
+#include <obj/obj.h>
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "client/api/client.hh"
+#include "client/calls/range_batch.hh"
+#include "client/rpc/batch.hh"
+
+namespace obj::client {
+
+// What is left of a call after the ranges of local objects have been copied.
+struct RangeMisses {
+  std::vector<obj_range*> ranges;  // grouped by id
+  std::vector<BufferUse> uses;     // of all ranges, in their order; empty if none is in a buffer
+};
+
+// Each operation is one lane. Between two rounds the call holds none.
+class RangeCall final : public Batch {
+ public:
+  RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses, int32_t timeout_ms,
+            const obj_range_options& options);
+
+  bool has_more() const override { return !is_over_ && !is_stopped(); }
+  uint64_t resumes_ns() const override { return resumes_ns_; }
+  bool may_abandon() const override { return true; }
+  std::optional<size_t> next(const Room& room, Order& order) override;
+  void copy_results(size_t entry) override;
+  void on_end(size_t entry, Operation& operation) override;
+  bool release() override;
+  Status finish() override;
+
+ private:
+  static constexpr size_t kLanesMax = 4;
+  static constexpr uint64_t kFirstPauseNs = 1'000'000;
+  static constexpr uint64_t kLongestPauseNs = 32'000'000;
+
+  struct Flight {
+    uint32_t lane = 0;
+    std::vector<RangeBatch::Piece> pieces;
+    bool is_copied = false;
+    bool is_back = false;
+    bool has_results = false;
+    bool is_lane_busy = false;
+  };
+
+  Flight& flight_of(size_t entry) { return flights_[entry % kLanesMax]; }
+  bool begin_round();
+  void end_round(uint64_t now_ns);
+  std::string explain(const obj_range& range) const;
+
+  Client& client_;
+  const std::span<obj_range> ranges_;
+  std::vector<BufferUse> uses_;
+  RangeBatch batch_;
+  RangeLanes::Claim claim_;
+  std::array<Flight, kLanesMax> flights_;  // a ring
+  size_t sent_ = 0;
+  size_t received_ = 0;
+  bool is_unfenced_ = false;  // objd has gone while it was filling a registered buffer
+  bool is_over_ = false;
+  uint32_t number_ = 0;  // see Order::batch
+  bool is_first_round_ = true;
+  uint64_t pause_ns_ = kFirstPauseNs;
+  uint64_t resumes_ns_ = kForeverNs;  // kForeverNs: a round is under way
+};
+
+// obj_read_ranges() and obj_read_ranges_async().
+Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
+                   const obj_range_options& options);
+OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ranges,
+                                         int32_t timeout_ms, const obj_range_options& options);
+
+}  // namespace obj::client

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/server/replicas/replica_placement.hh -- which node should keep the next copy of an
+// object. Pure.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <vector>
+
+#include "directory/replication_messages.hh"
+
+namespace obj::replication {
+
+inline bool has(std::span<const NodeId> nodes, NodeId node) {
+  return std::ranges::find(nodes, node) != nodes.end();
+}
+
+// The put that the directory shows for an id, and the live nodes that have all of it.
+struct PutView {
+  uint32_t origin = 0;
+  uint64_t bytes = 0;
+  uint32_t replicas = 1;
+  std::vector<NodeId> primaries;  // in memory or in storage
+  std::vector<NodeId> secondaries;
+  std::vector<NodeId> rivals{};  // have another put of the id
+  bool is_durable = false;
+  bool has_uncounted = false;  // a node that is not admitted yet has a copy too
+  bool is_replacing = false;   // and published
+  std::optional<directory::PutSource> source{};
+
+  // Whether the reconciler hears of its copies, and keeps their number.
+  bool is_managed() const { return replicas > 1 || is_durable; }
+  bool is_at(NodeId node) const { return has(primaries, node) || has(secondaries, node); }
+};
+
+// Without its copies.
+inline PutView view_of(const directory::ObjectShape& put) {
+  PutView view;
+  view.origin = put.origin;
+  view.bytes = put.data_bytes + put.metadata_bytes;
+  view.replicas = put.attributes->replicas;
+  view.is_durable = put.attributes.is_durable();
+  return view;
+}
+
+// A node that has sent its state to this directory.
+struct Member {
+  NodeState state;
+  bool is_connected = false;
+  uint64_t promised_bytes = 0;  // of the copies that it was ordered to fetch
+  std::set<NodeId> heirs;       // while it drains: the nodes that confirmed its objects
+
+  std::optional<Vacancy> vacancy{};  // nothing: it takes no guests
+  uint64_t vacancy_ns = 0;           // when it said so
+  uint64_t slow_until_ns = 0;        // it was slow to fetch a guest
+
+  bool takes_copies() const { return is_connected && !state.is_draining; }
+};
+using Members = std::map<NodeId, Member>;
+
+enum class Storing : uint8_t { kAny, kPreferred, kRequired };
+
+struct Wish {
+  const PutView& put;
+  std::vector<NodeId> chosen{};    // keep a copy, or will
+  std::vector<NodeId> excluded{};  // have refused
+  std::span<const NodeId> last_resort{};
+  Storing storing = Storing::kAny;  // whether the node must have storage
+  bool may_copy = true;             // false: only a node that has the object will do
+  bool may_drop = true;             // only copies that are not kept may make room
+  bool takes_rivals = false;        // a rival's put counts as a primary copy
+};
+
+struct Target {
+  NodeId node;
+  bool needs_drop;
+};
+
+// Prefers, in this order: a node with a primary copy, no last resort, storage if that is wished, a
+// failure domain without a chosen node, room without dropping anything, a node with a secondary
+// copy, and the most free memory.
+std::optional<Target> choose_target(const Members& members, const Wish& wish);
+
+// Whether a node might have room once the copies that it is fetching have arrived or failed.
+bool may_find_room(const Members& members, const Wish& wish);
+
+struct Host {
+  NodeId node;
+  bool is_crowded;  // the guest must wait until others have arrived there
+};
+
+// Where the giver's copy can go, beside those of `wish.chosen`, without leaving fewer failure
+// domains. Prefers, in this order: a node that is not slow, free memory, a secondary copy, and the
+// most free memory or else the coldest objects.
+std::optional<Host> choose_host(const Members& members, const Wish& wish, NodeId giver,
+                                const Guest& guest, uint64_t now_ns);
+// Of all nodes but the giver.
+Vacancy best_vacancy(const Members& members, NodeId giver, uint64_t now_ns);
+
+size_t count_takers(const Members& members, bool with_storage);
+
+}  // namespace obj::replication

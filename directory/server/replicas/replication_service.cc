@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/server/replicas/replication_service.hh"
+
+#include <variant>
+
+#include "base/fields.hh"
+
+namespace obj::directory {
+namespace {
+
+// A partial primary is a whole object that its holder is moving within its arena.
+bool is_being_pulled(const Copy& copy) {
+  return copy.state == CopyState::kPartial && copy.role == CopyRole::kSecondary;
+}
+
+}  // namespace
+
+ReplicationService::ReplicationService(DirectoryState& state, NodeChannel& channel, uint64_t seed)
+    : state_(state), channel_(channel), reconciler_(*this, seed) {
+  state_.add_observer(*this);
+}
+
+bool ReplicationService::on_message(NodeId from, std::span<const std::byte> message) {
+  const auto batch = decode_batch<replication::ToDirectory>(message);
+  if (!batch || batch->empty() || !std::holds_alternative<replication::NodeState>(batch->front())) {
+    return false;
+  }
+  if (!state_.is_leading() || !state_.members().is_present(from)) return true;
+  state_.set_querying(from);  // only the leader gets this topic
+  for (const replication::ToDirectory& each : *batch) reconciler_.on_message(from, each);
+  return true;
+}
+
+// The node may complete its orders without a report, and a delete must then be stored for it.
+void ReplicationService::on_disconnected(NodeId node) {
+  for (const ObjectId& id : reconciler_.ordered_to_keep(node)) {
+    const ObjectShape put = state_.describe(id).shape;
+    if (put.version == 0) continue;
+    state_.members().note_held(node, id, {put.version, put.attributes->owner, put.origin});
+  }
+  reconciler_.on_node_down(node);
+  batches_.erase(node);
+}
+
+void ReplicationService::on_epoch() {
+  reconciler_.on_all_nodes_down();
+  batches_.clear();
+}
+
+void ReplicationService::on_member_removed(NodeId node) {
+  reconciler_.on_node_removed(node);
+  batches_.erase(node);
+}
+
+void ReplicationService::step(uint64_t now_ns) {
+  reconciler_.step(now_ns);
+  for (const auto& [node, batch] : batches_) {
+    if (batch.size() > 0) channel_.send(node, Topic::kReplicas, batch.bytes());
+  }
+  batches_.clear();
+}
+
+void ReplicationService::on_copy_changed(const LocationChange& change, ChangeCause cause) {
+  const Copy& copy = change.location.copy;
+  const Attributes& attributes = *change.shape.attributes;
+  if ((attributes.replicas == 1 && !attributes.is_durable) || is_being_pulled(copy)) return;
+  if (cause == ChangeCause::kDelete) return reconciler_.on_deleted(change.id);
+  const bool has_left = cause == ChangeCause::kRetired && copy.role == CopyRole::kPrimary &&
+                        copy.state != CopyState::kShared;
+  reconciler_.on_copies_changed(change.id, has_left ? change.location.node.node : kNoNode);
+}
+
+// A record on shared storage can be copied from, but it is no node's copy. The copy of a node that
+// is not admitted may yet be deleted.
+std::optional<replication::PutView> ReplicationService::describe(const ObjectId& id) {
+  const Located located = state_.describe(id);
+  if (located.copies.empty()) return staging_.describe(id);
+  replication::PutView put = replication::view_of(located.shape);
+  put.is_replacing = located.shape.attributes.is_replacing();
+  // Two plain puts can have one version, so a rival is any holder that is not shown.
+  state_.for_each_put(id, [&](NodeId node, Version, const Copy&) { put.rivals.push_back(node); });
+  for (const auto& [node, copy] : located.copies) {
+    std::erase(put.rivals, node.node);
+    if (is_being_pulled(copy) || copy.state == CopyState::kShared) continue;
+    if (!is_alive(node.node)) {
+      put.has_uncounted = true;
+      continue;
+    }
+    (copy.role == CopyRole::kPrimary ? put.primaries : put.secondaries).push_back(node.node);
+    if (!put.source && copy.state == CopyState::kSealed) put.source = {located.shape, {node, copy}};
+  }
+  return put;
+}
+
+bool ReplicationService::has_any_put(const ObjectId& id) {
+  bool has_any = false;
+  state_.for_each_put(id, [&](NodeId, Version, const Copy&) { has_any = true; });
+  return has_any;
+}
+
+bool ReplicationService::is_alive(NodeId node) const {
+  return state_.is_alive(node) && (!state_.is_leading() || state_.members().is_present(node));
+}
+
+bool ReplicationService::is_lost(NodeId node) const {
+  return state_.is_lost(node) || (state_.is_settled() && !state_.members().is_member(node));
+}
+
+void ReplicationService::send(NodeId node, const replication::ToNode& message) {
+  if (staging_.divert(node, message)) return;
+  ByteWriter& batch = batches_[node];
+  write_message(batch, message);
+  if (batch.size() < replication::kBatchBytes) return;
+  channel_.send(node, Topic::kReplicas, batch.bytes());
+  batch.clear();
+}
+
+}  // namespace obj::directory

@@ -1,0 +1,733 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/server/table/holdings.hh"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.hh"
+
+namespace obj::directory {
+namespace {
+
+// Room on storage is reused without a generation that says so: there the put must be the same, too.
+bool is_same_copy(const CopyEntry& entry, uint32_t origin, const CopyReport& report) {
+  const Copy& copy = report.copy;
+  if (entry.slot != copy.slot || entry.generation() != copy.generation) return false;
+  return !entry.is_shared() || (entry.offset == copy.offset && origin == report.shape.origin);
+}
+
+bool lies_in_arena(const CopyReport& report, uint64_t arena_bytes) {
+  // In storage, and of any size.
+  if (report.copy.state == CopyState::kSpilled || report.copy.state == CopyState::kShared) {
+    return true;
+  }
+  uint64_t room = arena_bytes;
+  for (const uint64_t part :
+       {report.copy.offset, report.shape.data_bytes, uint64_t{report.shape.metadata_bytes}}) {
+    if (part > room) return false;
+    room -= part;
+  }
+  return true;
+}
+
+bool needs_watching(const ObjectShape& put) {
+  return put.attributes.is_replacing() || put.attributes->replicas > 1;
+}
+
+// A replace is no conflict.
+Holdings::Outcome outcome_of_hidden(const ObjectRecord& record, const CopyReport& report) {
+  return replaces(record.shape(), report.shape.version) ? Holdings::Outcome::kTaken
+                                                        : Holdings::Outcome::kConflict;
+}
+
+}  // namespace
+
+Holdings::Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_per_peer_max,
+                   uint32_t chunk_bytes, const NodeRegistry& nodes, Members& members,
+                   const Removals& removals, DirectoryListener& listener)
+    : nodes_(nodes),
+      members_(members),
+      removals_(removals),
+      listener_(listener),
+      objects_max_(objects_max),
+      objects_(seed),
+      subscriptions_(subscriptions_per_peer_max),
+      broadcasts_(seed, chunk_bytes, listener) {
+  OBJ_CHECK(objects_max <= ObjectMap::kRecordsMax);
+}
+
+void Holdings::retire(TenureNumber tenure) {
+  tenures_.retire(tenure);
+  if (tenures_.retired_copies() == 0) return;
+  watches_to_sweep_ = subscriptions_.end();
+  records_to_sweep_ = objects_.end();
+}
+
+void Holdings::end_inventory(NodeId writer) {
+  for (const TenureNumber tenure : writers_.end_inventory(writer)) retire(tenure);
+}
+
+Holdings::Outcome Holdings::apply_one(const Holder& holder, const CopyReport& report,
+                                      uint64_t hash) {
+  work_++;
+  const std::optional<Holder> by = speaker(holder, report);
+  if (!by) return Outcome::kTaken;
+  if (report.kind == ReportKind::kHeld) return hold(*by, report, hash);
+  remove(*by, report, hash);
+  return Outcome::kTaken;
+}
+
+// Others may report what a node wrote to shared storage only when it is dead: it knows better. They
+// withdraw a record on the order of the leader, to which the writer may be dead although it is not
+// here.
+std::optional<Holder> Holdings::speaker(const Holder& holder, const CopyReport& report) {
+  if (report.writer == kNoNode) return holder;
+  const bool is_foreign = report.writer != holder.node && report.kind == ReportKind::kHeld;
+  if (is_foreign && is_alive(report.writer)) return std::nullopt;
+  return Holder{report.writer, writers_.tenure(report.writer), UINT64_MAX, true};
+}
+
+Holdings::Outcome Holdings::hold(const Holder& holder, const CopyReport& report, uint64_t hash) {
+  if (!lies_in_arena(report, holder.arena_bytes)) return Outcome::kRefused;
+  const uint32_t number = objects_.find_or_add(report.id, hash, objects_max_);
+  if (number == 0) return Outcome::kRefused;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  const Outcome outcome = hold_in(holder, report, record);
+  promote_one(record);
+  erase_if_unused(number);
+  return outcome;
+}
+
+Holdings::Outcome Holdings::hold_in(const Holder& holder, const CopyReport& report,
+                                    ObjectRecord& record) {
+  const Copies::Position own = own_copy(record, holder);
+  if (own.found &&
+      is_same_copy(copies_.entry(record, own), copies_.shape(record, own).origin, report)) {
+    return hold_same(holder, report, record, own);
+  }
+  // The copy that we know of is gone. If the new one has the same bytes, it takes its place, which
+  // is one change and not two.
+  if (own.found && copies_.is_shown(record, own) && record.shape() == report.shape) {
+    replace(copies_.entry(record, own), CopyEntry::of(report.copy, holder.tenure));
+    tell_all(record, ChangeKind::kChanged, report.shape, location(copies_.entry(record, own)));
+    return Outcome::kTaken;
+  }
+  // What was freed stays so, also if its holder moved it before the order could reach it.
+  const bool was_freed = own.found && copies_.entry(record, own).freeing() &&
+                         copies_.shape(record, own) == report.shape;
+  if (!own.found) return hold_new(holder, report, record, was_freed);
+  const bool is_postponing = copies_.is_shown(record, own) && postpone_removals(record);
+  const bool is_replaced = replaces(report.shape, copies_.shape(record, own).version);
+  erase_copy(record, own, is_replaced ? ChangeCause::kOutranked : ChangeCause::kReport);
+  const Outcome outcome = hold_new(holder, report, record, was_freed);
+  if (is_postponing) tell_postponed(record);
+  return outcome;
+}
+
+// The report is about the generation that we know.
+Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& report,
+                                      ObjectRecord& record, Copies::Position own) {
+  CopyEntry& entry = copies_.entry(record, own);
+  const Copy known = entry.copy();
+  const bool runs_back =
+      known.state == CopyState::kSealed && report.copy.state == CopyState::kPartial;
+  if (copies_.shape(record, own) != report.shape || known.offset != report.copy.offset ||
+      runs_back) {
+    return Outcome::kRefused;
+  }
+  const bool in_new_inventory = entry.tenure != holder.tenure;
+  CopyEntry updated = CopyEntry::of(report.copy, holder.tenure);
+  updated.generation_and_flags |=
+      entry.generation_and_flags & (CopyEntry::kFreeing | CopyEntry::kHeldBack);
+  if (entry.promoting() && !updated.is_kept()) {
+    updated.generation_and_flags |= CopyEntry::kPromoting;
+  }
+  replace(entry, updated);
+
+  // Only an inventory says that an order got lost; other reports may have crossed it.
+  if (entry.freeing()) {
+    if (in_new_inventory) order_free(record, entry, report.shape, std::nullopt);
+    return Outcome::kTaken;
+  }
+  if (entry.promoting() && in_new_inventory) order_promotion(record, entry);
+  if (!copies_.is_shown(record, own)) return outcome_of_hidden(record, report);
+  if (known != report.copy) {
+    tell_all(record, ChangeKind::kChanged, report.shape, location(entry));
+  }
+  return Outcome::kTaken;
+}
+
+Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& report,
+                                     ObjectRecord& record, bool was_freed) {
+  bool contradicts = false;
+  bool has_rival = false;
+  copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& shape) {
+    contradicts |= !entry.freeing() && shape.origin == report.shape.origin && shape != report.shape;
+    has_rival |= shape.origin != report.shape.origin && !entry.freeing() &&
+                 (needs_watching(shape) || needs_watching(report.shape));
+  });
+  if (contradicts) return Outcome::kRefused;
+  if (has_rival && on_rivals_) on_rivals_(record.id);
+
+  CopyEntry entry = CopyEntry::of(report.copy, holder.tenure);
+  was_freed = was_freed || removals_.covers(holder.node, holder.is_writer, report.id, report.shape);
+  if (was_freed) entry.generation_and_flags |= CopyEntry::kFreeing;
+  const Copies::Position position = copies_.add(record, entry, report.shape);
+  tenures_.count(entry);
+  if (was_freed) {
+    order_free(record, entry, report.shape, std::nullopt);
+    return Outcome::kTaken;
+  }
+  const bool is_first = position.more == 0;
+  if (is_first ? plain_observer_ != nullptr : !copies_.is_shown(record, position)) {
+    if (is_first) Copies::hold_back(record, true);
+    choose_put(record);
+    const bool is_shown = Copies::shows_any(record) && record.origin == report.shape.origin;
+    return is_shown ? Outcome::kTaken : outcome_of_hidden(record, report);
+  }
+  tell_all(record, ChangeKind::kAdded, report.shape, location(entry));
+  return Outcome::kTaken;
+}
+
+void Holdings::remove(const Holder& holder, const CopyReport& report, uint64_t hash) {
+  const uint32_t number = objects_.find(report.id, hash);
+  if (number == 0) return;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  const Copies::Position own = own_copy(record, holder);
+  // Whatever its generation: the copy that was removed may be one that came and went between two
+  // reports, in the place of the one that we know. A node's reports are in order, so none comes
+  // late.
+  if (own.found) erase_copy(record, own);
+  promote_one(record);
+  erase_if_unused(number);
+}
+
+// REQUIRES: the record is settled, so each node has at most one copy in it, and wrote one record.
+Copies::Position Holdings::own_copy(const ObjectRecord& record, const Holder& holder) const {
+  return copies_.find(record, [&](const CopyEntry& entry) {
+    return entry.tenure == holder.tenure || (tenures_.node(entry.tenure).node == holder.node &&
+                                             entry.is_shared() == holder.is_writer);
+  });
+}
+
+void Holdings::replace(CopyEntry& entry, const CopyEntry& by) {
+  tenures_.discount(entry);
+  entry = by;
+  tenures_.count(entry);
+}
+
+void Holdings::mark(CopyEntry& entry, uint64_t flag) {
+  CopyEntry marked = entry;
+  marked.generation_and_flags |= flag;
+  replace(entry, marked);
+}
+
+// When memory runs short each node gives up its secondary copies first, for somebody else has a
+// primary. Where nobody has one any more, one of them takes its place.
+// REQUIRES: the record is settled.
+void Holdings::promote_one(ObjectRecord& record) {
+  if (!copies_.shows_any(record) || record.first.is_kept()) return;
+  bool is_kept = false;
+  CopyEntry* heir = nullptr;
+  const auto is_connected = [&](const CopyEntry& entry) {
+    return tenures_.peer(entry.tenure).has_value();
+  };
+  copies_.for_each_shown(record, [&](CopyEntry& entry) {
+    is_kept |= entry.is_kept();
+    if (!entry.is_sealed()) return;
+    if (heir == nullptr || (!is_connected(*heir) && is_connected(entry))) heir = &entry;
+  });
+  if (is_kept || heir == nullptr) return;
+  if (rebuilding_ || !is_leading_) {
+    lacks_primaries_ = true;  // or the node that has it was not heard yet
+    return;
+  }
+  mark(*heir, CopyEntry::kPromoting);
+  heir_ = heir->tenure;
+  order_promotion(record, *heir);
+}
+
+void Holdings::order_promotion(const ObjectRecord& record, const CopyEntry& entry) {
+  const std::optional<PeerId> peer = tenures_.peer(entry.tenure);
+  if (peer) listener_.on_promote(*peer, {record.id, entry.generation(), entry.slot});
+}
+
+void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, ChangeCause cause) {
+  const bool was_shown = copies_.is_shown(record, position);
+  const CopyEntry entry = copies_.entry(record, position);
+  const ObjectShape shape = copies_.shape(record, position);
+  const Location gone = location(entry);
+  const bool is_postponing =
+      was_shown && would_uncover(record, position) && postpone_removals(record);
+  copies_.erase(record, position);
+  tenures_.discount(entry);
+  if (cause == ChangeCause::kRetired && entry.is_kept() && missing_ != nullptr) {
+    if (was_shown) {
+      missing_->on_retiring(record.id, shape, gone.node.node);
+    } else if (!entry.freeing()) {
+      missing_->on_retiring_hidden(record.id, shape, gone.node.node);
+    }
+  }
+  if (was_shown) tell_all(record, ChangeKind::kRemoved, shape, gone, cause);
+  if (record.first.is_held_back()) choose_put(record);
+  if (is_postponing) tell_postponed(record);
+}
+
+// Its node may still have it, and return.
+void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) {
+  const CopyEntry& entry = copies_.entry(record, position);
+  const NodeEntry* const holder = nodes_.find(tenures_.node(entry.tenure).node);
+  if (holder != nullptr && holder->stage != NodeStage::kComplete && !entry.freeing()) {
+    const ObjectShape shape = copies_.shape(record, position);
+    members_.note_held(holder->info.node.node, record.id,
+                       {shape.version, shape.attributes->owner, shape.origin});
+  }
+  erase_copy(record, position, ChangeCause::kRetired);
+}
+
+// Takes out the copies of retired tenures. Those that are not shown go first: they must not come
+// forward only to be removed.
+void Holdings::settle(ObjectRecord& record) {
+  if (tenures_.retired_copies() == 0) return;
+  bool is_changed = false;
+  for (const bool shown : {false, true}) {
+    for (;;) {
+      const Copies::Position dead = copies_.find_at(record, [&](Copies::Position position) {
+        return !tenures_.is_live(copies_.entry(record, position).tenure) &&
+               copies_.is_shown(record, position) == shown;
+      });
+      if (!dead.found) break;
+      erase_dead_copy(record, dead);
+      is_changed = true;
+    }
+  }
+  if (is_changed) promote_one(record);
+}
+
+void Holdings::erase_if_unused(uint32_t number) {
+  if (!objects_[number].in_use()) objects_.erase(number);
+}
+
+void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry,
+                          const ObjectShape& shape, std::optional<PeerId> asker) {
+  FreeOrder order{.tombstone = Tombstone::of_put(record.id, shape.version, shape.origin)};
+  const NodeId holder = tenures_.node(entry.tenure).node;
+  std::optional<PeerId> peer = tenures_.peer(entry.tenure);
+  if (entry.is_shared() && is_alive(holder)) {
+    peer = nodes_.find(holder)->peer;
+  } else if (entry.is_shared()) {
+    order.writer = holder;
+    order.origin = shape.origin;
+    order.record = {.offset = entry.offset, .generation = entry.generation(), .slot = entry.slot};
+    peer = asker ? asker : nodes_.any_peer();
+  }
+  if (peer) listener_.on_free(*peer, order);
+}
+
+uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker) {
+  const uint32_t number = objects_.find(tombstone.id, objects_.hash_of(tombstone.id));
+  if (number == 0) return 0;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  const bool hides_shown =
+      Copies::shows_any(record) && tombstone.covers(record.version, record.origin);
+  const bool was_broadcast = hides_shown && broadcasts_.end(record.id);
+  bool uncovers = false;
+  copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& shape) {
+    uncovers = uncovers || (!entry.freeing() && !tombstone.covers(shape.version, shape.origin));
+  });
+  const bool is_postponing = hides_shown && uncovers && postpone_removals(record);
+  if (hides_shown) {
+    copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+      tell_all(record, ChangeKind::kRemoved, record.shape(), location(entry), ChangeCause::kDelete);
+    });
+  }
+  uint32_t covered = 0;
+  copies_.for_each(record, [&](CopyEntry& entry, const ObjectShape& shape) {
+    if (!tombstone.covers(shape.version, shape.origin)) return;
+    covered++;
+    if (entry.freeing()) return;
+    mark(entry, CopyEntry::kFreeing);
+    order_free(record, entry, shape, asker);
+  });
+  // A subscriber may be pulling the object.
+  subscriptions_.for_each(record, [&](PeerId peer) {
+    if (peer != asker) listener_.on_free(peer, {.tombstone = tombstone});
+  });
+  if (hides_shown) {
+    copies_.replace_freed_first(record);
+    if (was_broadcast) tell_copies_to_all(record);
+    copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+      tell_all(record, ChangeKind::kAdded, record.shape(), location(entry));
+    });
+  }
+  if (is_postponing) tell_postponed(record);
+  erase_if_unused(number);
+  return covered;
+}
+
+void Holdings::lookup(std::span<const ObjectId> ids, LookupStatus missing,
+                      std::span<Answer> answers) {
+  OBJ_CHECK(answers.size() >= ids.size());
+  for (size_t done = 0; done < ids.size(); done += kGroup) {
+    const auto group = ids.subspan(done, std::min(kGroup, ids.size() - done));
+    prefetch(group);
+    for (size_t i = 0; i < group.size(); i++) {
+      answer(objects_.find(group[i], hashes_[i]), missing, answers[done + i]);
+    }
+  }
+}
+
+Located Holdings::describe(const ObjectId& id) {
+  Located located;
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  if (number == 0) return located;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  copies_.for_each_shown(
+      record, [&](const CopyEntry& entry) { located.copies.push_back(location(entry)); });
+  located.copies_known = static_cast<uint32_t>(located.copies.size());
+  if (!located.copies.empty()) located.shape = record.shape();
+  erase_if_unused(number);
+  return located;
+}
+
+uint32_t Holdings::list(uint32_t cursor, uint32_t count_max, std::vector<ObjectId>& ids) const {
+  uint32_t number = std::max(cursor, 1U);
+  for (; number < objects_.end() && count_max > 0; number++, count_max--) {
+    if (objects_[number].has_copies()) ids.push_back(objects_[number].id);
+  }
+  return number < objects_.end() ? number : 0;
+}
+
+void Holdings::answer(uint32_t number, LookupStatus missing, Answer& answer) {
+  answer.status = missing;
+  answer.shape = {};
+  answer.copies_known = 0;
+  answer.copies_shown = 0;
+  if (number == 0) return;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  if (copies_.shows_any(record)) {
+    answer.status = LookupStatus::kFound;
+    answer.shape = record.shape();
+    show_copies(record, answer);
+  }
+  erase_if_unused(number);
+}
+
+void Holdings::show_copies(ObjectRecord& record, Answer& answer) {
+  uint32_t known = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry&) { known++; });
+  const uint32_t first = known > kCopiesShownMax ? rotation_++ % known : 0;
+  uint32_t index = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+    const uint32_t place = (index++ + known - first) % known;
+    if (place < kCopiesShownMax) answer.copies[place] = location(entry);
+  });
+  answer.copies_known = known;
+  answer.copies_shown = std::min(known, kCopiesShownMax);
+}
+
+// ---- two puts of one id -------------------------------------------------------------------------
+
+void Holdings::choose_put(const ObjectId& id) {
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  if (number == 0) return;
+  settle(objects_[number]);
+  choose_put(objects_[number]);
+  promote_one(objects_[number]);
+  erase_if_unused(number);
+}
+
+// Shows the put that outranks the others, unless a missing one outranks it.
+[[gnu::noinline]] void Holdings::choose_put(ObjectRecord& record) {
+  const Copies::Position best = copies_.best(record);
+  if (!best.found || (best.more == 0 && Copies::shows_any(record))) return;
+  Located before{.shape = record.shape(), .copies = {}};
+  copies_.for_each_shown(record,
+                         [&](const CopyEntry& entry) { before.copies.push_back(location(entry)); });
+  copies_.bring_forward(record, best);
+  Copies::hold_back(record, missing_ != nullptr && missing_->holds_back(record.id, record.shape()));
+  if (!before.copies.empty() && broadcasts_.end(record.id)) tell_copies_to_all(record);
+  // In this order, so that no subscriber takes the object for absent in between.
+  copies_.for_each_shown(record, [&](const CopyEntry& shown) {
+    tell_all(record, ChangeKind::kAdded, record.shape(), location(shown));
+  });
+  tell_outranked(record, before);
+}
+
+// A broadcast tree is of the put that is shown, so it does not hear of these.
+void Holdings::tell_outranked(ObjectRecord& record, const Located& put) {
+  for (const Location& copy : put.copies) {
+    const LocationChange change{
+        .id = record.id, .kind = ChangeKind::kRemoved, .shape = put.shape, .location = copy};
+    subscriptions_.for_each(record, [&](PeerId peer) { listener_.on_change(peer, change); });
+    if (!put.shape.attributes) continue;
+    for (ObjectObserver* const observer : observers_) {
+      observer->on_copy_changed(change, ChangeCause::kOutranked);
+    }
+  }
+}
+
+UserId Holdings::foreign_owner(const ObjectId& id, const Access& access) {
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  UserId owner = kNoUser;
+  if (number == 0) return owner;
+  copies_.for_each(objects_[number], [&](const CopyEntry& entry, const ObjectShape& shape) {
+    if (!entry.freeing() && !access.may_change(shape.attributes->owner))
+      owner = shape.attributes->owner;
+  });
+  return owner;
+}
+
+// The copy is the last one of the shown put, and there is another put.
+bool Holdings::would_uncover(ObjectRecord& record, Copies::Position position) {
+  if (position.more != 0 || record.more == 0 || record.watches == 0) return false;
+  size_t shown = 0;
+  size_t live = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry&) { shown++; });
+  copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape&) {
+    live += entry.freeing() ? 0U : 1U;
+  });
+  return shown == 1 && live > 1;
+}
+
+// Subscribers must hear of the next put before they hear that the shown one is gone. The two
+// changes may travel in different messages, and a get would end with "not found" between them.
+// True: the caller must call tell_postponed(). REQUIRES: the shown put has not changed yet.
+bool Holdings::postpone_removals(ObjectRecord& record) {
+  if (record.watches == 0 || is_postponing_) return false;
+  if (broadcasts_.end(record.id)) tell_copies_to_all(record);
+  is_postponing_ = true;
+  return true;
+}
+
+void Holdings::tell_postponed(ObjectRecord& record) {
+  is_postponing_ = false;
+  for (const LocationChange& change : std::exchange(postponed_, {})) {
+    // Room on storage is reused, and a subscriber knows a copy by its location.
+    bool is_reused = false;
+    copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+      is_reused = is_reused || location(entry) == change.location;
+    });
+    if (is_reused) continue;
+    subscriptions_.for_each(record, [&](PeerId peer) {
+      listener_.on_change(peer, change);
+      work_++;
+    });
+  }
+}
+
+// ---- notifications ------------------------------------------------------------------------------
+
+void Holdings::tell_all(ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
+                        const Location& location, ChangeCause cause) {
+  const bool is_large = broadcasts_.is_large(shape.data_bytes);
+  if (record.watches == 0 && !shape.attributes && plain_observer_ == nullptr && !is_large) return;
+  const LocationChange change{.id = record.id, .kind = kind, .shape = shape, .location = location};
+  if (shape.attributes) {
+    for (ObjectObserver* const observer : observers_) observer->on_copy_changed(change, cause);
+  } else if (plain_observer_ != nullptr) {
+    plain_observer_->on_copy_changed(change, cause);
+  }
+  if (is_postponing_ && kind == ChangeKind::kRemoved) return postponed_.push_back(change);
+  const bool is_broadcast = is_large && tell_broadcast(record, change);
+  subscriptions_.for_each(record, [&](PeerId peer) {
+    if (!is_broadcast || nodes_.find_by_peer(peer) == nullptr) listener_.on_change(peer, change);
+    work_++;
+  });
+}
+
+// True: the nodes among the subscribers have been told what they need.
+bool Holdings::tell_broadcast(ObjectRecord& record, const LocationChange& change) {
+  if (!broadcasts_.has(record.id)) {
+    const bool is_whole = change.location.copy.state != CopyState::kPartial;
+    return change.kind != ChangeKind::kRemoved && is_whole && start_broadcast(record);
+  }
+  if (broadcasts_.on_change(change)) return true;
+  broadcasts_.end(record.id);
+  tell_copies_to_all(record);
+  return true;
+}
+
+// An object gets a tree when two nodes subscribe to it, or one after several others have read it.
+// REQUIRES: it has none, and shows a copy.
+bool Holdings::start_broadcast(ObjectRecord& record) {
+  constexpr size_t kEarlierReaders = 3;
+  if (record.watches == 0) return false;
+  size_t secondaries = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+    secondaries += entry.is_sealed() && !entry.is_kept() ? 1U : 0U;
+  });
+  const size_t subscribers_min = secondaries < kEarlierReaders ? 2 : 1;
+  if (subscribers_min > 1 && subscriptions_[record.watches].next == 0) return false;
+  std::vector<Broadcasts::Subscriber> subscribers;
+  subscriptions_.for_each(record, [&](PeerId peer) {
+    const NodeEntry* const node = nodes_.find_by_peer(peer);
+    if (node != nullptr) subscribers.push_back({peer, node->info.node.node});
+  });
+  if (subscribers.size() < subscribers_min) return false;
+  Located located{.shape = record.shape(), .copies = {}};
+  copies_.for_each_shown(
+      record, [&](const CopyEntry& entry) { located.copies.push_back(location(entry)); });
+  return broadcasts_.start(record.id, located, subscribers);
+}
+
+// True: the object has a tree, which has told the peer its sources.
+bool Holdings::joins_broadcast(PeerId peer, ObjectRecord& record) {
+  const NodeEntry* const node = nodes_.find_by_peer(peer);
+  if (node == nullptr || !Copies::shows_any(record)) return false;
+  if (!broadcasts_.has(record.id)) return start_broadcast(record);
+  broadcasts_.on_subscribed(record.id, {peer, node->info.node.node});
+  return true;
+}
+
+// Replaces what a tree has told the nodes.
+void Holdings::tell_copies_to_all(ObjectRecord& record) {
+  subscriptions_.for_each(record, [&](PeerId peer) {
+    if (nodes_.find_by_peer(peer) != nullptr) tell_copies(peer, record, !rebuilding_);
+  });
+  if (!rebuilding_) return;
+  for (uint32_t watch = record.watches; watch != 0; watch = subscriptions_[watch].next) {
+    if (subscriptions_.is_live(watch)) subscriptions_.owe_snapshot(watch);
+  }
+}
+
+void Holdings::set_leading(bool is_leading) {
+  if (!std::exchange(is_leading_, is_leading) && is_leading && lacks_primaries_) {
+    records_to_sweep_ = objects_.end();
+  }
+}
+
+void Holdings::set_rebuilding(bool rebuilding) {
+  const bool is_over = rebuilding_ && !rebuilding;
+  rebuilding_ = rebuilding;
+  if (!is_over) return;
+  if (subscriptions_.snapshots_owed() > 0) watches_to_sweep_ = subscriptions_.end();
+  if (lacks_primaries_) records_to_sweep_ = objects_.end();
+}
+
+Result<void> Holdings::subscribe(PeerId peer, std::span<const ObjectId> ids) {
+  for (const ObjectId& id : ids) {
+    const auto subscribed = subscribe_one(peer, id);
+    if (!subscribed) return subscribed;
+  }
+  return {};
+}
+
+Result<void> Holdings::subscribe_one(PeerId peer, const ObjectId& id) {
+  const uint32_t number = objects_.find_or_add(id, objects_.hash_of(id));
+  if (number == 0) return std::unexpected(Error{ErrorCode::kLimit, 0, "objects"});
+  settle(objects_[number]);
+  const auto added = subscriptions_.add(peer, objects_[number], number);
+  if (!added) {
+    erase_if_unused(number);
+    return std::unexpected(added.error());
+  }
+  // Who asks again is answered again: the first answer may be what it lost.
+  give_snapshot(added->watch, !rebuilding_);
+  if (rebuilding_) subscriptions_.owe_snapshot(added->watch);
+  return {};
+}
+
+// `complete`: as a snapshot that says so; else as additions, for more may come.
+void Holdings::give_snapshot(uint32_t watch, bool complete) {
+  const PeerId peer = subscriptions_.peer(watch);
+  ObjectRecord& record = objects_[subscriptions_[watch].record];
+  if (complete) subscriptions_.snapshot_given(watch);
+  if (broadcasts_.is_large(record.data_bytes) && joins_broadcast(peer, record)) {
+    work_++;
+  } else {
+    tell_copies(peer, record, complete);
+  }
+}
+
+void Holdings::tell_copies(PeerId peer, ObjectRecord& record, bool complete) {
+  uint32_t left = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry&) { left++; });
+  work_ += 1 + left;
+  if (left == 0) {
+    if (complete)
+      listener_.on_change(
+          peer, {.id = record.id, .first = true, .last = true, .shape = {}, .location = {}});
+    return;
+  }
+  bool first = complete;
+  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+    left--;
+    listener_.on_change(peer, {.id = record.id,
+                               .kind = ChangeKind::kAdded,
+                               .first = first,
+                               .last = complete && left == 0,
+                               .shape = record.shape(),
+                               .location = location(entry)});
+    first = false;
+  });
+}
+
+void Holdings::unsubscribe(PeerId peer, std::span<const ObjectId> ids) {
+  for (const ObjectId& id : ids) {
+    const uint32_t number = objects_.find(id, objects_.hash_of(id));
+    if (number == 0) continue;
+    subscriptions_.remove(peer, objects_[number]);
+    if (broadcasts_.is_large(objects_[number].data_bytes)) broadcasts_.on_unsubscribed(id, peer);
+    erase_if_unused(number);
+  }
+}
+
+uint32_t Holdings::sweep(uint32_t work_max) {
+  uint32_t done = reap_watches(work_max);
+  if (done < work_max) done += sweep_watches(work_max - done);
+  if (done < work_max) done += sweep_records(work_max - done);
+  return done;
+}
+
+uint32_t Holdings::reap_watches(uint32_t work_max) {
+  uint32_t done = 0;
+  while (done < work_max) {
+    const uint32_t number =
+        subscriptions_.reap_one([&](uint32_t record) -> ObjectRecord& { return objects_[record]; });
+    if (number == 0) break;
+    erase_if_unused(number);
+    done++;
+  }
+  return done;
+}
+
+// Subscribers must hear of a dead node's copies soon, and not after millions of records that nobody
+// waits for; and get the snapshots that were put off.
+uint32_t Holdings::sweep_watches(uint32_t work_max) {
+  const bool give = !rebuilding_ && subscriptions_.snapshots_owed() > 0;
+  if (tenures_.retired_copies() == 0 && !give) watches_to_sweep_ = 0;
+  work_ = 0;
+  for (; watches_to_sweep_ > 0 && work_ < work_max; watches_to_sweep_--, next_watch_++, work_++) {
+    if (next_watch_ >= subscriptions_.end()) next_watch_ = 1;
+    if (next_watch_ >= subscriptions_.end()) continue;
+    const Watch& watch = subscriptions_[next_watch_];
+    if (watch.record == 0 || !subscriptions_.is_live(next_watch_)) continue;
+    settle(objects_[watch.record]);
+    if (watch.owes_snapshot && give) give_snapshot(next_watch_, true);
+  }
+  return work_;
+}
+
+uint32_t Holdings::sweep_records(uint32_t work_max) {
+  const bool promotes = !rebuilding_ && is_leading_ && lacks_primaries_;
+  if (tenures_.retired_copies() == 0 && !promotes) records_to_sweep_ = 0;
+  work_ = 0;
+  for (; records_to_sweep_ > 0 && work_ < work_max && !is_heir_busy();
+       records_to_sweep_--, next_record_++, work_++) {
+    if (next_record_ >= objects_.end()) next_record_ = 1;
+    if (next_record_ >= objects_.end() || !objects_[next_record_].in_use()) continue;
+    settle(objects_[next_record_]);
+    if (promotes) promote_one(objects_[next_record_]);
+    erase_if_unused(next_record_);
+  }
+  if (promotes && records_to_sweep_ == 0) lacks_primaries_ = false;
+  return work_;
+}
+
+}  // namespace obj::directory

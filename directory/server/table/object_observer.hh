@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/server/table/object_observer.hh -- seams: who hears of the copies of objects.
+#pragma once
+
+#include <cstdint>
+
+#include "directory/location_answer.hh"
+
+namespace obj::directory {
+
+enum class ChangeCause : uint8_t {
+  kReport,   // the holder said so
+  kRetired,  // the holder missed its lease, restarted, or left the copy out of an inventory
+  kDelete,
+  kOutranked,  // another put of the id is shown instead
+};
+
+// Hears of objects that have attributes.
+//
+// Threads: the directory's reactor thread.
+class ObjectObserver {
+ public:
+  virtual ~ObjectObserver() = default;
+
+  // The same changes that a subscriber of the id hears. The call comes from the middle of an update
+  // and must not use the table: note the id, and call DirectoryState::describe() in the next step.
+  virtual void on_copy_changed(const LocationChange& change, ChangeCause cause) = 0;
+};
+
+// Remembers the puts of holders that are silent. These calls must not use the table either.
+class MissingPuts {
+ public:
+  virtual ~MissingPuts() = default;
+
+  // A primary copy of any object is about to be removed with ChangeCause::kRetired.
+  virtual void on_retiring(const ObjectId& id, const ObjectShape& put, NodeId holder) = 0;
+  // The same for a copy of a put that another one hides.
+  virtual void on_retiring_hidden(const ObjectId& id, const ObjectShape& put, NodeId holder) = 0;
+  // True: a missing put outranks this one. DirectoryState::choose_put() follows when that ends.
+  virtual bool holds_back(const ObjectId& id, const ObjectShape& put) = 0;
+};
+
+}  // namespace obj::directory

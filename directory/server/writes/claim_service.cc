@@ -1,0 +1,341 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/server/writes/claim_service.hh"
+
+#include <algorithm>
+#include <utility>
+
+namespace obj::directory {
+
+using wire::ClaimMessage;
+
+ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
+                           MemberService& members, DeleteCoordinator& deletes,
+                           const CommitLog& commits, RivalPuts& rivals)
+    : state_(state),
+      nodes_(nodes),
+      missing_(missing),
+      members_(members),
+      deletes_(deletes),
+      commits_(commits),
+      rivals_(rivals) {
+  state_.add_observer(*this);
+  // An object that is deleted at once may never be reported.
+  state_.add_delete_observer([this](const Tombstone& tombstone) {
+    const auto found = claims_.find(tombstone.id);
+    if (found == claims_.end()) return;
+    Claim& claim = found->second;
+    claim.deleted = std::max(claim.deleted, tombstone.version);
+    // The end of a staged put is that of its claim, and not the reverse.
+    if (claim.sealed == 0 || claim.is_staging) return;
+    const bool ends_replace =
+        claim.is_replacing && !tombstone.names_put() && tombstone.version == claim.sealed - 1;
+    // A delete spares an exclusive put that is not reported yet, whatever its version.
+    const bool may_reach = claim.is_replacing || tombstone.names_put();
+    if (ends_replace || (may_reach && tombstone.covers(claim.sealed))) claims_.erase(found);
+  });
+}
+
+bool ClaimService::on_message(NodeId from, std::span<const std::byte> message) {
+  const auto request = ClaimMessage::decode(message);
+  if (!request || request->kind > ClaimMessage::Kind::kDone) return false;
+  if (request->kind == ClaimMessage::Kind::kDone) {
+    on_done(from, request->id, request->number, request->version.has_value());
+    return true;
+  }
+  if (request->is_replacing) {
+    queue_.push_back({from, *request, state_.now_ns() + kQueueNs});
+  } else if (request->version) {
+    answer(from, *request, confirm(from, {request->id, *request->version}, request->node));
+  } else {
+    answer(from, *request, decide(from, request->id));
+  }
+  return true;
+}
+
+void ClaimService::answer(NodeId node, const ClaimMessage& request, ClaimMessage message) {
+  message.id = request.id;
+  message.number = request.number;
+  nodes_.send(node, Topic::kClaims, message.encode().bytes());
+}
+
+ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
+  using enum ClaimMessage::Kind;
+  const Located located = state_.describe(id);
+  for (const auto& [holder, copy] : located.copies) {
+    // The claimant has no copy; its withdrawal is on its way.
+    if (holder.node == claimant || copy.state == CopyState::kPartial) continue;
+    return {.kind = kTaken, .node = holder.node};
+  }
+  if (!located.copies.empty()) return {.kind = kRetry, .node = located.copies.front().node.node};
+  if (const NodeId silent = silent_holder(id)) return {.kind = kRetry, .node = silent};
+  if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
+  // Such a delete may have freed the id, and would then remove this put too.
+  if (deletes_.is_held_back()) return {.kind = kRetry};
+  if (deletes_.is_unstored(id)) return {.kind = kRetry};
+  const MissingObjects::Entry* const missing = missing_.find(id);
+  if (missing != nullptr && missing->loss_number == 0)
+    return {.kind = kRetry, .node = missing->node};
+
+  const auto claim = claims_.find(id);
+  if (claim != claims_.end() && (claim->second.node != claimant || claim->second.is_replacing)) {
+    return {.kind = kRetry, .node = claim->second.node};
+  }
+  ClaimMessage granted = grant(claimant, id, false);
+  for (const NodeId node : state_.members().irregular()) {
+    const Members::Entry& entry = *state_.members().find(node);
+    const bool is_first_guess = granted.node == kNoNode && !entry.are_copies_known;
+    if (entry.held.contains(id) || is_first_guess) granted.node = node;
+  }
+  return granted;
+}
+
+// The second step of an exclusive put. Had the lost put given way sooner, a failure would have left
+// neither.
+ClaimMessage ClaimService::confirm(NodeId claimant, const PutName& winner, NodeId lost) {
+  using enum ClaimMessage::Kind;
+  if (state_.rebuilding() || !state_.members().is_present(claimant) ||
+      silent_holder(winner.id) != kNoNode) {
+    return {.kind = kRetry, .version = winner.version};
+  }
+  state_.for_each_put(winner.id, [&](NodeId holder, Version put, const Copy& copy) {
+    const bool has_returned = holder == lost && copy.role == CopyRole::kPrimary;
+    if (has_returned && put <= state_.members().superseded_up_to(lost, winner.version))
+      deletes_.remove_put({winner.id, put});
+  });
+  return {.kind = deletes_.supersede(winner) ? kGranted : kRetry, .version = winner.version};
+}
+
+ClaimMessage ClaimService::grant(NodeId claimant, const ObjectId& id, bool is_replacing) {
+  const uint64_t ends_ns = state_.now_ns() + to_ns(state_.options().loss_timeout_ms);
+  claims_[id] = {claimant, ends_ns, 0, is_replacing, state_.peer_of(claimant)};
+  endings_.push_back({id, ends_ns});
+  return {.kind = ClaimMessage::Kind::kGranted};
+}
+
+// ---- replacing puts -----------------------------------------------------------------------------
+
+void ClaimService::serve_queue() {
+  for (Queued& queued : std::exchange(queue_, {})) {
+    const ClaimMessage verdict = judge_replace(queued);
+    if (verdict.kind == ClaimMessage::Kind::kRetry && state_.now_ns() < queued.until_ns) {
+      queue_.push_back(queued);
+    } else {
+      answer(queued.node, queued.request, verdict);
+    }
+  }
+}
+
+// The grant carries the leader's clock, so the put is newer than all that have been reported.
+ClaimMessage ClaimService::judge_replace(Queued& queued) {
+  using enum ClaimMessage::Kind;
+  const ObjectId& id = queued.request.id;
+  if (!state_.members().is_present(queued.node) || members_.is_minority() ||
+      !members_.may_delete() || !has_all_reports(queued)) {
+    return {.kind = kRetry};
+  }
+  if (const NodeId rival = rival_of(queued)) return {.kind = kRetry, .node = rival};
+  const UserId owner = deletes_.foreign_owner(id, queued.request.access);
+  if (owner != kNoUser) return {.kind = kNotOwner, .owner = owner};
+  if (const std::optional<Version> wanted = queued.request.version) {
+    const ClaimMessage compared = compare(id, *wanted);
+    if (compared.kind != kGranted) return compared;
+  }
+  const ClaimMessage granted = grant(queued.node, id, true);
+  claims_.at(id).condition = queued.request.version;
+  return granted;
+}
+
+// The condition has held, so the put precedes a delete that comes now, which must remove it too.
+bool ClaimService::awaits_conditional_put(const ObjectId& id) {
+  const auto found = claims_.find(id);
+  if (found == claims_.end()) return false;
+  const Claim claim = found->second;
+  return claim.condition.value_or(0) != 0 && !claim.is_staging &&
+         state_.peer_of(claim.node) == claim.peer && !is_reported({id, claim.sealed});
+}
+
+bool ClaimService::is_reported(const PutName& put) {
+  bool is_found = false;
+  state_.for_each_put(put.id, [&](NodeId /*holder*/, Version version, const Copy& /*copy*/) {
+    is_found = is_found || version == put.version;
+  });
+  return is_found;
+}
+
+// As for a delete, a flush finds a put that has returned and whose report is still on its node.
+bool ClaimService::has_all_reports(Queued& queued) {
+  bool has_primary = false;
+  state_.for_each_put(queued.request.id, [&](NodeId /*holder*/, Version /*put*/, const Copy& copy) {
+    has_primary = has_primary || copy.role == CopyRole::kPrimary;
+  });
+  if (has_primary) return true;
+  if (queued.round == 0) queued.round = members_.flush();
+  return queued.round != 0 && members_.is_flushed(queued.round);
+}
+
+// The node whose claim must end first. One that has lost its connection may have published its put,
+// so a rival waits until it has reported again, unless it would replace that put in any case.
+NodeId ClaimService::rival_of(const Queued& queued) {
+  const auto found = claims_.find(queued.request.id);
+  if (found == claims_.end() || found->second.is_yielding) return kNoNode;
+  const Claim& claim = found->second;
+  if (state_.peer_of(claim.node) != claim.peer) {
+    const bool supersedes = !queued.request.version && claim.sealed != 0;
+    return supersedes || state_.members().is_present(claim.node) ? kNoNode : claim.node;
+  }
+  // A node asks again if a grant has come too late.
+  return claim.node == queued.node && claim.is_replacing && claim.sealed == 0 ? kNoNode
+                                                                              : claim.node;
+}
+
+// kGranted: the object has that version.
+ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
+  using enum ClaimMessage::Kind;
+  const ObjectShape shown = state_.describe(id).shape;
+  if (const NodeId silent = silent_holder(id, shown.version))
+    return {.kind = kRetry, .node = silent};
+  if (state_.rebuilding() || (shown.version == 0 && deletes_.is_unstored(id)))
+    return {.kind = kRetry};
+  const MissingObjects::Entry* const missing = missing_.find(id);
+  if (missing != nullptr && missing->loss_number == 0 && missing->version > shown.version) {
+    return {.kind = kRetry, .node = missing->node};
+  }
+  if (shown.version == wanted) return {.kind = kGranted};
+  const bool is_replaced =
+      wanted != 0 && replaces(shown, wanted) && rivals_.is_committed(id, shown);
+  return {.kind = kTaken, .version = shown.version, .is_replaced = is_replaced};
+}
+
+// ---- staged puts --------------------------------------------------------------------------------
+
+ClaimService::Claim* ClaimService::find(const PutName& put) {
+  const auto found = claims_.find(put.id);
+  const bool is_it = found != claims_.end() && found->second.sealed == put.version;
+  return is_it && found->second.is_replacing ? &found->second : nullptr;
+}
+
+bool ClaimService::begin_staging(NodeId node, const PutName& put) {
+  Claim* const claim = find(put);
+  if (claim == nullptr || claim->node != node || claim->peer != state_.peer_of(node)) return false;
+  claim->is_staging = put.version > claim->deleted;
+  if (claim->is_staging) return true;
+  end(put);
+  return false;
+}
+
+ClaimMessage::Kind ClaimService::judge_commit(const PutName& put) {
+  using enum ClaimMessage::Kind;
+  Claim* const claim = find(put);
+  if (claim == nullptr) return kTaken;
+  claim->is_yielding = false;
+  if (members_.is_minority() || !members_.may_delete()) return kRetry;
+  const std::optional<Version> condition = claim->condition;
+  return condition ? compare(put.id, *condition).kind : kGranted;
+}
+
+bool ClaimService::yield(const PutName& put) {
+  Claim* const claim = find(put);
+  if (claim != nullptr) claim->is_yielding = true;
+  return claim != nullptr;
+}
+
+void ClaimService::end(const PutName& put) {
+  if (find(put) != nullptr) claims_.erase(put.id);
+}
+
+// ---- the end of a claim -------------------------------------------------------------------------
+
+// A member that has been absent for the loss timeout no longer counts, also if its heartbeats pass.
+bool ClaimService::may_return(NodeId node) const {
+  const Members::Entry& entry = *state_.members().find(node);
+  const uint64_t away_ms = (state_.now_ns() - entry.absent_since_ns) / 1'000'000;
+  const bool is_overdue =
+      away_ms >= state_.options().loss_timeout_ms && state_.members().hears_half();
+  return entry.record.is_absent && !entry.record.is_lost && !is_overdue;
+}
+
+// A member that may have a put that is newer than the one that the table shows.
+NodeId ClaimService::silent_holder(const ObjectId& id, Version shown) const {
+  for (const NodeId node : commits_.unpublished(id, shown)) {
+    if (!state_.members().is_absent(node) || may_return(node)) return node;
+  }
+  const Members& members = state_.members();
+  for (const NodeId node : members.irregular()) {
+    const Members::Entry& entry = *members.find(node);
+    const auto held = entry.held.find(id);
+    const bool may_hold =
+        members.holds_unknown(node) ||
+        (held != entry.held.end() && (held->second.put == 0 || held->second.put > shown));
+    if (may_hold && may_return(node)) return node;
+  }
+  return kNoNode;
+}
+
+void ClaimService::on_done(NodeId claimant, const ObjectId& id, Version sealed, bool will_confirm) {
+  std::erase_if(queue_, [&](const Queued& queued) {
+    return sealed == 0 && queued.node == claimant && queued.request.id == id;
+  });
+  const auto found = claims_.find(id);
+  if (found == claims_.end() || found->second.node != claimant) return;
+  // The claim is that of the node's earlier replace, which has not ended.
+  if (found->second.is_replacing && found->second.sealed != 0) return;
+  found->second.sealed = sealed;
+  if (sealed == 0) {
+    claims_.erase(found);
+  } else if (!found->second.is_replacing && !will_confirm) {
+    deletes_.supersede({id, sealed});
+  }
+}
+
+// A writer owes nothing once its put is published. It may not have removed its own older record
+// for good, and the table has forgotten that one.
+void ClaimService::on_disconnected(NodeId node) {
+  std::vector<PutName> puts;
+  for (const auto& [id, claim] : claims_) {
+    if (claim.node == node && claim.is_replacing && !claim.is_staging)
+      puts.push_back({id, claim.sealed});
+  }
+  for (const PutName& put : puts) {
+    const ObjectShape shown = state_.describe(put.id).shape;
+    if (put.version == 0 || shown.version != put.version || !rivals_.is_committed(put.id, shown))
+      continue;
+    members_.owe(node, Tombstone::of_older(put));
+    deletes_.remove_older(put);
+  }
+}
+
+void ClaimService::on_epoch() {
+  claims_.clear();
+  endings_.clear();
+  queue_.clear();
+}
+
+void ClaimService::on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) {
+  if (change.kind == ChangeKind::kRemoved || !change.shape.attributes->is_exclusive) return;
+  const auto found = claims_.find(change.id);
+  if (found == claims_.end() || found->second.node != change.location.node.node) return;
+  // The node sends kDone ahead of its report. Without it, this may be the report of an earlier put.
+  if (found->second.sealed == change.shape.version) claims_.erase(found);
+}
+
+void ClaimService::step(uint64_t now_ns) {
+  if (!queue_.empty()) serve_queue();
+  if (state_.rebuilding() || !state_.members().hears_half()) return;
+  for (; !endings_.empty() && endings_.front().ends_ns <= now_ns; endings_.pop_front()) {
+    const auto found = claims_.find(endings_.front().id);
+    if (found == claims_.end() || found->second.ends_ns > now_ns) continue;
+    Claim& claim = found->second;
+    // A replace may wait for its replicas for as long as its client likes.
+    if (claim.is_replacing && claim.sealed != 0 && state_.peer_of(claim.node) == claim.peer) {
+      claim.ends_ns = now_ns + to_ns(state_.options().loss_timeout_ms);
+      endings_.push_back({found->first, claim.ends_ns});
+      continue;
+    }
+    if (state_.members().is_absent(claim.node)) {
+      state_.members().note_held(claim.node, found->first, {claim.sealed});
+    }
+    claims_.erase(found);
+  }
+}
+
+}  // namespace obj::directory

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/server/writes/claim_service.hh -- lets one exclusive or replacing put of an id be
+// sealed at a time.
+//
+// A node claims the id before it seals. The claim stands in for the object until its copy is
+// reported. Other claimants retry meanwhile, so a loser can read the winner's object at once. The
+// claim of a replacing put lasts until the removal of the older puts is decided, or the put has
+// failed, and such claims queue.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <span>
+#include <unordered_map>
+#include <vector>
+
+#include "base/containers/seeded_id_hash.hh"
+#include "directory/server/directory_service.hh"
+#include "directory/server/member_service.hh"
+#include "directory/server/missing_objects.hh"
+#include "directory/server/writes/commit_log.hh"
+#include "directory/server/writes/delete_coordinator.hh"
+#include "directory/server/writes/rival_puts.hh"
+#include "directory/wire/claim_message.hh"
+
+namespace obj::directory {
+
+// Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
+class ClaimService : public DirectoryService, private ObjectObserver {
+ public:
+  ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
+               MemberService& members, DeleteCoordinator& deletes, const CommitLog& commits,
+               RivalPuts& rivals);
+
+  // ---- for a put that is staged under its claim ------------------------------------------------
+  // False: the node's connection does not hold the claim for this put.
+  bool begin_staging(NodeId node, const PutName& put);
+  // kGranted: the claim lasts, and its condition holds now. kRetry: that is not known yet.
+  wire::ClaimMessage::Kind judge_commit(const PutName& put);
+  // Also true if the put has lost its claim.
+  bool has_condition(const PutName& put) {
+    const Claim* const claim = find(put);
+    return claim == nullptr || claim->condition.has_value();
+  }
+  // The put lacks nodes or room, so a rival may take its claim. False: one has.
+  bool yield(const PutName& put);
+  // No effect if the claim is not that of this put.
+  void end(const PutName& put);
+
+  // Whether a delete of the id must wait.
+  bool awaits_conditional_put(const ObjectId& id);
+
+  bool on_message(NodeId from, std::span<const std::byte> message) override;
+  void on_disconnected(NodeId node) override;
+  void on_epoch() override;
+  void step(uint64_t now_ns) override;
+  uint64_t next_deadline_ns() const override {
+    return queue_.empty() ? kForeverNs : queue_.front().until_ns;
+  }
+
+ private:
+  // A node uses no grant that is twice as old.
+  static constexpr uint64_t kQueueNs = 250'000'000;
+
+  struct Claim {
+    NodeId node = kNoNode;
+    uint64_t ends_ns = 0;  // by then its node has reported the object, or is lost
+    Version sealed = 0;    // 0: not yet
+    bool is_replacing = false;
+    std::optional<PeerId> peer{};  // the connection on which it was granted
+    std::optional<Version> condition{};
+    Version deleted = 0;  // the id was deleted up to this version since the grant
+    bool is_staging = false;
+    bool is_yielding = false;
+  };
+  // The claim of a replacing put, before its answer.
+  struct Queued {
+    NodeId node;
+    wire::ClaimMessage request;
+    uint64_t until_ns;
+    uint64_t round = 0;  // the flush that it waits for; 0: none
+  };
+  struct Ending {
+    ObjectId id;
+    uint64_t ends_ns;
+  };
+
+  void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
+  wire::ClaimMessage decide(NodeId claimant, const ObjectId& id);
+  wire::ClaimMessage confirm(NodeId claimant, const PutName& winner, NodeId lost);
+  wire::ClaimMessage judge_replace(Queued& queued);
+  wire::ClaimMessage compare(const ObjectId& id, Version wanted);
+  bool has_all_reports(Queued& queued);
+  Claim* find(const PutName& put);
+  bool is_reported(const PutName& put);
+  NodeId rival_of(const Queued& queued);
+  wire::ClaimMessage grant(NodeId claimant, const ObjectId& id, bool is_replacing);
+  bool may_return(NodeId node) const;
+  NodeId silent_holder(const ObjectId& id, Version shown = 0) const;
+  void answer(NodeId node, const wire::ClaimMessage& request, wire::ClaimMessage message);
+  void serve_queue();
+  void on_done(NodeId claimant, const ObjectId& id, Version sealed, bool will_confirm);
+
+  DirectoryState& state_;
+  NodeChannel& nodes_;
+  MissingObjects& missing_;
+  MemberService& members_;
+  DeleteCoordinator& deletes_;
+  const CommitLog& commits_;
+  RivalPuts& rivals_;
+  std::unordered_map<ObjectId, Claim, SeededIdHash> claims_{16, SeededIdHash::random()};
+  std::deque<Ending> endings_;  // the earliest first; some are outdated
+  std::vector<Queued> queue_;   // the same
+};
+
+}  // namespace obj::directory

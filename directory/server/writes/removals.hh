@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/server/writes/removals.hh -- what the leader remembers of deletes: the latest ones in
+// memory, and those that members owe in the decision store. See docs/internals/deletes.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <tuple>
+#include <utility>
+
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
+#include "directory/location.hh"
+#include "directory/server/decisions.hh"
+#include "directory/tombstone.hh"
+
+namespace obj::directory {
+
+// Lifetime: `decisions` must outlive it.  Threads: the reactor thread.
+class Removals {
+ public:
+  // Some seconds of a busy cluster's deletes, in 7 MB.
+  static constexpr size_t kRecentMax = 65'536;
+
+  struct Recent {
+    Tombstone tombstone;
+    NodeId asker = kNoNode;
+    uint64_t number = 0;
+    uint64_t decided_ns = 0;
+  };
+  // By id, and by the put that the tombstone names, if it names one.
+  using Owed = std::map<std::pair<ObjectId, Version>, Tombstone>;
+
+  Removals(Decisions& decisions, uint64_t seed)
+      : decisions_(decisions), removed_(0, PutHash{SeededIdHash{seed}}) {}
+
+  // Forgets everything, and loads what the epoch has found.
+  void on_epoch();
+
+  // The copy is of a put that was removed. `is_record`: it lies on shared storage, where others
+  // can read it without `holder`.
+  bool covers(NodeId holder, bool is_record, const ObjectId& id, const ObjectShape& put) const {
+    return (!removed_.empty() && is_recent(id, put)) ||
+           (!owed_.empty() && owes(holder, is_record, id, put));
+  }
+
+  void remember(const Tombstone& tombstone, NodeId asker, uint64_t now_ns);
+  void forget_before(uint64_t time_ns);
+  const std::deque<Recent>& recent() const { return recent_; }
+  uint64_t last_number() const { return last_number_; }
+  // When the latest of those was decided that recent() lacks; 0: it lacks none.
+  uint64_t forgotten_ns() const { return forgotten_ns_; }
+
+  // `member` is kNoNode for what all members owe. Returns the number of the store's change.
+  uint64_t owe(NodeId member, const Tombstone& tombstone);
+  // Returns the same, or 0 if nothing has changed. A tombstone that has risen stays.
+  uint64_t settle(NodeId member, const Tombstone& tombstone);
+  void settle_all(NodeId member);
+  const std::map<NodeId, Owed>& owed() const { return owed_; }
+  // Some member owes a removal of the id.
+  bool is_owed(const ObjectId& id) const;
+  // The last one that owe() has returned in this epoch.
+  uint64_t last_change() const { return last_change_; }
+  size_t owed_count() const { return owed_count_; }
+
+ private:
+  struct Record {
+    NodeId member = kNoNode;
+    Tombstone tombstone{};
+
+    static auto fields(auto& m) { return std::tie(m.member, m.tombstone); }
+  };
+  struct PutHash {
+    size_t operator()(const Tombstone& put) const {
+      return of_id(put.id) ^ NumberHash()(put.version);
+    }
+    SeededIdHash of_id;
+  };
+
+  static ObjectId key_of(NodeId member, const Tombstone& tombstone);
+  bool is_recent(const ObjectId& id, const ObjectShape& put) const;
+  bool owes(NodeId holder, bool is_record, const ObjectId& id, const ObjectShape& put) const;
+  void forget_oldest();
+
+  Decisions& decisions_;
+  std::deque<Recent> recent_;
+  FlatMap<Tombstone, uint32_t, PutHash> removed_;  // how often recent_ names each put
+  uint64_t last_number_ = 0;
+  uint64_t forgotten_ns_ = 0;
+  std::map<NodeId, Owed> owed_;  // none is empty
+  size_t owed_count_ = 0;
+  uint64_t last_change_ = 0;
+};
+
+}  // namespace obj::directory

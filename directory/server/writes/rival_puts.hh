@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/server/writes/rival_puts.hh -- watches the ids that have two puts. It removes what a
+// published replacing put has replaced, and finds the replicated puts that are hidden and lack a
+// copy.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <unordered_set>
+#include <vector>
+
+#include "base/containers/seeded_id_hash.hh"
+#include "directory/server/table/directory_state.hh"
+#include "directory/server/writes/delete_coordinator.hh"
+
+namespace obj::directory {
+
+// Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
+class RivalPuts {
+ public:
+  using Repair = std::function<void(const ObjectId& id, const PutSource& source)>;
+
+  RivalPuts(DirectoryState& state, DeleteCoordinator& deletes);
+
+  // Whether a replacing put in the table stands. A node of release 0.2 publishes one that may still
+  // fail if it is durable or has replicas.
+  bool is_committed(const ObjectId& id, const ObjectShape& put);
+
+  // Calls `repair` for a hidden put that lacks a copy, and again for as long as it does.
+  void step(const Repair& repair);
+
+ private:
+  // A writer normally asks for the removal well within this time, so it is not ordered twice.
+  static constexpr uint64_t kCheckEveryNs = 200'000'000;
+  static constexpr size_t kSlice = 1024;
+
+  struct Due {
+    ObjectId id;
+    uint64_t at_ns;
+  };
+
+  bool examine(const ObjectId& id, const Repair& repair);
+  size_t count_holders(const ObjectId& id, const ObjectShape& put,
+                       const std::vector<PutSource>& copies) const;
+
+  DirectoryState& state_;
+  DeleteCoordinator& deletes_;
+  std::unordered_set<ObjectId, SeededIdHash> ids_{16, SeededIdHash::random()};
+  std::deque<Due> due_;  // one for each of them, the earliest first
+};
+
+}  // namespace obj::directory

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fabric/verbs/device/device_list.hh"
+
+#include <endian.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <cstring>
+#include <fstream>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "base/parse.hh"
+#include "fabric/verbs/device/own_addresses.hh"
+#include "fabric/verbs/device/status.hh"
+
+namespace obj::verbs {
+namespace {
+
+constexpr int kGidsMax = 256;  // of a port: an address handle has eight bits for the index
+constexpr uint32_t kAmazonVendor = 0x1d0f;
+// As sysfs writes them. All of NVIDIA's (Mellanox's) network cards have RDMA.
+constexpr std::string_view kInfinibandClass = "0x0207";
+constexpr std::string_view kNvidiaVendor = "0x15b3";
+
+struct ListDeleter {
+  void operator()(ibv_device** list) const { ::ibv_free_device_list(list); }
+};
+using DeviceListHandle = std::unique_ptr<ibv_device*, ListDeleter>;
+
+DeviceListHandle get_list(int& count) {
+  count = 0;
+  return DeviceListHandle(::ibv_get_device_list(&count));
+}
+
+GidTable table_of(uint32_t gid_type) {
+  switch (gid_type) {
+    case IBV_GID_TYPE_ROCE_V2: return GidTable::kRoceV2;
+    case IBV_GID_TYPE_ROCE_V1: return GidTable::kRoceV1;
+    default: return GidTable::kInfiniband;
+  }
+}
+
+// One by one: ibv_query_gid_table() fails for a device with more than about 2,000 entries.
+std::vector<GidEntry> gids_of(ibv_context& context, uint8_t port, int count,
+                              const OwnAddresses& own) {
+  std::vector<GidEntry> gids;
+  for (int index = 0; index < std::min(count, kGidsMax); index++) {
+    ibv_gid_entry entry{};
+    if (::ibv_query_gid_ex(&context, port, static_cast<uint32_t>(index), &entry, 0) != 0) continue;
+    GidEntry gid{.gid = {}, .kind = {}, .index = entry.gid_index};
+    std::memcpy(gid.gid.data(), entry.gid.raw, sizeof entry.gid.raw);
+    const auto kind = kind_of(gid.gid, table_of(entry.gid_type));
+    if (!kind) continue;
+    gid.kind = *kind;
+    gid.is_foreign = *kind != GidKind::kInfiniband && !own.contains({entry.ndev_ifindex, gid.gid});
+    gids.push_back(gid);
+  }
+  return gids;
+}
+
+std::vector<uint16_t> pkeys_of(ibv_context& context, uint8_t port, uint16_t count) {
+  std::vector<uint16_t> pkeys(count);
+  for (uint16_t i = 0; i < count; i++) {
+    __be16 pkey = 0;
+    if (::ibv_query_pkey(&context, port, i, &pkey) == 0) pkeys[i] = be16toh(pkey);
+  }
+  return pkeys;
+}
+
+// The first line of FOLDER/PORT/NAME in the device's sysfs folder; empty if there is no such file.
+std::string port_file(const ibv_context& context, const char* folder, uint8_t port,
+                      const char* name) {
+  std::ifstream file(std::string(context.device->ibdev_path) + "/" + folder + "/" +
+                     std::to_string(port) + "/" + name);
+  std::string line;
+  std::getline(file, line);
+  return line;
+}
+
+// NVIDIA's driver says "Global tclass=106".
+std::optional<uint8_t> traffic_class_of(const ibv_context& context, uint8_t port) {
+  const std::string line = port_file(context, "tc", port, "traffic_class");
+  constexpr std::string_view kLabel = "Global tclass=";
+  if (!line.starts_with(kLabel)) return std::nullopt;
+  const auto number = parse_count(std::string_view(line).substr(kLabel.size()));
+  if (!number || *number > UINT8_MAX) return std::nullopt;
+  return static_cast<uint8_t>(*number);
+}
+
+uint64_t bits_per_s_of(const ibv_port_attr& attributes) {
+  // The units of the InfiniBand specification: lanes by coded speed.
+  const auto lanes = [&]() -> uint64_t {
+    switch (attributes.active_width) {
+      case 1: return 1;
+      case 2: return 4;
+      case 4: return 8;
+      case 8: return 12;
+      case 16: return 2;
+      default: return 1;
+    }
+  }();
+  const auto lane_mbit = [&]() -> uint64_t {
+    switch (attributes.active_speed) {
+      case 1: return 2'500;
+      case 2: return 5'000;
+      case 4:
+      case 8: return 10'000;
+      case 16: return 14'000;
+      case 32: return 25'000;
+      case 64: return 50'000;
+      case 128: return 100'000;
+      default: return 2'500;
+    }
+  }();
+  return lanes * lane_mbit * 1'000'000;
+}
+
+PortInfo port_of(ibv_context& context, uint8_t number, const OwnAddresses& own) {
+  PortInfo port;
+  port.number = number;
+  ibv_port_attr attributes{};
+  if (::ibv_query_port(&context, number, &attributes) != 0) {
+    port.state = "cannot be queried";
+    return port;
+  }
+  port.is_active = attributes.state == IBV_PORT_ACTIVE;
+  port.is_ethernet = attributes.link_layer == IBV_LINK_LAYER_ETHERNET;
+  port.state = ::ibv_port_state_str(attributes.state);
+  port.lid = attributes.lid;
+  port.mtu_bytes = 128u << attributes.active_mtu;
+  port.message_bytes_max = attributes.max_msg_sz;
+  // "800 Gb/sec (4X XDR)". The speed code in the attributes ends at NDR.
+  const uint64_t gbit =
+      std::strtoul(port_file(context, "ports", number, "rate").c_str(), nullptr, 10);
+  port.bits_per_s = std::max(bits_per_s_of(attributes), gbit * 1'000'000'000);
+  port.gids = gids_of(context, number, attributes.gid_tbl_len, own);
+  port.awaits_subnet_manager =
+      attributes.state == IBV_PORT_INIT || attributes.state == IBV_PORT_ARMED;
+  if (port.is_ethernet) {
+    port.traffic_class = traffic_class_of(context, number);
+  } else if (port.is_active) {
+    port.pkeys = pkeys_of(context, number, attributes.pkey_tbl_len);
+  }
+  return port;
+}
+
+DeviceFamily family_of(const ibv_device& device, uint32_t vendor) {
+  if (device.transport_type == IBV_TRANSPORT_IB) return DeviceFamily::kInfinibandOrRoce;
+  if (device.transport_type == IBV_TRANSPORT_IWARP) return DeviceFamily::kIwarp;
+  return vendor == kAmazonVendor ? DeviceFamily::kEfa : DeviceFamily::kOther;
+}
+
+// Such as "0000:3b:00.0"; empty for a software device.
+std::string bus_address_of(const ibv_device& device) {
+  std::error_code error;
+  return std::filesystem::read_symlink(std::string(device.ibdev_path) + "/device", error)
+      .filename();
+}
+
+DeviceInfo device_of(ibv_device& device, const OwnAddresses& own) {
+  DeviceInfo info;
+  info.name = ::ibv_get_device_name(&device);
+  const ContextHandle context(::ibv_open_device(&device));
+  ibv_device_attr attributes{};
+  if (context == nullptr || ::ibv_query_device(context.get(), &attributes) != 0) {
+    info.problem = std::string("cannot be opened: ") + std::strerror(errno) +
+                   " (is /dev/infiniband/uverbs* readable and writable?)";
+    return info;
+  }
+  info.family = family_of(device, attributes.vendor_id);
+  const auto positive = [](int value) { return static_cast<uint32_t>(std::max(value, 0)); };
+  info.region_bytes_max = attributes.max_mr_size;
+  info.regions_max = positive(attributes.max_mr);
+  info.completions_max = positive(attributes.max_cqe);
+  info.queue_pairs_max = positive(attributes.max_qp);
+  info.works_max = positive(attributes.max_qp_wr);
+  info.reads_out_max = positive(attributes.max_qp_init_rd_atom);
+  info.reads_in_max = positive(attributes.max_qp_rd_atom);
+  // A device in switchdev mode can have 255 ports, so the counter must be wider than a port number.
+  for (unsigned number = 1; number <= attributes.phys_port_cnt; number++) {
+    info.ports.push_back(port_of(*context, static_cast<uint8_t>(number), own));
+  }
+  return info;
+}
+
+}  // namespace
+
+std::vector<DeviceInfo> list_devices() {
+  int count = 0;
+  const DeviceListHandle list = get_list(count);
+  std::vector<DeviceInfo> devices;
+  const OwnAddresses own = count > 0 ? own_addresses() : OwnAddresses();
+  // libibverbs promises no order, and equal hosts must choose the same among equal cards.
+  std::vector<ibv_device*> sorted(list.get(), list.get() + count);
+  std::ranges::sort(sorted, {}, [](ibv_device* device) {
+    return std::pair(bus_address_of(*device), std::string(::ibv_get_device_name(device)));
+  });
+  devices.reserve(sorted.size());
+  for (ibv_device* const device : sorted) devices.push_back(device_of(*device, own));
+  return devices;
+}
+
+bool may_get_device(const std::filesystem::path& sysfs) {
+  std::error_code error;
+  if (std::filesystem::exists(sysfs / "class/infiniband_verbs", error)) return true;
+  std::filesystem::directory_iterator each(sysfs / "bus/pci/devices", error);
+  for (; !error && each != std::filesystem::directory_iterator(); each.increment(error)) {
+    std::string kind;
+    std::string vendor;
+    std::ifstream(each->path() / "class") >> kind;
+    std::ifstream(each->path() / "vendor") >> vendor;
+    const bool is_network = kind.starts_with("0x02");
+    if (kind.starts_with(kInfinibandClass) || (is_network && vendor == kNvidiaVendor)) return true;
+  }
+  return false;
+}
+
+PortInfo describe_port(ibv_context& context, uint8_t number) {
+  return port_of(context, number, own_addresses());
+}
+
+Result<ContextHandle> open_device(const std::string& name) {
+  int count = 0;
+  const DeviceListHandle list = get_list(count);
+  for (int i = 0; i < count; i++) {
+    if (name != ::ibv_get_device_name(list.get()[i])) continue;
+    ContextHandle context(::ibv_open_device(list.get()[i]));
+    if (context == nullptr) return std::unexpected(verbs_error(errno, "ibv_open_device"));
+    return context;
+  }
+  return std::unexpected(Error{ErrorCode::kNotFound, 0, "ibv_get_device_list"});
+}
+
+}  // namespace obj::verbs

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+// store/room/eviction.hh -- makes room by giving up cold objects that nobody holds.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "store/inventory.hh"
+#include "store/pin_scan.hh"
+#include "store/readers.hh"
+#include "store/room/clearing.hh"
+#include "store/room/known_pins.hh"
+#include "store/room/recency_walk.hh"
+#include "store/room/work_budget.hh"
+
+namespace obj {
+
+// Victims go in batches, because all pin cells must be read once for each batch: stop new pins on
+// all of them, read the cells, give back those that are held, discard the rest.
+//
+// What readers elsewhere are in the middle of goes only where nothing else of its worth makes room:
+// an only copy is not lost so that a reader need not begin again.
+//
+// A call ends: each round frees objects, or finds that readers came to hold all that were chosen,
+// which it takes so often and no more. It costs O(budget + pins).
+//
+// Lifetime: all must outlive it.  Threads: the reactor thread.
+class Eviction {
+ public:
+  struct Coldest {
+    uint64_t bytes = 0;  // with their padding
+    // Only objects in this range of the arena.
+    uint64_t start = 0;
+    uint64_t end = UINT64_MAX;
+    uint64_t object_bytes_min = 0;  // a smaller object ends the batch
+    bool ends_at_cache = false;     // and so does the only copy of a cache object
+  };
+
+  Eviction(Inventory& inventory, PinScan& pins, Readers& readers);
+
+  // Evicts clean objects until the table has a free slot and the arena a hole of this size.
+  //
+  // kNone: no range around the coldest clean objects can be cleared; then little or nothing was
+  // evicted in vain. kUnfinished: the next call with this size goes on with the same search or
+  // range, unless somebody came to hold a part of it; then another is chosen.
+  Room clear_range(uint64_t size_bytes, WorkBudget& budget);
+
+  // Evicts one batch of the coldest objects of this worth, and returns their bytes with padding.
+  // 0: no such object can go. Nothing: the search goes on in the next call.
+  std::optional<uint64_t> evict_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+
+  // Evicts those that nobody reads, and that are not moving. REQUIRES: they are evictable.
+  void evict_chosen(std::span<const ObjectRef> victims);
+
+  // The next calls begin their searches anew.
+  void stop_searches();
+
+  // Learns what readers have used meanwhile. The functions above do so first.
+  void drain_touches();
+
+  const Holding& evicted() const { return evicted_; }
+
+ private:
+  // Evict a little more than asked for, so that the next creates need no scan of their own.
+  static constexpr uint64_t kAheadBytes = uint64_t{256} << 10;
+  static constexpr uint32_t kAheadObjects = 256;
+  // As much again for so many pins, up to a limit: else who holds n objects while he gets them
+  // would cost n * n looks at a cell.
+  static constexpr size_t kPinsAStep = 1024;
+  static constexpr size_t kStepsMax = 16;
+  static constexpr uint32_t kAheadShare = 128;  // and no more than this part of the whole
+  static constexpr size_t kTouchesMax = 65536;  // of one call; older ones count for nothing
+  static constexpr uint32_t kVainRoundsMax = 16;
+
+  // What a batch of evict_coldest() leaves alone, in the order in which that is tried.
+  enum class Spared : uint8_t { kUnreadAndLeased, kLeased, kNothing };
+
+  // How clear_range() looks for a range. It tries again and spares less, and then with care.
+  struct RangeSearch {
+    bool is_careful;  // it has asked for the pins first
+    bool spares_unread;
+    bool spares_leases;
+    uint64_t allocated_bytes;  // Inventory's total; a new object voids the search
+  };
+  // What a paused walk of evict_coldest() is for.
+  struct Purpose {
+    Worth worth = Worth::kClean;
+    uint64_t start = 0;
+    uint64_t end = 0;
+    uint64_t allocated_bytes = 0;
+
+    friend bool operator==(const Purpose&, const Purpose&) = default;
+  };
+
+  void learn_pins();
+  bool may_fit(uint64_t size_bytes) const;
+  bool choose_victims(uint64_t size_bytes, WorkBudget& budget);
+  bool begin_search(bool is_careful, uint64_t size_bytes);
+  bool spare_less(uint64_t size_bytes);
+  void restart_clearing();
+  Room take_cold_ranges(uint64_t stretch_bytes, WorkBudget& budget);
+  Room choose_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+  bool take_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+  void end_walk();
+  Holding ahead_max() const;
+  void take_in_hand(const Clearing::Victims& stretch);
+  void take_in_hand(ObjectEntry& entry);
+  void take_planned(WorkBudget& budget);
+  bool evict_victims();
+
+  Inventory& inventory_;
+  PinScan& pins_;
+  Readers& readers_;
+  KnownPins known_pins_;
+  KnownPins leased_;      // as of the last choose_victims()
+  KnownPins all_pins_;    // of evict_coldest()
+  KnownPins all_leased_;  // the same
+  Clearing clearing_;
+  const uint64_t ahead_bytes_max_;
+  const uint32_t ahead_objects_max_;
+  Holding evicted_;
+
+  // The last call failed. The next one asks for the pins before it disturbs any object, so that it
+  // fails cheaply if nothing has changed.
+  bool was_stuck_ = false;
+  bool are_pins_known_ = false;  // all of them were learnt in this call
+
+  uint32_t victims_max_ = 0;       // of the round
+  std::vector<uint32_t> victims_;  // slots, Evicting
+  uint64_t victim_bytes_ = 0;
+
+  std::optional<RangeSearch> search_;  // nothing: none is under way
+  Plan planned_;
+  uint64_t planned_for_bytes_ = 0;
+
+  RecencyWalk walk_;
+  Purpose walk_purpose_;
+  Spared spared_ = Spared::kUnreadAndLeased;
+  size_t leased_passed_ = 0;
+
+  std::vector<uint32_t> pinned_;   // scratch
+  Clearing::Victims stretch_;      // scratch
+  std::vector<uint32_t> touches_;  // scratch
+};
+
+}  // namespace obj
