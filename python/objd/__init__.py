@@ -8,6 +8,7 @@
 """
 from objd import _core
 from objd._async_store import AsyncStore
+from objd._base_store import Key
 from objd._core import Id, Ticket
 from objd._draft import Draft
 from objd._errors import (
@@ -20,7 +21,7 @@ from objd._lookup import Presence
 from objd._losses import Loss, Losses
 from objd._ref import Ref
 from objd._scope import Scope
-from objd._store import Key, Store, connect, start
+from objd._store import Store, connect, start
 
 __version__: str = _core.version
 

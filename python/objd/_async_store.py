@@ -2,15 +2,12 @@
 """The calls of a store as coroutines."""
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from objd import (
     _awaiting, _batches, _core, _encoding, _errors, _filling, _listing, _lookup, _ranges, _updates,
     _writes)
-from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Id, Pin, Ticket
-
-if TYPE_CHECKING:
-    from objd._store import Store
+from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
 
 _Key = TypeVar("_Key", bound=str | Id)
 _GetKey = str | Id | Ticket
@@ -24,7 +21,7 @@ class AsyncStore:
     request. Any loop in any thread may use it, beside the store's blocking calls.
     """
 
-    def __init__(self, store: "Store") -> None:
+    def __init__(self, store: Client) -> None:
         self._store = store
 
     async def get(self, key: _GetKey, *positional: _Timeout, timeout: _Timeout = ...,

@@ -14,14 +14,11 @@ import threading
 import time
 import weakref
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from objd._core import Id
 from objd._errors import Error, ExistsError, UnavailableError
 from objd._losses import Losses
-
-if TYPE_CHECKING:
-    from objd._store import Store
 
 _RECONNECT_SECONDS = 0.5
 # A function may wait for other lost objects, so several must run at once.
@@ -36,6 +33,22 @@ _FORK_PAUSE_SECONDS = 0.0005
 _log = logging.getLogger("objd")
 
 
+class _Store(Protocol):
+    """What a rebuild calls back. Each store registers itself, and its class opens connections."""
+
+    def __init__(self, socket: str | None) -> None: ...
+    @property
+    def socket(self) -> str | None: ...
+    @property
+    def closed(self) -> bool: ...
+    def losses(self, scope: str) -> Losses: ...
+    def close(self) -> None: ...
+
+    def put(self, key: str | Id, value: object, *, timeout: float, scope: str, ttl: float | None,
+            exclusive: bool, replicas: int, durable: bool,
+            rebuild: Callable[[], object]) -> None: ...
+
+
 @dataclasses.dataclass
 class Recipe:
     key: str | Id
@@ -48,7 +61,7 @@ class Recipe:
 class _Rebuilder:
     def __init__(self) -> None:
         self.lock = threading.RLock()
-        self.stores: "weakref.WeakSet[Store]" = weakref.WeakSet()
+        self.stores: "weakref.WeakSet[_Store]" = weakref.WeakSet()
         self._recipes: dict[Id, Recipe] = {}
         self._thread: threading.Thread | None = None
         self._is_paused = False
@@ -56,7 +69,7 @@ class _Rebuilder:
         self._threads_left = threading.Semaphore(_THREADS_MAX)
         self._scopes: set[str] = set()
         # Only the thread changes these two. The keys are socket paths, with a scope for the second.
-        self._connections: "dict[str | None, Store]" = {}
+        self._connections: dict[str | None, _Store] = {}
         self._subscriptions: dict[tuple[str | None, str], Losses] = {}
 
     def add(self, recipe: Recipe) -> None:
@@ -187,7 +200,8 @@ class _Rebuilder:
         options: dict[str, Any] = {**recipe.options, "scope": recipe.scope, "timeout": _PUT_SECONDS}
         options["rebuild"] = recipe.function
         # A store of its own, so that the process does not stay a member of the scope.
-        with type(store)(store.socket) as writer, contextlib.suppress(ExistsError):
+        writer = type(store)(store.socket)
+        with contextlib.closing(writer), contextlib.suppress(ExistsError):
             if options["replicas"] > 1:
                 try:
                     brief: dict[str, Any] = {**options, "timeout": _NODES_SECONDS}
@@ -215,7 +229,7 @@ os.register_at_fork(before=lambda: _rebuilder.pause(), after_in_parent=lambda: _
                     after_in_child=_start_afresh)
 
 
-def register(store: "Store") -> None:
+def register(store: _Store) -> None:
     with _rebuilder.lock:
         _rebuilder.stores.add(store)
 

@@ -14,13 +14,11 @@ import queue
 import threading
 import time
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from objd import _errors
+from objd._base_store import BaseStore
 from objd._core import Client, Id, delete_call, run_call
-
-if TYPE_CHECKING:
-    from objd._store import Store
 
 _BATCH_MAX = 1024
 # After this idle time the thread repeats failed deletes, or ends.
@@ -163,7 +161,7 @@ class Ref:
 
     _owner: _Releaser | None = None
 
-    def __init__(self, store: "Store", key: Id) -> None:
+    def __init__(self, store: BaseStore, key: Id) -> None:
         self._store = store
         self._id = key
 
@@ -201,6 +199,15 @@ class Ref:
     def __repr__(self) -> str:
         return f"<objd.Ref {self._id}{', owner' * self.owns}>"
 
-    def _take_ownership(self) -> None:
-        _releaser.own(self._id, self._store.socket)
-        self._owner = _releaser
+
+def new_ref(store: BaseStore) -> Ref:
+    """Returns the owning reference of a random id, under which the caller then puts an object.
+
+    Ownership begins before the put, because an interrupted put may still take effect.
+    """
+    store._check_open()
+    reference = Ref(store, Id.random())
+    if not store._read_only:
+        _releaser.own(reference.id, store.socket)
+        reference._owner = _releaser
+    return reference

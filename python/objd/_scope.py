@@ -3,16 +3,14 @@
 import math
 import operator
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from objd._base_store import BaseStore
 from objd._core import Id
 from objd._draft import Draft
 from objd._errors import ClosedError
-from objd._ref import Ref
+from objd._ref import Ref, new_ref
 from objd._writes import Items, Outcomes
-
-if TYPE_CHECKING:
-    from objd._store import Store
 
 _GRACE_SECONDS_MAX = 365 * 86400
 _UNCHANGED = -1
@@ -25,7 +23,7 @@ class Scope:
     gone for the grace period. As a context manager it closes, and does not end, the scope.
     """
 
-    def __init__(self, store: "Store", name: str, grace: float | None = None,
+    def __init__(self, store: BaseStore, name: str, grace: float | None = None,
                  lasting: bool | None = None, quota: int | None = None) -> None:
         if grace is not None and not 0 <= grace <= _GRACE_SECONDS_MAX:
             raise ValueError(f"grace is {grace}: pass seconds from 0 to 365 days, or None")
@@ -84,9 +82,11 @@ class Scope:
                 rebuild: Callable[[], object] | None = None) -> Ref:
         """Like Store.put_ref(), into this scope."""
         self._check_open()
-        return self._store.put_ref(value, timeout=timeout, keep=keep, cache=cache, scope=self._name,
-                                   ttl=ttl, exclusive=exclusive, replicas=replicas, durable=durable,
-                                   visible=visible, rebuild=rebuild)
+        reference = new_ref(self._store)
+        self.put(reference.id, value, timeout=timeout, keep=keep, cache=cache, ttl=ttl,
+                 exclusive=exclusive, replicas=replicas, durable=durable, visible=visible,
+                 rebuild=rebuild)
+        return reference
 
     def end(self) -> None:
         """Frees the scope's objects on all nodes now, and closes it. Other members' puts fail."""
