@@ -29,7 +29,7 @@ PERFTEST_PORT = 18515
 MIB = 1 << 20
 OBJECT_NAME = "file"
 # An emulated guest on a busy host stalls for seconds, which must not count as a node's death.
-PATIENT = ["--heartbeat-ms", "10000", "--pull-timeout-ms", "60000"]
+LONG_TIMEOUTS = ["--heartbeat-ms", "10000", "--pull-timeout-ms", "60000"]
 STEP_LIMIT_S = 300
 
 
@@ -106,7 +106,7 @@ def started_node(path: pathlib.Path, arena_mib: int, *directory: str) -> Iterato
     options = ["--transport", "verbs", "--listen", f"{ADDRESS}:0", *directory]
     note(f"{path.name}$ objd {shlex.join(options)}")
     options += ["--socket", socket, "--object-store-memory", f"{arena_mib}M",
-                "--objects-max", "1024", *PATIENT]
+                "--objects-max", "1024", *LONG_TIMEOUTS]
     with running(["./objd", *options], log) as process:
         is_ready = wait_for("event=ready", log, process)
         address = re.search(r"event=cluster_ready .*directory=(\S+)", log.read_text())

@@ -4,9 +4,9 @@ cdef enum CallKind:
     PUT_CALL, DELETE_CALL, GET_CALL, WAIT_CALL, OTHER_CALL
 
 cdef enum:
-    # Of a session's 4,096 requests, libobj gives so many to batches, and one more to each batch.
+    # Of a session's 4,096 requests, libobj gives this many to batches, and one more to each batch.
     BATCH_REQUESTS = 3072
-    # So many calls always find a request, and leave some to the blocking calls of other threads.
+    # This many calls always find a request, and leave some for other threads' blocking calls.
     FEW_CALLS = 768
     # Awaited gets leave a quarter of a session's pins to other threads.
     AWAITED_PINS_MAX = 12288
@@ -74,7 +74,7 @@ cdef class Call(Request):
         return 0
 
     cdef int note_outcomes(self) except -1:
-        """Its failure must be this thread's last."""
+        """REQUIRES: this call is the last one that failed in this thread."""
         cdef size_t index
         if self.is_change:
             self.unknown = bytearray(self.count)

@@ -17,12 +17,12 @@ ARRIVAL_SECONDS = ARRIVAL_MS / 1000.0
 @cython.no_gc
 cdef class Client:
     cdef Session current  # None before the first call, after a fork and after close
-    cdef object buffer_session  # a weak reference to the one that has the registered buffers
+    cdef object buffer_session  # a weak reference to the session with the registered buffers
     cdef bytes path
     cdef bint read_only
     cdef bint shares  # whether it uses the process's session, and not one of its own
     cdef readonly bint closed
-    cdef set scopes  # the names of those that the current session has opened or put into
+    cdef set scopes  # the names of the scopes that the current session has opened or put into
 
     def __init__(self, bytes path, bint read_only, bint shares=False):
         self.path = path
@@ -98,7 +98,7 @@ cdef class Client:
         self.note_member(text)
 
     def _close_scope(self, name):
-        """Does not fail: a session that has ended is no member either."""
+        """Never fails, because a session that has ended has left its scopes too."""
         cdef bytes text = to_c_text(name, "the name of a scope")
         if text in self.scopes:
             self.scopes.remove(text)

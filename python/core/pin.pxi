@@ -47,7 +47,7 @@ cdef class Pin:
         return view_of(self)
 
     def private(self, size_t size):
-        """Returns a memoryview of the first `size` bytes, whose writes nobody else sees."""
+        """Returns a memoryview of the first `size` bytes, whose writes stay private."""
         global private_mappings
         cdef obj_view view = self.held()[0]
         cdef PrivateBytes result = PrivateBytes.__new__(PrivateBytes)

@@ -113,7 +113,7 @@ cdef class Reservation:
         try:
             pin = self.client._pin(self.key, 0, False)
         except _errors.Error:
-            return 0  # it is gone already
+            return 0  # the object is already gone
         if pin.held().data_bytes == memory.size:
             pin.show_in(memory)
         return 0

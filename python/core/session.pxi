@@ -5,7 +5,7 @@ cdef enum:
     # A waiting thread takes the GIL this often, to run signal handlers and to notice close().
     SLICE_MS = 100
 
-cdef set sessions = set()  # a weak reference to each
+cdef set sessions = set()  # a weak reference to each Session
 # The sessions of unpickled stores, by socket and read_only. They stay open between two tasks.
 cdef dict shared_sessions = {}
 
@@ -68,8 +68,8 @@ cdef class Session:
     cdef dict members  # for the name of each scope, the number of stores that have joined it
     cdef object __weakref__
     cdef list abandoned  # requests that were cancelled, and that objd has not answered yet
-    cdef set calls  # those that tasks await
-    cdef size_t load  # the requests that those may take at once
+    cdef set calls  # the calls that asyncio tasks await
+    cdef size_t load  # the number of requests that these calls may use at once
     cdef size_t awaited_pins
 
     def __cinit__(self, bytes path, bint read_only, uint32_t pins_max=0):
@@ -125,11 +125,11 @@ cdef class Session:
         self.pin_count -= 1
 
     cdef bint has_daemon(self):
-        cdef obj_id nobody
+        cdef obj_id unused_id
         cdef int status, present
-        obj_id_random(&nobody)
+        obj_id_random(&unused_id)
         with nogil:
-            status = obj_contains(self.client, &nobody, &present)
+            status = obj_contains(self.client, &unused_id, &present)
         return status != OBJ_EDISCONNECTED
 
     cdef int abandon(self, Request request) except -1:

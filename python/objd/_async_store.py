@@ -46,12 +46,12 @@ class AsyncStore:
                 raise _errors.from_status(call.status, call.message, key)
             return _encoding.decode(pin, writable), call.version
         finally:
-            del pin  # a traceback that is kept must not keep pins
+            del pin  # a stored traceback must not hold pins
 
     async def update(self, key: str | Id, function: Callable[[Any], Any], default: object = ..., *,
                      timeout: float | None = 60.0, **options: Any) -> Any:
         """Like Store.update(). `function` may be a coroutine function."""
-        import asyncio  # slow to import, and the caller already has
+        import asyncio  # slow to import, but the caller has already imported it
 
         attempts = _updates.Attempts(key, timeout)
         while True:
@@ -192,7 +192,7 @@ class AsyncStore:
         return f"<objd.AsyncStore of {self._store!r}>"
 
     async def _read(self, steps: _ranges.Steps) -> list[Any]:
-        import asyncio  # slow to import, and the caller already has
+        import asyncio  # slow to import, but the caller has already imported it
 
         try:
             while True:
@@ -236,14 +236,14 @@ class AsyncStore:
                         raise
                     length = SHARED_PINS_MAX  # objd grants no session with so many pins
         except BaseException:
-            pins.clear()  # a traceback that is kept must not keep pins
+            pins.clear()  # a stored traceback must not hold pins
             raise
         return pins
 
     async def _pin_batch(self, keys: tuple[_GetKey, ...], deadline: _batches.Deadline,
                          must_exist: bool, if_exists: bool,
                          kinds: _batches.Tolerated) -> list[Pin | Exception]:
-        """`must_exist`: the get has no timeout, and searches as _batches.py describes."""
+        """With `must_exist` the get has no timeout, and searches as _batches.py describes."""
         slots: list[_batches.Slot] = [_errors.OK] * len(keys)
         follows_search = False
         try:
@@ -269,7 +269,7 @@ class AsyncStore:
                 follows_search = is_search
             return [slot for slot in slots if not isinstance(slot, int)]
         finally:
-            slots.clear()  # a traceback that is kept must not keep pins
+            slots.clear()  # a stored traceback must not hold pins
 
     def iter(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
              delimiter: str | None = None) -> AsyncIterator[_listing.Entry]:
@@ -281,7 +281,7 @@ class AsyncStore:
                    after: str | None = None, limit: int | None = None,
                    delimiter: str | None = None) -> list[_listing.Entry]:
         """Like Store.list(). It runs in the loop's executor, to its end even if it is cancelled."""
-        import asyncio  # slow to import, and the caller already has
+        import asyncio  # slow to import, but the caller has already imported it
 
         listing = _listing.Listing(self._store, prefix, cluster, after, delimiter)
         return await asyncio.to_thread(listing.take, limit)

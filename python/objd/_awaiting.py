@@ -17,7 +17,7 @@ from objd._core import Call, Client
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop, Future
 
-# A cancelled task waits so long for objd to confirm, because its loop may end with it.
+# A cancelled task waits this long for objd to confirm, because its loop may end with the task.
 _CANCEL_SECONDS = 0.1
 
 
@@ -118,7 +118,7 @@ os.register_at_fork(after_in_child=_forget_parents_readers)
 
 async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
     """Returns when `wanted` calls have succeeded or all have ended, and cancels the rest."""
-    import asyncio  # slow to import, and the caller already has
+    import asyncio  # slow to import, but the caller has already imported it
 
     group = _Group(client, asyncio.get_running_loop(), wanted)
     started = []
@@ -137,7 +137,7 @@ async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
     except BaseException as error:
         _cancel_pending(group)
         for call in started:
-            call.take_results()  # a traceback that is kept must not keep pins
+            call.take_results()  # a stored traceback must not hold pins
         if group.pending and isinstance(error, asyncio.CancelledError):
             await asyncio.wait([group.sleep()], timeout=_CANCEL_SECONDS)
         raise

@@ -95,7 +95,10 @@ def store_results(slots: list[Slot], indices: list[int], results: list[Pin | int
 
 
 def drop_pins(slots: list[Slot], indices: Iterable[int]) -> None:
-    """objd must see the whole batch to admit it together, and a call that waits holds no pins."""
+    """Releases the pins of a batch before the next attempt.
+
+    objd must see the whole batch to admit it together, and a waiting call must hold no pins.
+    """
     for index in indices:
         if not isinstance(slots[index], Exception):
             slots[index] = _errors.OK
@@ -126,7 +129,7 @@ def _attempt(client: Client, call: Callable[[float], _Result], seconds: float) -
             raise errors.pop()
         return results.pop()
     finally:
-        del results  # a traceback that is kept must not keep pins
+        del results  # a stored traceback must not hold pins
 
 
 def pin_all(client: Client, keys: _Keys, timeout: _Timeout, if_exists: bool = False) -> list[Pin]:
@@ -153,7 +156,7 @@ def pin_some(client: Client, keys: _Keys, timeout: _Timeout, if_exists: bool,
                 length = SHARED_PINS_MAX  # objd grants no session with so many pins
         return [slot for slot in slots if not isinstance(slot, int)]
     finally:
-        slots.clear()  # a traceback that is kept must not keep pins
+        slots.clear()  # a stored traceback must not hold pins
 
 
 def _pin_batch(client: Client, keys: _Keys, slots: list[Slot], batch: range,

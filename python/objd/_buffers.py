@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gets at the bytes of what the buffer calls take: buffers, tensors and DLPack objects."""
+"""Gives access to the bytes of buffers, tensors and DLPack objects."""
 import sys
 from typing import Any
 
@@ -12,7 +12,7 @@ def is_tensor(value: object) -> bool:
 
 
 def source(buffer: Any) -> memoryview:
-    """The bytes to store. A tensor is copied unless it is contiguous and in host memory."""
+    """Returns the bytes to store. A tensor is copied unless it is contiguous and in host memory."""
     return _of_tensor(_on_host(buffer)) if is_tensor(buffer) else _of_other(buffer)
 
 
@@ -36,7 +36,7 @@ class Targets:
 
 
 def copy_tensor(target: Any, values: Any) -> None:
-    """REQUIRES: they have the same dtype."""
+    """REQUIRES: both tensors have the same dtype."""
     target, values = target.detach(), values.detach()
     if all(_tensors.is_ordinary(each) and not each.is_conj() and not each.is_neg()
            for each in (target, values)):
@@ -67,6 +67,6 @@ def _of_other(buffer: Any) -> memoryview:
                             f"{type(buffer).__name__}") from None
     try:
         capsule = buffer.__dlpack__(max_version=(1, 0))
-    except TypeError:  # it is older than that keyword
+    except TypeError:  # the library is too old to know that keyword
         capsule = buffer.__dlpack__()
     return _core.view_of(_core.borrow_dlpack(capsule))

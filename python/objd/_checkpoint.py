@@ -59,7 +59,7 @@ class _Named:
         return bool(os.fspath(checkpoint_id))
 
     def _commits(self) -> list[tuple[int, Entry]]:
-        """Returns them with their numbers, the oldest first."""
+        """Returns the commits with their numbers, the oldest first."""
         prefix = f"{self._name}/commits/"
         found = [(str(entry.name).removeprefix(prefix), entry)
                  for entry in self._store.list(prefix, cluster=True) if entry.state != "creating"]
@@ -79,7 +79,7 @@ class CheckpointWriter(_Named, StorageWriter):
         super().__init__(store, name, timeout)
         if operator.index(keep) < 1:
             raise ValueError(f"keep is {keep}: keep at least one checkpoint")
-        PutOptions(name, None, False, None, None, False, replicas)  # it refuses bad ones now
+        PutOptions(name, None, False, None, None, False, replicas)  # validates the options now
         self._keep = keep
         self._replicas = replicas
         self._durable = durable

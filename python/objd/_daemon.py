@@ -83,7 +83,7 @@ class PrivateDaemon:
             try:
                 notices.bind(str(folder / "notify"))
                 with open(folder / "log", "wb") as log:
-                    # A session of its own keeps the terminal's Ctrl-C from the daemon.
+                    # The daemon has a session of its own, so the terminal's Ctrl-C does not reach it.
                     self._supervisor = subprocess.Popen(
                         ["/bin/sh", "-c", _SUPERVISOR, "objd-supervisor", folder, program,
                          *_options(settings)],

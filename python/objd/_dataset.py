@@ -73,7 +73,7 @@ class Dataset(torch.utils.data.Dataset):
         return f"{self._name}/samples/{index % self._length}"
 
     def _try_to_load(self, source: Sequence[Any], replicas: int) -> bool:
-        """Returns False if another process loads. The claim ends with its scope, and so with us."""
+        """Returns False if another process is loading. The claim ends when its process dies."""
         store, name = self._store, self._name
         with store.scope(f"dataset-{uuid.uuid4().hex}", grace=0) as claim:
             try:
@@ -82,11 +82,11 @@ class Dataset(torch.utils.data.Dataset):
                 return False
             if store.get(f"{name}/length", default=None) is not None:
                 return True
-            store.delete_prefix(f"{name}/samples/")  # of a load that failed
+            store.delete_prefix(f"{name}/samples/")  # left by a load that failed
             try:
                 self._put_samples(source, replicas)
             except BaseException:
-                with contextlib.suppress(Error):  # or else they would keep the store full
+                with contextlib.suppress(Error):  # the samples must not keep the store full
                     store.delete_prefix(f"{name}/samples/")
                 raise
             store.put(f"{name}/length", len(source), replicas=replicas, exclusive=True)

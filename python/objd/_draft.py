@@ -59,7 +59,7 @@ class Draft:
     def _release_data(self) -> None:
         data, self._data = self._data, None
         if data is not None:
-            with contextlib.suppress(BufferError):  # somebody holds an export of it
+            with contextlib.suppress(BufferError):  # another object still holds an export
                 data.release()
 
     def _after_fork(self) -> None:

@@ -110,7 +110,7 @@ def decode_alike(pins: list[Pin]) -> list[Any]:
 
 
 def _is_all_data(value: Any, size: int) -> bool:
-    """Whether it is a plain array or tensor, whose elements are all `size` bytes of its object."""
+    """Returns whether the value is a plain array or tensor that fills its object's `size` bytes."""
     if type(value) is getattr(sys.modules.get("numpy"), "ndarray", None):
         is_plain = value.flags.c_contiguous and not value.dtype.hasobject
     elif type(value) is getattr(sys.modules.get("torch"), "Tensor", None):
@@ -130,7 +130,7 @@ class _Unpickler(pickle.Unpickler):
 
 
 def _without_read_only_marks(stream: bytes) -> bytes:
-    """Pickle marks the buffers that were read-only at the put. Frames are optional, and go too."""
+    """Removes the marks that pickle gives to read-only buffers, and the optional frames."""
     if pickle.NEXT_BUFFER + pickle.READONLY_BUFFER not in stream:
         return stream
     import pickletools  # slow to import, and seldom needed

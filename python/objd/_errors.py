@@ -93,7 +93,7 @@ class LostError(Error, OSError):
 
 
 class NotFoundAndLostError(LostError, NotFoundError):
-    """A range read that waits for no put has met a lost object."""
+    """A range read that does not wait for a put found that its object is lost."""
 
 
 class RangeError(Error, IndexError):
@@ -132,7 +132,7 @@ _BY_STATUS: dict[int, type[Error]] = {
 
 def from_status(status: int, message: str, key: object, waited: bool = False,
                 outcome_unknown: bool = False) -> Exception:
-    """Returns the exception for a status. `waited`: the caller gave a positive timeout."""
+    """Returns the exception for a status. `waited` says that the caller gave a positive timeout."""
     if status == _INVALID:
         return ValueError(message)
     if status == NOT_FOUND and waited:

@@ -40,7 +40,7 @@ _RETRY_SECONDS = 0.001
 class State(enum.IntEnum):
     WHOLE = 0
     LEAVING = 1  # a rename has taken the parts over
-    REMOVED = 2  # it stands for no file, until its scope ends
+    REMOVED = 2  # the file is removed, and the manifest stays until its scope ends
 
 
 def os_error(number: int, name: str) -> OSError:
@@ -53,7 +53,10 @@ def stale(name: str) -> OSError:
 
 @contextlib.contextmanager
 def plain_losses() -> Iterator[None]:
-    """fsspec's and Zarr's callers take any KeyError for a file that was never written."""
+    """Reports a lost file as a plain LostError, which is no KeyError.
+
+    The callers of fsspec and Zarr take any KeyError to mean that the file was never written.
+    """
     try:
         yield
     except NotFoundAndLostError as error:
@@ -151,7 +154,7 @@ class Files:
     def read(self, file: Version, start: int | None, end: int | None) -> bytes:
         """Returns `data[start:end]`."""
         wanted = range(file.size)[start:end]
-        result = io.BytesIO(bytes(len(wanted)))  # it hands its bytes out without a copy
+        result = io.BytesIO(bytes(len(wanted)))  # BytesIO returns its bytes without a copy
         self.read_into(file, wanted.start, result.getbuffer())
         return result.getvalue()
 
@@ -208,8 +211,8 @@ class Files:
         return sum(map(self.remove, large)) + self.store.delete_prefix(prefix)
 
     def move(self, source: str, target: str) -> None:
-        """The source first gives up its parts, so that two names never own them."""
-        self._describe(target)  # it refuses a bad name
+        """Renames a file. The source first gives up its parts, so that two names never own them."""
+        self._describe(target)  # raises for an invalid name
         while (file := self.need(source)).scope and file.state == State.WHOLE:
             with self.orphans.intend(file.scope, source, target) as intent:
                 if self._mark(file, State.LEAVING) and self._move_manifest(file, target, intent):
@@ -253,12 +256,12 @@ class Files:
         return True
 
     def _left(self, file: Version) -> Version | None:
-        """What a rename has left of its source."""
+        """Returns the manifest that a rename has left under the source's name, if any."""
         left = self.find(file.name)
         return left if left is not None and left.scope == file.scope else None
 
     def _unlink(self, file: Version, with_parts: bool) -> bool:
-        """Returns False if the file has changed. Unlike a delete, it spares a later put."""
+        """Removes only this version, unlike a delete. Returns False if the file has changed."""
         with self.store.scope(file.scope) if with_parts else self.new_scope() as scope:
             is_marked = self._mark(dataclasses.replace(file, scope=scope.name), State.REMOVED)
             if is_marked or not with_parts:
@@ -314,7 +317,7 @@ class Upload:
         self._tail = memoryview(b"")  # or the last part, in the caller's memory
 
     def write(self, data: Any, is_whole: bool = False) -> int:
-        """`is_whole`: it is the whole file, and stays unchanged until the commit."""
+        """With `is_whole`, `data` is the whole file, and must not change until the commit."""
         view = _bytes_of(data)
         size = len(view)
         while len(view) > (room := (self._parts + 1) * self._files.part_size - self._size):
@@ -341,7 +344,7 @@ class Upload:
             return
         files, scope = self._files, self._scope.name
         self._put_part(self._tail)
-        files.find(self._name)  # it refuses a bad name
+        files.find(self._name)  # raises for an invalid name
         with files.orphans.intend(scope, self._name), self._scope:
             self._scope = None
             files.store.scope(scope, lasting=True).close()

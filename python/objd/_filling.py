@@ -14,12 +14,12 @@ _Step = Callable[[], object]
 
 
 def takes_value(target: object) -> bool:
-    """False for a plain buffer, which takes the object's bytes."""
+    """Returns False for a plain buffer, which takes the object's bytes."""
     return isinstance(target, (Mapping, list, tuple)) or _has_elements(target)
 
 
 def check_fit(key: str | Id, object_size: int, target: Any) -> None:
-    """For a plain buffer, after a clipped read."""
+    """Raises RangeError if a plain buffer was too small for the object of a clipped read."""
     if object_size > (size := _buffers.source(target).nbytes):
         error = _errors.RangeError(f"the object has {object_size} bytes, and the buffer only "
                                    f"{size}", key)
@@ -85,7 +85,7 @@ def _in_kind_of(target: Any, value: Any) -> Any:
     """Turns an array into a tensor or the reverse, if the other library has its dtype."""
     with contextlib.suppress(TypeError, ValueError):
         if _buffers.is_tensor(target) and _is_array(value):
-            return sys.modules["torch"].from_numpy(value.copy())  # it warns of a read-only one
+            return sys.modules["torch"].from_numpy(value.copy())  # warns of a read-only array
         if _is_array(target) and _buffers.is_tensor(value):
             return value.numpy(force=True)
     return value

@@ -22,7 +22,7 @@ _WAIT_SECONDS = 2.0
 
 class _ForkAware(Protocol):
     def _after_fork(self) -> None:
-        """Gives up, in the child, what belongs to the parent."""
+        """Runs in the child, and drops the state that belongs to the parent."""
 
 
 _registered: "weakref.WeakSet[_ForkAware]" = weakref.WeakSet()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The connection of a prefix cache, which comes back with its registered memory after a restart."""
+"""The connection of a prefix cache. After a restart it reconnects and registers memory again."""
 import asyncio
 import concurrent.futures
 import ctypes
@@ -61,7 +61,7 @@ class Session:
         self._watch: Losses | None = None
 
     def has_ended(self) -> bool:
-        """Whether the daemon that has the pools is gone. libobj would go on without them."""
+        """Returns whether the daemon has ended. libobj would reconnect without the pools."""
         try:
             if self._watch is not None:
                 self._watch.read()
@@ -131,7 +131,10 @@ class Link:
             self._pools.pop().file.close()
 
     def _open(self) -> str:
-        """Returns why it failed. Calls go on while the pools are registered, and take a copy."""
+        """Connects, and returns the error message for a caller that still finds no session.
+
+        Calls may run before the pools are registered. Their reads then cost a copy.
+        """
         try:
             session = Session(connect(self._socket))
         except Exception as error:

@@ -21,7 +21,7 @@ class LMCacheConnector:
         self._ids = itertools.count(1)
         self._lock = threading.Lock()
         self._completions: list[Completion] = []
-        # It holds one byte while there are completions.
+        # The pipe holds one byte while there are completions.
         self._pipe = list(os.pipe())
 
     def event_fd(self) -> int:
@@ -56,7 +56,7 @@ class LMCacheConnector:
                 os.close(self._pipe.pop())
 
     def _track(self, hits: Hits, verb: str) -> int:
-        """Without a verb, a miss is no failure."""
+        """Returns the id of a call. With an empty `verb`, a miss does not count as a failure."""
         number = next(self._ids)
         hits.add_done_callback(functools.partial(self._complete, number, verb))
         return number

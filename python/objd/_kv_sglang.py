@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The storage backend for SGLang's hierarchical cache. An exception would end a thread of SGLang.
+"""The storage backend for SGLang's hierarchical cache.
 
-So whatever asks SGLang's objects for pages is a generator, which fails inside the prefix cache.
+An exception would end a thread of SGLang. The code that asks SGLang's objects for pages therefore
+runs in generators, so that the prefix cache catches its exceptions.
 """
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -88,7 +89,7 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
                      extra_info: object = None) -> dict[str, list[bool]]:
         return self._move_all(self._cache.write, transfers)
 
-    # Without "interface_v1", SGLang passes flat copies of its pages to the next five.
+    # Without "interface_v1", SGLang passes flat copies of its pages to the next five methods.
     def exists(self, key: str) -> bool:
         return self.batch_exists([key]) == 1
 

@@ -56,7 +56,7 @@ class Listing:
             yield from self._sorted_page()
 
     async def async_entries(self) -> AsyncIterator[Entry]:
-        import asyncio  # slow to import, and the caller already has
+        import asyncio  # slow to import, but the caller has already imported it
 
         while not self._pages.done:
             for entry in await asyncio.to_thread(self._sorted_page):

@@ -49,7 +49,10 @@ def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
 
 
 def search(client: Client, key: str | Id) -> bool:
-    """Whether the object exists or is being created. The report of a put may be on its way."""
+    """Returns whether the object exists or is being created.
+
+    It asks for a short while, because the report of a put may not have reached the directory yet.
+    """
     deadline = Deadline(SEARCH_SECONDS)
     while lookup(client, (key,), _ANSWER_SECONDS)[0].place == "nowhere":
         if deadline.left() == 0:

@@ -45,7 +45,7 @@ class Losses:
         return self
 
     async def __anext__(self) -> Loss:
-        import asyncio  # slow to import, and the caller already has
+        import asyncio  # slow to import, but the caller has already imported it
 
         loop = asyncio.get_running_loop()
         while (loss := self.read()) is None:

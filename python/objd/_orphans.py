@@ -58,7 +58,7 @@ class Orphans:
 
     @contextlib.contextmanager
     def intend(self, scope: str, *names: str, ends_scope: bool = False) -> Iterator[Intent]:
-        """`ends_scope`: the block does so, unless it raises."""
+        """Stores an intent for a block. With `ends_scope`, a block that succeeds ends the scope."""
         unique, is_settled = uuid.uuid4().hex, False
         intent = Intent(INTENTS + unique, scope, list(names))
         with self.store.scope("objd-lease-" + unique, grace=self.grace) as holder:
@@ -98,7 +98,7 @@ class Orphans:
                     self.store.delete(entry.id)
 
     def _settle(self, intent: Intent) -> bool:
-        """Returns False if a rename leaves it open."""
+        """Returns False if an unfinished rename keeps the intent from being settled."""
         rename, version = self._read(_trail(intent.scope))
         if rename is not None and not self._is_over(rename):
             return False

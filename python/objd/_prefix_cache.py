@@ -93,7 +93,7 @@ class PrefixCache:
         return memoryview(memory)
 
     def register(self, file: int | File, memory: Any) -> None:
-        """The same for `memory`, the caller's shared mapping of a memfd or a file in /dev/shm.
+        """Like allocate(), but for the caller's shared mapping of a memfd or a file in /dev/shm.
 
         Call it before the memory is in use, and unmap that only after close().
         """
@@ -109,11 +109,11 @@ class PrefixCache:
         return self._submit(self._read, keys, pages, self._timeout)
 
     def write(self, keys: Iterable[str], pages: Iterable[Any]) -> Hits:
-        """Stores the pages that the cluster lacks. True also stands for one that it had."""
+        """Stores the pages that the cluster lacks. A page that it already had is True too."""
         return self._submit(self._write, keys, pages, self._timeout)
 
     def delete(self, keys: Iterable[str]) -> Hits:
-        """Deletes the pages on all nodes. True also stands for one that did not exist."""
+        """Deletes the pages on all nodes. A page that did not exist is True too."""
         return self._submit(self._delete, keys, None, self._timeout)
 
     def clear(self) -> bool:
@@ -197,7 +197,7 @@ class PrefixCache:
                 else each.exists for each in found]
 
     async def _look_up(self, session: Session, names: list[str]) -> list[Presence]:
-        """libobj allows a stopped daemon 10 s more, which is too long for a waiting request."""
+        """Has its own timeout, because libobj would wait 10 s longer for a stopped daemon."""
         return await asyncio.wait_for(session.store.aio.lookup(names, self._lookup_timeout),
                                       2 * self._lookup_timeout)
 
@@ -240,7 +240,7 @@ class PrefixCache:
 
 
 def _judge_read(name: str, size: int, results: list[int | Exception]) -> bool | Exception:
-    """A buffer that is shorter than its object is filled without an error."""
+    """Compares the sizes too, because a read into too short a buffer reports no error."""
     for result in results:
         if isinstance(result, Exception):
             return False if isinstance(result, NotFoundError) else result

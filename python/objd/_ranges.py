@@ -136,7 +136,7 @@ class Read:
                 return outcomes
 
     def _after(self, seconds: float) -> "Read":
-        """The same with the time that is left, but enough for objects that are known to exist."""
+        """Returns these options with the remaining timeout, but enough for existing objects."""
         if isinstance(self.timeout, EllipsisType) or not self.timeout:
             return self
         least = min(self.timeout, _LAST_READ_SECONDS)

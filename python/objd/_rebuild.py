@@ -199,7 +199,7 @@ class _Rebuilder:
             raise UnavailableError("no daemon of this process is running", recipe.key)
         options: dict[str, Any] = {**recipe.options, "scope": recipe.scope, "timeout": _PUT_SECONDS}
         options["rebuild"] = recipe.function
-        # A store of its own, so that the process does not stay a member of the scope.
+        # The put uses a new store, so that the process does not stay a member of the scope.
         writer = type(store)(store.socket)
         with contextlib.closing(writer), contextlib.suppress(ExistsError):
             if options["replicas"] > 1:
@@ -218,7 +218,7 @@ _rebuilder = _Rebuilder()
 
 
 def _start_afresh() -> None:
-    """A forked child rebuilds nothing of its parent's."""
+    """Runs in a forked child, which must not rebuild its parent's objects."""
     global _rebuilder
     _rebuilder.abandon()
     stores, _rebuilder = _rebuilder.stores, _Rebuilder()

@@ -37,7 +37,7 @@ class _Releaser:
         self._sockets: dict[Id, str | None] = {}  # of all objects that are not deleted yet
         self._dropped: collections.deque[Id | threading.Event] = collections.deque()
         self._signals: queue.SimpleQueue[None] = queue.SimpleQueue()
-        self._running = threading.Lock()  # held for the thread
+        self._running = threading.Lock()  # locked while the thread runs
         self._task = ""  # the thread's folder in /proc
         self._is_paused = False
         # Only the thread changes these.

@@ -73,7 +73,7 @@ class Store(BaseStore):
             version = _core.version_of(self, pin, key)
             return _encoding.decode(pin, writable), version
         finally:
-            del pin  # a traceback that is kept must not keep pins
+            del pin  # a stored traceback must not hold pins
 
     def update(self, key: Key, function: Callable[[Any], Any], default: object = ..., *,
                timeout: float | None = 60.0, **options: Any) -> Any:
@@ -297,7 +297,7 @@ class Store(BaseStore):
 
 
 def check_store(store: object) -> None:
-    """For the adapters, which are easily given a socket's path instead."""
+    """Checks an adapter's argument, because users easily pass a socket's path instead."""
     if not isinstance(store, Store):
         raise TypeError(f"store is an objd.Store, not {type(store).__name__}: call objd.connect()")
 

@@ -25,7 +25,7 @@ def tensor(number: int, requires_grad: bool) -> Any:
 
 
 def as_integers(values: Any) -> Any:
-    """The same bits in a dtype that PyTorch can copy; it has no kernels for some of the others."""
+    """Returns the same bits in a dtype that PyTorch can copy; some dtypes have no copy kernel."""
     import torch
 
     name = _INTEGERS.get(values.element_size())
@@ -42,7 +42,7 @@ def resolved(values: Any) -> Any:
 
 
 def is_ordinary(values: Any) -> bool:
-    """Whether a tensor is nothing but strided memory."""
+    """Returns whether a tensor is nothing but strided memory."""
     import torch
 
     return (type(values).__torch_dispatch__ is torch.Tensor.__torch_dispatch__
@@ -152,7 +152,7 @@ def _segments(tensors: list[Any], numbers: list[int]) -> list[_Segment]:
 
 
 def _own_shape(values: Any) -> list[int]:
-    """The shape before an expand()."""
+    """Returns the shape that the tensor had before an expand()."""
     return [size if stride else 1 for size, stride in zip(values.shape, values.stride())]
 
 
@@ -184,7 +184,7 @@ class Loader:
             made = torch.empty_strided(shape, strides, dtype=dtype, device=device)
         elif (segment not in self._bases and device == "cpu"
               and len(self._segments[segment]) % dtype.itemsize == 0):
-            # The storage keeps this memoryview, which nobody else can release.
+            # The storage keeps this memoryview, which no other code can release.
             made = self._bases[segment] = torch.frombuffer(self._segments[segment], dtype=dtype)
             made.as_strided_(shape, strides, offset)
         else:

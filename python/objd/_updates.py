@@ -6,7 +6,7 @@ from objd import _batches, _errors
 
 _FIRST_PAUSE_SECONDS = 0.0005  # about one attempt across nodes
 _PAUSE_SECONDS_MAX = 0.05
-# With no time at all, a get would take another node's object for a missing one.
+# With a timeout of 0, a get would report an object on another node as missing.
 _LEAST_SECONDS = 0.001
 
 
@@ -26,7 +26,7 @@ class Attempts:
         """Returns the seconds until the next attempt, or raises if there must be none."""
         if conflict.outcome_unknown:
             raise conflict
-        # Rivals must not return in step, and they may all have seeded the module random alike.
+        # Competing writers need different pauses, but may all have given `random` the same seed.
         pause = self._pause_max * os.urandom(1)[0] / 255
         self._pause_max = min(2 * self._pause_max, _PAUSE_SECONDS_MAX)
         if self._deadline.left() <= pause:

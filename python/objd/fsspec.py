@@ -96,7 +96,7 @@ class FileSystem(AbstractFileSystem):
                 parent = parent.rpartition("/")[0]
         return dict(sorted(found.items())) if detail else sorted(found)
 
-    # fsspec's own versions of these four take a daemon that does not answer for a missing file.
+    # fsspec's versions of these four methods would report a missing file if objd does not answer.
     def exists(self, path: str, **_: Any) -> bool:
         return self._type(path) is not None
 

@@ -29,7 +29,7 @@ _log = logging.getLogger("objd")
 
 def register() -> None:
     """Makes tensor_transport="objd" known. Call it before defining an actor class that uses it."""
-    with contextlib.suppress(ValueError):  # it is known already
+    with contextlib.suppress(ValueError):  # the transport is already registered
         register_tensor_transport("objd", ["cpu", "cuda"], Transport)
 
 
@@ -41,7 +41,7 @@ class _Stored(TensorTransportMetadata):
 
 
 class Transport(TensorTransportManager):
-    """Ray makes one in each process. It connects as connect() does, when it first moves tensors."""
+    """Ray makes one transport in each process, which calls connect() for its first transfer."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

@@ -28,7 +28,7 @@ from cluster_test import nodes  # noqa: F401
 from support import DEADLINE, wait_until
 
 GUIDE = (pathlib.Path(__file__).resolve().parents[2] / "docs/guide/serving.md").read_text()
-PATIENT = {"timeout": DEADLINE, "lookup_timeout": DEADLINE}
+TIMEOUTS = {"timeout": DEADLINE, "lookup_timeout": DEADLINE}
 
 
 def from_guide(option):
@@ -44,7 +44,7 @@ class LMCache:
     def __init__(self, socket):
         settings, kind = from_guide("--l2-adapter")
         assert settings["type"] == "native_plugin"
-        self.plugin = kind(**{**settings["adapter_params"], **PATIENT, "socket": str(socket)})
+        self.plugin = kind(**{**settings["adapter_params"], **TIMEOUTS, "socket": str(socket)})
         self.descriptor = self.plugin.event_fd()
 
     def finish(self, *ids):
@@ -160,7 +160,7 @@ def sglang(monkeypatch):
     def start(socket, pool, extra=None, **changes):
         config = {"tp_rank": 0, "tp_size": 2, "pp_rank": 0, "pp_size": 1, "attn_cp_rank": 0,
                   "attn_cp_size": 1, "is_mla_model": False, "model_name": model,
-                  "extra_config": {**settings, **PATIENT, "socket": str(socket), **(extra or {})}}
+                  "extra_config": {**settings, **TIMEOUTS, "socket": str(socket), **(extra or {})}}
         started.append(kind(types.SimpleNamespace(**{**config, **changes}), {}))
         started[-1].register_mem_pool_host(pool)
         return started[-1]

@@ -22,14 +22,14 @@ from support import DEADLINE, MIB, Child, wait_until
 PAGE = 128 << 10
 PAGES = [np.random.default_rng(seed).bytes(PAGE) for seed in range(4)]
 KEYS = ["a", "b", "c", "d"]
-PATIENT = {"timeout": DEADLINE, "lookup_timeout": DEADLINE}
+TIMEOUTS = {"timeout": DEADLINE, "lookup_timeout": DEADLINE}
 
 
 @pytest.fixture
 def caches(nodes):  # noqa: F811
     name = uuid.uuid4().hex
-    with PrefixCache(name, nodes[0].socket, **PATIENT) as writer, \
-            PrefixCache(name, nodes[1].socket, **PATIENT) as reader:
+    with PrefixCache(name, nodes[0].socket, **TIMEOUTS) as writer, \
+            PrefixCache(name, nodes[1].socket, **TIMEOUTS) as reader:
         assert writer.write(KEYS, PAGES).result() == [True] * 4
         wait_until(lambda: all(reader.exists(KEYS).result()))
         yield writer, reader
@@ -73,15 +73,15 @@ def test_a_page_is_stored_once_until_it_is_deleted(nodes, caches):  # noqa: F811
 
 def test_namespaces_are_apart_and_outlive_the_jobs_scope(store, monkeypatch):
     monkeypatch.setenv("OBJD_SCOPE", "job")
-    with PrefixCache("org", store.socket, **PATIENT) as outer, \
-            PrefixCache("org/model", store.socket, **PATIENT) as inner:
+    with PrefixCache("org", store.socket, **TIMEOUTS) as outer, \
+            PrefixCache("org/model", store.socket, **TIMEOUTS) as inner:
         assert inner.write(["a", "a"], [b"1", b"1"]).result() == [True, True]
         assert outer.exists(["a", "model/a"]).result() == [False, False] and outer.clear()
     assert [(entry.cache, bool(entry.scope)) for entry in store.list()] == [(True, False)]
 
 
 def test_a_full_node_takes_new_pages(store):
-    with PrefixCache("model", store.socket, **PATIENT) as cache:
+    with PrefixCache("model", store.socket, **TIMEOUTS) as cache:
         for number in range(48):
             assert cache.write([str(number)], [bytes(MIB)]).result() == [True]
         assert cache.exists(["0", "47"]).result() == [False, True]
@@ -122,7 +122,7 @@ def test_the_cache_comes_back_with_its_daemon_and_registers_again(tmp_path):
 
 def test_a_restart_between_two_calls_costs_no_miss_and_registers_again(tmp_path):
     path = tmp_path / "objd.sock"
-    with PrefixCache("model", path, **PATIENT) as cache:
+    with PrefixCache("model", path, **TIMEOUTS) as cache:
         cache.allocate(PAGE)
         for _ in range(2):
             with support.start(socket=path) as store:
@@ -157,7 +157,7 @@ def test_a_silent_directory_is_a_miss_and_local_pages_still_work():
 
 def test_memory_that_objd_refuses_is_filled_with_a_copy(caplog):
     with support.start(registered_memory_max=0) as store, \
-            PrefixCache("model", store.socket, **PATIENT) as cache:
+            PrefixCache("model", store.socket, **TIMEOUTS) as cache:
         pages = slots(cache.allocate(4 * PAGE))
         assert all(cache.write(KEYS, PAGES).result() + cache.read(KEYS, pages).result())
     assert pages == PAGES and "registered_memory_max" in caplog.text

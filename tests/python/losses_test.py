@@ -28,9 +28,9 @@ def cluster():
         yield head, lambda **more: support.start(directory=directory, **OPTIONS, **more)
 
 
-def kill_when_known(head, doomed, prefix, count):
+def kill_when_known(head, victim, prefix, count):
     wait_until(lambda: len(list(head.list(prefix=prefix, cluster=True))) == count)
-    os.kill(support.status(doomed)["pid"], signal.SIGKILL)
+    os.kill(support.status(victim)["pid"], signal.SIGKILL)
 
 
 def test_one_of_two_exclusive_puts_wins_and_both_nodes_read_it(cluster):
@@ -61,12 +61,12 @@ def test_a_node_that_stops_without_handing_on_leaves_and_its_objects_are_lost(cl
 def test_a_lost_object_fails_gets_unless_its_scope_has_a_subscriber(cluster):
     head, start = cluster
     unnamed = objd.Id.random()
-    with start(node_id=77) as doomed, head.losses("watched") as losses:
-        doomed.put(unnamed, 0, scope="watched")
-        doomed.put("loss/alone", 1)
-        doomed.put("loss/007\n", 2, scope="watched")
+    with start(node_id=77) as victim, head.losses("watched") as losses:
+        victim.put(unnamed, 0, scope="watched")
+        victim.put("loss/alone", 1)
+        victim.put("loss/007\n", 2, scope="watched")
         assert losses.read() is None
-        kill_when_known(head, doomed, "loss/", 2)
+        kill_when_known(head, victim, "loss/", 2)
         waiting = support.Background(lambda: head.get("loss/007\n", DEADLINE))
 
         with pytest.raises(objd.LostError, match="node 77"):
@@ -111,8 +111,8 @@ def test_a_fork_finds_no_thread_of_the_rebuilds_and_they_go_on(cluster):
         import os, sys
         os.register_at_fork(before=lambda: print(len(os.listdir("/proc/self/task"))))
         import objd
-        doomed, head = objd.connect(sys.argv[1]), objd.connect(sys.argv[2])
-        doomed.put("forks/a", "first", rebuild=lambda: "again")
+        victim, head = objd.connect(sys.argv[1]), objd.connect(sys.argv[2])
+        victim.put("forks/a", "first", rebuild=lambda: "again")
         for _ in range(20):
             if os.fork() == 0:
                 os._exit(0)
@@ -120,9 +120,9 @@ def test_a_fork_finds_no_thread_of_the_rebuilds_and_they_go_on(cluster):
         input()
     """
     head, start = cluster
-    with start() as doomed, support.script(source, doomed.socket, head.socket) as process:
+    with start() as victim, support.script(source, victim.socket, head.socket) as process:
         assert [process.stdout.readline() for _ in range(20)] == ["1\n"] * 20
-        kill_when_known(head, doomed, "forks/", 1)
+        kill_when_known(head, victim, "forks/", 1)
         assert head.get("forks/a", DEADLINE) == "again"
 
 
