@@ -83,7 +83,7 @@ class PrivateDaemon:
             try:
                 notices.bind(str(folder / "notify"))
                 with open(folder / "log", "wb") as log:
-                    # The daemon has a session of its own, so the terminal's Ctrl-C does not reach it.
+                    # In a session of its own, the daemon does not get the terminal's Ctrl-C.
                     self._supervisor = subprocess.Popen(
                         ["/bin/sh", "-c", _SUPERVISOR, "objd-supervisor", folder, program,
                          *_options(settings)],

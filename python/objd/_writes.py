@@ -19,7 +19,7 @@ class Batch:
     is_put: bool
 
     def outcomes(self, return_exceptions: bool) -> Outcomes:
-        """Returns None or an exception for each key, or raises the first. The call must have ended."""
+        """After the call, returns None or an exception for each key, or raises the first."""
         outcomes: Outcomes = []
         message = self.call.message
         for index, (key, status) in enumerate(zip(self.keys, self.call.take_results())):
