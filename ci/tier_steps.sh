@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/tier_steps.sh -- the steps that tiers are made of. Sourced by ci/tiers/*.
+# ci/tier_steps.sh -- the steps that tiers are made of. Sourced by ci/tiers/* and ci/demo.
 # shellcheck shell=bash
 set -euo pipefail
 
@@ -25,12 +25,13 @@ configure() {
 }
 
 # The optimised build: what is released, or for a plain ci/test the demo's, which compiles faster.
+# If ci/demo has configured build/, ci/test continues there and reuses its objects.
 release=build-${CI_BUILD:-release}
+if [ "$release" = build-quick ] && [ -e build/configured-by-demo ]; then release=build; fi
+quick_options=(-Ddebug=false -Doptimization=2 -Ddaemon_lto=false -Dbenchmarks=false)
 configure_release() {
   local options=(--buildtype=release)
-  if [ "$release" = build-quick ]; then
-    options=(-Ddebug=false -Doptimization=2 -Ddaemon_lto=false -Dbenchmarks=false)
-  fi
+  if [ "$release" != build-release ]; then options=("${quick_options[@]}" -Dtests=true); fi
   configure "$release" "${options[@]}" -Dwerror=true -Dpython=enabled
 }
 
