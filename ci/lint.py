@@ -111,7 +111,8 @@ def main() -> int:
     except (new_files.HistoryError, lint_clang.ConfigureError) as error:
         sys.exit(f"ci/lint.py: {error}")
     except FileNotFoundError as error:
-        sys.exit(f"ci/lint.py: cannot find {error.filename}; if it is a program, run ci/setup")
+        sys.exit(f"ci/lint.py: cannot find {error.filename}; if it is a program, run "
+                 "ci/setup --with lint")
     print(f"lint: {passed} passed, {failed} failed")
     return int(failed > 0)
 

@@ -53,7 +53,7 @@ test_packages=(
 )
 
 # To check the sources.
-check_packages=(clang-19 clang-tidy-19 clang-format-19 shellcheck flake8 mypy)
+check_packages=(clang-format-19 shellcheck)
 
 # For the QEMU guest with an RDMA device. Its kernel is downloaded into a cache folder, not installed.
 guest_packages=(
@@ -63,9 +63,12 @@ guest_packages=(
   perftest            # ib_read_bw, ib_read_lat: the baselines of the verbs figures
 )
 
-# Only for long tiers: to build the User-Mode Linux kernel; Clang's sanitizers and libFuzzer.
+# Only for long tiers: the second compiler; the linters.
+clang_packages=(clang-19)
+lint_packages=("${clang_packages[@]}" clang-tidy-19 flake8 mypy)
+# To build the User-Mode Linux kernel; Clang's sanitizers and libFuzzer.
 uml_packages=(linux-source-6.1 make bc flex bison xz-utils patch)
-sanitizer_packages=(libclang-rt-19-dev)
+sanitizer_packages=("${clang_packages[@]}" libclang-rt-19-dev)
 # To build the Debian packages, check them, and install them in a chroot.
 debs_packages=(build-essential debhelper dh-python lintian debootstrap)
 # To boot such a system, and test the units in it.

@@ -15,7 +15,7 @@ echo "{name} ${{OBJ_SEED:-fixed}}" >> ran
 """
 
 
-class Driver(PlantedTree):
+class PlantedTiers(PlantedTree):
     def setUp(self):
         super().setUp()
         self.plant("ci/expected_skips.txt", "")
@@ -29,6 +29,8 @@ class Driver(PlantedTree):
         self.plant(name, text)
         (self.root / name).chmod(0o755)
 
+
+class Driver(PlantedTiers):
     def run_test(self, *arguments, **variables):
         """The lines that ci/test printed, and those that the planted scripts left."""
         environment = {name: value for name, value in os.environ.items() if name != "OBJ_SEED"}
@@ -72,6 +74,42 @@ class Driver(PlantedTree):
         self.assertEqual((printed[-1], ran), ("0 passed, 1 failed, 0 skipped", []))
 
 
+class CiRun(PlantedTiers):
+    def run_ci(self, *arguments, test="", lint=""):
+        """Returns the exit status, the last line, and what ran. The keywords end the two tiers."""
+        self.script(".ci/run", (CI.parent / ".ci/run").read_text())
+        self.script("ci/tiers/1-quick", TIER.format(name="quick", marks="") + test)
+        self.script("ci/tiers/3-lint",
+                    TIER.format(name="lint", marks="# long\n# packages: lint") + lint)
+        self.plant("ran", "")
+        done = subprocess.run([self.root / ".ci/run", *arguments], capture_output=True, text=True,
+                              env={**os.environ, "OBJ_SEED": "7"}, check=False)
+        ran = [line.strip() for line in (self.root / "ran").read_text().splitlines()]
+        return done.returncode, done.stdout.splitlines()[-1], ran
+
+    def test_runs_the_tests_and_then_the_linters_and_sums_up_both(self):
+        self.plant("ci/expected_skips.txt", "always quick b -- planted\n")
+        self.assertEqual(self.run_ci(test='printf "pass a\\nskip b\\n" > "$CI_RESULTS"'),
+                         (0, "2 passed, 0 failed, 1 skipped",
+                          ["setup", "quick 7", "setup --with lint", "lint 7"]))
+
+    def test_fails_if_either_part_fails_or_dies(self):
+        for part in "test", "lint":
+            for end in "exit 1", "kill -KILL $PPID":
+                with self.subTest(part=part, end=end):
+                    self.assertEqual(self.run_ci(**{part: end})[:2],
+                                     (1, "1 passed, 1 failed, 0 skipped"))
+
+    def test_a_long_run_lints_once(self):
+        self.assertEqual(self.run_ci("--long")[2][1:], ["quick 7", "slow 7", "lint 7"])
+
+
+class RealTiers(unittest.TestCase):
+    def test_lint_is_a_long_tier(self):
+        listed = subprocess.check_output([CI / "test", "--list"], text=True)
+        self.assertRegex(listed, r"(?m)^lint +long ")
+
+
 def packages(*arguments):
     return subprocess.run([CI / "setup", "--list", *arguments], capture_output=True, text=True,
                           check=True).stdout.split()
@@ -84,7 +122,9 @@ class Packages(unittest.TestCase):
         self.assertEqual([name for name in everything if name.startswith("linux-image")], [])
 
     def test_packages_of_long_tiers_come_only_on_request(self):
-        for group, package in ("uml", "linux-source-6.1"), ("sanitizers", "libclang-rt-19-dev"):
+        for group, package in [("uml", "linux-source-6.1"), ("sanitizers", "libclang-rt-19-dev"),
+                               ("sanitizers", "clang-19"), ("clang", "clang-19"),
+                               ("lint", "clang-tidy-19"), ("lint", "flake8"), ("lint", "mypy")]:
             self.assertNotIn(package, packages())
             self.assertIn(package, packages("--with", group))
 
