@@ -13,7 +13,6 @@
 #include "client/calls/fallback_calls.hh"
 #include "client/calls/get_calls.hh"
 #include "client/calls/object_calls.hh"
-#include "client/calls/object_list.hh"
 #include "client/calls/put_calls.hh"
 #include "client/calls/wait_calls.hh"
 #include "client/connect/open_request.hh"

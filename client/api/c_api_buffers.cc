@@ -20,7 +20,7 @@
 #include "base/os/mapping.hh"
 #include "base/os/memory_file.hh"
 #include "base/os/packet.hh"
-#include "client/api/buffer_calls.hh"
+#include "client/api/session_chain.hh"
 #include "client/api/c_boundary.hh"
 #include "client/session/hello.hh"
 

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "base/os/kernel.hh"
-#include "client/local/page_use.hh"
+#include "client/local/arena_writer.hh"
 
 namespace obj::client {
 namespace {

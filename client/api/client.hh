@@ -2,19 +2,22 @@
 // client/api/client.hh -- one open session: its parts, in the order in which they need each other.
 #pragma once
 
+#include <obj/obj.h>
+
 #include <atomic>
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <new>
+#include <optional>
 #include <string>
+#include <unordered_map>
 #include <utility>
 
-#include <obj/obj.h>
-
+#include "base/object_id.hh"
 #include "client/api/open_scopes.hh"
 #include "client/api/session_chain.hh"
 #include "client/calls/range_lanes.hh"
-#include "client/calls/seal_terms.hh"
 #include "client/connect/open_request.hh"
 #include "client/connect/session_link.hh"
 #include "client/connect/status_channel.hh"
@@ -28,10 +31,51 @@
 #include "client/local/registered_buffers.hh"
 #include "client/rpc/exchange.hh"
 #include "client/rpc/progress.hh"
+#include "client/session/layout.hh"
 
 struct obj_client;
 
 namespace obj::client {
+
+// What the seal of a buffer needs to know of its obj_create_with().
+// The seal of an object with options may wait for other nodes and fail, and struct obj_buffer has
+// no room for a timeout and an id.
+//
+// Threads: any.
+class SealTerms {
+ public:
+  struct Terms {
+    ObjectId id;
+    int32_t timeout_ms;
+    session::PutTerms put{};
+  };
+
+  // False: this process has no memory left, and the seal gets a timeout of 0.
+  bool add(uint32_t slot, const Terms& terms) noexcept {
+    const std::lock_guard lock(mutex_);
+    try {
+      by_slot_.insert_or_assign(slot, terms);
+      return true;
+    } catch (const std::bad_alloc&) {
+      return false;
+    }
+  }
+
+  std::optional<Terms> find(uint32_t slot) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = by_slot_.find(slot);
+    return found == by_slot_.end() ? std::nullopt : std::optional(found->second);
+  }
+
+  void erase(uint32_t slot) {
+    const std::lock_guard lock(mutex_);
+    by_slot_.erase(slot);
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::unordered_map<uint32_t, Terms> by_slot_;
+};
 
 // The calls of obj.h are free functions beside this class (get_calls.hh, put_calls.hh, ...): they
 // take a client that is usable().

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "client/api/buffer_calls.hh"
 #include "client/api/client.hh"
 
 namespace obj::client {

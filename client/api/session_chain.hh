@@ -79,4 +79,9 @@ class SessionChain {
   std::atomic<int> completion_fd_ = -1;  // stored under mutex_
 };
 
+// Moves the buffers of a session that has ended to a new one. Those that the new daemon refuses
+// stay, and reads are copied into them. REQUIRES: no other thread unregisters a buffer meanwhile.
+// Defined in c_api_buffers.cc.
+void register_again(Client& ended, Client& fresh);
+
 }  // namespace obj::client

@@ -4,6 +4,7 @@
 
 #include <obj/obj.h>
 
+#include <bit>
 #include <cstddef>
 #include <optional>
 #include <span>
@@ -21,9 +22,17 @@ class DeleteBatch final : public Batch {
       : Batch(0), ids_(ids), results_(statuses) {}
 
   bool has_more() const override { return started_ < ids_.size() && !is_stopped(); }
-  std::optional<size_t> next(const Room& room, Order& order) override;
+  std::optional<size_t> next(const Room&, Order& order) override {
+    order.kind = Order::Kind::kDelete;
+    order.id = std::bit_cast<ObjectId>(ids_[started_]);
+    results_.note_sent(started_);
+    return started_++;
+  }
   void on_end(size_t entry, Operation& operation) override { results_.record(entry, operation); }
-  Status finish() override;
+  Status finish() override {
+    results_.close(stop_cause());
+    return results_.report("deleted");
+  }
 
  private:
   const std::span<const obj_id> ids_;

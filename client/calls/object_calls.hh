@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-// client/calls/object_calls.hh -- calls about one object by name: delete, pin, unpin, stat, spill,
-// restore.
+// client/calls/object_calls.hh -- delete, pin, unpin, stat, spill and restore of one object, and
+// the walk of the object table for obj_list().
 #pragma once
 
-#include <cstdint>
-#include <string_view>
-
 #include <obj/obj.h>
+
+#include <cstdint>
+#include <span>
+#include <string_view>
 
 #include "base/object_id.hh"
 #include "client/api/client.hh"
 #include "client/last_error.hh"
 #include "client/rpc/operation.hh"
+#include "store/shared/table_view.hh"
 
 namespace obj::client {
 
@@ -26,5 +28,9 @@ Order restore_order(const ObjectId& id, int32_t timeout_ms);
 [[nodiscard]] Status spill(Client& client, const ObjectId& id);
 [[nodiscard]] Status restore(Client& client, const ObjectId& id, int32_t timeout_ms);
 [[nodiscard]] Status stat(Client& client, const ObjectId& id, obj_info& info);
+
+// Fills `infos` from slot `cursor` on; returns how many. Moves the cursor on, to 0 at the end.
+// REQUIRES: cursor <= table.slot_count().
+size_t list_objects(const TableView& table, uint64_t& cursor, std::span<obj_info> infos);
 
 }  // namespace obj::client

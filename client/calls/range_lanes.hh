@@ -10,7 +10,7 @@
 #include <span>
 #include <vector>
 
-#include "client/session/first_touch.hh"
+#include "client/session/layout.hh"
 #include "client/session/range_lane.hh"
 
 namespace obj::client {

@@ -16,7 +16,6 @@
 
 #include "base/clock.hh"
 #include "base/os/packet.hh"
-#include "client/connect/listener_check.hh"
 
 namespace obj::client {
 
@@ -168,6 +167,13 @@ OrStatus<void> check(const Packet& packet, const Welcome& welcome, const OpenReq
   return {};
 }
 
+bool runs_machine_objd(uid_t user, const OpenRequest& request) {
+  if (request.socket_path != request.machine_socket_path) return false;
+  const std::string folder = request.socket_path.substr(0, request.socket_path.rfind('/'));
+  struct stat found{};
+  return ::stat(folder.c_str(), &found) == 0 && found.st_uid == user;
+}
+
 }  // namespace
 
 OrStatus<Greeting> shake_hands(const OpenRequest& given) {
@@ -199,6 +205,23 @@ OrStatus<Greeting> shake_hands(const OpenRequest& given) {
   }
   std::move(packet->fds.begin(), packet->fds.end(), greeting.fds.begin());
   return greeting;
+}
+
+OrStatus<void> check_listener(int socket, const OpenRequest& request) {
+  if (request.is_named) return {};
+  // Of the process that called listen(2), as it was then.
+  ucred listener{};
+  socklen_t size = sizeof listener;
+  if (::getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &listener, &size) != 0) {
+    return std::unexpected(fail(OBJ_ESYSTEM, "getsockopt: %s", std::strerror(errno)));
+  }
+  if (listener.uid == 0 || listener.uid == ::geteuid() || runs_machine_objd(listener.uid, request))
+    return {};
+  return std::unexpected(fail(OBJ_EREFUSED,
+                              "what listens on %s is of user %u, neither you nor root: it could "
+                              "read and forge your objects; if you trust it, name its socket with "
+                              "OBJD_SOCKET",
+                              request.socket_path.c_str(), listener.uid));
 }
 
 }  // namespace obj::client

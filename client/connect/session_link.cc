@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "base/os/memory_file.hh"
-#include "client/session/first_touch.hh"
+#include "client/session/layout.hh"
 
 namespace obj::client {
 namespace {

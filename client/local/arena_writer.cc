@@ -8,7 +8,6 @@
 
 #include "base/cpu/streaming_copy.hh"
 #include "base/os/kernel.hh"
-#include "client/local/page_use.hh"
 #include "store/shared/slot.hh"
 
 namespace obj::client {

@@ -10,7 +10,7 @@
 #include "base/result.hh"
 #include "client/rpc/batch.hh"
 #include "client/rpc/exchange.hh"
-#include "client/rpc/operation_slab.hh"
+#include "client/rpc/operation.hh"
 
 namespace obj::client {
 

@@ -10,7 +10,7 @@
 #include "base/clock.hh"
 #include "base/os/unique_fd.hh"
 #include "client/last_error.hh"
-#include "client/rpc/daemon_line.hh"
+#include "client/rpc/daemon_watch.hh"
 #include "client/rpc/operation.hh"
 
 namespace obj::client {

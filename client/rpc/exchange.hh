@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <vector>
 
@@ -125,5 +126,11 @@ class Exchange {
   uint32_t unpushed_ = 0;  // operations that were admitted and will push_first()
   bool has_unpublished_ = false;
 };
+
+// Fetches the daemon's sentence about a failure.
+// A copy of text `number`, NUL-terminated and printable; null if there is none (number 0), if a
+// later text has taken its place, or if there is no memory for it: the failure itself is told
+// anyway. REQUIRES: details.size() == session::kDetailSlots.
+std::unique_ptr<char[]> copy_detail(std::span<const session::DetailSlot> details, uint32_t number);
 
 }  // namespace obj::client

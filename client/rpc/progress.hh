@@ -14,15 +14,12 @@
 #include "client/local/arena_writer.hh"
 #include "client/rpc/batch_runner.hh"
 #include "client/rpc/completion_queue.hh"
-#include "client/rpc/daemon_line.hh"
 #include "client/rpc/daemon_watch.hh"
 #include "client/rpc/exchange.hh"
-#include "client/rpc/followers.hh"
 #include "client/fork_guard.hh"
 #include "client/last_error.hh"
 #include "client/local/local_reader.hh"
 #include "client/rpc/operation.hh"
-#include "client/rpc/operation_slab.hh"
 #include "client/rpc/waiter.hh"
 
 namespace obj::client {

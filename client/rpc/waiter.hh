@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// client/rpc/waiter.hh -- a thread that waits for some operations.
+// client/rpc/waiter.hh -- the threads that wait for operations.
 #pragma once
 
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
+#include <mutex>
 
 #include "client/rpc/operation.hh"
 
 namespace obj::client {
 
-// Lives on the waiting thread's stack. Guarded by the lock of Progress.
+// A thread that waits for some operations. Lives on that thread's stack. Guarded by the lock of
+// Progress.
 class Waiter {
  public:
   // Satisfied when so many have succeeded, or so many have ended, or all have.
@@ -69,6 +71,22 @@ class Waiter {
   size_t successes_ = 0;
   size_t ends_ = 0;
   Operation* granted_ = nullptr;
+};
+
+// The threads that sleep while another one leads.
+// Guarded by the lock of Progress, which sleep() gives up meanwhile.
+class Followers {
+ public:
+  // Until woken, or until `deadline_ns` (kForeverNs: none); may end early.
+  void sleep(std::unique_lock<std::mutex>& lock, Waiter& waiter, uint64_t deadline_ns);
+
+  void wake_one();
+  void wake_all();
+  // Those that wait for a tag rather than for an operation.
+  void wake_tag_seekers();
+
+ private:
+  Waiter* first_ = nullptr;
 };
 
 }  // namespace obj::client

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/client/detail_text_test.cc -- sentences of the daemon: present, replaced, hostile.
-#include "client/rpc/detail_text.hh"
+#include "client/rpc/exchange.hh"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,6 @@
 //
 // Method: sockets on which nobody answers. A client that accepts who listens says hello and waits
 // in vain; one that does not never gets so far.
-#include "client/connect/listener_check.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -12,7 +12,7 @@
 
 #include "base/clock.hh"
 #include "base/os/memory_file.hh"
-#include "client/calls/object_list.hh"
+#include "client/calls/object_calls.hh"
 #include "client/connect/status_channel.hh"
 #include "client/session/hello.hh"
 #include "tests/client/support/fake_daemon.hh"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "client/rpc/followers.hh"
+#include "client/rpc/waiter.hh"
 
 #include <chrono>
 
