@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "fabric/read_failover.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/downgrades.hh"
 

@@ -16,7 +16,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/os/packet.hh"
-#include "fabric/shm/abstract_address.hh"
+#include "fabric/shm/same_host_wire.hh"
 
 namespace obj {
 namespace {

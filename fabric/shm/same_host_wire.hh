@@ -5,6 +5,10 @@
 // Ask and Answer are messages of Service::kSameHost. The others are packets on the owner's socket.
 #pragma once
 
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -16,7 +20,24 @@
 
 #include "base/os/packet.hh"
 #include "base/protocol.hh"
-#include "fabric/shm/host_mark.hh"
+#include "base/result.hh"
+
+namespace obj {
+
+// What two processes compare to learn that they run on one machine.
+// Equal marks: one kernel, since it was booted, and one network namespace, so that an abstract
+// socket of one can be reached by the other. Containers with a network of their own differ.
+struct HostMark {
+  std::array<uint8_t, 16> boot_id{};
+  uint64_t net_namespace = 0;
+
+  // kSystem: /proc does not say.
+  static Result<HostMark> of_this_process();
+
+  friend bool operator==(const HostMark&, const HostMark&) = default;
+};
+
+}  // namespace obj
 
 namespace obj::same_host {
 
@@ -91,3 +112,25 @@ Result<std::pair<Expected, std::vector<UniqueFd>>> receive(int socket) {
 }
 
 }  // namespace obj::same_host
+
+namespace obj {
+
+// The address of a Unix socket that has no file.
+class AbstractAddress {
+ public:
+  explicit AbstractAddress(const same_host::SocketName& name) {
+    address_.sun_family = AF_UNIX;
+    static_assert(sizeof name < sizeof address_.sun_path);
+    std::ranges::copy(name, address_.sun_path + 1);  // behind a NUL: abstract, see unix(7)
+  }
+
+  const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&address_); }
+  socklen_t size() const {
+    return offsetof(sockaddr_un, sun_path) + 1 + sizeof(same_host::SocketName);
+  }
+
+ private:
+  sockaddr_un address_{};
+};
+
+}  // namespace obj

@@ -16,7 +16,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
-#include "fabric/ucx/proof.hh"
+#include "fabric/ucx/handshake.hh"
 
 namespace obj::ucx {
 namespace {

@@ -11,14 +11,26 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/error.hh"
 #include "fabric/pull/source.hh"
 #include "fabric/ucx/handshake_wire.hh"
-#include "fabric/ucx/service.hh"
 
 namespace obj::ucx {
+
+// Proves that a side knows the cluster's secret, without telling it.
+// HMAC-SHA256 under `secret`, which may be empty, of `role` and of all that both sides have said.
+// Nobody in between can therefore lower a version or clear a feature.
+Proof make_proof(const std::string& secret, std::string_view role, std::span<const std::byte> hello,
+                 std::span<const std::byte> listener);
+
+// In constant time.
+bool same_proof(const Proof& left, const Proof& right);
+
+// From getrandom(2).
+Nonce random_nonce();
 
 // A frame to send.
 struct HandshakeFrame {

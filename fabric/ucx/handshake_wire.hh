@@ -12,6 +12,14 @@
 #include "base/protocol.hh"
 #include "fabric/ucx/frame.hh"
 
+namespace obj {
+
+// What a connection is for. Its hello names it, so the numbers are part of the wire format.
+enum class Service : uint8_t { kDirectory, kNode, kReads, kVerbs, kSameHost };
+inline constexpr size_t kServices = 5;
+
+}  // namespace obj
+
 namespace obj::ucx {
 
 inline constexpr uint32_t kHandshakeMagic = 0x42464a4f;  // "OJFB"

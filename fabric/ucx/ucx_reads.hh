@@ -16,7 +16,6 @@
 #include "fabric/read_transport.hh"
 #include "fabric/tcp/bulk.hh"
 #include "fabric/tcp/bulk_streams.hh"
-#include "fabric/ucx/probe_source.hh"
 #include "fabric/ucx/read_answerer.hh"
 #include "fabric/ucx/read_asker.hh"
 #include "fabric/ucx/read_probe.hh"

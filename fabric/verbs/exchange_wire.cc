@@ -6,7 +6,7 @@
 #include <bitset>
 
 #include "fabric/message_transport.hh"
-#include "fabric/verbs/pieces.hh"
+#include "fabric/verbs/memory_layout.hh"
 
 namespace obj::verbs {
 namespace {

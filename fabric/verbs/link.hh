@@ -14,13 +14,25 @@
 #include "base/loop/backoff.hh"
 #include "fabric/lease_notices.hh"
 #include "fabric/message_transport.hh"
+#include "fabric/source_node.hh"
 #include "fabric/verbs/device/adapter.hh"
 #include "fabric/verbs/lane_state.hh"
 #include "fabric/verbs/operations.hh"
-#include "fabric/verbs/path_state.hh"
 #include "fabric/verbs/read_window.hh"
 
 namespace obj::verbs {
+
+// How far the path to an owner has come.
+enum class PathState : uint8_t { kConnecting, kUp, kDown };
+
+// For people, and for whoever has another way to read.
+struct PathReport {
+  SourceNode node;
+  PathState state = PathState::kDown;
+  uint32_t lanes_up = 0;
+  uint32_t lanes = 0;
+  std::string text;  // what it goes over; why it is down
+};
 
 // One queue pair, or the place of one.
 struct Lane {

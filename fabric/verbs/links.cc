@@ -6,7 +6,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
-#include "fabric/verbs/port_match.hh"
+#include "fabric/verbs/read_owner.hh"
 
 namespace obj::verbs {
 namespace {

@@ -14,7 +14,6 @@
 #include "base/loop/jitter.hh"
 #include "fabric/verbs/exchange_wire.hh"
 #include "fabric/verbs/link.hh"
-#include "fabric/verbs/path_state.hh"
 #include "fabric/verbs/rails.hh"
 #include "fabric/verbs/shared_table.hh"
 

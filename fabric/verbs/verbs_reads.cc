@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/log.hh"
-#include "fabric/verbs/device/address_port.hh"
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/device/locked_memory.hh"
 #include "fabric/verbs/device/port_choice.hh"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "fabric/verbs/path_state.hh"
+#include "fabric/verbs/link.hh"
 
 namespace obj::read_router_test {
 namespace {

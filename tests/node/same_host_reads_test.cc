@@ -19,7 +19,7 @@
 
 #include "base/clock.hh"
 #include "base/os/packet.hh"
-#include "fabric/shm/abstract_address.hh"
+#include "fabric/shm/same_host_wire.hh"
 #include "tests/base/fake_workers.hh"
 #include "tests/fabric/told_leases.hh"
 #include "tests/node/same_host_memory.hh"

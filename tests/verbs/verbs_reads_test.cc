@@ -8,7 +8,7 @@
 #include <cstring>
 #include <random>
 
-#include "fabric/verbs/device/address_port.hh"
+#include "fabric/verbs/device/device_list.hh"
 #include "tests/loopback/support/wait_until.hh"
 #include "tests/seed.hh"
 #include "tests/verbs/verbs_peer.hh"

@@ -4,6 +4,7 @@
 // IbvAdapter is the real one. Tests have one that copies memory and fails when it is told to.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -169,5 +170,17 @@ class Adapter {
   // it can be removed. That may take as long as registering the memory did.
   virtual void close() = 0;
 };
+
+// What the two ends of a queue pair have in common.
+struct PairTerms {
+  uint32_t mtu_bytes = 0;
+  uint8_t reads_max = 0;  // on the wire at once
+};
+
+// Both ends come to the same. What is more than the weaker one can do would break the queue pair.
+inline PairTerms agree(const QueueAddress& own, const QueueAddress& partner) {
+  return {.mtu_bytes = std::min(own.mtu_bytes, partner.mtu_bytes),
+          .reads_max = std::min(own.reads_max, partner.reads_max)};
+}
 
 }  // namespace obj::verbs

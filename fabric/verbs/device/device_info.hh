@@ -2,9 +2,12 @@
 // fabric/verbs/device/device_info.hh -- what a device says of itself and its ports, as plain data.
 #pragma once
 
+#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "fabric/verbs/device/gid.hh"
@@ -43,5 +46,27 @@ struct DeviceInfo {
   uint32_t reads_in_max = 0;   // and may be asked for
   std::vector<PortInfo> ports;
 };
+
+// `release` is as uname(2) gives it: "6.1.0-13-amd64".
+inline bool is_linux_at_least(std::string_view release, unsigned major, unsigned minor) {
+  std::pair<unsigned, unsigned> found;
+  const char* const end = release.data() + release.size();
+  const char* const dot = std::from_chars(release.begin(), end, found.first).ptr;
+  if (dot != end) std::from_chars(dot + 1, end, found.second);
+  return found >= std::pair(major, minor);
+}
+
+// Whether the device is known to honour IBV_SEND_FENCE on a READ. No verb reports it, and a device
+// that ignores the flag gives no error. On any other device the reader posts a check only after it
+// has polled the completion of the data.
+// `vendor` is ibv_device_attr::vendor_id.
+inline bool honours_fences(uint32_t vendor, std::string_view kernel_release) {
+  constexpr uint32_t kMellanox = 0x02c9;
+  constexpr uint32_t kBroadcom = 0x14e4;
+  constexpr uint32_t kIntel = 0x8086;
+  constexpr uint32_t kSoftRoce = 0xffffff;
+  if (vendor == kSoftRoce) return is_linux_at_least(kernel_release, 6, 1);
+  return vendor == kMellanox || vendor == kBroadcom || vendor == kIntel;
+}
 
 }  // namespace obj::verbs

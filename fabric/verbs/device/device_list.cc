@@ -2,17 +2,23 @@
 #include "fabric/verbs/device/device_list.hh"
 
 #include <endian.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netpacket/packet.h>
+#include <rdma/rdma_cma.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 
 #include "base/parse.hh"
-#include "fabric/verbs/device/own_addresses.hh"
 #include "fabric/verbs/device/status.hh"
 
 namespace obj::verbs {
@@ -185,6 +191,52 @@ DeviceInfo device_of(ibv_device& device, const OwnAddresses& own) {
   return info;
 }
 
+template <auto Destroy>
+struct Destroyer {
+  template <class Object>
+  void operator()(Object* object) const noexcept {
+    static_cast<void>(Destroy(object));
+  }
+};
+using AddressHandle = std::unique_ptr<addrinfo, Destroyer<::freeaddrinfo>>;
+using EventsHandle = std::unique_ptr<rdma_event_channel, Destroyer<::rdma_destroy_event_channel>>;
+using IdHandle = std::unique_ptr<rdma_cm_id, Destroyer<::rdma_destroy_id>>;
+
+// Digits only: a name would have to be asked for elsewhere, for as long as that takes.
+AddressHandle parse(const std::string& address) {
+  addrinfo hints{};
+  hints.ai_flags = AI_NUMERICHOST;
+  addrinfo* found = nullptr;
+  const bool is_bracketed = address.starts_with('[') && address.ends_with(']');
+  const std::string digits = is_bracketed ? address.substr(1, address.size() - 2) : address;
+  if (::getaddrinfo(digits.c_str(), nullptr, &hints, &found) != 0) return nullptr;
+  return AddressHandle(found);
+}
+
+std::optional<Gid> gid_of_socket_address(const sockaddr& address) {
+  Gid gid{};
+  if (address.sa_family == AF_INET) {
+    gid[10] = gid[11] = 0xff;
+    std::memcpy(&gid[12], &reinterpret_cast<const sockaddr_in&>(address).sin_addr, 4);
+    return gid;
+  }
+  if (address.sa_family == AF_INET6) {
+    std::memcpy(gid.data(), &reinterpret_cast<const sockaddr_in6&>(address).sin6_addr, gid.size());
+    return gid;
+  }
+  if (address.sa_family != AF_PACKET) return std::nullopt;
+  // Modified EUI-64: RFC 4291, appendix A.
+  const unsigned char* const mac = reinterpret_cast<const sockaddr_ll&>(address).sll_addr;
+  gid[0] = 0xfe;
+  gid[1] = 0x80;
+  std::memcpy(&gid[8], mac, 3);
+  gid[8] ^= 2;
+  gid[11] = 0xff;
+  gid[12] = 0xfe;
+  std::memcpy(&gid[13], mac + 3, 3);
+  return gid;
+}
+
 }  // namespace
 
 std::vector<DeviceInfo> list_devices() {
@@ -231,6 +283,32 @@ Result<ContextHandle> open_device(const std::string& name) {
     return context;
   }
   return std::unexpected(Error{ErrorCode::kNotFound, 0, "ibv_get_device_list"});
+}
+
+std::optional<PortName> port_of_address(const std::string& address) {
+  const AddressHandle parsed = parse(address);
+  if (parsed == nullptr) return std::nullopt;
+  const EventsHandle events(::rdma_create_event_channel());
+  if (events == nullptr) return std::nullopt;
+  rdma_cm_id* created = nullptr;
+  if (::rdma_create_id(events.get(), &created, nullptr, RDMA_PS_TCP) != 0) return std::nullopt;
+  const IdHandle id(created);
+  // The port number is 0, so no port of the network is taken from anybody.
+  if (::rdma_bind_addr(id.get(), parsed->ai_addr) != 0 || id->verbs == nullptr) return std::nullopt;
+  return PortName{::ibv_get_device_name(id->verbs->device), id->port_num};
+}
+
+OwnAddresses own_addresses() {
+  OwnAddresses all;
+  ifaddrs* list = nullptr;
+  if (::getifaddrs(&list) != 0) return all;
+  for (const ifaddrs* each = list; each != nullptr; each = each->ifa_next) {
+    const auto gid =
+        each->ifa_addr == nullptr ? std::nullopt : gid_of_socket_address(*each->ifa_addr);
+    if (gid) all.emplace(::if_nametoindex(each->ifa_name), *gid);
+  }
+  ::freeifaddrs(list);
+  return all;
 }
 
 }  // namespace obj::verbs

@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/verbs/device/device_list.hh -- the RDMA devices of this machine.
+// fabric/verbs/device/device_list.hh -- the RDMA devices of this machine, and their addresses.
 #pragma once
 
+#include <cstdint>
 #include <filesystem>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "base/result.hh"
 #include "fabric/verbs/device/device_info.hh"
+#include "fabric/verbs/device/gid.hh"
 #include "fabric/verbs/device/handles.hh"
+#include "fabric/verbs/device/port_choice.hh"
 
 namespace obj::verbs {
 
@@ -24,5 +31,20 @@ PortInfo describe_port(ibv_context& context, uint8_t number);
 
 // kNotFound: no device of that name (any more).
 Result<ContextHandle> open_device(const std::string& name);
+
+// The port of an RDMA device that an address of this machine is on.
+// As the kernel's connection manager has it, which also knows the addresses of IPoIB: they are in
+// no GID table. Asks the kernel only, and at once; connects to nobody.
+//
+// Nothing: the address is on no such port, is not in digits, or there is no /dev/infiniband/rdma_cm
+// to ask.
+std::optional<PortName> port_of_address(const std::string& address);
+
+// The GIDs that belong to the interfaces of this network namespace.
+// Each with the index of its interface. A port's GID table lists the addresses of all namespaces,
+// and an interface index alone is not unique across them. Includes the link-local GID that the
+// kernel derives from each MAC address. Empty if the kernel cannot be asked.
+using OwnAddresses = std::set<std::pair<uint32_t, Gid>>;
+OwnAddresses own_addresses();
 
 }  // namespace obj::verbs

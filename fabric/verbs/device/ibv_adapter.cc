@@ -18,7 +18,7 @@
 #include "base/check.hh"
 #include "base/log.hh"
 #include "fabric/verbs/device/device_list.hh"
-#include "fabric/verbs/device/fences.hh"
+#include "fabric/verbs/device/device_info.hh"
 #include "fabric/verbs/device/locked_memory.hh"
 #include "fabric/verbs/device/status.hh"
 

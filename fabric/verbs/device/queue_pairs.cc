@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "fabric/verbs/device/status.hh"
-#include "fabric/verbs/pair_terms.hh"
+#include "fabric/verbs/device/adapter.hh"
 
 namespace obj::verbs {
 namespace {

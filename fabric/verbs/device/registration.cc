@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "fabric/verbs/device/status.hh"
-#include "fabric/verbs/pieces.hh"
+#include "fabric/verbs/memory_layout.hh"
 
 namespace obj::verbs {
 namespace {

@@ -7,7 +7,6 @@
 
 #include <random>
 
-#include "fabric/ucx/proof.hh"
 #include "tests/hex.hh"
 #include "tests/seed.hh"
 

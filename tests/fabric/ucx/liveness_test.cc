@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // When a peer is given up, in ticks of half a heartbeat period.
-#include "fabric/ucx/liveness.hh"
+#include "fabric/ucx/connection.hh"
 
 #include <gtest/gtest.h>
 

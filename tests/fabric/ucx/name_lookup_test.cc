@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a name server does, or does not, never keeps the caller waiting.
-#include "fabric/ucx/name_lookup.hh"
+#include "fabric/ucx/socket_address.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/ucx/order_queue.hh"
+#include "fabric/ucx/read_answerer.hh"
 
 #include <gtest/gtest.h>
 

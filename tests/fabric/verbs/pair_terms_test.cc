@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/verbs/pair_terms.hh"
+#include "fabric/verbs/device/adapter.hh"
 
 #include <gtest/gtest.h>
 

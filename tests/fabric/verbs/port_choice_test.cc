@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "fabric/verbs/port_match.hh"
+#include "fabric/verbs/read_owner.hh"
 
 namespace obj::verbs {
 namespace {

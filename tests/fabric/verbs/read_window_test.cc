@@ -8,8 +8,8 @@
 #include <random>
 #include <string>
 
-#include "fabric/verbs/lane_choice.hh"
-#include "fabric/verbs/pieces.hh"
+#include "fabric/verbs/reader.hh"
+#include "fabric/verbs/memory_layout.hh"
 #include "tests/seed.hh"
 
 namespace obj::verbs::read_window_test {

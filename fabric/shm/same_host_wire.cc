@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/shm/host_mark.hh"
+#include "fabric/shm/same_host_wire.hh"
 
 #include <fcntl.h>
 #include <sys/stat.h>
