@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 #include "base/clock.hh"
 
@@ -32,9 +33,22 @@ class AnswerWatch {
   explicit AnswerWatch(const AnswerSource& source) : source_(source) {}
 
   // True: it has just fallen silent. Call it before the first work after a pause, and at due_ns().
-  bool look(uint64_t now_ns);
+  bool look(uint64_t now_ns) {
+    const bool has_answered = std::exchange(answers_seen_, source_.answers()) != source_.answers();
+    if (has_answered || source_.in_flight() == 0) {
+      looks_in_vain_ = 0;
+      look_at_ns_ = now_ns + kLookEveryNs;
+      return false;
+    }
+    if (is_silent() || now_ns < look_at_ns_) return false;
+    look_at_ns_ = now_ns + kLookEveryNs;
+    looks_in_vain_++;
+    return is_silent();
+  }
   // kForeverNs: there is nothing to wait for, or it is silent already.
-  uint64_t due_ns() const;
+  uint64_t due_ns() const {
+    return source_.in_flight() == 0 || is_silent() ? kForeverNs : look_at_ns_;
+  }
   // Until the first answer.
   bool is_silent() const {
     return looks_in_vain_ == kLooksInVainMax && source_.answers() == answers_seen_;

@@ -6,10 +6,14 @@
 // 2 virtual CPUs, November 2026).
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <string_view>
 #include <vector>
+
+#include "base/cpu/line_copy.hh"
 
 namespace obj {
 
@@ -32,5 +36,26 @@ class PieceSums {
 
 // Of stored bytes that are one piece.
 uint64_t single_piece_total(std::span<const std::byte> stored);
+
+// A short name for storage that several nodes reach.
+// `identity`: what is the same on each node and for no other store, as the identity file of a
+// shared directory, or the address of a bucket. Two stores share a mark with odds of 2^-32; reads
+// then find that the record is another one's.
+inline uint32_t store_mark(std::string_view identity) {
+  const auto sum = static_cast<uint32_t>(spill_checksum(std::as_bytes(std::span(identity))));
+  return sum == 0 ? 1 : sum;  // 0 is no store
+}
+
+// Fetches a small object into the cache while another one is being worked on.
+// The hardware's own prefetching ends with a page, and objects of a page or less lie anywhere. Of
+// larger ones it finds the rest.
+inline void prefetch(std::span<const std::byte> bytes) {
+  constexpr size_t kMost = 4096;
+  constexpr int kSecondLevel = 2;
+  const size_t end = std::min(bytes.size(), kMost);
+  for (size_t at = 0; at < end; at += kCacheLineBytes) {
+    __builtin_prefetch(bytes.data() + at, 0, kSecondLevel);
+  }
+}
 
 }  // namespace obj

@@ -7,7 +7,7 @@
 
 #include "base/check.hh"
 #include "base/clock.hh"
-#include "spill/disk/record_check.hh"
+#include "spill/segment_format.hh"
 
 namespace obj {
 namespace {

@@ -13,7 +13,7 @@
 #include "spill/disk/disk_health.hh"
 #include "spill/disk/segment_files.hh"
 #include "spill/disk/staging.hh"
-#include "spill/spill_status.hh"
+#include "spill/driven_tier.hh"
 #include "spill/spill_tier.hh"
 
 namespace obj {

@@ -14,9 +14,8 @@
 #include "spill/io/aligned_buffer.hh"
 #include "spill/block_sums.hh"
 #include "spill/checksum.hh"
-#include "spill/disk/record_check.hh"
+#include "spill/segment_format.hh"
 #include "spill/disk/segment_recovery.hh"
-#include "spill/store_mark.hh"
 
 namespace obj {
 namespace {

@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// spill/disk/segment_allocator.hh -- adds segment files to a spill directory.
+// spill/disk/segment_allocator.hh -- the segments that new records may go to: adds files to a spill
+// directory, and closes those with bad blocks.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
 #include "spill/disk/committer.hh"
 #include "spill/disk/disk_health.hh"
 #include "spill/disk/segment_files.hh"
+#include "spill/segment_name.hh"
+#include "spill/segment_set.hh"
 
 namespace obj {
 
@@ -62,6 +66,36 @@ class SegmentAllocator : public DiskTask {
   std::optional<Growth> growth_;
   uint64_t paused_until_ns_ = 0;
   bool has_reported_full_ = false;
+  uint64_t now_ns_ = 0;
+};
+
+// Keeps new records out of segments with bad blocks.
+// Allocation is first fit, so the next write would hit the same bad block, and bad blocks cluster.
+// A segment in which two writes failed therefore gets no new records for an hour.
+//
+// Lifetime: `segments` must outlive it.
+class SegmentQuarantine {
+ public:
+  explicit SegmentQuarantine(SegmentSet& segments) : segments_(segments) {}
+
+  void on_write_failed(SegmentNumber segment);
+  void on_records_committed() { closed_in_a_row_ = 0; }
+  bool is_empty() const { return suspects_.empty(); }
+  // Opens every closed segment, because no other has space.
+  void lift();
+  // Ends the quarantines that have expired.
+  void step(uint64_t now_ns);
+
+ private:
+  struct Suspect {
+    uint32_t failures = 0;
+    bool is_closed = false;
+    uint64_t until_ns = 0;
+  };
+
+  SegmentSet& segments_;
+  std::map<SegmentNumber, Suspect> suspects_;
+  uint32_t closed_in_a_row_ = 0;  // since records were last committed
   uint64_t now_ns_ = 0;
 };
 

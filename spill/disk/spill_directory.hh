@@ -11,13 +11,11 @@
 #include "spill/disk/committer.hh"
 #include "spill/disk/directory_recovery.hh"
 #include "spill/disk/disk_health.hh"
-#include "spill/disk/foreign_segments.hh"
 #include "spill/disk/segment_allocator.hh"
 #include "spill/disk/segment_files.hh"
-#include "spill/disk/segment_quarantine.hh"
 #include "spill/disk/space_reclaimer.hh"
 #include "spill/disk/staging.hh"
-#include "spill/spill_status.hh"
+#include "spill/driven_tier.hh"
 
 namespace obj {
 

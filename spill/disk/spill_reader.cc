@@ -8,7 +8,7 @@
 
 #include "base/check.hh"
 #include "spill/block_sums.hh"
-#include "spill/prefetch.hh"
+#include "spill/checksum.hh"
 #include "spill/record_verifier.hh"
 
 namespace obj {

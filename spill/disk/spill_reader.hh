@@ -13,7 +13,7 @@
 
 #include "spill/checksum.hh"
 #include "spill/compression.hh"
-#include "spill/disk/record_check.hh"
+#include "spill/segment_format.hh"
 #include "spill/disk/record_twins.hh"
 #include "spill/disk/spill_directory.hh"
 #include "spill/tier_jobs.hh"

@@ -10,7 +10,7 @@
 #include "base/check.hh"
 #include "base/log.hh"
 #include "spill/block_sums.hh"
-#include "spill/prefetch.hh"
+#include "spill/checksum.hh"
 
 namespace obj {
 namespace {

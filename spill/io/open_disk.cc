@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/log.hh"
-#include "spill/io/thread_disk.hh"
+#include "spill/io/posix_disk.hh"
 #include "spill/io/uring_disk.hh"
 
 namespace obj {

@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/loop/worker_pool.hh"
@@ -82,5 +84,32 @@ uint32_t direct_io_alignment(int fd);
 void fit_direct_io(int fd, const char* name, uint32_t alignment_bytes);
 // With O_DIRECT; where the file system refuses it, without, and says so once. -1 with errno.
 int open_segment(int directory, const char* name, DiskIo::Open how);
+
+// The DiskIo for kernels without io_uring: jobs that call pread and pwrite.
+// Each poster has a job queue, so one whose server does not answer keeps no other waiting.
+//
+// Threads: one.
+class ThreadDisk : public PosixDisk {
+ public:
+  static constexpr uint32_t kThreads = 8;  // for each poster
+
+  // kSystem: no eventfd.
+  static Result<std::unique_ptr<ThreadDisk>> create();
+
+  int fd() const override { return pool().fd(); }
+  uint32_t progress(uint32_t events_max) override { return pool().progress(events_max); }
+  bool arm() override;
+  void disarm() override { pool().disarm(); }
+
+  void post(const DiskOrder& order) override;
+  void submit() override {}
+  void register_memory(std::span<const std::span<std::byte>>) override {}
+  const char* name() const override { return "threads"; }
+
+ private:
+  explicit ThreadDisk(std::unique_ptr<WorkerPool> pool) : PosixDisk(std::move(pool)) {}
+
+  std::map<DiskCompletions*, std::unique_ptr<JobQueue>> queues_;
+};
 
 }  // namespace obj

@@ -15,7 +15,7 @@
 #include "spill/checksum.hh"
 #include "spill/s3/pack_format.hh"
 #include "spill/s3/s3_client.hh"
-#include "spill/spill_status.hh"
+#include "spill/driven_tier.hh"
 
 namespace obj::s3 {
 

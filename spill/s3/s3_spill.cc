@@ -13,7 +13,7 @@
 #include "base/log.hh"
 #include "spill/s3/background_transport.hh"
 #include "spill/s3/curl_transport.hh"
-#include "spill/store_mark.hh"
+#include "spill/checksum.hh"
 
 namespace obj::s3 {
 namespace {

@@ -18,7 +18,6 @@
 #include "spill/s3/s3_reader.hh"
 #include "spill/s3/s3_remover.hh"
 #include "spill/s3/s3_writer.hh"
-#include "spill/s3/server_watch.hh"
 #include "spill/s3/stored_keys.hh"
 
 namespace obj::s3 {

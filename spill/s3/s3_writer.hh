@@ -17,7 +17,7 @@
 #include "spill/s3/s3_client.hh"
 #include "spill/s3/s3_remover.hh"
 #include "spill/s3/stored_keys.hh"
-#include "spill/spill_status.hh"
+#include "spill/driven_tier.hh"
 
 namespace obj::s3 {
 

@@ -8,11 +8,40 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
+
+struct evp_md_ctx_st;
 
 namespace obj::s3 {
+
+// Two lower-case digits a byte.
+std::string hex_digits(std::span<const unsigned char> bytes);
+std::string base64(std::span<const unsigned char> bytes);
+
+// A hash of a body that lies in several pieces.
+class Hasher {
+ public:
+  enum class Algorithm : uint8_t { kSha256, kMd5 };
+
+  // False where OpenSSL runs in FIPS mode.
+  static bool has_md5();
+
+  // REQUIRES: has_md5() for kMd5.
+  explicit Hasher(Algorithm algorithm);
+  void add(std::span<const std::byte> bytes);
+  // The hash of all that was added. REQUIRES: called once, nothing is added later.
+  std::vector<unsigned char> finish();
+
+ private:
+  struct Free {
+    void operator()(evp_md_ctx_st* context) const;
+  };
+  std::unique_ptr<evp_md_ctx_st, Free> context_;
+};
 
 // Never printed, never logged.
 struct Credentials {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "spill/s3/aws_file.hh"
+#include "spill/s3/aws_settings.hh"
 #include "spill/s3/documents.hh"
 #include "spill/s3/key_name.hh"
 #include "spill/s3/pack_format.hh"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "spill/disk/record_check.hh"
+#include "spill/segment_format.hh"
 #include "spill/segment_name.hh"
 #include "spill/disk/segment_recovery.hh"
 #include "tests/fuzz/fuzz_input.hh"

@@ -5,7 +5,6 @@
 #include <gtest/gtest.h>
 
 #include "spill/checksum.hh"
-#include "spill/disk/record_check.hh"
 #include "spill/segment_name.hh"
 
 namespace obj {

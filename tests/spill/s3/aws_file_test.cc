@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/spill/s3/aws_file_test.cc -- credentials and config files as people and tools write them.
-#include "spill/s3/aws_file.hh"
+#include "spill/s3/aws_settings.hh"
 
 #include <gtest/gtest.h>
 

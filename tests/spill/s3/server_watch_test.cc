@@ -3,7 +3,7 @@
 //
 // Method: the tier over a server whose answers the test makes up, or over a real socket that nobody
 // writes to; and a clock that the test moves.
-#include "spill/s3/server_watch.hh"
+#include "spill/s3/s3_client.hh"
 
 #include <gtest/gtest.h>
 

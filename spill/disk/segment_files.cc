@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "spill/disk/foreign_segments.hh"
+#include "spill/disk/segment_files.hh"
 
 #include <utility>
 
