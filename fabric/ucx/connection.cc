@@ -8,6 +8,7 @@
 #include "base/check.hh"
 #include "base/log.hh"
 #include "fabric/ucx/status.hh"
+#include "fabric/ucx/ucx_fabric.hh"
 
 namespace obj::ucx {
 namespace {
@@ -30,10 +31,10 @@ constexpr Error kNoAnswer{ErrorCode::kTimeout, 0,
 
 }  // namespace
 
-Connection::Connection(PeerId id, const ConnectionLimits& limits, ConnectionEvents& events)
+Connection::Connection(PeerId id, const ConnectionLimits& limits, UcxFabric& fabric)
     : id_(id),
       limits_(limits),
-      events_(events),
+      fabric_(fabric),
       liveness_(limits.heartbeat_misses),
       ticks_left_(limits.greeting_ticks) {}
 
@@ -112,10 +113,10 @@ void Connection::on_frame(const ArrivedFrame& frame) {
     case FrameKind::kMessage:
       if (!is_up()) return doom(kTooEarly);
       if (frame.payload.size() > MessageTransport::kMessageBytesMax) return doom(kGarbage);
-      return events_.on_message(*this, frame.payload);
+      return fabric_.on_message(*this, frame.payload);
     case FrameKind::kBulk:
       if (!is_up()) return doom(kTooEarly);
-      return events_.on_bulk(*this, header->sequence, frame);
+      return fabric_.on_bulk(*this, header->sequence, frame);
     case FrameKind::kHeartbeat:
       if (!is_up()) return doom(kTooEarly);
       return on_heartbeat(frame.payload);
@@ -139,7 +140,7 @@ void Connection::greet(FrameKind kind, std::span<const std::byte> payload) {
     case HandshakeStep::Outcome::kRefused:
       if (is_ours() || !step.reply) return doom(step.why);
       // The dialler must hear why, so the connection stays until it hangs up, or for a moment.
-      events_.on_refused(*this, step.why);
+      fabric_.on_refused(*this, step.why);
       state_ = State::kRefused;
       ticks_left_ = limits_.refusal_ticks;
   }
@@ -152,7 +153,7 @@ void Connection::go_up() {
   for (const auto& message : waiting_) send_frame(FrameKind::kMessage, message);
   waiting_.clear();
   waiting_bytes_ = 0;
-  events_.on_up(*this);
+  fabric_.on_up(*this);
 }
 
 void Connection::beat(uint32_t beat_ticks) {
@@ -189,23 +190,23 @@ void Connection::tick(uint32_t beat_ticks) {
 void Connection::doom(const Error& why) {
   if (is_doomed()) return;
   why_ = why;
-  events_.on_doomed(*this);
+  fabric_.on_doomed(*this);
 }
 
-void Connection::on_broken(Endpoint&, ucs_status_t status) {
+void Connection::on_broken(ucs_status_t status) {
   doom(error_of_connection(status, state_ != State::kUp));
 }
 
-void Connection::on_bulk_sent(Endpoint&, uint64_t token) {
+void Connection::on_bulk_sent(uint64_t token) {
   idle_ticks_ = 0;
-  events_.on_bulk_sent(*this, token);
+  fabric_.on_bulk_sent(*this, token);
 }
 
-void Connection::on_bulk_received(Endpoint&, uint64_t number, bool is_filled) {
+void Connection::on_bulk_received(uint64_t number, bool is_filled) {
   if (is_filled) liveness_.on_heard();
   idle_ticks_ = 0;
   if (--bulks_arriving_ == 0) largest_bulk_bytes_ = 0;
-  events_.on_bulk_received(*this, static_cast<uint32_t>(number), is_filled);
+  fabric_.on_bulk_received(*this, static_cast<uint32_t>(number), is_filled);
 }
 
 }  // namespace obj::ucx

@@ -22,6 +22,10 @@
 #include "fabric/ucx/handshake.hh"
 #include "fabric/ucx/handshake_wire.hh"
 
+namespace obj {
+class UcxFabric;
+}  // namespace obj
+
 namespace obj::ucx {
 
 // Decides when to send a heartbeat, and when to give up a silent peer. Pure.
@@ -67,24 +71,6 @@ class Liveness {
   bool sent_ = true;
 };
 
-class Connection;
-
-// Called from inside UCX's loop or a send: must only take note, or deliver what arrived.
-class ConnectionEvents {
- public:
-  virtual ~ConnectionEvents() = default;
-
-  virtual void on_up(Connection& connection) = 0;
-  // Who dialled is not let in, and is told why.
-  virtual void on_refused(Connection& connection, const Error& why) = 0;
-  // Its end has a reason now; close it soon. Once.
-  virtual void on_doomed(Connection& connection) = 0;
-  virtual void on_message(Connection& connection, std::span<const std::byte> message) = 0;
-  virtual void on_bulk(Connection& connection, uint32_t number, const ArrivedFrame& frame) = 0;
-  virtual void on_bulk_sent(Connection& connection, uint64_t token) = 0;
-  virtual void on_bulk_received(Connection& connection, uint32_t number, bool is_filled) = 0;
-};
-
 // Limits of one connection, in ticks of half a heartbeat period.
 struct ConnectionLimits {
   uint32_t tick_ms = 0;
@@ -94,12 +80,12 @@ struct ConnectionLimits {
   size_t queue_bytes_max = 0;
 };
 
-// Lifetime: `events` outlives it.
-class Connection final : public EndpointEvents {
+// Lifetime: `fabric` outlives it.
+class Connection {
  public:
   enum class State : uint8_t { kGreeting, kRefused, kUp };
 
-  Connection(PeerId id, const ConnectionLimits& limits, ConnectionEvents& events);
+  Connection(PeerId id, const ConnectionLimits& limits, UcxFabric& fabric);
 
   // Dials; a failure dooms it.
   void dial(Worker& worker, const SocketAddress& address, DialHandshake handshake, Service service);
@@ -141,11 +127,15 @@ class Connection final : public EndpointEvents {
   // Null if it never came to be.
   Endpoint* endpoint() { return endpoint_.get(); }
 
- private:
-  void on_broken(Endpoint& endpoint, ucs_status_t status) override;
-  void on_bulk_sent(Endpoint& endpoint, uint64_t token) override;
-  void on_bulk_received(Endpoint& endpoint, uint64_t number, bool is_filled) override;
+  // The endpoint calls these from inside UCX's loop or from a send, so they only take note.
+  // At most once, and not after Endpoint::close().
+  void on_broken(ucs_status_t status);
+  // UCX is done with the span of this send_bulk(). Whether it arrived is unknown.
+  void on_bulk_sent(uint64_t token);
+  // UCX is done with the destination of this receive_bulk().
+  void on_bulk_received(uint64_t number, bool is_filled);
 
+ private:
   void greet(FrameKind kind, std::span<const std::byte> payload);
   void go_up();
   void beat(uint32_t beat_ticks);
@@ -155,7 +145,7 @@ class Connection final : public EndpointEvents {
   // Fixed after construction.
   PeerId id_;
   ConnectionLimits limits_;
-  ConnectionEvents& events_;
+  UcxFabric& fabric_;
 
   State state_ = State::kGreeting;
   Service service_ = Service::kDirectory;

@@ -6,6 +6,7 @@
 
 #include "base/check.hh"
 #include "base/cpu/message_copy.hh"
+#include "fabric/ucx/connection.hh"
 #include "fabric/ucx/status.hh"
 
 namespace obj::ucx {
@@ -36,8 +37,8 @@ struct Endpoint::Transfer {
 };
 
 Result<std::unique_ptr<Endpoint>> Endpoint::dial(Worker& worker, const SocketAddress& address,
-                                                 EndpointEvents& events) {
-  std::unique_ptr<Endpoint> endpoint(new Endpoint(worker, events));
+                                                 Connection& owner) {
+  std::unique_ptr<Endpoint> endpoint(new Endpoint(worker, owner));
   ucp_ep_params_t params{};
   params.field_mask = UCP_EP_PARAM_FIELD_FLAGS | UCP_EP_PARAM_FIELD_SOCK_ADDR;
   params.flags = UCP_EP_PARAMS_FLAGS_CLIENT_SERVER;
@@ -50,8 +51,8 @@ Result<std::unique_ptr<Endpoint>> Endpoint::dial(Worker& worker, const SocketAdd
 }
 
 Result<std::unique_ptr<Endpoint>> Endpoint::accept(Worker& worker, ucp_conn_request_h request,
-                                                   EndpointEvents& events) {
-  std::unique_ptr<Endpoint> endpoint(new Endpoint(worker, events));
+                                                   Connection& owner) {
+  std::unique_ptr<Endpoint> endpoint(new Endpoint(worker, owner));
   ucp_ep_params_t params{};
   params.field_mask = UCP_EP_PARAM_FIELD_CONN_REQUEST;
   params.conn_request = request;
@@ -169,9 +170,9 @@ void Endpoint::finish(std::unique_ptr<Transfer> transfer, ucs_status_t status) {
   transfer->unlink();
   switch (transfer->kind) {
     case Transfer::Kind::kFrame: queued_bytes_ -= sizeof(FrameHeader) + transfer->copy_bytes; break;
-    case Transfer::Kind::kBulkSend: events_.on_bulk_sent(*this, transfer->token); break;
+    case Transfer::Kind::kBulkSend: owner_.on_bulk_sent(transfer->token); break;
     case Transfer::Kind::kBulkReceive:
-      events_.on_bulk_received(*this, transfer->token, status == UCS_OK);
+      owner_.on_bulk_received(transfer->token, status == UCS_OK);
       break;
   }
   if (status != UCS_OK) break_off(status);
@@ -179,7 +180,7 @@ void Endpoint::finish(std::unique_ptr<Transfer> transfer, ucs_status_t status) {
 
 void Endpoint::break_off(ucs_status_t status) {
   if (is_closing_ || std::exchange(is_broken_, true)) return;
-  events_.on_broken(*this, status);
+  owner_.on_broken(status);
 }
 
 void Endpoint::on_error(void* self, ucp_ep_h, ucs_status_t status) {

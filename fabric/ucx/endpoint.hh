@@ -18,29 +18,16 @@
 
 namespace obj::ucx {
 
-class Endpoint;
+class Connection;
 
-// Called from inside UCX's loop or from a send: must only take note.
-class EndpointEvents {
- public:
-  virtual ~EndpointEvents() = default;
-
-  // Once at most for each endpoint, unless close() came first.
-  virtual void on_broken(Endpoint& endpoint, ucs_status_t status) = 0;
-  // UCX is done with the span of this send_bulk(); whether it arrived, nobody knows.
-  virtual void on_bulk_sent(Endpoint& endpoint, uint64_t token) = 0;
-  // UCX is done with the destination of this receive_bulk(). False: it is not filled.
-  virtual void on_bulk_received(Endpoint& endpoint, uint64_t token, bool is_filled) = 0;
-};
-
-// Lifetime: `worker` and `events` outlive it. REQUIRES at destruction: drained(), or the worker is
+// Lifetime: `worker` and `owner` outlive it. REQUIRES at destruction: drained(), or the worker is
 // destroyed.
 class Endpoint {
  public:
   static Result<std::unique_ptr<Endpoint>> dial(Worker& worker, const SocketAddress& address,
-                                                EndpointEvents& events);
+                                                Connection& owner);
   static Result<std::unique_ptr<Endpoint>> accept(Worker& worker, ucp_conn_request_h request,
-                                                  EndpointEvents& events);
+                                                  Connection& owner);
   ~Endpoint();
   Endpoint(const Endpoint&) = delete;
   Endpoint& operator=(const Endpoint&) = delete;
@@ -58,7 +45,7 @@ class Endpoint {
   size_t queued_bytes() const { return queued_bytes_; }
   ucp_ep_h get() const { return endpoint_; }
 
-  // Breaks the connection. REQUIRES: not within a call of EndpointEvents or FrameSink.
+  // Breaks the connection. REQUIRES: not within a call to the owner or the FrameSink.
   void close();
   // UCX has nothing of ours any more.
   bool drained();
@@ -66,7 +53,7 @@ class Endpoint {
  private:
   struct Transfer;
 
-  Endpoint(Worker& worker, EndpointEvents& events) : worker_(worker), events_(events) {}
+  Endpoint(Worker& worker, Connection& owner) : worker_(worker), owner_(owner) {}
   Result<void> create(ucp_ep_params_t& params);
   void send_transfer(std::unique_ptr<Transfer> transfer, std::span<const std::byte> payload,
                      uint32_t flags);
@@ -77,7 +64,7 @@ class Endpoint {
   static void on_received(void* request, ucs_status_t status, size_t length, void* transfer);
 
   Worker& worker_;
-  EndpointEvents& events_;
+  Connection& owner_;
   ucp_ep_h endpoint_ = nullptr;  // null once the close is complete
   void* close_request_ = nullptr;
   bool is_closing_ = false;

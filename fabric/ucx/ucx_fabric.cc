@@ -84,7 +84,8 @@ Result<void> UcxFabric::start() {
   is_tcp_alone_ = plan.is_tcp_alone();
   options_.peers_max = peers_that_fit(options_.peers_max);
   const std::vector<in_port_t> others = ucx::listening_ports();
-  OBJ_TRY(worker_, ucx::Worker::create(plan, *this));
+  const auto sink = [this](const ucx::ArrivedFrame& frame) { on_frame(frame); };
+  OBJ_TRY(worker_, ucx::Worker::create(plan, sink));
   if (options_.listen.empty()) return {};
   OBJ_TRY(listener_, ucx::Listener::create(*worker_, options_.listen));
   if (options_.secret.empty() && !where->is_loopback()) {
@@ -165,8 +166,7 @@ ucx::Connection& UcxFabric::add_connection() {
     if (timer_) timer_->wake();
   }
   const PeerId id = ++last_peer_;
-  ucx::ConnectionEvents& events = *this;
-  auto connection = std::make_unique<ucx::Connection>(id, limits_, events);
+  auto connection = std::make_unique<ucx::Connection>(id, limits_, *this);
   return *connections_.emplace(id, std::move(connection)).first->second;
 }
 

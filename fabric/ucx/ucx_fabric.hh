@@ -52,7 +52,7 @@ struct UcxFabricOptions {
 // Threads:  the reactor's, for everything. Create it before threads that read the environment.
 // Lifetime: attached handlers outlive it, or their last call is forgotten: destruction breaks all
 //           connections and calls nobody.
-class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvents {
+class UcxFabric final : public EventSource {
  public:
   // Listens from now on, and refuses services that are not attached yet. Failures are logged.
   static Result<std::unique_ptr<UcxFabric>> create(const UcxFabricOptions& options);
@@ -103,6 +103,8 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   void break_off(PeerId peer, const Error& why);
 
  private:
+  friend class ucx::Connection;  // calls on_up() and those after it
+
   class ServiceTransport final : public MessageTransport {
    public:
     ServiceTransport(UcxFabric& fabric, Service service) : fabric_(fabric), service_(service) {}
@@ -131,16 +133,17 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   Result<PeerId> dial(Service service, const std::string& address);
   Result<void> send(PeerId peer, std::span<const std::byte> message);
 
-  // ucx::FrameSink and ucx::ConnectionEvents, from inside UCX's loop.
-  void on_frame(const ucx::ArrivedFrame& frame) override;
-  void on_up(ucx::Connection& connection) override;
-  void on_refused(ucx::Connection& connection, const Error& why) override;
-  void on_doomed(ucx::Connection& connection) override;
-  void on_message(ucx::Connection& connection, std::span<const std::byte> message) override;
-  void on_bulk(ucx::Connection& connection, uint32_t number,
-               const ucx::ArrivedFrame& frame) override;
-  void on_bulk_sent(ucx::Connection& connection, uint64_t token) override;
-  void on_bulk_received(ucx::Connection& connection, uint32_t number, bool is_filled) override;
+  // These run inside UCX's loop or a send, so they only take note, or deliver what has arrived.
+  void on_frame(const ucx::ArrivedFrame& frame);
+  void on_up(ucx::Connection& connection);
+  // The dialler is not let in, and is told why.
+  void on_refused(ucx::Connection& connection, const Error& why);
+  // The connection has a reason to end, and must be closed soon. It is called once.
+  void on_doomed(ucx::Connection& connection);
+  void on_message(ucx::Connection& connection, std::span<const std::byte> message);
+  void on_bulk(ucx::Connection& connection, uint32_t number, const ucx::ArrivedFrame& frame);
+  void on_bulk_sent(ucx::Connection& connection, uint64_t token);
+  void on_bulk_received(ucx::Connection& connection, uint32_t number, bool is_filled);
 
   void tick(uint64_t now_ns);
   uint32_t poll(uint32_t events_max);

@@ -5,14 +5,15 @@
 
 namespace obj::ucx {
 
-Result<std::unique_ptr<Worker>> Worker::create(const SettingsPlan& plan, FrameSink& sink) {
+Result<std::unique_ptr<Worker>> Worker::create(const SettingsPlan& plan, const FrameSink& sink) {
   auto worker = try_create(plan, sink);
   const auto starts = [&] { return try_create(plan, sink).has_value(); };
   if (!worker && remove_refused_variables(plan, starts)) return try_create(plan, sink);
   return worker;
 }
 
-Result<std::unique_ptr<Worker>> Worker::try_create(const SettingsPlan& plan, FrameSink& sink) {
+Result<std::unique_ptr<Worker>> Worker::try_create(const SettingsPlan& plan,
+                                                   const FrameSink& sink) {
   OBJ_TRY(const ConfigHandle config, read_config(plan));
 
   ucp_params_t context_params{};
@@ -71,7 +72,7 @@ ucs_status_t Worker::on_active_message(void* self, const void* header, size_t he
   const bool is_rendezvous = (param->recv_attr & UCP_AM_RECV_ATTR_FLAG_RNDV) != 0;
   const bool is_named = (param->recv_attr & UCP_AM_RECV_ATTR_FIELD_REPLY_EP) != 0;
   const auto* const bytes = static_cast<const std::byte*>(data);
-  static_cast<Worker*>(self)->sink_.on_frame({
+  static_cast<Worker*>(self)->sink_({
       .from = is_named ? param->reply_ep : nullptr,
       .header = {static_cast<const std::byte*>(header), header_bytes},
       .payload = is_rendezvous ? std::span<const std::byte>() : std::span(bytes, data_bytes),

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <utility>
@@ -29,20 +30,14 @@ struct ArrivedFrame {
   size_t payload_bytes = 0;
 };
 
-class FrameSink {
- public:
-  virtual ~FrameSink() = default;
-
-  // From inside ucp_worker_progress(): may send and receive, must not close. Everything in `frame`
-  // is valid during the call only.
-  virtual void on_frame(const ArrivedFrame& frame) = 0;
-};
+// Is called from inside ucp_worker_progress(): it may send and receive, but must not close.
+// Everything in the frame is valid only during the call.
+using FrameSink = std::function<void(const ArrivedFrame&)>;
 
 // Threads: one.  Lifetime: outlives its endpoints and listeners.
 class Worker {
  public:
-  // `sink` must outlive it.
-  static Result<std::unique_ptr<Worker>> create(const SettingsPlan& plan, FrameSink& sink);
+  static Result<std::unique_ptr<Worker>> create(const SettingsPlan& plan, const FrameSink& sink);
 
   ucp_worker_h get() const { return worker_.get(); }
   bool uses_all_devices() const { return uses_all_devices_; }
@@ -82,9 +77,10 @@ class Worker {
   using ContextHandle = std::unique_ptr<ucp_context, decltype(&::ucp_cleanup)>;
   using WorkerHandle = std::unique_ptr<ucp_worker, decltype(&::ucp_worker_destroy)>;
 
-  Worker(ContextHandle context, WorkerHandle worker, FrameSink& sink)
-      : context_(std::move(context)), worker_(std::move(worker)), sink_(sink) {}
-  static Result<std::unique_ptr<Worker>> try_create(const SettingsPlan& plan, FrameSink& sink);
+  Worker(ContextHandle context, WorkerHandle worker, FrameSink sink)
+      : context_(std::move(context)), worker_(std::move(worker)), sink_(std::move(sink)) {}
+  static Result<std::unique_ptr<Worker>> try_create(const SettingsPlan& plan,
+                                                    const FrameSink& sink);
   Result<void> attach();
   static ucs_status_t on_active_message(void* self, const void* header, size_t header_bytes,
                                         void* data, size_t data_bytes,
@@ -92,7 +88,7 @@ class Worker {
 
   ContextHandle context_;
   WorkerHandle worker_;
-  FrameSink& sink_;
+  const FrameSink sink_;
   bool uses_all_devices_ = false;
   State state_ = State::kBusy;
   uint64_t polls_ = 0;

@@ -81,4 +81,10 @@ Result<Received<ExchangeMessage>> decode_exchange(std::span<const std::byte> byt
   return decode_with_protocol<ExchangeMessage>(kExchangeProtocol, bytes);
 }
 
+uint32_t rail_id(std::string_view name) {
+  uint32_t hash = 2166136261;  // FNV-1a
+  for (const char letter : name) hash = (hash ^ static_cast<uint8_t>(letter)) * 16777619;
+  return hash;
+}
+
 }  // namespace obj::verbs

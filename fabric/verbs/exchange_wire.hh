@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <variant>
 #include <vector>
@@ -112,5 +113,8 @@ std::vector<std::byte> encode(ExchangeMessage message);
 
 // kVersion: the sender has no version in common with us. kInvalid: the bytes are malformed.
 Result<Received<ExchangeMessage>> decode_exchange(std::span<const std::byte> bytes);
+
+// Stands for the name of a port, such as "mlx5_3:1", on the wire.
+uint32_t rail_id(std::string_view name);
 
 }  // namespace obj::verbs

@@ -6,7 +6,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
-#include "fabric/verbs/read_owner.hh"
+#include "fabric/verbs/reader.hh"
 
 namespace obj::verbs {
 namespace {
@@ -67,14 +67,13 @@ uint32_t gid_count(const Rail& rail) {
 }  // namespace
 
 Links::Links(MessageTransport& messages, const Rails& rails, const SharedTable& table,
-             IdentityOf identity, const ReaderOptions& options, uint64_t seed,
-             LinkListener& listener)
+             IdentityOf identity, const ReaderOptions& options, uint64_t seed, Reader& reader)
     : messages_(messages),
       rails_(rails),
       table_(table),
       identity_(std::move(identity)),
       options_(options),
-      listener_(listener),
+      reader_(reader),
       jitter_(seed) {
   const auto spares = static_cast<size_t>(std::ranges::count(rails, true, &Rail::is_spare));
   OBJ_CHECK(spares <= 1 && spares < rails.size() && rails.size() <= kMemoriesMax &&
@@ -117,7 +116,7 @@ void Links::forget(SourceNode node) {
   Link& link = found->second;
   link.is_forgotten = true;
   // Nobody dials it any more, so these would wait for ever.
-  if (link.state != Link::State::kUp) listener_.on_link_failed(link, kGone);
+  if (link.state != Link::State::kUp) reader_.on_link_failed(link, kGone);
   touch();
 }
 
@@ -362,7 +361,7 @@ bool Links::take_outcome(Lane& lane) {
   if (!*outcome) {
     break_lane(lane, outcome->error());
   } else if (std::exchange(lane.is_created, true)) {
-    listener_.on_lane_connected(lane);
+    reader_.on_lane_connected(lane);
   } else {
     offer_lanes(lane.link);
   }
@@ -393,7 +392,7 @@ void Links::drop_queue(Lane& lane, const Error& why) {
   lane.is_created = lane.is_dirty = lane.has_short_probe = false;
   lane.recalled_ns = kForeverNs;
   lane.memory.reset();
-  listener_.on_queue_dropped(lane, std::move(released), why);
+  reader_.on_queue_dropped(lane, std::move(released), why);
   lane.window.reset();
 }
 
@@ -465,7 +464,7 @@ void Links::settle(Link& link) {
   }
   if (link.has_lane_up()) {
     tell_up(link);
-    listener_.on_link_up(link);
+    reader_.on_link_up(link);
   } else if (!link.is_undecided()) {
     tell_failed(link);
   }
@@ -490,7 +489,7 @@ void Links::tell_failed(Link& link) {
     link.is_told_up = false;
     log::warn("verbs_path_down", {{"node", link.node.node}, {"why", link.trouble}});
   }
-  listener_.on_link_failed(
+  reader_.on_link_failed(
       link, {ErrorCode::kDisconnected, 0, "verbs: no path to the node; see its transport"});
 }
 

@@ -44,27 +44,16 @@ struct ReaderOptions {
 // Who a peer proved to be. Nothing: it is not up.
 using IdentityOf = std::function<std::optional<SourceNode>(PeerId)>;
 
-// What becomes of the reads on links and lanes is the listener's business.
-class LinkListener {
- public:
-  virtual ~LinkListener() = default;
+class Reader;
 
-  // The lane can carry its probes. Links::on_short_probe() and on_probed() must follow, unless the
-  // lane breaks first.
-  virtual void on_lane_connected(Lane& lane) = 0;
-  // The lane's queue pair is being destroyed; its window is still there.
-  virtual void on_queue_dropped(Lane& lane, QueueReleased released, const Error& why) = 0;
-  // A lane is up, or none will be soon. Called again while that lasts.
-  virtual void on_link_up(Link& link) = 0;
-  virtual void on_link_failed(Link& link, const Error& why) = 0;
-};
-
+// Tells the Reader when lanes and links come up or fail. The Reader handles the reads on them.
+//
 // Threads:  the reactor thread.
 // Lifetime: all that the constructor gets by reference outlives it.
 class Links {
  public:
   Links(MessageTransport& messages, const Rails& rails, const SharedTable& table,
-        IdentityOf identity, const ReaderOptions& options, uint64_t seed, LinkListener& listener);
+        IdentityOf identity, const ReaderOptions& options, uint64_t seed, Reader& reader);
 
   void connect(SourceNode node, const std::string& address);
   void forget(SourceNode node);
@@ -144,7 +133,7 @@ class Links {
   const SharedTable& table_;
   IdentityOf identity_;
   ReaderOptions options_;
-  LinkListener& listener_;
+  Reader& reader_;
   Jitter jitter_;
   std::vector<uint8_t> rail_of_lane_;  // the same for every link
   size_t small_lane_ = 0;

@@ -195,12 +195,6 @@ size_t ReadOwner::queues() const {
   return count;
 }
 
-uint32_t rail_id(std::string_view name) {
-  uint32_t hash = 2166136261;  // FNV-1a
-  for (const char letter : name) hash = (hash ^ static_cast<uint8_t>(letter)) * 16777619;
-  return hash;
-}
-
 std::optional<MatchedPort> match_port(std::span<const OwnerPort> ports, const OfferedLane& lane) {
   std::vector<MatchedPort> all;
   for (size_t i = 0; i < ports.size(); i++) {

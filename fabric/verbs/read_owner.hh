@@ -13,7 +13,6 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <string_view>
 #include <vector>
 
 #include "fabric/message_transport.hh"
@@ -28,9 +27,6 @@ struct MatchedPort {
   uint8_t port;  // index in the ports given
   GidEntry gid;
 };
-
-// Stands for the name of a port, such as "mlx5_3:1", on the wire.
-uint32_t rail_id(std::string_view name);
 
 struct OwnerPort {
   const AdapterFacts* facts = nullptr;  // null: never opened

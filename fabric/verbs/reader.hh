@@ -43,7 +43,7 @@ struct ReaderParts {
 };
 
 // Threads: the reactor thread.
-class Reader final : public ReadTransport, LinkListener {
+class Reader final : public ReadTransport {
  public:
   Reader(const ReaderParts& parts, IdentityOf identity, const ReaderOptions& options,
          uint64_t seed);
@@ -107,11 +107,15 @@ class Reader final : public ReadTransport, LinkListener {
     uint64_t until_ns;
   };
 
-  // LinkListener.
-  void on_lane_connected(Lane& lane) override;
-  void on_queue_dropped(Lane& lane, QueueReleased released, const Error& why) override;
-  void on_link_up(Link& link) override;
-  void on_link_failed(Link& link, const Error& why) override;
+  friend class Links;  // calls these four
+  // The lane can carry its probes. Links::on_short_probe() and on_probed() must follow, unless the
+  // lane breaks first.
+  void on_lane_connected(Lane& lane);
+  // The lane's queue pair is being destroyed; its window is still there.
+  void on_queue_dropped(Lane& lane, QueueReleased released, const Error& why);
+  // These two say that a lane is up, or that none will be soon. They repeat while that lasts.
+  void on_link_up(Link& link);
+  void on_link_failed(Link& link, const Error& why);
 
   void post(Operation::Kind kind, const ReadOrder& order);
   void probe_full_packets(Lane& lane);
