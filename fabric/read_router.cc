@@ -100,7 +100,7 @@ bool ReadRouter::note_broken(SourceNode node, const Error& why) {
   return true;
 }
 
-// A path of which only a part broke has no trouble of its own.
+// If only a part of a path broke, the path has no error text of its own.
 void ReadRouter::note_downgrade(SourceNode node, const Error* broke) {
   if (std::exchange(nodes_.at(node).is_downgraded, true)) return;
   std::string why = routes_[failover_route_].trouble(node);

@@ -27,15 +27,16 @@ struct ReadRoute {
 
 // A read and its check may take different routes: both speak of the same slot and generation.
 //
-// A read that breaks with the connection of a failover route is posted to the next route before its
-// poster hears of it; one that the holder's device refuses, or that was cancelled, is not. The
+// A read that breaks with the connection of a failover route is posted to the next route without a
+// failure for its poster; one that the holder's device refuses, or that was cancelled, is not. The
 // first such downgrade for a node is logged, as is the way back.
 //
 // Threads:  the reactor thread.
 // Lifetime: the transports outlive it. They report their completions to the poster themselves.
 class ReadRouter final : public ReadTransport, public ReadFailover {
  public:
-  // The best first, before anything else. The last route takes whatever no other does.
+  // Add the routes before any other call, the best one first. The last route takes the reads that
+  // no other does.
   void add(ReadRoute route);
   void step(uint64_t now_ns) { now_ns_ = now_ns; }
   // Between connect() and forget().
@@ -68,7 +69,7 @@ class ReadRouter final : public ReadTransport, public ReadFailover {
   ReadTransport& choose(const RemoteCopy& copy, size_t first_route);
   void connect_lazily(SourceNode node, size_t route);
   void note_diverted(SourceNode node);
-  // False: the node is forgotten, so nobody takes the read over.
+  // Returns false if the node is forgotten, so that no route takes the read over.
   bool note_broken(SourceNode node, const Error& why);
   void note_downgrade(SourceNode node, const Error* broke);
 

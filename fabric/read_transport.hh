@@ -112,13 +112,13 @@ class ReadTransport {
 
 // Seam: gives the reads of a broken path to another transport.
 // Called where a transport would call ReadCompletions. The transport hands its copy of the order
-// back, so that nobody else has to keep one.
+// back, so that the router need not keep one.
 class ReadFailover {
  public:
   virtual ~ReadFailover() = default;
 
-  // The order broke with its connection, nobody hurried it, and its destination is free. True:
-  // another transport has taken it, and will complete it.
+  // The order broke with its connection, was not cancelled, and its destination is free. Returns
+  // true if another transport has taken it, and will complete it.
   virtual bool take_over(const ReadOrder& order, const Error& why) = 0;
   virtual bool take_over(const CheckOrder& order, const Error& why) = 0;
   // The node's device has answered a read or a check.

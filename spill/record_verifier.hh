@@ -80,7 +80,7 @@ class RecordVerifier {
   }
 
  private:
-  // True: it was not known.
+  // Returns true if the value was not known before.
   bool set(std::optional<uint64_t>& known, uint64_t value) {
     const bool is_new = !known;
     is_contradicted_ |= known && *known != value;

@@ -7,8 +7,8 @@
 
 namespace obj {
 
-// Returns cause and fix if the file system of that folder is away, else nothing. Blocks, and may be
-// called from any thread.
+// Returns cause and fix if the file system of that folder is not mounted, and else an empty string.
+// Blocks, and may be called from any thread.
 using WhyAway = std::function<std::string(const std::string& folder)>;
 
 inline std::string never_away(const std::string& /*folder*/) { return ""; }

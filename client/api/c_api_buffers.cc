@@ -92,7 +92,7 @@ OrStatus<uint32_t> send_file(Client& client, const CallerFile& file, uint32_t fl
   const auto socket = client.status_channel().subscribe(
       session::query_with(StatusTopic::kRegisterBuffer, file.extent));
   if (!socket) return std::unexpected(socket.error());
-  // A refusal because of the limit is there already, and spares allocating the pages.
+  // If objd has already refused because of its limit, the pages need not be allocated.
   BufferReply refusal{};
   if (::recv(socket->get(), &refusal, sizeof refusal, MSG_DONTWAIT) > 0) return number_in(refusal);
   if (const auto paged = allocate_pages(file); !paged) return std::unexpected(paged.error());
@@ -132,7 +132,7 @@ Status register_file(Client& client, const CallerFile& file, Mapping allocated) 
 }
 
 // With any other mapping, reads would succeed and the caller would not see their bytes. Without
-// /proc the caller is believed.
+// /proc, the mapping is not checked.
 bool is_mapped_as_stated(const CallerFile& file, uint64_t inode) {
   std::ifstream maps("/proc/self/maps");
   if (!maps) return true;

@@ -45,7 +45,7 @@ void OpenScopes::remove(ScopeId scope) {
   locks_->release(ScopeLocks::byte_of(name_.incarnation, name_.session_id, scope));
 }
 
-// The locks are the parent's, so only the descriptor goes.
+// The locks belong to the parent, so the child only closes the descriptor.
 void OpenScopes::leave_in_child() { locks_.reset(); }
 
 }  // namespace obj::client

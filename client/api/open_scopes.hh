@@ -20,7 +20,7 @@ namespace obj::client {
 
 // All sessions of a client share one.
 //
-// Threads: any, but destruction. In a forked child only leave_in_child().
+// Threads: any, except for destruction. A forked child may call only leave_in_child().
 class OpenScopes {
  public:
   OpenScopes(const session::ClientName& name, std::string socket_path);
@@ -36,7 +36,7 @@ class OpenScopes {
   void remove(ScopeId scope);
   void leave_in_child();
 
-  // The socket's, from any working directory.
+  // The path is valid from any working directory.
   [[nodiscard]] const std::string& socket_path() const { return socket_path_; }
 
  private:
@@ -46,7 +46,7 @@ class OpenScopes {
   const std::string socket_path_;
   std::atomic<ScopeId> last_added_ = kNoScope;  // stored under mutex_
   std::mutex mutex_;
-  // Guarded by it.
+  // Guarded by mutex_.
   std::set<ScopeId> scopes_;
   std::unique_ptr<ScopeLocks> locks_;  // from the first scope on
 };

@@ -43,7 +43,7 @@ SessionChain::~SessionChain() {
 
 Client& SessionChain::owner_of(uint32_t serial) const {
   Client* const owner = find([serial](Client& each) {
-    // The heir of a fork has the serial of its parent in its views.
+    // The views that a forked child has inherited carry the serial of its parent.
     return each.serial() == serial || each.reader().client_serial() == serial;
   });
   return owner != nullptr ? *owner : latest();
@@ -100,7 +100,7 @@ OrStatus<Client*> SessionChain::reconnect(Client& ended) {
   auto newest = std::make_unique<Link>(Link{fresh.get(), newest_.load()});
   ended.progress().supersede();
   newest_.store(newest.release(), std::memory_order_release);
-  // After that, so that no buffer ends with a session that was never used.
+  // The buffers move only now, so that none ends with a session that was never used.
   Client* const current = fresh.release();
   find([current](Client& each) {
     if (&each != current) register_again(each, *current);

@@ -29,7 +29,8 @@ inline uint64_t deadline_of_call(int32_t timeout_ms) {
 // A session that has ended stays until the client is closed, because views, buffers and requests
 // name it, and other threads may be inside it.
 //
-// Threads: any, but construction and destruction. In a forked child only find() and latest().
+// Threads: any, except for construction and destruction. A forked child may call only find() and
+// latest().
 class SessionChain {
  public:
   SessionChain(Client& first, OpenRequest request);
@@ -50,11 +51,12 @@ class SessionChain {
   // The session with this serial, or else the latest.
   Client& owner_of(uint32_t serial) const;
 
-  // The session for a call that has found the latest one not current. OBJ_EFORKED,
-  // OBJ_EDISCONNECTED, OBJ_ENOMEM.
+  // Returns the session to use after a call has found that the latest one is not current.
+  // OBJ_EFORKED, OBJ_EDISCONNECTED, OBJ_ENOMEM.
   [[gnu::cold]] OrStatus<Client*> recover();
 
-  // The first session's, which is also readable for the later ones. OBJ_ESYSTEM.
+  // The first session's descriptor, which also becomes readable for the later sessions.
+  // OBJ_ESYSTEM.
   OrStatus<int> completion_fd();
 
   // No thread reconnects while the result lives.

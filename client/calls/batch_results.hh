@@ -26,13 +26,13 @@ class BatchResults {
   Status status(size_t entry) const { return static_cast<Status>(statuses_[entry]); }
   // For a result that needs no message.
   void set(size_t entry, Status status) { statuses_[entry] = status; }
-  // Its outcome is unknown until record().
+  // The entry's outcome is unknown from now until record().
   void note_sent(size_t entry) { unknown_[entry] = true; }
-  // It fails as `other` has.
+  // Gives the entry the same failure as the entry `other`.
   void copy(size_t entry, size_t other);
-  // For a failure whose message is the thread's.
+  // Records a failure whose message is the thread's last error.
   void refuse(size_t entry, Status status);
-  // For an operation that is Done, which it may move from.
+  // Records the result of an operation that is Done. It may move from the operation.
   void record(size_t entry, Operation& operation);
 
   // Gives the open entries the status `cause`.
@@ -47,7 +47,7 @@ class BatchResults {
   void explain(size_t entry, const char* done) const;
 
   std::span<int> statuses_;
-  std::unique_ptr<bool[]> unknown_;  // for each entry, whether its outcome is
+  std::unique_ptr<bool[]> unknown_;  // by entry: its outcome is unknown
   size_t refused_entry_ = SIZE_MAX;  // the first, and its message
   std::array<char, kSentenceBytes> refusal_{};
   size_t failed_entry_ = SIZE_MAX;  // the first, and its operation

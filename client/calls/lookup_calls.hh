@@ -18,7 +18,8 @@ namespace obj::client {
 // Answers for the objects in this node's memory at once, and asks objd for the others.
 class LookupBatch final : public Batch {
  public:
-  // `found`: one for each id. So is `versions`, unless it is empty; only objd knows those.
+  // `found` has one element for each id, and so has `versions` unless it is empty. Only objd knows
+  // versions.
   LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
               std::span<obj_presence> found, std::span<uint64_t> versions = {});
 
@@ -38,9 +39,9 @@ class LookupBatch final : public Batch {
   const std::span<obj_presence> found_;
   const std::span<uint64_t> versions_;
   std::vector<size_t> misses_;                         // indices in `found_`
-  std::vector<obj_id> ids_;                            // of those
-  std::vector<session::Presence> answers_;             // the same
-  std::vector<session::VersionedPresence> versioned_;  // in their place, with `versions_`
+  std::vector<obj_id> ids_;                            // of the misses
+  std::vector<session::Presence> answers_;             // for the misses
+  std::vector<session::VersionedPresence> versioned_;  // replaces answers_ if versions are wanted
   uint32_t number_ = 0;                                // see Order::batch
   size_t started_ = 0;
   size_t answered_ = 0;

@@ -43,7 +43,8 @@ Status set_all(const GetMany& call, Status status) {
   return status;
 }
 
-// A failure that more time would not have cured tells most, and then one that objd explains.
+// The most useful failure is one that more time would not have avoided, then one that objd
+// explains.
 int weight_of(const Operation& failed) {
   const Status status = status_of(failed);
   const bool is_final = status != OBJ_ENOTFOUND && status != OBJ_ETIMEOUT;

@@ -68,7 +68,8 @@ class MultiGet final : public Batch {
   bool report_cause() const;
 
   Client& client_;
-  // An object, and the node to ask first, if that is not 0. Nothing: a damaged ticket.
+  // Each object, and the node to ask first unless that is 0. A damaged ticket leaves its element
+  // empty.
   std::vector<std::optional<Ticket>> targets_;
   const std::span<obj_view> views_;
   const std::span<int> statuses_;

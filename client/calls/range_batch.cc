@@ -217,7 +217,8 @@ void RangeBatch::take_failure(Entry& entry, session::RangeFailure failure) {
   }
   const bool was_kept = verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost;
   const int status = was_kept && (flags_ & OBJ_RANGE_TELL_LOSS) != 0 ? OBJ_ELOST : OBJ_ENOTFOUND;
-  // All of them, so that a caller who repeats only the missing ranges does not mix two puts.
+  // This covers all ranges of the id, so that a caller that repeats only the missing ones does not
+  // mix two puts.
   for (Entry& each : entries_of(object)) {
     each.failure = failure;
     conclude(each, status, true);

@@ -27,8 +27,8 @@ inline bool counts_from_end(const obj_range& range, uint32_t flags) {
   return (flags & OBJ_RANGE_FROM_END) != 0 && static_cast<int64_t>(range.offset) < 0;
 }
 
-// What the range reads of an object of this size, under the flags of obj_range_options. Nothing: it
-// is OBJ_ERANGE.
+// What the range reads of an object of this size, under the flags of obj_range_options. Returns
+// nothing if the range fails with OBJ_ERANGE.
 inline std::optional<Window> window_of(const obj_range& range, uint64_t object_bytes,
                                        uint32_t flags) {
   const bool is_from_end = counts_from_end(range, flags);
@@ -108,7 +108,7 @@ class RangeBatch {
   bool has_learned_size() const { return has_learned_size_; }
   // Ends the open ranges with this status.
   void fail_open(int status);
-  // Of a range that has failed.
+  // REQUIRES: the range has failed.
   Failure failure_of(const obj_range& range) const;
 
  private:

@@ -21,8 +21,8 @@ bool lacks_buffer(const obj_range& range) {
   return range.buffer == nullptr && range.size_bytes > 0;
 }
 
-// Copies the ranges of one id under one pin. Nothing: the object is not in this node's memory, or
-// no pin cell is free. Else it returns the object's slot.
+// Copies the ranges of one id under one pin. Returns the object's slot, or nothing if the object is
+// not in this node's memory or no pin cell is free.
 std::optional<uint32_t> read_local_ranges(Client& client, std::span<obj_range* const> ranges,
                                           uint32_t flags) {
   obj_view view;

@@ -21,7 +21,7 @@ namespace obj::client {
 
 // A place in a registered buffer. While it exists, the buffer cannot be freed or unregistered.
 struct BufferUse {
-  uint32_t number = 0;  // objd's for the buffer; never 0
+  uint32_t number = 0;  // objd's number for the buffer; never 0
   uint64_t offset = 0;  // from the buffer's start
   std::shared_ptr<const void> hold{};
 };
@@ -38,7 +38,7 @@ class RegisteredBuffers {
     void* memory = nullptr;
   };
 
-  // Nothing unless all of the bytes lie in one buffer.
+  // Returns nothing unless all of the bytes lie in one buffer.
   std::optional<BufferUse> use(const void* address, size_t size_bytes) {
     // Relaxed: a thread that reads into a buffer has synchronised with its registration.
     if (is_empty_.load(std::memory_order_relaxed)) return std::nullopt;
@@ -59,7 +59,7 @@ class RegisteredBuffers {
   // Removes the buffer that starts there. OBJ_EINVAL if there is none of that kind, or it is in
   // use.
   OrStatus<Buffer> take(const void* address, bool is_allocated);
-  // Those that objd has registered.
+  // Returns the buffers that objd has registered.
   std::vector<std::shared_ptr<Buffer>> all();
 
  private:

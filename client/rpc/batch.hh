@@ -44,7 +44,7 @@ class Batch {
   virtual bool has_more() const = 0;
   // The tags that it wants at once, even beyond the share of batches; 0 if it has no such wish.
   virtual uint32_t tags_together() const { return 0; }
-  // Whether its next operations may wait until the deadline for somebody's put.
+  // Whether its next operations may wait until the deadline for an object to be put.
   virtual bool may_wait_for_objects() const { return false; }
   // When next() may return an operation although none has ended; kForeverNs if it has no timer.
   virtual uint64_t resumes_ns() const { return kForeverNs; }
@@ -62,7 +62,8 @@ class Batch {
   virtual void on_end(size_t entry, Operation& operation) = 0;
   // The long multi-get that it has begun at objd, or 0. Progress ends it when the batch ends.
   virtual uint32_t open_call() const { return 0; }
-  // It has ended. True: this has freed something that another batch waits for.
+  // Is called when the batch has ended. Returns true if that has freed something that another batch
+  // waits for.
   virtual bool release() { return false; }
   // Writes the remaining results and returns the request's status, with its message.
   [[nodiscard]] virtual Status finish() = 0;
@@ -75,7 +76,7 @@ class Batch {
   bool is_stopped() const { return stop_cause_ != OBJ_OK; }
   uint64_t deadline_ns() const { return deadline_ns_; }
 
-  // BatchRunner's.
+  // BatchRunner keeps these.
   Operation* request = nullptr;
   uint32_t in_flight = 0;
   bool has_advanced = false;  // an operation made a step since the request's time was renewed

@@ -29,7 +29,7 @@ class BatchRunner {
 
   bool empty() const { return batches_.empty(); }
   bool may_abandon_any() const { return std::ranges::any_of(batches_, &Batch::may_abandon); }
-  // Makes room for one add(). False: there is no memory.
+  // Makes room for one add(). Returns false if there is no memory.
   bool reserve() noexcept;
   void add(Batch& batch) { batches_.push_back(&batch); }
 
@@ -38,7 +38,7 @@ class BatchRunner {
   Result<void> feed_all(uint64_t now_ns);
   // An operation of a batch is Done: hands it to its batch, and recycles it.
   void on_end(Operation& operation);
-  // objd is gone.
+  // Call it when objd is gone.
   void give_up_all();
 
   // A batch that has not advanced for the grace period after its deadline, or null.

@@ -29,7 +29,7 @@ class CompletionQueue {
   // In a forked child, without the lock.
   void close_descriptors();
 
-  // Nothing is heard of objd any more, so only requests that are Done make it readable.
+  // Stops watching objd. From now on, only requests that are Done make the descriptor readable.
   void stop_listening();
   bool is_idle() const { return pending_.empty() && first_done_ == nullptr && !is_signalled_; }
 
@@ -37,12 +37,13 @@ class CompletionQueue {
   void add(Operation& operation, void* context);
   // A watched operation became Done or Granted.
   void on_change(Operation& operation);
-  // Forgets one that is not Done.
+  // Forgets an operation that is not Done.
   void remove(Operation& operation);
   bool has_pending() const { return !pending_.empty(); }
   // The operation that has been Done for the longest, or null.
   Operation* take_done();
-  // One that waits for objd beyond its gives_up_ns, or null. Batches give up by themselves.
+  // An operation that is still waiting after its gives_up_ns, or null. Batches give up by
+  // themselves.
   Operation* find_overdue(uint64_t now_ns);
 
   // Watched puts wait for their bytes.

@@ -11,7 +11,7 @@
 namespace obj {
 namespace {
 
-// Copied between two looks at all else, 0.2 ms at 10 GB/s. Each look finds the caches cold.
+// The core copies this much, 0.2 ms at 10 GB/s, before it does other work with cold caches.
 constexpr uint64_t kCoreTurnBytes = 2 << 20;
 // Smaller reads never wait for a worker.
 constexpr uint64_t kLargeReadBytes = 64 << 10;
@@ -24,7 +24,7 @@ constexpr uint64_t kUnsettledNs = 10'000'000;
 
 constexpr Error kNoMemory{ErrorCode::kDisconnected, 0,
                           "same host: the memory of this node is not mapped (any more)"};
-constexpr Error kHurried{ErrorCode::kCancelled, 0, "same host: cancelled"};
+constexpr Error kCopyCancelled{ErrorCode::kCancelled, 0, "same host: cancelled"};
 constexpr Error kMovedOn{ErrorCode::kStale, 0,
                          "same host: the owner gave the memory to another object meanwhile"};
 
@@ -51,18 +51,18 @@ void NeighbourCopies::post(const ReadOrder& order) {
   large_bytes_ += order.size_bytes;
 }
 
-void NeighbourCopies::hurry(ReadCookie cookie) {
+void NeighbourCopies::cancel(ReadCookie cookie) {
   const auto is_it = [cookie](const Copy& copy) { return cookie_of(copy.post) == cookie; };
   if (const auto found = std::ranges::find_if(large_, is_it); found != large_.end()) {
     large_bytes_ -= left_bytes(*found);
-    found->is_hurried = true;
+    found->is_cancelled = true;
     small_.push_back(std::move(*found));
     large_.erase(found);
     return;
   }
   const auto mark = [&is_it](auto& copies) {
     const auto found = std::ranges::find_if(copies, is_it);
-    if (found != copies.end()) found->is_hurried = true;
+    if (found != copies.end()) found->is_cancelled = true;
   };
   mark(small_);
   for (Batch& batch : batches_) mark(batch.copies);
@@ -104,16 +104,16 @@ uint64_t NeighbourCopies::advance(Copy& copy, uint64_t bytes_max) {
   return size_bytes;
 }
 
-// False: it has failed.
+// Returns false if the copy has failed.
 bool NeighbourCopies::begin(Copy& copy) const {
   copy.memory = parts_.memory_of(std::visit([](auto& post) { return post.copy.node; }, copy.post));
-  if (copy.is_hurried || copy.memory == nullptr) {
-    copy.outcome = std::unexpected(copy.is_hurried ? kHurried : kNoMemory);
+  if (copy.is_cancelled || copy.memory == nullptr) {
+    copy.outcome = std::unexpected(copy.is_cancelled ? kCopyCancelled : kNoMemory);
   }
   return !copy.outcome;
 }
 
-// True: it has completed.
+// Returns true if the copy has completed.
 bool NeighbourCopies::finish(Copy& copy) {
   const ReadCookie cookie = cookie_of(copy.post);
   if (const auto* const check = std::get_if<CheckOrder>(&copy.post)) {
@@ -197,12 +197,12 @@ void NeighbourCopies::post_batch(Batch batch) {
       [this, job] { after_job(job); });
 }
 
-// The batch stays listed meanwhile, because a completion may hurry another of its reads.
+// The batch stays listed meanwhile, because a completion may cancel another of its reads.
 void NeighbourCopies::after_job(Batches::iterator job) {
   payload_.worker_bytes += job->copied_bytes;
   for (Copy& copy : job->copies) {
     if (finish(copy)) continue;
-    if (left_bytes(copy) == 0 || copy.is_hurried) {
+    if (left_bytes(copy) == 0 || copy.is_cancelled) {
       small_.push_back(copy);
     } else {
       large_bytes_ += left_bytes(copy);

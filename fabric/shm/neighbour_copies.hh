@@ -25,7 +25,8 @@ namespace obj {
 // The thread that copies the last byte of a read also checks the generation.
 //
 // Threads:  the core's thread.
-// Lifetime: all parts outlive it. Its destructor waits for the jobs that run, and calls nobody.
+// Lifetime: all parts outlive it. Its destructor waits for the jobs that run, and reports no
+// completion.
 class NeighbourCopies {
  public:
   using Memory = std::shared_ptr<const NeighbourMemory>;
@@ -38,14 +39,15 @@ class NeighbourCopies {
   };
   explicit NeighbourCopies(Parts parts);
 
-  // As ReadTransport's. Completions come from run(), or when a job has ended.
+  // These work as in ReadTransport, where cancel() is hurry(). Completions come from run(), or when
+  // a job has ended.
   void post(const ReadOrder& order);
   void post(const CheckOrder& order) { small_.push_back({.post = order}); }
-  void hurry(ReadCookie cookie);
-  // Unmaps it in a job of its own, once no copy uses it. It may be null.
+  void cancel(ReadCookie cookie);
+  // Unmaps the memory, which may be null, in a job of its own once no copy uses it.
   void unmap(Memory memory);
 
-  // False: run() has something to do.
+  // Whether run() has nothing to do.
   bool is_idle() const { return small_.empty() && !may_hand_over(); }
   uint32_t run(uint32_t events_max);
 
@@ -55,8 +57,8 @@ class NeighbourCopies {
  private:
   struct Copy {
     ReadPost post;
-    bool is_hurried = false;  // the core's, also while a job has the rest
-    Memory memory{};          // during a turn of the core, or a job
+    bool is_cancelled = false;  // only the core uses it, also during a job
+    Memory memory{};            // during a turn of the core, or a job
     uint64_t done_bytes = 0;
     uint64_t settled_by_ns = 0;  // 0: nothing unsettled was seen
     std::optional<Result<void>> outcome{};

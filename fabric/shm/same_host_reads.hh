@@ -73,7 +73,7 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
   void forget(SourceNode node) override;
   void post_read(const ReadOrder& order) override;
   void post_check(const CheckOrder& order) override { copies_.post(order); }
-  void hurry(ReadCookie cookie) override { copies_.hurry(cookie); }
+  void hurry(ReadCookie cookie) override { copies_.cancel(cookie); }
 
   // Reads of this node can be posted now. It becomes true some time after connect(), or never, and
   // false again when the node is lost. Other posts complete with kDisconnected.

@@ -122,7 +122,7 @@ class ReadProbe {
   enum class Stage : uint8_t { kTcp, kQuiet, kHandshake, kMessages, kStream, kRead, kDone };
   // The number of a read is the index of its buffer.
   struct Buffer {
-    // A stream may take one that is requested without a word.
+    // A stream may fill a requested buffer without notice.
     enum class State : uint8_t { kFree, kRequested, kReceiving };
 
     std::vector<std::byte> bytes = std::vector<std::byte>(kProbeBytes);

@@ -46,7 +46,7 @@ std::string default_devices(const HostFacts& host, bool uses_all_devices) {
   return join_list(devices);
 }
 
-// Connections begin on the interface of `listen`, so without it nobody could reach the node. A list
+// Connections begin on the interface of `listen`, so without it the node is unreachable. A list
 // that names no device of this host is a mistake, and stays for UCX to refuse.
 std::string with_listen_interface(const std::string& devices, const HostFacts& host) {
   const auto is_listed = [&](const std::string& name) { return lists(devices, name); };

@@ -50,7 +50,7 @@ class Destinations final : public DestinationRegistry {
   // The destination that has all of these bytes, or null. It stays until let_go().
   Destination* hold(std::span<std::byte> bytes);
   void let_go(Destination& destination);
-  // Every open rail can write to it.
+  // Whether every open rail can write to the destination.
   bool is_reachable(const Destination& destination) const;
   // The rail has a new adapter, and its old one is closed.
   void on_rail_back(uint8_t rail);

@@ -203,20 +203,20 @@ void Links::on_peer_down(PeerId peer, const Error& why) {
 // on_peer_down() of it will not find the link any more: the cause is ours.
 void Links::hang_up(Link& link, const Error& why) { hang_up(link, why, text_of(why)); }
 
-void Links::hang_up(Link& link, const Error& why, const std::string& trouble) {
+void Links::hang_up(Link& link, const Error& why, const std::string& detail) {
   links_by_peer_.erase(link.peer);
   messages_.hang_up(link.peer);
-  go_down(link, why, trouble);
+  go_down(link, why, detail);
 }
 
 void Links::go_down(Link& link, const Error& why) { go_down(link, why, text_of(why)); }
 
 // A peer that is dead or frozen is noticed here, by the heartbeats of its messages: a queue pair
 // notices nothing while nothing is posted.
-void Links::go_down(Link& link, const Error& why, const std::string& trouble) {
+void Links::go_down(Link& link, const Error& why, const std::string& detail) {
   link.state = Link::State::kDown;
   link.deadline_ns = now_ns_ + link.backoff.next(jitter_);
-  link.trouble = trouble;
+  link.trouble = detail;
   for (const auto& lane : link.lanes) {
     drop_queue(*lane, why);
     lane->state.start_over();

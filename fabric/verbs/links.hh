@@ -34,14 +34,14 @@ struct ReaderOptions {
   uint64_t dial_ns = 3'000'000'000;
   uint64_t redial_least_ns = 50'000'000;
   uint64_t redial_most_ns = 10'000'000'000;
-  uint64_t redial_wanted_ns = 250'000'000;  // when somebody posts meanwhile
+  uint64_t redial_wanted_ns = 250'000'000;  // if a read is posted meanwhile
   uint64_t hurry_ns = hurry_ns_for(16);
   // Each link holds queue pairs on both cards. All but the last used are closed when they are idle.
   uint32_t idle_links_max = 256;
   uint64_t idle_ns = 300'000'000'000;
 };
 
-// Who a peer proved to be. Nothing: it is not up.
+// Returns the identity that a peer has proved, or nothing if the peer is not up.
 using IdentityOf = std::function<std::optional<SourceNode>(PeerId)>;
 
 class Reader;
@@ -57,7 +57,7 @@ class Links {
 
   void connect(SourceNode node, const std::string& address);
   void forget(SourceNode node);
-  // Null: connect() was not called for it, or forget() since.
+  // Returns null unless the node is between connect() and forget().
   Link* find(SourceNode node) {
     if (last_found_ == nullptr || last_found_->node != node) {
       const auto found = links_.find(node);
@@ -67,13 +67,14 @@ class Links {
     return last_found_->is_forgotten ? nullptr : last_found_;
   }
   const Link* find(SourceNode node) const { return const_cast<Links*>(this)->find(node); }
-  // Null: that queue pair was dropped.
+  // Returns null if that queue pair was dropped.
   Lane* lane_of(uint32_t serial);
   // A read waits for this link, so its next attempt comes soon.
   void hasten(Link& link);
-  // Tries at once whatever of the link is not up, so that it is undecided until that has ended.
+  // Tries again at once to bring up the link and its lanes. The link is undecided until that has
+  // ended.
   void retry(Link& link);
-  // False: the line is not the owner's, and the lane is broken.
+  // Breaks the lane and returns false if the line is not the owner's.
   bool on_short_probe(Lane& lane, Line line);
   void on_probed(Lane& lane);
   void break_lane(Lane& lane, const Error& why);
@@ -104,23 +105,23 @@ class Links {
   Link* link_of(PeerId peer);
   void dial_due();
   void dial(Link& link);
-  // `trouble`: for people, where there is more to say than `why` does.
+  // `detail` is the text for operators, where there is more to say than `why` does.
   void go_down(Link& link, const Error& why);
-  void go_down(Link& link, const Error& why, const std::string& trouble);
+  void go_down(Link& link, const Error& why, const std::string& detail);
   void hang_up(Link& link, const Error& why);
-  void hang_up(Link& link, const Error& why, const std::string& trouble);
+  void hang_up(Link& link, const Error& why, const std::string& detail);
   void create_queue(Lane& lane);
   void offer_lanes(Link& link);
   void connect_lane(Lane& lane, const AnsweredLane& answered, const Answer& answer);
   uint32_t take_outcomes();
-  // False: its queue pair is still being made or connected.
+  // Returns false if the lane's queue pair is still being made or connected.
   bool take_outcome(Lane& lane);
   void drop_queue(Lane& lane, const Error& why);
-  // False: the lane has not failed for the size of its packets.
+  // Returns false unless the lane may have failed because of the size of its packets.
   static bool lower_mtu(Lane& lane);
   void lose_port(Lane& lane, const Error& why);
   void step(Lane& lane);
-  // What follows from the states as they are.
+  // Takes the actions that the present states of the link and its lanes call for.
   void settle(Link& link);
   void tell_up(Link& link);
   void tell_failed(Link& link);

@@ -116,7 +116,7 @@ class Committer : public DiskTask {
   // A group is being written, waits for a commit, or a commit is under way.
   bool is_busy() const { return is_committing() || groups_writing_ > 0 || !waiting_.empty(); }
   bool has_work() const { return !removals_.empty() || is_due(); }
-  // Of the groups that are not durable yet.
+  // The bytes of the groups that are not durable yet.
   uint64_t bytes_in_flight() const { return bytes_in_flight_; }
   const std::vector<CommitGroup>& committing() const { return commit_.groups; }
 

@@ -24,7 +24,7 @@ struct SpillDirectoryOptions {
   uint64_t lock_patience_ns = 1'000'000'000;
   uint64_t segment_bytes = uint64_t{256} << 20;
   uint64_t capacity_bytes = UINT64_MAX;  // of all its segments
-  double capacity_threshold = 0.95;      // of the file system, whoever uses it
+  double capacity_threshold = 0.95;      // of the file system, with all its users
 };
 
 // The data that all parts of a SpillDirectory work on. It holds no policy.

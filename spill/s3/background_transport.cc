@@ -88,11 +88,11 @@ void BackgroundTransport::tell_ended() {
 
 void BackgroundTransport::drive() {
   // A job ends by itself, since it runs on the owner's thread if the system has no other.
-  constexpr int kPatienceMs = 100;
-  const uint64_t until_ns = monotonic_ns() + uint64_t{kPatienceMs} * 1'000'000;
+  constexpr int kPollMs = 100;
+  const uint64_t until_ns = monotonic_ns() + uint64_t{kPollMs} * 1'000'000;
   while (!is_stopping_ && monotonic_ns() < until_ns) {
     std::array<pollfd, 2> fds{{{bell_.get(), POLLIN, 0}, {inner_->fd(), POLLIN, 0}}};
-    if (::poll(fds.data(), fds.size(), kPatienceMs) <= 0) return;
+    if (::poll(fds.data(), fds.size(), kPollMs) <= 0) return;
     eventfd_t rings = 0;
     if (fds[0].revents != 0) ::eventfd_read(bell_.get(), &rings);
     while (is_cancelling_) std::this_thread::yield();

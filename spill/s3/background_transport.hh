@@ -18,8 +18,8 @@
 namespace obj::s3 {
 
 // A job drives the inner transport until an exchange ends. A second job waits behind it, so the
-// other exchanges go on while the owner hears of that. The jobs have a pool of their own, because a
-// bucket is also opened and closed while no reactor runs.
+// other exchanges go on while the owner handles that end. The jobs have a pool of their own,
+// because a bucket is also opened and closed while no reactor runs.
 //
 // Threads: one, and the jobs'. cancel() waits while the inner transport handles one event.
 class BackgroundTransport final : public HttpTransport, private HttpCompletions {
@@ -49,7 +49,7 @@ class BackgroundTransport final : public HttpTransport, private HttpCompletions 
   void drive();
   void on_http_done(uint64_t cookie, const Result<HttpAnswer>& answer) override;
 
-  // The owner's.
+  // Only the owner's thread uses these.
   HttpCompletions* completions_ = nullptr;
   std::unordered_set<uint64_t> in_flight_;
   uint32_t jobs_posted_ = 0;

@@ -25,7 +25,8 @@ class S3Lock : public S3Listener {
   // `identity`: the same after a restart, and different for other daemons. 0: there is no lock.
   S3Lock(S3Client& client, uint32_t owner, uint64_t identity);
 
-  // A listing of all locks begins, and note() gets its keys. False: that key is no lock.
+  // A listing of all locks begins, and note() gets its keys. note() returns false for a key that is
+  // not a lock.
   void begin_listing();
   bool note(const ListedKey& key, int64_t date_s);
   bool has_rival() const { return has_rival_; }
