@@ -102,6 +102,11 @@ int close_or_end_scope(obj_client* client, Order::Kind kind, ScopeId scope) {
 }  // namespace
 }  // namespace obj::client
 
+using obj::client::any_null;
+using obj::client::Client;
+using obj::client::fail;
+using obj::client::null_argument;
+
 int obj_scope_open(obj_client* client, const char* name, const obj_scope_options* options) {
   using namespace obj::client;
   if (any_null(client, name)) return null_argument("obj_scope_open");
@@ -125,11 +130,6 @@ int obj_scope_end(obj_client* client, const char* name) {
   const auto id = named_scope("obj_scope_end", name);
   return id ? close_or_end_scope(client, Order::Kind::kEndScope, *id) : id.error();
 }
-
-using obj::client::any_null;
-using obj::client::Client;
-using obj::client::fail;
-using obj::client::null_argument;
 
 int obj_subscribe_losses(obj_client* client, const char* scope, int* fd) {
   if (any_null(client, fd)) return null_argument("obj_subscribe_losses");

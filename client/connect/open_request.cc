@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <cstring>
 
 #include "base/loop/adaptive_spin.hh"
 #include "base/os/default_socket.hh"

@@ -7,7 +7,6 @@
 
 #include <cerrno>
 #include <charconv>
-#include <cstring>
 #include <string_view>
 
 #include "base/os/unique_fd.hh"

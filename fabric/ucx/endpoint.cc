@@ -2,7 +2,6 @@
 #include "fabric/ucx/endpoint.hh"
 
 #include <utility>
-#include <vector>
 
 #include "base/check.hh"
 #include "base/cpu/message_copy.hh"

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <utility>
 
 #include "base/clock.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"

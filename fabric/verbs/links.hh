@@ -117,7 +117,7 @@ class Links {
   // Returns false if the lane's queue pair is still being made or connected.
   bool take_outcome(Lane& lane);
   void drop_queue(Lane& lane, const Error& why);
-  // Returns false unless the lane may have failed because of the size of its packets.
+  // Returns false if the size of its packets is not why the lane has failed.
   static bool lower_mtu(Lane& lane);
   void lose_port(Lane& lane, const Error& why);
   void step(Lane& lane);

@@ -33,17 +33,17 @@ PortInfo describe_port(ibv_context& context, uint8_t number);
 Result<ContextHandle> open_device(const std::string& name);
 
 // The port of an RDMA device that an address of this machine is on.
-// As the kernel's connection manager has it, which also knows the addresses of IPoIB: they are in
+// The kernel's connection manager answers, which also knows the addresses of IPoIB: they are in
 // no GID table. Asks the kernel only, and at once; connects to nobody.
 //
 // Nothing: the address is on no such port, is not in digits, or there is no /dev/infiniband/rdma_cm
 // to ask.
 std::optional<PortName> port_of_address(const std::string& address);
 
-// The GIDs that belong to the interfaces of this network namespace.
-// Each with the index of its interface. A port's GID table lists the addresses of all namespaces,
-// and an interface index alone is not unique across them. Includes the link-local GID that the
-// kernel derives from each MAC address. Empty if the kernel cannot be asked.
+// The GIDs that belong to the interfaces of this network namespace, each with the index of its
+// interface. A port's GID table lists the addresses of all namespaces, and an interface index alone
+// is not unique across them. Includes the link-local GID that the kernel derives from each MAC
+// address. Empty if the kernel cannot be asked.
 using OwnAddresses = std::set<std::pair<uint32_t, Gid>>;
 OwnAddresses own_addresses();
 
