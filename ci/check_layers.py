@@ -89,7 +89,7 @@ ONLY_IN = {
     r"openssl/": ["fabric/ucx", "node/etcd", "spill/s3", "tools/objrun/meeting_key.cc"],
     r"curl/": ["spill/s3"],
     r"pugixml": ["spill/s3"],
-    r"numa(if)?\.h": ["store/host/numa_policy.hh", "node/network/numa_host.cc", "tests"],
+    r"numa(if)?\.h": ["store/host/shared_memory.cc", "node/network/numa_host.cc", "tests"],
     r"liburing": ["spill/io"],
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],

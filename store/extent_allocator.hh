@@ -5,15 +5,48 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <vector>
 
 #include "base/check.hh"
 #include "store/intrusive.hh"
-#include "store/node_pool.hh"
 #include "store/room/footprint.hh"
 
 namespace obj {
+
+// Reuses the nodes of intrusive containers without malloc.
+//
+// Nodes are made in blocks, never move, and go back to malloc only with the pool: there are as many
+// as were ever in use at once. A node comes as its last user left it.
+//
+// Lifetime: containers that link the nodes must be empty when the pool goes.
+template <class Node>
+class NodePool {
+ public:
+  Node& take() {
+    if (spare_.empty()) grow();
+    Node& node = *spare_.back();
+    spare_.pop_back();
+    return node;
+  }
+  void put_back(Node& node) { spare_.push_back(&node); }
+
+ private:
+  static constexpr size_t kBlock = 256;
+
+  void grow() {
+    blocks_.push_back(std::make_unique<Node[]>(kBlock));
+    // Room for all nodes, so that put_back() never calls malloc; doubled, so that growing stays
+    // cheap.
+    const size_t nodes = blocks_.size() * kBlock;
+    if (spare_.capacity() < nodes) spare_.reserve(2 * nodes);
+    for (size_t i = kBlock; i > 0; i--) spare_.push_back(&blocks_.back()[i - 1]);
+  }
+
+  std::vector<std::unique_ptr<Node[]>> blocks_;
+  std::vector<Node*> spare_;
+};
 
 // A piece of the arena, used or free. A used one is its user's, and may be part of something
 // larger: allocate() fills it in and links it, free() unlinks it. Between the two it must not move.

@@ -6,7 +6,6 @@
 
 #include "base/check.hh"
 #include "store/room/work_budget.hh"
-#include "store/shared/pin_cell.hh"
 
 namespace obj {
 namespace {
@@ -28,6 +27,26 @@ inline void add_to(Holding& holding, uint64_t bytes) {
   holding.bytes -= bytes;
 }
 
+// The lines of `ledger` in which the object is counted: change(Holding&) for each.
+template <class Change>
+[[gnu::always_inline]] inline void for_each_account(Ledger& ledger, const ObjectEntry& entry,
+                                                    Change change) {
+  if (entry.is_apart()) return change(entry.is_in_file ? ledger.fallback : ledger.reserve);
+  if (entry.place == Place::kUnsealed) return change(ledger.unsealed);
+  if (entry.place >= Place::kWithdrawn) {
+    if (entry.place == Place::kWithdrawn) return change(ledger.withdrawn);
+    if (entry.safety == Safety::kKept) change(ledger.withheld_kept);
+    return change(ledger.withheld);
+  }
+  change(ledger.sealed);
+  if (entry.place == Place::kOwnerPinned) change(ledger.owner_pinned);
+  if (entry.is_kept()) change(ledger.kept);
+  if (entry.place == Place::kKept) change(ledger.kept_in_place);
+  if (entry.role == CopyRole::kSecondary) return change(ledger.secondary);
+  if (entry.safety == Safety::kBeingSpilled) change(ledger.being_spilled);
+  if (entry.safety == Safety::kSpilled) change(ledger.spilled);
+}
+
 bool is_unspilled_cache(const ObjectEntry& entry) {
   return entry.retention == Retention::kCache && entry.place == Place::kEvictable &&
          entry.worth() == Worth::kOnlyCopy;
@@ -43,19 +62,13 @@ void Inventory::prefetch(uint32_t slot) const {
 Inventory::Inventory(ObjectTable& table, uint64_t arena_bytes, uint64_t reserve_bytes)
     : table_(table),
       entries_(table.slot_count()),
-      names_(table.slot_count()),
+      puts_(table.slot_count()),
       extents_(arena_bytes - reserve_bytes),
       reserve_(reserve_bytes, reserve_bytes == 0 ? 0 : arena_bytes - reserve_bytes),
       reserve_slots_(reserve_bytes == 0 ? 0 : table.slot_count() / kReserveSlotsShare) {
-  puts_.reserve(table.slot_count());
   ledger_.reserve_capacity_bytes = reserve_.capacity_bytes();
   ledger_.capacity_bytes = extents_.capacity_bytes();
   ledger_.free_bytes = extents_.free_bytes();
-}
-
-bool Inventory::is_pin_of(uint64_t word, uint32_t slot) const {
-  return slot < table_.first_unused() && table_.state(slot) != SlotState::kFree &&
-         pin_is_of(word, slot, table_.generation(slot));
 }
 
 Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
@@ -67,15 +80,15 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
 // Not inlined: their map would cost every other object a large stack frame.
 [[gnu::noinline]] void Inventory::enter_kept(ObjectEntry& entry) {
   entry.used_at = recency_.next_stamp();
-  kept_.push_back(entry);
-  add_to(kept_by_scope_[attributes(slot_of(entry))->scope], entry.size_bytes);
+  lists_.kept.push_back(entry);
+  add_to(lists_.kept_by_scope[puts_[slot_of(entry)].attributes->scope], entry.size_bytes);
 }
 
 [[gnu::noinline]] void Inventory::leave_kept(ObjectEntry& entry) {
-  kept_.erase(kept_.iterator_to(entry));
-  const auto held = kept_by_scope_.find(attributes(slot_of(entry))->scope);
+  lists_.kept.erase(lists_.kept.iterator_to(entry));
+  const auto held = lists_.kept_by_scope.find(puts_[slot_of(entry)].attributes->scope);
   take_from(held->second, entry.size_bytes);
-  if (held->second.objects == 0) kept_by_scope_.erase(held);
+  if (held->second.objects == 0) lists_.kept_by_scope.erase(held);
 }
 
 [[gnu::always_inline]] inline void Inventory::count(const ObjectEntry& entry) {
@@ -99,7 +112,7 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
 
 [[gnu::always_inline]] inline void Inventory::leave_evictable(ObjectEntry& entry) {
   if (is_unspilled_cache(entry)) unspilled_cache_--;
-  if (entry.is_unread) forget_reader(entry);
+  if (entry.is_unread) recency_.forget_reader(entry);
   if (Recency::contains(entry)) recency_.remove(entry);
 }
 
@@ -107,17 +120,17 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
   entry.place = place;
   count(entry);
   switch (place) {
-    case Place::kUnsealed: unsealed_.add(entry); return;
+    case Place::kUnsealed: lists_.unsealed.add(entry); return;
     case Place::kEvictable: enter_evictable(entry); return;
-    case Place::kOwnerPinned: owner_pinned_.push_back(entry); return;
+    case Place::kOwnerPinned: lists_.owner_pinned.push_back(entry); return;
     case Place::kKept: enter_kept(entry); return;
-    case Place::kWithdrawn: withdrawn_.push_back(entry); return;
+    case Place::kWithdrawn: lists_.withdrawn.push_back(entry); return;
     case Place::kWithheld:
-      withheld_.insert(has_storage_ || entry.is_kept() ? withheld_.end() : withheld_.begin(),
-                       entry);
+      lists_.withheld.insert(
+          has_storage_ || entry.is_kept() ? lists_.withheld.end() : lists_.withheld.begin(), entry);
       return;
-    case Place::kInFile: in_file_.push_back(entry); return;
-    case Place::kInReserve: in_reserve_.push_back(entry); return;
+    case Place::kInFile: lists_.in_file.push_back(entry); return;
+    case Place::kInReserve: lists_.in_reserve.push_back(entry); return;
   }
 }
 
@@ -133,14 +146,16 @@ void Inventory::enter_with_its_age(ObjectEntry& entry, Place place) {
 void Inventory::leave(ObjectEntry& entry) {
   uncount(entry);
   switch (entry.place) {
-    case Place::kUnsealed: unsealed_.remove(entry); return;
+    case Place::kUnsealed: lists_.unsealed.remove(entry); return;
     case Place::kEvictable: leave_evictable(entry); return;
-    case Place::kOwnerPinned: owner_pinned_.erase(owner_pinned_.iterator_to(entry)); return;
+    case Place::kOwnerPinned:
+      lists_.owner_pinned.erase(lists_.owner_pinned.iterator_to(entry));
+      return;
     case Place::kKept: leave_kept(entry); return;
-    case Place::kWithdrawn: withdrawn_.erase(withdrawn_.iterator_to(entry)); return;
-    case Place::kWithheld: withheld_.erase(withheld_.iterator_to(entry)); return;
-    case Place::kInFile: in_file_.erase(in_file_.iterator_to(entry)); return;
-    case Place::kInReserve: in_reserve_.erase(in_reserve_.iterator_to(entry)); return;
+    case Place::kWithdrawn: lists_.withdrawn.erase(lists_.withdrawn.iterator_to(entry)); return;
+    case Place::kWithheld: lists_.withheld.erase(lists_.withheld.iterator_to(entry)); return;
+    case Place::kInFile: lists_.in_file.erase(lists_.in_file.iterator_to(entry)); return;
+    case Place::kInReserve: lists_.in_reserve.erase(lists_.in_reserve.iterator_to(entry)); return;
   }
 }
 
@@ -152,10 +167,6 @@ ObjectRef Inventory::add(const CreateSpec& spec, uint64_t size_bytes) {
   allocated_bytes_ += std::max(entry.size_bytes, WorkBudget::kUnitBytes);
   ledger_.free_bytes = extents_.free_bytes();
   return enlist(spec, slot);
-}
-
-bool Inventory::has_room_in_reserve(uint64_t size_bytes) {
-  return table_.free_slots() > 0 && reserve_.fits(size_bytes);
 }
 
 ObjectRef Inventory::add_to_reserve(const CreateSpec& spec, uint64_t size_bytes) {
@@ -201,28 +212,15 @@ std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t
   entry.safety = spec.safety == Safety::kOnlyCopy ? safety_of_only_copy(entry) : spec.safety;
   if (entry.safety == Safety::kExpendable) has_had_cache_ = ranks_copies_ = true;
   if (ranks_copies_ && spec.role == CopyRole::kSecondary) rank_new_copy(spec, entry);
-  if (slot == puts_.size()) puts_.emplace_back();
-  Put& put = puts_[slot];  // discard() left it without attributes and holds
-  put.version = spec.version;
-  put.moves = 0;
-  if (spec.attributes) {
-    put.attributes = spec.attributes;
-    spec.creator > kClientSessionMax ? names_.defer(slot) : names_.add(spec.attributes);
-  }
-  clock_.observe(spec.version);
+  puts_.add(slot, spec);
   entry.place = Place::kUnsealed;
   count(entry);
-  unsealed_.add(entry);
+  lists_.unsealed.add(entry);
   if (spec.is_staged()) [[unlikely]] {
     unlink(slot);
     entry.is_staged = true;
   }
   return ref;
-}
-
-void Inventory::begin_adoption(uint32_t slots_used, uint64_t free_generation) {
-  table_.begin_adoption(slots_used, free_generation);
-  puts_.resize(slots_used);
 }
 
 bool Inventory::adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bool is_kept) {
@@ -257,17 +255,6 @@ void Inventory::withdraw_unsealed(uint32_t slot) {
   enter(entry, Place::kWithdrawn);
 }
 
-void Inventory::end_adoption(bool is_file_used) {
-  table_.end_adoption();
-  if (is_file_used) file_room_.soil();
-}
-
-ObjectRef Inventory::add_copy(const CreateSpec& spec, uint64_t size_bytes) {
-  const ObjectRef ref = add(spec, size_bytes);
-  unlink(ref.slot);
-  return ref;
-}
-
 void Inventory::move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin) {
   ObjectEntry& entry = entries_[slot];
   OBJ_CHECK(entry.place == Place::kInFile && !entries_[copy_slot].is_indexed);
@@ -277,10 +264,10 @@ void Inventory::move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin
   extents_.hand_over(entries_[copy_slot], entry);
   discard(copy_slot);
   enter(entry, entry.sealed_place());
-  if (is_held(slot)) add_to(held_, entry.size_bytes);
+  if (puts_.is_held(slot)) puts_.count_held(entry);
   begin_move(slot, origin);
   show_ready(slot, table_.transfer_bytes(slot));
-  end_move();
+  table_.end_move();
   file_room_.give_back(range);
 }
 
@@ -289,8 +276,8 @@ Placement Inventory::seal(uint32_t slot) {
   OBJ_CHECK(entry.place == Place::kUnsealed);
   OBJ_CHECK(entry.is_indexed);
   uncount(entry);
-  unsealed_.remove(entry);
-  if (entry.creator <= kClientSessionMax) puts_[slot].version = clock_.stamp();
+  lists_.unsealed.remove(entry);
+  if (entry.creator <= kClientSessionMax) puts_[slot].version = puts_.clock().stamp();
   entry.creator = 0;
   if (entry.sealed_place() == Place::kEvictable) {
     entry.place = Place::kEvictable;
@@ -301,7 +288,7 @@ Placement Inventory::seal(uint32_t slot) {
   }
   table_.seal(slot);
   Placement sealed = placement(slot);
-  for (StoreListener* const listener : seal_listeners_) listener->on_sealed(sealed);
+  for (StoreListener* const listener : listeners_.of_seals()) listener->on_sealed(sealed);
   return sealed;
 }
 
@@ -321,12 +308,12 @@ void Inventory::keep_for_owner(uint32_t slot) {
   } else {
     OBJ_CHECK(entry.place == Place::kEvictable);
     if (is_unspilled_cache(entry)) unspilled_cache_--;
-    if (entry.is_unread) forget_reader(entry);
+    if (entry.is_unread) recency_.forget_reader(entry);
     recency_.remove(entry);
   }
   entry.place = Place::kOwnerPinned;
   add_to(ledger_.owner_pinned, entry.size_bytes);
-  owner_pinned_.push_back(entry);
+  lists_.owner_pinned.push_back(entry);
 }
 
 void Inventory::release_from_owner(uint32_t slot) {
@@ -336,7 +323,7 @@ void Inventory::release_from_owner(uint32_t slot) {
     return change_place(entry, entry.sealed_place());
   ledger_.owner_pinned.objects--;
   ledger_.owner_pinned.bytes -= entry.size_bytes;
-  owner_pinned_.erase(owner_pinned_.iterator_to(entry));
+  lists_.owner_pinned.erase(lists_.owner_pinned.iterator_to(entry));
   if (entry.safety == Safety::kKept) {
     entry.place = Place::kKept;
     add_to(ledger_.kept_in_place, entry.size_bytes);
@@ -352,33 +339,14 @@ void Inventory::release_from_owner(uint32_t slot) {
   leave_index(slot, entries_[slot], Departure::kRemoved);
 }
 
-void Inventory::link_staged(uint32_t slot) {
-  ObjectEntry& entry = entries_[slot];
-  OBJ_CHECK(entry.is_staged);
-  entry.is_staged = false;
-  entry.is_indexed = true;
-  table_.link(slot);
-}
-
-void Inventory::complete_staged(uint32_t slot, Version version, uint32_t origin) {
-  ObjectEntry& entry = entries_[slot];
-  OBJ_CHECK(entry.is_staged);
-  unsealed_.remove(entry);
-  entry.creator = kStagedSession;
-  unsealed_.add(entry);
-  puts_[slot].version = version;
-  table_.set_origin(slot, origin);
-  table_.show_ready(slot, table_.transfer_bytes(slot));
-}
-
 void Inventory::leave_index(uint32_t slot, ObjectEntry& entry, Departure why) {
   table_.unlink(slot);
   entry.is_indexed = false;
-  if (listeners_.empty()) return;
+  if (listeners_.all().empty()) return;
   const bool was_known = entry.place != Place::kUnsealed || entry.is_shown;
   if (!was_known) return;
   const Placement gone = placement(slot);
-  for (ChangeListener* const listener : listeners_) listener->on_gone(gone, why);
+  for (ChangeListener* const listener : listeners_.all()) listener->on_gone(gone, why);
 }
 
 void Inventory::set_safety(uint32_t slot, Safety safety) {
@@ -396,11 +364,6 @@ void Inventory::set_safety(uint32_t slot, Safety safety) {
   if (made_way && place == Place::kEvictable) recency_.make_coldest(entry);
 }
 
-void Inventory::promote(uint32_t slot) {
-  OBJ_CHECK(entries_[slot].role == CopyRole::kSecondary);
-  set_role(slot, CopyRole::kPrimary, entries_[slot].retention);
-}
-
 void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
   ObjectEntry& entry = entries_[slot];
   const Place place = entry.place;
@@ -415,7 +378,8 @@ void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
   if (entry.safety == Safety::kExpendable) has_had_cache_ = ranks_copies_ = true;
   enter_with_its_age(entry, place == Place::kOwnerPinned ? place : entry.sealed_place());
   if (!is_new_role) return;
-  for (ChangeListener* const listener : listeners_) listener->on_role_changed(placement(slot));
+  for (ChangeListener* const listener : listeners_.all())
+    listener->on_role_changed(placement(slot));
 }
 
 void Inventory::expect_reader(uint32_t slot) {
@@ -423,26 +387,12 @@ void Inventory::expect_reader(uint32_t slot) {
   OBJ_CHECK(entry.place == Place::kEvictable);
   if (entry.safety >= Safety::kNewCopy) end_special_rank(entry);
   OBJ_CHECK(entry.worth() == Worth::kClean);
-  if (entry.is_unread) return;
-  entry.is_unread = true;
-  unread_bytes_ += entry.size_bytes;
-}
-
-void Inventory::forget_reader(ObjectEntry& entry) {
-  entry.is_unread = false;
-  unread_bytes_ -= entry.size_bytes;
-}
-
-void Inventory::set_used_at(ObjectEntry& entry, uint64_t stamp) {
-  const bool is_listed = entry.place == Place::kEvictable;
-  if (is_listed) recency_.remove(entry);
-  entry.used_at = stamp;
-  if (is_listed) recency_.add_by_stamp(entry);
+  recency_.expect_reader(entry);
 }
 
 void Inventory::use(ObjectEntry& entry) {
   if (!entry.is_unread) return refresh(entry);
-  forget_reader(entry);
+  recency_.forget_reader(entry);
   recency_.make_coldest(entry);
 }
 
@@ -452,7 +402,7 @@ void Inventory::refresh(ObjectEntry& entry) {
     if (entry.safety == Safety::kNewCopy) end_special_rank(entry);
   } else if (entry.place == Place::kKept) {
     entry.used_at = recency_.next_stamp();
-    kept_.splice(kept_.end(), kept_, kept_.iterator_to(entry));
+    lists_.kept.splice(lists_.kept.end(), lists_.kept, lists_.kept.iterator_to(entry));
   }
 }
 
@@ -493,12 +443,6 @@ void Inventory::cool_copies(uint64_t stamp, uint32_t count_max) {
 
 // ---- leaving ------------------------------------------------------------------------------------
 
-void Inventory::stop_pins(uint32_t slot) {
-  ObjectEntry& entry = entries_[slot];
-  OBJ_CHECK(!entry.is_indexed);
-  begin_eviction(entry);
-}
-
 void Inventory::withdraw(uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
   OBJ_CHECK(!entry.is_indexed);
@@ -524,13 +468,7 @@ void Inventory::release_withheld(uint32_t slot) {
   table_.link(slot);
   table_.cancel_eviction(slot);
   const Placement sealed = placement(slot);
-  for (StoreListener* const listener : seal_listeners_) listener->on_sealed(sealed);
-}
-
-void Inventory::withdraw_withheld(uint32_t slot) {
-  const ObjectRef ref{slot, table_.generation(slot)};
-  for (ChangeListener* const listener : listeners_) listener->on_withheld_removed(ref);
-  withdraw(slot);
+  for (StoreListener* const listener : listeners_.of_seals()) listener->on_sealed(sealed);
 }
 
 void Inventory::begin_eviction(ObjectEntry& entry) {
@@ -542,18 +480,9 @@ void Inventory::begin_eviction(ObjectEntry& entry) {
 void Inventory::give_back(uint32_t slot) {
   OBJ_CHECK(entries_[slot].is_indexed);
   table_.cancel_eviction(slot);
-  if (entries_[slot].is_unread) forget_reader(entries_[slot]);
+  if (entries_[slot].is_unread) recency_.forget_reader(entries_[slot]);
   if (entries_[slot].place == Place::kEvictable) recency_.add_warmest(entries_[slot]);
 }
-
-void Inventory::announce_move(const Placement& from) {
-  if (listeners_.empty() || !entries_[from.ref.slot].is_indexed) return;
-  const Placement to = placement(from.ref.slot);
-  for (ChangeListener* const listener : listeners_) listener->on_relocated(from, to);
-}
-
-// Not of the arena's, which merges what comes back together.
-void Inventory::give_back_room(const ObjectEntry& entry) { file_room_.give_back(range_of(entry)); }
 
 [[gnu::noinline]] void Inventory::discard(std::span<const uint32_t> slots) {
   freed_.clear();
@@ -571,10 +500,10 @@ void Inventory::give_back_room(const ObjectEntry& entry) { file_room_.give_back(
     }
     table_.release(slot);
     leave(entry);
-    OBJ_CHECK(!is_held(slot));
-    if (puts_[slot].attributes) names_.remove(slot, std::exchange(puts_[slot].attributes, {}));
+    OBJ_CHECK(!puts_.is_held(slot));
+    puts_.remove(slot);
     if (entry.is_in_file) {
-      give_back_room(entry);
+      file_room_.give_back(range_of(entry));
     } else if (entry.is_in_reserve) {
       reserve_.free(entry);
     } else if (entry.address_hook.is_linked()) {  // else move_to_arena() has taken its extent
@@ -639,9 +568,9 @@ void Inventory::check_invariants() const {
   for (uint32_t slot = 0; slot < table_.first_unused(); slot++) {
     if (table_.state(slot) == SlotState::kFree) continue;
     check_entry(slot);
-    if (is_held(slot) && !entries_[slot].is_apart()) add_to(held, entries_[slot].size_bytes);
+    if (puts_.is_held(slot) && !entries_[slot].is_apart()) add_to(held, entries_[slot].size_bytes);
   }
-  OBJ_CHECK(held == held_);
+  OBJ_CHECK(held == puts_.held());
   check_lists();
   OBJ_CHECK(recount() == ledger_);
   OBJ_CHECK(reserve_.capacity_bytes() == reserve_.free_bytes() + ledger_.reserve.bytes);
@@ -699,25 +628,26 @@ void Inventory::check_lists() const {
       unspilled_cache += is_unspilled_cache(entry) ? 1U : 0U;
     }
   }
-  OBJ_CHECK(unread_bytes == unread_bytes_);
+  OBJ_CHECK(unread_bytes == recency_.unread_bytes());
   OBJ_CHECK(evictable_bytes + ledger_.owner_pinned.bytes + ledger_.kept_in_place.bytes ==
             ledger_.sealed.bytes);
   size_t withdrawn = 0;
-  for (const ObjectEntry& entry : withdrawn_) {
+  for (const ObjectEntry& entry : lists_.withdrawn) {
     OBJ_CHECK(entry.place == Place::kWithdrawn);
     if (!entry.is_apart()) withdrawn++;
   }
   OBJ_CHECK(withdrawn == ledger_.withdrawn.objects);
-  for (const ObjectEntry& entry : withheld_) OBJ_CHECK(entry.place == Place::kWithheld);
-  OBJ_CHECK(owner_pinned_.size() == ledger_.owner_pinned.objects);
-  for (const ObjectEntry& entry : owner_pinned_) OBJ_CHECK(entry.place == Place::kOwnerPinned);
-  OBJ_CHECK(kept_.size() == ledger_.kept_in_place.objects);
+  for (const ObjectEntry& entry : lists_.withheld) OBJ_CHECK(entry.place == Place::kWithheld);
+  OBJ_CHECK(lists_.owner_pinned.size() == ledger_.owner_pinned.objects);
+  for (const ObjectEntry& entry : lists_.owner_pinned)
+    OBJ_CHECK(entry.place == Place::kOwnerPinned);
+  OBJ_CHECK(lists_.kept.size() == ledger_.kept_in_place.objects);
   uint64_t kept_bytes = 0;
-  for (const auto& [scope, held] : kept_by_scope_) kept_bytes += held.bytes;
+  for (const auto& [scope, held] : lists_.kept_by_scope) kept_bytes += held.bytes;
   OBJ_CHECK(kept_bytes == ledger_.kept_in_place.bytes);
   OBJ_CHECK(unspilled_cache == unspilled_cache_);
   Holding unsealed;
-  for (const auto& [session, creator] : unsealed_.creators()) {
+  for (const auto& [session, creator] : lists_.unsealed.creators()) {
     OBJ_CHECK(creator.entries.size() == creator.held.objects);
     Holding held;
     for (const ObjectEntry& entry : creator.entries) {

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <span>
 #include <vector>
@@ -14,35 +13,12 @@
 #include "store/file/file_room.hh"
 #include "store/ledger.hh"
 #include "store/object_entry.hh"
-#include "store/object_store.hh"
 #include "store/object_table.hh"
-#include "store/room/evicted_copies.hh"
 #include "store/room/recency.hh"
-#include "store/slot_names.hh"
+#include "store/put_records.hh"
 #include "store/store_listener.hh"
-#include "store/unsealed.hh"
 
 namespace obj {
-
-// The lines of `ledger` in which the object is counted: change(Holding&) for each.
-template <class Change>
-[[gnu::always_inline]] inline void for_each_account(Ledger& ledger, const ObjectEntry& entry,
-                                                    Change change) {
-  if (entry.is_apart()) return change(entry.is_in_file ? ledger.fallback : ledger.reserve);
-  if (entry.place == Place::kUnsealed) return change(ledger.unsealed);
-  if (entry.place >= Place::kWithdrawn) {
-    if (entry.place == Place::kWithdrawn) return change(ledger.withdrawn);
-    if (entry.safety == Safety::kKept) change(ledger.withheld_kept);
-    return change(ledger.withheld);
-  }
-  change(ledger.sealed);
-  if (entry.place == Place::kOwnerPinned) change(ledger.owner_pinned);
-  if (entry.is_kept()) change(ledger.kept);
-  if (entry.place == Place::kKept) change(ledger.kept_in_place);
-  if (entry.role == CopyRole::kSecondary) return change(ledger.secondary);
-  if (entry.safety == Safety::kBeingSpilled) change(ledger.being_spilled);
-  if (entry.safety == Safety::kSpilled) change(ledger.spilled);
-}
 
 // Each function moves one object (or a batch) from one consistent state to the next. None of them
 // decides anything: who may do what, and whether a reader is in the way, is asked before.
@@ -54,54 +30,29 @@ class Inventory {
   // any, both are multiples of 4 KiB.
   Inventory(ObjectTable& table, uint64_t arena_bytes, uint64_t reserve_bytes);
 
-  const ObjectTable& table() const { return table_; }
+  // Others may stop and allow pins in it, and end a move. What changes an entry too is done here.
+  ObjectTable& table() const { return table_; }
   ExtentAllocator& extents() { return extents_; }
   const ExtentAllocator& extents() const { return extents_; }
   // Of what is kept for restores.
   ExtentAllocator& reserve() { return reserve_; }
   Recency& recency() { return recency_; }
   const Recency& recency() const { return recency_; }
-  const Unsealed& unsealed() const { return unsealed_; }
-  Unsealed& unsealed() { return unsealed_; }
-  const PlaceList& withdrawn() const { return withdrawn_; }
-  // Those that may be dropped come first, and those whose safety has changed last.
-  const PlaceList& withheld() const { return withheld_; }
-  const PlaceList& owner_pinned() const { return owner_pinned_; }
-  // Those that were used last, or became kept last, come last.
-  const PlaceList& kept() const { return kept_; }
-  // The same objects, summed up.
-  const std::map<ScopeId, Holding>& kept_by_scope() const { return kept_by_scope_; }
-  // The sealed objects in the fallback file, the oldest first.
-  PlaceList& in_file() { return in_file_; }
-  // Those in the reserve, the oldest first.
-  PlaceList& in_reserve() { return in_reserve_; }
-  const FileRoom& file_room() const { return file_room_; }
+  PlaceLists& lists() { return lists_; }
+  const PlaceLists& lists() const { return lists_; }
+  PutRecords& puts() { return puts_; }
+  const PutRecords& puts() const { return puts_; }
+  FileRoom& file_room() { return file_room_; }
   // REQUIRES: the object is in the fallback file.
   FileRange file_range(uint32_t slot) const { return range_of(entries_[slot]); }
-  SlotNames& names() { return names_; }
   const Ledger& ledger() const { return ledger_; }
-  VersionClock& clock() { return clock_; }
-  void add_listener(ChangeListener& listener) { listeners_.push_back(&listener); }
-  void add_listener(StoreListener& listener) {
-    listeners_.push_back(&listener);
-    seal_listeners_.push_back(&listener);
-  }
-  void remove_listener(ChangeListener& listener) {
-    std::erase(listeners_, &listener);
-    std::erase(seal_listeners_, &listener);
-  }
+  StoreListeners& listeners() { return listeners_; }
 
-  // Whether the only copy of an object must stay until it is safe elsewhere.
-  bool keeps_only_copies() const { return keeps_only_copies_; }
-  void keep_only_copies(bool keep) { keeps_only_copies_ = keep; }
-  // Whether this one may leave memory, did nobody hold it. REQUIRES: it is evictable.
-  bool may_go(const ObjectEntry& entry) const {
-    if (entry.safety == Safety::kKept) return false;
-    return !keeps_only_copies_ || entry.worth() == Worth::kClean;
-  }
-  // From now on kept and cache objects are ordinary only copies, which storage takes.
-  // REQUIRES: there are none yet.
+  // From now on kept and cache objects are ordinary only copies, which storage takes, and an only
+  // copy stays until it is safe elsewhere. REQUIRES: there are no kept or cache objects yet.
   void expect_storage() { has_storage_ = true; }
+  bool has_storage() const { return has_storage_; }
+  // Whether it has had a cache object that storage would not take.
   bool has_had_cache() const { return has_had_cache_; }
   // Whether an evictable cache object waits for storage.
   bool has_unspilled_cache() const { return unspilled_cache_ > 0; }
@@ -109,8 +60,6 @@ class Inventory {
   // exceptions. If it was spilled because it was in the way, it becomes the coldest, so that it is
   // found to be gone first. If storage did not take it, the warmest, so that others are tried.
   void set_safety(uint32_t slot, Safety safety);
-  // The same of a secondary copy, which is a primary from now on: nobody else has one.
-  void promote(uint32_t slot);
   // Sealed and in the index. An only copy takes the safety that suits its new role and retention;
   // another primary must stay one. It keeps its age.
   void set_role(uint32_t slot, CopyRole role, Retention retention);
@@ -119,9 +68,6 @@ class Inventory {
   ObjectEntry& entry(uint32_t slot) { return entries_[slot]; }
   const ObjectEntry& entry(uint32_t slot) const { return entries_[slot]; }
   uint32_t slot_of(const ObjectEntry& entry) const { return entries_.slot_of(entry); }
-  ObjectRef ref_of(const ObjectEntry& entry) const {
-    return {slot_of(entry), table_.generation(slot_of(entry))};
-  }
   // The object in `slot`, if there is one and it is in the recency list of this worth.
   ObjectEntry* in_recency(uint32_t slot, Worth worth) {
     if (table_.state(slot) == SlotState::kFree) return nullptr;
@@ -133,21 +79,13 @@ class Inventory {
   Placement placement(uint32_t slot) const {
     return table_.placement(slot, entries_[slot].role, puts_[slot].version, puts_[slot].attributes);
   }
-  const AttributesRef& attributes(uint32_t slot) const { return puts_[slot].attributes; }
 
-  // Whether `ref`, which anyone may have made up, names an object that is here in whatever state.
-  bool holds(ObjectRef ref) const {
-    return ref.slot < table_.first_unused() && table_.state(ref.slot) != SlotState::kFree &&
-           table_.generation(ref.slot) == ref.generation;
-  }
-  // Whether it names a sealed object of the index, which may have moved since.
+  // Whether `ref` names a sealed object of the index, which may have moved since.
   bool has_sealed(ObjectRef ref) const {
     return ref.slot < table_.first_unused() && table_.state(ref.slot) == SlotState::kSealed &&
            table_.generation(ref.slot) - ref.generation <= puts_[ref.slot].moves &&
            entries_[ref.slot].is_indexed;
   }
-  // Whether `word` is a pin of what is in `slot` now. Any word, any slot.
-  bool is_pin_of(uint64_t word, uint32_t slot) const;
 
   // Whether the table has a free slot, one that is not kept for the reserve.
   bool has_slot() const {
@@ -162,47 +100,34 @@ class Inventory {
   // Takes in a new object. REQUIRES: has_room(size_bytes); as ObjectTable::add().
   ObjectRef add(const CreateSpec& spec, uint64_t size_bytes);
 
-  // The reserve: has_room() and add() for it.
-  bool has_room_in_reserve(uint64_t size_bytes);
+  // The same in the reserve. REQUIRES: a slot is free, and the reserve has such an extent.
   ObjectRef add_to_reserve(const CreateSpec& spec, uint64_t size_bytes);
 
   // The fallback file. REQUIRES: nothing is in it.
   void set_file_capacity(uint64_t capacity_bytes);
-  void file_cleaned(const FileRange& range) { file_room_.cleaned(range); }
   // Takes in a new object there; nothing if it has no clean room. REQUIRES: a free slot; as
   // ObjectTable::add().
   std::optional<ObjectRef> add_to_file(const CreateSpec& spec, uint64_t size_bytes, uint64_t end);
-  // Room in the arena for a copy of a sealed object, which nobody finds. REQUIRES: has_room();
-  // the chain of its id has room.
-  ObjectRef add_copy(const CreateSpec& spec, uint64_t size_bytes);
-  // An object of the file takes the extent that add_copy() made, which is filled. The copy is gone.
+  // An object of the file takes the extent of an unlinked copy, which is filled. The copy is gone.
   // REQUIRES: as ObjectTable::begin_move(); no reader holds the object.
   void move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin);
 
   // Taking over the objects of a predecessor: see store/succession.hh.
   void populate_entries(uint32_t count) const { entries_.populate(count); }
-  void begin_adoption(uint32_t slots_used, uint64_t free_generation);
   // As add(), with this slot, generation and offset. False: that place is not to be had.
   bool adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bool is_kept);
   // Unsealed and unlinked -> withdrawn.
   void withdraw_unsealed(uint32_t slot);
-  void end_adoption(bool is_file_used);
 
-  // A reader is expected. Until he comes it counts in unread_bytes(), as long as it is evictable.
-  // REQUIRES: it is evictable, and safe elsewhere.
+  // See Recency::expect_reader(). REQUIRES: it is evictable, and safe elsewhere.
   void expect_reader(uint32_t slot);
-  uint64_t unread_bytes() const { return unread_bytes_; }
-  // REQUIRES: entry.is_unread.
-  void forget_reader(ObjectEntry& entry);
-  // A reader uses it. That makes it the warmest; but the coldest if he is the one that was
-  // expected: most of what is brought ahead is read once. Not evictable: no effect.
+  // A read makes an evictable object the warmest. The read that was expected makes it the coldest,
+  // because most of what is brought ahead is read once.
   void use(ObjectEntry& entry);
   // Somebody has asked for it without reading it here. That makes it the warmest.
   void refresh(ObjectEntry& entry);
   // The wanted copies that were not used since that stamp become ordinary ones, at most so many.
   void cool_copies(uint64_t stamp, uint32_t count_max);
-  // Gives a sealed object that stamp, and the place in the order that goes with it.
-  void set_used_at(ObjectEntry& entry, uint64_t stamp);
 
   // REQUIRES: as ObjectTable::show_ready(); in the index.
   void show_ready(uint32_t slot, uint64_t ready_bytes) {
@@ -214,31 +139,9 @@ class Inventory {
   void keep_for_owner(uint32_t slot);      // evictable or kept -> owner pinned
   void release_from_owner(uint32_t slot);  // and back, as the warmest
 
-  // Counts the holds of a sealed object (ObjectStore::hold()). The caller changes its place.
-  void add_hold(uint32_t slot) {
-    if (puts_[slot].holds++ > 0 || entries_[slot].is_apart()) return;
-    held_.objects++;
-    held_.bytes += entries_[slot].size_bytes;
-  }
-  // REQUIRES: is_held(slot).
-  void remove_hold(uint32_t slot) {
-    if (--puts_[slot].holds > 0 || entries_[slot].is_apart()) return;
-    held_.objects--;
-    held_.bytes -= entries_[slot].size_bytes;
-  }
-  bool is_held(uint32_t slot) const { return puts_[slot].holds > 0; }
-  // The held objects in the arena.
-  const Holding& held() const { return held_; }
-
   // Takes it out of the index; nobody finds it any more.
   void unlink(uint32_t slot);
-  // REQUIRES: it is staged, its id is free, and the chain of that has room.
-  void link_staged(uint32_t slot);
-  void complete_staged(uint32_t slot, Version version, uint32_t origin);
-  // Evictable and unlinked -> Evicting, and in no list: scan the pins, then withdraw() or discard()
-  // it.
-  void stop_pins(uint32_t slot);
-  // After stop_pins() or withhold(): a reader looks at it.
+  // After begin_eviction() of an unlinked object, or withhold(): a reader may look at it.
   void withdraw(uint32_t slot);
 
   // Sealed -> Evicting, out of the index, and kWithheld. REQUIRES: it is not owner pinned or
@@ -246,32 +149,17 @@ class Inventory {
   void withhold(uint32_t slot);
   // And back, in the same generation. REQUIRES: as ObjectTable::link().
   void release_withheld(uint32_t slot);
-  // Withheld -> withdrawn.
-  void withdraw_withheld(uint32_t slot);
 
-  // Evictable -> Evicting and in no list, but still in the index: scan the pins, then give_back()
-  // or discard() it. REQUIRES: it is in the recency list; or kInFile or kInReserve, where it stays
-  // in the list.
+  // Evictable -> Evicting and in no list: scan the pins, then give_back(), withdraw() or discard()
+  // it. REQUIRES: it is in the recency list; or kInFile or kInReserve, where it stays in the list.
   void begin_eviction(ObjectEntry& entry);
   // A reader looks at it: evictable again, the warmest.
   void give_back(uint32_t slot);
 
-  // Sealed <-> Evicting in the table only; the object stays in its list.
-  void forbid_pins(uint32_t slot) { table_.begin_eviction(slot); }
-  void allow_pins(uint32_t slot) { table_.cancel_eviction(slot); }
   // Shows the entry's new offset in the slot. REQUIRES: as ObjectTable::begin_move().
   void begin_move(uint32_t slot, uint32_t origin) {
     puts_[slot].moves++;
     table_.begin_move(slot, entries_[slot].offset, origin);
-  }
-  void end_move() { table_.end_move(); }
-  // Tells the listeners where the object of `from` is now.
-  void announce_move(const Placement& from);
-  // The object between begin_move() and end_move(). Meanwhile has_room() is false.
-  std::optional<ObjectRef> moving() const {
-    const auto slot = table_.moving_slot();
-    if (!slot) return std::nullopt;
-    return ObjectRef{*slot, table_.generation(*slot)};
   }
   // What add() has allocated since the start. An object counts as at least one unit of work.
   uint64_t allocated_bytes() const { return allocated_bytes_; }
@@ -287,18 +175,10 @@ class Inventory {
   // The same, `slots_max` at a time. The count follows the changes of the slots that it has passed.
   std::optional<Ledger> recount_slice(uint32_t slots_max);
   // Aborts if table, entries, lists, extents and ledger contradict one another. Slow.
-  // REQUIRES: no object is between begin_eviction() or stop_pins() and what must follow.
+  // REQUIRES: no object is between begin_eviction() and what must follow.
   void check_invariants() const;
 
  private:
-  // What does not fit into the cache line of an ObjectEntry.
-  struct Put {
-    Version version = 0;
-    AttributesRef attributes;
-    uint32_t holds = 0;
-    uint32_t moves = 0;  // each has raised the generation by one
-  };
-
   void prefetch(uint32_t slot) const;
   // Where the fallback file begins, for offsets.
   uint64_t arena_bytes() const { return extents_.capacity_bytes() + reserve_.capacity_bytes(); }
@@ -307,7 +187,6 @@ class Inventory {
   FileRange range_of(const ObjectEntry& entry) const {
     return {entry.offset - arena_bytes(), entry.size_bytes};
   }
-  void give_back_room(const ObjectEntry& entry);
   Safety safety_of_only_copy(const ObjectEntry& entry) const;
   void rank_new_copy(const CreateSpec& spec, ObjectEntry& entry) const;
   void end_special_rank(ObjectEntry& entry);
@@ -329,36 +208,23 @@ class Inventory {
   void check_lists() const;
 
   ObjectTable& table_;
-  EntryArray entries_;     // before all that links them
-  std::vector<Put> puts_;  // by slot; reserved for all, but only those that were used take memory
-  SlotNames names_;
-  VersionClock clock_;
+  EntryArray entries_;  // before all that links them
+  PutRecords puts_;
   ExtentAllocator extents_;
   ExtentAllocator reserve_;
   const uint32_t reserve_slots_;
   FileRoom file_room_;
   Recency recency_;
-  Unsealed unsealed_;
-  PlaceList owner_pinned_;
-  PlaceList kept_;
-  std::map<ScopeId, Holding> kept_by_scope_;
-  PlaceList withdrawn_;
-  PlaceList withheld_;
-  PlaceList in_file_;
-  PlaceList in_reserve_;
+  PlaceLists lists_;
   Ledger ledger_;
   uint32_t recounted_slots_ = 0;  // 0: recount_slice() is not under way
   Ledger recounted_;              // of these slots
-  Holding held_;
-  std::vector<ChangeListener*> listeners_;
-  std::vector<StoreListener*> seal_listeners_;  // are among them
-  bool keeps_only_copies_ = false;
+  StoreListeners listeners_;
   bool has_storage_ = false;
   bool has_had_cache_ = false;  // a cache primary, without storage
   bool ranks_copies_ = false;   // that, or evicted_copies_ is in use
   EvictedCopies evicted_copies_;
   uint64_t unspilled_cache_ = 0;
-  uint64_t unread_bytes_ = 0;
   uint64_t allocated_bytes_ = 0;
   std::vector<Extent*> freed_;  // scratch of discard()
 };

@@ -7,7 +7,7 @@ table_view_lib = static_library('table_view',
   gnu_symbol_visibility: 'hidden')
 table_view_dep = declare_dependency(link_with: table_view_lib, dependencies: base_dep)
 
-# The daemon's side: the node's memory. Header-only: intrusive, object_entry, unsealed, ledger.
+# The daemon's side: the node's memory.
 store_lib = static_library('store',
   'extent_allocator.cc',
   'file/fallback_file.cc',
@@ -36,9 +36,7 @@ store_lib = static_library('store',
   'room/eviction.cc',
   'room/gap_choice.cc',
   'room/gaps.cc',
-  'room/known_pins.cc',
   'room/memory_budget.cc',
-  'room/move_jobs.cc',
   'room/recency.cc',
   'room/reserve_residents.cc',
   'room/room_maker.cc',

@@ -3,11 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <new>
+#include <unordered_map>
 
 #include "store/extent_allocator.hh"
 #include "store/intrusive.hh"
+#include "store/ledger.hh"
 #include "store/object_ref.hh"
 
 namespace obj {
@@ -16,12 +19,12 @@ namespace obj {
 enum class Place : uint8_t {
   kUnsealed,     // its creator's list (Unsealed); also after it was removed from the index
   kEvictable,    // Recency, except while an eviction has it in hand
-  kOwnerPinned,  // the owner-pinned list of Inventory
+  kOwnerPinned,  // the owner-pinned list
   kInFile,       // the list of sealed objects in the fallback file, in the index
   kInReserve,    // the list of sealed objects in the reserve, in the index
-  kKept,         // the kept list of Inventory: in the arena, with Safety::kKept and no owner pin
-  kWithdrawn,    // the withdrawn list of Inventory: not in the index, but a reader may look at it
-  kWithheld,     // the withheld list of Inventory: the same, but it may return to the index
+  kKept,         // the kept list: in the arena, with Safety::kKept and no owner pin
+  kWithdrawn,    // the withdrawn list: not in the index, but a reader may look at it
+  kWithheld,     // the withheld list: the same, but it may return to the index
 };
 
 // It is the extent that it has in the arena, so that an address leads to its object. One in the
@@ -52,6 +55,10 @@ struct ObjectEntry : Extent {
   bool is_only_copy() const {
     return role == CopyRole::kPrimary && safety != Safety::kBeingSpilled &&
            safety != Safety::kSpilled;
+  }
+  // Whether it may leave memory if nobody holds it. REQUIRES: it is evictable.
+  bool may_go(bool has_storage) const {
+    return safety != Safety::kKept && (!has_storage || worth() == Worth::kClean);
   }
   // The first owner pin moves it to kOwnerPinned.
   bool awaits_owner() const { return place == Place::kEvictable || place == Place::kKept; }
@@ -107,6 +114,69 @@ class EntryArray {
   }
 
   std::unique_ptr<Cell[], Free> cells_;
+};
+
+// Which session is creating which objects.
+//
+// Limits: one record for each session that ever created something and has not ended.
+class Unsealed {
+ public:
+  struct Creator {
+    PlaceList entries;
+    Holding held;
+  };
+
+  void add(ObjectEntry& entry) {
+    Creator& creator = of(entry.creator);
+    creator.entries.push_back(entry);
+    creator.held.objects++;
+    creator.held.bytes += entry.size_bytes;
+  }
+  void remove(ObjectEntry& entry) {
+    Creator& creator = of(entry.creator);
+    creator.entries.erase(creator.entries.iterator_to(entry));
+    creator.held.objects--;
+    creator.held.bytes -= entry.size_bytes;
+  }
+
+  // Any one of the session's, or null if it has none.
+  ObjectEntry* first_of(SessionId session) {
+    const auto creator = creators_.find(session);
+    if (creator == creators_.end() || creator->second.entries.empty()) return nullptr;
+    return &creator->second.entries.front();
+  }
+  // REQUIRES: the session has none left.
+  void forget(SessionId session) {
+    if (session <= kClientSessionMax) creators_.erase(session);
+  }
+
+  // The references stay valid.
+  const Holding& pulled() const { return pulled_.held; }
+  const Holding& restored() const { return restored_.held; }
+
+  const std::unordered_map<SessionId, Creator>& creators() const { return creators_; }
+
+ private:
+  Creator& of(SessionId session) { return session == kPullSession ? pulled_ : look_up(session); }
+  // Not inlined: the map would cost each pull a large stack frame.
+  [[gnu::noinline]] Creator& look_up(SessionId session) { return creators_[session]; }
+
+  std::unordered_map<SessionId, Creator> creators_;
+  Creator& pulled_ = creators_[kPullSession];
+  Creator& restored_ = creators_[kSpillSession];
+};
+
+// The list of each Place but kEvictable, whose objects are in Recency.
+struct PlaceLists {
+  Unsealed unsealed;
+  PlaceList owner_pinned;
+  PlaceList kept;                            // those used or kept last come last
+  std::map<ScopeId, Holding> kept_by_scope;  // the same objects, summed up
+  PlaceList withdrawn;
+  // Those that may be dropped come first, and those whose safety has changed last.
+  PlaceList withheld;
+  PlaceList in_file;     // the oldest first
+  PlaceList in_reserve;  // the oldest first
 };
 
 }  // namespace obj

@@ -85,4 +85,30 @@ struct Placement {
   AttributesRef attributes{};
 };
 
+struct CreateSpec {
+  ObjectId id;
+  uint64_t data_bytes;
+  uint32_t metadata_bytes;
+  SessionId creator;
+  CopyRole role = CopyRole::kPrimary;
+  uint32_t origin = 0;                // the put that this will be a copy of; 0: a put of its own
+  Safety safety = Safety::kOnlyCopy;  // kSpilled: it comes from its spill record
+  bool spares_only_copies = false;    // fail rather than drop an only copy
+  bool is_urgent = false;             // it cannot wait for a spill or for another node
+  Version version = 0;  // of that put; a client's object gets its own when it is sealed
+  AttributesRef attributes{};
+
+  // A replacing put is filled beside the object that has its id.
+  [[nodiscard]] bool is_staged() const {
+    return attributes && (creator == kStagedSession ||
+                          (attributes->is_replacing && creator <= kClientSessionMax));
+  }
+};
+
+// Whether create() repeats a slow search for room that has failed before.
+enum class Search : uint8_t {
+  kQuick,     // only if the arena has more to offer than it had then
+  kThorough,  // always, which takes many calls among a million objects
+};
+
 }  // namespace obj

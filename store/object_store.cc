@@ -16,7 +16,6 @@
 #include "store/room/arena_mover.hh"
 #include "store/room/blockers.hh"
 #include "store/room/cache_sacrifice.hh"
-#include "store/room/leased_moves.hh"
 #include "store/room/reserve_residents.hh"
 #include "store/room/room_maker.hh"
 #include "store/room/spill_choice.hh"
@@ -57,7 +56,7 @@ struct ObjectStore::Parts {
         reserve(inventory, pins, owner_pins) {}
 
   void release_if_unowned(uint32_t slot) {
-    if (inventory.is_held(slot) || owner_pins.count(slot) > 0) return;
+    if (inventory.puts().is_held(slot) || owner_pins.count(slot) > 0) return;
     if (inventory.entry(slot).place == Place::kOwnerPinned) inventory.release_from_owner(slot);
   }
 
@@ -210,7 +209,7 @@ Room ObjectStore::Parts::find_room(const CreateSpec& spec, uint64_t size_bytes, 
   const bool spares = spares_primaries && !spec.is_urgent;
   const RoomMaker::Request request{
       .extent_bytes = ExtentAllocator::extent_bytes(size_bytes),
-      .may_drop = !inventory.keeps_only_copies() && !spec.spares_only_copies && !spares,
+      .may_drop = !inventory.has_storage() && !spec.spares_only_copies && !spares,
       .may_spill = expects_spills && !spec.is_urgent,
       .search = search,
       .spares_cache = spares && inventory.has_had_cache()};
@@ -233,7 +232,7 @@ Room ObjectStore::Parts::drop_withheld(uint64_t size_bytes, WorkBudget& budget) 
   while (!inventory.has_room(size_bytes)) {
     std::vector<ObjectId> ids;
     uint64_t bytes = 0;
-    for (const ObjectEntry& entry : inventory.withheld()) {
+    for (const ObjectEntry& entry : inventory.lists().withheld) {
       if (entry.is_kept() || bytes > size_bytes || ids.size() == kBatchMax) break;
       const uint32_t slot = inventory.slot_of(entry);
       if (entry.is_apart() || owner_pins.count(slot) > 0) continue;
@@ -253,8 +252,7 @@ uint64_t ObjectStore::evict_coldest(uint32_t count) {
   WorkBudget budget(count);
   uint64_t evicted = parts.room.evict_coldest(Worth::kClean, budget);
   if (evicted > 0) return evicted;
-  if (!parts.inventory.keeps_only_copies())
-    return parts.room.evict_coldest(Worth::kOnlyCopy, budget);
+  if (!parts.inventory.has_storage()) return parts.room.evict_coldest(Worth::kOnlyCopy, budget);
   // The search passes over all colder only copies, so it serves several calls.
   constexpr uint64_t kGivenUpMax = 4096;
   WorkBudget search(UINT32_MAX);
@@ -307,7 +305,7 @@ Result<Placement> ObjectStore::create_in_reserve(const CreateSpec& spec) {
     return failure(ErrorCode::kTooLarge, "create in the reserve");
   }
   parts_->reserve.make_room(size_bytes);
-  if (!parts_->inventory.has_room_in_reserve(size_bytes)) {
+  if (!parts_->reserve.has_room(size_bytes)) {
     return failure(ErrorCode::kOutOfMemory, "create in the reserve");
   }
   return parts_->inventory.placement(parts_->inventory.add_to_reserve(spec, size_bytes).slot);
@@ -344,7 +342,7 @@ Result<Placement> ObjectStore::begin_move(ObjectRef from) {
 }
 
 inline Result<void> ObjectStore::check_creator(ObjectRef ref, SessionId session) const {
-  if (!parts_->inventory.holds(ref)) return failure(ErrorCode::kStale, "seal or abort");
+  if (!parts_->inventory.table().holds(ref)) return failure(ErrorCode::kStale, "seal or abort");
   const ObjectEntry& entry = parts_->inventory.entry(ref.slot);
   if (entry.place >= Place::kWithdrawn) return failure(ErrorCode::kStale, "seal or abort");
   if (entry.place != Place::kUnsealed) return failure(ErrorCode::kInvalid, "seal or abort");
@@ -364,8 +362,8 @@ inline Result<void> ObjectStore::check_creator(ObjectRef ref, SessionId session)
 }
 
 bool ObjectStore::is_exclusive(ObjectRef ref, SessionId session) const {
-  if (!parts_->inventory.holds(ref)) return false;
-  const AttributesRef& attributes = parts_->inventory.attributes(ref.slot);
+  if (!parts_->inventory.table().holds(ref)) return false;
+  const AttributesRef& attributes = parts_->inventory.puts()[ref.slot].attributes;
   return attributes && attributes->is_exclusive && check_creator(ref, session) &&
          parts_->inventory.entry(ref.slot).is_indexed;
 }
@@ -381,10 +379,24 @@ bool ObjectStore::can_link(const ObjectId& id) const {
   return slot.has_value() || has_room;
 }
 
-void ObjectStore::link_staged(ObjectRef ref) { parts_->inventory.link_staged(ref.slot); }
+void ObjectStore::link_staged(ObjectRef ref) {
+  ObjectEntry& entry = parts_->inventory.entry(ref.slot);
+  OBJ_CHECK(entry.is_staged);
+  entry.is_staged = false;
+  entry.is_indexed = true;
+  parts_->inventory.table().link(ref.slot);
+}
 
 Placement ObjectStore::complete_staged(ObjectRef ref, Version version, uint32_t origin) {
-  parts_->inventory.complete_staged(ref.slot, version, origin);
+  ObjectEntry& entry = parts_->inventory.entry(ref.slot);
+  OBJ_CHECK(entry.is_staged);
+  parts_->inventory.lists().unsealed.remove(entry);
+  entry.creator = kStagedSession;
+  parts_->inventory.lists().unsealed.add(entry);
+  parts_->inventory.puts()[ref.slot].version = version;
+  ObjectTable& table = parts_->inventory.table();
+  table.set_origin(ref.slot, origin);
+  table.show_ready(ref.slot, table.transfer_bytes(ref.slot));
   return parts_->inventory.placement(ref.slot);
 }
 
@@ -394,7 +406,7 @@ void ObjectStore::drop_staged(ObjectRef ref) {
 }
 
 void ObjectStore::remove_staged(ObjectRef ref) {
-  if (parts_->inventory.holds(ref)) parts_->inventory.entry(ref.slot).is_staged = false;
+  if (parts_->inventory.table().holds(ref)) parts_->inventory.entry(ref.slot).is_staged = false;
 }
 
 Result<void> ObjectStore::show_ready(ObjectRef ref, SessionId session, uint64_t ready_bytes) {
@@ -447,7 +459,8 @@ std::optional<uint64_t> ObjectStore::age_ns(ObjectRef ref) const {
 void ObjectStore::set_age(ObjectRef ref, uint64_t age_ns) {
   Inventory& inventory = parts_->inventory;
   if (!inventory.has_sealed(ref)) return;
-  inventory.set_used_at(inventory.entry(ref.slot), inventory.recency().stamp_of_age(age_ns));
+  inventory.recency().set_used_at(inventory.entry(ref.slot),
+                                  inventory.recency().stamp_of_age(age_ns));
 }
 
 void ObjectStore::refresh(ObjectRef ref) {
@@ -466,7 +479,7 @@ void ObjectStore::refresh(const ObjectId& id, uint64_t stamp) {
   if (!slot) return;
   ObjectEntry& entry = parts_->inventory.entry(*slot);
   parts_->inventory.refresh(entry);
-  parts_->inventory.set_used_at(entry, stamp);
+  parts_->inventory.recency().set_used_at(entry, stamp);
 }
 
 void ObjectStore::expect_reader(ObjectRef ref) {
@@ -477,7 +490,7 @@ void ObjectStore::expect_reader(ObjectRef ref) {
   if (can_leave) parts_->inventory.expect_reader(ref.slot);
 }
 
-uint64_t ObjectStore::unread_bytes() const { return parts_->inventory.unread_bytes(); }
+uint64_t ObjectStore::unread_bytes() const { return parts_->inventory.recency().unread_bytes(); }
 
 uint64_t ObjectStore::room_for_copies() const {
   const Inventory& inventory = parts_->inventory;
@@ -485,12 +498,12 @@ uint64_t ObjectStore::room_for_copies() const {
 }
 
 bool ObjectStore::is_unread(ObjectRef ref) const {
-  return parts_->inventory.holds(ref) && parts_->inventory.entry(ref.slot).is_unread;
+  return parts_->inventory.table().holds(ref) && parts_->inventory.entry(ref.slot).is_unread;
 }
 
 bool ObjectStore::forget_reader(ObjectRef ref) {
   if (!is_unread(ref)) return false;
-  parts_->inventory.forget_reader(parts_->inventory.entry(ref.slot));
+  parts_->inventory.recency().forget_reader(parts_->inventory.entry(ref.slot));
   return true;
 }
 
@@ -526,7 +539,7 @@ std::vector<std::optional<ObjectDescription>> ObjectStore::describe(std::span<co
 }
 
 std::optional<Sight> ObjectStore::look(ObjectRef ref) const {
-  if (!parts_->inventory.holds(ref) || !parts_->inventory.entry(ref.slot).is_indexed)
+  if (!parts_->inventory.table().holds(ref) || !parts_->inventory.entry(ref.slot).is_indexed)
     return std::nullopt;
   return sight(ref.slot);
 }
@@ -550,29 +563,26 @@ uint32_t ObjectStore::slots_used() const { return parts_->inventory.table().firs
 
 Version ObjectStore::version_of_pin(uint64_t word) const {
   const uint32_t slot = pin_slot(word);
-  return parts_->inventory.is_pin_of(word, slot) ? parts_->inventory.placement(slot).version : 0;
+  return parts_->inventory.table().is_pin_of(word, slot) ? parts_->inventory.placement(slot).version
+                                                         : 0;
 }
 
-const NameIndex& ObjectStore::names() const { return parts_->inventory.names().index(); }
+const NameIndex& ObjectStore::names() const { return parts_->inventory.puts().names(); }
 
-bool ObjectStore::complete_names() {
-  constexpr uint32_t kNamesMax = 2048;
-  Inventory& inventory = parts_->inventory;
-  return inventory.names().catch_up(kNamesMax,
-                                    [&](uint32_t slot) { return inventory.attributes(slot); });
-}
+bool ObjectStore::complete_names() { return parts_->inventory.puts().complete_names(); }
 
 inline Sight ObjectStore::sight(uint32_t slot) const {
   const ObjectEntry& entry = parts_->inventory.entry(slot);
-  return {.placement = parts_->inventory.placement(slot),
-          .sealed = entry.place != Place::kUnsealed,
-          .ready_bytes = parts_->inventory.table().ready_bytes(slot),
-          .creator = entry.creator,
-          .owner_pinned = entry.place == Place::kOwnerPinned && !parts_->inventory.is_held(slot),
-          .is_kept_in_place = entry.place == Place::kKept,
-          .is_kept = entry.is_kept(),
-          .is_being_spilled = entry.safety == Safety::kBeingSpilled,
-          .is_held = entry.place == Place::kOwnerPinned && parts_->inventory.is_held(slot)};
+  return {
+      .placement = parts_->inventory.placement(slot),
+      .sealed = entry.place != Place::kUnsealed,
+      .ready_bytes = parts_->inventory.table().ready_bytes(slot),
+      .creator = entry.creator,
+      .owner_pinned = entry.place == Place::kOwnerPinned && !parts_->inventory.puts().is_held(slot),
+      .is_kept_in_place = entry.place == Place::kKept,
+      .is_kept = entry.is_kept(),
+      .is_being_spilled = entry.safety == Safety::kBeingSpilled,
+      .is_held = entry.place == Place::kOwnerPinned && parts_->inventory.puts().is_held(slot)};
 }
 
 std::vector<Placement> ObjectStore::viewed() {
@@ -591,7 +601,6 @@ std::vector<Placement> ObjectStore::viewed() {
 
 void ObjectStore::keep_only_copies(const TakenIds& taken) {
   parts_->taken = &taken;
-  parts_->inventory.keep_only_copies(true);
   parts_->inventory.expect_storage();
 }
 
@@ -640,7 +649,7 @@ bool ObjectStore::choose_unsafe(uint64_t size_bytes, uint64_t bytes_max, size_t 
 }
 
 bool ObjectStore::is_there(ObjectRef ref) const {
-  if (!parts_->inventory.holds(ref)) return false;
+  if (!parts_->inventory.table().holds(ref)) return false;
   const ObjectEntry& entry = parts_->inventory.entry(ref.slot);
   const bool is_sealed = entry.place != Place::kUnsealed && entry.place != Place::kWithdrawn;
   return is_sealed && entry.is_indexed;
@@ -657,7 +666,8 @@ bool ObjectStore::set_safety(ObjectRef ref, Safety safety) {
 std::optional<Placement> ObjectStore::promote(ObjectRef ref) {
   if (!is_there(ref) || parts_->inventory.entry(ref.slot).role == CopyRole::kPrimary)
     return std::nullopt;
-  parts_->inventory.promote(ref.slot);
+  parts_->inventory.set_role(ref.slot, CopyRole::kPrimary,
+                             parts_->inventory.entry(ref.slot).retention);
   return parts_->inventory.placement(ref.slot);
 }
 
@@ -670,7 +680,8 @@ std::optional<Placement> ObjectStore::keep(ObjectRef ref) {
 std::optional<Placement> ObjectStore::demote(ObjectRef ref) {
   Inventory& inventory = parts_->inventory;
   if (!is_there(ref) || !inventory.entry(ref.slot).is_only_copy()) return std::nullopt;
-  inventory.set_role(ref.slot, CopyRole::kSecondary, inventory.attributes(ref.slot)->retention);
+  inventory.set_role(ref.slot, CopyRole::kSecondary,
+                     inventory.puts()[ref.slot].attributes->retention);
   return inventory.placement(ref.slot);
 }
 
@@ -706,7 +717,7 @@ void ObjectStore::withdraw(const ObjectId& id) {
 
 Placement ObjectStore::seal_withdrawn(ObjectRef ref) {
   Inventory& inventory = parts_->inventory;
-  OBJ_CHECK(inventory.holds(ref) && inventory.entry(ref.slot).place == Place::kUnsealed);
+  OBJ_CHECK(inventory.table().holds(ref) && inventory.entry(ref.slot).place == Place::kUnsealed);
   if (inventory.entry(ref.slot).is_indexed) inventory.unlink(ref.slot);
   inventory.withdraw_unsealed(ref.slot);
   parts_->reaper.on_withdrawn();
@@ -715,7 +726,7 @@ Placement ObjectStore::seal_withdrawn(ObjectRef ref) {
 
 std::optional<Placement> ObjectStore::withdrawn(ObjectRef ref) const {
   const Inventory& inventory = parts_->inventory;
-  if (!inventory.holds(ref) || inventory.entry(ref.slot).place != Place::kWithdrawn) {
+  if (!inventory.table().holds(ref) || inventory.entry(ref.slot).place != Place::kWithdrawn) {
     return std::nullopt;
   }
   return inventory.placement(ref.slot);
@@ -746,7 +757,7 @@ void ObjectStore::withhold(const ObjectId& id) {
   OBJ_CHECK(entry.role == CopyRole::kPrimary && entry.safety != Safety::kSpilled);
   if (inventory.table().moving_slot() == slot) advance_move();
   remove_withheld(id);
-  while (inventory.is_held(slot)) inventory.remove_hold(slot);
+  while (inventory.puts().is_held(slot)) inventory.puts().remove_hold(slot, entry);
   if (entry.place == Place::kOwnerPinned) inventory.release_from_owner(slot);
   inventory.withhold(slot);
   parts_->withheld[id] = slot;
@@ -770,7 +781,10 @@ void ObjectStore::Parts::remove_withheld(const ObjectId& id) {
   const auto found = withheld.extract(id);
   if (found.empty()) return;
   owner_pins.remove_all(found.mapped(), inventory.entry(found.mapped()).size_bytes);
-  inventory.withdraw_withheld(found.mapped());
+  const ObjectRef ref{found.mapped(), inventory.table().generation(found.mapped())};
+  for (ChangeListener* const listener : inventory.listeners().all())
+    listener->on_withheld_removed(ref);
+  inventory.withdraw(ref.slot);
   reaper.on_withdrawn();
 }
 
@@ -783,7 +797,7 @@ std::optional<Placement> ObjectStore::withheld(const ObjectId& id) const {
 }
 
 bool ObjectStore::is_withheld(ObjectRef ref) const {
-  return parts_->inventory.holds(ref) &&
+  return parts_->inventory.table().holds(ref) &&
          parts_->inventory.entry(ref.slot).place == Place::kWithheld;
 }
 
@@ -791,7 +805,7 @@ uint64_t ObjectStore::withheld_count() const { return parts_->withheld.size(); }
 
 std::vector<Placement> ObjectStore::list_withheld(size_t count_max) const {
   std::vector<Placement> listed;
-  for (const ObjectEntry& entry : parts_->inventory.withheld()) {
+  for (const ObjectEntry& entry : parts_->inventory.lists().withheld) {
     if (listed.size() == count_max) break;
     listed.push_back(parts_->inventory.placement(parts_->inventory.slot_of(entry)));
   }
@@ -800,11 +814,12 @@ std::vector<Placement> ObjectStore::list_withheld(size_t count_max) const {
 
 // Nobody begins to read it any more; who does already is to be looked for next.
 void ObjectStore::stop_readers(uint32_t slot) {
-  const ObjectEntry& entry = parts_->inventory.entry(slot);
+  ObjectEntry& entry = parts_->inventory.entry(slot);
+  OBJ_CHECK(!entry.is_indexed);
   parts_->owner_pins.remove_all(slot, entry.size_bytes);
-  while (parts_->inventory.is_held(slot)) parts_->inventory.remove_hold(slot);
+  while (parts_->inventory.puts().is_held(slot)) parts_->inventory.puts().remove_hold(slot, entry);
   if (entry.place == Place::kOwnerPinned) parts_->inventory.release_from_owner(slot);
-  parts_->inventory.stop_pins(slot);
+  parts_->inventory.begin_eviction(entry);
 }
 
 void ObjectStore::remove_sealed(uint32_t slot) {
@@ -839,15 +854,15 @@ Result<void> ObjectStore::unpin(const ObjectId& id, std::string_view owner) {
 [[gnu::flatten]] bool ObjectStore::hold(ObjectRef ref) {
   Inventory& inventory = parts_->inventory;
   if (!inventory.has_sealed(ref)) return false;
-  inventory.add_hold(ref.slot);
+  inventory.puts().add_hold(ref.slot, inventory.entry(ref.slot));
   if (inventory.entry(ref.slot).awaits_owner()) inventory.keep_for_owner(ref.slot);
   return true;
 }
 
 [[gnu::flatten]] void ObjectStore::release_hold(ObjectRef ref) {
   Inventory& inventory = parts_->inventory;
-  if (!inventory.has_sealed(ref) || !inventory.is_held(ref.slot)) return;
-  inventory.remove_hold(ref.slot);
+  if (!inventory.has_sealed(ref) || !inventory.puts().is_held(ref.slot)) return;
+  inventory.puts().remove_hold(ref.slot, inventory.entry(ref.slot));
   parts_->release_if_unowned(ref.slot);
 }
 
@@ -860,10 +875,12 @@ std::optional<Placement> ObjectStore::sealed(ObjectRef ref) const {
   return parts_->inventory.placement(ref.slot);
 }
 
-const Holding& ObjectStore::held() const { return parts_->inventory.held(); }
-const Holding& ObjectStore::being_pulled() const { return parts_->inventory.unsealed().pulled(); }
+const Holding& ObjectStore::held() const { return parts_->inventory.puts().held(); }
+const Holding& ObjectStore::being_pulled() const {
+  return parts_->inventory.lists().unsealed.pulled();
+}
 const Holding& ObjectStore::being_restored() const {
-  return parts_->inventory.unsealed().restored();
+  return parts_->inventory.lists().unsealed.restored();
 }
 
 const StoreCounters& ObjectStore::counters() const {
@@ -879,7 +896,7 @@ const StoreCounters& ObjectStore::counters() const {
 
 void ObjectStore::check_invariants() const {
   parts_->inventory.check_invariants();
-  OBJ_CHECK(parts_->withheld.size() == parts_->inventory.withheld().size());
+  OBJ_CHECK(parts_->withheld.size() == parts_->inventory.lists().withheld.size());
   const ObjectTable& table = parts_->inventory.table();
   for (uint32_t slot = 0; slot < table.first_unused(); slot++) {
     const bool is_free = table.state(slot) == SlotState::kFree;
@@ -887,7 +904,8 @@ void ObjectStore::check_invariants() const {
     if (!is_free && parts_->inventory.entry(slot).is_apart()) continue;
     if (is_withheld({slot, table.generation(slot)})) continue;
     const bool is_owned = !is_free && parts_->inventory.entry(slot).place == Place::kOwnerPinned;
-    OBJ_CHECK(is_owned == (parts_->owner_pins.count(slot) > 0 || parts_->inventory.is_held(slot)));
+    OBJ_CHECK(is_owned ==
+              (parts_->owner_pins.count(slot) > 0 || parts_->inventory.puts().is_held(slot)));
   }
 }
 
@@ -899,7 +917,7 @@ Result<void> ObjectStore::admissible(const CreateSpec& spec) {
 
 // ---- the parts' own affairs ---------------------------------------------------------------------
 
-VersionClock& ObjectStore::clock() { return parts_->inventory.clock(); }
+VersionClock& ObjectStore::clock() { return parts_->inventory.puts().clock(); }
 void ObjectStore::set_arena(std::span<std::byte> arena) { parts_->mover.set_arena(arena); }
 void ObjectStore::set_workers(Workers& workers, std::function<void()> on_copied) {
   parts_->mover.set_workers(workers, std::move(on_copied));
@@ -907,7 +925,7 @@ void ObjectStore::set_workers(Workers& workers, std::function<void()> on_copied)
 void ObjectStore::set_origin_of(std::function<uint32_t(const Placement&)> origin_of) {
   parts_->mover.set_origin_of(std::move(origin_of));
 }
-std::optional<ObjectRef> ObjectStore::moving() const { return parts_->inventory.moving(); }
+std::optional<ObjectRef> ObjectStore::moving() const { return parts_->inventory.table().moving(); }
 void ObjectStore::advance_move(uint32_t work_max) {
   WorkBudget budget(work_max);
   parts_->mover.advance(budget);
@@ -918,13 +936,13 @@ Fragmentation ObjectStore::fragmentation() { return parts_->room.fragmentation()
 uint64_t ObjectStore::work_spent() const { return parts_->counters.work; }
 bool ObjectStore::is_clearing() const { return parts_->is_clearing; }
 void ObjectStore::add_listener(StoreListener& listener) {
-  parts_->inventory.add_listener(listener);
+  parts_->inventory.listeners().add(listener);
 }
 void ObjectStore::add_listener(ChangeListener& listener) {
-  parts_->inventory.add_listener(listener);
+  parts_->inventory.listeners().add(listener);
 }
 void ObjectStore::remove_listener(ChangeListener& listener) {
-  parts_->inventory.remove_listener(listener);
+  parts_->inventory.listeners().remove(listener);
 }
 void ObjectStore::set_fallback(uint64_t capacity_bytes) {
   parts_->inventory.set_file_capacity(capacity_bytes);
@@ -932,7 +950,7 @@ void ObjectStore::set_fallback(uint64_t capacity_bytes) {
 std::optional<FileRange> ObjectStore::next_dirty(uint64_t bytes_max) const {
   return parts_->inventory.file_room().next_dirty(bytes_max);
 }
-void ObjectStore::cleaned(const FileRange& range) { parts_->inventory.file_cleaned(range); }
+void ObjectStore::cleaned(const FileRange& range) { parts_->inventory.file_room().cleaned(range); }
 std::vector<Placement> ObjectStore::list_movable(size_t count_max) {
   return parts_->residents.list_movable(count_max);
 }

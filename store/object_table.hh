@@ -18,6 +18,7 @@
 #include "base/result.hh"
 #include "store/object_ref.hh"
 #include "store/shared/control_header.hh"
+#include "store/shared/pin_cell.hh"
 #include "store/shared/slot.hh"
 #include "store/shared/table_view.hh"
 
@@ -189,6 +190,23 @@ class ObjectTable {
 
   // Aborts if chains, states and the free list contradict one another. O(slots).
   void check_invariants() const;
+
+  // Whether `ref`, which anyone may have made up, names an object that is here in whatever state.
+  bool holds(ObjectRef ref) const {
+    return ref.slot < first_unused() && state(ref.slot) != SlotState::kFree &&
+           generation(ref.slot) == ref.generation;
+  }
+  // Whether `word` is a pin of what is in `slot` now. Any word, any slot.
+  bool is_pin_of(uint64_t word, uint32_t slot) const {
+    return slot < first_unused() && state(slot) != SlotState::kFree &&
+           pin_is_of(word, slot, generation(slot));
+  }
+  // The object between begin_move() and end_move().
+  std::optional<ObjectRef> moving() const {
+    const auto slot = moving_slot();
+    if (!slot) return std::nullopt;
+    return ObjectRef{*slot, generation(*slot)};
+  }
 
  private:
   // What the one writer reads back is what it wrote.

@@ -10,7 +10,7 @@ void PinScan::collect() {
   pins_.clear();
   readers_.collect_pins(pins_);
   // A move needs its memory until it has ended, whoever deletes the object.
-  if (const auto moving = inventory_.moving()) {
+  if (const auto moving = inventory_.table().moving()) {
     pins_.push_back({make_pin(moving->slot, moving->generation), kDaemonSession});
   }
   scans_++;
@@ -52,7 +52,7 @@ void PinScan::split(std::vector<uint32_t>& candidates, std::vector<uint32_t>& pi
     if (names_nothing(pin.word)) continue;
     const uint32_t slot = pin_slot(pin.word);
     if (slot >= is_candidate_.size() || !is_candidate_[slot]) continue;
-    if (inventory_.is_pin_of(pin.word, slot)) is_candidate_[slot] = false;
+    if (inventory_.table().is_pin_of(pin.word, slot)) is_candidate_[slot] = false;
   }
   // What is no candidate any more, is pinned.
   size_t kept = 0;
@@ -74,6 +74,30 @@ const std::vector<PinScan::View>& PinScan::views() {
   const auto repeated = std::ranges::unique(views_);
   views_.erase(repeated.begin(), repeated.end());
   return views_;
+}
+
+void KnownPins::forget() {
+  for (const uint32_t slot : slots_) is_known_[slot] = false;
+  slots_.clear();
+  bytes_ = 0;
+}
+
+void KnownPins::learn(PinScan& pins) {
+  forget();
+  pins.for_each([this](SessionId, uint32_t slot) { add(slot); });
+}
+
+void KnownPins::learn_leases(PinScan& pins) {
+  forget();
+  pins.for_each_lease([this](uint32_t slot) { add(slot); });
+}
+
+void KnownPins::add(uint32_t slot) {
+  const ObjectEntry& entry = inventory_.entry(slot);
+  if (is_known_[slot] || !may_go(entry) || !Recency::contains(entry)) return;
+  is_known_[slot] = true;
+  slots_.push_back(slot);
+  bytes_ += entry.size_bytes;
 }
 
 }  // namespace obj

@@ -6,7 +6,7 @@ namespace obj {
 uint32_t Reaper::reap() {
   const size_t aborted = abort_ended();
   is_due_ = !ended_.empty();
-  const PlaceList& withdrawn = inventory_.withdrawn();
+  const PlaceList& withdrawn = inventory_.lists().withdrawn;
   if (withdrawn.empty()) return static_cast<uint32_t>(aborted);
   // Those that were pinned are at the front, and cost no more than the scan of their pins.
   const size_t looks_max = pinned_.size() + kFreedMax;
@@ -24,7 +24,7 @@ uint32_t Reaper::reap() {
 }
 
 uint32_t Reaper::end_session(SessionId session) {
-  const auto& creators = inventory_.unsealed().creators();
+  const auto& creators = inventory_.lists().unsealed.creators();
   const auto creator = creators.find(session);
   if (creator == creators.end()) return 0;
   const auto unsealed = static_cast<uint32_t>(creator->second.held.objects);
@@ -37,12 +37,12 @@ uint32_t Reaper::end_session(SessionId session) {
 size_t Reaper::abort_ended() {
   size_t aborted = 0;
   for (; !ended_.empty(); ended_.pop_back()) {
-    while (const ObjectEntry* const entry = inventory_.unsealed().first_of(ended_.back())) {
+    while (const ObjectEntry* const entry = inventory_.lists().unsealed.first_of(ended_.back())) {
       if (aborted == kFreedMax) return aborted;
       inventory_.discard(inventory_.slot_of(*entry));
       aborted++;
     }
-    inventory_.unsealed().forget(ended_.back());
+    inventory_.lists().unsealed.forget(ended_.back());
   }
   return aborted;
 }

@@ -31,7 +31,7 @@ class Reaper {
   void on_withdrawn() { is_due_ = true; }
   // Whether reap() may free something although no reader has let go.
   bool is_due() const { return is_due_; }
-  bool has_work() const { return !inventory_.withdrawn().empty() || !ended_.empty(); }
+  bool has_work() const { return !inventory_.lists().withdrawn.empty() || !ended_.empty(); }
 
  private:
   size_t abort_ended();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "store/object_ref.hh"
 
@@ -39,6 +40,30 @@ class StoreListener : public ChangeListener {
  public:
   // It was sealed just now, or is no longer withheld.
   virtual void on_sealed(const Placement& placement) = 0;
+};
+
+// A store's listeners, which it calls in the order in which they were added.
+//
+// Lifetime: a listener must live until it is removed, or the store is gone.
+class StoreListeners {
+ public:
+  // REQUIRES of all three: the caller is not a listener that is being called.
+  void add(ChangeListener& listener) { all_.push_back(&listener); }
+  void add(StoreListener& listener) {
+    all_.push_back(&listener);
+    of_seals_.push_back(&listener);
+  }
+  void remove(ChangeListener& listener) {
+    std::erase(all_, &listener);
+    std::erase(of_seals_, &listener);
+  }
+
+  const std::vector<ChangeListener*>& all() const { return all_; }
+  const std::vector<StoreListener*>& of_seals() const { return of_seals_; }
+
+ private:
+  std::vector<ChangeListener*> all_;
+  std::vector<StoreListener*> of_seals_;  // are among them
 };
 
 }  // namespace obj

@@ -79,7 +79,8 @@ Adoption::Adoption(Inventory& inventory, OwnerPins& owner_pins,
         std::jthread([&inventory, count = saved.slots_used] { inventory.populate_entries(count); });
   } catch (const std::system_error&) {  // NOLINT(bugprone-empty-catch): it only takes longer
   }
-  inventory_.begin_adoption(saved.slots_used, saved.free_generation);
+  inventory_.table().begin_adoption(saved.slots_used, saved.free_generation);
+  inventory_.puts().resize(saved.slots_used);
   to_seal_.reserve(saved.slots_used);
 }
 
@@ -120,7 +121,8 @@ bool Adoption::add(const SavedObject& object) {
 }
 
 void Adoption::finish(uint64_t saved_ns) {
-  inventory_.end_adoption(saved_.is_file_used);
+  inventory_.table().end_adoption();
+  if (saved_.is_file_used) inventory_.file_room().soil();
   if (!std::ranges::is_sorted(to_seal_, std::greater()))
     std::ranges::sort(to_seal_, std::greater());
   for (const auto& [age_ns, slot] : to_seal_) {

@@ -10,7 +10,7 @@ template <class MayGo>
 void FileResidents::list_unheld(MayGo may_go) {
   slots_.clear();
   held_.clear();
-  for (const ObjectEntry& entry : inventory_.in_file()) {
+  for (const ObjectEntry& entry : inventory_.lists().in_file) {
     if (slots_.size() == kLookedAtMax) break;
     if (may_go(entry)) slots_.push_back(inventory_.slot_of(entry));
   }
@@ -30,7 +30,7 @@ void FileResidents::keep_oldest(uint64_t size_bytes) {
 void FileResidents::make_room(uint64_t size_bytes, uint64_t end) {
   if (inventory_.file_room().dirty_bytes() > 0) return;
   list_unheld([this](const ObjectEntry& entry) {
-    return inventory_.may_go(entry) && !must_stay(inventory_.slot_of(entry));
+    return entry.may_go(inventory_.has_storage()) && !must_stay(inventory_.slot_of(entry));
   });
   keep_between(size_bytes, end);
   evict_listed();
@@ -85,14 +85,14 @@ std::vector<Placement> FileResidents::list_movable(size_t count_max) {
 
 // What storage has, or is writing, is not copied into memory.
 bool FileResidents::is_movable(ObjectRef ref) const {
-  if (!inventory_.holds(ref)) return false;
+  if (!inventory_.table().holds(ref)) return false;
   const ObjectEntry& entry = inventory_.entry(ref.slot);
   return entry.place == Place::kInFile && entry.is_only_copy();
 }
 
 Result<Placement> FileResidents::begin_move(ObjectRef from) {
   const Error stale{ErrorCode::kStale, 0, "move"};
-  const bool is_safe = inventory_.holds(from) &&
+  const bool is_safe = inventory_.table().holds(from) &&
                        inventory_.entry(from.slot).place == Place::kInFile &&
                        inventory_.entry(from.slot).safety == Safety::kSpilled;
   if (!is_safe && !is_movable(from)) return std::unexpected(stale);
@@ -119,7 +119,9 @@ Result<Placement> FileResidents::begin_move(ObjectRef from) {
                         .data_bytes = placement.data_bytes,
                         .metadata_bytes = placement.metadata_bytes,
                         .creator = kSpillSession};
-  return inventory_.placement(inventory_.add_copy(spec, size_bytes).slot);
+  const uint32_t slot = inventory_.add(spec, size_bytes).slot;
+  inventory_.unlink(slot);  // nobody finds the copy
+  return inventory_.placement(slot);
 }
 
 bool FileResidents::end_move(ObjectRef from, ObjectRef copy, const ArenaMover& mover) {
@@ -139,7 +141,7 @@ bool FileResidents::end_move(ObjectRef from, ObjectRef copy, const ArenaMover& m
   inventory_.move_to_arena(from.slot, copy.slot, mover.origin_of(in_file));
   owner_pins_.resize(from.slot, file_bytes, old.size_bytes);
   if (must_stay(from.slot)) inventory_.keep_for_owner(from.slot);
-  inventory_.announce_move(in_file);
+  mover.announce(in_file);
   return true;
 }
 

@@ -36,7 +36,7 @@ class FileResidents {
 
  private:
   bool must_stay(uint32_t slot) const {
-    return inventory_.is_held(slot) || owner_pins_.count(slot) > 0;
+    return inventory_.puts().is_held(slot) || owner_pins_.count(slot) > 0;
   }
   static constexpr uint32_t kEvictionsMax = 4096;  // as Admission's
   static constexpr size_t kLookedAtMax = 4096;     // of one call

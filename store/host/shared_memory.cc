@@ -2,19 +2,44 @@
 #include "store/host/shared_memory.hh"
 
 #include <linux/magic.h>
+#include <numaif.h>
 #include <sys/mman.h>
 #include <sys/vfs.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <cstddef>
 #include <cstdio>
+#include <set>
+#include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/check.hh"
-#include "store/host/numa_policy.hh"
 #include "store/host/populate.hh"
 
 namespace obj {
+namespace {
+
+// Prefers one node, or interleaves over several. Under both policies the kernel takes pages from
+// other nodes when these are full. Pages that are present stay. Returns 0 or an errno.
+int prefer_numa_nodes(std::span<std::byte> memory, const std::set<int>& nodes) {
+  if (nodes.empty()) return 0;
+  constexpr size_t kBits = sizeof(unsigned long) * CHAR_BIT;
+  std::vector<unsigned long> mask(static_cast<size_t>(*nodes.rbegin()) / kBits + 1);
+  for (const int node : nodes) {
+    const auto bit = static_cast<size_t>(node);
+    mask[bit / kBits] |= 1UL << bit % kBits;
+  }
+  const int mode = nodes.size() == 1 ? MPOL_PREFERRED : MPOL_INTERLEAVE;
+  // The kernel reads one bit less than it is told.
+  const size_t bits = mask.size() * kBits + 1;
+  return ::mbind(memory.data(), memory.size(), mode, mask.data(), bits, 0) == 0 ? 0 : errno;
+}
+
+}  // namespace
 
 PageSize page_size_of(PageKind kind) {
   switch (kind) {

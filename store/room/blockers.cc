@@ -53,14 +53,14 @@ void add_holds(const Holding& held, std::vector<Blocker>& blockers) {
 }
 
 void add_unspilled(const Inventory& inventory, std::vector<Blocker>& blockers) {
-  if (!inventory.keeps_only_copies()) return;
+  if (!inventory.has_storage()) return;
   const Recency& recency = inventory.recency();
   const Holding held{recency.size(Worth::kOnlyCopy), recency.bytes(Worth::kOnlyCopy)};
   if (held.objects > 0) blockers.push_back({Why::kUnspilled, 0, "", held});
 }
 
 void add_kept(const Inventory& inventory, std::vector<Blocker>& blockers) {
-  for (const auto& [scope, held] : inventory.kept_by_scope()) {
+  for (const auto& [scope, held] : inventory.lists().kept_by_scope) {
     blockers.push_back({Why::kKept, 0, "", held, scope});
   }
 }
@@ -83,10 +83,10 @@ bool is_before(const Blocker& left, const Blocker& right) {
 std::vector<Blocker> find_blockers(const Inventory& inventory, const OwnerPins& owner_pins,
                                    PinScan& pins, uint32_t entries_max) {
   std::vector<Blocker> blockers;
-  add_creators(inventory.unsealed(), blockers);
+  add_creators(inventory.lists().unsealed, blockers);
   add_readers(inventory, pins, blockers);
   add_owners(owner_pins, blockers);
-  add_holds(inventory.held(), blockers);
+  add_holds(inventory.puts().held(), blockers);
   add_unspilled(inventory, blockers);
   add_kept(inventory, blockers);
   add_withheld(inventory.ledger().withheld, blockers);

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "store/inventory.hh"
-#include "store/room/recency_walk.hh"
+#include "store/room/eviction.hh"
 #include "store/room/work_budget.hh"
 
 namespace obj {

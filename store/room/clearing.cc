@@ -12,14 +12,15 @@ constexpr uint64_t kMustStay = UINT64_MAX;
 }  // namespace
 
 void Plan::add(const Inventory& inventory, const ObjectEntry& entry) {
-  objects.push_back(inventory.ref_of(entry));
+  const uint32_t slot = inventory.slot_of(entry);
+  objects.push_back({slot, inventory.table().generation(slot)});
 }
 
 ObjectEntry* Plan::pop(Inventory& inventory, WorkBudget& budget) {
   while (!objects.empty()) {
     const ObjectRef ref = objects.front();
     objects.pop_front();
-    if (inventory.holds(ref)) {
+    if (inventory.table().holds(ref)) {
       ObjectEntry& entry = inventory.entry(ref.slot);
       if (entry.end() > start && entry.offset < end) return &entry;
     }
@@ -116,7 +117,7 @@ Room Clearing::around(ObjectEntry& seed, uint64_t size_bytes, Victims& victims,
 
 Room Clearing::go_on(uint64_t size_bytes, Victims& victims, WorkBudget& budget) {
   const Ends ends = *std::exchange(ends_, std::nullopt);
-  if (!inventory_.holds(ends.lowest) || !inventory_.holds(ends.highest)) {
+  if (!inventory_.table().holds(ends.lowest) || !inventory_.table().holds(ends.highest)) {
     // Nothing says where the stretch ended, so the next call begins another.
     long_stretch_.clear();
     return Room::kUnfinished;
@@ -158,7 +159,8 @@ Room Clearing::grow(Extent* first, Extent* last, uint64_t size_bytes, Victims& v
 void Clearing::pause(Extent& first, Extent& last, Victims& victims) {
   ExtentAllocator& extents = inventory_.extents();
   const auto ref_of = [this](Extent* extent) {
-    return inventory_.ref_of(*static_cast<ObjectEntry*>(extent));
+    const uint32_t slot = inventory_.slot_of(*static_cast<ObjectEntry*>(extent));
+    return ObjectRef{slot, inventory_.table().generation(slot)};
   };
   ends_ = {.lowest = ref_of(first.is_free ? extents.after(first) : &first),
            .highest = ref_of(last.is_free ? extents.before(last) : &last)};

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "store/inventory.hh"
-#include "store/room/known_pins.hh"
+#include "store/pin_scan.hh"
 #include "store/room/work_budget.hh"
 
 namespace obj {

@@ -42,7 +42,7 @@ void visit_shelf(Inventory& inventory, PinScan& pins, Shelf shelf, uint64_t coun
     });
   };
   if (shelf == Shelf::kKept) {
-    walk(inventory.kept());
+    walk(inventory.lists().kept);
     return;
   }
   for (const Tier tier : {Tier::kNewCopy, Tier::kClean, Tier::kOnlyCopy, Tier::kWantedCopy}) {

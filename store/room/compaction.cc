@@ -15,7 +15,7 @@ void Compaction::start(Extent* first, const Pass& pass) {
 
 Room Compaction::run(WorkBudget& budget) {
   if (!next_) return Room::kNone;
-  has_lost_its_place_ = !inventory_.holds(*next_);
+  has_lost_its_place_ = !inventory_.table().holds(*next_);
   if (has_lost_its_place_) return Room::kNone;
   leases_.learn();
   ObjectEntry* next = &inventory_.entry(next_->slot);
@@ -24,13 +24,13 @@ Room Compaction::run(WorkBudget& budget) {
     if (next != nullptr && budget.left() > 0) next = run_batch(*next, budget);
   }
   resume_at(next);
-  if (inventory_.moving()) return Room::kUnfinished;
+  if (inventory_.table().moving()) return Room::kUnfinished;
   if (inventory_.extents().fits(pass_.size_bytes)) return Room::kThere;
   return next_ ? Room::kUnfinished : Room::kNone;
 }
 
 bool Compaction::is_paused() {
-  return inventory_.moving() || inventory_.extents().fits(pass_.size_bytes);
+  return inventory_.table().moving() || inventory_.extents().fits(pass_.size_bytes);
 }
 
 void Compaction::resume_at(const ObjectEntry* entry) {
@@ -98,7 +98,7 @@ ObjectEntry* Compaction::run_batch(ObjectEntry& first, WorkBudget& budget) {
     if (next == &inventory_.entry(slot) && !is_paused()) {
       next = make_way(*next, budget);
     } else {
-      inventory_.allow_pins(slot);
+      inventory_.table().cancel_eviction(slot);
     }
   }
   skip_pinned();
@@ -113,14 +113,14 @@ void Compaction::stop_readers(ObjectEntry& first, WorkBudget& budget) {
   for (ObjectEntry* entry = &first; entry != nullptr && can_move(*entry);
        entry = object_after(*entry)) {
     batch_.push_back(inventory_.slot_of(*entry));
-    inventory_.forbid_pins(batch_.back());
+    inventory_.table().begin_eviction(batch_.back());
     units += 1 + (is_evicted(*entry) ? 0 : entry->size_bytes / WorkBudget::kUnitBytes);
     if (batch_.size() == batch_max_ || units >= budget.left()) break;
   }
   batch_max_ = std::min(2 * batch_max_, kBatchMax);
   pinned_.clear();
   pins_.split(batch_, pinned_);
-  for (const uint32_t slot : pinned_) inventory_.allow_pins(slot);
+  for (const uint32_t slot : pinned_) inventory_.table().cancel_eviction(slot);
   std::ranges::sort(pinned_);
   budget.spend(pinned_.size() + pins_.pins_seen() / kPinsAUnit);
 }
@@ -139,7 +139,7 @@ ObjectEntry* Compaction::make_way(ObjectEntry& entry, WorkBudget& budget) {
              mover_.slide_down(entry, budget)) {
     leases_.on_moved(ref);
   } else {
-    inventory_.allow_pins(slot);
+    inventory_.table().cancel_eviction(slot);
   }
   return next;
 }

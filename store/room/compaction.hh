@@ -10,7 +10,6 @@
 #include "store/inventory.hh"
 #include "store/pin_scan.hh"
 #include "store/room/arena_mover.hh"
-#include "store/room/leased_moves.hh"
 #include "store/room/work_budget.hh"
 
 namespace obj {

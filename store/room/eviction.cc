@@ -107,7 +107,7 @@ Room Eviction::choose_coldest(Worth worth, const Coldest& wanted, WorkBudget& bu
     end_walk();
     if (!victims_.empty()) return Room::kThere;
     // Another walk is worth it only if it spares less.
-    if (tried == Spared::kUnreadAndLeased && inventory_.unread_bytes() > 0) {
+    if (tried == Spared::kUnreadAndLeased && inventory_.recency().unread_bytes() > 0) {
       spared_ = Spared::kLeased;
     } else if (tried != Spared::kNothing && !all_leased_.slots().empty()) {
       spared_ = Spared::kNothing;
@@ -221,7 +221,7 @@ bool Eviction::begin_search(bool is_careful, uint64_t size_bytes) {
     learn_pins();
     if (!may_fit(size_bytes)) return false;
   }
-  const uint64_t unread_bytes = inventory_.unread_bytes();
+  const uint64_t unread_bytes = inventory_.recency().unread_bytes();
   const bool has_others = inventory_.recency().bytes(Worth::kClean) > unread_bytes;
   search_ = {.is_careful = is_careful,
              .spares_unread = unread_bytes > 0 && has_others,

@@ -80,18 +80,18 @@ void Gaps::read_pins(Fixed fixed) {
 
 // They have all objects of which is_fixed() is true.
 std::vector<const PlaceList*> Gaps::lists() const {
-  std::vector<const PlaceList*> lists{&inventory_.withdrawn(), &inventory_.withheld()};
-  for (const auto& [session, creator] : inventory_.unsealed().creators()) {
+  std::vector<const PlaceList*> lists{&inventory_.lists().withdrawn, &inventory_.lists().withheld};
+  for (const auto& [session, creator] : inventory_.lists().unsealed.creators()) {
     lists.push_back(&creator.entries);
   }
   if (fixed_ == Fixed::kUnspillable) {
-    lists.push_back(&inventory_.owner_pinned());
-    lists.push_back(&inventory_.kept());
+    lists.push_back(&inventory_.lists().owner_pinned);
+    lists.push_back(&inventory_.lists().kept);
   } else if (fixed_ == Fixed::kNow) {
     const PlaceList& being_spilled = inventory_.recency().entries(Tier::kBeingSpilled);
     lists.push_back(&being_spilled);
     if (ledger_.being_spilled.objects > being_spilled.size()) {
-      lists.push_back(&inventory_.owner_pinned());
+      lists.push_back(&inventory_.lists().owner_pinned);
     }
   }
   return lists;
@@ -101,7 +101,7 @@ std::vector<const PlaceList*> Gaps::lists() const {
 bool Gaps::is_fixed(const ObjectEntry& entry) const {
   if (entry.place == Place::kUnsealed || entry.place == Place::kWithdrawn) return true;
   if (entry.place == Place::kWithheld) {
-    return fixed_ != Fixed::kAfterSpills || !inventory_.keeps_only_copies();
+    return fixed_ != Fixed::kAfterSpills || !inventory_.has_storage();
   }
   if (fixed_ == Fixed::kUnspillable) return entry.place != Place::kEvictable;
   return fixed_ == Fixed::kNow && entry.safety == Safety::kBeingSpilled;
@@ -122,7 +122,7 @@ bool Gaps::add_pinned(WorkBudget& budget) {
   for (; next_word_ < words_.size(); next_word_++) {
     if (!budget.look()) return false;
     const uint64_t word = words_[next_word_];
-    if (inventory_.is_pin_of(word, pin_slot(word))) add(pin_slot(word));
+    if (inventory_.table().is_pin_of(word, pin_slot(word))) add(pin_slot(word));
   }
   return true;
 }

@@ -9,8 +9,7 @@
 
 #include "store/inventory.hh"
 #include "store/pin_scan.hh"
-#include "store/room/known_pins.hh"
-#include "store/room/leased_moves.hh"
+#include "store/room/arena_mover.hh"
 #include "store/room/work_budget.hh"
 
 namespace obj {

@@ -4,10 +4,13 @@
 
 #include <algorithm>
 #include <array>
+#include <cstddef>
 #include <cstdint>
 #include <set>
 #include <utility>
+#include <vector>
 
+#include "base/object_id.hh"
 #include "store/object_entry.hh"
 
 namespace obj {
@@ -62,6 +65,13 @@ class Recency {
   }
   // Makes it the coldest of its tier. REQUIRES: it is here.
   void make_coldest(ObjectEntry& entry);
+  // Gives a sealed object that stamp, and the place in the order that goes with it.
+  void set_used_at(ObjectEntry& entry, uint64_t stamp) {
+    const bool is_listed = entry.place == Place::kEvictable;
+    if (is_listed) remove(entry);
+    entry.used_at = stamp;
+    if (is_listed) add_by_stamp(entry);
+  }
   // Whether it is here. REQUIRES: entry.place is kEvictable.
   static bool contains(const ObjectEntry& entry) { return entry.place_hook.is_linked(); }
 
@@ -102,6 +112,18 @@ class Recency {
   uint64_t bytes(Tier tier) const { return orders_[index(tier)].bytes; }
   const PlaceList& entries(Tier tier) const { return orders_[index(tier)].entries; }
 
+  // An evictable object counts in unread_bytes() while a reader is expected for it.
+  void expect_reader(ObjectEntry& entry) {
+    if (!entry.is_unread) unread_bytes_ += entry.size_bytes;
+    entry.is_unread = true;
+  }
+  // REQUIRES: entry.is_unread.
+  void forget_reader(ObjectEntry& entry) {
+    entry.is_unread = false;
+    unread_bytes_ -= entry.size_bytes;
+  }
+  uint64_t unread_bytes() const { return unread_bytes_; }
+
   // Aborts if a list is out of order, or its bytes or marks are wrong.
   void check_invariants() const;
 
@@ -139,8 +161,39 @@ class Recency {
   static void unmark(Order& order, ObjectEntry& entry);
 
   std::array<Order, kTiers> orders_;
+  uint64_t unread_bytes_ = 0;
   uint64_t now_ = kOrigin;
   uint64_t coldest_stamp_ = kOrigin / 2;  // older than any age
+};
+
+// Remembers which copies of other nodes' objects were evicted a short time ago.
+//
+// Its time is the number of bytes that the store has allocated. An entry replaces an older one at
+// the same place, which costs that object one more pull.
+class EvictedCopies {
+ public:
+  void add(const ObjectId& id, uint64_t allocated_bytes) {
+    entries_.resize(kEntries);
+    const uint64_t digest = hash(id, 0);
+    entries_[digest % kEntries] = {.digest = digest, .allocated_bytes = allocated_bytes};
+  }
+  // Whether the copy was evicted after the store had allocated so many bytes.
+  [[nodiscard]] bool has_since(const ObjectId& id, uint64_t allocated_bytes) const {
+    if (entries_.empty()) return false;
+    const uint64_t digest = hash(id, 0);
+    const Entry& entry = entries_[digest % kEntries];
+    return entry.digest == digest && entry.allocated_bytes > allocated_bytes;
+  }
+
+ private:
+  static constexpr size_t kEntries = 16384;  // 256 KiB
+
+  struct Entry {
+    uint64_t digest = 0;
+    uint64_t allocated_bytes = 0;
+  };
+
+  std::vector<Entry> entries_;
 };
 
 }  // namespace obj

@@ -6,13 +6,13 @@
 namespace obj {
 
 void ReserveResidents::make_room(uint64_t size_bytes) {
-  if (inventory_.has_room_in_reserve(size_bytes)) return;
+  if (has_room(size_bytes)) return;
   learn_staying();
   const uint64_t batch_bytes =
       std::max(size_bytes, inventory_.ledger().reserve_capacity_bytes / kBatchShare);
   const uint64_t evictions_max = evicted_.objects + kEvictionsMax;
-  size_t left = inventory_.in_reserve().size();
-  while (left > 0 && !inventory_.has_room_in_reserve(size_bytes)) {
+  size_t left = inventory_.lists().in_reserve.size();
+  while (left > 0 && !has_room(size_bytes)) {
     if (evicted_.objects >= evictions_max) return;
     left -= take_oldest(batch_bytes, std::min(left, kEvictionsMax));
     evict_taken();
@@ -28,13 +28,13 @@ void ReserveResidents::learn_staying() {
 
 bool ReserveResidents::may_go(const ObjectEntry& entry) const {
   const uint32_t slot = inventory_.slot_of(entry);
-  return inventory_.may_go(entry) && !inventory_.is_held(slot) && owner_pins_.count(slot) == 0 &&
-         !std::ranges::binary_search(staying_, slot);
+  return entry.may_go(inventory_.has_storage()) && !inventory_.puts().is_held(slot) &&
+         owner_pins_.count(slot) == 0 && !std::ranges::binary_search(staying_, slot);
 }
 
 // How many it looked at. They become the youngest, so that those that stay are met last.
 size_t ReserveResidents::take_oldest(uint64_t size_bytes, size_t count_max) {
-  PlaceList& residents = inventory_.in_reserve();
+  PlaceList& residents = inventory_.lists().in_reserve;
   slots_.clear();
   size_t count = 0;
   for (uint64_t bytes = 0; count < count_max && bytes < size_bytes; count++) {

@@ -24,6 +24,9 @@ class ReserveResidents {
   ReserveResidents(Inventory& inventory, PinScan& pins, const OwnerPins& owner_pins)
       : inventory_(inventory), pins_(pins), owner_pins_(owner_pins) {}
 
+  bool has_room(uint64_t size_bytes) {
+    return inventory_.table().free_slots() > 0 && inventory_.reserve().fits(size_bytes);
+  }
   // Evicts what may go and nobody holds, the oldest first, until an extent of this size fits. If
   // that needs more than kEvictionsMax, the next call goes on.
   void make_room(uint64_t size_bytes);

@@ -84,7 +84,7 @@ Room RoomMaker::find_room(const Request& request, WorkBudget& budget) {
     attempt_->is_disturbed = true;
   }
   mover_.advance(budget);
-  if (inventory_.moving()) return Room::kUnfinished;
+  if (inventory_.table().moving()) return Room::kUnfinished;
   if (inventory_.has_room(request.extent_bytes)) return Room::kThere;
   if (!can_resume(request)) {
     const Room room = evict_without_search(request, budget);
@@ -217,7 +217,8 @@ Room RoomMaker::run_attempt(WorkBudget& budget) {
   const uint64_t bytes = attempt.request.extent_bytes;
   while (attempt.step != Step::kFailed &&
          (attempt.extra.bytes > 0 || !inventory_.has_room(bytes))) {
-    if (budget.left() == 0 || budget.is_cut() || inventory_.moving()) return Room::kUnfinished;
+    if (budget.left() == 0 || budget.is_cut() || inventory_.table().moving())
+      return Room::kUnfinished;
     if (attempt.step == Step::kEvict) {
       evict(budget);
     } else if (!inventory_.has_slot()) {
@@ -400,7 +401,7 @@ Fragmentation RoomMaker::fragmentation() {
 }
 
 Fragmentation RoomMaker::fragmentation_of(const Gaps& gaps) const {
-  const Going going = inventory_.keeps_only_copies() ? Going::kClean : Going::kAll;
+  const Going going = inventory_.has_storage() ? Going::kClean : Going::kAll;
   return {.unheld_bytes = gaps.unheld_bytes(going), .largest_gap_bytes = gaps.largest_bytes()};
 }
 

@@ -12,7 +12,6 @@
 #include "store/room/eviction.hh"
 #include "store/room/gap_choice.hh"
 #include "store/room/gaps.hh"
-#include "store/room/leased_moves.hh"
 #include "store/room/work_budget.hh"
 
 namespace obj {

@@ -12,7 +12,7 @@
 #include "store/room/clearing.hh"
 #include "store/room/gap_choice.hh"
 #include "store/room/gaps.hh"
-#include "store/room/known_pins.hh"
+#include "store/pin_scan.hh"
 #include "store/room/work_budget.hh"
 
 namespace obj {

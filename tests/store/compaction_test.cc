@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "store/room/admission.hh"
-#include "store/room/leased_moves.hh"
+#include "store/room/arena_mover.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_arena.hh"
 #include "tests/store/test_store.hh"

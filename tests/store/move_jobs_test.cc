@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: workers move an object without harming it, in whatever order their jobs end, and others see
 // only bytes that have arrived. Method: fake workers and every kind of overlap; then real threads.
-#include "store/room/move_jobs.hh"
+#include "store/room/arena_mover.hh"
 
 #include <gtest/gtest.h>
 
