@@ -93,9 +93,10 @@ int run_multi_get(const char* name, obj_client* client, const Key* keys, size_t 
 }  // namespace
 }  // namespace obj::client
 
+using namespace obj::client;
+
 int obj_put_many(obj_client* client, const obj_put_entry* entries, size_t count, int32_t timeout_ms,
                  int* statuses) {
-  using namespace obj::client;
   if (client == nullptr || (count != 0 && any_null(entries, statuses))) {
     return null_argument("obj_put_many");
   }
@@ -105,7 +106,6 @@ int obj_put_many(obj_client* client, const obj_put_entry* entries, size_t count,
 
 int obj_put_many_async(obj_client* client, const obj_put_entry* entries, size_t count,
                        int32_t timeout_ms, int* statuses, obj_request** request) {
-  using namespace obj::client;
   if (any_null(client, request) || (count != 0 && any_null(entries, statuses))) {
     return null_argument("obj_put_many_async");
   }
@@ -113,7 +113,6 @@ int obj_put_many_async(obj_client* client, const obj_put_entry* entries, size_t 
 }
 
 int obj_delete_many(obj_client* client, const obj_id* ids, size_t count, int* statuses) {
-  using namespace obj::client;
   if (client == nullptr || (count != 0 && any_null(ids, statuses))) {
     return null_argument("obj_delete_many");
   }
@@ -122,7 +121,6 @@ int obj_delete_many(obj_client* client, const obj_id* ids, size_t count, int* st
 
 int obj_delete_many_async(obj_client* client, const obj_id* ids, size_t count, int* statuses,
                           obj_request** request) {
-  using namespace obj::client;
   if (any_null(client, request) || (count != 0 && any_null(ids, statuses))) {
     return null_argument("obj_delete_many_async");
   }
@@ -131,25 +129,22 @@ int obj_delete_many_async(obj_client* client, const obj_id* ids, size_t count, i
 
 int obj_get_many(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
                  obj_view* views, int* statuses) {
-  return obj::client::run_multi_get("obj_get_many", client, ids, count, timeout_ms, 0, views,
-                                    statuses);
+  return run_multi_get("obj_get_many", client, ids, count, timeout_ms, 0, views, statuses);
 }
 
 int obj_get_many_with(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
                       uint32_t flags, obj_view* views, int* statuses) {
-  return obj::client::run_multi_get("obj_get_many_with", client, ids, count, timeout_ms, flags,
-                                    views, statuses);
+  return run_multi_get("obj_get_many_with", client, ids, count, timeout_ms, flags, views, statuses);
 }
 
 int obj_get_many_by_ticket(obj_client* client, const obj_ticket* tickets, size_t count,
                            int32_t timeout_ms, uint32_t flags, obj_view* views, int* statuses) {
-  return obj::client::run_multi_get("obj_get_many_by_ticket", client, tickets, count, timeout_ms,
-                                    flags, views, statuses);
+  return run_multi_get("obj_get_many_by_ticket", client, tickets, count, timeout_ms, flags, views,
+                       statuses);
 }
 
 int obj_get_many_async(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
                        uint32_t flags, obj_view* views, int* statuses, obj_request** request) {
-  using namespace obj::client;
   if (any_null(client, request) || (count != 0 && any_null(ids, views, statuses))) {
     return null_argument("obj_get_many_async");
   }
@@ -161,7 +156,6 @@ int obj_get_many_async(obj_client* client, const obj_id* ids, size_t count, int3
 int obj_get_many_by_ticket_async(obj_client* client, const obj_ticket* tickets, size_t count,
                                  int32_t timeout_ms, uint32_t flags, obj_view* views, int* statuses,
                                  obj_request** request) {
-  using namespace obj::client;
   if (any_null(client, request) || (count != 0 && any_null(tickets, views, statuses))) {
     return null_argument("obj_get_many_by_ticket_async");
   }
@@ -172,14 +166,12 @@ int obj_get_many_by_ticket_async(obj_client* client, const obj_ticket* tickets, 
 
 int obj_wait_object_async(obj_client* client, const obj_id* id, int32_t timeout_ms,
                           obj_request** request) {
-  using namespace obj::client;
   if (any_null(client, id, request)) return null_argument("obj_wait_object_async");
   return start(client, request,
                [&](Client& session) { return start_wait(session, id_of(*id), timeout_ms); });
 }
 
 int obj_completion_fd(obj_client* client, int* fd) {
-  using namespace obj::client;
   if (any_null(client, fd)) return null_argument("obj_completion_fd");
   return with_dead_or_alive(*client, [&](Client&) -> int {
     const auto made = client->sessions.completion_fd();
@@ -190,14 +182,12 @@ int obj_completion_fd(obj_client* client, int* fd) {
 }
 
 int obj_watch(obj_client* client, obj_request* request, void* context) {
-  using namespace obj::client;
   if (any_null(client, request)) return null_argument("obj_watch");
   return with_dead_or_alive(session_of(client, request),
                             [&](Client& session) { return watch(session, *request, context); });
 }
 
 int obj_collect(obj_client* client, obj_completion* completions, size_t capacity, size_t* count) {
-  using namespace obj::client;
   if (any_null(client, completions, count)) return null_argument("obj_collect");
   if (capacity == 0) return fail(OBJ_EINVAL, "obj_collect: the capacity is 0");
   *count = 0;

@@ -239,30 +239,28 @@ void register_again(Client& ended, Client& fresh) {
 
 }  // namespace obj::client
 
-using obj::client::any_null;
-using obj::client::Client;
-using obj::client::null_argument;
+using namespace obj::client;
 
 int obj_alloc(obj_client* client, uint64_t size_bytes, void** memory) {
   if (any_null(client, memory)) return null_argument("obj_alloc");
-  return obj::client::with(client, [&](Client& session) -> int {
-    return obj::client::allocate_buffer(session, size_bytes, *memory);
+  return with(client, [&](Client& session) -> int {
+    return allocate_buffer(session, size_bytes, *memory);
   });
 }
 
 int obj_free(obj_client* client, void* memory) {
   if (any_null(client, memory)) return null_argument("obj_free");
-  return obj::client::unregister_in_any(client, memory, true);
+  return unregister_in_any(client, memory, true);
 }
 
 int obj_register(obj_client* client, void* memory, uint64_t size_bytes, int fd, uint64_t offset) {
   if (any_null(client, memory)) return null_argument("obj_register");
-  return obj::client::with(client, [&](Client& session) -> int {
-    return obj::client::register_own(session, {fd, {offset, size_bytes}, memory});
+  return with(client, [&](Client& session) -> int {
+    return register_own(session, {fd, {offset, size_bytes}, memory});
   });
 }
 
 int obj_unregister(obj_client* client, void* memory) {
   if (any_null(client, memory)) return null_argument("obj_unregister");
-  return obj::client::unregister_in_any(client, memory, false);
+  return unregister_in_any(client, memory, false);
 }

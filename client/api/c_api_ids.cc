@@ -8,10 +8,7 @@
 
 #include "base/object_id.hh"
 
-using obj::client::any_null;
-using obj::client::fail;
-using obj::client::id_of;
-using obj::client::null_argument;
+using namespace obj::client;
 
 const char* obj_status_name(int status) {
   switch (status) {
@@ -38,13 +35,11 @@ const char* obj_status_name(int status) {
   return "unknown status";
 }
 
-const char* obj_last_error() { return obj::client::last_error(); }
+const char* obj_last_error() { return last_error(); }
 
-int obj_outcome_unknown() { return obj::client::is_outcome_unknown() ? 1 : 0; }
+int obj_outcome_unknown() { return is_outcome_unknown() ? 1 : 0; }
 
-int obj_entry_outcome_unknown(size_t entry) {
-  return obj::client::is_outcome_unknown(entry) ? 1 : 0;
-}
+int obj_entry_outcome_unknown(size_t entry) { return is_outcome_unknown(entry) ? 1 : 0; }
 
 const char* obj_version() { return OBJ_VERSION; }
 

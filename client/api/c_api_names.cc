@@ -203,15 +203,15 @@ Status list_page(Client& client, ListArguments arguments, obj_cursor& cursor,
 }  // namespace
 }  // namespace obj::client
 
+using namespace obj::client;
+
 int obj_describe(obj_client* client, const obj_id* id, uint32_t flags, obj_entry* entry) {
-  using namespace obj::client;
   if (any_null(client, id, entry)) return null_argument("obj_describe");
   return with(client,
               [&](Client& session) -> int { return describe_entry(session, *id, flags, *entry); });
 }
 
 int obj_describe_item(obj_client* client, const obj_id* id, uint32_t flags, obj_item* item) {
-  using namespace obj::client;
   if (any_null(client, id, item)) return null_argument("obj_describe_item");
   return with(client,
               [&](Client& session) -> int { return describe_entry(session, *id, flags, *item); });
@@ -219,7 +219,6 @@ int obj_describe_item(obj_client* client, const obj_id* id, uint32_t flags, obj_
 
 int obj_list_entries(obj_client* client, const char* prefix, uint32_t flags, obj_cursor* cursor,
                      obj_entry* entries, size_t capacity, size_t* count) {
-  using namespace obj::client;
   if (any_null(client, cursor, entries, count)) return null_argument("obj_list_entries");
   if (capacity == 0) return fail(OBJ_EINVAL, "obj_list_entries: the capacity is 0");
   return with(client, [&](Client& session) -> int {
@@ -230,7 +229,6 @@ int obj_list_entries(obj_client* client, const char* prefix, uint32_t flags, obj
 
 int obj_list_items(obj_client* client, const char* prefix, const char* delimiter, uint32_t flags,
                    obj_cursor* cursor, obj_item* items, size_t capacity, size_t* count) {
-  using namespace obj::client;
   if (any_null(client, cursor, items, count)) return null_argument("obj_list_items");
   if (capacity == 0) return fail(OBJ_EINVAL, "obj_list_items: the capacity is 0");
   return with(client, [&](Client& session) -> int {
@@ -241,7 +239,6 @@ int obj_list_items(obj_client* client, const char* prefix, const char* delimiter
 
 int obj_delete_prefix(obj_client* client, const char* prefix, uint32_t flags, obj_cursor* cursor,
                       uint64_t* deleted) {
-  using namespace obj::client;
   if (any_null(client, prefix, deleted)) return null_argument("obj_delete_prefix");
   *deleted = 0;
   if ((flags & ~OBJ_ALL_NAMES) != 0) {

@@ -46,9 +46,10 @@ int checked_read(const char* name, obj_client* client, std::span<obj_range> rang
 }  // namespace
 }  // namespace obj::client
 
+using namespace obj::client;
+
 int obj_read_ranges(obj_client* client, obj_range* ranges, size_t count, int32_t timeout_ms,
                     const obj_range_options* options) {
-  using namespace obj::client;
   constexpr const char* kName = "obj_read_ranges";
   if (ranges == nullptr && count > 0) return null_argument(kName);
   return checked_read(kName, client, {ranges, count}, options, [&](const obj_range_options& known) {
@@ -60,7 +61,6 @@ int obj_read_ranges(obj_client* client, obj_range* ranges, size_t count, int32_t
 
 int obj_read_ranges_async(obj_client* client, obj_range* ranges, size_t count, int32_t timeout_ms,
                           const obj_range_options* options, obj_request** request) {
-  using namespace obj::client;
   constexpr const char* kName = "obj_read_ranges_async";
   if (request == nullptr || (ranges == nullptr && count > 0)) return null_argument(kName);
   return checked_read(kName, client, {ranges, count}, options, [&](const obj_range_options& known) {
@@ -78,6 +78,5 @@ int obj_read_ranges_async(obj_client* client, obj_range* ranges, size_t count, i
 uint64_t obj_range_bytes(const obj_range* range) {
   if (range == nullptr || range->status != OBJ_OK) return 0;
   // A negative offset succeeds only with OBJ_RANGE_FROM_END.
-  return obj::client::window_of(*range, range->object_bytes, OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP)
-      ->size_bytes;
+  return window_of(*range, range->object_bytes, OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP)->size_bytes;
 }

@@ -9,17 +9,7 @@
 
 #include "client/calls/async_calls.hh"
 
-using obj::client::any_null;
-using obj::client::Client;
-using obj::client::id_of;
-using obj::client::lacks_bytes;
-using obj::client::new_object;
-using obj::client::NewObject;
-using obj::client::null_argument;
-using obj::client::session_of;
-using obj::client::start;
-using obj::client::with_dead_or_alive;
-using obj::client::with_options;
+using namespace obj::client;
 
 int obj_put_async(obj_client* client, const obj_id* id, const void* data, uint64_t data_bytes,
                   const void* metadata, uint64_t metadata_bytes, int32_t timeout_ms,
@@ -30,7 +20,7 @@ int obj_put_async(obj_client* client, const obj_id* id, const void* data, uint64
   }
   return start(client, request, [&](Client& session) {
     const auto object = new_object(id, data, data_bytes, metadata, metadata_bytes);
-    return obj::client::start_put(session, object, timeout_ms);
+    return start_put(session, object, timeout_ms);
   });
 }
 
@@ -40,7 +30,7 @@ int obj_create_async(obj_client* client, const obj_id* id, uint64_t data_bytes,
   if (any_null(client, id, buffer, request)) return null_argument("obj_create_async");
   return start(client, request, [&](Client& session) {
     const auto object = new_object(id, nullptr, data_bytes, nullptr, metadata_bytes);
-    return obj::client::start_create(session, object, timeout_ms, *buffer);
+    return start_create(session, object, timeout_ms, *buffer);
   });
 }
 
@@ -52,9 +42,8 @@ int obj_put_with_async(obj_client* client, const obj_id* id, const void* data, u
     return null_argument("obj_put_with_async");
   }
   const auto begin = [&](Client&, const NewObject& object) {
-    return start(client, request, [&](Client& session) {
-      return obj::client::start_put(session, object, timeout_ms);
-    });
+    return start(client, request,
+                 [&](Client& session) { return start_put(session, object, timeout_ms); });
   };
   return with_options(client, {{}, data_bytes, metadata_bytes, data, metadata}, id, options, begin);
 }
@@ -66,7 +55,7 @@ int obj_create_with_async(obj_client* client, const obj_id* id, uint64_t data_by
   if (any_null(client, buffer, request)) return null_argument("obj_create_with_async");
   const auto begin = [&](Client&, const NewObject& object) {
     return start(client, request, [&](Client& session) {
-      return obj::client::start_create(session, object, timeout_ms, *buffer);
+      return start_create(session, object, timeout_ms, *buffer);
     });
   };
   return with_options(client, {{}, data_bytes, metadata_bytes, nullptr, nullptr}, id, options,
@@ -77,7 +66,7 @@ int obj_seal_async(obj_client* client, obj_buffer* buffer, obj_request** request
   if (any_null(client, buffer, request)) return null_argument("obj_seal_async");
   return with_dead_or_alive(session_of(client, *buffer), [&](Client& session) -> int {
     if (!session.liveness().usable()) return session.why_unusable();
-    const auto started = obj::client::start_seal(session, *buffer);
+    const auto started = start_seal(session, *buffer);
     if (!started) return started.error();
     *request = *started;
     return OBJ_OK;
@@ -87,35 +76,31 @@ int obj_seal_async(obj_client* client, obj_buffer* buffer, obj_request** request
 int obj_get_async(obj_client* client, const obj_id* id, int32_t timeout_ms, obj_view* view,
                   obj_request** request) {
   if (any_null(client, id, view, request)) return null_argument("obj_get_async");
-  return start(client, request, [&](Client& session) {
-    return obj::client::start_get(session, id_of(*id), timeout_ms, *view);
-  });
+  return start(client, request,
+               [&](Client& session) { return start_get(session, id_of(*id), timeout_ms, *view); });
 }
 
 int obj_delete_async(obj_client* client, const obj_id* id, obj_request** request) {
   if (any_null(client, id, request)) return null_argument("obj_delete_async");
-  return start(client, request,
-               [&](Client& session) { return obj::client::start_remove(session, id_of(*id)); });
+  return start(client, request, [&](Client& session) { return start_remove(session, id_of(*id)); });
 }
 
 int obj_spill_async(obj_client* client, const obj_id* id, obj_request** request) {
   if (any_null(client, id, request)) return null_argument("obj_spill_async");
-  return start(client, request,
-               [&](Client& session) { return obj::client::start_spill(session, id_of(*id)); });
+  return start(client, request, [&](Client& session) { return start_spill(session, id_of(*id)); });
 }
 
 int obj_restore_async(obj_client* client, const obj_id* id, int32_t timeout_ms,
                       obj_request** request) {
   if (any_null(client, id, request)) return null_argument("obj_restore_async");
-  return start(client, request, [&](Client& session) {
-    return obj::client::start_restore(session, id_of(*id), timeout_ms);
-  });
+  return start(client, request,
+               [&](Client& session) { return start_restore(session, id_of(*id), timeout_ms); });
 }
 
 int obj_test(obj_client* client, obj_request** request, int* done, int* status) {
   if (any_null(client, request, done)) return null_argument("obj_test");
   return with_dead_or_alive(session_of(client, *request), [&](Client& session) {
-    return obj::client::test(session, *request, *done, status);
+    return test(session, *request, *done, status);
   });
 }
 
@@ -143,7 +128,7 @@ int obj_wait_all(obj_client* client, obj_request** requests, size_t count, int32
   client->sessions.find([&](Client& each) {
     bool is_pending = false;
     const auto wait = [&](Client& session, std::span<obj_request*> own) {
-      const int status = obj::client::wait_all(session, own, timeout_ms, statuses);
+      const int status = wait_all(session, own, timeout_ms, statuses);
       is_pending =
           std::ranges::any_of(own, [](const obj_request* left) { return left != nullptr; });
       return status;
@@ -168,13 +153,12 @@ int obj_wait_any(obj_client* client, obj_request** requests, size_t count, int32
   }
   return wait_in(client, *oldest, {requests, count},
                  [&](Client& session, std::span<obj_request*> own) {
-                   return obj::client::wait_any(session, own, timeout_ms, *index, status);
+                   return wait_any(session, own, timeout_ms, *index, status);
                  });
 }
 
 int obj_cancel(obj_client* client, obj_request* request) {
   if (any_null(client, request)) return null_argument("obj_cancel");
-  return with_dead_or_alive(session_of(client, request), [&](Client& session) {
-    return obj::client::cancel(session, *request);
-  });
+  return with_dead_or_alive(session_of(client, request),
+                            [&](Client& session) { return cancel(session, *request); });
 }

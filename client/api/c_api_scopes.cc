@@ -102,19 +102,14 @@ int close_or_end_scope(obj_client* client, Order::Kind kind, ScopeId scope) {
 }  // namespace
 }  // namespace obj::client
 
-using obj::client::any_null;
-using obj::client::Client;
-using obj::client::fail;
-using obj::client::null_argument;
+using namespace obj::client;
 
 int obj_scope_open(obj_client* client, const char* name, const obj_scope_options* options) {
-  using namespace obj::client;
   if (any_null(client, name)) return null_argument("obj_scope_open");
   return with(client, [&](Client& session) { return open_scope(session, name, options); });
 }
 
 int obj_scope_close(obj_client* client, const char* name) {
-  using namespace obj::client;
   if (any_null(client, name)) return null_argument("obj_scope_close");
   if (!client->liveness().is_own()) return client->why_unusable();
   const auto id = named_scope("obj_scope_close", name);
@@ -125,7 +120,6 @@ int obj_scope_close(obj_client* client, const char* name) {
 }
 
 int obj_scope_end(obj_client* client, const char* name) {
-  using namespace obj::client;
   if (any_null(client, name)) return null_argument("obj_scope_end");
   const auto id = named_scope("obj_scope_end", name);
   return id ? close_or_end_scope(client, Order::Kind::kEndScope, *id) : id.error();
@@ -142,7 +136,7 @@ int obj_subscribe_losses(obj_client* client, const char* scope, int* fd) {
   obj::session::StatusQuery query{
       obj::session::kStatusMagic, obj::session::StatusTopic::kLosses, {}};
   std::memcpy(query.id, &id, sizeof id);
-  return obj::client::with(client, [&](Client& session) -> int {
+  return with(client, [&](Client& session) -> int {
     auto socket = session.status_channel().subscribe(query);
     if (!socket) return socket.error();
     *fd = socket->release();

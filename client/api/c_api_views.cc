@@ -16,10 +16,7 @@
 
 #include "client/api/c_boundary.hh"
 
-using obj::client::any_null;
-using obj::client::Client;
-using obj::client::fail;
-using obj::client::null_argument;
+using namespace obj::client;
 
 namespace {
 
@@ -63,8 +60,8 @@ bool lies_in_arena(const Client& client, const obj_view& view) {
 
 int obj_map_private(obj_client* client, const obj_view* view, void** data) {
   if (any_null(client, view, data)) return null_argument("obj_map_private");
-  Client& owner = obj::client::session_of(client, *view);
-  return obj::client::with_dead_or_alive(owner, [&](Client& session) -> int {
+  Client& owner = session_of(client, *view);
+  return with_dead_or_alive(owner, [&](Client& session) -> int {
     if (view->data_bytes == 0) return fail(OBJ_EINVAL, "obj_map_private: the view has no data");
     if (!lies_in_arena(session, *view) || !has_ordinary_pages(session.arena_file())) {
       return fail(OBJ_EUNAVAILABLE,
@@ -91,10 +88,10 @@ void obj_unmap_private(void* data, uint64_t data_bytes) {
 }
 
 int obj_inherit(obj_client* client, const obj_client* inherited, obj_view* views, size_t count) {
-  if (any_null(client, inherited) || obj::client::lacks_bytes(views, count)) {
+  if (any_null(client, inherited) || lacks_bytes(views, count)) {
     return null_argument("obj_inherit");
   }
-  return obj::client::with(client, [&](Client& session) -> int {
+  return with(client, [&](Client& session) -> int {
     const Client& parent = inherited->sessions.latest();
     if (!is_same_file(session.arena_file(), parent.arena_file())) {
       return fail(OBJ_EDISCONNECTED, "obj_inherit: the two clients are not of the same objd");

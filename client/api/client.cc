@@ -13,6 +13,7 @@
 
 #include "base/os/kernel.hh"
 #include "client/local/arena_writer.hh"
+#include "client/session/layout.hh"
 
 namespace obj::client {
 namespace {
@@ -96,7 +97,7 @@ Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request,
   if (!request.prefault) return;
   // Views and puts have mappings of their own, and page tables with them.
   ::madvise(link_.arena.bytes().data(), arena_bytes(), MADV_POPULATE_READ);
-  use_each_page(link_.arena.bytes(), link_.page_bytes);
+  session::touch_first(link_.arena.bytes(), link_.page_bytes);
   writer_.prefault();
   // Rings and pin cells too; a kernel without this call has them fault one by one. The options
   // blocks are left out: they are large, and most clients use only the first few.

@@ -8,6 +8,7 @@
 
 #include "base/cpu/streaming_copy.hh"
 #include "base/os/kernel.hh"
+#include "client/session/layout.hh"
 #include "store/shared/slot.hh"
 
 namespace obj::client {
@@ -33,7 +34,7 @@ ArenaWriter::ArenaWriter(std::span<std::byte> arena, uint64_t page_bytes,
 
 void ArenaWriter::prefault() {
   populate(0, arena_.size());
-  use_each_page(arena_, page_bytes_);
+  session::touch_first(arena_, page_bytes_);
 }
 
 bool ArenaWriter::write(uint64_t offset, const void* data, uint64_t data_bytes,

@@ -14,14 +14,6 @@
 
 namespace obj::client {
 
-// Reads a byte of each page. A virtual machine's host may have tables of its own for each mapping,
-// which it fills when a page is used; and a kernel that cannot map pages ahead maps them now.
-inline void use_each_page(std::span<const std::byte> memory, uint64_t page_bytes) {
-  for (uint64_t offset = 0; offset < memory.size(); offset += page_bytes) {
-    (void)*static_cast<const volatile std::byte*>(&memory[offset]);
-  }
-}
-
 // The first write of this process to each page of the arena is a page fault, although the daemon
 // has filled the arena's memory. On 4 KiB pages a first put then copies at 3.3 GB/s instead of 9.6.
 // So a range is mapped in one call just ahead of the copy, which gives 5.8-6.2 (Xeon, Linux 6.18,

@@ -340,13 +340,15 @@ struct Layout {
   }
 };
 
-// The kernel charges a page of shared memory to the control group that touches it first. libobj
-// calls this for what objd will write, so that sessions take nothing from objd's memory_limit.
-// It changes no byte. REQUIRES: `pages` begins at a multiple of 4 KiB.
-inline void touch_first(std::span<const std::byte> pages) {
-  constexpr size_t kPageBytes = 4096;
+// Reads a byte of each page, which changes none. libobj has two reasons to do so:
+// - The kernel charges a page of shared memory to the control group that touches it first. So
+//   libobj touches what objd will write, and sessions take nothing from objd's memory_limit.
+// - A virtual machine's host may have tables of its own for each mapping, which it fills when a
+//   page is used; and a kernel that cannot map pages ahead maps them now.
+// REQUIRES: `pages` begins at a multiple of `page_bytes`.
+inline void touch_first(std::span<const std::byte> pages, uint64_t page_bytes = 4096) {
   const volatile std::byte* const bytes = pages.data();
-  for (size_t at = 0; at < pages.size(); at += kPageBytes) {
+  for (size_t at = 0; at < pages.size(); at += page_bytes) {
     [[maybe_unused]] const std::byte first = bytes[at];
   }
 }
