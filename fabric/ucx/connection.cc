@@ -7,7 +7,6 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
-#include "fabric/ucx/status.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 
 namespace obj::ucx {
@@ -28,6 +27,21 @@ constexpr Error kSilent{ErrorCode::kDisconnected, 0,
 constexpr Error kNoAnswer{ErrorCode::kTimeout, 0,
                           "connect: no answer in time; check the address, the port, and that what "
                           "listens there is objd"};
+
+// Why a connection broke; `greeting`: before its handshake had passed.
+Error error_of_connection(ucs_status_t status, bool greeting) {
+  if (!greeting) return {ErrorCode::kDisconnected, 0, "connection: the peer hung up or died"};
+  switch (status) {
+    case UCS_ERR_REJECTED:
+      return {
+          ErrorCode::kLimit, 0,
+          "connect: the peer rejects the connection: it is at peers_max, or its ucx_transports, "
+          "net_devices or UCX version do not fit; compare the ucx_settings lines of both logs"};
+    default:
+      return {ErrorCode::kDisconnected, 0,
+              "connect: nobody answers at this address; check that objd runs there, and the port"};
+  }
+}
 
 }  // namespace
 

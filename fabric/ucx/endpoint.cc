@@ -6,7 +6,7 @@
 #include "base/check.hh"
 #include "base/cpu/message_copy.hh"
 #include "fabric/ucx/connection.hh"
-#include "fabric/ucx/status.hh"
+#include "fabric/ucx/settings.hh"
 
 namespace obj::ucx {
 

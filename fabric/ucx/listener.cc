@@ -6,7 +6,7 @@
 #include "base/log.hh"
 #include "base/os/unique_fd.hh"
 #include "fabric/ucx/socket_address.hh"
-#include "fabric/ucx/status.hh"
+#include "fabric/ucx/settings.hh"
 
 namespace obj::ucx {
 namespace {

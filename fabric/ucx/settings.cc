@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdarg>
 #include <cstdint>
 #include <cstdio>
@@ -21,7 +22,6 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "fabric/ucx/status.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
 
 namespace obj::ucx {
@@ -206,6 +206,16 @@ void take_over_ucx_log() {
       std::getenv("UCX_LOG_LEVEL") != nullptr || std::getenv("UCX_LOG_FILE") != nullptr;
   if (is_users) return;
   static const UcxLog taken_over;
+}
+
+Error error_of_call(ucs_status_t status, const char* call) {
+  log::error("ucx_call_failed", {{"call", call}, {"status", ::ucs_status_string(status)}});
+  switch (status) {
+    case UCS_ERR_BUSY: return {ErrorCode::kSystem, EADDRINUSE, call};
+    case UCS_ERR_NO_MEMORY: return {ErrorCode::kOutOfMemory, 0, call};
+    case UCS_ERR_INVALID_ADDR: return {ErrorCode::kInvalid, EADDRNOTAVAIL, call};
+    default: return {ErrorCode::kSystem, 0, call};
+  }
 }
 
 }  // namespace obj::ucx

@@ -5,11 +5,13 @@
 #pragma once
 
 #include <ucp/api/ucp.h>
+#include <ucs/type/status.h>
 
 #include <functional>
 #include <memory>
 #include <optional>
 
+#include "base/error.hh"
 #include "base/result.hh"
 #include "fabric/ucx/settings_plan.hh"
 #include "fabric/ucx/socket_address.hh"
@@ -35,5 +37,8 @@ bool remove_refused_variables(const SettingsPlan& plan, const std::function<bool
 // is not repeated for ten seconds: one that comes in a loop would fill a disk. Without effect if
 // the user set UCX_LOG_LEVEL or UCX_LOG_FILE: then he wants UCX's own output, and all of it.
 void take_over_ucx_log();
+
+// The Error for a call that has failed at start-up. Logs UCX's own words, once.
+Error error_of_call(ucs_status_t status, const char* call);
 
 }  // namespace obj::ucx

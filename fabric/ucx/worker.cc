@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fabric/ucx/worker.hh"
 
-#include "fabric/ucx/status.hh"
+#include "fabric/ucx/settings.hh"
 
 namespace obj::ucx {
 

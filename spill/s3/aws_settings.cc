@@ -317,14 +317,6 @@ class SettingsSearch {
   AwsSettings found_;
 };
 
-std::string lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& letter : lower) {
-    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-  }
-  return lower;
-}
-
 // `line` begins with the opening bracket. Whatever follows the closing one is a comment.
 std::string section_name(std::string_view line) {
   const std::string_view header = trimmed(line.substr(1, line.find(']') - 1));
