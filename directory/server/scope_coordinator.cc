@@ -331,7 +331,9 @@ void ScopeCoordinator::pay(const EndKey& key) {
 }
 
 void ScopeCoordinator::expire_ends() {
-  for (; !kept_.empty() && kept_.begin()->first <= clock_.now(); kept_.erase(kept_.begin())) {
+  // The clock jumps when a node with a fast one joins, and that node may need the end.
+  const Version now = awake_ns_ >= kKeptNs ? clock_.now() : 0;
+  for (; !kept_.empty() && kept_.begin()->first <= now; kept_.erase(kept_.begin())) {
     pay(kept_.begin()->second);
   }
   for (; !recent_.empty() && recent_.front().first <= awake_ns_; recent_.pop_front()) {

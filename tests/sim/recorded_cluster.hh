@@ -143,6 +143,7 @@ class RecordedCluster {
     bool is_retired = false;
     bool has_joined = false;
     bool has_left = false;  // so the leader does not count it
+    bool is_lost = false;   // the same
     Time disturbed_at = 0;
     Time disturbed_since = kNever;
     Time quiet_since = 0;  // it has joined, and nothing delays its messages
@@ -364,6 +365,11 @@ class RecordedCluster {
     return to &&
            cluster.network.is_connected(address_of(node) + "/directory", shape_.host_name(*to));
   }
+  // The leader's end of a connection goes some steps before the node's.
+  bool is_linked(uint32_t node, std::optional<uint32_t> to) {
+    return is_connected(node, to) && (faults_.dead & only(*to)) == 0 &&
+           cluster.directory_state(directory_of(*to)).peer_of(node);
+  }
   bool is_disturbed(uint32_t node, std::optional<uint32_t> to) const {
     return !takes_calls(node) ||
            (to &&
@@ -376,7 +382,7 @@ class RecordedCluster {
     for (auto& [number, node] : nodes_) {
       std::vector<Absence>& absences = history.absences[number];
       const bool has_joined =
-          cluster.has(number) && is_connected(number, leading) &&
+          cluster.has(number) && is_linked(number, leading) &&
           (node.has_joined || cluster.node(number).objects.membership().is_admitted());
       if (has_joined && !node.has_joined) {
         absences.back().end = now();
@@ -470,9 +476,10 @@ class RecordedCluster {
     uint32_t counted = 0;
     for (auto& [number, node] : nodes_) {
       if (node.has_joined) node.silent_for = 0;
+      if (node.has_joined) node.is_lost = false;
       const bool is_heard = node.has_joined || is_connected(number, leading);
       if (is_heard) heard++;
-      if (is_heard || (!node.has_left && node.silent_for + kDetection < kLossMs * kMs)) counted++;
+      if (is_heard || (!node.has_left && !node.is_lost)) counted++;
     }
     // A directory that has lost its disk knows only the members that it hears.
     const bool is_wiped =
@@ -480,7 +487,10 @@ class RecordedCluster {
     if (2 * heard <= counted && !is_wiped) return;
     NodeSet lapsed = 0;
     for (auto& [number, node] : nodes_) {
-      if (!node.has_joined && history.absences[number].back().has_cause) node.silent_for += elapsed;
+      const Absence& absence = history.absences[number].back();
+      if (node.has_joined || !absence.has_cause) continue;
+      node.silent_for += elapsed;
+      node.is_lost = node.is_lost || absence.begin + kLossMs * kMs <= last_ + kDetection;
       if (node.silent_for + kDetection >= (kLossMs + kGraceMs) * kMs) lapsed |= only(number);
     }
     for (Job& job : history.jobs) {

@@ -776,6 +776,55 @@ TEST_F(Replace, a_delete_that_is_repeated_spares_a_put_that_built_on_its_first_t
   expect_everywhere(2);
 }
 
+TEST_F(Replace, a_delete_that_is_repeated_spares_such_a_put_on_a_node_that_the_leader_has_not_met) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(2, 1), Outcome::kOk);
+  cluster.run_ms(3000);  // no directory is rebuilding any more
+  cluster.network.set_dropping("directory:1", address_of(1), true);
+  const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
+  cluster.run_ms(50);
+  ASSERT_EQ(put(3, 2, exclusive()), Outcome::kOk) << why;
+  cut_off(3, true);
+  cluster.start_directory();
+  cluster.network.set_dropping("directory:1", address_of(1), false);
+  ASSERT_EQ(await(1, removal), Outcome::kOk) << why;
+  cut_off(3, false);
+  ASSERT_TRUE(cluster.settle());
+  expect_everywhere(2);
+}
+
+TEST_F(Replace, no_put_takes_an_id_whose_delete_still_waits_for_a_holder) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(1, 1, exclusive()), Outcome::kOk);
+  ASSERT_EQ(read(3), 1U);
+  cluster.run_ms(3000);
+  node(3).freeze(true);
+  const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
+  cluster.run_ms(50);
+  const uint32_t tag = start_put(node(2), 1, 2, exclusive());
+  cluster.run_ms(300);
+  EXPECT_EQ(node(2).answer(tag), nullptr);
+  node(3).freeze(false);
+  ASSERT_EQ(await(1, removal), Outcome::kOk) << why;
+  EXPECT_EQ(await(2, tag), Outcome::kOk) << why;
+}
+
+TEST_F(Replace, a_delete_ends_a_pull_by_ticket_from_a_holder_that_falls_absent) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  ASSERT_EQ(read(2), 1U);
+  cluster.run_ms(3000);
+  mute(1, true);
+  cluster.network.set_dropping("directory:1", address_of(1), true);
+  const uint32_t removal = node(3).ask(op::Delete{whole_id(1)});
+  ASSERT_TRUE(cluster.run_until([&] { return !node(2).holds(whole_id(1)); }));
+  cluster.fabric.dropping = {{1, 2}, {2, 1}};
+  node(2).ask(op::Get{.id = whole_id(1), .timeout_ms = -1, .pin_cell = 1, .hints = {.holder = 1}});
+  ASSERT_EQ(await(3, removal), Outcome::kOk) << why;
+  cluster.fabric.dropping.clear();
+  EXPECT_EQ(read(2), 0U);
+}
+
 // The absence of node 4 needs a flush, which waits for the frozen node.
 TEST_F(Replace, a_delete_that_waits_does_not_remove_the_put_that_it_has_made_room_for) {
   start_and_settle({1, 2, 3, 4});

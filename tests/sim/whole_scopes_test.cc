@@ -595,6 +595,20 @@ TEST(WholeScopes, a_new_store_learns_of_a_lasting_scope_that_has_no_objects) {
   EXPECT_TRUE(world.holds(1, 1));
 }
 
+TEST(WholeScopes, an_end_by_hand_waits_for_a_node_with_a_fast_clock_that_a_new_store_has_not_met) {
+  World world;
+  world.store({3}, 1, "job");
+  world.cluster.kill_node(3);
+  world.restart_directory(true);
+  world.cluster.run_ms(3'000);
+  ASSERT_EQ(world.end({1}, "job"), Outcome::kOk);
+  world.start(4, kHourNs);
+  world.cluster.run_ms(1'000);
+  world.start(3);
+  ASSERT_TRUE(world.cluster.settle());
+  EXPECT_TRUE(world.is_empty(3));
+}
+
 // Restores the decision store to before a scope became lasting and node 3 joined.
 class Restored : public World, public testing::TestWithParam<size_t> {
  protected:

@@ -71,7 +71,7 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
   // Such a delete may have freed the id, and would then remove this put too.
   if (deletes_.is_held_back()) return {.kind = kRetry};
-  if (deletes_.is_unstored(id)) return {.kind = kRetry};
+  if (deletes_.is_unfinished(id)) return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
   if (missing != nullptr && missing->loss_number == 0)
     return {.kind = kRetry, .node = missing->node};
@@ -194,7 +194,7 @@ ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
   const ObjectShape shown = state_.describe(id).shape;
   if (const NodeId silent = silent_holder(id, shown.version))
     return {.kind = kRetry, .node = silent};
-  if (state_.rebuilding() || (shown.version == 0 && deletes_.is_unstored(id)))
+  if (state_.rebuilding() || (shown.version == 0 && deletes_.is_unfinished(id)))
     return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
   if (missing != nullptr && missing->loss_number == 0 && missing->version > shown.version) {

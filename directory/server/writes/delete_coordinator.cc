@@ -169,6 +169,7 @@ void DeleteCoordinator::on_unlinked(NodeId node, const std::deque<OrderQueues::I
     if (open == nullptr) continue;
     owe(*open, node);
     open->awaited--;
+    open->orders.clear();  // a node that has had its order may be pulling from this one again
     repeat(*open);
   }
   if (open_of_.erase(node) == 0) return;
@@ -239,11 +240,8 @@ bool DeleteCoordinator::is_known(const Delete& open) {
   return has_primary;
 }
 
-bool DeleteCoordinator::is_unstored(const ObjectId& id) const {
-  const Decisions& decisions = state_.decisions();
-  if (decisions.is_failing()) return state_.removals().is_owed(id);
-  const auto latest = latest_.find(id);
-  return latest != latest_.end() && !decisions.is_stored(open_.at(latest->second).change);
+bool DeleteCoordinator::is_unfinished(const ObjectId& id) const {
+  return latest_.contains(id) || (state_.decisions().is_failing() && state_.removals().is_owed(id));
 }
 
 UserId DeleteCoordinator::foreign_owner(const ObjectId& id, const Access& access) {
@@ -295,7 +293,7 @@ void DeleteCoordinator::decide(Delete& open) {
   reach_irregular_members(open);
   for (const Tombstone& put : open.puts) state_.removals().remember(put, kNoNode, state_.now_ns());
   if (open.all.version != 0) {
-    state_.removals().remember(open.all, open.asker, state_.now_ns());
+    state_.removals().remember(open.all_for(kNoNode), open.asker, state_.now_ns());
     state_.tell_of_delete(open.all);
   }
   if (request.own.may_return && request.own.put != 0) {
@@ -381,8 +379,7 @@ void DeleteCoordinator::reach_irregular_members(Delete& open) {
   }
   for (const NodeId node : irregular) {
     for (const Tombstone& put : open.puts) give_order(open, node, {.tombstone = put});
-    Tombstone all = open.all;
-    if (node == open.asker) all.version = std::min(all.version, open.request.called);
+    const Tombstone all = open.all_for(node);
     if (all.version != 0) give_order(open, node, {.tombstone = all});
     if (!members.find(node)->is_awaited()) owe(open, node);
   }
@@ -449,8 +446,7 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
     }
   }
   if (entry->are_copies_known && std::ranges::count(open.may_hold, node) == 0) return;
-  Tombstone all = open.all;
-  if (node == open.asker) all.version = std::min(all.version, open.request.called);
+  const Tombstone all = open.all_for(node);
   store(all.version != 0 ? all : open.own());
 }
 

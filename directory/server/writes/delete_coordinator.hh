@@ -11,6 +11,7 @@
 // See docs/internals/deletes.md.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -62,8 +63,8 @@ class DeleteCoordinator : public DirectoryService {
   bool supersede(const PutName& winner);
   // Deletes wait for a member. Their nodes have already removed their own puts.
   bool is_held_back() { return !arrived_.empty() && !members_.may_delete(); }
-  // The table has lost a put whose removal the store does not have yet, so it may return.
-  bool is_unstored(const ObjectId& id) const;
+  // The table has lost a put that may return: a holder has neither removed it nor owes that.
+  bool is_unfinished(const ObjectId& id) const;
   // The owner of a put of the id that this client may not remove; kNoUser: there is none.
   UserId foreign_owner(const ObjectId& id, const Access& access);
   // Removes the puts that are older than this published one, for a writer that has not asked for
@@ -94,6 +95,13 @@ class DeleteCoordinator : public DirectoryService {
       return is_bounded() ? put.version > all.version : put.version == all.spared;
     }
     [[nodiscard]] bool is_bounded() const { return verdict.put.version != 0 || is_overtaken; }
+    // A member may have a later put of its own, or one that built on the first try of a repeat.
+    [[nodiscard]] Tombstone all_for(NodeId member) const {
+      Tombstone bounded = all;
+      if (request.is_repeat || (member == asker && member != kNoNode))
+        bounded.version = std::min(all.version, request.called);
+      return bounded;
+    }
     [[nodiscard]] Tombstone own() const {
       return Tombstone::of_put(request.id, request.own.put, request.own.origin);
     }
