@@ -14,7 +14,7 @@
 #include "tools/objbench/figures/figures_command.hh"
 #include "tools/objbench/figures/first_put.hh"
 #include "tools/objbench/load/cache_command.hh"
-#include "tools/objbench/load/local_command.hh"
+#include "tools/objbench/commands.hh"
 #include "tools/objbench/load/remote_command.hh"
 #include "tools/objbench/load/shuffle_command.hh"
 #include "tools/objbench/load/spill_command.hh"

@@ -11,7 +11,7 @@
 #include <cerrno>
 #include <cstdio>
 
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/shared_value.hh"
 #include "tools/objbench/harness/temporary_directory.hh"
 

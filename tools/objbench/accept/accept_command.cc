@@ -13,7 +13,7 @@
 #include "base/clock.hh"
 #include "base/parse.hh"
 #include "tools/objbench/accept/host_facts.hh"
-#include "tools/objbench/accept/rates.hh"
+#include "tools/objbench/accept/steps.hh"
 #include "tools/objbench/accept/reuse.hh"
 #include "tools/objbench/accept/ring.hh"
 #include "tools/objbench/harness/command_output.hh"

@@ -10,7 +10,7 @@
 #include <system_error>
 
 #include "base/os/unique_fd.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/daemon_binary.hh"
 #include "tools/objbench/harness/machine.hh"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/accept/rates.hh"
+#include "tools/objbench/accept/steps.hh"
 
 #include <fmt/format.h>
 

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/cpu_place.hh"
-#include "tools/objbench/baselines/loopback_connection.hh"
+#include "tools/objbench/baselines/loopback_tcp.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/shared_value.hh"
 

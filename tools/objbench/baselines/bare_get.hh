@@ -3,7 +3,7 @@
 // work.
 #pragma once
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -8,7 +8,7 @@
 
 #include "base/clock.hh"
 #include "base/os/unique_fd.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/percentiles.hh"
 
 namespace objbench {

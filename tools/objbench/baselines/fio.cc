@@ -12,8 +12,8 @@
 
 #include "base/clock.hh"
 #include "base/os/unique_fd.hh"
-#include "tools/objbench/baselines/paired_program.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/objbench/baselines/perftest.hh"
+#include "tools/child_process.hh"
 
 namespace objbench {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 
 #include "tools/objbench/baselines/ib_perftest_output.hh"
-#include "tools/objbench/baselines/paired_program.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/objbench/baselines/perftest.hh"
+#include "tools/outcome.hh"
 #include "tools/objbench/harness/rdma_device.hh"
 
 namespace objbench {

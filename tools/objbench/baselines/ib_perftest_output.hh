@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

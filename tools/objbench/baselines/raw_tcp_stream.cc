@@ -11,8 +11,8 @@
 #include "base/clock.hh"
 #include "base/os/unique_fd.hh"
 #include "tools/objbench/baselines/copy_speed.hh"
-#include "tools/objbench/baselines/loopback_connection.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/objbench/baselines/loopback_tcp.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/cpu_place.hh"
 #include "tools/objbench/harness/percentiles.hh"
 

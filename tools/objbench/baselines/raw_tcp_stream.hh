@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -7,7 +7,7 @@
 #include <cstdio>
 #include <vector>
 
-#include "tools/objbench/baselines/paired_program.hh"
+#include "tools/objbench/baselines/perftest.hh"
 
 namespace objbench {
 namespace {

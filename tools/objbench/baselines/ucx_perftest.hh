@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 #include "tools/objbench/baselines/perftest_output.hh"
 
 namespace objbench {

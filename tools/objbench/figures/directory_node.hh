@@ -10,7 +10,7 @@
 
 #include "directory/client/directory_client.hh"
 #include "fabric/ucx/ucx_fabric.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/baselines/copy_speed.hh"
 #include "tools/objbench/harness/daemon_binary.hh"

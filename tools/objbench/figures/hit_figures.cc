@@ -12,7 +12,7 @@
 #include "tools/objbench/harness/local_stage.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/put_window.hh"
-#include "tools/objbench/baselines/ring_round_trip.hh"
+#include "tools/objbench/baselines/round_trips.hh"
 
 namespace objbench {
 namespace {

@@ -9,7 +9,7 @@
 #include "base/check.hh"
 #include "base/cpu/cpu_relax.hh"
 #include "tools/objbench/figures/hit_latency.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/shared_value.hh"
 

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

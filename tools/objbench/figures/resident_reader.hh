@@ -10,7 +10,7 @@
 
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/latency_histogram.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 #include <cerrno>
 #include <system_error>

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 #include "tools/objbench/harness/private_daemon.hh"
 
 namespace objbench {

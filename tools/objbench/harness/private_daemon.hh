@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "tools/objbench/harness/child_process.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/child_process.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -9,7 +9,7 @@
 #include <span>
 
 #include "tools/objbench/harness/client.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -9,7 +9,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -11,7 +11,7 @@
 #include <optional>
 #include <string>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

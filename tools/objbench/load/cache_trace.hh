@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

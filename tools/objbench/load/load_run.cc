@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/load/load_worker.hh"
 #include "tools/objbench/harness/put_window.hh"

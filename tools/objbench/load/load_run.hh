@@ -11,7 +11,7 @@
 #include <string>
 
 #include "tools/objbench/load/load.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

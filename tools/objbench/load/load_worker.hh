@@ -11,7 +11,7 @@
 
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/load/load.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/load/local_command.hh"
+#include "tools/objbench/commands.hh"
 
 #include <fmt/format.h>
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "tools/objbench/harness/latency_histogram.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

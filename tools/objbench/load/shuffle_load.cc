@@ -13,7 +13,7 @@
 
 #include "base/clock.hh"
 #include "base/size_text.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/shared_value.hh"
 

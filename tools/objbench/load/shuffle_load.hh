@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 #include "tools/objbench/load/shuffle_plan.hh"
 
 namespace objbench {

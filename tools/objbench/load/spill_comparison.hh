@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 #include "tools/objbench/load/spill_load.hh"
 
 namespace objbench {

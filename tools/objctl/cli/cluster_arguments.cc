@@ -4,7 +4,7 @@
 #include "base/scope_name.hh"
 #include "tools/argument_values.hh"
 #include "tools/objctl/cli/argument_types.hh"
-#include "tools/objctl/cli/subcommand.hh"
+#include "tools/objctl/cli/command_table.hh"
 
 namespace objctl {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "tools/objctl/cli/argument_types.hh"
 #include "tools/objctl/io/failure.hh"
-#include "tools/objctl/cli/subcommand.hh"
+#include "tools/objctl/cli/command_table.hh"
 
 namespace objctl {
 namespace {

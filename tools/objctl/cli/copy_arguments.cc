@@ -3,7 +3,7 @@
 #include <cmath>
 
 #include "tools/objctl/cli/argument_types.hh"
-#include "tools/objctl/cli/subcommand.hh"
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/get_ranges.hh"
 
 namespace objctl {

@@ -13,7 +13,7 @@
 #include "tools/objctl/io/session.hh"
 #include "tools/objctl/io/status_report.hh"
 #include "tools/objctl/term/progress.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

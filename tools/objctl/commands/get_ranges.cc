@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/parse.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

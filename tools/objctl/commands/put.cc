@@ -18,7 +18,7 @@
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/io/session.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 #include "tools/objctl/io/spool.hh"
 
 namespace objctl {

@@ -11,7 +11,7 @@
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/status_report.hh"
 #include "tools/objctl/term/columns.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 #include "tools/objctl/term/user_text.hh"
 
 namespace objctl {

@@ -5,7 +5,7 @@
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/term/printable.hh"
 #include "tools/objctl/io/session.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

@@ -3,7 +3,7 @@
 #include <chrono>
 
 #include "tools/objctl/commands/commands.hh"
-#include "tools/objctl/term/frames.hh"
+#include "tools/objctl/pages/frames.hh"
 #include "tools/objctl/io/session.hh"
 #include "tools/objctl/io/status_report.hh"
 #include "tools/objctl/term/terminal.hh"

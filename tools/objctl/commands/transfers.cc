@@ -5,7 +5,7 @@
 #include "tools/objctl/pages/cluster_pages.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
-#include "tools/objctl/term/frames.hh"
+#include "tools/objctl/pages/frames.hh"
 #include "tools/objctl/io/status_report.hh"
 
 namespace objctl {

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

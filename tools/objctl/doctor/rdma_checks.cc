@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "tools/objctl/doctor/examination.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

@@ -6,7 +6,7 @@
 #include <cstring>
 
 #include "tools/objctl/doctor/examination.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

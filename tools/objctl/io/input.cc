@@ -10,7 +10,7 @@
 #include <new>
 
 #include "tools/objctl/io/interruption.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

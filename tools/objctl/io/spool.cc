@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "tools/objctl/io/descriptor.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "tools/objctl/term/columns.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 #include "tools/objctl/pages/status_tables.hh"
 #include "tools/objctl/term/time_text.hh"
 

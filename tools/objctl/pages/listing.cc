@@ -8,7 +8,7 @@
 
 #include "tools/objctl/io/object_name.hh"
 #include "tools/objctl/term/printable.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

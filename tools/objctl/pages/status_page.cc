@@ -7,7 +7,7 @@
 
 #include "tools/objctl/term/bar.hh"
 #include "tools/objctl/pages/cluster_pages.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 #include "tools/objctl/pages/status_tables.hh"
 #include "tools/objctl/pages/storage_page.hh"
 #include "tools/objctl/term/time_text.hh"

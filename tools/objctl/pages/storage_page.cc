@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 
 #include "tools/objctl/term/columns.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 #include "tools/objctl/pages/cluster_pages.hh"
 #include "tools/objctl/pages/status_tables.hh"
 

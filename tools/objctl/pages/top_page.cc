@@ -8,7 +8,7 @@
 #include <optional>
 
 #include "tools/objctl/term/columns.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 #include "tools/objctl/pages/status_page.hh"
 #include "tools/objctl/pages/status_tables.hh"
 

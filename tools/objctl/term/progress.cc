@@ -9,7 +9,7 @@
 #include "tools/objctl/term/bar.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/term/printable.hh"
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 #include "tools/objctl/term/terminal.hh"
 #include "tools/objctl/term/time_text.hh"
 

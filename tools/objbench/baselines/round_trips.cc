@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/baselines/ring_round_trip.hh"
+#include "tools/objbench/baselines/round_trips.hh"
 
 #include <array>
 #include <cstdint>
@@ -8,7 +8,7 @@
 #include "base/clock.hh"
 #include "base/containers/spsc_ring.hh"
 #include "base/cpu/cpu_relax.hh"
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/shared_value.hh"
 

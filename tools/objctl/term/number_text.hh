@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/term/size_text.hh -- numbers of bytes and of things as people read them.
+// tools/objctl/term/number_text.hh -- numbers of bytes and of things as people read them.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/harness/outcome.hh -- a value, or the sentence that says why there is none.
+// tools/outcome.hh -- a value, or the sentence that says why there is none.
 #pragma once
 
 #include <expected>

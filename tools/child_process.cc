@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/harness/child_process.hh"
+#include "tools/child_process.hh"
 
 #include <fmt/format.h>
 #include <poll.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/number_text.hh"
 
 #include <fmt/format.h>
 

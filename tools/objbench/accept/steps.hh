@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/accept/rates.hh -- how fast a member reads from its source, by objd and by
+// tools/objbench/accept/steps.hh -- how fast a member reads from its source, by objd and by
 // perftest.
 #pragma once
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/rm.cc -- `objctl rm`: delete objects.
+// tools/objctl/commands/objects.cc -- `objctl rm`: delete objects.
 #include <algorithm>
 #include <span>
 #include <vector>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/baselines/loopback_connection.hh"
+#include "tools/objbench/baselines/loopback_tcp.hh"
 
 #include <sys/socket.h>
 

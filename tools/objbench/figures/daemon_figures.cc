@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/figures/restart_figure.cc -- restart_pause: what `objctl restart` costs a reader.
+// tools/objbench/figures/daemon_figures.cc -- restart_pause: what `objctl restart` costs a reader.
 #include <fmt/format.h>
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/cli/subcommand.hh -- one command's arguments, declared to CLI11.
+// tools/objctl/cli/command_table.hh -- one command's arguments, declared to CLI11.
 #pragma once
 
 #include <CLI/CLI.hpp>

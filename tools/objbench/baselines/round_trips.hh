@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/baselines/ring_round_trip.hh -- yardstick: a request and its answer through shared
+// tools/objbench/baselines/round_trips.hh -- yardstick: a request and its answer through shared
 // memory.
 #pragma once
 
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

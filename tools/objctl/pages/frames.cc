@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/term/frames.hh"
+#include "tools/objctl/pages/frames.hh"
 
 #include <algorithm>
 #include <chrono>

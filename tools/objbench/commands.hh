@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/load/local_command.hh -- `objbench local`: load of one's own choice.
+// tools/objbench/commands.hh -- `objbench local`: load of one's own choice.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/cli/subcommand.hh"
+#include "tools/objctl/cli/command_table.hh"
 
 #include "tools/argument_values.hh"
 #include "tools/objctl/cli/argument_types.hh"

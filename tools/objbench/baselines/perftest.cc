@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/baselines/paired_program.hh"
+#include "tools/objbench/baselines/perftest.hh"
 
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -15,7 +15,7 @@
 
 #include "base/clock.hh"
 #include "base/os/unique_fd.hh"
-#include "tools/objbench/baselines/loopback_connection.hh"
+#include "tools/objbench/baselines/loopback_tcp.hh"
 #include "tools/objbench/harness/cpu_place.hh"
 
 namespace objbench {

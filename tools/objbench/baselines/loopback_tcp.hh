@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/baselines/loopback_connection.hh -- both ends of a TCP connection within this
+// tools/objbench/baselines/loopback_tcp.hh -- both ends of a TCP connection within this
 // machine.
 #pragma once
 
 #include <netinet/in.h>
 
 #include "base/os/unique_fd.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

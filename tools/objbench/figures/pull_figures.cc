@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/figures/large_pull_figures.cc -- ucx_*_pull_*: large objects of another node at
+// tools/objbench/figures/pull_figures.cc -- ucx_*_pull_*: large objects of another node at
 // the speed of the transport.
 #include <fmt/format.h>
 

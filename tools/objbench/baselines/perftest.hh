@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/baselines/paired_program.hh -- yardsticks of others that are two processes: one
+// tools/objbench/baselines/perftest.hh -- yardsticks of others that are two processes: one
 // listens on this machine, the other connects, measures and prints.
 #pragma once
 
@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "tools/objbench/harness/child_process.hh"
-#include "tools/objbench/harness/outcome.hh"
+#include "tools/child_process.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/figures/broadcast_figures.cc -- broadcast_*: eight nodes get one object at once.
+// tools/objbench/figures/cluster_figures.cc -- broadcast_*: eight nodes get one object at once.
 
 #include <span>
 #include <string>

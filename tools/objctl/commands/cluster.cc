@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/where.cc -- `objctl where`: which nodes have an object.
+// tools/objctl/commands/cluster.cc -- `objctl where`: which nodes have an object.
 #include <algorithm>
 
 #include "tools/objctl/pages/cluster_pages.hh"

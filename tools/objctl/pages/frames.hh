@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/term/frames.hh -- a page that is refreshed on the screen until somebody has seen
+// tools/objctl/pages/frames.hh -- a page that is refreshed on the screen until somebody has seen
 // enough.
 #pragma once
 
