@@ -9,7 +9,7 @@
 
 #include "base/os/unique_fd.hh"
 #include "tools/objrun/message.hh"
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

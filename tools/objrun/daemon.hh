@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

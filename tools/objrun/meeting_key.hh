@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

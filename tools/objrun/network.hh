@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "tools/objrun/job.hh"
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

@@ -11,6 +11,11 @@
 
 namespace objrun {
 
+// objrun's own failures, with the numbers that env(1) and timeout(1) use.
+inline constexpr int kExitFailure = 125;
+inline constexpr int kExitNotExecutable = 126;
+inline constexpr int kExitNotFound = 127;
+
 // The launcher's process on this host: mpirun, orted, slurmstepd, torchrun and the like.
 class LauncherProcess {
  public:

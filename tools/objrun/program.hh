@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/os/unique_fd.hh"
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

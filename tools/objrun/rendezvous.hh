@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "tools/objrun/channel.hh"
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

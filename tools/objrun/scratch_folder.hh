@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/os/unique_fd.hh"
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

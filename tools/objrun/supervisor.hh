@@ -4,7 +4,7 @@
 
 #include "base/os/unique_fd.hh"
 #include "tools/objrun/launch.hh"
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

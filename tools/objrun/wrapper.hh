@@ -3,7 +3,7 @@
 #pragma once
 
 #include "tools/objrun/launch.hh"
-#include "tools/objrun/outcome.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 

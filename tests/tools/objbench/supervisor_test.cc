@@ -34,7 +34,7 @@ using Pid = std::atomic<pid_t>;
 template <class End>
 Supervisor::Body with_grandchild(const SharedValue<Pid>& grandchild, End end) {
   return [&grandchild, end]() -> Outcome<std::string> {
-    OBJBENCH_TRY(const ChildProcess process, ChildProcess::fork(sleep_for_ever));
+    OBJ_TRY(const ChildProcess process, ChildProcess::fork(sleep_for_ever));
     *grandchild = process.pid();
     end();
     return "unreachable";

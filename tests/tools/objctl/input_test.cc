@@ -18,10 +18,10 @@ constexpr auto kSilent = Progress::Shown::kNever;
 
 // The bytes that `input` gives.
 Outcome<std::string> content(Input& input) {
-  OBJCTL_DO(input.measure(UINT64_MAX, kSilent));
+  OBJ_DO(input.measure(UINT64_MAX, kSilent));
   std::string bytes(input.size_bytes(), '?');
   Progress progress("", bytes.size(), kSilent);
-  OBJCTL_DO(input.copy_to(std::as_writable_bytes(std::span(bytes)), progress));
+  OBJ_DO(input.copy_to(std::as_writable_bytes(std::span(bytes)), progress));
   return bytes;
 }
 

@@ -22,7 +22,7 @@ class RequestWindowTest : public testing::Test {
   Outcome<int> run(size_t count, uint64_t bytes) {
     std::vector<SizedObject> objects;
     for (size_t i = 0; i < count; i++) objects.push_back({object_named(std::to_string(i)), bytes});
-    OBJCTL_TRY(const Session session, Session::open({}, Session::Access::kWrite));
+    OBJ_TRY(const Session session, Session::open({}, Session::Access::kWrite));
     calls_.start = [&](const obj_id* id, obj_request** request) {
       return obj_spill_async(session.get(), id, request);
     };

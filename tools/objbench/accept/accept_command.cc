@@ -89,7 +89,7 @@ class Acceptance {
 
  private:
   Outcome<void> meet() {
-    OBJBENCH_TRY(const nlohmann::json status, ring_.client().status());
+    OBJ_TRY(const nlohmann::json status, ring_.client().status());
     return ring_.meet(status);
   }
 
@@ -118,25 +118,25 @@ class Acceptance {
   Outcome<void> run_steps() {
     const RingMember& source = ring_.source();
     part_["source_rank"] = source.rank;
-    OBJBENCH_DO(examine("doctor", {}));
-    OBJBENCH_DO(examine("doctor_peer", {"--peer", source.address}));
-    OBJBENCH_DO(ring_.exchange());
-    OBJBENCH_DO(keep("path", ring_.client().test_peer(source.address)));
-    OBJBENCH_DO(keep("reuse", test_reuse(ring_, options_.rounds)));
-    OBJBENCH_DO(keep("rates", measure_rates(ring_, options_.rounds)));
-    OBJBENCH_DO(keep("perftest", measure_perftest(ring_, part_["path"], options_.rounds)));
+    OBJ_DO(examine("doctor", {}));
+    OBJ_DO(examine("doctor_peer", {"--peer", source.address}));
+    OBJ_DO(ring_.exchange());
+    OBJ_DO(keep("path", ring_.client().test_peer(source.address)));
+    OBJ_DO(keep("reuse", test_reuse(ring_, options_.rounds)));
+    OBJ_DO(keep("rates", measure_rates(ring_, options_.rounds)));
+    OBJ_DO(keep("perftest", measure_perftest(ring_, part_["path"], options_.rounds)));
     return check_transport();
   }
 
   Outcome<void> keep(const char* step, const Outcome<nlohmann::json>& result) {
-    OBJBENCH_TRY(part_[step], result);
+    OBJ_TRY(part_[step], result);
     // A launcher kills all ranks when one dies.
     if (ring_.rank() == 0) describe();
     return save();
   }
 
   Outcome<void> examine(const char* step, const std::vector<std::string>& arguments) {
-    OBJBENCH_DO(keep(step, doctor_findings(arguments)));
+    OBJ_DO(keep(step, doctor_findings(arguments)));
     for (const nlohmann::json& finding : part_[step]) {
       if (finding["verdict"] != "problem") continue;
       add_failure(fmt::format("{}: {}; fix: {}", finding.value("check", ""),
@@ -146,7 +146,7 @@ class Acceptance {
   }
 
   Outcome<void> check_transport() {
-    OBJBENCH_TRY(const nlohmann::json status, ring_.client().status());
+    OBJ_TRY(const nlohmann::json status, ring_.client().status());
     const nlohmann::json& cluster = status.at("cluster");
     double all_bytes = 0;
     for (const nlohmann::json& each : cluster.at("traffic")) {

@@ -82,13 +82,13 @@ std::vector<std::string> log_of(const std::filesystem::path& socket) {
 }  // namespace
 
 Outcome<nlohmann::json> doctor_findings(const std::vector<std::string>& arguments) {
-  OBJBENCH_TRY(const std::string objctl, find_own_program("objctl"));
+  OBJ_TRY(const std::string objctl, find_own_program("objctl"));
   const obj::UniqueFd output(::memfd_create("doctor", MFD_CLOEXEC));
   if (output.get() < 0) return system_failure("memfd_create");
   std::vector<std::string> words{"--json", "doctor"};
   words.insert(words.end(), arguments.begin(), arguments.end());
-  OBJBENCH_TRY(ChildProcess doctor,
-               ChildProcess::execute({objctl, words, {}, output.get(), output.get()}));
+  OBJ_TRY(ChildProcess doctor,
+          ChildProcess::execute({objctl, words, {}, output.get(), output.get()}));
   if (!doctor.wait(kDoctorMs)) return std::unexpected("objctl doctor did not end in time");
   auto findings = nlohmann::json::array();
   std::string others;

@@ -36,26 +36,26 @@ using TicketReader = std::function<Outcome<void>(std::span<const obj_id>, std::s
 Outcome<void> trade_objects(Ring& ring, size_t count, uint64_t size_bytes,
                             const TicketReader& read) {
   const std::vector<obj_id> own = random_ids(count);
-  OBJBENCH_DO(store_reported(ring.client(), own, size_bytes));
+  OBJ_DO(store_reported(ring.client(), own, size_bytes));
   std::vector<obj_ticket> tickets(count);
   nlohmann::json texts;
   for (size_t i = 0; i < count; i++) {
-    OBJBENCH_DO(
+    OBJ_DO(
         succeeded(obj_ticket_make(ring.client().get(), &own[i], &tickets[i]), "obj_ticket_make"));
     std::string text(OBJ_TICKET_TEXT_BYTES - 1, '\0');
     obj_ticket_to_text(&tickets[i], text.data());
     texts.push_back(text);
   }
-  OBJBENCH_TRY(const Ring::Neighbours notes, ring.exchange(texts));
+  OBJ_TRY(const Ring::Neighbours notes, ring.exchange(texts));
   if (notes.source.size() != count) return std::unexpected("give all ranks the same options");
   std::vector<obj_id> ids(count);
   for (size_t i = 0; i < count; i++) {
     const auto text = notes.source[i].get<std::string>();
-    OBJBENCH_DO(succeeded(obj_ticket_from_text(text.c_str(), &tickets[i]), "obj_ticket_from_text"));
+    OBJ_DO(succeeded(obj_ticket_from_text(text.c_str(), &tickets[i]), "obj_ticket_from_text"));
     obj_ticket_id(&tickets[i], &ids[i]);
   }
-  OBJBENCH_DO(read(ids, tickets));
-  OBJBENCH_DO(ring.exchange());
+  OBJ_DO(read(ids, tickets));
+  OBJ_DO(ring.exchange());
   return remove_all(ring.client(), own);
 }
 
@@ -65,14 +65,14 @@ Outcome<nlohmann::json> rate_of(Ring& ring, size_t count, uint64_t size_bytes,
                                 void* buffer = nullptr) {
   std::vector<double> times_us;
   const auto read = [&](std::span<const obj_id> ids, std::span<obj_ticket>) -> Outcome<void> {
-    OBJBENCH_TRY(const double time_us, buffer == nullptr
-                                           ? timed_get_many_us(ring.client(), ids, size_bytes)
-                                           : timed_ranges_us(ring.client(), ids, size_bytes,
-                                                             static_cast<std::byte*>(buffer)));
+    OBJ_TRY(const double time_us,
+            buffer == nullptr
+                ? timed_get_many_us(ring.client(), ids, size_bytes)
+                : timed_ranges_us(ring.client(), ids, size_bytes, static_cast<std::byte*>(buffer)));
     times_us.push_back(time_us);
     return {};
   };
-  while (times_us.size() < kRateRepeats) OBJBENCH_DO(trade_objects(ring, count, size_bytes, read));
+  while (times_us.size() < kRateRepeats) OBJ_DO(trade_objects(ring, count, size_bytes, read));
   const double objects_per_second = static_cast<double>(count) * 1e6 / median(times_us);
   return nlohmann::json{
       {"objects", count},
@@ -86,13 +86,13 @@ Outcome<nlohmann::json> latency_of(Ring& ring, size_t count) {
   const auto read = [&](std::span<const obj_id> ids,
                         std::span<obj_ticket> tickets) -> Outcome<void> {
     for (size_t i = 0; i < count; i++) {
-      OBJBENCH_TRY(const double time_us,
-                   timed_get_us(ring.client(), ids[i], kRateSmallBytes, &tickets[i]));
+      OBJ_TRY(const double time_us,
+              timed_get_us(ring.client(), ids[i], kRateSmallBytes, &tickets[i]));
       times_us.push_back(time_us);
     }
     return {};
   };
-  OBJBENCH_DO(trade_objects(ring, count, kRateSmallBytes, read));
+  OBJ_DO(trade_objects(ring, count, kRateSmallBytes, read));
   return nlohmann::json{{"gets", count},
                         {"size_bytes", kRateSmallBytes},
                         {"p50_us", if_timed(median(times_us))},
@@ -106,7 +106,7 @@ std::string port_name(const std::string& description) {
 
 Outcome<PairedProgram> perftest_on(const std::string& rdma_port, IbTest test, uint32_t rounds,
                                    const std::string& host, uint16_t tcp_port) {
-  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(rdma_port));
+  OBJ_TRY(const RdmaDevice device, find_rdma_device(rdma_port));
   const uint64_t size_bytes = test == IbTest::kBandwidth ? kPerftestBytes : kRateSmallBytes;
   return ib_program(test, {device, size_bytes, kPerftestDepth, rounds}, host, tcp_port);
 }
@@ -114,9 +114,9 @@ Outcome<PairedProgram> perftest_on(const std::string& rdma_port, IbTest test, ui
 // The TCP port of a new listener.
 Outcome<uint16_t> serve_perftest(const std::string& rdma_port, IbTest test, uint32_t rounds,
                                  std::vector<ChildProcess>& listeners) {
-  OBJBENCH_TRY(const uint16_t tcp_port, free_port());
-  OBJBENCH_TRY(const PairedProgram program, perftest_on(rdma_port, test, rounds, "", tcp_port));
-  OBJBENCH_TRY(ChildProcess listener, start_listener(program));
+  OBJ_TRY(const uint16_t tcp_port, free_port());
+  OBJ_TRY(const PairedProgram program, perftest_on(rdma_port, test, rounds, "", tcp_port));
+  OBJ_TRY(ChildProcess listener, start_listener(program));
   listeners.push_back(std::move(listener));
   return tcp_port;
 }
@@ -127,22 +127,22 @@ Outcome<std::string> ask_perftest(const Ring& ring, const std::string& rdma_port
   if (!listener.is_number()) return std::unexpected("on the source: " + json_text(listener));
   std::string host = ring.source().address.substr(0, ring.source().address.rfind(':'));
   std::erase_if(host, [](char each) { return each == '[' || each == ']'; });
-  OBJBENCH_TRY(const PairedProgram program,
-               perftest_on(rdma_port, test, rounds, host, listener.get<uint16_t>()));
+  OBJ_TRY(const PairedProgram program,
+          perftest_on(rdma_port, test, rounds, host, listener.get<uint16_t>()));
   return run_connector(program);
 }
 
 Outcome<void> add_perftest(const Ring& ring, uint32_t rounds, const nlohmann::json& listeners,
                            nlohmann::json& rail) {
   const std::string port = rail.value("port", "");
-  OBJBENCH_TRY(const std::string of_rate,
-               ask_perftest(ring, port, IbTest::kBandwidth, rounds, listeners.at(0)));
-  OBJBENCH_TRY(const auto rate, ib_bandwidth(of_rate));
+  OBJ_TRY(const std::string of_rate,
+          ask_perftest(ring, port, IbTest::kBandwidth, rounds, listeners.at(0)));
+  OBJ_TRY(const auto rate, ib_bandwidth(of_rate));
   rail["version"] = ib_perftest_version("ib_read_bw");
   rail["bytes_per_second"] = rate ? nlohmann::json(rate->bytes_per_second) : nlohmann::json();
-  OBJBENCH_TRY(const std::string of_latency,
-               ask_perftest(ring, port, IbTest::kLatency, rounds, listeners.at(1)));
-  OBJBENCH_TRY(const auto latency_us, ib_latency_us(of_latency));
+  OBJ_TRY(const std::string of_latency,
+          ask_perftest(ring, port, IbTest::kLatency, rounds, listeners.at(1)));
+  OBJ_TRY(const auto latency_us, ib_latency_us(of_latency));
   rail["p50_us"] = latency_us ? nlohmann::json(*latency_us) : nlohmann::json();
   return {};
 }
@@ -153,13 +153,12 @@ Outcome<nlohmann::json> measure_rates(Ring& ring, uint32_t rounds) {
   const uint64_t large_bytes = ring.object_bytes(kRateLargeBytes);
   const uint64_t count = std::min<uint64_t>(rounds, large_bytes / kRateSmallBytes);
   void* buffer = nullptr;  // the client frees it when it closes
-  OBJBENCH_DO(succeeded(obj_alloc(ring.client().get(), large_bytes, &buffer), "obj_alloc"));
+  OBJ_DO(succeeded(obj_alloc(ring.client().get(), large_bytes, &buffer), "obj_alloc"));
   nlohmann::json rates;
-  OBJBENCH_TRY(rates["large_get"], rate_of(ring, 1, large_bytes));
-  OBJBENCH_TRY(rates["registered_range"], rate_of(ring, 1, large_bytes, buffer));
-  OBJBENCH_TRY(rates["multi_get"],
-               rate_of(ring, std::min(count, kRateSmallObjects), kRateSmallBytes));
-  OBJBENCH_TRY(rates["small_get"], latency_of(ring, count));
+  OBJ_TRY(rates["large_get"], rate_of(ring, 1, large_bytes));
+  OBJ_TRY(rates["registered_range"], rate_of(ring, 1, large_bytes, buffer));
+  OBJ_TRY(rates["multi_get"], rate_of(ring, std::min(count, kRateSmallObjects), kRateSmallBytes));
+  OBJ_TRY(rates["small_get"], latency_of(ring, count));
   return rates;
 }
 
@@ -170,7 +169,7 @@ Outcome<nlohmann::json> measure_perftest(Ring& ring, const nlohmann::json& path,
     rails.push_back(
         {{"port", port_name(rail.value("port", ""))}, {"peer_port", rail.at("peer_port")}});
   }
-  OBJBENCH_TRY(const Ring::Neighbours wanted, ring.exchange(rails));
+  OBJ_TRY(const Ring::Neighbours wanted, ring.exchange(rails));
   std::vector<ChildProcess> listeners;
   auto tcp_ports = nlohmann::json::array();  // two for each rail of the reader
   for (const nlohmann::json& rail : wanted.reader) {
@@ -180,14 +179,14 @@ Outcome<nlohmann::json> measure_perftest(Ring& ring, const nlohmann::json& path,
       pair.push_back(port ? nlohmann::json(*port) : nlohmann::json(port.error()));
     }
   }
-  OBJBENCH_TRY(const Ring::Neighbours served, ring.exchange(tcp_ports));
+  OBJ_TRY(const Ring::Neighbours served, ring.exchange(tcp_ports));
   for (size_t i = 0; i < rails.size(); i++) {
     const auto added = add_perftest(ring, rounds, served.source.at(i), rails[i]);
     if (added) continue;
     rails[i]["not_measured"] = added.error();
     break;  // a failure can take a minute, and the others wait
   }
-  OBJBENCH_DO(ring.exchange());
+  OBJ_DO(ring.exchange());
   return rails;
 }
 

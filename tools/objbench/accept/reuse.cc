@@ -27,9 +27,9 @@ class ReuseTest {
   ReuseTest(Ring& ring, std::span<std::byte> buffer) : ring_(ring), buffer_(buffer) {}
 
   Outcome<nlohmann::json> run(uint32_t rounds) {
-    OBJBENCH_DO(write(0));
-    for (uint32_t round = 0; round < rounds; round++) OBJBENCH_DO(run_round(round));
-    OBJBENCH_DO(remove(ring_.client(), id_of(ring_.rank(), rounds)));
+    OBJ_DO(write(0));
+    for (uint32_t round = 0; round < rounds; round++) OBJ_DO(run_round(round));
+    OBJ_DO(remove(ring_.client(), id_of(ring_.rank(), rounds)));
     return nlohmann::json{{"rounds", rounds},      {"object_bytes", buffer_.size()},
                           {"verified", verified_}, {"gone", rounds - verified_},
                           {"reused", reused_},     {"caught", caught_}};
@@ -46,18 +46,18 @@ class ReuseTest {
 
   Outcome<void> run_round(uint32_t round) {
     std::ranges::fill(buffer_, std::byte{0});
-    OBJBENCH_DO(ring_.exchange());
+    OBJ_DO(ring_.exchange());
     if (round % kCalmPeriod == 0) {
-      OBJBENCH_TRY(const bool is_read, read(round));
+      OBJ_TRY(const bool is_read, read(round));
       if (!is_read) return std::unexpected("reuse test: an object that exists was not found");
-      OBJBENCH_DO(ring_.exchange());
+      OBJ_DO(ring_.exchange());
       return replace(round);
     }
     auto owner = std::async(std::launch::async, [this, round] {
       std::this_thread::sleep_for(std::chrono::microseconds(1 << (round / 2 % kDelaySteps)));
       return replace(round);
     });
-    OBJBENCH_DO(read(round));
+    OBJ_DO(read(round));
     return owner.get();
   }
 
@@ -72,10 +72,10 @@ class ReuseTest {
 
   Outcome<void> write(uint32_t round) {
     obj_buffer object;
-    OBJBENCH_DO(create(round, object));
+    OBJ_DO(create(round, object));
     if (object.data != last_data_) {  // objd frees deleted objects after the requests of a turn
-      OBJBENCH_DO(succeeded(obj_abort(client(), &object), "obj_abort"));
-      OBJBENCH_DO(create(round, object));
+      OBJ_DO(succeeded(obj_abort(client(), &object), "obj_abort"));
+      OBJ_DO(create(round, object));
     }
     if (object.data == last_data_) reused_++;
     last_data_ = object.data;
@@ -88,11 +88,11 @@ class ReuseTest {
   Outcome<void> replace(uint32_t round) {
     const obj_id id = id_of(ring_.rank(), round);
     obj_request* request = nullptr;
-    OBJBENCH_DO(succeeded(obj_delete_async(client(), &id, &request), "obj_delete_async"));
+    OBJ_DO(succeeded(obj_delete_async(client(), &id, &request), "obj_delete_async"));
     auto written = write(round + 1);
     int status = OBJ_OK;
-    OBJBENCH_DO(succeeded(obj_wait_all(client(), &request, 1, ring_.timeout_ms(), &status),
-                          "obj_delete_async"));
+    OBJ_DO(succeeded(obj_wait_all(client(), &request, 1, ring_.timeout_ms(), &status),
+                     "obj_delete_async"));
     return written;
   }
 
@@ -105,7 +105,7 @@ class ReuseTest {
     const int status = is_get ? get(id, content, wrong) : read_range(id, content, wrong);
     const char* const call = is_get ? "obj_get_with" : "obj_read_ranges";
     if (status == OBJ_ENOTFOUND) return false;
-    OBJBENCH_DO(succeeded(status, call));
+    OBJ_DO(succeeded(status, call));
     if (wrong) {
       return std::unexpected(fmt::format(
           "reuse test: {} gave a WRONG BYTE at offset {} in round {}", call, *wrong, round));
@@ -150,7 +150,7 @@ class ReuseTest {
 Outcome<nlohmann::json> test_reuse(Ring& ring, uint32_t rounds) {
   const uint64_t size_bytes = ring.object_bytes(kReusedBytes);
   void* buffer = nullptr;  // the client frees it when it closes
-  OBJBENCH_DO(succeeded(obj_alloc(ring.client().get(), size_bytes, &buffer), "obj_alloc"));
+  OBJ_DO(succeeded(obj_alloc(ring.client().get(), size_bytes, &buffer), "obj_alloc"));
   return ReuseTest(ring, {static_cast<std::byte*>(buffer), size_bytes}).run(rounds);
 }
 

@@ -80,16 +80,16 @@ Outcome<nlohmann::json> Ring::await_or_stop(const std::string& topic, uint32_t r
       "obj_wait");
   if (!waited) return no_note(rank, timeout_ms_, waited.error());
   if (is_here[0] != 0) return await(topic, rank, timeout_ms_);
-  OBJBENCH_TRY(const nlohmann::json reason, await(kStopTopic, 0, timeout_ms_));
+  OBJ_TRY(const nlohmann::json reason, await(kStopTopic, 0, timeout_ms_));
   return std::unexpected(reason.is_string() ? reason.get<std::string>() : json_text(reason));
 }
 
 Outcome<void> Ring::meet(const nlohmann::json& status) {
-  OBJBENCH_DO(post("hello", {{"address", status.value("/cluster/address"_json_pointer, "")},
-                             {"arena", status.at("arena").at("capacity_bytes")}}));
+  OBJ_DO(post("hello", {{"address", status.value("/cluster/address"_json_pointer, "")},
+                        {"arena", status.at("arena").at("capacity_bytes")}}));
   std::vector<RingMember> members;
   for (uint32_t rank = 0; rank < ranks_; rank++) {
-    OBJBENCH_TRY(const nlohmann::json hello, await_or_stop("hello", rank));
+    OBJ_TRY(const nlohmann::json hello, await_or_stop("hello", rank));
     RingMember member{rank, hello.value("address", ""), hello.value("arena", uint64_t{0})};
     if (std::ranges::count(members, member.address, &RingMember::address) == 0) {
       members.push_back(std::move(member));
@@ -101,9 +101,9 @@ Outcome<void> Ring::meet(const nlohmann::json& status) {
 
 Outcome<Ring::Neighbours> Ring::exchange(const nlohmann::json& note) {
   const std::string topic = fmt::format("exchange {}", exchanges_++);
-  OBJBENCH_DO(post(topic, note));
-  OBJBENCH_TRY(nlohmann::json of_source, await_or_stop(topic, source().rank));
-  OBJBENCH_TRY(nlohmann::json of_reader, await_or_stop(topic, after(1).rank));
+  OBJ_DO(post(topic, note));
+  OBJ_TRY(nlohmann::json of_source, await_or_stop(topic, source().rank));
+  OBJ_TRY(nlohmann::json of_reader, await_or_stop(topic, after(1).rank));
   return Neighbours{std::move(of_source), std::move(of_reader)};
 }
 

@@ -63,12 +63,12 @@ int be_reader(PolledSocket socket, std::atomic<bool>& is_asked) {
 }  // namespace
 
 Outcome<double> bare_get_us() {
-  OBJBENCH_TRY(const auto ends, LoopbackConnection::create());
-  OBJBENCH_TRY(const auto is_asked, SharedValue<std::atomic<bool>>::create());
-  OBJBENCH_TRY(const ChildProcess source,
-               ChildProcess::fork([&] { return be_source(PolledSocket(ends.source)); }));
-  OBJBENCH_TRY(const ChildProcess reader,
-               ChildProcess::fork([&] { return be_reader(PolledSocket(ends.reader), *is_asked); }));
+  OBJ_TRY(const auto ends, LoopbackConnection::create());
+  OBJ_TRY(const auto is_asked, SharedValue<std::atomic<bool>>::create());
+  OBJ_TRY(const ChildProcess source,
+          ChildProcess::fork([&] { return be_source(PolledSocket(ends.source)); }));
+  OBJ_TRY(const ChildProcess reader,
+          ChildProcess::fork([&] { return be_reader(PolledSocket(ends.reader), *is_asked); }));
   std::vector<double> latencies;
   while (latencies.size() < kBareGets) {
     const uint64_t started_ns = obj::monotonic_ns();

@@ -30,11 +30,11 @@ Outcome<double> eventfd_ping_pong_us(uint32_t round_trips, uint32_t pause_us) {
   const obj::UniqueFd there(::eventfd(0, EFD_CLOEXEC));
   const obj::UniqueFd back(::eventfd(0, EFD_CLOEXEC));
   if (there.get() < 0 || back.get() < 0) return system_failure("eventfd");
-  OBJBENCH_TRY(const ChildProcess peer, ChildProcess::fork([&] {  // answers until it is killed
-                 while (hear(there) && ring(back)) {
-                 }
-                 return 0;
-               }));
+  OBJ_TRY(const ChildProcess peer, ChildProcess::fork([&] {  // answers until it is killed
+            while (hear(there) && ring(back)) {
+            }
+            return 0;
+          }));
   std::vector<double> samples;
   for (uint32_t trip = 0; trip < round_trips; trip++) {
     ::usleep(pause_us);

@@ -106,20 +106,19 @@ Outcome<FioResult> run_with(const Memory& memory, const std::string& path, const
   const std::string words = spec.files.front() + ".fio.log";
   const obj::UniqueFd output(::open(words.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (output.get() < 0) return system_failure("open " + words);
-  OBJBENCH_TRY(ChildProcess fio,
-               ChildProcess::execute({.path = path,
-                                      .arguments = fio_arguments(spec, memory, report),
-                                      .environment = {},
-                                      .output = output.get(),
-                                      .error = output.get()}));
+  OBJ_TRY(ChildProcess fio, ChildProcess::execute({.path = path,
+                                                   .arguments = fio_arguments(spec, memory, report),
+                                                   .environment = {},
+                                                   .output = output.get(),
+                                                   .error = output.get()}));
   if (const auto joined = fio.join(kRunMs); !joined) {
     std::string first;
     std::ifstream said(words);
     std::getline(said, first);
     return std::unexpected("fio: " + joined.error() + (first.empty() ? "" : ": " + first));
   }
-  OBJBENCH_TRY(FioResult result, fio_result(report, spec));
-  if (spec.mode == "write") OBJBENCH_DO(make_durable(spec, result));
+  OBJ_TRY(FioResult result, fio_result(report, spec));
+  if (spec.mode == "write") OBJ_DO(make_durable(spec, result));
   result.memory = memory.text;
   return result;
 }
@@ -129,7 +128,7 @@ Outcome<FioResult> run_with(const Memory& memory, const std::string& path, const
 Outcome<std::string> find_fio() { return find_program("fio", "fio"); }
 
 Outcome<FioResult> run_fio(const FioSpec& spec) {
-  OBJBENCH_TRY(const std::string path, find_fio());
+  OBJ_TRY(const std::string path, find_fio());
   allow_huge_pages(spec.block_bytes * spec.depth);
   Outcome<FioResult> result = std::unexpected(std::string("fio was not run"));
   for (const Memory& memory : memories()) {

@@ -27,7 +27,7 @@ std::vector<std::string> arguments_of(const IbReadSpec& spec, uint16_t port) {
 }
 
 Outcome<std::string> run_ib_program(IbTest test, const IbReadSpec& spec) {
-  OBJBENCH_TRY(const uint16_t port, free_port());
+  OBJ_TRY(const uint16_t port, free_port());
   return run_pair(ib_program(test, spec, "127.0.0.1", port));
 }
 
@@ -49,14 +49,14 @@ PairedProgram ib_program(IbTest test, const IbReadSpec& spec, const std::string&
 
 Outcome<std::optional<IbBandwidth>> run_ib_read_bw(const IbReadSpec& spec) {
   return retried([&]() -> Outcome<std::optional<IbBandwidth>> {
-    OBJBENCH_TRY(const std::string text, run_ib_program(IbTest::kBandwidth, spec));
+    OBJ_TRY(const std::string text, run_ib_program(IbTest::kBandwidth, spec));
     return ib_bandwidth(text);
   });
 }
 
 Outcome<std::optional<double>> run_ib_read_lat(const IbReadSpec& spec) {
   return retried([&]() -> Outcome<std::optional<double>> {
-    OBJBENCH_TRY(const std::string text, run_ib_program(IbTest::kLatency, spec));
+    OBJ_TRY(const std::string text, run_ib_program(IbTest::kLatency, spec));
     return ib_latency_us(text);
   });
 }

@@ -60,14 +60,14 @@ Outcome<std::vector<double>> result_of(std::string_view text, const char* title,
 }  // namespace
 
 Outcome<std::optional<IbBandwidth>> ib_bandwidth(std::string_view text) {
-  OBJBENCH_TRY(const auto numbers, result_of(text, "BW average[Gb/sec]", kBandwidthColumns));
+  OBJ_TRY(const auto numbers, result_of(text, "BW average[Gb/sec]", kBandwidthColumns));
   if (!std::isfinite(numbers[kAverage]) || !std::isnormal(numbers[kMessageRate]))
     return std::nullopt;
   return IbBandwidth{numbers[kAverage] * kBytesOfGigabit, numbers[kMessageRate] * 1e6};
 }
 
 Outcome<std::optional<double>> ib_latency_us(std::string_view text) {
-  OBJBENCH_TRY(const auto numbers, result_of(text, "t_typical[usec]", kLatencyColumns));
+  OBJ_TRY(const auto numbers, result_of(text, "t_typical[usec]", kLatencyColumns));
   if (!std::isfinite(numbers[kTypical])) return std::nullopt;
   return numbers[kTypical];
 }

@@ -22,7 +22,7 @@ Outcome<LoopbackConnection> LoopbackConnection::create() {
   const obj::UniqueFd listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   obj::UniqueFd source(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (listener.get() < 0 || source.get() < 0) return system_failure("socket");
-  OBJBENCH_TRY(const sockaddr_in address, bind_to_loopback(listener));
+  OBJ_TRY(const sockaddr_in address, bind_to_loopback(listener));
   if (::listen(listener.get(), 1) != 0) return system_failure("listen");
   const auto* const any = reinterpret_cast<const sockaddr*>(&address);
   if (::connect(source.get(), any, sizeof address) != 0) return system_failure("connect");

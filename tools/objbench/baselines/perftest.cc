@@ -35,7 +35,7 @@ std::string file_content(int fd) {
 
 Outcome<ChildProcess> start_side(const PairedProgram& program,
                                  const std::vector<std::string>& arguments, int output) {
-  OBJBENCH_TRY(const std::string path, find_program(program.name, program.package));
+  OBJ_TRY(const std::string path, find_program(program.name, program.package));
   return ChildProcess::execute({.path = path,
                                 .arguments = arguments,
                                 .environment = program.environment,
@@ -67,8 +67,7 @@ Outcome<std::string> run_connector(const PairedProgram& program) {
   while (true) {
     const obj::UniqueFd output(::memfd_create(program.name.c_str(), MFD_CLOEXEC));
     if (output.get() < 0) return system_failure("memfd_create");
-    OBJBENCH_TRY(ChildProcess connector,
-                 start_side(program, program.connector_arguments, output.get()));
+    OBJ_TRY(ChildProcess connector, start_side(program, program.connector_arguments, output.get()));
     const auto joined = connector.join(kTestMs);
     std::string text = file_content(output.get());
     if (joined) return text;
@@ -81,14 +80,14 @@ Outcome<std::string> run_connector(const PairedProgram& program) {
 
 Outcome<std::string> run_pair(const PairedProgram& program) {
   std::optional<CpuPlace> place(std::in_place, 0);
-  OBJBENCH_TRY(const ChildProcess listener, start_listener(program));
+  OBJ_TRY(const ChildProcess listener, start_listener(program));
   place.emplace(1);
   return run_connector(program);
 }
 
 Outcome<uint16_t> free_port() {
   const obj::UniqueFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  OBJBENCH_TRY(const sockaddr_in address, bind_to_loopback(socket));
+  OBJ_TRY(const sockaddr_in address, bind_to_loopback(socket));
   return ntohs(address.sin_port);
 }
 

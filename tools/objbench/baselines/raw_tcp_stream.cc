@@ -45,18 +45,17 @@ Outcome<void> receive_all(const obj::UniqueFd& socket, std::vector<std::byte>& d
 }  // namespace
 
 Outcome<double> raw_tcp_stream_bytes_per_second(uint64_t size_bytes, uint32_t passes) {
-  OBJBENCH_TRY(auto ends, LoopbackConnection::create());
+  OBJ_TRY(auto ends, LoopbackConnection::create());
   std::vector<std::byte> data(size_bytes, std::byte{0x5a});
-  OBJBENCH_TRY(const ChildProcess sender,
-               ChildProcess::fork([&] { return send_for_ever(ends.source, data); }));
+  OBJ_TRY(const ChildProcess sender,
+          ChildProcess::fork([&] { return send_for_ever(ends.source, data); }));
   ends.source = obj::UniqueFd(-1);  // so that the sender's death ends the stream
   const CpuPlace place(1);
-  OBJBENCH_DO(
-      receive_all(ends.reader, data));  // touches our copy of the pages, and opens the window
+  OBJ_DO(receive_all(ends.reader, data));  // touches our copy of the pages, and opens the window
   std::vector<double> speeds;
   while (speeds.size() < passes) {
     const uint64_t started_ns = obj::monotonic_ns();
-    OBJBENCH_DO(receive_all(ends.reader, data));
+    OBJ_DO(receive_all(ends.reader, data));
     speeds.push_back(bytes_per_second(size_bytes, obj::monotonic_ns() - started_ns));
   }
   return median(std::move(speeds));

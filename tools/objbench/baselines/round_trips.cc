@@ -65,8 +65,8 @@ int echo(Rings& rings) {
 }  // namespace
 
 Outcome<double> ring_round_trip_ns() {
-  OBJBENCH_TRY(const auto rings, SharedValue<Rings>::create());
-  OBJBENCH_TRY(const ChildProcess peer, ChildProcess::fork([&rings] { return echo(*rings); }));
+  OBJ_TRY(const auto rings, SharedValue<Rings>::create());
+  OBJ_TRY(const ChildProcess peer, ChildProcess::fork([&rings] { return echo(*rings); }));
   obj::RingProducer<Entry> requests(rings->there.positions, rings->there.entries);
   obj::RingConsumer<Entry> answers(rings->back.positions, rings->back.entries);
   std::vector<double> samples;

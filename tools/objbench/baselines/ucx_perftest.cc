@@ -37,21 +37,20 @@ std::vector<std::string> client_arguments(const PerftestSpec& spec, uint16_t por
 }  // namespace
 
 Outcome<PerftestResult> run_perftest(const PerftestSpec& spec) {
-  OBJBENCH_TRY(const uint16_t port, free_port());
-  OBJBENCH_TRY(const std::string text,
-               run_pair({.name = "ucx_perftest",
-                         .package = "ucx-utils",
-                         .listener_arguments = {"-p", std::to_string(port)},
-                         .connector_arguments = client_arguments(spec, port),
-                         .environment = {"UCX_TLS=" + spec.transports}}));
+  OBJ_TRY(const uint16_t port, free_port());
+  OBJ_TRY(const std::string text, run_pair({.name = "ucx_perftest",
+                                            .package = "ucx-utils",
+                                            .listener_arguments = {"-p", std::to_string(port)},
+                                            .connector_arguments = client_arguments(spec, port),
+                                            .environment = {"UCX_TLS=" + spec.transports}}));
   return perftest_result(text);
 }
 
 Outcome<double> message_round_trip_us(const std::string& transports) {
-  OBJBENCH_TRY(const PerftestResult result, run_perftest({.test = "ucp_am_lat",
-                                                          .size_bytes = kMessageBytes,
-                                                          .iterations = kRoundTrips,
-                                                          .transports = transports}));
+  OBJ_TRY(const PerftestResult result, run_perftest({.test = "ucp_am_lat",
+                                                     .size_bytes = kMessageBytes,
+                                                     .iterations = kRoundTrips,
+                                                     .transports = transports}));
   return 2 * result.latency_us;  // it prints one way, half of what it timed
 }
 

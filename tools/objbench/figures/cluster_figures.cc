@@ -28,11 +28,11 @@ struct BroadcastSamples {
 
 // By the counters of the readers, because a holder does not see one-sided reads.
 Outcome<double> sent_by_first(std::span<const Client> clients) {
-  OBJBENCH_TRY(const nlohmann::json first, clients.front().status());
+  OBJ_TRY(const nlohmann::json first, clients.front().status());
   const std::string holder = first.at("cluster").at("node").dump();
   double bytes = 0;
   for (const Client& reader : clients.subspan(1)) {
-    OBJBENCH_TRY(const nlohmann::json status, reader.status());
+    OBJ_TRY(const nlohmann::json status, reader.status());
     for (const auto& transport : status.at("cluster").at("traffic")) {
       bytes += transport.at("received_from_bytes").value(holder, 0.0);
     }
@@ -43,7 +43,7 @@ Outcome<double> sent_by_first(std::span<const Client> clients) {
 // ms until all `readers` have a fresh object of the holder.
 Outcome<double> timed_broadcast_ms(const Client& holder, std::span<const Client> readers) {
   const std::vector<obj_id> ids = random_ids(1);
-  OBJBENCH_DO(store_reported(holder, ids, kBroadcastBytes));
+  OBJ_DO(store_reported(holder, ids, kBroadcastBytes));
   std::vector<Outcome<double>> gets(readers.size());
   const uint64_t started_ns = obj::monotonic_ns();
   {
@@ -56,24 +56,24 @@ Outcome<double> timed_broadcast_ms(const Client& holder, std::span<const Client>
   for (const Outcome<double>& get : gets) {
     if (!get) return get;
   }
-  OBJBENCH_DO(remove_all(holder, ids));
+  OBJ_DO(remove_all(holder, ids));
   return elapsed_ms;
 }
 
 Outcome<BroadcastSamples> sample_broadcasts(const PrivateCluster& cluster) {
   std::vector<Client> owned;
   for (const std::string& socket : cluster.sockets()) {
-    OBJBENCH_TRY(Client client, Client::open(socket));
+    OBJ_TRY(Client client, Client::open(socket));
     owned.push_back(std::move(client));
   }
   const std::span<const Client> clients = owned;
-  OBJBENCH_DO(timed_broadcast_ms(clients[0], clients.subspan(1)));  // touches the arenas
+  OBJ_DO(timed_broadcast_ms(clients[0], clients.subspan(1)));  // touches the arenas
   BroadcastSamples samples;
   for (uint32_t round = 0; round < kBroadcastRounds; round++) {
-    OBJBENCH_TRY(const double before, sent_by_first(clients));
-    OBJBENCH_TRY(const double all_ms, timed_broadcast_ms(clients[0], clients.subspan(1)));
-    OBJBENCH_TRY(const double after, sent_by_first(clients));
-    OBJBENCH_TRY(const double single_ms, timed_broadcast_ms(clients[0], clients.subspan(1, 1)));
+    OBJ_TRY(const double before, sent_by_first(clients));
+    OBJ_TRY(const double all_ms, timed_broadcast_ms(clients[0], clients.subspan(1)));
+    OBJ_TRY(const double after, sent_by_first(clients));
+    OBJ_TRY(const double single_ms, timed_broadcast_ms(clients[0], clients.subspan(1, 1)));
     samples.sent_sizes.push_back((after - before) / kBroadcastBytes);
     samples.all_ms.push_back(all_ms);
     samples.single_ms.push_back(single_ms);
@@ -82,10 +82,10 @@ Outcome<BroadcastSamples> sample_broadcasts(const PrivateCluster& cluster) {
 }
 
 Outcome<BroadcastSamples> run_broadcasts(const Surroundings& surroundings) {
-  OBJBENCH_TRY(PrivateCluster cluster, PrivateCluster::start({.binary = surroundings.objd,
-                                                              .directory = surroundings.directory,
-                                                              .nodes = kBroadcastReaders + 1,
-                                                              .memory_bytes = 160 * kMiB}));
+  OBJ_TRY(PrivateCluster cluster, PrivateCluster::start({.binary = surroundings.objd,
+                                                         .directory = surroundings.directory,
+                                                         .nodes = kBroadcastReaders + 1,
+                                                         .memory_bytes = 160 * kMiB}));
   auto samples = sample_broadcasts(cluster);
   if (!samples) return std::unexpected(cluster.with_obituaries(samples.error()));
   return samples;
@@ -94,12 +94,12 @@ Outcome<BroadcastSamples> run_broadcasts(const Surroundings& surroundings) {
 }  // namespace
 
 Outcome<Measurement> measure_broadcast_holder_bytes(const Surroundings& surroundings) {
-  OBJBENCH_TRY(const BroadcastSamples samples, run_broadcasts(surroundings));
+  OBJ_TRY(const BroadcastSamples samples, run_broadcasts(surroundings));
   return Measurement{percentile(samples.sent_sizes, 1), {}, kBroadcastRounds, "the worst round"};
 }
 
 Outcome<Measurement> measure_broadcast_64m(const Surroundings& surroundings) {
-  OBJBENCH_TRY(const BroadcastSamples samples, run_broadcasts(surroundings));
+  OBJ_TRY(const BroadcastSamples samples, run_broadcasts(surroundings));
   return Measurement{median(samples.all_ms), median(samples.single_ms), kBroadcastRounds,
                      "all nodes share this machine's cores"};
 }

@@ -23,16 +23,16 @@ constexpr size_t kRestartObjectBytes = size_t{8} << 10;
 // A hit, and then a request that only objd can answer.
 Outcome<void> use_store(const Client& client, const obj_id& id) {
   obj_view view{};
-  OBJBENCH_DO(succeeded(obj_get(client.get(), &id, 0, &view), "obj_get"));
-  OBJBENCH_DO(succeeded(obj_release(client.get(), &view), "obj_release"));
+  OBJ_DO(succeeded(obj_get(client.get(), &id, 0, &view), "obj_get"));
+  OBJ_DO(succeeded(obj_release(client.get(), &view), "obj_release"));
   obj_info info{};
   return succeeded(obj_stat(client.get(), &id, &info), "obj_stat");
 }
 
 Outcome<Measurement> measure_on_full_node(const LocalStage& stage, size_t object_bytes) {
   const std::vector<obj_id> ids = random_ids(kRestartObjects);
-  OBJBENCH_DO(fill(stage.client, ids, object_bytes));
-  OBJBENCH_TRY(const Client administrator, Client::open(stage.daemon.socket()));
+  OBJ_DO(fill(stage.client, ids, object_bytes));
+  OBJ_TRY(const Client administrator, Client::open(stage.daemon.socket()));
   auto restart = std::async(std::launch::async, [&administrator] {
     return succeeded(obj_restart(administrator.get(), OBJ_FOREVER), "obj_restart");
   });
@@ -40,11 +40,11 @@ Outcome<Measurement> measure_on_full_node(const LocalStage& stage, size_t object
   size_t calls = 0;
   while (restart.wait_for(std::chrono::milliseconds(1)) != std::future_status::ready) {
     const uint64_t started_ns = obj::monotonic_ns();
-    OBJBENCH_DO(use_store(stage.client, ids[calls++ % ids.size()]));
+    OBJ_DO(use_store(stage.client, ids[calls++ % ids.size()]));
     longest_ns = std::max(longest_ns, obj::monotonic_ns() - started_ns);
   }
-  OBJBENCH_DO(restart.get());
-  for (const obj_id& id : ids) OBJBENCH_DO(use_store(stage.client, id));
+  OBJ_DO(restart.get());
+  for (const obj_id& id : ids) OBJ_DO(use_store(stage.client, id));
   return Measurement{static_cast<double>(longest_ns) / 1e9,
                      {},
                      calls,

@@ -50,13 +50,13 @@ Outcome<Directories> start_directories(const Surroundings& surroundings, size_t 
     std::error_code error;
     std::filesystem::create_directory(folder, error);
     if (error) return std::unexpected(folder + ": " + error.message());
-    OBJBENCH_TRY(PrivateCluster daemon, PrivateCluster::start({.binary = surroundings.objd,
-                                                               .directory = folder,
-                                                               .nodes = 1,
-                                                               .memory_bytes = kArenaBytes,
-                                                               .are_apart = true}));
-    OBJBENCH_TRY(const Client client, Client::open(daemon.sockets().front()));
-    OBJBENCH_TRY(const nlohmann::json status, client.status());
+    OBJ_TRY(PrivateCluster daemon, PrivateCluster::start({.binary = surroundings.objd,
+                                                          .directory = folder,
+                                                          .nodes = 1,
+                                                          .memory_bytes = kArenaBytes,
+                                                          .are_apart = true}));
+    OBJ_TRY(const Client client, Client::open(daemon.sockets().front()));
+    OBJ_TRY(const nlohmann::json status, client.status());
     all.addresses.push_back(status.value("/cluster/directory"_json_pointer, std::string()));
     all.daemons.push_back(std::move(daemon));
   }
@@ -68,13 +68,12 @@ using Measure = std::function<Outcome<Measurement>(DirectoryNode&, const Directo
 // Starts directories that know kObjects objects of one node, and measures.
 Outcome<Measurement> on_directories(const Surroundings& surroundings, size_t count,
                                     const Measure& measure) {
-  OBJBENCH_TRY(Directories directories, start_directories(surroundings, count));
+  OBJ_TRY(Directories directories, start_directories(surroundings, count));
   const auto run = [&]() -> Outcome<Measurement> {
     const CpuPlace place(1);
-    OBJBENCH_TRY(const std::unique_ptr<DirectoryNode> node,
-                 DirectoryNode::join(directories.addresses));
+    OBJ_TRY(const std::unique_ptr<DirectoryNode> node, DirectoryNode::join(directories.addresses));
     for (uint64_t first = 0; first < kObjects; first += kReportsAtOnce) {
-      OBJBENCH_DO(node->report(first, kReportsAtOnce, 1));
+      OBJ_DO(node->report(first, kReportsAtOnce, 1));
     }
     return measure(*node, directories);
   };
@@ -103,7 +102,7 @@ Outcome<Measurement> measure_updates(const Surroundings& surroundings, size_t di
     for (size_t round = 0; round < kUpdateRounds; round++) {
       const uint64_t first = round * kReportsAtOnce;
       const uint64_t started_ns = obj::monotonic_ns();
-      OBJBENCH_DO(node.report(first % kObjects, kReportsAtOnce, 2 + first / kObjects));
+      OBJ_DO(node.report(first % kObjects, kReportsAtOnce, 2 + first / kObjects));
       rates.push_back(per_second(kReportsAtOnce, obj::monotonic_ns() - started_ns));
     }
     return of_rates(rates, kUpdateRounds * kReportsAtOnce);
@@ -112,8 +111,8 @@ Outcome<Measurement> measure_updates(const Surroundings& surroundings, size_t di
 }
 
 Outcome<Measurement> measure_with_backups(const Surroundings& surroundings, size_t backups) {
-  OBJBENCH_TRY(const Measurement alone, measure_updates(surroundings, 1));
-  OBJBENCH_TRY(Measurement figure, measure_updates(surroundings, 1 + backups));
+  OBJ_TRY(const Measurement alone, measure_updates(surroundings, 1));
+  OBJ_TRY(Measurement figure, measure_updates(surroundings, 1 + backups));
   figure.yardstick = alone.value;
   return figure;
 }
@@ -135,14 +134,14 @@ Outcome<Measurement> measure_directory_updates_2_backups(const Surroundings& sur
 Outcome<Measurement> measure_directory_failover(const Surroundings& surroundings) {
   const auto measure = [](DirectoryNode& node,
                           const Directories& directories) -> Outcome<Measurement> {
-    OBJBENCH_DO(node.look_up(0, 1, kStride, kObjects));
+    OBJ_DO(node.look_up(0, 1, kStride, kObjects));
     const uint64_t started_ns = obj::monotonic_ns();
     ::kill(directories.daemons.front().pids().front(), SIGKILL);
     // One that is asked at once may still be answered by the first.
     uint64_t longest_ns = 0;
     for (uint64_t trip = 0; obj::monotonic_ns() - started_ns < kFailoverNs; trip++) {
       const uint64_t asked_ns = obj::monotonic_ns();
-      OBJBENCH_DO(node.look_up(trip * kStride, 1, kStride, kObjects));
+      OBJ_DO(node.look_up(trip * kStride, 1, kStride, kObjects));
       longest_ns = std::max(longest_ns, obj::monotonic_ns() - asked_ns);
     }
     return Measurement{static_cast<double>(longest_ns) / 1e9,
@@ -158,8 +157,7 @@ Outcome<Measurement> measure_directory_lookups(const Surroundings& surroundings)
     std::vector<double> rates;
     for (size_t round = 0; round < kLookupRounds; round++) {
       const uint64_t started_ns = obj::monotonic_ns();
-      OBJBENCH_DO(
-          node.look_up(round * kLookupsAtOnce * kStride, kLookupsAtOnce, kStride, kObjects));
+      OBJ_DO(node.look_up(round * kLookupsAtOnce * kStride, kLookupsAtOnce, kStride, kObjects));
       rates.push_back(per_second(kLookupsAtOnce, obj::monotonic_ns() - started_ns));
     }
     return of_rates(rates, kLookupRounds * kLookupsAtOnce);
@@ -172,7 +170,7 @@ Outcome<Measurement> measure_directory_round_trip(const Surroundings& surroundin
     std::vector<double> trips_us;
     for (size_t trip = 0; trip < kWarmUpTrips + kTrips; trip++) {
       const uint64_t started_ns = obj::monotonic_ns();
-      OBJBENCH_DO(node.look_up(trip * kStride, 1, kStride, kObjects));
+      OBJ_DO(node.look_up(trip * kStride, 1, kStride, kObjects));
       const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
       if (trip >= kWarmUpTrips) trips_us.push_back(static_cast<double>(elapsed_ns) / 1e3);
     }
@@ -183,7 +181,7 @@ Outcome<Measurement> measure_directory_round_trip(const Surroundings& surroundin
   };
   auto outcome = on_directories(surroundings, 1, measure);
   if (!outcome) return outcome;
-  OBJBENCH_TRY(const double round_trip_us, message_round_trip_us("tcp"));
+  OBJ_TRY(const double round_trip_us, message_round_trip_us("tcp"));
   outcome->yardstick = round_trip_us;
   outcome->note += "; twice the latency that " + perftest_version() + " -t ucp_am_lat prints";
   return outcome;

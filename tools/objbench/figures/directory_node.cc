@@ -61,7 +61,7 @@ Outcome<std::unique_ptr<DirectoryNode>> DirectoryNode::join(
   node->client_ = std::make_unique<DirectoryClient>(node->fabric_->transport(Service::kDirectory),
                                                     owner, options, 1, obj::monotonic_ns());
   node->fabric_->attach(Service::kDirectory, *node->client_);
-  OBJBENCH_DO(node->turn_until([&] {
+  OBJ_DO(node->turn_until([&] {
     const auto directories = node->client_->replicas();
     return node->client_->caught_up() &&
            std::ranges::all_of(directories, &ReplicaStatus::is_connected);
@@ -87,7 +87,7 @@ Outcome<void> DirectoryNode::report(uint64_t first, uint64_t count, uint64_t gen
     client_->report(id_of(number), {.data_bytes = kObjectBytes, .metadata_bytes = 8, .origin = 1},
                     copy_of(number, generation));
   }
-  OBJBENCH_DO(turn_until([this] { return client_->caught_up(); }));
+  OBJ_DO(turn_until([this] { return client_->caught_up(); }));
   if (client_->reports_refused() > 0) return std::unexpected("the directory refused reports");
   return {};
 }
@@ -99,7 +99,7 @@ Outcome<void> DirectoryNode::look_up(uint64_t first, uint64_t count, uint64_t st
     const obj::ObjectId id = id_of((first + n * stride) % objects);
     if (!client_->lookup(id, 1, obj::kForeverNs)) return std::unexpected("too many lookups");
   }
-  OBJBENCH_DO(turn_until([&] { return found_ + missed_ == answered; }));
+  OBJ_DO(turn_until([&] { return found_ + missed_ == answered; }));
   if (missed_ > 0) return std::unexpected("the directory did not find an object that it was told");
   return {};
 }

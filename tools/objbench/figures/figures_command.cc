@@ -59,13 +59,13 @@ Measurement unpacked(const std::string& text) {
 
 Outcome<Measurement> run_once(const Figure& figure, const Surroundings& surroundings,
                               Supervisor& supervisor) {
-  OBJBENCH_TRY(const std::string text, supervisor.run(
-                                           [&]() -> Outcome<std::string> {
-                                             OBJBENCH_TRY(const Measurement run,
-                                                          figure.measure(surroundings));
-                                             return packed(run);
-                                           },
-                                           kFigureDeadlineS));
+  OBJ_TRY(const std::string text, supervisor.run(
+                                      [&]() -> Outcome<std::string> {
+                                        OBJ_TRY(const Measurement run,
+                                                figure.measure(surroundings));
+                                        return packed(run);
+                                      },
+                                      kFigureDeadlineS));
   return unpacked(text);
 }
 

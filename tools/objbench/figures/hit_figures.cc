@@ -31,11 +31,11 @@ LocalStageOptions room_for_hits(uint32_t objects) {
 // p50 of get and release out of `objects` small objects in random order, the client's only work.
 Outcome<double> hit_among(const Client& client, uint32_t objects) {
   std::vector<obj_id> ids = random_ids(objects);
-  OBJBENCH_DO(fill(client, ids, kHitObjectBytes));
+  OBJ_DO(fill(client, ids, kHitObjectBytes));
   std::ranges::shuffle(ids, std::mt19937_64(objects));  // or neighbours in time are in space, too
   HitLatency latency(client, ids);
-  OBJBENCH_DO(latency.samples(kWarmUpSamples));
-  OBJBENCH_TRY(auto samples, latency.samples(kSamples));
+  OBJ_DO(latency.samples(kWarmUpSamples));
+  OBJ_TRY(auto samples, latency.samples(kSamples));
   return median(std::move(samples));
 }
 
@@ -49,8 +49,8 @@ std::string batches_text(const LocalStage& stage) {
 Outcome<Measurement> measure_get_hit_10k(const Surroundings& surroundings) {
   return on_local_stage(surroundings, room_for_hits(10'000),
                         [](const LocalStage& stage) -> Outcome<Measurement> {
-                          OBJBENCH_TRY(const double value, hit_among(stage.client, 10'000));
-                          OBJBENCH_TRY(const double yardstick, ring_round_trip_ns());
+                          OBJ_TRY(const double value, hit_among(stage.client, 10'000));
+                          OBJ_TRY(const double yardstick, ring_round_trip_ns());
                           return Measurement{value, yardstick, kSamples, batches_text(stage)};
                         });
 }
@@ -58,9 +58,9 @@ Outcome<Measurement> measure_get_hit_10k(const Surroundings& surroundings) {
 Outcome<Measurement> measure_get_hit_1m(const Surroundings& surroundings) {
   return on_local_stage(
       surroundings, room_for_hits(1'000'000), [](const LocalStage& stage) -> Outcome<Measurement> {
-        OBJBENCH_TRY(const double miss_ns,
-                     measure_in_arena(stage.client, kCacheMissBytes, dependent_load_ns));
-        OBJBENCH_TRY(const double value, hit_among(stage.client, 1'000'000));
+        OBJ_TRY(const double miss_ns,
+                measure_in_arena(stage.client, kCacheMissBytes, dependent_load_ns));
+        OBJ_TRY(const double value, hit_among(stage.client, 1'000'000));
         return Measurement{value, 2 * miss_ns, kSamples, batches_text(stage)};
       });
 }
@@ -69,10 +69,10 @@ Outcome<Measurement> measure_get_hit_2_clients(const Surroundings& surroundings)
   return on_local_stage(
       surroundings, room_for_hits(10'000), [](const LocalStage& stage) -> Outcome<Measurement> {
         const obj_id hot = random_ids(1).front();
-        OBJBENCH_DO(fill(stage.client, {&hot, 1}, kHitObjectBytes));
-        OBJBENCH_TRY(const double alone, hot_object_hit_ns(stage.daemon.socket(), hot, 1));
-        OBJBENCH_TRY(const double together, hot_object_hit_ns(stage.daemon.socket(), hot, 2));
-        OBJBENCH_TRY(const double yardstick, hit_among(stage.client, 10'000));
+        OBJ_DO(fill(stage.client, {&hot, 1}, kHitObjectBytes));
+        OBJ_TRY(const double alone, hot_object_hit_ns(stage.daemon.socket(), hot, 1));
+        OBJ_TRY(const double together, hot_object_hit_ns(stage.daemon.socket(), hot, 2));
+        OBJ_TRY(const double yardstick, hit_among(stage.client, 10'000));
         return Measurement{
             together, yardstick, kSamples,
             fmt::format("the slower of two; one alone on the same object: {:.1f} ns; "

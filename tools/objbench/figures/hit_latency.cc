@@ -24,7 +24,7 @@ Outcome<std::vector<double>> HitLatency::samples(size_t count) {
   std::vector<double> all;
   all.reserve(count);
   while (all.size() < count) {
-    OBJBENCH_TRY(const double one, sample());
+    OBJ_TRY(const double one, sample());
     all.push_back(one);
   }
   return all;

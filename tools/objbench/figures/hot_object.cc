@@ -30,15 +30,15 @@ struct Meeting {
 
 Outcome<void> read_hot(Meeting& meeting, uint32_t self, uint32_t readers, const std::string& socket,
                        const obj_id& id) {
-  OBJBENCH_TRY(const Client client, Client::open(socket));
+  OBJ_TRY(const Client client, Client::open(socket));
   HitLatency latency(client, {&id, 1});
-  OBJBENCH_DO(latency.samples(kHotWarmUpSamples));
+  OBJ_DO(latency.samples(kHotWarmUpSamples));
   meeting.ready++;
   while (meeting.ready < readers) obj::cpu_relax();
-  OBJBENCH_TRY(auto samples, latency.samples(kHotSamples));
+  OBJ_TRY(auto samples, latency.samples(kHotSamples));
   meeting.p50_ns[self] = median(std::move(samples));
   meeting.finished++;
-  while (meeting.finished < readers) OBJBENCH_DO(latency.sample());
+  while (meeting.finished < readers) OBJ_DO(latency.sample());
   return {};
 }
 
@@ -47,15 +47,15 @@ Outcome<void> read_hot(Meeting& meeting, uint32_t self, uint32_t readers, const 
 Outcome<double> hot_object_hit_ns(const std::string& socket, const obj_id& id, uint32_t readers) {
   OBJ_CHECK(readers >= 1);
   OBJ_CHECK(readers <= kReadersMax);
-  OBJBENCH_TRY(const auto meeting, SharedValue<Meeting>::create());
+  OBJ_TRY(const auto meeting, SharedValue<Meeting>::create());
   std::vector<ChildProcess> processes;
   for (uint32_t self = 0; self < readers; self++) {
-    OBJBENCH_TRY(ChildProcess process, ChildProcess::fork([&, self] {
-                   return read_hot(*meeting, self, readers, socket, id) ? 0 : 1;
-                 }));
+    OBJ_TRY(ChildProcess process, ChildProcess::fork([&, self] {
+              return read_hot(*meeting, self, readers, socket, id) ? 0 : 1;
+            }));
     processes.push_back(std::move(process));
   }
-  for (ChildProcess& process : processes) OBJBENCH_DO(process.join(kEndMs));
+  for (ChildProcess& process : processes) OBJ_DO(process.join(kEndMs));
   return *std::max_element(meeting->p50_ns.begin(), meeting->p50_ns.begin() + readers);
 }
 

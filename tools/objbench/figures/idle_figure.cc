@@ -17,11 +17,11 @@ constexpr uint32_t kWatchS = 5;
 
 Outcome<Measurement> measure_idle_cpu(const Surroundings& surroundings) {
   return on_local_stage(surroundings, {}, [](const LocalStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const uint64_t before_ns, run_time_ns(stage.daemon.pid()));
+    OBJ_TRY(const uint64_t before_ns, run_time_ns(stage.daemon.pid()));
     const uint64_t started_ns = obj::monotonic_ns();
     ::sleep(kWatchS);
     const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
-    OBJBENCH_TRY(const uint64_t after_ns, run_time_ns(stage.daemon.pid()));
+    OBJ_TRY(const uint64_t after_ns, run_time_ns(stage.daemon.pid()));
     const uint64_t used_ns = after_ns - before_ns;
     return Measurement{
         100 * static_cast<double>(used_ns) / static_cast<double>(elapsed_ns),

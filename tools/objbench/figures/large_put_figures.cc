@@ -29,8 +29,8 @@ Outcome<Measurement> measure_large_put(const Surroundings& surroundings, uint64_
   return on_local_stage(
       surroundings, {.memory_bytes = memory_bytes, .uses_huge_page_pool = false},
       [&](const LocalStage& stage) -> Outcome<Measurement> {
-        OBJBENCH_TRY(const FirstPut speeds,
-                     time_first_put_of_process(stage.daemon.socket(), size_bytes, later_puts));
+        OBJ_TRY(const FirstPut speeds,
+                time_first_put_of_process(stage.daemon.socket(), size_bytes, later_puts));
         return Measurement{std::min(speeds.first, speeds.later) / 1e9,
                            std::max(speeds.memcpy, speeds.streaming) / 1e9, 1 + speeds.later_puts,
                            fmt::format("first put of a fresh process {:.2f}, later ones {:.2f}; "
@@ -46,8 +46,8 @@ Outcome<Measurement> first_puts_beside_later(const LocalStage& stage) {
   std::vector<double> first;
   std::vector<double> later;
   while (first.size() < kProcesses) {
-    OBJBENCH_TRY(const FirstPut speeds,
-                 time_first_put_of_process(stage.daemon.socket(), uint64_t{64} << 20, kLaterPuts));
+    OBJ_TRY(const FirstPut speeds,
+            time_first_put_of_process(stage.daemon.socket(), uint64_t{64} << 20, kLaterPuts));
     first.push_back(speeds.first / 1e9);
     later.push_back(speeds.later / 1e9);
   }

@@ -50,22 +50,22 @@ Outcome<double> time_put_and_pull(const RemoteStage& stage, std::span<const std:
   const obj_id id = random_ids(1).front();
   obj_view view;
   const uint64_t start_ns = obj::monotonic_ns();
-  OBJBENCH_DO(put(stage.source, id, data));
-  OBJBENCH_DO(succeeded(obj_get(stage.reader.get(), &id, kReplicaMs, &view), "obj_get"));
+  OBJ_DO(put(stage.source, id, data));
+  OBJ_DO(succeeded(obj_get(stage.reader.get(), &id, kReplicaMs, &view), "obj_get"));
   const double seconds = seconds_since(start_ns);
-  OBJBENCH_DO(succeeded(obj_release(stage.reader.get(), &view), "obj_release"));
-  OBJBENCH_DO(remove(stage.source, id));
+  OBJ_DO(succeeded(obj_release(stage.reader.get(), &view), "obj_release"));
+  OBJ_DO(remove(stage.source, id));
   return seconds;
 }
 
 Outcome<double> time_replicated_put(const RemoteStage& stage, std::span<const std::byte> data) {
   const obj_id id = random_ids(1).front();
   const uint64_t start_ns = obj::monotonic_ns();
-  OBJBENCH_DO(put_twice(stage.source, id, data));
+  OBJ_DO(put_twice(stage.source, id, data));
   const double seconds = seconds_since(start_ns);
   obj_info info = {};
-  OBJBENCH_DO(succeeded(obj_stat(stage.reader.get(), &id, &info), "obj_stat of the replica"));
-  OBJBENCH_DO(remove(stage.source, id));
+  OBJ_DO(succeeded(obj_stat(stage.reader.get(), &id, &info), "obj_stat of the replica"));
+  OBJ_DO(remove(stage.source, id));
   return seconds;
 }
 
@@ -74,8 +74,8 @@ Outcome<Measurement> compare_puts(const RemoteStage& stage) {
   std::vector<double> replicated_ms;
   std::vector<double> pulled_ms;
   for (uint32_t round = 0; round < kReplicaRounds; round++) {
-    OBJBENCH_TRY(const double pulled, time_put_and_pull(stage, data));
-    OBJBENCH_TRY(const double replicated, time_replicated_put(stage, data));
+    OBJ_TRY(const double pulled, time_put_and_pull(stage, data));
+    OBJ_TRY(const double replicated, time_replicated_put(stage, data));
     pulled_ms.push_back(pulled * 1e3);
     replicated_ms.push_back(replicated * 1e3);
   }
@@ -94,12 +94,12 @@ Outcome<Measurement> compare_replaces(const RemoteStage& stage) {
   std::vector<double> replacing_ms;
   for (const obj_id& id : random_ids(kReplicaRounds)) {
     uint64_t start_ns = obj::monotonic_ns();
-    OBJBENCH_DO(put_twice(stage.source, id, data));
+    OBJ_DO(put_twice(stage.source, id, data));
     plain_ms.push_back(seconds_since(start_ns) * 1e3);
     start_ns = obj::monotonic_ns();
-    OBJBENCH_DO(put_with(stage.source, id, data, options));
+    OBJ_DO(put_with(stage.source, id, data, options));
     replacing_ms.push_back(seconds_since(start_ns) * 1e3);
-    OBJBENCH_DO(remove(stage.source, id));
+    OBJ_DO(remove(stage.source, id));
   }
   return Measurement{median(replacing_ms), median(plain_ms), kReplicaRounds,
                      fmt::format("from {:.1f} to {:.1f}", percentile(replacing_ms, 0),
@@ -112,7 +112,7 @@ Outcome<void> wait_for_count(const Client& client, const char* path, uint64_t le
   const nlohmann::json::json_pointer field(path);
   const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kReplicaMs);
   while (obj::monotonic_ns() < deadline_ns) {
-    OBJBENCH_TRY(const nlohmann::json status, client.status());
+    OBJ_TRY(const nlohmann::json status, client.status());
     if (status.value(field, uint64_t{0}) >= least) return {};
     ::usleep(5000);
   }
@@ -121,17 +121,17 @@ Outcome<void> wait_for_count(const Client& client, const char* path, uint64_t le
 
 // The third node is drained during the puts, so the second gets all replicas, and then dies.
 Outcome<Measurement> time_repair(const PrivateCluster& cluster) {
-  OBJBENCH_TRY(const Client source, Client::open(cluster.sockets()[0]));
-  OBJBENCH_TRY(const Client spare, Client::open(cluster.sockets()[2]));
-  OBJBENCH_DO(succeeded(obj_drain_start(spare.get()), "obj_drain_start"));
+  OBJ_TRY(const Client source, Client::open(cluster.sockets()[0]));
+  OBJ_TRY(const Client spare, Client::open(cluster.sockets()[2]));
+  OBJ_DO(succeeded(obj_drain_start(spare.get()), "obj_drain_start"));
   const std::vector<std::byte> data(kReplicaBytes, std::byte{0x5a});
-  for (const obj_id& id : random_ids(kRepairedObjects)) OBJBENCH_DO(put_twice(source, id, data));
-  OBJBENCH_DO(succeeded(obj_drain_cancel(spare.get()), "obj_drain_cancel"));
+  for (const obj_id& id : random_ids(kRepairedObjects)) OBJ_DO(put_twice(source, id, data));
+  OBJ_DO(succeeded(obj_drain_cancel(spare.get()), "obj_drain_cancel"));
   const uint64_t killed_ns = obj::monotonic_ns();
   if (::kill(cluster.pids()[1], SIGKILL) != 0) return system_failure("kill");
-  OBJBENCH_DO(wait_for_count(spare, "/cluster/pulled_bytes", 1));
+  OBJ_DO(wait_for_count(spare, "/cluster/pulled_bytes", 1));
   const uint64_t start_ns = obj::monotonic_ns();
-  OBJBENCH_DO(wait_for_count(spare, "/cluster/replicas/taken_for_repairs", kRepairedObjects));
+  OBJ_DO(wait_for_count(spare, "/cluster/replicas/taken_for_repairs", kRepairedObjects));
   return Measurement{seconds_since(start_ns),
                      {},
                      kRepairedObjects,
@@ -144,15 +144,14 @@ Outcome<Measurement> time_repair(const PrivateCluster& cluster) {
 // The last node puts exclusively, and then deletes; the first runs the directory. The value is the
 // time of a delete, and the yardstick that of a put.
 Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nodes) {
-  OBJBENCH_TRY(
-      const PrivateCluster cluster,
-      PrivateCluster::start({.binary = surroundings.objd,
-                             .directory = fmt::format("{}/{}", surroundings.directory, nodes),
-                             .nodes = nodes,
-                             .memory_bytes = uint64_t{8} << 20,
-                             .objects_max = 2 * kDeletedObjects,
-                             .arguments = {"--warm-connections", "0"}}));
-  OBJBENCH_TRY(const Client client, Client::open(cluster.sockets().back()));
+  OBJ_TRY(const PrivateCluster cluster,
+          PrivateCluster::start({.binary = surroundings.objd,
+                                 .directory = fmt::format("{}/{}", surroundings.directory, nodes),
+                                 .nodes = nodes,
+                                 .memory_bytes = uint64_t{8} << 20,
+                                 .objects_max = 2 * kDeletedObjects,
+                                 .arguments = {"--warm-connections", "0"}}));
+  OBJ_TRY(const Client client, Client::open(cluster.sockets().back()));
   const std::vector<std::byte> data(1024, std::byte{0x5a});
   const std::vector<obj_id> ids = random_ids(kDeletedObjects);
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
@@ -161,13 +160,13 @@ Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nod
   std::vector<double> deletes_us;
   for (const obj_id& id : ids) {
     const uint64_t start_ns = obj::monotonic_ns();
-    OBJBENCH_DO(put_with(client, id, data, options));
+    OBJ_DO(put_with(client, id, data, options));
     puts_us.push_back(seconds_since(start_ns) * 1e6);
   }
-  OBJBENCH_DO(wait_for_copies(client, ids.back(), 1));
+  OBJ_DO(wait_for_copies(client, ids.back(), 1));
   for (const obj_id& id : ids) {
     const uint64_t start_ns = obj::monotonic_ns();
-    OBJBENCH_DO(remove(client, id));
+    OBJ_DO(remove(client, id));
     deletes_us.push_back(seconds_since(start_ns) * 1e6);
   }
   return Measurement{median(deletes_us), median(puts_us), kDeletedObjects,
@@ -177,8 +176,8 @@ Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nod
 // The last node replaces one object, which the second reads before each replace. The yardstick is
 // an exclusive put of the same size.
 Outcome<Measurement> time_replaces(const PrivateCluster& cluster) {
-  OBJBENCH_TRY(const Client reader, Client::open(cluster.sockets()[1]));
-  OBJBENCH_TRY(const Client writer, Client::open(cluster.sockets().back()));
+  OBJ_TRY(const Client reader, Client::open(cluster.sockets()[1]));
+  OBJ_TRY(const Client writer, Client::open(cluster.sockets().back()));
   const std::vector<std::byte> data(4096, std::byte{0x5a});
   const std::vector<obj_id> ids = random_ids(kReplaces);
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
@@ -186,17 +185,17 @@ Outcome<Measurement> time_replaces(const PrivateCluster& cluster) {
   std::vector<double> puts_us;
   for (const obj_id& id : ids) {
     const uint64_t start_ns = obj::monotonic_ns();
-    OBJBENCH_DO(put_with(writer, id, data, options));
+    OBJ_DO(put_with(writer, id, data, options));
     puts_us.push_back(seconds_since(start_ns) * 1e6);
   }
   options.flags = OBJ_PUT_REPLACE;
   std::vector<double> replaces_us;
   for (size_t round = 0; round < kReplaces; round++) {
     obj_view view = {};
-    OBJBENCH_DO(succeeded(obj_get(reader.get(), ids.data(), kReplicaMs, &view), "obj_get"));
-    OBJBENCH_DO(succeeded(obj_release(reader.get(), &view), "obj_release"));
+    OBJ_DO(succeeded(obj_get(reader.get(), ids.data(), kReplicaMs, &view), "obj_get"));
+    OBJ_DO(succeeded(obj_release(reader.get(), &view), "obj_release"));
     const uint64_t start_ns = obj::monotonic_ns();
-    OBJBENCH_DO(put_with(writer, ids.front(), data, options));
+    OBJ_DO(put_with(writer, ids.front(), data, options));
     replaces_us.push_back(seconds_since(start_ns) * 1e6);
   }
   return Measurement{median(replaces_us), median(puts_us), kReplaces,
@@ -228,7 +227,7 @@ Outcome<void> put_empty_objects(const Client& client, bool has_options) {
       options.ttl_ms = 3'600'000;
       options.name = name.c_str();
     }
-    OBJBENCH_DO(put_with(client, id, {}, options));
+    OBJ_DO(put_with(client, id, {}, options));
   }
   return wait_for_copies(client, id, 1);
 }
@@ -236,19 +235,19 @@ Outcome<void> put_empty_objects(const Client& client, bool has_options) {
 // The first node runs the directory and holds nothing. The second holds the objects.
 Outcome<Measurement> bytes_per_object(const Surroundings& surroundings, bool of_directory,
                                       bool has_options) {
-  OBJBENCH_TRY(const PrivateCluster cluster,
-               PrivateCluster::start({.binary = surroundings.objd,
-                                      .directory = surroundings.directory,
-                                      .memory_bytes = kReplicaBytes,
-                                      .objects_max = kCountedObjects + 1}));
-  OBJBENCH_TRY(const Client client, Client::open(cluster.sockets()[1]));
+  OBJ_TRY(const PrivateCluster cluster,
+          PrivateCluster::start({.binary = surroundings.objd,
+                                 .directory = surroundings.directory,
+                                 .memory_bytes = kReplicaBytes,
+                                 .objects_max = kCountedObjects + 1}));
+  OBJ_TRY(const Client client, Client::open(cluster.sockets()[1]));
   const pid_t pid = cluster.pids()[of_directory ? 0 : 1];
-  OBJBENCH_TRY(const double before, anonymous_bytes(pid));
-  OBJBENCH_DO(put_empty_objects(client, has_options));
-  OBJBENCH_TRY(const double after, anonymous_bytes(pid));
+  OBJ_TRY(const double before, anonymous_bytes(pid));
+  OBJ_DO(put_empty_objects(client, has_options));
+  OBJ_TRY(const double after, anonymous_bytes(pid));
   const double growth = (after - before) / kCountedObjects;
   if (of_directory) return Measurement{growth, {}, kCountedObjects, ""};
-  OBJBENCH_TRY(const nlohmann::json status, client.status());
+  OBJ_TRY(const nlohmann::json status, client.status());
   const double table = status.value("/table/bytes_per_object"_json_pointer, 0.0);
   return Measurement{growth + table,
                      {},
@@ -268,14 +267,14 @@ Outcome<Measurement> measure_replicated_replace_64m(const Surroundings& surround
 
 Outcome<Measurement> measure_repair_1g(const Surroundings& surroundings) {
   constexpr uint64_t kBytes = kRepairedObjects * kReplicaBytes;
-  OBJBENCH_TRY(const double raw, raw_tcp_stream_bytes_per_second(kBytes, 3));
-  OBJBENCH_TRY(const PrivateCluster cluster,
-               PrivateCluster::start({.binary = surroundings.objd,
-                                      .directory = surroundings.directory,
-                                      .nodes = 3,
-                                      .memory_bytes = kBytes + kReplicaBytes,
-                                      .arguments = {"--node-loss-timeout-s", "2"}}));
-  OBJBENCH_TRY(Measurement figure, time_repair(cluster));
+  OBJ_TRY(const double raw, raw_tcp_stream_bytes_per_second(kBytes, 3));
+  OBJ_TRY(const PrivateCluster cluster,
+          PrivateCluster::start({.binary = surroundings.objd,
+                                 .directory = surroundings.directory,
+                                 .nodes = 3,
+                                 .memory_bytes = kBytes + kReplicaBytes,
+                                 .arguments = {"--node-loss-timeout-s", "2"}}));
+  OBJ_TRY(Measurement figure, time_repair(cluster));
   figure.yardstick = static_cast<double>(kBytes) / raw;
   return figure;
 }
@@ -285,19 +284,18 @@ Outcome<Measurement> measure_delete_only_copy(const Surroundings& surroundings) 
 }
 
 Outcome<Measurement> measure_delete_32_nodes(const Surroundings& surroundings) {
-  OBJBENCH_TRY(const Measurement few, time_deletes(surroundings, 3));
-  OBJBENCH_TRY(Measurement many, time_deletes(surroundings, 32));
+  OBJ_TRY(const Measurement few, time_deletes(surroundings, 3));
+  OBJ_TRY(Measurement many, time_deletes(surroundings, 32));
   many.yardstick = few.value;
   return many;
 }
 
 Outcome<Measurement> measure_replace_4k(const Surroundings& surroundings) {
-  OBJBENCH_TRY(const PrivateCluster cluster,
-               PrivateCluster::start({.binary = surroundings.objd,
-                                      .directory = surroundings.directory,
-                                      .nodes = 3,
-                                      .memory_bytes = uint64_t{16} << 20,
-                                      .objects_max = 2 * kReplaces}));
+  OBJ_TRY(const PrivateCluster cluster, PrivateCluster::start({.binary = surroundings.objd,
+                                                               .directory = surroundings.directory,
+                                                               .nodes = 3,
+                                                               .memory_bytes = uint64_t{16} << 20,
+                                                               .objects_max = 2 * kReplaces}));
   return time_replaces(cluster);
 }
 

@@ -28,8 +28,8 @@ Outcome<void> put_listed_names(const Client& client, uint64_t first, uint64_t en
     obj_id_from_name(name.c_str(), &id);
     obj_put_options options = OBJ_PUT_OPTIONS_INIT;
     options.name = name.c_str();
-    OBJBENCH_DO(succeeded(obj_put_with(client.get(), &id, nullptr, 0, nullptr, 0, 10'000, &options),
-                          "obj_put_with"));
+    OBJ_DO(succeeded(obj_put_with(client.get(), &id, nullptr, 0, nullptr, 0, 10'000, &options),
+                     "obj_put_with"));
   }
   return {};
 }
@@ -44,7 +44,7 @@ Outcome<double> median_first_page_us(const Client& client) {
     const int status = obj_list_items(client.get(), "run-7/", nullptr, 0, &cursor, items.data(),
                                       items.size(), &count);
     times_us.push_back(static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3);
-    OBJBENCH_DO(succeeded(status, "obj_list_items"));
+    OBJ_DO(succeeded(status, "obj_list_items"));
     if (count != kListPageItems) return std::unexpected("the first page is not full");
   }
   return median(times_us);
@@ -54,10 +54,10 @@ Outcome<double> median_first_page_us(const Client& client) {
 
 Outcome<Measurement> measure_list_first_page(const Surroundings& surroundings) {
   return on_local_stage(surroundings, {}, [](const LocalStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_DO(put_listed_names(stage.client, 0, kListFewNames));
-    OBJBENCH_TRY(const double few_us, median_first_page_us(stage.client));
-    OBJBENCH_DO(put_listed_names(stage.client, kListFewNames, kListManyNames));
-    OBJBENCH_TRY(const double many_us, median_first_page_us(stage.client));
+    OBJ_DO(put_listed_names(stage.client, 0, kListFewNames));
+    OBJ_TRY(const double few_us, median_first_page_us(stage.client));
+    OBJ_DO(put_listed_names(stage.client, kListFewNames, kListManyNames));
+    OBJ_TRY(const double many_us, median_first_page_us(stage.client));
     return Measurement{many_us, few_us, kListCalls, "p50"};
   });
 }

@@ -33,7 +33,7 @@ Outcome<double> median_lookup_us(const Client& client, std::span<const obj_id> i
     const uint64_t started_ns = obj::monotonic_ns();
     const int status = obj_lookup(client.get(), first, count, 10'000, found.data());
     const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
-    OBJBENCH_DO(succeeded(status, "obj_lookup"));
+    OBJ_DO(succeeded(status, "obj_lookup"));
     if (!std::ranges::all_of(found, is_right)) return std::unexpected("a lookup missed an object");
     if (call >= kLookupWarmUpCalls) times_us.push_back(static_cast<double>(elapsed_ns) / 1e3);
   }
@@ -46,14 +46,14 @@ Outcome<Measurement> measure_lookup_128(const Surroundings& surroundings) {
   auto outcome =
       on_remote_stage(surroundings, {}, [](const RemoteStage& stage) -> Outcome<Measurement> {
         const std::vector<obj_id> ids = random_ids(kLookupObjects);
-        OBJBENCH_DO(store_reported(stage.source, ids, kLookupObjectBytes));
-        OBJBENCH_TRY(const double many_us, median_lookup_us(stage.reader, ids, 128));
-        OBJBENCH_TRY(const double one_us, median_lookup_us(stage.reader, ids, 1));
+        OBJ_DO(store_reported(stage.source, ids, kLookupObjectBytes));
+        OBJ_TRY(const double many_us, median_lookup_us(stage.reader, ids, 128));
+        OBJ_TRY(const double one_us, median_lookup_us(stage.reader, ids, 1));
         return Measurement{
             many_us, {}, kLookupCalls, fmt::format("p50; of one id {:.1f} us", one_us)};
       });
   if (!outcome) return outcome;
-  OBJBENCH_TRY(const Measurement round_trip, measure_directory_round_trip(surroundings));
+  OBJ_TRY(const Measurement round_trip, measure_directory_round_trip(surroundings));
   outcome->yardstick = round_trip.value;
   return outcome;
 }

@@ -30,9 +30,9 @@ Outcome<void> put_cache_objects(const Client& client, std::span<const obj_id> id
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
   options.flags = OBJ_PUT_CACHE;
   for (const obj_id& id : ids) {
-    OBJBENCH_DO(succeeded(obj_put_with(client.get(), &id, data.data(), data.size(), nullptr, 0,
-                                       kPooledWaitMs, &options),
-                          "obj_put_with"));
+    OBJ_DO(succeeded(obj_put_with(client.get(), &id, data.data(), data.size(), nullptr, 0,
+                                  kPooledWaitMs, &options),
+                     "obj_put_with"));
   }
   return {};
 }
@@ -41,18 +41,18 @@ Outcome<void> put_cache_objects(const Client& client, std::span<const obj_id> id
 Outcome<double> pull_rate_of_round(const RemoteStage& stage) {
   constexpr size_t kAtOnce = 16;
   const std::vector<obj_id> ids = random_ids(kPooledRoundObjects);
-  OBJBENCH_DO(store_reported(stage.source, ids, kMiB));
+  OBJ_DO(store_reported(stage.source, ids, kMiB));
   std::vector<obj_view> views(kAtOnce);
   std::vector<int> statuses(kAtOnce);
   const uint64_t started_ns = obj::monotonic_ns();
   for (size_t first = 0; first < ids.size(); first += kAtOnce) {
-    OBJBENCH_DO(succeeded(obj_get_many(stage.reader.get(), &ids[first], kAtOnce, kPooledWaitMs,
-                                       views.data(), statuses.data()),
-                          "obj_get_many"));
+    OBJ_DO(succeeded(obj_get_many(stage.reader.get(), &ids[first], kAtOnce, kPooledWaitMs,
+                                  views.data(), statuses.data()),
+                     "obj_get_many"));
     for (obj_view& view : views) obj_release(stage.reader.get(), &view);
   }
   const double rate = round_gb_per_second(started_ns);
-  OBJBENCH_DO(remove_all(stage.source, ids));
+  OBJ_DO(remove_all(stage.source, ids));
   return rate;
 }
 
@@ -60,18 +60,18 @@ Outcome<double> put_rate_of_round(const RemoteStage& stage) {
   // These fill the node up to its headroom, so each later put moves one object.
   constexpr size_t kFilling = kPooledArenaObjects - kPooledArenaObjects / 16;
   const std::vector<obj_id> ids = random_ids(kFilling + kPooledRoundObjects);
-  OBJBENCH_DO(put_cache_objects(stage.source, std::span(ids).first(kFilling)));
+  OBJ_DO(put_cache_objects(stage.source, std::span(ids).first(kFilling)));
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(put_cache_objects(stage.source, std::span(ids).subspan(kFilling)));
+  OBJ_DO(put_cache_objects(stage.source, std::span(ids).subspan(kFilling)));
   const double rate = round_gb_per_second(started_ns);
   std::vector<obj_presence> found(ids.size());
-  OBJBENCH_DO(
+  OBJ_DO(
       succeeded(obj_lookup(stage.source.get(), ids.data(), ids.size(), kPooledWaitMs, found.data()),
                 "obj_lookup"));
   for (const obj_presence& each : found) {
     if (each.data_bytes != kMiB) return std::unexpected("an object was dropped instead of moved");
   }
-  OBJBENCH_DO(remove_all(stage.source, ids));
+  OBJ_DO(remove_all(stage.source, ids));
   return rate;
 }
 
@@ -79,8 +79,8 @@ Outcome<Measurement> compare_with_pulls(const RemoteStage& stage) {
   std::vector<double> puts;
   std::vector<double> pulls;
   for (size_t round = 0; round < kPooledRounds; round++) {
-    OBJBENCH_TRY(const double pull_rate, pull_rate_of_round(stage));
-    OBJBENCH_TRY(const double put_rate, put_rate_of_round(stage));
+    OBJ_TRY(const double pull_rate, pull_rate_of_round(stage));
+    OBJ_TRY(const double put_rate, put_rate_of_round(stage));
     pulls.push_back(pull_rate);
     puts.push_back(put_rate);
   }

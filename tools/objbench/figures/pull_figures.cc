@@ -28,7 +28,7 @@ Outcome<Measurement> measure_pulls(const Surroundings& surroundings, const std::
                                    .transports = transports};
   return on_remote_stage(
       surroundings, options, [&](const RemoteStage& stage) -> Outcome<Measurement> {
-        OBJBENCH_TRY(const auto speeds, pull_speeds(stage, size_bytes, count));
+        OBJ_TRY(const auto speeds, pull_speeds(stage, size_bytes, count));
         return Measurement{median(speeds) / 1e9,
                            {},
                            count,
@@ -39,8 +39,8 @@ Outcome<Measurement> measure_pulls(const Surroundings& surroundings, const std::
 
 Outcome<Measurement> measure_tcp_pull(const Surroundings& surroundings, uint64_t size_bytes,
                                       uint32_t count) {
-  OBJBENCH_TRY(Measurement figure, measure_pulls(surroundings, "tcp", size_bytes, count));
-  OBJBENCH_TRY(const double raw, raw_tcp_stream_bytes_per_second(size_bytes, kRawPasses));
+  OBJ_TRY(Measurement figure, measure_pulls(surroundings, "tcp", size_bytes, count));
+  OBJ_TRY(const double raw, raw_tcp_stream_bytes_per_second(size_bytes, kRawPasses));
   figure.yardstick = raw / 1e9;
   return figure;
 }
@@ -57,13 +57,13 @@ Outcome<Measurement> measure_tcp_pull_1g(const Surroundings& surroundings) {
 
 Outcome<Measurement> measure_shm_pull_64m(const Surroundings& surroundings) {
   // Connections begin on TCP; what they carry then goes through shared memory.
-  OBJBENCH_TRY(Measurement figure, measure_pulls(surroundings, "tcp,shm", k64M, k64MPulls));
+  OBJ_TRY(Measurement figure, measure_pulls(surroundings, "tcp,shm", k64M, k64MPulls));
   // Messages as large as the object: the program reads the same memory again and again, and a chunk
   // of it would stay in the cache, where no object is.
-  OBJBENCH_TRY(const PerftestResult get, run_perftest({.test = "ucp_get",
-                                                       .size_bytes = k64M,
-                                                       .iterations = kYardstickBytes / k64M,
-                                                       .transports = "shm"}));
+  OBJ_TRY(const PerftestResult get, run_perftest({.test = "ucp_get",
+                                                  .size_bytes = k64M,
+                                                  .iterations = kYardstickBytes / k64M,
+                                                  .transports = "shm"}));
   figure.yardstick = get.bytes_per_second / 1e9;
   figure.note += "; " + perftest_version() + ", messages of 64 MiB";
   return figure;

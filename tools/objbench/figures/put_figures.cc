@@ -43,7 +43,7 @@ Outcome<std::vector<double>> put_latencies_us(const Client& client, size_t count
   for (const obj_id& id : ids) {
     if (pause_us > 0) ::usleep(pause_us);
     const uint64_t started_ns = obj::monotonic_ns();
-    OBJBENCH_DO(put(client, id, data));
+    OBJ_DO(put(client, id, data));
     latencies.push_back(static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3);
   }
   return latencies;
@@ -56,8 +56,8 @@ std::string latency_note(const std::vector<double>& latencies, const LocalStage&
 // The median of the means of batches. A mean includes work that the daemon defers to later puts.
 Outcome<Measurement> sustained_put_us(const Client& client) {
   constexpr size_t kBatchPuts = 1000;
-  OBJBENCH_DO(put_latencies_us(client, kWarmUpPuts, 0));
-  OBJBENCH_TRY(const auto latencies, put_latencies_us(client, kAwakePuts, 0));
+  OBJ_DO(put_latencies_us(client, kWarmUpPuts, 0));
+  OBJ_TRY(const auto latencies, put_latencies_us(client, kAwakePuts, 0));
   std::vector<double> means;
   for (size_t first = 0; first + kBatchPuts <= latencies.size(); first += kBatchPuts) {
     const double* const batch = &latencies[first];
@@ -72,14 +72,14 @@ Outcome<Measurement> sustained_put_us(const Client& client) {
 
 Outcome<Measurement> sustained_put_us_with_listen(const Surroundings& surroundings,
                                                   const LocalStageOptions& room) {
-  OBJBENCH_TRY(PrivateCluster cluster,
-               PrivateCluster::start({.binary = surroundings.objd,
-                                      .directory = surroundings.directory,
-                                      .nodes = 1,
-                                      .memory_bytes = room.memory_bytes,
-                                      .objects_max = room.objects_max,
-                                      .arguments = {"--huge-pages", "transparent"}}));
-  OBJBENCH_TRY(const Client client, Client::open(cluster.sockets().front()));
+  OBJ_TRY(PrivateCluster cluster,
+          PrivateCluster::start({.binary = surroundings.objd,
+                                 .directory = surroundings.directory,
+                                 .nodes = 1,
+                                 .memory_bytes = room.memory_bytes,
+                                 .objects_max = room.objects_max,
+                                 .arguments = {"--huge-pages", "transparent"}}));
+  OBJ_TRY(const Client client, Client::open(cluster.sockets().front()));
   auto outcome = sustained_put_us(client);
   if (!outcome) return std::unexpected(cluster.with_obituaries(outcome.error()));
   return outcome;
@@ -89,11 +89,10 @@ Outcome<Measurement> sustained_put_us_with_listen(const Surroundings& surroundin
 
 Outcome<Measurement> measure_put_1k_listening(const Surroundings& surroundings) {
   const LocalStageOptions room = room_for(kAwakePuts + kWarmUpPuts);
-  OBJBENCH_TRY(const Measurement alone,
-               on_local_stage(surroundings, room, [](const LocalStage& stage) {
-                 return sustained_put_us(stage.client);
-               }));
-  OBJBENCH_TRY(Measurement listening, sustained_put_us_with_listen(surroundings, room));
+  OBJ_TRY(const Measurement alone, on_local_stage(surroundings, room, [](const LocalStage& stage) {
+            return sustained_put_us(stage.client);
+          }));
+  OBJ_TRY(Measurement listening, sustained_put_us_with_listen(surroundings, room));
   listening.yardstick = alone.value;
   return listening;
 }
@@ -101,10 +100,10 @@ Outcome<Measurement> measure_put_1k_listening(const Surroundings& surroundings) 
 Outcome<Measurement> measure_put_1k_awake(const Surroundings& surroundings) {
   return on_local_stage(surroundings, room_for(kAwakePuts + kWarmUpPuts),
                         [](const LocalStage& stage) -> Outcome<Measurement> {
-                          OBJBENCH_DO(put_latencies_us(stage.client, kWarmUpPuts, 0));
-                          OBJBENCH_TRY(const auto latencies,
-                                       put_latencies_us(stage.client, kAwakePuts, 0));
-                          OBJBENCH_TRY(const double round_trip_ns, ring_round_trip_ns());
+                          OBJ_DO(put_latencies_us(stage.client, kWarmUpPuts, 0));
+                          OBJ_TRY(const auto latencies,
+                                  put_latencies_us(stage.client, kAwakePuts, 0));
+                          OBJ_TRY(const double round_trip_ns, ring_round_trip_ns());
                           return Measurement{median(latencies), round_trip_ns / 1e3,
                                              latencies.size(), latency_note(latencies, stage)};
                         });
@@ -113,8 +112,8 @@ Outcome<Measurement> measure_put_1k_awake(const Surroundings& surroundings) {
 Outcome<Measurement> measure_put_1k_asleep(const Surroundings& surroundings) {
   return on_local_stage(
       surroundings, room_for(kAsleepPuts), [](const LocalStage& stage) -> Outcome<Measurement> {
-        OBJBENCH_TRY(const auto latencies, put_latencies_us(stage.client, kAsleepPuts, kPauseUs));
-        OBJBENCH_TRY(const double yardstick, eventfd_ping_pong_us(kAsleepPuts, kPauseUs));
+        OBJ_TRY(const auto latencies, put_latencies_us(stage.client, kAsleepPuts, kPauseUs));
+        OBJ_TRY(const double yardstick, eventfd_ping_pong_us(kAsleepPuts, kPauseUs));
         return Measurement{median(latencies), yardstick, latencies.size(),
                            fmt::format("{} us of silence before each; {}", kPauseUs,
                                        latency_note(latencies, stage))};
@@ -125,13 +124,13 @@ Outcome<Measurement> measure_put_1k_64_in_flight(const Surroundings& surrounding
   return on_local_stage(
       surroundings, room_for(kWindowPuts + kWarmUpPuts),
       [](const LocalStage& stage) -> Outcome<Measurement> {
-        OBJBENCH_DO(fill(stage.client, random_ids(kWarmUpPuts), kSmallBytes));
+        OBJ_DO(fill(stage.client, random_ids(kWarmUpPuts), kSmallBytes));
         const std::vector<std::byte> data(kSmallBytes, std::byte{0x5a});
         const std::vector<obj_id> ids = random_ids(kWindowPuts);
         PutWindow window(stage.client, kWindow);
         const uint64_t started_ns = obj::monotonic_ns();
-        for (const obj_id& id : ids) OBJBENCH_DO(window.put(id, data));
-        OBJBENCH_DO(window.drain());
+        for (const obj_id& id : ids) OBJ_DO(window.put(id, data));
+        OBJ_DO(window.drain());
         const double seconds = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e9;
         return Measurement{
             static_cast<double>(kWindowPuts) / seconds,

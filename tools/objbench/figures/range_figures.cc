@@ -16,7 +16,7 @@ Outcome<Measurement> measure_tcp_ranges(const Surroundings& surroundings, const 
   const RemoteStageOptions options{.memory_bytes = shape.total_bytes() * 9 / 4 + 64 * kMiB};
   return on_remote_stage(
       surroundings, options, [&](const RemoteStage& stage) -> Outcome<Measurement> {
-        OBJBENCH_TRY(const BatchSpeeds speeds, range_speeds(stage, shape, buffer));
+        OBJ_TRY(const BatchSpeeds speeds, range_speeds(stage, shape, buffer));
         return Measurement{
             median(speeds.ranges) / 1e9, median(speeds.gets) / 1e9, shape.rounds,
             fmt::format("calls from {:.2f} to {:.2f}", percentile(speeds.ranges, 0) / 1e9,

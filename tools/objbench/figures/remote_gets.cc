@@ -19,13 +19,12 @@ Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> 
   std::vector<obj_view> views(ids.size());
   std::vector<int> statuses(ids.size());
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kRemoteTimeoutMs,
-                                     views.data(), statuses.data()),
-                        "obj_get_many"));
+  OBJ_DO(succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kRemoteTimeoutMs,
+                                views.data(), statuses.data()),
+                   "obj_get_many"));
   const double elapsed_us = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3;
-  for (size_t i = 0; i < ids.size(); i++) OBJBENCH_DO(is_whole(views[i], ids[i], size_bytes));
-  OBJBENCH_DO(
-      succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
+  for (size_t i = 0; i < ids.size(); i++) OBJ_DO(is_whole(views[i], ids[i], size_bytes));
+  OBJ_DO(succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
   return elapsed_us;
 }
 
@@ -38,7 +37,7 @@ Outcome<double> timed_ranges_us(const Client& reader, std::span<const obj_id> id
     ranges[i].buffer = buffer + i * size_bytes;
   }
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(succeeded(
+  OBJ_DO(succeeded(
       obj_read_ranges(reader.get(), ranges.data(), ranges.size(), kRemoteTimeoutMs, nullptr),
       "obj_read_ranges"));
   const double elapsed_us = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3;
@@ -46,7 +45,7 @@ Outcome<double> timed_ranges_us(const Client& reader, std::span<const obj_id> id
     obj_view view{};
     view.data = range.buffer;
     view.data_bytes = range.object_bytes;
-    OBJBENCH_DO(is_whole(view, range.id, size_bytes));
+    OBJ_DO(is_whole(view, range.id, size_bytes));
   }
   return elapsed_us;
 }
@@ -56,10 +55,10 @@ Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size
   std::vector<double> speeds;
   while (speeds.size() < count) {
     const std::vector<obj_id> ids = random_ids(1);
-    OBJBENCH_DO(store_reported(stage.source, ids, size_bytes));
-    OBJBENCH_TRY(const double elapsed_us, timed_get_us(stage.reader, ids.front(), size_bytes));
+    OBJ_DO(store_reported(stage.source, ids, size_bytes));
+    OBJ_TRY(const double elapsed_us, timed_get_us(stage.reader, ids.front(), size_bytes));
     speeds.push_back(static_cast<double>(size_bytes) / (elapsed_us / 1e6));
-    OBJBENCH_DO(remove_all(stage.source, ids));
+    OBJ_DO(remove_all(stage.source, ids));
   }
   return speeds;
 }
@@ -67,14 +66,14 @@ Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size
 Outcome<std::vector<double>> small_get_latencies_us(const RemoteStage& stage, Locations locations,
                                                     size_t count) {
   const std::vector<obj_id> ids = random_ids(kWarmUpGets + count);
-  OBJBENCH_DO(store_reported(stage.source, ids, kSmallGetBytes));
+  OBJ_DO(store_reported(stage.source, ids, kSmallGetBytes));
   std::vector<double> latencies;
   for (const obj_id& id : ids) {
     obj_ticket ticket;
-    OBJBENCH_DO(succeeded(obj_ticket_make(stage.source.get(), &id, &ticket), "obj_ticket_make"));
-    OBJBENCH_TRY(const double elapsed_us,
-                 timed_get_us(stage.reader, id, kSmallGetBytes,
-                              locations == Locations::kInTicket ? &ticket : nullptr));
+    OBJ_DO(succeeded(obj_ticket_make(stage.source.get(), &id, &ticket), "obj_ticket_make"));
+    OBJ_TRY(const double elapsed_us,
+            timed_get_us(stage.reader, id, kSmallGetBytes,
+                         locations == Locations::kInTicket ? &ticket : nullptr));
     latencies.push_back(elapsed_us);
   }
   latencies.erase(latencies.begin(), latencies.begin() + kWarmUpGets);
@@ -86,10 +85,10 @@ Outcome<std::vector<double>> small_multi_get_rates(const RemoteStage& stage, siz
   std::vector<double> rates;
   while (rates.size() < rounds) {
     const std::vector<obj_id> ids = random_ids(objects);
-    OBJBENCH_DO(store_reported(stage.source, ids, kSmallGetBytes));
-    OBJBENCH_TRY(const double elapsed_us, timed_get_many_us(stage.reader, ids, kSmallGetBytes));
+    OBJ_DO(store_reported(stage.source, ids, kSmallGetBytes));
+    OBJ_TRY(const double elapsed_us, timed_get_many_us(stage.reader, ids, kSmallGetBytes));
     rates.push_back(static_cast<double>(ids.size()) / (elapsed_us / 1e6));
-    OBJBENCH_DO(remove_all(stage.source, ids));
+    OBJ_DO(remove_all(stage.source, ids));
   }
   return rates;
 }
@@ -100,18 +99,17 @@ Outcome<BatchSpeeds> range_speeds(const RemoteStage& stage, const RangeShape& sh
   void* memory = ordinary.data();
   // The reader's client frees it when it closes.
   if (kind == RangeBuffer::kRegistered) {
-    OBJBENCH_DO(
-        succeeded(obj_alloc(stage.reader.get(), shape.total_bytes(), &memory), "obj_alloc"));
+    OBJ_DO(succeeded(obj_alloc(stage.reader.get(), shape.total_bytes(), &memory), "obj_alloc"));
   }
   const auto bytes = static_cast<double>(shape.total_bytes());
   BatchSpeeds speeds;
   for (uint32_t round = 0; round <= shape.rounds; round++) {
     const std::vector<obj_id> ids = random_ids(shape.objects);
-    OBJBENCH_DO(store_reported(stage.source, ids, shape.object_bytes));
-    OBJBENCH_TRY(const double ranges_us, timed_ranges_us(stage.reader, ids, shape.object_bytes,
-                                                         static_cast<std::byte*>(memory)));
-    OBJBENCH_TRY(const double get_us, timed_get_many_us(stage.reader, ids, shape.object_bytes));
-    OBJBENCH_DO(remove_all(stage.source, ids));
+    OBJ_DO(store_reported(stage.source, ids, shape.object_bytes));
+    OBJ_TRY(const double ranges_us, timed_ranges_us(stage.reader, ids, shape.object_bytes,
+                                                    static_cast<std::byte*>(memory)));
+    OBJ_TRY(const double get_us, timed_get_many_us(stage.reader, ids, shape.object_bytes));
+    OBJ_DO(remove_all(stage.source, ids));
     if (round == 0) continue;
     speeds.ranges.push_back(bytes / (ranges_us / 1e6));
     speeds.gets.push_back(bytes / (get_us / 1e6));

@@ -15,7 +15,7 @@ constexpr std::chrono::microseconds kPause{100};
 Outcome<uint64_t> timed_get(const Client& client, const obj_id& id) {
   const uint64_t started_ns = obj::monotonic_ns();
   obj_view view;
-  OBJBENCH_DO(succeeded(obj_get(client.get(), &id, 0, &view), "obj_get"));
+  OBJ_DO(succeeded(obj_get(client.get(), &id, 0, &view), "obj_get"));
   obj_release(client.get(), &view);
   return obj::monotonic_ns() - started_ns;
 }
@@ -23,12 +23,12 @@ Outcome<uint64_t> timed_get(const Client& client, const obj_id& id) {
 }  // namespace
 
 Outcome<ResidentReader> ResidentReader::start(const std::string& socket) {
-  OBJBENCH_TRY(Client client, Client::open(socket));
+  OBJ_TRY(Client client, Client::open(socket));
   std::vector<obj_id> ids = random_ids(kResidentObjects);
   const std::vector<std::byte> data(kResidentBytes);
   for (const obj_id& id : ids) {
-    OBJBENCH_DO(put(client, id, data));
-    OBJBENCH_DO(succeeded(obj_pin(client.get(), &id, "objbench"), "obj_pin"));
+    OBJ_DO(put(client, id, data));
+    OBJ_DO(succeeded(obj_pin(client.get(), &id, "objbench"), "obj_pin"));
   }
   return ResidentReader(std::move(client), std::move(ids));
 }

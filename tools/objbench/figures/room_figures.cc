@@ -22,7 +22,7 @@ constexpr uint64_t kEvictArenaBytes =
     (kEvictedObjects * kRoomObjectBytes + kRoomPageBytes - 1) / kRoomPageBytes * kRoomPageBytes;
 
 Outcome<uint64_t> evicted_objects(const Client& client) {
-  OBJBENCH_TRY(const nlohmann::json report, client.status());
+  OBJ_TRY(const nlohmann::json report, client.status());
   return report.value("/counters/evicted_objects"_json_pointer, uint64_t{0});
 }
 
@@ -31,11 +31,11 @@ Outcome<uint64_t> large_create_ns(const Client& client) {
   const obj_id id = random_ids(1).front();
   obj_buffer buffer;
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(succeeded(
+  OBJ_DO(succeeded(
       obj_create(client.get(), &id, kEvictedObjects * kRoomObjectBytes, 0, kRoomTimeoutMs, &buffer),
       "obj_create"));
   const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
-  OBJBENCH_DO(succeeded(obj_abort(client.get(), &buffer), "obj_abort"));
+  OBJ_DO(succeeded(obj_abort(client.get(), &buffer), "obj_abort"));
   return elapsed_ns;
 }
 
@@ -44,12 +44,12 @@ Outcome<uint64_t> large_create_ns(const Client& client) {
 Outcome<Measurement> measure_delete(const Surroundings& surroundings) {
   return on_local_stage(surroundings, {}, [](const LocalStage& stage) -> Outcome<Measurement> {
     const std::vector<obj_id> ids = random_ids(kDeletes);
-    OBJBENCH_DO(fill(stage.client, ids, kRoomObjectBytes));
+    OBJ_DO(fill(stage.client, ids, kRoomObjectBytes));
     std::vector<double> latencies;
     latencies.reserve(ids.size());
     for (const obj_id& id : ids) {
       const uint64_t started_ns = obj::monotonic_ns();
-      OBJBENCH_DO(remove(stage.client, id));
+      OBJ_DO(remove(stage.client, id));
       latencies.push_back(static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3);
     }
     return Measurement{median(latencies),
@@ -64,11 +64,10 @@ Outcome<Measurement> measure_evict(const Surroundings& surroundings) {
   const LocalStageOptions options{.memory_bytes = kEvictArenaBytes,
                                   .objects_max = kEvictedObjects * 2};
   return on_local_stage(surroundings, options, [](const LocalStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_DO(
-        fill(stage.client, random_ids(kEvictArenaBytes / kRoomObjectBytes), kRoomObjectBytes));
-    OBJBENCH_TRY(const uint64_t before, evicted_objects(stage.client));
-    OBJBENCH_TRY(const uint64_t elapsed_ns, large_create_ns(stage.client));
-    OBJBENCH_TRY(const uint64_t after, evicted_objects(stage.client));
+    OBJ_DO(fill(stage.client, random_ids(kEvictArenaBytes / kRoomObjectBytes), kRoomObjectBytes));
+    OBJ_TRY(const uint64_t before, evicted_objects(stage.client));
+    OBJ_TRY(const uint64_t elapsed_ns, large_create_ns(stage.client));
+    OBJ_TRY(const uint64_t after, evicted_objects(stage.client));
     const uint64_t evicted = after - before;
     if (evicted == 0) return std::unexpected("the create evicted nothing");
     return Measurement{static_cast<double>(elapsed_ns) / 1e3 / static_cast<double>(evicted),

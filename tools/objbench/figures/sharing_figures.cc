@@ -38,12 +38,11 @@ Outcome<uint64_t> elapsed_of_get_many_ns(const Client& reader, std::span<const o
   std::vector<obj_view> views(ids.size());
   std::vector<int> statuses(ids.size());
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kSharingTimeoutMs,
-                                     views.data(), statuses.data()),
-                        "obj_get_many"));
+  OBJ_DO(succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kSharingTimeoutMs,
+                                views.data(), statuses.data()),
+                   "obj_get_many"));
   const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
-  OBJBENCH_DO(
-      succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
+  OBJ_DO(succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
   return elapsed_ns;
 }
 
@@ -55,7 +54,7 @@ Outcome<std::array<uint64_t, 2>> elapsed_of_two_ns(const Client& reader,
   std::array<uint64_t, 2> elapsed_ns{};
   const uint64_t started_ns = obj::monotonic_ns();
   for (size_t i = 0; i < 2; i++) {
-    OBJBENCH_DO(
+    OBJ_DO(
         succeeded(obj_get_async(reader.get(), &ids[i], kSharingTimeoutMs, &views[i], &requests[i]),
                   "obj_get_async"));
   }
@@ -64,51 +63,49 @@ Outcome<std::array<uint64_t, 2>> elapsed_of_two_ns(const Client& reader,
       int done = 0;
       int status = OBJ_OK;
       if (elapsed_ns[i] != 0) continue;
-      OBJBENCH_DO(succeeded(obj_test(reader.get(), &requests[i], &done, &status), "obj_test"));
-      if (done != 0) OBJBENCH_DO(succeeded(status, "obj_get_async"));
+      OBJ_DO(succeeded(obj_test(reader.get(), &requests[i], &done, &status), "obj_test"));
+      if (done != 0) OBJ_DO(succeeded(status, "obj_get_async"));
       if (done != 0) elapsed_ns[i] = obj::monotonic_ns() - started_ns;
     }
     ::sched_yield();  // the daemons may need this core
   }
-  OBJBENCH_DO(
-      succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
+  OBJ_DO(succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
   return elapsed_ns;
 }
 
 Outcome<bool> is_here(const Client& client, const obj_id& id) {
   int present = 0;
-  OBJBENCH_DO(succeeded(obj_contains(client.get(), &id, &present), "obj_contains"));
+  OBJ_DO(succeeded(obj_contains(client.get(), &id, &present), "obj_contains"));
   return present != 0;
 }
 
 // us of gets of fresh objects, one at a time, for as long as the prefetch of `large` runs.
 Outcome<std::vector<double>> gets_beside_us(const RemoteStage& stage, const obj_id& large) {
   const std::vector<obj_id> ids = random_ids(kSmallObjects);
-  OBJBENCH_DO(store_reported(stage.source, ids, kUrgentGetBytes));
-  OBJBENCH_DO(
-      succeeded(obj_prefetch(stage.reader.get(), &large, 1, kSharingTimeoutMs), "obj_prefetch"));
+  OBJ_DO(store_reported(stage.source, ids, kUrgentGetBytes));
+  OBJ_DO(succeeded(obj_prefetch(stage.reader.get(), &large, 1, kSharingTimeoutMs), "obj_prefetch"));
   std::vector<double> latencies;
   for (const obj_id& id : ids) {
-    OBJBENCH_TRY(const double elapsed_us, timed_get_us(stage.reader, id, kUrgentGetBytes));
-    OBJBENCH_TRY(const bool is_over, is_here(stage.reader, large));
+    OBJ_TRY(const double elapsed_us, timed_get_us(stage.reader, id, kUrgentGetBytes));
+    OBJ_TRY(const bool is_over, is_here(stage.reader, large));
     if (is_over) break;
     latencies.push_back(elapsed_us);
   }
   // Waits for what is left of the prefetch, so that the next one is alone.
-  OBJBENCH_DO(timed_get_us(stage.reader, large, kPrefetchBytes));
-  OBJBENCH_DO(remove_all(stage.source, ids));
+  OBJ_DO(timed_get_us(stage.reader, large, kPrefetchBytes));
+  OBJ_DO(remove_all(stage.source, ids));
   return latencies;
 }
 
 Outcome<std::vector<double>> gets_on_idle_link_us(const RemoteStage& stage) {
   const std::vector<obj_id> ids = random_ids(kSmallObjects);
-  OBJBENCH_DO(store_reported(stage.source, ids, kUrgentGetBytes));
+  OBJ_DO(store_reported(stage.source, ids, kUrgentGetBytes));
   std::vector<double> latencies;
   for (const obj_id& id : ids) {
-    OBJBENCH_TRY(const double elapsed_us, timed_get_us(stage.reader, id, kUrgentGetBytes));
+    OBJ_TRY(const double elapsed_us, timed_get_us(stage.reader, id, kUrgentGetBytes));
     latencies.push_back(elapsed_us);
   }
-  OBJBENCH_DO(remove_all(stage.source, ids));
+  OBJ_DO(remove_all(stage.source, ids));
   return latencies;
 }
 
@@ -121,8 +118,8 @@ Outcome<Measurement> measure_pull_rate_limit_error(const Surroundings& surroundi
   return on_remote_stage(
       surroundings, options, [](const RemoteStage& stage) -> Outcome<Measurement> {
         const std::vector<obj_id> ids = random_ids(kLimitedObjects);
-        OBJBENCH_DO(store_reported(stage.source, ids, kLimitedBytes));
-        OBJBENCH_TRY(const uint64_t elapsed_ns, elapsed_of_get_many_ns(stage.reader, ids));
+        OBJ_DO(store_reported(stage.source, ids, kLimitedBytes));
+        OBJ_TRY(const uint64_t elapsed_ns, elapsed_of_get_many_ns(stage.reader, ids));
         const double seconds = static_cast<double>(elapsed_ns) / 1e9;
         const double rate = static_cast<double>(kLimitedObjects * kLimitedBytes) / seconds;
         const double limit = static_cast<double>(kLimitBytesPerS);
@@ -142,15 +139,15 @@ Outcome<Measurement> measure_pull_fairness(const Surroundings& surroundings) {
         std::string times;
         while (ratios.size() < kFairRounds) {
           const std::vector<obj_id> ids = random_ids(2);
-          OBJBENCH_DO(store_reported(stage.source, ids, kFairBytes));
-          OBJBENCH_TRY(const auto elapsed_ns,
-                       elapsed_of_two_ns(stage.reader, std::span<const obj_id, 2>(ids)));
+          OBJ_DO(store_reported(stage.source, ids, kFairBytes));
+          OBJ_TRY(const auto elapsed_ns,
+                  elapsed_of_two_ns(stage.reader, std::span<const obj_id, 2>(ids)));
           const auto [faster, slower] = std::ranges::minmax(elapsed_ns);
           ratios.push_back(static_cast<double>(faster) / static_cast<double>(slower));
           times +=
               fmt::format("{}{:.0f} and {:.0f} ms", times.empty() ? "" : ", ",
                           static_cast<double>(faster) / 1e6, static_cast<double>(slower) / 1e6);
-          OBJBENCH_DO(remove_all(stage.source, ids));
+          OBJ_DO(remove_all(stage.source, ids));
         }
         return Measurement{median(ratios),
                            {},
@@ -160,23 +157,24 @@ Outcome<Measurement> measure_pull_fairness(const Surroundings& surroundings) {
 }
 
 Outcome<Measurement> measure_get_64k_beside_prefetch(const Surroundings& surroundings) {
-  return on_remote_stage(
-      surroundings, {.memory_bytes = kPrefetchBytes * 9 / 4},
-      [](const RemoteStage& stage) -> Outcome<Measurement> {
-        OBJBENCH_TRY(const auto idle, gets_on_idle_link_us(stage));
-        std::vector<double> beside;
-        for (uint32_t round = 0; round < kPrefetches; round++) {
-          const std::vector<obj_id> large = random_ids(1);
-          OBJBENCH_DO(store_reported(stage.source, large, kPrefetchBytes));
-          OBJBENCH_TRY(const auto latencies, gets_beside_us(stage, large.front()));
-          beside.insert(beside.end(), latencies.begin(), latencies.end());
-          OBJBENCH_DO(remove_all(stage.source, large));
-        }
-        if (beside.empty()) return std::unexpected("each prefetch was over before the first get");
-        return Measurement{median(beside), median(idle), beside.size(),
-                           fmt::format("p50 of gets during {} prefetches; p99 {:.0f} us",
-                                       kPrefetches, percentile(beside, 0.99))};
-      });
+  return on_remote_stage(surroundings, {.memory_bytes = kPrefetchBytes * 9 / 4},
+                         [](const RemoteStage& stage) -> Outcome<Measurement> {
+                           OBJ_TRY(const auto idle, gets_on_idle_link_us(stage));
+                           std::vector<double> beside;
+                           for (uint32_t round = 0; round < kPrefetches; round++) {
+                             const std::vector<obj_id> large = random_ids(1);
+                             OBJ_DO(store_reported(stage.source, large, kPrefetchBytes));
+                             OBJ_TRY(const auto latencies, gets_beside_us(stage, large.front()));
+                             beside.insert(beside.end(), latencies.begin(), latencies.end());
+                             OBJ_DO(remove_all(stage.source, large));
+                           }
+                           if (beside.empty())
+                             return std::unexpected("each prefetch was over before the first get");
+                           return Measurement{
+                               median(beside), median(idle), beside.size(),
+                               fmt::format("p50 of gets during {} prefetches; p99 {:.0f} us",
+                                           kPrefetches, percentile(beside, 0.99))};
+                         });
 }
 
 }  // namespace objbench

@@ -19,18 +19,18 @@ constexpr size_t kGets = 2000;
 Outcome<Measurement> measure_get_4k(const Surroundings& surroundings, Locations locations) {
   auto outcome = on_remote_stage(
       surroundings, {}, [locations](const RemoteStage& stage) -> Outcome<Measurement> {
-        OBJBENCH_TRY(const auto latencies, small_get_latencies_us(stage, locations, kGets));
+        OBJ_TRY(const auto latencies, small_get_latencies_us(stage, locations, kGets));
         return Measurement{median(latencies),
                            {},
                            latencies.size(),
                            fmt::format("p50; p99 {:.1f} us", percentile(latencies, 0.99))};
       });
   if (!outcome) return outcome;
-  OBJBENCH_TRY(const double bare_us, bare_get_us());
+  OBJ_TRY(const double bare_us, bare_get_us());
   outcome->yardstick = bare_us;
   if (locations == Locations::kInTicket) return outcome;
   // A get with an unknown location first asks the directory.
-  OBJBENCH_TRY(const double round_trip_us, message_round_trip_us("tcp"));
+  OBJ_TRY(const double round_trip_us, message_round_trip_us("tcp"));
   outcome->yardstick = bare_us + round_trip_us;
   outcome->note +=
       fmt::format("; three processes {:.1f} us, round trip {:.1f} us ({} -t ucp_am_lat)", bare_us,
@@ -42,7 +42,7 @@ Outcome<Measurement> measure_get_4k(const Surroundings& surroundings, Locations 
 
 Outcome<Measurement> measure_tcp_multi_get_4k(const Surroundings& surroundings) {
   return on_remote_stage(surroundings, {}, [](const RemoteStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const auto rates, small_multi_get_rates(stage, kManyObjects, kManyRounds));
+    OBJ_TRY(const auto rates, small_multi_get_rates(stage, kManyObjects, kManyRounds));
     return Measurement{median(rates),
                        {},
                        kManyRounds * kManyObjects,

@@ -23,11 +23,11 @@ constexpr uint64_t kCostDiskBytes = uint64_t{4} << 30;
 Outcome<Measurement> on_spill_stage(
     const Surroundings& surroundings,
     const std::function<Outcome<Measurement>(SpillStage&)>& measure) {
-  OBJBENCH_TRY(const StorageFolder directory,
-               StorageFolder::create(surroundings.directory, kCostDiskBytes));
-  OBJBENCH_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
-                                                   .directory = directory.path(),
-                                                   .memory_bytes = kCostArenaBytes}));
+  OBJ_TRY(const StorageFolder directory,
+          StorageFolder::create(surroundings.directory, kCostDiskBytes));
+  OBJ_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
+                                              .directory = directory.path(),
+                                              .memory_bytes = kCostArenaBytes}));
   return measure(stage);
 }
 
@@ -52,7 +52,7 @@ double checksum_cpu_seconds_per_gib(std::span<std::byte> memory) {
 
 // REQUIRES: the arena is empty.
 Outcome<double> checksum_baseline(const SpillStage& stage) {
-  OBJBENCH_TRY(const Client client, Client::open(stage.socket()));
+  OBJ_TRY(const Client client, Client::open(stage.socket()));
   return measure_in_arena(client, kCostArenaBytes, checksum_cpu_seconds_per_gib);
 }
 
@@ -60,11 +60,11 @@ Outcome<double> checksum_baseline(const SpillStage& stage) {
 
 Outcome<Measurement> measure_spill_cpu(const Surroundings& surroundings) {
   return on_spill_stage(surroundings, [](SpillStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const double checksum_seconds, checksum_baseline(stage));
-    OBJBENCH_DO(stage.warm_up(kMovedBytes, k1M));
+    OBJ_TRY(const double checksum_seconds, checksum_baseline(stage));
+    OBJ_DO(stage.warm_up(kMovedBytes, k1M));
     const std::vector<obj_id> ids = random_ids(kMovedBytes / k1M);
-    OBJBENCH_TRY(const SpillPass out, stage.write(ids, k1M));
-    OBJBENCH_TRY(const SpillPass in, stage.read(ids, k1M, kInFlight));
+    OBJ_TRY(const SpillPass out, stage.write(ids, k1M));
+    OBJ_TRY(const SpillPass in, stage.read(ids, k1M, kInFlight));
     const double each_way[] = {out.cpu_seconds_per_gib(), in.cpu_seconds_per_gib()};
     return Measurement{*std::ranges::max_element(each_way), checksum_seconds,
                        out.objects + in.objects,
@@ -76,7 +76,7 @@ Outcome<Measurement> measure_spill_cpu(const Surroundings& surroundings) {
 
 Outcome<Measurement> measure_spill_rss_growth(const Surroundings& surroundings) {
   return on_spill_stage(surroundings, [](SpillStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const uint64_t before, stage.private_bytes());
+    OBJ_TRY(const uint64_t before, stage.private_bytes());
     uint64_t peak = before;
     uint64_t looks = 0;
     stage.set_watcher([&] {
@@ -85,7 +85,7 @@ Outcome<Measurement> measure_spill_rss_growth(const Surroundings& surroundings) 
     });
     const std::vector<obj_id> ids = random_ids(10 * kCostArenaBytes / k1M);
     if (const auto pass = stage.write(ids, k1M); !pass) return std::unexpected(pass.error());
-    OBJBENCH_TRY(const uint64_t after, stage.private_bytes());
+    OBJ_TRY(const uint64_t after, stage.private_bytes());
     peak = std::max(peak, after);
     return Measurement{static_cast<double>(peak - before) / (1 << 20),
                        {},
@@ -100,8 +100,8 @@ Outcome<Measurement> measure_working_set_3x(const Surroundings& surroundings) {
     // The yardstick, as spill_read_1m measures it.
     const std::vector<obj_id> large = random_ids(kMovedBytes / k1M);
     if (const auto wrote = stage.write(large, k1M); !wrote) return std::unexpected(wrote.error());
-    OBJBENCH_TRY(const SpillPass once, stage.read(large, k1M, kInFlight));
-    OBJBENCH_DO(stage.remove(large));
+    OBJ_TRY(const SpillPass once, stage.read(large, k1M, kInFlight));
+    OBJ_DO(stage.remove(large));
 
     const std::vector<obj_id> ids = random_ids(3 * kCostArenaBytes / k1M);
     if (const auto wrote = stage.write(ids, k1M); !wrote) return std::unexpected(wrote.error());
@@ -109,7 +109,7 @@ Outcome<Measurement> measure_working_set_3x(const Surroundings& surroundings) {
     uint64_t restored = 0;
     double seconds = 0;
     for (uint32_t round = 0; round < kRounds; round++) {
-      OBJBENCH_TRY(const SpillPass pass, stage.read(ids, k1M, kInFlight));
+      OBJ_TRY(const SpillPass pass, stage.read(ids, k1M, kInFlight));
       bytes += pass.bytes;
       restored += pass.restored_objects;
       seconds += pass.seconds;
@@ -127,13 +127,13 @@ Outcome<Measurement> measure_get_beside_restores(const Surroundings& surrounding
   return on_spill_stage(surroundings, [](SpillStage& stage) -> Outcome<Measurement> {
     const std::vector<obj_id> ids = random_ids(3 * kCostArenaBytes / k1M);
     if (const auto wrote = stage.write(ids, k1M); !wrote) return std::unexpected(wrote.error());
-    OBJBENCH_TRY(ResidentReader reader, ResidentReader::start(stage.socket()));
+    OBJ_TRY(ResidentReader reader, ResidentReader::start(stage.socket()));
     double seconds = 0;
     for (uint32_t round = 0; round < kRounds; round++) {
-      OBJBENCH_TRY(const SpillPass pass, stage.read(ids, k1M, kInFlight));
+      OBJ_TRY(const SpillPass pass, stage.read(ids, k1M, kInFlight));
       seconds += pass.seconds;
     }
-    OBJBENCH_TRY(const LatencyHistogram latencies, reader.stop());
+    OBJ_TRY(const LatencyHistogram latencies, reader.stop());
     const auto us = [&](double fraction) {
       return static_cast<double>(latencies.percentile_ns(fraction)) / 1e3;
     };

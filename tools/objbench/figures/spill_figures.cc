@@ -31,8 +31,7 @@ constexpr uint64_t kDiskBytes = uint64_t{3} << 30;
 Outcome<Measurement> in_directory(
     const Surroundings& surroundings,
     const std::function<Outcome<Measurement>(const std::string&)>& measure) {
-  OBJBENCH_TRY(const StorageFolder directory,
-               StorageFolder::create(surroundings.directory, kDiskBytes));
+  OBJ_TRY(const StorageFolder directory, StorageFolder::create(surroundings.directory, kDiskBytes));
   return measure(directory.path());
 }
 
@@ -42,7 +41,7 @@ std::string stage_text(const SpillStage& stage) {
 
 // On objd's own files: the same disk is twice as fast in one place as in another.
 Outcome<FioResult> run_fio_on(const std::string& directory, FioSpec spec) {
-  OBJBENCH_TRY(spec.files, written_files(directory, kMovedBytes));
+  OBJ_TRY(spec.files, written_files(directory, kMovedBytes));
   return run_fio(spec);
 }
 
@@ -58,18 +57,17 @@ struct Write {
 
 Outcome<Write> write_once(const Surroundings& surroundings, const std::string& directory,
                           uint64_t size_bytes) {
-  OBJBENCH_TRY(SpillStage stage,
-               SpillStage::open({.objd = surroundings.objd, .directory = directory}));
-  OBJBENCH_DO(stage.warm_up(kMovedBytes, size_bytes));
-  OBJBENCH_TRY(const SpillPass pass, stage.write(random_ids(kMovedBytes / size_bytes), size_bytes));
+  OBJ_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd, .directory = directory}));
+  OBJ_DO(stage.warm_up(kMovedBytes, size_bytes));
+  OBJ_TRY(const SpillPass pass, stage.write(random_ids(kMovedBytes / size_bytes), size_bytes));
   return Write{pass, stage_text(stage)};
 }
 
 Outcome<Measurement> measure_write(const Surroundings& surroundings, uint64_t size_bytes) {
   return in_directory(surroundings, [&](const std::string& directory) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const Write write, write_once(surroundings, directory, size_bytes));
+    OBJ_TRY(const Write write, write_once(surroundings, directory, size_bytes));
     // objd has ended, whose files this overwrites.
-    OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {}, .mode = "write"}));
+    OBJ_TRY(const FioResult fio, run_fio_on(directory, {.files = {}, .mode = "write"}));
     return Measurement{write.pass.bytes_per_second() / 1e9, fio.bytes_per_second / 1e9,
                        write.pass.objects, fio_note(write.stage, fio)};
   });
@@ -89,43 +87,43 @@ Outcome<double> time_put_ms(const Client& client, std::span<const std::byte> dat
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
   options.flags = flags;
   const uint64_t start_ns = obj::monotonic_ns();
-  OBJBENCH_DO(succeeded(
+  OBJ_DO(succeeded(
       obj_put_with(client.get(), &id, data.data(), data.size(), nullptr, 0, kPutMs, &options),
       "obj_put_with"));
   const double ms = static_cast<double>(obj::monotonic_ns() - start_ns) / 1e6;
-  OBJBENCH_DO(remove(client, id));
+  OBJ_DO(remove(client, id));
   return ms;
 }
 
 // The plain puts come last, because the stage spills them in the background.
 Outcome<PutTimes> time_puts(const Surroundings& surroundings, const std::string& directory) {
-  OBJBENCH_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
-                                                   .directory = directory,
-                                                   .memory_bytes = 8 * kDurableBytes}));
-  OBJBENCH_DO(stage.warm_up(kMovedBytes, k1M));
-  OBJBENCH_TRY(const Client client, Client::open(stage.socket()));
+  OBJ_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
+                                              .directory = directory,
+                                              .memory_bytes = 8 * kDurableBytes}));
+  OBJ_DO(stage.warm_up(kMovedBytes, k1M));
+  OBJ_TRY(const Client client, Client::open(stage.socket()));
   const std::vector<std::byte> data(kDurableBytes, std::byte{0x5a});
   const auto median_ms = [&](uint32_t flags) -> Outcome<double> {
     std::vector<double> times_ms;
     for (uint32_t round = 0; round < kDurableRounds; round++) {
-      OBJBENCH_TRY(const double ms, time_put_ms(client, data, flags));
+      OBJ_TRY(const double ms, time_put_ms(client, data, flags));
       times_ms.push_back(ms);
     }
     return median(times_ms);
   };
-  OBJBENCH_TRY(const double durable_ms, median_ms(OBJ_PUT_DURABLE));
-  OBJBENCH_TRY(const double plain_ms, median_ms(0));
+  OBJ_TRY(const double durable_ms, median_ms(OBJ_PUT_DURABLE));
+  OBJ_TRY(const double plain_ms, median_ms(0));
   return PutTimes{plain_ms, durable_ms};
 }
 
 Outcome<Measurement> compare_durable_put(const Surroundings& surroundings,
                                          const std::string& directory) {
-  OBJBENCH_TRY(const PutTimes puts, time_puts(surroundings, directory));
-  OBJBENCH_TRY(const auto files, written_files(directory, kDurableBytes));
+  OBJ_TRY(const PutTimes puts, time_puts(surroundings, directory));
+  OBJ_TRY(const auto files, written_files(directory, kDurableBytes));
   std::vector<double> writes_ms;
   for (uint32_t round = 0; round < kDurableRounds; round++) {
-    OBJBENCH_TRY(const FioResult fio,
-                 run_fio({.files = files, .mode = "write", .moved_bytes = kDurableBytes}));
+    OBJ_TRY(const FioResult fio,
+            run_fio({.files = files, .mode = "write", .moved_bytes = kDurableBytes}));
     writes_ms.push_back(static_cast<double>(kDurableBytes) / fio.bytes_per_second * 1e3);
   }
   return Measurement{puts.durable_ms, puts.plain_ms + median(writes_ms), kDurableRounds,
@@ -139,20 +137,20 @@ using Reading = std::function<Outcome<SpillPass>(SpillStage&, const std::vector<
 Outcome<Measurement> measure_restores(const Surroundings& surroundings, uint64_t memory_bytes,
                                       const Reading& read) {
   return in_directory(surroundings, [&](const std::string& directory) -> Outcome<Measurement> {
-    OBJBENCH_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
-                                                     .directory = directory,
-                                                     .memory_bytes = memory_bytes}));
+    OBJ_TRY(SpillStage stage,
+            SpillStage::open(
+                {.objd = surroundings.objd, .directory = directory, .memory_bytes = memory_bytes}));
     std::vector<obj_id> ids = random_ids(kMovedBytes / k4K);
     if (const auto wrote = stage.write(ids, k4K); !wrote) return std::unexpected(wrote.error());
-    OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {},
-                                                             .mode = "randread",
-                                                             .block_bytes = k4K,
-                                                             .depth = kRandomDepth,
-                                                             .moved_bytes = kRandomReads * k4K}));
+    OBJ_TRY(const FioResult fio, run_fio_on(directory, {.files = {},
+                                                        .mode = "randread",
+                                                        .block_bytes = k4K,
+                                                        .depth = kRandomDepth,
+                                                        .moved_bytes = kRandomReads * k4K}));
     ids.resize(ids.size() - memory_bytes / k4K);  // the last ones are in memory still
     shuffle(ids);
     ids.resize(kRandomReads);
-    OBJBENCH_TRY(const SpillPass pass, read(stage, ids));
+    OBJ_TRY(const SpillPass pass, read(stage, ids));
     return Measurement{
         pass.restored().objects_per_second(), fio.operations_per_second, pass.restored_objects,
         fmt::format("{} of {} gets found it in memory; {}", pass.objects - pass.restored_objects,
@@ -172,12 +170,12 @@ Outcome<Measurement> measure_spill_write_4k(const Surroundings& surroundings) {
 
 Outcome<Measurement> measure_spill_read_1m(const Surroundings& surroundings) {
   return in_directory(surroundings, [&](const std::string& directory) -> Outcome<Measurement> {
-    OBJBENCH_TRY(SpillStage stage,
-                 SpillStage::open({.objd = surroundings.objd, .directory = directory}));
+    OBJ_TRY(SpillStage stage,
+            SpillStage::open({.objd = surroundings.objd, .directory = directory}));
     const std::vector<obj_id> ids = random_ids(kMovedBytes / k1M);
     if (const auto wrote = stage.write(ids, k1M); !wrote) return std::unexpected(wrote.error());
-    OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {}, .mode = "read"}));
-    OBJBENCH_TRY(const SpillPass pass, stage.read(ids, k1M, kLargeInFlight));
+    OBJ_TRY(const FioResult fio, run_fio_on(directory, {.files = {}, .mode = "read"}));
+    OBJ_TRY(const SpillPass pass, stage.read(ids, k1M, kLargeInFlight));
     return Measurement{pass.restored().bytes_per_second() / 1e9, fio.bytes_per_second / 1e9,
                        pass.restored_objects, fio_note(stage_text(stage), fio)};
   });

@@ -70,9 +70,9 @@ std::string yardstick_note(const Measurement& figure, const char* program) {
 Outcome<Measurement> beside_ib_read_bw(const IbReadSpec& spec,
                                        const std::function<Outcome<Measurement>()>& measure,
                                        double (*value_of)(const IbBandwidth& reads)) {
-  OBJBENCH_TRY(const auto before, run_ib_read_bw(spec));
-  OBJBENCH_TRY(Measurement figure, measure());
-  OBJBENCH_TRY(const auto after, run_ib_read_bw(spec));
+  OBJ_TRY(const auto before, run_ib_read_bw(spec));
+  OBJ_TRY(Measurement figure, measure());
+  OBJ_TRY(const auto after, run_ib_read_bw(spec));
   for (const auto& reads : {before, after}) {
     if (reads) figure.yardstick = std::max(figure.yardstick.value_or(0), value_of(*reads));
   }
@@ -89,20 +89,20 @@ struct SourceCpu {
 // CPU and wall time of one pull.
 Outcome<std::array<double, 2>> pull_times_us(const RemoteStage& stage) {
   const std::vector<obj_id> ids = random_ids(1);
-  OBJBENCH_DO(store_reported(stage.source, ids, kCpuBytes));
-  OBJBENCH_TRY(const uint64_t before_ns, run_time_ns(stage.source_pid));
-  OBJBENCH_TRY(const double wall_us, timed_get_us(stage.reader, ids.front(), kCpuBytes));
-  OBJBENCH_TRY(const uint64_t after_ns, run_time_ns(stage.source_pid));
-  OBJBENCH_DO(remove_all(stage.source, ids));
+  OBJ_DO(store_reported(stage.source, ids, kCpuBytes));
+  OBJ_TRY(const uint64_t before_ns, run_time_ns(stage.source_pid));
+  OBJ_TRY(const double wall_us, timed_get_us(stage.reader, ids.front(), kCpuBytes));
+  OBJ_TRY(const uint64_t after_ns, run_time_ns(stage.source_pid));
+  OBJ_DO(remove_all(stage.source, ids));
   return std::array{static_cast<double>(after_ns - before_ns) / 1e3, wall_us};
 }
 
 Outcome<double> idle_cpu_of(pid_t pid) {
-  OBJBENCH_TRY(const uint64_t before_ns, run_time_ns(pid));
+  OBJ_TRY(const uint64_t before_ns, run_time_ns(pid));
   const uint64_t started_ns = obj::monotonic_ns();
   ::sleep(kIdleS);
   const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
-  OBJBENCH_TRY(const uint64_t after_ns, run_time_ns(pid));
+  OBJ_TRY(const uint64_t after_ns, run_time_ns(pid));
   return 100 * static_cast<double>(after_ns - before_ns) / static_cast<double>(elapsed_ns);
 }
 
@@ -111,35 +111,35 @@ Outcome<SourceCpu> source_cpu(const Surroundings& surroundings, const RdmaDevice
   SourceCpu cpu;
   RemoteStageOptions options = stage_options(device, kCpuBytes, transport);
   options.reader_has_directory = true;  // its thread would count as the source's
-  OBJBENCH_DO(
+  OBJ_DO(
       on_remote_stage(surroundings, options, [&](const RemoteStage& stage) -> Outcome<Measurement> {
         double used_us = 0;
         double wall_us = 0;
         for (uint32_t i = 0; i < kCpuPulls; i++) {
-          OBJBENCH_TRY(const auto times_us, pull_times_us(stage));
+          OBJ_TRY(const auto times_us, pull_times_us(stage));
           used_us += times_us[0];
           wall_us += times_us[1];
         }
         cpu.pulling = 100 * used_us / wall_us;
-        OBJBENCH_TRY(cpu.idle, idle_cpu_of(stage.source_pid));
+        OBJ_TRY(cpu.idle, idle_cpu_of(stage.source_pid));
         return Measurement{};
       }));
   return cpu;
 }
 
 Outcome<Measurement> small_verbs_get(const Surroundings& surroundings, Locations locations) {
-  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
+  OBJ_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
   const auto get = [&](const RemoteStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const auto latencies, small_get_latencies_us(stage, locations, kVerbsGets));
+    OBJ_TRY(const auto latencies, small_get_latencies_us(stage, locations, kVerbsGets));
     const std::string note =
         fmt::format("on {}, p50; p99 {:.1f} us", device.text(), percentile(latencies, 0.99));
     return Measurement{median(latencies), {}, kVerbsGets, note};
   };
-  OBJBENCH_TRY(Measurement figure,
-               on_remote_stage(surroundings, stage_options(device, 0, "verbs"), get));
-  OBJBENCH_TRY(figure.yardstick,
-               run_ib_read_lat(
-                   {.device = device, .size_bytes = kVerbsSmallBytes, .iterations = kVerbsGets}));
+  OBJ_TRY(Measurement figure,
+          on_remote_stage(surroundings, stage_options(device, 0, "verbs"), get));
+  OBJ_TRY(figure.yardstick,
+          run_ib_read_lat(
+              {.device = device, .size_bytes = kVerbsSmallBytes, .iterations = kVerbsGets}));
   figure.note += "; " + yardstick_note(figure, "ib_read_lat");
   // On a software device the time goes to system calls and context switches, not to the read.
   figure.has_target = !device.is_software;
@@ -148,10 +148,10 @@ Outcome<Measurement> small_verbs_get(const Surroundings& surroundings, Locations
 }
 
 Outcome<Measurement> registered_ranges(const Surroundings& surroundings, const RangeShape& shape) {
-  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
+  OBJ_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
   const auto read = [&](const RemoteStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const BatchSpeeds speeds, range_speeds(stage, shape, RangeBuffer::kRegistered));
-    OBJBENCH_TRY(const nlohmann::json status, stage.reader.status());
+    OBJ_TRY(const BatchSpeeds speeds, range_speeds(stage, shape, RangeBuffer::kRegistered));
+    OBJ_TRY(const nlohmann::json status, stage.reader.status());
     const auto direct_bytes = status.at("buffers").at("rdma_direct_bytes").get<uint64_t>();
     const uint64_t all_bytes = (shape.rounds + 1) * shape.total_bytes();
     return Measurement{
@@ -184,9 +184,9 @@ Outcome<Measurement> measure_verbs_registered_128k(const Surroundings& surroundi
 }
 
 Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings) {
-  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
+  OBJ_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
   const auto pull = [&](const RemoteStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const auto speeds, pull_speeds(stage, kPullBytes, kPulls));
+    OBJ_TRY(const auto speeds, pull_speeds(stage, kPullBytes, kPulls));
     return Measurement{median(speeds) / 1e6, {}, kPulls, range_text(speeds, 1e6, device)};
   };
   return beside_ib_read_bw(
@@ -209,10 +209,9 @@ Outcome<Measurement> measure_verbs_get_4k_cold(const Surroundings& surroundings)
 }
 
 Outcome<Measurement> measure_verbs_multi_get_4k(const Surroundings& surroundings) {
-  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
+  OBJ_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
   const auto get_many = [&](const RemoteStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const auto rates,
-                 small_multi_get_rates(stage, kVerbsManyObjects, kVerbsManyRounds));
+    OBJ_TRY(const auto rates, small_multi_get_rates(stage, kVerbsManyObjects, kVerbsManyRounds));
     return Measurement{
         median(rates), {}, kVerbsManyRounds * kVerbsManyObjects, range_text(rates, 1, device)};
   };
@@ -226,9 +225,9 @@ Outcome<Measurement> measure_verbs_multi_get_4k(const Surroundings& surroundings
 }
 
 Outcome<Measurement> measure_verbs_source_cpu(const Surroundings& surroundings) {
-  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
-  OBJBENCH_TRY(const SourceCpu verbs, source_cpu(surroundings, device, "verbs"));
-  OBJBENCH_TRY(const SourceCpu ucx, source_cpu(surroundings, device, "ucx"));
+  OBJ_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
+  OBJ_TRY(const SourceCpu verbs, source_cpu(surroundings, device, "verbs"));
+  OBJ_TRY(const SourceCpu ucx, source_cpu(surroundings, device, "ucx"));
   return Measurement{
       verbs.pulling, ucx.pulling, kCpuPulls,
       fmt::format("of objd's threads, on {}; UCX over TCP; while nobody pulls {:.2f} and {:.2f} %",

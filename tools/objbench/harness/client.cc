@@ -14,10 +14,10 @@ template <class Read>
 Outcome<nlohmann::json> read_json(const char* call, Read read) {
   std::string text(64 << 10, '\0');
   size_t needed_bytes = 0;
-  OBJBENCH_DO(succeeded(read(text.data(), text.size(), &needed_bytes), call));
+  OBJ_DO(succeeded(read(text.data(), text.size(), &needed_bytes), call));
   if (needed_bytes > text.size()) {
     text.resize(needed_bytes + 4096);  // room for what may be new in the second answer
-    OBJBENCH_DO(succeeded(read(text.data(), text.size(), &needed_bytes), call));
+    OBJ_DO(succeeded(read(text.data(), text.size(), &needed_bytes), call));
   }
   auto json = nlohmann::json::parse(text.c_str(), nullptr, false);
   if (!json.is_object()) return std::unexpected(std::string(call) + ": the report is not JSON");
@@ -42,7 +42,7 @@ Outcome<Client> Client::open(const std::string& socket, uint32_t requests_max, u
   options.name = "objbench";
   obj_client* client = nullptr;
   const char* const path = socket.empty() ? nullptr : socket.c_str();
-  OBJBENCH_DO(succeeded(obj_open(path, &options, &client), "obj_open"));
+  OBJ_DO(succeeded(obj_open(path, &options, &client), "obj_open"));
   return Client(client);
 }
 
@@ -65,7 +65,7 @@ Outcome<nlohmann::json> Client::test_peer(const std::string& address) const {
 }
 
 Outcome<std::string> Client::pages() const {
-  OBJBENCH_TRY(const nlohmann::json report, status());
+  OBJ_TRY(const nlohmann::json report, status());
   return report.value("/arena/pages"_json_pointer, std::string("unknown"));
 }
 
@@ -89,10 +89,10 @@ Outcome<double> measure_in_arena(const Client& client, size_t size_bytes,
                                  double (*measure)(std::span<std::byte> memory)) {
   const obj_id id = random_ids(1).front();
   obj_buffer buffer;
-  OBJBENCH_DO(succeeded(obj_create(client.get(), &id, size_bytes, 0, kClientTimeoutMs, &buffer),
-                        "obj_create"));
+  OBJ_DO(succeeded(obj_create(client.get(), &id, size_bytes, 0, kClientTimeoutMs, &buffer),
+                   "obj_create"));
   const double result = measure({static_cast<std::byte*>(buffer.data), size_bytes});
-  OBJBENCH_DO(succeeded(obj_abort(client.get(), &buffer), "obj_abort"));
+  OBJ_DO(succeeded(obj_abort(client.get(), &buffer), "obj_abort"));
   return result;
 }
 

@@ -6,8 +6,8 @@ namespace {
 
 Outcome<Measurement> with_client(
     PrivateDaemon& daemon, const std::function<Outcome<Measurement>(const LocalStage&)>& measure) {
-  OBJBENCH_TRY(Client client, Client::open(daemon.socket()));
-  OBJBENCH_TRY(std::string pages, client.pages());
+  OBJ_TRY(Client client, Client::open(daemon.socket()));
+  OBJ_TRY(std::string pages, client.pages());
   return measure({daemon, client, std::move(pages)});
 }
 
@@ -16,12 +16,12 @@ Outcome<Measurement> with_client(
 Outcome<Measurement> on_local_stage(
     const Surroundings& surroundings, const LocalStageOptions& options,
     const std::function<Outcome<Measurement>(const LocalStage&)>& measure) {
-  OBJBENCH_TRY(PrivateDaemon daemon,
-               PrivateDaemon::start({.binary = surroundings.objd,
-                                     .directory = surroundings.directory,
-                                     .memory_bytes = options.memory_bytes,
-                                     .objects_max = options.objects_max,
-                                     .uses_huge_page_pool = options.uses_huge_page_pool}));
+  OBJ_TRY(PrivateDaemon daemon,
+          PrivateDaemon::start({.binary = surroundings.objd,
+                                .directory = surroundings.directory,
+                                .memory_bytes = options.memory_bytes,
+                                .objects_max = options.objects_max,
+                                .uses_huge_page_pool = options.uses_huge_page_pool}));
   auto outcome = with_client(daemon, measure);
   if (!outcome) return std::unexpected(daemon.with_obituary(outcome.error()));
   return outcome;

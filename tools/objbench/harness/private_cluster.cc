@@ -52,8 +52,8 @@ PrivateDaemon::Options node_options(const PrivateCluster::Options& options, size
 
 // The address of the directory that this node runs.
 Outcome<std::string> directory_of(const PrivateDaemon& node) {
-  OBJBENCH_TRY(const Client client, Client::open(node.socket()));
-  OBJBENCH_TRY(const nlohmann::json status, client.status());
+  OBJ_TRY(const Client client, Client::open(node.socket()));
+  OBJ_TRY(const nlohmann::json status, client.status());
   std::string address = status.value("/cluster/directory"_json_pointer, std::string());
   if (address.empty()) return std::unexpected("objd does not tell its directory's address");
   return address;
@@ -67,7 +67,7 @@ size_t nodes_alive(const nlohmann::json& report) {
 
 // Until the directory has told this node of `count` that live.
 Outcome<void> wait_for_nodes(const PrivateDaemon& node, size_t count) {
-  OBJBENCH_TRY(const Client client, Client::open(node.socket()));
+  OBJ_TRY(const Client client, Client::open(node.socket()));
   const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kJoinMs);
   std::string last = "no answer";
   while (obj::monotonic_ns() < deadline_ns) {
@@ -91,7 +91,7 @@ Outcome<void> require_cluster_memory(const PrivateCluster::Options& options) {
 }  // namespace
 
 Outcome<PrivateCluster> PrivateCluster::start(const Options& options) {
-  OBJBENCH_DO(require_cluster_memory(options));
+  OBJ_DO(require_cluster_memory(options));
   PrivateCluster cluster;
   std::string directory_address;
   for (size_t index = 0; index < options.nodes; index++) {
@@ -101,10 +101,10 @@ Outcome<PrivateCluster> PrivateCluster::start(const Options& options) {
     if (error) return std::unexpected(node.directory + ": " + error.message());
     std::optional<CpuPlace> place;
     if (options.are_apart) place.emplace(index);
-    OBJBENCH_TRY(PrivateDaemon daemon, PrivateDaemon::start(node));
+    OBJ_TRY(PrivateDaemon daemon, PrivateDaemon::start(node));
     cluster.nodes_.push_back(std::move(daemon));
     if (index == 0) {
-      OBJBENCH_TRY(directory_address, directory_of(cluster.nodes_.front()));
+      OBJ_TRY(directory_address, directory_of(cluster.nodes_.front()));
     }
   }
   for (const PrivateDaemon& node : cluster.nodes_) {

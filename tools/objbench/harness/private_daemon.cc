@@ -66,15 +66,15 @@ Outcome<void> require_memory(uint64_t size_bytes) {
 }  // namespace
 
 Outcome<PrivateDaemon> PrivateDaemon::start(const Options& options) {
-  OBJBENCH_DO(require_memory(options.memory_bytes));
-  OBJBENCH_TRY(const Readiness readiness, Readiness::create(options.directory));
+  OBJ_DO(require_memory(options.memory_bytes));
+  OBJ_TRY(const Readiness readiness, Readiness::create(options.directory));
   const std::string log = log_path(options.directory);
   const obj::UniqueFd output(::open(log.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (output.get() < 0) return system_failure("open " + log);
   ChildProcess::Program program = program_of(options);
   program.environment.push_back(readiness.environment());
   program.output = program.error = output.get();
-  OBJBENCH_TRY(ChildProcess process, ChildProcess::execute(program));
+  OBJ_TRY(ChildProcess process, ChildProcess::execute(program));
   if (const auto ready = readiness.wait(process, kReadyMs); !ready) {
     return std::unexpected(with_last_words(ready.error(), log));
   }

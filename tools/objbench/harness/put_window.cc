@@ -19,21 +19,21 @@ Outcome<void> PutWindow::put(const obj_id& id, std::span<const std::byte> data,
                              std::span<const std::byte> metadata) {
   obj_request*& request = requests_[next_];
   next_ = next_ + 1 == requests_.size() ? 0 : next_ + 1;
-  OBJBENCH_DO(collect(request));
+  OBJ_DO(collect(request));
   return succeeded(obj_put_async(client_.get(), &id, data.data(), data.size(), metadata.data(),
                                  metadata.size(), kWindowTimeoutMs, &request),
                    "obj_put_async");
 }
 
 Outcome<void> PutWindow::drain() {
-  for (obj_request*& request : requests_) OBJBENCH_DO(collect(request));
+  for (obj_request*& request : requests_) OBJ_DO(collect(request));
   return {};
 }
 
 Outcome<void> fill(const Client& client, std::span<const obj_id> ids,
                    std::span<const std::byte> data, std::span<const std::byte> metadata) {
   PutWindow window(client, kFillInFlight);
-  for (const obj_id& id : ids) OBJBENCH_DO(window.put(id, data, metadata));
+  for (const obj_id& id : ids) OBJ_DO(window.put(id, data, metadata));
   return window.drain();
 }
 

@@ -42,7 +42,7 @@ size_t copies_in(const nlohmann::json& report) {
 }  // namespace
 
 Outcome<void> store_reported(const Client& client, std::span<const obj_id> ids, size_t size_bytes) {
-  for (const obj_id& id : ids) OBJBENCH_DO(put(client, id, content_of(id, size_bytes)));
+  for (const obj_id& id : ids) OBJ_DO(put(client, id, content_of(id, size_bytes)));
   // Reports keep their order, so the last object stands for all.
   return ids.empty() ? Outcome<void>{} : wait_for_copies(client, ids.back(), 1);
 }
@@ -51,7 +51,7 @@ Outcome<void> wait_for_copies(const Client& client, const obj_id& id, size_t cop
   const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kReportMs);
   size_t known = 0;
   while (obj::monotonic_ns() < deadline_ns) {
-    OBJBENCH_TRY(const nlohmann::json report, client.locate(id));
+    OBJ_TRY(const nlohmann::json report, client.locate(id));
     known = copies_in(report);
     if (known >= copies) return {};
     ::usleep(kReportPauseUs);
@@ -75,7 +75,7 @@ Outcome<void> is_whole(const obj_view& view, const obj_id& id, size_t size_bytes
 }
 
 Outcome<void> remove_all(const Client& client, std::span<const obj_id> ids) {
-  for (const obj_id& id : ids) OBJBENCH_DO(remove(client, id));
+  for (const obj_id& id : ids) OBJ_DO(remove(client, id));
   return {};
 }
 

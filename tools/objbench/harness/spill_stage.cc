@@ -105,8 +105,8 @@ void shuffle(std::vector<obj_id>& ids) {
 
 Outcome<SpillStage> SpillStage::open(const SpillStageOptions& options) {
   const std::string& storage = options.storage.empty() ? options.directory : options.storage;
-  OBJBENCH_TRY(const std::string folders, create_folders(storage, options.copies));
-  OBJBENCH_TRY(
+  OBJ_TRY(const std::string folders, create_folders(storage, options.copies));
+  OBJ_TRY(
       PrivateDaemon daemon,
       PrivateDaemon::start(
           {.binary = options.objd,
@@ -117,8 +117,8 @@ Outcome<SpillStage> SpillStage::open(const SpillStageOptions& options) {
                          folders, "--spill-copies", std::to_string(options.copies),
                          "--spill-compression", options.compression, "--object-spilling-threshold",
                          kAtOnce, "--object-spilling-low-watermark", kAtOnce}}));
-  OBJBENCH_TRY(Client client, Client::open(daemon.socket()));
-  OBJBENCH_TRY(std::string pages, client.pages());
+  OBJ_TRY(Client client, Client::open(daemon.socket()));
+  OBJ_TRY(std::string pages, client.pages());
   return SpillStage(options, std::move(daemon), std::move(client), std::move(pages));
 }
 
@@ -132,12 +132,12 @@ SpillStage::SpillStage(const SpillStageOptions& options, PrivateDaemon daemon, C
 }
 
 Outcome<std::string> SpillStage::driver() const {
-  OBJBENCH_TRY(const nlohmann::json report, client_.status());
+  OBJ_TRY(const nlohmann::json report, client_.status());
   return report.value("/storage/driver"_json_pointer, std::string("unknown"));
 }
 
 Outcome<uint64_t> SpillStage::counter(const char* name) const {
-  OBJBENCH_TRY(const nlohmann::json report, client_.status());
+  OBJ_TRY(const nlohmann::json report, client_.status());
   const std::string trouble = report.value("/storage/trouble"_json_pointer, std::string());
   if (!trouble.empty()) return std::unexpected("storage: " + trouble);
   return report.value(nlohmann::json::json_pointer(std::string("/storage/") + name), uint64_t{0});
@@ -150,23 +150,22 @@ Outcome<void> SpillStage::put_all(const std::vector<obj_id>& ids, uint64_t size_
   const size_t half = std::max<size_t>(depth / 2, 1);
   for (size_t step = 0; step < ids.size() + depth; step++) {
     if (step >= depth) {
-      OBJBENCH_DO(finish(client_, window[step % depth].request, "obj_seal_async"));
+      OBJ_DO(finish(client_, window[step % depth].request, "obj_seal_async"));
     }
     if (step < ids.size()) {
       Put& put = window[step % depth];
-      OBJBENCH_DO(succeeded(obj_create_async(client_.get(), &ids[step], size_bytes, 0,
-                                             kSpillTimeoutMs, &put.buffer, &put.request),
-                            "obj_create_async"));
+      OBJ_DO(succeeded(obj_create_async(client_.get(), &ids[step], size_bytes, 0, kSpillTimeoutMs,
+                                        &put.buffer, &put.request),
+                       "obj_create_async"));
     }
     // In a window of one, the step at which it is created.
     const size_t lag = std::min(half, depth - 1);
     if (step >= lag && step - lag < ids.size()) {
       Put& put = window[(step - lag) % depth];
-      OBJBENCH_DO(finish(client_, put.request, "obj_create_async"));
+      OBJ_DO(finish(client_, put.request, "obj_create_async"));
       std::copy_n(contents_.data(), std::min<size_t>(contents_.size(), size_bytes),
                   static_cast<std::byte*>(put.buffer.data));
-      OBJBENCH_DO(
-          succeeded(obj_seal_async(client_.get(), &put.buffer, &put.request), "obj_seal_async"));
+      OBJ_DO(succeeded(obj_seal_async(client_.get(), &put.buffer, &put.request), "obj_seal_async"));
     }
     if (watcher_ && step % kWatchEvery == 0) watcher_();
   }
@@ -176,7 +175,7 @@ Outcome<void> SpillStage::put_all(const std::vector<obj_id>& ids, uint64_t size_
 Outcome<void> SpillStage::wait_until_durable(uint64_t objects) {
   const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kSpillTimeoutMs);
   while (true) {
-    OBJBENCH_TRY(const uint64_t spilled, counter("spilled_objects"));
+    OBJ_TRY(const uint64_t spilled, counter("spilled_objects"));
     if (spilled >= objects) return {};
     if (obj::monotonic_ns() >= deadline_ns) {
       return std::unexpected(fmt::format("{} of {} objects were not spilled within {} s",
@@ -188,13 +187,13 @@ Outcome<void> SpillStage::wait_until_durable(uint64_t objects) {
 
 Outcome<SpillPass> SpillStage::timed(uint64_t objects, uint64_t bytes,
                                      const std::function<Outcome<void>()>& work) {
-  OBJBENCH_TRY(const uint64_t restored_before, counter("restored_objects"));
-  OBJBENCH_TRY(const uint64_t cpu_before_ns, run_time_ns(daemon_.pid()));
+  OBJ_TRY(const uint64_t restored_before, counter("restored_objects"));
+  OBJ_TRY(const uint64_t cpu_before_ns, run_time_ns(daemon_.pid()));
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(work());
+  OBJ_DO(work());
   const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
-  OBJBENCH_TRY(const uint64_t cpu_after_ns, run_time_ns(daemon_.pid()));
-  OBJBENCH_TRY(const uint64_t restored_after, counter("restored_objects"));
+  OBJ_TRY(const uint64_t cpu_after_ns, run_time_ns(daemon_.pid()));
+  OBJ_TRY(const uint64_t restored_after, counter("restored_objects"));
   return SpillPass{.objects = objects,
                    .bytes = bytes,
                    .restored_objects = restored_after - restored_before,
@@ -205,16 +204,16 @@ Outcome<SpillPass> SpillStage::timed(uint64_t objects, uint64_t bytes,
 Outcome<SpillPass> SpillStage::write(const std::vector<obj_id>& ids, uint64_t size_bytes) {
   const size_t tail = std::min<size_t>(tail_bytes_ / size_bytes, ids.size() - 1);
   const size_t counted = ids.size() - tail;
-  OBJBENCH_TRY(const uint64_t before, counter("spilled_objects"));
+  OBJ_TRY(const uint64_t before, counter("spilled_objects"));
   auto pass = timed(counted, counted * size_bytes, [&]() -> Outcome<void> {
-    OBJBENCH_DO(put_all(ids, size_bytes));
+    OBJ_DO(put_all(ids, size_bytes));
     // Asleep until about then: each look at the status is CPU time of the daemon.
-    OBJBENCH_DO(succeeded(obj_spill(client_.get(), &ids[counted - 1]), "obj_spill"));
+    OBJ_DO(succeeded(obj_spill(client_.get(), &ids[counted - 1]), "obj_spill"));
     return wait_until_durable(before + counted);
   });
   if (!pass) return pass;
   for (const obj_id& id : std::span(ids).last(tail)) {
-    OBJBENCH_DO(succeeded(obj_spill(client_.get(), &id), "obj_spill"));
+    OBJ_DO(succeeded(obj_spill(client_.get(), &id), "obj_spill"));
   }
   return pass;
 }
@@ -227,14 +226,14 @@ Outcome<SpillPass> SpillStage::read(const std::vector<obj_id>& ids, uint64_t siz
     for (size_t step = 0; step < ids.size() + in_flight; step++) {
       Read& read = window[step % in_flight];
       if (step >= in_flight && step - in_flight < ids.size()) {
-        OBJBENCH_DO(finish(client_, read.request, "obj_get_async"));
+        OBJ_DO(finish(client_, read.request, "obj_get_async"));
         latencies.record(obj::monotonic_ns() - read.started_ns);
         if (read.view.data_bytes != size_bytes) return std::unexpected("an object lost its size");
-        OBJBENCH_DO(succeeded(obj_release(client_.get(), &read.view), "obj_release"));
+        OBJ_DO(succeeded(obj_release(client_.get(), &read.view), "obj_release"));
       }
       if (step >= ids.size()) continue;
       read.started_ns = obj::monotonic_ns();
-      OBJBENCH_DO(succeeded(
+      OBJ_DO(succeeded(
           obj_get_async(client_.get(), &ids[step], kSpillTimeoutMs, &read.view, &read.request),
           "obj_get_async"));
     }
@@ -246,7 +245,7 @@ Outcome<SpillPass> SpillStage::read(const std::vector<obj_id>& ids, uint64_t siz
 
 Outcome<SpillPass> SpillStage::read_at_once(const std::vector<obj_id>& ids, uint64_t size_bytes) {
   // Its views end with it.
-  OBJBENCH_TRY(const Client reader, Client::open(socket(), 0, kAtOnceMax));
+  OBJ_TRY(const Client reader, Client::open(socket(), 0, kAtOnceMax));
   std::vector<obj_view> views(ids.size());
   std::vector<int> statuses(ids.size());
   return timed(ids.size(), ids.size() * size_bytes, [&] {
@@ -260,11 +259,11 @@ Outcome<void> SpillStage::remove(const std::vector<obj_id>& ids) {
   std::vector<obj_request*> window(kInFlightMax, nullptr);
   for (size_t i = 0; i < ids.size(); i++) {
     obj_request*& request = window[i % window.size()];
-    if (request != nullptr) OBJBENCH_DO(finish(client_, request, "obj_delete_async"));
-    OBJBENCH_DO(succeeded(obj_delete_async(client_.get(), &ids[i], &request), "obj_delete_async"));
+    if (request != nullptr) OBJ_DO(finish(client_, request, "obj_delete_async"));
+    OBJ_DO(succeeded(obj_delete_async(client_.get(), &ids[i], &request), "obj_delete_async"));
   }
   for (obj_request*& request : window) {
-    if (request != nullptr) OBJBENCH_DO(finish(client_, request, "obj_delete_async"));
+    if (request != nullptr) OBJ_DO(finish(client_, request, "obj_delete_async"));
   }
   return {};
 }
@@ -277,7 +276,7 @@ Outcome<void> SpillStage::warm_up(uint64_t bytes, uint64_t size_bytes) {
   const auto pass = write(ids, size_bytes);
   if (is_plain) contents_.clear();
   if (!pass) return std::unexpected(pass.error());
-  OBJBENCH_DO(remove(ids));
+  OBJ_DO(remove(ids));
   return wait_until_free();
 }
 
@@ -285,7 +284,7 @@ Outcome<void> SpillStage::warm_up(uint64_t bytes, uint64_t size_bytes) {
 Outcome<void> SpillStage::wait_until_free() {
   const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kSpillTimeoutMs);
   while (obj::monotonic_ns() < deadline_ns) {
-    OBJBENCH_TRY(const nlohmann::json report, client_.status());
+    OBJ_TRY(const nlohmann::json report, client_.status());
     const auto& directories = report.at("/storage/directories"_json_pointer);
     if (std::ranges::all_of(directories, [](const nlohmann::json& each) {
           return each.value("dead_bytes", uint64_t{0}) == 0;

@@ -22,7 +22,7 @@ Outcome<void> require_disk(const std::string& directory, uint64_t size_bytes, co
 
 Outcome<StorageFolder> StorageFolder::create(const std::string& parent, uint64_t size_bytes,
                                              const char* remedy) {
-  OBJBENCH_DO(require_disk(parent, size_bytes, remedy));
+  OBJ_DO(require_disk(parent, size_bytes, remedy));
   const std::string path = parent + "/storage";
   std::error_code error;
   std::filesystem::create_directory(path, error);

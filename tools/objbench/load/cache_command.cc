@@ -95,12 +95,12 @@ Outcome<std::string> replay_on(const PrivateCluster& cluster, const CacheOptions
                                const CacheTrace& trace) {
   std::vector<Client> clients;
   for (const std::string& socket : cluster.sockets()) {
-    OBJBENCH_TRY(Client client, Client::open(socket));
+    OBJ_TRY(Client client, Client::open(socket));
     clients.push_back(std::move(client));
   }
   CacheNodes nodes(std::move(clients), options.block_bytes);
-  OBJBENCH_TRY(const uint64_t hits, replay_cache_trace(trace, options.writers, nodes));
-  OBJBENCH_TRY(const uint64_t moved_bytes, nodes.received_bytes());
+  OBJ_TRY(const uint64_t hits, replay_cache_trace(trace, options.writers, nodes));
+  OBJ_TRY(const uint64_t moved_bytes, nodes.received_bytes());
   nlohmann::ordered_json report = hits_json(options, trace, hits);
   report["moved_bytes"] = moved_bytes;
   report["remote_read_bytes"] = nodes.remote_read_bytes();
@@ -130,9 +130,9 @@ Outcome<void> replay_and_print(const CacheOptions& options, const CacheTrace& tr
   // Each call has a timeout, so this only backs them up.
   constexpr uint32_t kDeadlineS = 7 * 86'400;
   constexpr uint64_t kSlotsMin = 4096;
-  OBJBENCH_TRY(const std::string objd, find_daemon_binary(options.objd));
+  OBJ_TRY(const std::string objd, find_daemon_binary(options.objd));
   print_machine(objd, options.as_json);
-  OBJBENCH_TRY(const auto directory, TemporaryDirectory::create());
+  OBJ_TRY(const auto directory, TemporaryDirectory::create());
   const PrivateCluster::Options nodes{
       .binary = objd,
       .directory = directory.path(),
@@ -141,12 +141,12 @@ Outcome<void> replay_and_print(const CacheOptions& options, const CacheTrace& tr
       .objects_max = static_cast<uint32_t>(std::max(2 * blocks_a_node(options), kSlotsMin)),
       .transports = options.transports};
   const auto replay = [&]() -> Outcome<std::string> {
-    OBJBENCH_TRY(PrivateCluster cluster, PrivateCluster::start(nodes));
+    OBJ_TRY(PrivateCluster cluster, PrivateCluster::start(nodes));
     auto report = replay_on(cluster, options, trace);
     if (!report) return std::unexpected(cluster.with_obituaries(report.error()));
     return report;
   };
-  OBJBENCH_TRY(const std::string report, supervisor.run(replay, kDeadlineS));
+  OBJ_TRY(const std::string report, supervisor.run(replay, kDeadlineS));
   print(options.as_json ? report + "\n" : cache_text_of(nlohmann::ordered_json::parse(report)));
   return {};
 }

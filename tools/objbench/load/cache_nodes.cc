@@ -41,7 +41,7 @@ bool is_content_of(uint64_t block, std::span<const uint64_t> words) {
 Outcome<std::vector<bool>> CacheNodes::look_up(uint32_t node, std::span<const uint64_t> blocks) {
   const std::vector<obj_id> ids = ids_of_blocks(blocks);
   found_.resize(ids.size());
-  OBJBENCH_DO(succeeded(
+  OBJ_DO(succeeded(
       obj_lookup(clients_[node].get(), ids.data(), ids.size(), kCacheCallMs, found_.data()),
       "obj_lookup"));
   std::vector<bool> exists;
@@ -64,7 +64,7 @@ Outcome<size_t> CacheNodes::read(uint32_t node, std::span<const uint64_t> blocks
   options.flags = OBJ_RANGE_NO_WAIT;
   const int status =
       obj_read_ranges(clients_[node].get(), ranges.data(), ranges.size(), kCacheCallMs, &options);
-  if (status != OBJ_ENOTFOUND) OBJBENCH_DO(succeeded(status, "obj_read_ranges"));
+  if (status != OBJ_ENOTFOUND) OBJ_DO(succeeded(status, "obj_read_ranges"));
   size_t read = 0;
   for (; read < blocks.size() && ranges[read].status == OBJ_OK; read++) {
     if (!is_content_of(blocks[read], buffer_of(read))) {
@@ -104,7 +104,7 @@ Outcome<void> CacheNodes::put(uint32_t node, std::span<const uint64_t> blocks) {
 Outcome<uint64_t> CacheNodes::received_bytes() const {
   uint64_t sum = 0;
   for (const Client& client : clients_) {
-    OBJBENCH_TRY(const nlohmann::json status, client.status());
+    OBJ_TRY(const nlohmann::json status, client.status());
     sum += status.value("/cluster/pulled_bytes"_json_pointer, uint64_t{0});
   }
   return sum;

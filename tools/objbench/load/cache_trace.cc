@@ -159,15 +159,15 @@ Outcome<uint64_t> replay_cache_trace(std::span<const CacheRequest> trace, uint32
   uint64_t hits = 0;
   uint32_t node = 0;
   for (const CacheRequest& request : trace) {
-    OBJBENCH_TRY(const std::vector<bool> found, cache.look_up(node, request));
+    OBJ_TRY(const std::vector<bool> found, cache.look_up(node, request));
     const auto leading = static_cast<size_t>(std::ranges::find(found, false) - found.begin());
-    OBJBENCH_TRY(const size_t read, cache.read(node, std::span(request).first(leading)));
+    OBJ_TRY(const size_t read, cache.read(node, std::span(request).first(leading)));
     hits += read;
     CacheRequest missing;
     for (size_t i = read; i < request.size(); i++) {
       if (i < leading || !found[i]) missing.push_back(request[i]);
     }
-    OBJBENCH_DO(cache.put(node, missing));
+    OBJ_DO(cache.put(node, missing));
     node = (node + 1) % writers;
   }
   return hits;

@@ -61,7 +61,7 @@ Outcome<LoadTally> run_worker(const LoadPlan& plan, const Client& client, uint64
   LoadWorker load(client, plan.spec,
                   {plan.stored(), plan.own(worker), plan.data, plan.metadata, order});
   meet(meeting, plan.spec.workers());
-  OBJBENCH_DO(load.run(meeting));
+  OBJ_DO(load.run(meeting));
   return load.tally();
 }
 
@@ -72,7 +72,7 @@ Outcome<Client> open_client(const LoadPlan& plan) {
 }
 
 Outcome<void> run_process(const LoadPlan& plan, uint32_t process, LoadMeeting& meeting) {
-  OBJBENCH_TRY(const Client client, open_client(plan));
+  OBJ_TRY(const Client client, open_client(plan));
   std::vector<LoadTally> tallies(plan.spec.threads);
   std::vector<std::jthread> threads;
   for (uint32_t thread = 0; thread < plan.spec.threads; thread++) {
@@ -93,18 +93,18 @@ Outcome<void> run_process(const LoadPlan& plan, uint32_t process, LoadMeeting& m
 
 Outcome<void> store(const LoadPlan& plan) {
   if (plan.objects.stored == 0) return {};
-  OBJBENCH_TRY(const Client client, Client::open(plan.socket));
+  OBJ_TRY(const Client client, Client::open(plan.socket));
   return fill(client, plan.stored(), plan.data, plan.metadata);
 }
 
 Outcome<void> run_processes(const LoadPlan& plan, LoadMeeting& meeting) {
   std::vector<ChildProcess> processes;
   for (uint32_t process = 0; process < plan.spec.processes; process++) {
-    OBJBENCH_TRY(ChildProcess child, ChildProcess::fork([&, process] {
-                   const auto done = run_process(plan, process, meeting);
-                   if (!done) record_failure(meeting, done.error());
-                   return 0;
-                 }));
+    OBJ_TRY(ChildProcess child, ChildProcess::fork([&, process] {
+              const auto done = run_process(plan, process, meeting);
+              if (!done) record_failure(meeting, done.error());
+              return 0;
+            }));
     processes.push_back(std::move(child));
   }
   const int limit_ms = static_cast<int>(plan.spec.seconds) * 1000 + kGraceMs;
@@ -147,9 +147,9 @@ Outcome<LoadTally> run_load(const std::string& socket, const LoadSpec& spec,
                       ids,
                       std::vector<std::byte>(spec.size_bytes, std::byte{0x5a}),
                       std::vector<std::byte>(spec.metadata_bytes, std::byte{0xa5})};
-  OBJBENCH_DO(store(plan));
-  OBJBENCH_TRY(const auto meeting, SharedValue<LoadMeeting>::create());
-  OBJBENCH_DO(run_processes(plan, *meeting));
+  OBJ_DO(store(plan));
+  OBJ_TRY(const auto meeting, SharedValue<LoadMeeting>::create());
+  OBJ_DO(run_processes(plan, *meeting));
   if (meeting->failures > 0) return std::unexpected(std::string(meeting->failure.data()));
   LoadTally all;
   for (uint32_t process = 0; process < spec.processes; process++) {

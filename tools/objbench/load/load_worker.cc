@@ -32,12 +32,12 @@ LoadWorker::LoadWorker(const Client& client, const LoadSpec& spec, const Objects
 Outcome<void> LoadWorker::run(const LoadMeeting& meeting) {
   deadline_ns_ = obj::monotonic_ns() + uint64_t{spec_.seconds} * 1'000'000'000;
   while (!is_over(meeting, obj::monotonic_ns())) {
-    if (spec_.op == LoadOp::kDelete) OBJBENCH_DO(put_own());
+    if (spec_.op == LoadOp::kDelete) OBJ_DO(put_own());
     next_own_ = 0;
     const uint64_t started_ns = obj::monotonic_ns();
-    OBJBENCH_DO(sweep(meeting));
+    OBJ_DO(sweep(meeting));
     timed_ns_ += obj::monotonic_ns() - started_ns;
-    if (spec_.op != LoadOp::kGet) OBJBENCH_DO(delete_own());
+    if (spec_.op != LoadOp::kGet) OBJ_DO(delete_own());
   }
   uint64_t count = 0;
   for (const LatencyHistogram& latencies : tally_.latencies) count += latencies.count();
@@ -56,13 +56,13 @@ Outcome<void> LoadWorker::sweep(const LoadMeeting& meeting) {
   for (size_t i = 0; i < operations; i++) {
     Place& place = places_[turn];
     turn = turn + 1 == places_.size() ? 0 : turn + 1;
-    OBJBENCH_DO(collect(place));
+    OBJ_DO(collect(place));
     const TimedOp op = next_op();
     if (op != kTimedGet && next_own_ == objects_.own.size()) break;
-    OBJBENCH_DO(begin(place, op));
+    OBJ_DO(begin(place, op));
     if (is_over(meeting, place.started_ns)) break;
   }
-  for (Place& place : places_) OBJBENCH_DO(collect(place));
+  for (Place& place : places_) OBJ_DO(collect(place));
   return {};
 }
 
@@ -92,7 +92,7 @@ Outcome<void> LoadWorker::begin(Place& place, TimedOp op) {
     case kTimedDelete: status = begin_delete(place); break;
     case kTimedOps: break;
   }
-  OBJBENCH_DO(succeeded(status, call_of(op)));
+  OBJ_DO(succeeded(status, call_of(op)));
   return is_blocking_ ? collect(place) : Outcome<void>{};
 }
 
@@ -125,8 +125,8 @@ Outcome<void> LoadWorker::collect(Place& place) {
   if (!place.busy) return {};
   place.busy = false;
   if (place.request != nullptr) {
-    OBJBENCH_DO(succeeded(obj_wait_all(client_.get(), &place.request, 1, kWorkerTimeoutMs, nullptr),
-                          call_of(place.op)));
+    OBJ_DO(succeeded(obj_wait_all(client_.get(), &place.request, 1, kWorkerTimeoutMs, nullptr),
+                     call_of(place.op)));
   }
   if (place.op == kTimedGet) obj_release(client_.get(), &place.view);
   tally_.latencies[place.op].record(obj::monotonic_ns() - place.started_ns);
@@ -138,7 +138,7 @@ Outcome<void> LoadWorker::put_own() {
 }
 
 Outcome<void> LoadWorker::delete_own() {
-  for (const obj_id& id : objects_.own) OBJBENCH_DO(remove(client_, id));
+  for (const obj_id& id : objects_.own) OBJ_DO(remove(client_, id));
   return {};
 }
 

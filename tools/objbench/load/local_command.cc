@@ -23,9 +23,9 @@ constexpr uint32_t kLocalGraceS = 300;  // for putting objects before the load, 
 
 Outcome<std::string> local_load_report(const std::string& socket, const LoadSpec& load,
                                        const std::vector<obj_id>& ids) {
-  OBJBENCH_TRY(const Client client, Client::open(socket));
-  OBJBENCH_TRY(const std::string pages, client.pages());
-  OBJBENCH_TRY(const LoadTally tally, run_load(socket, load, ids));
+  OBJ_TRY(const Client client, Client::open(socket));
+  OBJ_TRY(const std::string pages, client.pages());
+  OBJ_TRY(const LoadTally tally, run_load(socket, load, ids));
   return json_of(load, tally, pages).dump();
 }
 
@@ -34,10 +34,10 @@ Outcome<std::string> private_local_report(const LocalOptions& options, const std
   const uint64_t memory_bytes =
       options.memory_bytes > 0 ? options.memory_bytes : arena_bytes_for(options.load);
   const auto objects_max = static_cast<uint32_t>(std::max<size_t>(ids.size() * 2, 1 << 16));
-  OBJBENCH_TRY(PrivateDaemon daemon, PrivateDaemon::start({.binary = objd,
-                                                           .directory = directory,
-                                                           .memory_bytes = memory_bytes,
-                                                           .objects_max = objects_max}));
+  OBJ_TRY(PrivateDaemon daemon, PrivateDaemon::start({.binary = objd,
+                                                      .directory = directory,
+                                                      .memory_bytes = memory_bytes,
+                                                      .objects_max = objects_max}));
   auto report = local_load_report(daemon.socket(), options.load, ids);
   if (report) return report;
   return std::unexpected(daemon.with_obituary(report.error()));
@@ -62,8 +62,8 @@ Outcome<std::string> local_report(const LocalOptions& options, Supervisor& super
     delete_all(options.socket, ids);
     return report;
   }
-  OBJBENCH_TRY(const std::string objd, find_daemon_binary(options.objd));
-  OBJBENCH_TRY(const auto directory, TemporaryDirectory::create());
+  OBJ_TRY(const std::string objd, find_daemon_binary(options.objd));
+  OBJ_TRY(const auto directory, TemporaryDirectory::create());
   print_machine(objd, options.as_json);
   return supervisor.run([&] { return private_local_report(options, directory.path(), objd, ids); },
                         deadline_s);

@@ -45,7 +45,7 @@ bool is_over_verbs(const RemoteOptions& options) { return options.transport == "
 
 // Has the private nodes read over this device and nothing else.
 Outcome<void> put_on_rdma_device(PrivateCluster::Options& cluster, const std::string& wanted) {
-  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(wanted));
+  OBJ_TRY(const RdmaDevice device, find_rdma_device(wanted));
   cluster.arguments.insert(cluster.arguments.end(), {"--rdma-device", device.text()});
   if (!device.address.empty()) cluster.address = device.address;
   return {};
@@ -67,20 +67,20 @@ Outcome<PrivateCluster::Options> cluster_options(const RemoteOptions& options,
   if (!options.transport.empty()) {
     cluster.arguments.insert(cluster.arguments.end(), {"--transport", options.transport});
   }
-  if (is_over_verbs(options)) OBJBENCH_DO(put_on_rdma_device(cluster, options.rdma_device));
+  if (is_over_verbs(options)) OBJ_DO(put_on_rdma_device(cluster, options.rdma_device));
   return cluster;
 }
 
 Outcome<std::string> load_report(const RemoteOptions& options,
                                  const std::vector<std::string>& sockets) {
-  OBJBENCH_TRY(const RemoteTally tally, run_remote_load(sockets, options.load));
+  OBJ_TRY(const RemoteTally tally, run_remote_load(sockets, options.load));
   return json_of(options.load, tally).dump();
 }
 
 Outcome<std::string> private_load_report(const RemoteOptions& options, const std::string& objd,
                                          const std::string& directory) {
-  OBJBENCH_TRY(const auto cluster, cluster_options(options, objd, directory));
-  OBJBENCH_TRY(PrivateCluster nodes, PrivateCluster::start(cluster));
+  OBJ_TRY(const auto cluster, cluster_options(options, objd, directory));
+  OBJ_TRY(PrivateCluster nodes, PrivateCluster::start(cluster));
   auto report = load_report(options, nodes.sockets());
   if (report) return report;
   return std::unexpected(nodes.with_obituaries(report.error()));
@@ -104,12 +104,12 @@ Outcome<Json> ucx_comparison(const RemoteOptions& options) {
   const auto [size_bytes, in_flight] = reads_of(options);
   Json tests = Json::array();
   for (const char* test : {"ucp_get", "ucp_am_bw"}) {
-    OBJBENCH_TRY(const PerftestResult result,
-                 run_perftest({.test = test,
-                               .size_bytes = size_bytes,
-                               .outstanding = in_flight,
-                               .iterations = std::min(kComparedBytes / size_bytes, kComparedMax),
-                               .transports = options.transports}));
+    OBJ_TRY(const PerftestResult result,
+            run_perftest({.test = test,
+                          .size_bytes = size_bytes,
+                          .outstanding = in_flight,
+                          .iterations = std::min(kComparedBytes / size_bytes, kComparedMax),
+                          .transports = options.transports}));
     tests.push_back({{"program", perftest_version()},
                      {"test", test},
                      {"size_bytes", size_bytes},
@@ -123,13 +123,13 @@ Outcome<Json> ucx_comparison(const RemoteOptions& options) {
 
 // perftest between two processes, on the same device.
 Outcome<Json> verbs_comparison(const RemoteOptions& options) {
-  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(options.rdma_device));
+  OBJ_TRY(const RdmaDevice device, find_rdma_device(options.rdma_device));
   const auto [size_bytes, in_flight] = reads_of(options);
   const IbReadSpec spec{.device = device,
                         .size_bytes = size_bytes,
                         .depth = in_flight,
                         .iterations = std::min(kComparedBytes / size_bytes, kReadsMax)};
-  OBJBENCH_TRY(const auto reads, run_ib_read_bw(spec));
+  OBJ_TRY(const auto reads, run_ib_read_bw(spec));
   Json tests = Json::array({{{"program", ib_perftest_version("ib_read_bw")},
                              {"test", "ib_read_bw"},
                              {"size_bytes", size_bytes},
@@ -140,7 +140,7 @@ Outcome<Json> verbs_comparison(const RemoteOptions& options) {
   }
   // One read at a time tells something of an object that is one read.
   if (size_bytes < options.load.size_bytes) return tests;
-  OBJBENCH_TRY(const auto read_us, run_ib_read_lat(spec));
+  OBJ_TRY(const auto read_us, run_ib_read_lat(spec));
   tests.push_back({{"program", ib_perftest_version("ib_read_lat")},
                    {"test", "ib_read_lat"},
                    {"size_bytes", size_bytes},
@@ -150,8 +150,8 @@ Outcome<Json> verbs_comparison(const RemoteOptions& options) {
 }
 
 Outcome<std::string> comparison(const RemoteOptions& options) {
-  OBJBENCH_TRY(const Json tests,
-               is_over_verbs(options) ? verbs_comparison(options) : ucx_comparison(options));
+  OBJ_TRY(const Json tests,
+          is_over_verbs(options) ? verbs_comparison(options) : ucx_comparison(options));
   return tests.dump();
 }
 
@@ -161,22 +161,22 @@ Outcome<std::string> supervised_load_report(const RemoteOptions& options, Superv
     print_machine(options.sockets.front(), options.as_json);
     return supervisor.run([&] { return load_report(options, options.sockets); }, deadline_s);
   }
-  OBJBENCH_TRY(const std::string objd, find_daemon_binary(options.objd));
-  OBJBENCH_TRY(const auto directory, TemporaryDirectory::create());
+  OBJ_TRY(const std::string objd, find_daemon_binary(options.objd));
+  OBJ_TRY(const auto directory, TemporaryDirectory::create());
   print_machine(objd, options.as_json);
   return supervisor.run([&] { return private_load_report(options, objd, directory.path()); },
                         deadline_s);
 }
 
 Outcome<Json> remote_report(const RemoteOptions& options, Supervisor& supervisor) {
-  OBJBENCH_TRY(const std::string text, supervised_load_report(options, supervisor));
+  OBJ_TRY(const std::string text, supervised_load_report(options, supervisor));
   Json report = Json::parse(text);
   if (options.chunk_bytes > 0) report["object_chunk_size"] = options.chunk_bytes;
   if (!options.transport.empty()) report["transport"] = options.transport;
   if (options.compare) {
     // When the nodes are gone, and leave it the cores.
-    OBJBENCH_TRY(const std::string tests,
-                 supervisor.run([&] { return comparison(options); }, kRemoteGraceS));
+    OBJ_TRY(const std::string tests,
+            supervisor.run([&] { return comparison(options); }, kRemoteGraceS));
     report["comparison"] = Json::parse(tests);
   }
   return report;

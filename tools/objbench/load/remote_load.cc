@@ -37,20 +37,20 @@ class ReaderRound {
     for (const obj_id& id : ids) {
       Place& place = places_[turn];
       turn = turn + 1 == places_.size() ? 0 : turn + 1;
-      OBJBENCH_DO(collect(place));
+      OBJ_DO(collect(place));
       place.started_ns = obj::monotonic_ns();
-      OBJBENCH_DO(succeeded(obj_get_async(client_.get(), &id, kGetMs, &place.view, &place.request),
-                            "obj_get_async"));
+      OBJ_DO(succeeded(obj_get_async(client_.get(), &id, kGetMs, &place.view, &place.request),
+                       "obj_get_async"));
     }
-    for (Place& place : places_) OBJBENCH_DO(collect(place));
+    for (Place& place : places_) OBJ_DO(collect(place));
     return {};
   }
 
  private:
   Outcome<void> collect(Place& place) {
     if (place.request == nullptr) return {};
-    OBJBENCH_DO(succeeded(obj_wait_all(client_.get(), &place.request, 1, kGetMs, nullptr),
-                          "obj_get_async"));
+    OBJ_DO(succeeded(obj_wait_all(client_.get(), &place.request, 1, kGetMs, nullptr),
+                     "obj_get_async"));
     latencies_.record(obj::monotonic_ns() - place.started_ns);
     return succeeded(obj_release(client_.get(), &place.view), "obj_release");
   }
@@ -70,11 +70,11 @@ class RemoteLoad {
 
   Outcome<RemoteTally> run() {
     RemoteTally tally;
-    OBJBENCH_TRY(const double unused, round());  // connects all with all
+    OBJ_TRY(const double unused, round());  // connects all with all
     static_cast<void>(unused);
     for (LatencyHistogram& latencies : latencies_) latencies = {};
     while (tally.seconds < spec_.seconds) {
-      OBJBENCH_TRY(const double seconds, round());
+      OBJ_TRY(const double seconds, round());
       tally.seconds += seconds;
       tally.rounds++;
     }
@@ -93,8 +93,8 @@ class RemoteLoad {
   }
 
   Outcome<double> round_of(std::span<const obj_id> ids) {
-    OBJBENCH_DO(store_reported(sources_.front(), ids, spec_.size_bytes));
-    for (size_t i = 1; i < sources_.size(); i++) OBJBENCH_DO(replicate(sources_[i], ids, i + 1));
+    OBJ_DO(store_reported(sources_.front(), ids, spec_.size_bytes));
+    for (size_t i = 1; i < sources_.size(); i++) OBJ_DO(replicate(sources_[i], ids, i + 1));
     std::vector<std::string> failures(readers_.size());
     const uint64_t started_ns = obj::monotonic_ns();
     {
@@ -110,14 +110,14 @@ class RemoteLoad {
     for (const std::string& failure : failures) {
       if (!failure.empty()) return std::unexpected(failure);
     }
-    OBJBENCH_DO(check_last(ids));
+    OBJ_DO(check_last(ids));
     return static_cast<double>(elapsed_ns) / 1e9;
   }
 
   // Has another node hold the objects, too: as the one that completes so many `copies`.
   Outcome<void> replicate(const Client& source, std::span<const obj_id> ids, size_t copies) const {
     LatencyHistogram ignored;
-    OBJBENCH_DO(ReaderRound(source, spec_.in_flight, ignored).run(ids));
+    OBJ_DO(ReaderRound(source, spec_.in_flight, ignored).run(ids));
     return wait_for_copies(sources_.front(), ids.back(), copies);
   }
 
@@ -125,9 +125,9 @@ class RemoteLoad {
   Outcome<void> check_last(std::span<const obj_id> ids) const {
     for (const Client& reader : readers_) {
       obj_view view;
-      OBJBENCH_DO(succeeded(obj_get(reader.get(), &ids.back(), kGetMs, &view), "obj_get"));
+      OBJ_DO(succeeded(obj_get(reader.get(), &ids.back(), kGetMs, &view), "obj_get"));
       const auto whole = is_whole(view, ids.back(), spec_.size_bytes);
-      OBJBENCH_DO(succeeded(obj_release(reader.get(), &view), "obj_release"));
+      OBJ_DO(succeeded(obj_release(reader.get(), &view), "obj_release"));
       if (!whole) return whole;
     }
     return {};
@@ -142,8 +142,7 @@ class RemoteLoad {
 Outcome<std::vector<Client>> open_all(std::span<const std::string> sockets, uint32_t in_flight) {
   std::vector<Client> clients;
   for (const std::string& socket : sockets) {
-    OBJBENCH_TRY(Client client,
-                 Client::open(socket, std::max(std::bit_ceil(in_flight), kRequestsMin)));
+    OBJ_TRY(Client client, Client::open(socket, std::max(std::bit_ceil(in_flight), kRequestsMin)));
     clients.push_back(std::move(client));
   }
   return clients;
@@ -164,8 +163,8 @@ uint64_t arena_bytes_for(const RemoteSpec& spec) {
 Outcome<RemoteTally> run_remote_load(std::span<const std::string> sockets, const RemoteSpec& spec) {
   OBJ_CHECK(spec.sources >= 1 && spec.readers >= 1);
   OBJ_CHECK(sockets.size() >= spec.sources + spec.readers);
-  OBJBENCH_TRY(auto sources, open_all(sockets.first(spec.sources), spec.in_flight));
-  OBJBENCH_TRY(auto readers, open_all(sockets.last(spec.readers), spec.in_flight));
+  OBJ_TRY(auto sources, open_all(sockets.first(spec.sources), spec.in_flight));
+  OBJ_TRY(auto readers, open_all(sockets.last(spec.readers), spec.in_flight));
   return RemoteLoad(std::move(sources), std::move(readers), spec).run();
 }
 

@@ -72,7 +72,7 @@ std::string shuffle_text_of(const Json& report) {
 
 Outcome<std::string> shuffle_report(const ShuffleSpec& spec,
                                     const PrivateCluster::Options& cluster) {
-  OBJBENCH_TRY(PrivateCluster nodes, PrivateCluster::start(cluster));
+  OBJ_TRY(PrivateCluster nodes, PrivateCluster::start(cluster));
   const auto tally = run_shuffle_load(nodes.sockets(), spec);
   if (!tally) return std::unexpected(nodes.with_obituaries(tally.error()));
   return json_of_shuffle(spec, *tally).dump();
@@ -84,25 +84,24 @@ Outcome<Json> shuffle_once(const ShuffleSpec& spec, const ShuffleOptions& option
   constexpr uint64_t kSegmentBytes = 64 << 20;
   // The load itself notices a hang, so this only backs it up.
   constexpr uint32_t kDeadlineS = 7 * 86'400;
-  OBJBENCH_TRY(const auto directory, TemporaryDirectory::create());
-  OBJBENCH_TRY(const auto parent, TemporaryDirectory::create(options.directory));
-  OBJBENCH_TRY(
-      const StorageFolder storage,
-      StorageFolder::create(parent.path(), spec.total_bytes() + spec.nodes * kSegmentBytes,
-                            "choose another --directory, or a smaller --memory or --ratio"));
+  OBJ_TRY(const auto directory, TemporaryDirectory::create());
+  OBJ_TRY(const auto parent, TemporaryDirectory::create(options.directory));
+  OBJ_TRY(const StorageFolder storage,
+          StorageFolder::create(parent.path(), spec.total_bytes() + spec.nodes * kSegmentBytes,
+                                "choose another --directory, or a smaller --memory or --ratio"));
   const PrivateCluster::Options cluster{.binary = objd,
                                         .directory = directory.path(),
                                         .nodes = spec.nodes,
                                         .memory_bytes = spec.memory_bytes,
                                         .transports = options.transports,
                                         .storage = storage.path()};
-  OBJBENCH_TRY(const std::string text,
-               supervisor.run([&] { return shuffle_report(spec, cluster); }, kDeadlineS));
+  OBJ_TRY(const std::string text,
+          supervisor.run([&] { return shuffle_report(spec, cluster); }, kDeadlineS));
   return Json::parse(text);
 }
 
 Outcome<void> run_ratios(const ShuffleOptions& options, Supervisor& supervisor) {
-  OBJBENCH_TRY(const std::string objd, find_daemon_binary(options.objd));
+  OBJ_TRY(const std::string objd, find_daemon_binary(options.objd));
   print_machine(objd, options.as_json);
   if (const auto reason = build_refusal()) fmt::print(stderr, "objbench: no times: {}\n", *reason);
   if (!options.as_json) {

@@ -54,7 +54,7 @@ struct ShuffleWorker {
 
   Outcome<void> reduce() const {
     for (const std::vector<Partition>& call : calls_of_reducer(spec, number)) {
-      OBJBENCH_DO(get_and_check(call));
+      OBJ_DO(get_and_check(call));
     }
     return {};
   }
@@ -62,8 +62,8 @@ struct ShuffleWorker {
   Outcome<void> put(const Partition& partition) const {
     const obj_id id = id_of_partition(partition);
     obj_buffer buffer;
-    OBJBENCH_DO(succeeded(obj_create(client, &id, partition.size_bytes, 0, timeout_ms(), &buffer),
-                          "obj_create"));
+    OBJ_DO(succeeded(obj_create(client, &id, partition.size_bytes, 0, timeout_ms(), &buffer),
+                     "obj_create"));
     fill_partition(partition, {static_cast<std::byte*>(buffer.data), partition.size_bytes});
     return succeeded(obj_seal(client, &buffer), "obj_seal");
   }
@@ -75,7 +75,7 @@ struct ShuffleWorker {
     std::vector<int> statuses(call.size());
     const int status =
         obj_get_many(client, ids.data(), ids.size(), timeout_ms(), views.data(), statuses.data());
-    OBJBENCH_DO(succeeded(status, "obj_get_many"));
+    OBJ_DO(succeeded(status, "obj_get_many"));
     for (size_t i = 0; i < call.size(); i++) {
       const std::span data(static_cast<const std::byte*>(views[i].data), views[i].data_bytes);
       if (const auto wrong = first_wrong_byte(call[i], data)) {
@@ -114,10 +114,10 @@ class ShufflePhase {
       board_[number].objects = 0;
       board_[number].bytes = 0;
       const auto body = [&] { return work_as(number, sockets[number % spec_.nodes], work); };
-      OBJBENCH_TRY(ChildProcess worker, ChildProcess::fork(body));
+      OBJ_TRY(ChildProcess worker, ChildProcess::fork(body));
       workers_.push_back(std::move(worker));
     }
-    OBJBENCH_DO(watch());
+    OBJ_DO(watch());
     return static_cast<double>(obj::monotonic_ns() - start_ns) / 1e9;
   }
 
@@ -130,7 +130,7 @@ class ShufflePhase {
  private:
   int work_as(uint32_t number, const std::string& socket, Work work) {
     const auto done = [&]() -> Outcome<void> {
-      OBJBENCH_TRY(const Client client, Client::open(socket));
+      OBJ_TRY(const Client client, Client::open(socket));
       return (ShuffleWorker{spec_, number, client.get(), board_[number]}.*work)();
     }();
     if (!done) done.error().copy(board_[number].failure.data(), board_[number].failure.size() - 1);
@@ -163,7 +163,7 @@ class ShufflePhase {
     uint64_t objects = 0;
     uint64_t progress_ns = obj::monotonic_ns();
     while (true) {
-      OBJBENCH_TRY(const std::optional<size_t> running, find_running());
+      OBJ_TRY(const std::optional<size_t> running, find_running());
       if (!running) return {};
       workers_[*running].wait(kLookEveryMs);
       const uint64_t now_ns = obj::monotonic_ns();
@@ -188,12 +188,12 @@ class ShufflePhase {
 
 Outcome<ShuffleTally> run_shuffle_load(const std::vector<std::string>& sockets,
                                        const ShuffleSpec& spec) {
-  OBJBENCH_TRY(const auto board, SharedValue<ShuffleBoard>::create());
+  OBJ_TRY(const auto board, SharedValue<ShuffleBoard>::create());
   ShuffleTally tally;
-  OBJBENCH_TRY(tally.map_seconds,
-               ShufflePhase(spec, "mapper", *board).run(sockets, &ShuffleWorker::map));
+  OBJ_TRY(tally.map_seconds,
+          ShufflePhase(spec, "mapper", *board).run(sockets, &ShuffleWorker::map));
   ShufflePhase reducers(spec, "reducer", *board);
-  OBJBENCH_TRY(tally.reduce_seconds, reducers.run(sockets, &ShuffleWorker::reduce));
+  OBJ_TRY(tally.reduce_seconds, reducers.run(sockets, &ShuffleWorker::reduce));
   tally.objects = reducers.total(&ShuffleProgress::objects);
   tally.checked_bytes = reducers.total(&ShuffleProgress::bytes);
   return tally;

@@ -44,13 +44,13 @@ SpillSpec spec_of(const SpillOptions& options, uint64_t size_bytes) {
 // Everything that can be known beforehand, so that nothing is measured in vain.
 Outcome<void> check_options(const SpillOptions& options) {
   for (const uint64_t size_bytes : options.sizes_bytes) {
-    OBJBENCH_DO(check(spec_of(options, size_bytes)));
+    OBJ_DO(check(spec_of(options, size_bytes)));
   }
   // objd and fio take lists of paths.
   if (options.directory.find_first_of(",?:") != std::string::npos) {
     return std::unexpected("--directory: its path must be without ',', '?' and ':'");
   }
-  if (options.compare) OBJBENCH_DO(find_fio());
+  if (options.compare) OBJ_DO(find_fio());
   return {};
 }
 
@@ -64,37 +64,36 @@ struct Places {
 Outcome<Json> measure_size(const SpillSpec& spec, bool compare, const Places& places,
                            Supervisor& supervisor) {
   const uint64_t deadline_s = kSpillGraceS + spec.total_bytes / kSlowestBytesPerSecond;
-  OBJBENCH_TRY(const StorageFolder storage,
-               StorageFolder::create(places.storage, disk_bytes(spec), kDiskRemedy));
+  OBJ_TRY(const StorageFolder storage,
+          StorageFolder::create(places.storage, disk_bytes(spec), kDiskRemedy));
   const auto load = [&]() -> Outcome<std::string> {
-    OBJBENCH_TRY(const SpillTally tally,
-                 run_spill_load(spec, places.objd, places.directory, storage.path()));
+    OBJ_TRY(const SpillTally tally,
+            run_spill_load(spec, places.objd, places.directory, storage.path()));
     return json_of(spec, tally).dump();
   };
-  OBJBENCH_TRY(const std::string text, supervisor.run(load, static_cast<uint32_t>(deadline_s)));
+  OBJ_TRY(const std::string text, supervisor.run(load, static_cast<uint32_t>(deadline_s)));
   Json report = Json::parse(text);
   if (!compare) return report;
   const auto comparison = [&]() -> Outcome<std::string> {
-    OBJBENCH_TRY(const Json tests, compare_with_fio(spec, storage.path()));
+    OBJ_TRY(const Json tests, compare_with_fio(spec, storage.path()));
     return tests.dump();
   };
-  OBJBENCH_TRY(const std::string tests, supervisor.run(comparison, kSpillGraceS));
+  OBJ_TRY(const std::string tests, supervisor.run(comparison, kSpillGraceS));
   size_t pass = 0;
   for (const Json& test : Json::parse(tests)) report["passes"][pass++]["comparison"] = test;
   return report;
 }
 
 Outcome<void> run_sizes(const SpillOptions& options, Supervisor& supervisor) {
-  OBJBENCH_TRY(const std::string objd, find_daemon_binary(options.objd));
-  OBJBENCH_TRY(const auto directory, TemporaryDirectory::create());
-  OBJBENCH_TRY(const auto storage, TemporaryDirectory::create(options.directory));
+  OBJ_TRY(const std::string objd, find_daemon_binary(options.objd));
+  OBJ_TRY(const auto directory, TemporaryDirectory::create());
+  OBJ_TRY(const auto storage, TemporaryDirectory::create(options.directory));
   // On standard error in JSON, whose lines on standard output are reports and nothing else.
   fmt::print(options.as_json ? stderr : stdout, "{}\n", machine_text(objd));
   if (!options.as_json) print(spill_table_head(options.compare));
   for (const uint64_t size_bytes : options.sizes_bytes) {
-    OBJBENCH_TRY(const Json report,
-                 measure_size(spec_of(options, size_bytes), options.compare,
-                              {objd, directory.path(), storage.path()}, supervisor));
+    OBJ_TRY(const Json report, measure_size(spec_of(options, size_bytes), options.compare,
+                                            {objd, directory.path(), storage.path()}, supervisor));
     print(options.as_json ? report.dump() + "\n" : spill_text_of(report));
   }
   return {};

@@ -59,11 +59,11 @@ std::vector<FioSpec> tests_of(const SpillSpec& spec, const std::vector<std::stri
 }  // namespace
 
 Outcome<Json> compare_with_fio(const SpillSpec& spec, const std::string& storage) {
-  OBJBENCH_TRY(const std::vector<std::string> files,
-               written_files(storage, std::min(spec.total_bytes, kFioBytes)));
+  OBJ_TRY(const std::vector<std::string> files,
+          written_files(storage, std::min(spec.total_bytes, kFioBytes)));
   Json tests = Json::array();
   for (const FioSpec& test : tests_of(spec, files)) {
-    OBJBENCH_TRY(const FioResult result, run_fio(test));
+    OBJ_TRY(const FioResult result, run_fio(test));
     tests.push_back({{"program", result.version},
                      {"test", test.mode},
                      {"size_bytes", test.block_bytes},

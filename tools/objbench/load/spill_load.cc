@@ -24,14 +24,14 @@ std::vector<obj_id> cold_after_pass(std::vector<obj_id> ids, const SpillSpec& sp
 
 Outcome<SpillTally> measure(SpillStage& stage, const SpillSpec& spec) {
   SpillTally tally{.write = {}, .read = {}, .random = {}, .pages = stage.pages(), .driver = ""};
-  OBJBENCH_TRY(tally.driver, stage.driver());
-  OBJBENCH_DO(stage.warm_up(spec.total_bytes, spec.size_bytes));
+  OBJ_TRY(tally.driver, stage.driver());
+  OBJ_DO(stage.warm_up(spec.total_bytes, spec.size_bytes));
   const std::vector<obj_id> ids = random_ids(spec.objects());
-  OBJBENCH_TRY(tally.write, stage.write(ids, spec.size_bytes));
-  OBJBENCH_TRY(tally.read, stage.read(ids, spec.size_bytes, spec.in_flight));
+  OBJ_TRY(tally.write, stage.write(ids, spec.size_bytes));
+  OBJ_TRY(tally.read, stage.read(ids, spec.size_bytes, spec.in_flight));
   std::vector<obj_id> shuffled = cold_after_pass(ids, spec);
   shuffle(shuffled);
-  OBJBENCH_TRY(tally.random, stage.read(shuffled, spec.size_bytes, spec.in_flight));
+  OBJ_TRY(tally.random, stage.read(shuffled, spec.size_bytes, spec.in_flight));
   return tally;
 }
 
@@ -68,12 +68,12 @@ Outcome<void> check(const SpillSpec& spec) {
 
 Outcome<SpillTally> run_spill_load(const SpillSpec& spec, const std::string& objd,
                                    const std::string& directory, const std::string& storage) {
-  OBJBENCH_TRY(SpillStage stage, SpillStage::open({.objd = objd,
-                                                   .directory = directory,
-                                                   .storage = storage,
-                                                   .memory_bytes = spec.memory_bytes,
-                                                   .copies = spec.copies,
-                                                   .compression = spec.compression}));
+  OBJ_TRY(SpillStage stage, SpillStage::open({.objd = objd,
+                                              .directory = directory,
+                                              .storage = storage,
+                                              .memory_bytes = spec.memory_bytes,
+                                              .copies = spec.copies,
+                                              .compression = spec.compression}));
   auto tally = measure(stage, spec);
   if (!tally) return std::unexpected(stage.with_obituary(tally.error()));
   return tally;

@@ -36,7 +36,7 @@ std::string where_text(const ObjectName& object, Json report, const PutDetails& 
 }  // namespace
 
 Outcome<int> run(const WhereOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   int worst = kExitOk;
   for (const ObjectName& object : options.objects) {
     const Outcome<Json> found = location_report(session, object);
@@ -47,7 +47,7 @@ Outcome<int> run(const WhereOptions& options, const GlobalOptions& global) {
     }
     const PutDetails details =
         is_somewhere(*found) ? details_in_cluster(session, object.id) : PutDetails{};
-    OBJCTL_DO(print(where_text(object, *found, details, global.json)));
+    OBJ_DO(print(where_text(object, *found, details, global.json)));
     if (!is_somewhere(*found)) worst = std::max<int>(worst, kExitFailed);
   }
   return worst;

@@ -8,7 +8,7 @@ namespace objctl {
 
 Outcome<int> run(const CompletionOptions&, const GlobalOptions&) {
   // The command line admits only bash so far.
-  OBJCTL_DO(print(kBashCompletion));
+  OBJ_DO(print(kBashCompletion));
   return kExitOk;
 }
 

@@ -16,14 +16,14 @@ std::string answer(const ObjectName& object, bool is_present, bool as_json) {
 }  // namespace
 
 Outcome<int> run(const ContainsOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   bool all_present = true;
   for (const ObjectName& object : options.objects) {
     int present = 0;
     const int status = obj_contains(session.get(), &object.id, &present);
     if (status != OBJ_OK) return library_failure(status, "contains " + object.spelling);
     all_present = all_present && present != 0;
-    OBJCTL_DO(print(answer(object, present != 0, global.json)));
+    OBJ_DO(print(answer(object, present != 0, global.json)));
   }
   return all_present ? kExitOk : kExitFailed;
 }

@@ -70,14 +70,14 @@ Outcome<void> await_drain(const Session& session, const DrainOptions& options,
     if (timeout.count() >= 0 && std::chrono::steady_clock::now() - start >= timeout) {
       Failure late = library_failure(status, kDrain).error();
       late.cause += "; the time is up, so it was cancelled";
-      OBJCTL_DO(cancel_drain(session));
+      OBJ_DO(cancel_drain(session));
       return std::unexpected(late);
     }
     if (Interruption::noted()) {
-      OBJCTL_DO(cancel_drain(session));
+      OBJ_DO(cancel_drain(session));
       return interrupted(kDrain);
     }
-    OBJCTL_TRY(const Json report, status_report(session, 0));
+    OBJ_TRY(const Json report, status_report(session, 0));
     display.show(field(report, "cluster", "drain"));
   }
   return {};
@@ -106,7 +106,7 @@ void warn_after_drain(const Json& cluster) {
 }
 
 Outcome<int> report_drained(const Session& session, const GlobalOptions& global) {
-  OBJCTL_TRY(const Json report, status_report(session, 0));
+  OBJ_TRY(const Json report, status_report(session, 0));
   const Json& cluster = field(report, "cluster");
   Json drain = field(cluster, "drain");
   if (!as_flag(field(drain, "complete")).value_or(false)) {
@@ -114,13 +114,13 @@ Outcome<int> report_drained(const Session& session, const GlobalOptions& global)
   }
   if (global.json) {
     drain["only_directory"] = runs_only_directory(cluster);
-    OBJCTL_DO(print(json_line(drain)));
+    OBJ_DO(print(json_line(drain)));
     return kExitOk;
   }
   const uint64_t objects = drain_count(drain, "objects");
-  OBJCTL_DO(print(fmt::format("drained {} {} of {}: this node can be stopped without loss\n",
-                              grouped(objects), objects == 1 ? "object" : "objects",
-                              human_size(drain_count(drain, "bytes")))));
+  OBJ_DO(print(fmt::format("drained {} {} of {}: this node can be stopped without loss\n",
+                           grouped(objects), objects == 1 ? "object" : "objects",
+                           human_size(drain_count(drain, "bytes")))));
   warn_after_drain(cluster);
   return kExitOk;
 }
@@ -128,15 +128,15 @@ Outcome<int> report_drained(const Session& session, const GlobalOptions& global)
 }  // namespace
 
 Outcome<int> run(const DrainOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
   if (options.cancel) {
-    OBJCTL_DO(cancel_drain(session));
+    OBJ_DO(cancel_drain(session));
     return kExitOk;
   }
   const Interruption interruption;
   const int status = obj_drain_start_with(session.get(), options.evict ? OBJ_DRAIN_EVICT : 0);
   if (status != OBJ_OK) return library_failure(status, kDrain);
-  OBJCTL_DO(await_drain(session, options, global));
+  OBJ_DO(await_drain(session, options, global));
   return report_drained(session, global);
 }
 

@@ -10,12 +10,12 @@
 namespace objctl {
 
 Outcome<int> run(const ForgetOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
   if (const int status = obj_forget_node(session.get(), options.node)) {
     return library_failure(status, "forget");
   }
-  OBJCTL_DO(print(global.json ? json_line(Json{{"forgotten", options.node}})
-                              : fmt::format("node {} is no member any more\n", options.node)));
+  OBJ_DO(print(global.json ? json_line(Json{{"forgotten", options.node}})
+                           : fmt::format("node {} is no member any more\n", options.node)));
   return kExitOk;
 }
 

@@ -45,7 +45,7 @@ Outcome<void> write_to(OutputFile& output, std::span<const std::byte> bytes,
   while (!bytes.empty()) {
     if (Interruption::noted()) return interrupted(output.label());
     const auto chunk = bytes.first(std::min(bytes.size(), kChunkBytes));
-    OBJCTL_DO(write_whole(output.fd(), chunk, output.label()));
+    OBJ_DO(write_whole(output.fd(), chunk, output.label()));
     progress.advance(chunk.size());
     bytes = bytes.subspan(chunk.size());
   }
@@ -64,7 +64,7 @@ Outcome<bool> is_known(const Session& session, const ObjectName& object) {
         Failure{state == "lost" ? OBJ_ELOST : OBJ_EUNAVAILABLE, "get " + object.spelling,
                 "it is " + as_text(state) + ": " + as_text(field(*locations, "note"))});
   }
-  OBJCTL_TRY(const Json status, status_report(session, 0));
+  OBJ_TRY(const Json status, status_report(session, 0));
   const bool is_alone = !field(status, "cluster").is_object();
   if (is_alone) return false;
   const Failure& why = locations.error();
@@ -90,7 +90,7 @@ Outcome<obj_view> get_known(const Session& session, const ObjectName& object, bo
     const int status = view.error().status;
     const bool may_come = status == OBJ_ENOTFOUND || status == OBJ_ETIMEOUT;
     if (!may_come) return view;
-    OBJCTL_TRY(const bool is_to_come, is_known(session, object));
+    OBJ_TRY(const bool is_to_come, is_known(session, object));
     if (!is_to_come) return view;
     if (wait_ms == 0 || as_json) continue;  // a program reads an end, not how it is going
     Failure so_far = view.error();
@@ -116,7 +116,7 @@ Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options
   if (read.has_value() || timeout_ms) return read;
   const int status = read.error().status;
   if (status != OBJ_ENOTFOUND && status != OBJ_ETIMEOUT) return read;
-  OBJCTL_TRY(const bool is_to_come, is_known(session, options.object));
+  OBJ_TRY(const bool is_to_come, is_known(session, options.object));
   if (!is_to_come) {
     return std::unexpected(Failure{OBJ_ENOTFOUND, read.error().what,
                                    "no node has it; with --timeout, objctl waits for a put"});
@@ -133,16 +133,16 @@ Outcome<int> deliver(std::span<const std::byte> bytes, const GetOptions& options
   }
   const Interruption interruption;
   const auto start = std::chrono::steady_clock::now();
-  OBJCTL_TRY(OutputFile output, OutputFile::open(options.file.empty() ? "-" : options.file));
-  OBJCTL_DO(write_to(output, bytes, options));
-  OBJCTL_DO(output.commit(options.sync));
+  OBJ_TRY(OutputFile output, OutputFile::open(options.file.empty() ? "-" : options.file));
+  OBJ_DO(write_to(output, bytes, options));
+  OBJ_DO(output.commit(options.sync));
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;
   // Where the object itself goes to standard output there is no room for a report.
   if (global.json && output.fd() != STDOUT_FILENO) {
-    OBJCTL_DO(print(json_line({{"id", id_text(options.object.id)},
-                               {"file", options.file},
-                               {"bytes", bytes.size()},
-                               {"seconds", took.count()}})));
+    OBJ_DO(print(json_line({{"id", id_text(options.object.id)},
+                            {"file", options.file},
+                            {"bytes", bytes.size()},
+                            {"seconds", took.count()}})));
   }
   return kExitOk;
 }
@@ -150,12 +150,12 @@ Outcome<int> deliver(std::span<const std::byte> bytes, const GetOptions& options
 }  // namespace
 
 Outcome<int> run(const GetOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   if (!options.ranges.empty()) {
-    OBJCTL_TRY(const RangeBytes read, get_ranges(session, options, global.timeout_ms));
+    OBJ_TRY(const RangeBytes read, get_ranges(session, options, global.timeout_ms));
     return deliver(read.bytes(), options, global);
   }
-  OBJCTL_TRY(const obj_view view, get_as_asked(session, options, global));
+  OBJ_TRY(const obj_view view, get_as_asked(session, options, global));
   return deliver(bytes_of(view, options), options, global);
 }
 

@@ -19,8 +19,8 @@ Outcome<std::vector<obj_range>> ranges_within(const obj_range& sized, const GetO
   for (const ByteRange& wanted : options.ranges) {
     obj_range& range = ranges.emplace_back(sized);
     range.offset = wanted.offset;
-    OBJCTL_TRY(range.size_bytes,
-               size_within(wanted, sized.object_bytes, "get " + options.object.spelling));
+    OBJ_TRY(range.size_bytes,
+            size_within(wanted, sized.object_bytes, "get " + options.object.spelling));
   }
   return ranges;
 }
@@ -28,7 +28,7 @@ Outcome<std::vector<obj_range>> ranges_within(const obj_range& sized, const GetO
 Outcome<RangeBytes> give_buffers(std::span<obj_range> ranges, const std::string& what) {
   uint64_t size_bytes = 0;
   for (const obj_range& range : ranges) size_bytes += range.size_bytes;
-  OBJCTL_TRY(RangeBytes all, RangeBytes::allocate(size_bytes, what));
+  OBJ_TRY(RangeBytes all, RangeBytes::allocate(size_bytes, what));
   std::byte* next = all.memory.get();
   for (obj_range& range : ranges) {
     range.buffer = next;
@@ -87,8 +87,8 @@ Outcome<RangeBytes> read_ranges(const Session& session, const GetOptions& option
   sized.id = options.object.id;
   int status = obj_read_ranges(session.get(), &sized, 1, timeout_ms, &how);
   if (status != OBJ_OK) return library_failure(status, what);
-  OBJCTL_TRY(std::vector<obj_range> ranges, ranges_within(sized, options));
-  OBJCTL_TRY(RangeBytes all, give_buffers(ranges, what));
+  OBJ_TRY(std::vector<obj_range> ranges, ranges_within(sized, options));
+  OBJ_TRY(RangeBytes all, give_buffers(ranges, what));
   if (timeout_ms > 0) {
     const auto spent = std::chrono::floor<std::chrono::milliseconds>(steady_clock::now() - start);
     timeout_ms = static_cast<int32_t>(std::max<int64_t>(1, timeout_ms - spent.count()));

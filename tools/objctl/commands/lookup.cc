@@ -40,8 +40,7 @@ std::string presence_line(const ObjectName& object, const obj_presence& found, u
 }  // namespace
 
 Outcome<int> run(const LookupOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session,
-             Session::open(global, Session::Access::kRead, kLookupOperations));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead, kLookupOperations));
   std::vector<obj_id> ids;
   ids.reserve(options.objects.size());
   for (const ObjectName& object : options.objects) ids.push_back(object.id);
@@ -56,7 +55,7 @@ Outcome<int> run(const LookupOptions& options, const GlobalOptions& global) {
   bool are_all_present = true;
   for (size_t i = 0; i < ids.size(); i++) {
     are_all_present = are_all_present && found[i].status == OBJ_OK;
-    OBJCTL_DO(print(presence_line(options.objects[i], found[i], versions[i], global.json)));
+    OBJ_DO(print(presence_line(options.objects[i], found[i], versions[i], global.json)));
   }
   if (status != OBJ_OK) return library_failure(status, "lookup");
   return are_all_present ? kExitOk : kExitFailed;

@@ -34,12 +34,12 @@ class Lister {
     const bool is_any_order = order.key == ListingOrder::Key::kNone;
     const bool is_by_name = order.key == ListingOrder::Key::kName && !order.is_reversed;
     do {
-      OBJCTL_DO(fetch(cursor));
+      OBJ_DO(fetch(cursor));
       const bool comes_in_order = is_any_order || (is_by_name && cursor.ordered != 0);
       if (!comes_in_order || found_.empty()) continue;
       // A node may repeat an unnamed object.
       if (cursor.ordered != 0 && !found_.back().put.name.empty()) {
-        OBJCTL_DO(show());
+        OBJ_DO(show());
       } else if (found_.size() >= left_) {
         drop_repeated(found_);
         if (found_.size() >= left_) break;
@@ -97,11 +97,11 @@ class Lister {
     left_ -= found_.size();
     std::string text = header();
     for (Listed& info : found_) {
-      OBJCTL_TRY(const bool is_here, complete(info));
+      OBJ_TRY(const bool is_here, complete(info));
       if (!is_here) continue;
       text += as_json_ ? json_line(listing_fields(info, columns_)) : listing_row(info, columns_);
       if (text.size() < kWriteBytes) continue;
-      OBJCTL_DO(print(text));
+      OBJ_DO(print(text));
       text.clear();
     }
     found_.clear();
@@ -121,8 +121,8 @@ class Lister {
 }  // namespace
 
 Outcome<int> run(const LsOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  OBJCTL_DO(Lister(session, options, global.json).run());
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_DO(Lister(session, options, global.json).run());
   return kExitOk;
 }
 

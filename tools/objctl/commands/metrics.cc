@@ -45,8 +45,8 @@ std::unexpected<Failure> become_exporter(const MetricsOptions& options,
 }  // namespace
 
 Outcome<std::string> read_metrics(const MetricsOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  OBJCTL_TRY(const Json status, status_report(session, 0));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Json status, status_report(session, 0));
   Json nodes;
   // Without a directory the answer could take seconds, and would be none.
   if (as_flag(field(status, "cluster", "directory_connected")).value_or(false)) {
@@ -61,9 +61,9 @@ Outcome<int> run(const MetricsOptions& options, const GlobalOptions& global) {
   const Outcome<std::string> page = read_metrics(options, global);
   const std::string text = page.has_value() ? *page : metrics_page_of_silence();
   const Interruption interruption;
-  OBJCTL_TRY(OutputFile output, OutputFile::open(options.output.empty() ? "-" : options.output));
-  OBJCTL_DO(write_whole(output.fd(), std::as_bytes(std::span(text)), output.label()));
-  OBJCTL_DO(output.commit(false));
+  OBJ_TRY(OutputFile output, OutputFile::open(options.output.empty() ? "-" : options.output));
+  OBJ_DO(write_whole(output.fd(), std::as_bytes(std::span(text)), output.label()));
+  OBJ_DO(output.commit(false));
   if (!page.has_value()) return std::unexpected(page.error());
   return kExitOk;
 }

@@ -8,9 +8,9 @@
 namespace objctl {
 
 Outcome<int> run(const NodesOptions&, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  OBJCTL_TRY(const Json report, cluster_report(session, OBJ_STATUS_NODES, "nodes"));
-  OBJCTL_DO(print(global.json ? json_line(report) : nodes_page(report)));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Json report, cluster_report(session, OBJ_STATUS_NODES, "nodes"));
+  OBJ_DO(print(global.json ? json_line(report) : nodes_page(report)));
   return kExitOk;
 }
 

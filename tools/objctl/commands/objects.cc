@@ -31,12 +31,12 @@ Outcome<void> delete_pages(const Session& session, const std::string& prefix, ui
 
 // It says how many it deleted, also if it could not finish.
 Outcome<int> remove_by_prefix(const std::string& prefix, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
   uint64_t total = 0;
   const Outcome<void> finished = delete_pages(session, prefix, total);
-  OBJCTL_DO(print(global.json ? json_line({{"deleted", total}})
-                              : "deleted " + std::to_string(total) +
-                                    (total == 1 ? " object\n" : " objects\n")));
+  OBJ_DO(print(global.json ? json_line({{"deleted", total}})
+                           : "deleted " + std::to_string(total) +
+                                 (total == 1 ? " object\n" : " objects\n")));
   if (!finished) return std::unexpected(finished.error());
   return kExitOk;
 }
@@ -65,7 +65,7 @@ int remove_named(const Session& session, std::span<const ObjectName> objects,
 
 Outcome<int> run(const RmOptions& options, const GlobalOptions& global) {
   if (options.name_prefix) return remove_by_prefix(*options.name_prefix, global);
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
   return remove_named(session, options.objects, global);
 }
 

@@ -8,14 +8,14 @@
 namespace objctl {
 
 Outcome<int> run(const PinOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
   return for_each_object(options.objects, "pin", global, [&](const obj_id& id) {
     return obj_pin(session.get(), &id, options.owner.c_str());
   });
 }
 
 Outcome<int> run(const UnpinOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
   return for_each_object(options.objects, "unpin", global, [&](const obj_id& id) {
     return obj_unpin(session.get(), &id, options.owner.c_str());
   });

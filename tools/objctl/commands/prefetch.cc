@@ -14,8 +14,8 @@ constexpr int32_t kWantedMs = 600'000;
 }  // namespace
 
 Outcome<int> run(const PrefetchOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session,
-             Session::open(global, Session::Access::kRead, Session::kDaemonDefault));
+  OBJ_TRY(const Session session,
+          Session::open(global, Session::Access::kRead, Session::kDaemonDefault));
   std::vector<obj_id> ids;
   for (const ObjectName& object : options.objects) ids.push_back(object.id);
   const int status =

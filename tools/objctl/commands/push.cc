@@ -6,7 +6,7 @@
 namespace objctl {
 
 Outcome<int> run(const PushOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   return for_each_object(options.objects, "push", global, [&](const obj_id& id) {
     return obj_push(session.get(), &id, options.node);
   });

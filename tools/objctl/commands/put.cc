@@ -80,7 +80,7 @@ Outcome<std::string> metadata_of(const PutOptions& options) {
   if (!file.is_open()) return system_failure(errno, "--metadata " + options.metadata);
   Spool spool;
   Progress silent(path, 0, Progress::Shown::kNever);
-  OBJCTL_DO(spool.collect(file.get(), OBJ_METADATA_BYTES_MAX, path, silent));
+  OBJ_DO(spool.collect(file.get(), OBJ_METADATA_BYTES_MAX, path, silent));
   std::string text(spool.bytes().size(), '\0');
   if (!text.empty()) std::memcpy(text.data(), spool.bytes().data(), text.size());
   return text;
@@ -121,16 +121,16 @@ obj_put_options library_options(const PutOptions& options) {
 
 Outcome<int> run(const PutOptions& options, const GlobalOptions& global) {
   // Whatever can fail without objd fails first.
-  OBJCTL_TRY(Input input, Input::open(options.file));
-  OBJCTL_TRY(const std::string metadata, metadata_of(options));
+  OBJ_TRY(Input input, Input::open(options.file));
+  OBJ_TRY(const std::string metadata, metadata_of(options));
   const ObjectName object = options.object.value_or(random_name());
   if (name_in(object).size() > OBJ_NAME_BYTES_MAX) {
     std::fputs("objctl: the name has more than 1024 bytes, so only its id is stored\n", stderr);
   }
   obj_buffer buffer = {};
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
   const Interruption interruption;
-  if (!input.has_size()) OBJCTL_DO(input.measure(size_bytes_max(session), shown(options)));
+  if (!input.has_size()) OBJ_DO(input.measure(size_bytes_max(session), shown(options)));
 
   const auto start = Clock::now();
   const int32_t timeout_ms =
@@ -143,9 +143,9 @@ Outcome<int> run(const PutOptions& options, const GlobalOptions& global) {
   const auto seal = [&](obj_request** request) {
     return obj_seal_async(session.get(), &buffer, request);
   };
-  OBJCTL_DO(await(session, object, timeout_ms, create));
-  OBJCTL_DO(fill(input, metadata, options, buffer));
-  OBJCTL_DO(await(session, object, timeout_ms, seal));
+  OBJ_DO(await(session, object, timeout_ms, create));
+  OBJ_DO(fill(input, metadata, options, buffer));
+  OBJ_DO(await(session, object, timeout_ms, seal));
   const std::chrono::duration<double> took = Clock::now() - start;
   const std::string id = id_text(object.id);
   std::signal(SIGPIPE, SIG_IGN);  // who reads the id may be gone: print() fails then

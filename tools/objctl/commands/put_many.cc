@@ -29,8 +29,8 @@ struct LoadedObject {
 };
 
 Outcome<BatchList> objects_listed_in(const std::string& path) {
-  OBJCTL_TRY(BatchList list, BatchList::read(path));
-  OBJCTL_DO(list.for_each([&](const ListLine& line) -> Outcome<void> {
+  OBJ_TRY(BatchList list, BatchList::read(path));
+  OBJ_DO(list.for_each([&](const ListLine& line) -> Outcome<void> {
     if (line.fields.empty()) {
       return list.malformed(line.number, "a FILE must follow the id, after a tab or a blank");
     }
@@ -46,8 +46,8 @@ Outcome<LoadedObject> load_object(const ListLine& line, uint64_t limit_bytes) {
   LoadedObject loaded{line.object, std::string(name_in(line.object)), {}, {}, 0};
   for (const std::string_view field : line.fields) {
     const std::string path(field);
-    OBJCTL_TRY(Input input, Input::open(path));
-    OBJCTL_TRY(std::vector<std::byte> bytes, input.read_all(limit_bytes));
+    OBJ_TRY(Input input, Input::open(path));
+    OBJ_TRY(std::vector<std::byte> bytes, input.read_all(limit_bytes));
     loaded.size_bytes += bytes.size();
     if (loaded.size_bytes > limit_bytes) {
       return std::unexpected(Failure{OBJ_ETOOLARGE, path,
@@ -70,8 +70,8 @@ class BatchWriter {
   // Returns the worst exit code of the entries.
   Outcome<int> write(const BatchList& list) {
     const uint64_t limit_bytes = size_bytes_max(session_);
-    OBJCTL_DO(list.for_each([&](const ListLine& line) { return add(line, limit_bytes); }));
-    OBJCTL_DO(flush());
+    OBJ_DO(list.for_each([&](const ListLine& line) { return add(line, limit_bytes); }));
+    OBJ_DO(flush());
     return worst_;
   }
 
@@ -153,9 +153,9 @@ Outcome<int> run(const PutManyOptions& options, const GlobalOptions& global) {
     report(list.error(), global);
     return kExitUsage;
   }
-  OBJCTL_TRY(std::string metadata, metadata_of(options.each));
-  OBJCTL_TRY(const Session session,
-             Session::open(global, Session::Access::kWrite, Session::kDaemonDefault));
+  OBJ_TRY(std::string metadata, metadata_of(options.each));
+  OBJ_TRY(const Session session,
+          Session::open(global, Session::Access::kWrite, Session::kDaemonDefault));
   std::signal(SIGPIPE, SIG_IGN);  // a reader that leaves ends the batch with an error
   return BatchWriter(session, options.each, std::move(metadata), global).write(*list);
 }

@@ -53,12 +53,12 @@ Outcome<ListedRange> range_of(const BatchList& list, const ListLine& line) {
 }
 
 Outcome<BatchList> ranges_listed_in(const std::string& path) {
-  OBJCTL_TRY(BatchList list, BatchList::read(path));
+  OBJ_TRY(BatchList list, BatchList::read(path));
   // A digest of each file's name, and its line: a set of the names would take far more memory.
   using Digest = std::array<uint8_t, OBJ_ID_BYTES>;
   std::vector<std::pair<Digest, size_t>> files;
-  OBJCTL_DO(list.for_each([&](const ListLine& line) -> Outcome<void> {
-    OBJCTL_TRY(const ListedRange listed, range_of(list, line));
+  OBJ_DO(list.for_each([&](const ListLine& line) -> Outcome<void> {
+    OBJ_TRY(const ListedRange listed, range_of(list, line));
     obj_id digest;
     obj_id_from_name(canonical_name(listed.file).c_str(), &digest);
     files.emplace_back(std::to_array(digest.bytes), line.number);
@@ -77,9 +77,9 @@ Outcome<void> save_range(const ListedRange& listed, const obj_range& range) {
         Failure{OBJ_EUNAVAILABLE, listed.what(), "the object was put again meanwhile: try again"});
   }
   const Interruption interruption;
-  OBJCTL_TRY(OutputFile output, OutputFile::open(listed.file));
+  OBJ_TRY(OutputFile output, OutputFile::open(listed.file));
   const std::span bytes(static_cast<const std::byte*>(range.buffer), range.size_bytes);
-  OBJCTL_DO(write_whole(output.fd(), bytes, output.label()));
+  OBJ_DO(write_whole(output.fd(), bytes, output.label()));
   return output.commit(false);
 }
 
@@ -92,23 +92,23 @@ class BatchReader {
   // Returns the worst exit code of the entries.
   Outcome<int> read(const BatchList& list) {
     std::vector<ListedRange> part;
-    OBJCTL_DO(list.for_each([&](const ListLine& line) -> Outcome<void> {
-      OBJCTL_TRY(ListedRange listed, range_of(list, line));
+    OBJ_DO(list.for_each([&](const ListLine& line) -> Outcome<void> {
+      OBJ_TRY(ListedRange listed, range_of(list, line));
       part.push_back(std::move(listed));
       if (part.size() < kBatchEntries) return {};
       return read_part(std::exchange(part, {}));
     }));
-    OBJCTL_DO(read_part(std::move(part)));
+    OBJ_DO(read_part(std::move(part)));
     return worst_;
   }
 
  private:
   Outcome<void> read_part(std::vector<ListedRange> part) {
-    OBJCTL_DO(measure(part));
+    OBJ_DO(measure(part));
     for (ListedRange& listed : part) {
       if (listed.has_failed) continue;
       if (const Outcome<void> held = hold(listed); !held) fail(listed, held.error());
-      if (held_bytes_ >= kBatchBytes) OBJCTL_DO(flush());
+      if (held_bytes_ >= kBatchBytes) OBJ_DO(flush());
     }
     return flush();
   }
@@ -118,7 +118,7 @@ class BatchReader {
     for (ListedRange& listed : list) {
       if (listed.wanted.size_bytes.value_or(UINT64_MAX) > kBatchBytes) add(listed, 0, {});
     }
-    OBJCTL_DO(call());
+    OBJ_DO(call());
     for (size_t i = 0; i < held_.size(); i++) held_[i]->object_bytes = ranges_[i].object_bytes;
     clear();
     return {};
@@ -127,9 +127,9 @@ class BatchReader {
   Outcome<void> hold(ListedRange& listed) {
     uint64_t size_bytes = listed.wanted.size_bytes.value_or(0);
     if (listed.object_bytes) {
-      OBJCTL_TRY(size_bytes, size_within(listed.wanted, *listed.object_bytes, listed.what()));
+      OBJ_TRY(size_bytes, size_within(listed.wanted, *listed.object_bytes, listed.what()));
     }
-    OBJCTL_TRY(RangeBytes buffer, RangeBytes::allocate(size_bytes, listed.what()));
+    OBJ_TRY(RangeBytes buffer, RangeBytes::allocate(size_bytes, listed.what()));
     add(listed, listed.wanted.offset, std::move(buffer));
     return {};
   }
@@ -162,7 +162,7 @@ class BatchReader {
   }
 
   Outcome<void> flush() {
-    OBJCTL_DO(call());
+    OBJ_DO(call());
     for (size_t i = 0; i < held_.size(); i++) {
       ListedRange& listed = *held_[i];
       if (listed.has_failed) continue;
@@ -170,10 +170,10 @@ class BatchReader {
       if (Interruption::noted()) return interrupted(listed.what());
       if (!saved) fail(listed, saved.error());
       if (!saved || !global_.json) continue;
-      OBJCTL_DO(print(json_line({{"id", id_text(listed.object.id)},
-                                 {"file", listed.file},
-                                 {"offset", ranges_[i].offset},
-                                 {"bytes", ranges_[i].size_bytes}})));
+      OBJ_DO(print(json_line({{"id", id_text(listed.object.id)},
+                              {"file", listed.file},
+                              {"offset", ranges_[i].offset},
+                              {"bytes", ranges_[i].size_bytes}})));
     }
     clear();
     return {};
@@ -210,7 +210,7 @@ Outcome<int> run(const ReadRangesOptions& options, const GlobalOptions& global) 
     report(list.error(), global);
     return kExitUsage;
   }
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   return BatchReader(session, options.if_exists, global).read(*list);
 }
 

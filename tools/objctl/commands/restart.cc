@@ -9,12 +9,12 @@
 namespace objctl {
 
 Outcome<int> run(const RestartOptions& /*options*/, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
   if (const int status = obj_restart(session.get(), OBJ_FOREVER)) {
     return library_failure(status, "restart");
   }
-  OBJCTL_DO(print(global.json ? json_line(Json{{"restarted", true}})
-                              : "objd has restarted, with its objects and clients\n"));
+  OBJ_DO(print(global.json ? json_line(Json{{"restarted", true}})
+                           : "objd has restarted, with its objects and clients\n"));
   return kExitOk;
 }
 

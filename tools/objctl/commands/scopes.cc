@@ -52,7 +52,7 @@ std::string scopes_page(const Json& report) {
 
 // The library ends any name. A person who mistypes one must hear of it.
 Outcome<int> end_scope(const Session& session, const std::string& name, const std::string& what) {
-  OBJCTL_TRY(const Json report, cluster_report(session, OBJ_STATUS_SCOPES, what));
+  OBJ_TRY(const Json report, cluster_report(session, OBJ_STATUS_SCOPES, what));
   const Json id = obj::scope_id_text(obj::parse_scope_id(name).value_or(obj::scope_id_of(name)));
   const Json& scopes = field(report, "scopes");
   const auto is_named = [&](const Json& scope) { return field(scope, "id") == id; };
@@ -68,14 +68,14 @@ Outcome<int> end_scope(const Session& session, const std::string& name, const st
 }  // namespace
 
 Outcome<int> run(const ScopesOptions& /*options*/, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  OBJCTL_TRY(const Json report, cluster_report(session, OBJ_STATUS_SCOPES, "scopes"));
-  OBJCTL_DO(print(global.json ? json_line(report) : scopes_page(report)));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Json report, cluster_report(session, OBJ_STATUS_SCOPES, "scopes"));
+  OBJ_DO(print(global.json ? json_line(report) : scopes_page(report)));
   return kExitOk;
 }
 
 Outcome<int> run(const ScopeOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
   const std::string what = "scope " + options.action + " " + options.name;
   if (options.action == "end") return end_scope(session, options.name, what);
   obj_scope_options settings = OBJ_SCOPE_OPTIONS_INIT;

@@ -22,7 +22,7 @@ Progress::Shown shown(bool no_progress) {
 }
 
 Outcome<Json> storage_report(const Session& session, const std::string& what) {
-  OBJCTL_TRY(const Json status, status_report(session, 0));
+  OBJ_TRY(const Json status, status_report(session, 0));
   const Json& storage = field(status, "storage");
   if (!storage.is_object()) {
     return std::unexpected(
@@ -46,7 +46,7 @@ std::vector<SizedObject> with_sizes(const Session& session,
 Outcome<std::vector<SizedObject>> all_in_memory(const Session& session) {
   const std::string what = "spill --all";
   // Said once, not for each object.
-  OBJCTL_DO(storage_report(session, what));
+  OBJ_DO(storage_report(session, what));
   constexpr size_t kBatch = 4096;
   std::vector<obj_info> batch(kBatch);
   std::vector<SizedObject> objects;
@@ -67,10 +67,10 @@ Outcome<std::vector<SizedObject>> all_in_memory(const Session& session) {
 
 Outcome<int> run(const SpillOptions& options, const GlobalOptions& global) {
   std::vector<SizedObject> objects;  // outlives the session
-  OBJCTL_TRY(const Session session,
-             Session::open(global, Session::Access::kWrite, RequestWindow::kRequestsMax));
+  OBJ_TRY(const Session session,
+          Session::open(global, Session::Access::kWrite, RequestWindow::kRequestsMax));
   if (options.all) {
-    OBJCTL_TRY(objects, all_in_memory(session));
+    OBJ_TRY(objects, all_in_memory(session));
   } else {
     objects = with_sizes(session, options.objects);
   }
@@ -86,8 +86,8 @@ Outcome<int> run(const SpillOptions& options, const GlobalOptions& global) {
 
 Outcome<int> run(const RestoreOptions& options, const GlobalOptions& global) {
   std::vector<SizedObject> objects;  // outlives the session
-  OBJCTL_TRY(const Session session,
-             Session::open(global, Session::Access::kRead, RequestWindow::kRequestsMax));
+  OBJ_TRY(const Session session,
+          Session::open(global, Session::Access::kRead, RequestWindow::kRequestsMax));
   objects = with_sizes(session, options.objects);
   const int32_t timeout_ms = global.timeout_ms.value_or(OBJ_FOREVER);
   const ManyCalls calls{.verb = "restore",
@@ -102,17 +102,17 @@ Outcome<int> run(const RestoreOptions& options, const GlobalOptions& global) {
 }
 
 Outcome<int> run(const SpillStatusOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  OBJCTL_TRY(Json storage, storage_report(session, "spill-status"));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(Json storage, storage_report(session, "spill-status"));
   if (options.interval_s > 0) {
     const auto start = std::chrono::steady_clock::now();
     std::this_thread::sleep_for(std::chrono::duration<double>(options.interval_s));
     const Json before = std::move(storage);
-    OBJCTL_TRY(storage, storage_report(session, "spill-status"));
+    OBJ_TRY(storage, storage_report(session, "spill-status"));
     add_rates(storage, before,
               std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count());
   }
-  OBJCTL_DO(print(global.json ? json_line(storage) : storage_page(storage)));
+  OBJ_DO(print(global.json ? json_line(storage) : storage_page(storage)));
   return kExitOk;
 }
 

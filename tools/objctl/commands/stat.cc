@@ -40,7 +40,7 @@ Outcome<std::string> describe(const Session& session, const ObjectName& object, 
   if (status == OBJ_OK) status = obj_describe_item(session.get(), &object.id, 0, &item);
   if (status != OBJ_OK) return library_failure(status, what);
   info.put = details_of(item);
-  OBJCTL_TRY(const std::string url, session.record_url(object.id, what));
+  OBJ_TRY(const std::string url, session.record_url(object.id, what));
   if (!as_json) return page_of(info, url);
   Json fields = listing_fields(info, {.is_long = true});
   if (!url.empty()) fields["url"] = url;
@@ -50,14 +50,14 @@ Outcome<std::string> describe(const Session& session, const ObjectName& object, 
 }  // namespace
 
 Outcome<int> run(const StatOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   int worst = kExitOk;
   bool is_first = true;
   for (const ObjectName& object : options.objects) {
     const Outcome<std::string> text = describe(session, object, global.json);
     if (text.has_value()) {
       const bool needs_gap = !std::exchange(is_first, false) && !global.json;
-      OBJCTL_DO(print(needs_gap ? "\n" + *text : *text));
+      OBJ_DO(print(needs_gap ? "\n" + *text : *text));
     } else {
       worst = std::max(worst, report(text.error(), global));
     }

@@ -9,9 +9,9 @@
 namespace objctl {
 
 Outcome<int> run(const StatusOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  OBJCTL_TRY(const Json status, status_report(session, options.audit ? OBJ_STATUS_AUDIT : 0));
-  OBJCTL_DO(print(global.json ? json_line(status) : status_page(status)));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Json status, status_report(session, options.audit ? OBJ_STATUS_AUDIT : 0));
+  OBJ_DO(print(global.json ? json_line(status) : status_page(status)));
   return audit_agrees(status) ? kExitOk : kExitFailed;
 }
 

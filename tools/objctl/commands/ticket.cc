@@ -11,7 +11,7 @@
 namespace objctl {
 
 Outcome<int> run(const TicketOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   int worst = kExitOk;
   for (const ObjectName& object : options.objects) {
     obj_ticket ticket;
@@ -24,7 +24,7 @@ Outcome<int> run(const TicketOptions& options, const GlobalOptions& global) {
     obj_ticket_to_text(&ticket, text);
     const std::string line = global.json ? json_line({{"id", id_text(object.id)}, {"ticket", text}})
                                          : std::string(text) + "\n";
-    OBJCTL_DO(print(line));
+    OBJ_DO(print(line));
   }
   return worst;
 }

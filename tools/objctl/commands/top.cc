@@ -19,7 +19,7 @@ class TopFrames : public Frames {
   TopFrames(const Session& session, bool as_json) : session_(session), as_json_(as_json) {}
 
   Outcome<void> refresh(Screen& screen) override {
-    OBJCTL_TRY(Json status, status_report(session_, 0));
+    OBJ_TRY(Json status, status_report(session_, 0));
     before_ = std::exchange(now_, std::move(status));
     const auto asked = Clock::now();
     elapsed_s_ = std::chrono::duration<double>(asked - std::exchange(asked_, asked)).count();
@@ -45,9 +45,9 @@ class TopFrames : public Frames {
 }  // namespace
 
 Outcome<int> run(const TopOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   TopFrames top(session, global.json);
-  OBJCTL_DO(show_frames(top, options.frames_max, options.interval_s));
+  OBJ_DO(show_frames(top, options.frames_max, options.interval_s));
   return kExitOk;
 }
 

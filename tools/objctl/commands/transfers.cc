@@ -22,7 +22,7 @@ class TransferFrames : public Frames {
   TransferFrames(const Session& session, bool as_json) : session_(session), as_json_(as_json) {}
 
   Outcome<void> refresh(Screen& screen) override {
-    OBJCTL_TRY(Json report, ask(session_));
+    OBJ_TRY(Json report, ask(session_));
     before_ = std::exchange(now_, std::move(report));
     const auto asked = Clock::now();
     elapsed_s_ = std::chrono::duration<double>(asked - std::exchange(asked_, asked)).count();
@@ -47,14 +47,14 @@ class TransferFrames : public Frames {
 }  // namespace
 
 Outcome<int> run(const TransfersOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   if (options.watch) {
     TransferFrames frames(session, global.json);
-    OBJCTL_DO(show_frames(frames, options.frames_max, options.interval_s));
+    OBJ_DO(show_frames(frames, options.frames_max, options.interval_s));
     return kExitOk;
   }
-  OBJCTL_TRY(const Json report, ask(session));
-  OBJCTL_DO(print(global.json ? json_line(report) : transfers_page(report, Json(), 0)));
+  OBJ_TRY(const Json report, ask(session));
+  OBJ_DO(print(global.json ? json_line(report) : transfers_page(report, Json(), 0)));
   return kExitOk;
 }
 

@@ -25,8 +25,8 @@ std::string found(const WaitOptions& options, const std::vector<uint8_t>& ready,
 
 Outcome<int> run(const WaitOptions& options, const GlobalOptions& global) {
   const size_t count = options.objects.size();
-  OBJCTL_TRY(const Session session,
-             Session::open(global, Session::Access::kRead, Session::kDaemonDefault));
+  OBJ_TRY(const Session session,
+          Session::open(global, Session::Access::kRead, Session::kDaemonDefault));
   std::vector<obj_id> ids;
   for (const ObjectName& object : options.objects) ids.push_back(object.id);
   std::vector<uint8_t> ready(count);
@@ -36,7 +36,7 @@ Outcome<int> run(const WaitOptions& options, const GlobalOptions& global) {
   // Printing must not stand between the call and its message.
   const auto failure = library_failure(status, "wait");
   if (status == OBJ_OK || status == OBJ_ETIMEOUT) {
-    OBJCTL_DO(print(found(options, ready, global.json)));
+    OBJ_DO(print(found(options, ready, global.json)));
   }
   if (status != OBJ_OK) return failure;
   return kExitOk;

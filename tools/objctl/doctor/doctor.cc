@@ -14,8 +14,8 @@ namespace {
 
 // `nodes` stays null if the directory does not list them.
 Outcome<Json> ask(const GlobalOptions& global, Json& nodes) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  OBJCTL_TRY(Json status, status_report(session, 0));
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(Json status, status_report(session, 0));
   // One that is alone, or whose directory does not answer, has none to tell of.
   if (auto listed = cluster_report(session, OBJ_STATUS_NODES, "doctor")) nodes = std::move(*listed);
   return status;
@@ -45,8 +45,8 @@ Outcome<std::vector<Finding>> examine_peer(const std::string& peer, const Global
   if (facts.is_alone) return std::vector{alone_finding()};
   std::vector<Finding> findings;
   if (const auto address = peer_address(peer, facts.listen.address, nodes, numeric_host)) {
-    OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-    OBJCTL_TRY(const Json report, peer_report(session, *address));
+    OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+    OBJ_TRY(const Json report, peer_report(session, *address));
     findings = check_peer(report, status, nodes);
   } else {
     findings.push_back(address.error());
@@ -78,9 +78,9 @@ Outcome<int> run(const DoctorOptions& options, const GlobalOptions& global) {
     gather_plan(options, facts);
     findings = examine(facts);
   } else {
-    OBJCTL_TRY(findings, examine_peer(options.peer, global, status.value_or(Json()), nodes, facts));
+    OBJ_TRY(findings, examine_peer(options.peer, global, status.value_or(Json()), nodes, facts));
   }
-  OBJCTL_DO(print(global.json ? examination_json(findings) : examination_page(findings)));
+  OBJ_DO(print(global.json ? examination_json(findings) : examination_page(findings)));
   return has_problem(findings) ? kExitFailed : kExitOk;
 }
 

@@ -66,8 +66,8 @@ Outcome<obj::UniqueFd> open_stop_signals() {
 }
 
 Outcome<void> export_metrics(const MetricsOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const obj::UniqueFd stop, open_stop_signals());
-  OBJCTL_TRY(const ListenSockets listening, listen_on(options.listen));
+  OBJ_TRY(const obj::UniqueFd stop, open_stop_signals());
+  OBJ_TRY(const ListenSockets listening, listen_on(options.listen));
   const std::string url = "http://" + listening.address + "/metrics";
   (void)print(global.json ? json_line({{"url", url}}) : "serving " + url + "\n");
   Scraper scraper(options, global);

@@ -88,8 +88,8 @@ const char* brief_cause(int status) {
 }  // namespace
 
 Outcome<BatchList> BatchList::read(const std::string& path) {
-  OBJCTL_TRY(Input input, Input::open(path));
-  OBJCTL_TRY(std::vector<std::byte> bytes, input.read_all(kListBytesMax));
+  OBJ_TRY(Input input, Input::open(path));
+  OBJ_TRY(std::vector<std::byte> bytes, input.read_all(kListBytesMax));
   if (std::ranges::find(bytes, std::byte{0}) != bytes.end()) {
     return std::unexpected(Failure{OBJ_EINVAL, input.label(),
                                    "a list is UTF-8 text with an entry on each line, but this "
@@ -106,8 +106,8 @@ Outcome<void> BatchList::for_each(
   for (size_t number = 1; !rest.empty(); number++) {
     const std::string_view text = without_comment(obj::trimmed(take_line(rest, ends)));
     if (text.empty()) continue;
-    OBJCTL_TRY(const ListLine line, parse(text, number));
-    OBJCTL_DO(visit(line));
+    OBJ_TRY(const ListLine line, parse(text, number));
+    OBJ_DO(visit(line));
   }
   return {};
 }

@@ -6,7 +6,8 @@
 
 #include <expected>
 #include <string>
-#include <utility>
+
+#include "tools/outcome.hh"
 
 namespace objctl {
 
@@ -19,11 +20,9 @@ struct Failure {
   std::string cause;  // a sentence
 };
 
-// A value, or why there is none. std::expected alone may be dropped silently.
+// A status goes with the text, because the exit code and the JSON of an error depend on it.
 template <class T>
-struct [[nodiscard]] Outcome : std::expected<T, Failure> {
-  using std::expected<T, Failure>::expected;
-};
+using Outcome = objtool::Outcome<T, Failure>;
 
 // Of the call into libobj that just failed with `status` on this thread.
 std::unexpected<Failure> library_failure(int status, std::string what);
@@ -39,21 +38,3 @@ ExitCode exit_code(const Failure& failure);
 std::string failure_line(const Failure& failure, bool as_json);
 
 }  // namespace objctl
-
-#define OBJCTL_CONCAT_INNER(a, b) a##b
-#define OBJCTL_CONCAT(a, b) OBJCTL_CONCAT_INNER(a, b)
-
-// Declares `target` from the value of `expression`, or returns its Failure from this function.
-#define OBJCTL_TRY(target, expression) \
-  OBJCTL_TRY_AS(OBJCTL_CONCAT(objctl_try_, __LINE__), target, expression)
-#define OBJCTL_TRY_AS(name, target, expression)                \
-  auto name = (expression);                                    \
-  if (!name.has_value()) return std::unexpected(name.error()); \
-  target = std::move(name).value()
-
-// The same where there is no value.
-#define OBJCTL_DO(expression)                                  \
-  do {                                                         \
-    if (auto objctl_do = (expression); !objctl_do.has_value()) \
-      return std::unexpected(objctl_do.error());               \
-  } while (false)

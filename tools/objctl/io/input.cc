@@ -45,7 +45,7 @@ Input::Input(Descriptor file, std::string label)
 Outcome<void> Input::measure(uint64_t size_bytes_max, Progress::Shown shown) {
   if (has_size_) return {};
   Progress progress(label_, 0, shown);
-  OBJCTL_DO(spool_.collect(file_.get(), size_bytes_max, label_, progress));
+  OBJ_DO(spool_.collect(file_.get(), size_bytes_max, label_, progress));
   is_spooled_ = true;
   has_size_ = true;
   size_bytes_ = spool_.bytes().size();
@@ -62,7 +62,7 @@ Outcome<void> Input::copy_to(std::span<std::byte> destination, Progress& progres
       std::memcpy(chunk.data(), spooled.data(), chunk.size());
       spooled = spooled.subspan(chunk.size());
     } else {
-      OBJCTL_TRY(const size_t got, read_whole(file_.get(), chunk, label_));
+      OBJ_TRY(const size_t got, read_whole(file_.get(), chunk, label_));
       if (got < chunk.size()) {
         return std::unexpected(Failure{
             OBJ_EINVAL, label_, "became shorter than " + human_size(size_bytes_) + " meanwhile"});
@@ -75,7 +75,7 @@ Outcome<void> Input::copy_to(std::span<std::byte> destination, Progress& progres
 }
 
 Outcome<std::vector<std::byte>> Input::read_all(uint64_t size_bytes_max) {
-  OBJCTL_DO(measure(size_bytes_max, Progress::Shown::kNever));
+  OBJ_DO(measure(size_bytes_max, Progress::Shown::kNever));
   if (size_bytes_ > size_bytes_max) {
     return std::unexpected(
         Failure{OBJ_ETOOLARGE, label_,
@@ -90,7 +90,7 @@ Outcome<std::vector<std::byte>> Input::read_all(uint64_t size_bytes_max) {
                 "no memory for its " + human_size(size_bytes_) + ": store it with `objctl put`"});
   }
   Progress silent(label_, 0, Progress::Shown::kNever);
-  OBJCTL_DO(copy_to(bytes, silent));
+  OBJ_DO(copy_to(bytes, silent));
   return bytes;
 }
 

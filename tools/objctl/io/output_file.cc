@@ -112,7 +112,7 @@ Outcome<OutputFile> OutputFile::replace(const std::string& path, const std::stri
   if (!nameless.is_open() && !has_no_nameless_files(errno)) return system_failure(errno, label);
   OutputFile output(std::move(nameless), label);
   output.target_ = path;
-  if (!output.file_.is_open()) OBJCTL_DO(output.open_named());
+  if (!output.file_.is_open()) OBJ_DO(output.open_named());
   struct stat old = {};
   if (::stat(path.c_str(), &old) == 0) take_after(old, output.fd());
   return output;
@@ -135,8 +135,8 @@ Outcome<void> OutputFile::open_named() {
 Outcome<void> OutputFile::commit(bool sync) {
   // Pipes and devices have nothing to sync and say EINVAL.
   if (sync && ::fsync(file_.get()) != 0 && errno != EINVAL) return system_failure(errno, label_);
-  if (!target_.empty() && temporary_.empty()) OBJCTL_DO(give_name());
-  OBJCTL_DO(file_.close(label_));  // before the old file is gone
+  if (!target_.empty() && temporary_.empty()) OBJ_DO(give_name());
+  OBJ_DO(file_.close(label_));  // before the old file is gone
   if (target_.empty()) return {};
   if (::rename(temporary_.c_str(), target_.c_str()) != 0) return system_failure(errno, label_);
   temporary_.clear();

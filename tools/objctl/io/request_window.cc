@@ -38,7 +38,7 @@ Outcome<int> RequestWindow::run() {
     if (next != objects_.end() && has_room_for(*next)) {
       status = begin(*next++);
     } else {
-      OBJCTL_TRY(status, look_at_oldest());
+      OBJ_TRY(status, look_at_oldest());
     }
     if (status == OBJ_EDISCONNECTED) break;
   }

@@ -30,9 +30,9 @@ Spool::~Spool() {
 Outcome<void> Spool::collect(int fd, uint64_t size_bytes_max, const std::string& label,
                              Progress& progress) {
   while (true) {
-    if (used_bytes_ == mapped_bytes_) OBJCTL_DO(grow(label));
+    if (used_bytes_ == mapped_bytes_) OBJ_DO(grow(label));
     const size_t room = std::min(mapped_bytes_ - used_bytes_, kSpoolChunkBytes);
-    OBJCTL_TRY(const size_t got, read_whole(fd, {base_ + used_bytes_, room}, label));
+    OBJ_TRY(const size_t got, read_whole(fd, {base_ + used_bytes_, room}, label));
     used_bytes_ += got;
     progress.advance(got);
     if (used_bytes_ > size_bytes_max) {

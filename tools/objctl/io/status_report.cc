@@ -14,7 +14,7 @@ Outcome<Json> parsed(const std::string& text, const std::string& what) {
 
 // A report that consists of the reason why there is none is a failure.
 Outcome<Json> parsed_answer(const std::string& text, const std::string& what) {
-  OBJCTL_TRY(Json report, parsed(text, what));
+  OBJ_TRY(Json report, parsed(text, what));
   const Json& error = field(report, "error");
   if (!error.is_null()) {
     return std::unexpected(Failure{OBJ_EUNAVAILABLE, what, as_text(error)});
@@ -25,24 +25,24 @@ Outcome<Json> parsed_answer(const std::string& text, const std::string& what) {
 }  // namespace
 
 Outcome<Json> status_report(const Session& session, uint32_t topic) {
-  OBJCTL_TRY(const std::string text, session.status(topic));
+  OBJ_TRY(const std::string text, session.status(topic));
   return parsed(text, "status");
 }
 
 Outcome<Json> cluster_report(const Session& session, uint32_t topic, const std::string& what) {
-  OBJCTL_TRY(const std::string text, session.status(topic, what));
+  OBJ_TRY(const std::string text, session.status(topic, what));
   return parsed_answer(text, what);
 }
 
 Outcome<Json> location_report(const Session& session, const ObjectName& object) {
   const std::string what = "where " + object.spelling;
-  OBJCTL_TRY(const std::string text, session.locate(object.id, what));
+  OBJ_TRY(const std::string text, session.locate(object.id, what));
   return parsed_answer(text, what);
 }
 
 Outcome<Json> peer_report(const Session& session, const std::string& address) {
   const std::string what = "doctor --peer " + address;
-  OBJCTL_TRY(const std::string text, session.test_peer(address, what));
+  OBJ_TRY(const std::string text, session.test_peer(address, what));
   return parsed_answer(text, what);
 }
 
