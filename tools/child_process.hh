@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/child_process.hh -- a process that ends no later than its owner.
+// tools/child_process.hh -- starts programs and processes that end no later than their parent.
 #pragma once
 
 #include <sys/types.h>
@@ -12,7 +12,19 @@
 #include "base/os/unique_fd.hh"
 #include "tools/outcome.hh"
 
-namespace objbench {
+namespace objtool {
+
+// Like fork(2), but the kernel kills the child when this process ends in whatever way.
+pid_t fork_tied();
+
+// The argument vector for execv(3). It points into `words`.
+std::vector<char*> argv_of(const std::vector<std::string>& words);
+
+// The path of this program's file. It is empty without /proc.
+std::string own_binary();
+
+// The path of one of the project's programs: beside this one, in the same build tree, or on $PATH.
+std::optional<std::string> find_own_program(const std::string& name);
 
 // A child of this process. The destructor kills it, and so does the kernel when this process ends
 // in whatever way.
@@ -26,9 +38,10 @@ class ChildProcess {
     int error = -1;                        // the same for standard error
   };
 
-  // Runs `body` in a copy of this process; its value is the exit status.
+  // Runs `body` in a copy of this process; its value is the exit status. `what` begins the
+  // message of a failure.
   // REQUIRES: this process has one thread.
-  static Outcome<ChildProcess> fork(const std::function<int()>& body);
+  static Outcome<ChildProcess> fork(const std::function<int()>& body, const char* what = "fork");
 
   // Starts a program. A program that cannot be started exits with status 127.
   static Outcome<ChildProcess> execute(const Program& program);
@@ -43,6 +56,8 @@ class ChildProcess {
 
   // Whether it has ended within the time.
   bool wait(int timeout_ms);
+  // As waitpid() reports it. REQUIRES: wait() has returned true.
+  int wait_status() const { return *wait_status_; }
   // "exited with status 3" or "killed by signal 9"; empty while it runs.
   std::string fate();
   // Waits for it to exit with status 0. Otherwise says what happened instead.
@@ -57,4 +72,8 @@ class ChildProcess {
   std::optional<int> wait_status_;  // once reaped
 };
 
+}  // namespace objtool
+
+namespace objbench {
+using objtool::ChildProcess;
 }  // namespace objbench

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/host_port.hh"
 #include "base/parse.hh"
 
 namespace obj {
@@ -20,13 +21,14 @@ bool has_blank_or_control(std::string_view text) {
 bool is_etcd_url(const std::string& url) {
   if (!url.starts_with("http://") && !url.starts_with("https://")) return false;
   const std::string address = url.substr(url.find("//") + 2);
-  const size_t colon = address.rfind(':');
-  if (colon == 0 || colon == std::string::npos || has_blank_or_control(address)) return false;
+  const std::string host = host_part(address);
+  const std::string digits = port_part(address);
+  if (host.empty() || digits.empty() || has_blank_or_control(address)) return false;
   uint32_t port = 0;
   return address.find_first_of("/;@?#") == std::string::npos &&
-         address.find_first_not_of("0123456789", colon + 1) == std::string::npos &&
-         (address.starts_with('[') ? address[colon - 1] == ']' : address.find(':') == colon) &&
-         !apply_number(address.substr(colon + 1), 1, UINT16_MAX, port);
+         digits.find_first_not_of("0123456789") == std::string::npos &&
+         (host.starts_with('[') ? host.ends_with(']') : !host.contains(':')) &&
+         !apply_number(digits, 1, UINT16_MAX, port);
 }
 
 Problem apply_etcd_urls(const std::string& text, EtcdOptions& etcd) {

@@ -8,7 +8,6 @@ objbench_parts_lib = static_library('objbench_parts',
   'baselines/perftest_output.cc',
   'figures/figure_output.cc',
   'harness/access_order.cc',
-  '../child_process.cc',
   'harness/cpu_place.cc',
   'harness/figure.cc',
   'harness/latency_histogram.cc',
@@ -20,9 +19,9 @@ objbench_parts_lib = static_library('objbench_parts',
   'load/shuffle_plan.cc',
   include_directories: project_root,
   override_options: tool_options,
-  dependencies: [base_dep, json, fmt])
+  dependencies: [tools_dep, json, fmt])
 objbench_parts_dep = declare_dependency(link_with: objbench_parts_lib,
-  include_directories: project_root, dependencies: [base_dep, json, fmt])
+  include_directories: project_root, dependencies: [tools_dep, json, fmt])
 
 # With the daemons' malloc: it takes a node's part towards the directory.
 objbench = executable('objbench',

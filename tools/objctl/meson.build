@@ -18,7 +18,6 @@ objctl_lib = static_library('objctl',
   'commands/commands.cc',
   'commands/completion.cc',
   'pages/cluster_pages.cc',
-  'term/address_text.cc',
   'term/bar.cc',
   'term/columns.cc',
   completion_script,
@@ -99,7 +98,7 @@ objctl_lib = static_library('objctl',
              # GCC 12 sees an overflow in fmt 9's parser of fill characters, depending on what it inlines.
              cpp.get_id() == 'gcc' ? ['-Wno-stringop-overflow'] : []],
   override_options: objctl_options,
-  dependencies: [obj_dep.partial_dependency(compile_args: true, includes: true), base_dep, listen_address_dep,
+  dependencies: [obj_dep.partial_dependency(compile_args: true, includes: true), tools_dep, listen_address_dep,
                  store_dep, verbs_dep, cli11, json, fmt])
 
 objctl = executable('objctl', 'main.cc',

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/host_port.hh"
 #include "base/os/default_socket.hh"
 #include "base/parse.hh"
 #include "base/scope_name.hh"
@@ -188,11 +189,10 @@ Problem apply_address(const std::string& typed, std::string& target) {
     return "must be HOST:PORT without blanks or a scheme; only `directory` takes several, "
            "separated by commas";
   }
-  const size_t colon = text.rfind(':');
   uint32_t port = 0;
-  const bool has_host = colon != std::string::npos && colon > 0;
+  const bool has_host = text.contains(':') && !host_part(text).empty();
   if (!text.empty() &&
-      (!has_host || apply_number(text.substr(colon + 1), 0, UINT16_MAX, port).has_value())) {
+      (!has_host || apply_number(port_part(text), 0, UINT16_MAX, port).has_value())) {
     return "must be HOST:PORT, such as 10.0.0.7:7461";
   }
   target = text;
@@ -202,7 +202,7 @@ Problem apply_address(const std::string& typed, std::string& target) {
 // Others are told this address, so it must lead here from there.
 Problem apply_listen(const std::string& text, ClusterConfig& cluster) {
   if (Problem problem = apply_address(text, cluster.listen)) return problem;
-  const std::string host = cluster.listen.substr(0, cluster.listen.rfind(':'));
+  const std::string host = host_part(cluster.listen);
   const bool is_wildcard = host == "0.0.0.0" || host == "*" || host == "[::]" || host == "::";
   if (is_wildcard) return "must name the address at which other nodes reach this one";
   return {};

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <deque>
 #include <filesystem>
@@ -21,25 +22,6 @@ namespace {
 
 constexpr size_t kLogLinesShown = 4;
 constexpr int32_t kHelloTimeoutMs = 500;
-constexpr useconds_t kStopPauseUs = 2000;
-
-Outcome<std::string> find_objd() {
-  std::error_code ignored;
-  const auto here = std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path();
-  std::vector<std::filesystem::path> folders{here, here / "../objd"};  // installed; as built
-  const char* const search = std::getenv("PATH");
-  std::istringstream list(search != nullptr ? search : "");
-  for (std::string folder; std::getline(list, folder, ':');) {
-    if (!folder.empty()) folders.emplace_back(folder);
-  }
-  for (const auto& folder : folders) {
-    const auto path = (folder / "objd").lexically_normal();
-    if (std::filesystem::is_regular_file(path, ignored) && ::access(path.c_str(), X_OK) == 0) {
-      return path.string();
-    }
-  }
-  return std::unexpected("there is no objd in " + here.string() + " or on PATH; install it there");
-}
 
 // The errors in the log, and what objd printed beside the log.
 std::string last_errors(const std::string& log) {
@@ -67,24 +49,9 @@ std::string status_text(obj_client* client) {
   return text;
 }
 
-}  // namespace
-
-Outcome<void> Daemon::start(const std::vector<std::string>& arguments,
-                            const std::string& log_path) {
-  std::vector<std::string> command = arguments;
-  OBJ_TRY(const std::string program, find_objd());
-  command.insert(command.begin(), program);
-  log_path_ = log_path;
-  const obj::UniqueFd log(
-      ::open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
-  if (log.get() < 0) return system_failure("cannot create " + log_path);
-  const pid_t parent = ::getpid();
-  pid_ = ::fork();
-  if (pid_ < 0) return system_failure("cannot start objd");
-  if (pid_ > 0) return {};
-  die_with(parent);
-  ::dup2(log.get(), STDOUT_FILENO);
-  ::dup2(log.get(), STDERR_FILENO);
+[[noreturn]] void become_objd(const std::vector<std::string>& command, int log) {
+  ::dup2(log, STDOUT_FILENO);
+  ::dup2(log, STDERR_FILENO);
   ::unsetenv("NOTIFY_SOCKET");
   // Slurm sends the signals that are meant for the program to every process of the step. objd
   // then takes SIGTERM and SIGINT from this process only.
@@ -93,6 +60,27 @@ Outcome<void> Daemon::start(const std::vector<std::string>& arguments,
   ::sigemptyset(&none);
   ::sigprocmask(SIG_SETMASK, &none, nullptr);
   execute(command);
+}
+
+}  // namespace
+
+Outcome<void> Daemon::start(const std::vector<std::string>& arguments,
+                            const std::string& log_path) {
+  const auto program = objtool::find_own_program("objd");
+  if (!program) {
+    const std::string here = std::filesystem::path(objtool::own_binary()).parent_path();
+    return std::unexpected("there is no objd in " + here + " or on PATH; install it there");
+  }
+  std::vector<std::string> command = arguments;
+  command.insert(command.begin(), *program);
+  log_path_ = log_path;
+  const obj::UniqueFd log(
+      ::open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  if (log.get() < 0) return system_failure("cannot create " + log_path);
+  const auto body = [&]() -> int { become_objd(command, log.get()); };
+  OBJ_TRY(auto process, objtool::ChildProcess::fork(body, "cannot start objd"));
+  process_.emplace(std::move(process));
+  return {};
 }
 
 std::optional<Daemon::Status> Daemon::status(const std::string& socket) {
@@ -118,9 +106,9 @@ std::optional<Daemon::Status> Daemon::status(const std::string& socket) {
 }
 
 std::optional<std::string> Daemon::reap() {
-  int status = 0;
-  if (!is_running() || ::waitpid(pid_, &status, WNOHANG) == 0) return std::nullopt;
-  pid_ = 0;
+  if (!process_ || !process_->wait(0)) return std::nullopt;
+  const int status = process_->wait_status();
+  process_.reset();
   const std::string how = WIFSIGNALED(status)
                               ? "was killed by signal " + std::to_string(WTERMSIG(status))
                               : "ended with status " + std::to_string(WEXITSTATUS(status));
@@ -130,14 +118,12 @@ std::optional<std::string> Daemon::reap() {
 }
 
 void Daemon::stop(uint64_t deadline_ns) {
-  if (!is_running()) return;
-  ::kill(pid_, SIGTERM);
-  ::kill(pid_, SIGCONT);
-  while (::waitpid(pid_, nullptr, WNOHANG) == 0) {
-    if (obj::monotonic_ns() >= deadline_ns) ::kill(pid_, SIGKILL);
-    ::usleep(kStopPauseUs);
-  }
-  pid_ = 0;
+  if (!process_) return;
+  process_->signal(SIGTERM);
+  process_->signal(SIGCONT);
+  const uint64_t left_ms = (deadline_ns - std::min(deadline_ns, obj::monotonic_ns())) / 1'000'000;
+  process_->wait(static_cast<int>(std::min<uint64_t>(left_ms, INT32_MAX)));
+  process_.reset();  // kills it if it still runs
 }
 
 }  // namespace objrun

@@ -2,12 +2,11 @@
 // tools/objrun/daemon.hh -- the objd process of one host.
 #pragma once
 
-#include <sys/types.h>
-
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "tools/child_process.hh"
 #include "tools/outcome.hh"
 
 namespace objrun {
@@ -32,10 +31,10 @@ class Daemon {
   // Sends SIGTERM, and SIGKILL at the deadline. The daemon is gone afterwards.
   void stop(uint64_t deadline_ns);
 
-  bool is_running() const { return pid_ > 0; }
+  bool is_running() const { return process_.has_value(); }
 
  private:
-  pid_t pid_ = 0;
+  std::optional<objtool::ChildProcess> process_;
   std::string log_path_;
 };
 

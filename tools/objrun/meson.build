@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # objrun only waits, so optimising it would cost build time and gain nothing.
 objrun_options = ['optimization=0']
-objrun_deps = [obj_dep, base_dep, store_dep, json, libcrypto, dependency('dl')]
+objrun_deps = [obj_dep, tools_dep, store_dep, json, libcrypto, dependency('dl')]
 objrun_lib = static_library('objrun',
   'channel.cc',
   'coordinator.cc',

@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "base/clock.hh"
+#include "tools/child_process.hh"
 #include "tools/objrun/channel.hh"
 
 namespace objrun {
@@ -65,9 +66,7 @@ std::vector<std::string> ask_pmix(const std::vector<std::string>& arrived_ranks)
   int pair[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) return {};
   Channel child{obj::UniqueFd(pair[0])};
-  const pid_t wrapper = ::getpid();
-  if (Channel parent{obj::UniqueFd(pair[1])}; ::fork() == 0) {
-    die_with(wrapper);
+  if (Channel parent{obj::UniqueFd(pair[1])}; objtool::fork_tied() == 0) {
     parent.send({"absent", absent_by_pmix(arrived_ranks)});
     ::_exit(0);
   }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/host_port.hh"
 #include "base/parse.hh"
 
 namespace objrun {
@@ -36,14 +37,11 @@ bool is_job_name(const std::string& name) {
 }
 
 Outcome<void> set_coordinator(const std::string& value, JobOptions& job) {
-  const size_t colon = value.rfind(':');
-  std::string host = value.substr(0, colon);
-  const bool has_brackets = host.starts_with('[') && host.ends_with(']');
-  if (has_brackets) host = host.substr(1, host.size() - 2);
-  const uint64_t port = obj::parse_count(value.substr(colon + 1)).value_or(0);
+  const std::string host = obj::without_brackets(obj::host_part(value));
+  const bool lacks_brackets = host.contains(':') && host == obj::host_part(value);
+  const uint64_t port = obj::parse_count(obj::port_part(value)).value_or(0);
   const bool is_wildcard = host == "0.0.0.0" || host == "::";
-  if (colon == value.npos || host.empty() || (host.contains(':') && !has_brackets) || is_wildcard ||
-      port == 0 || port > UINT16_MAX) {
+  if (host.empty() || lacks_brackets || is_wildcard || port == 0 || port > UINT16_MAX) {
     return std::unexpected(
         "--coordinator takes one of the job's hosts and a free port there, such as node1:7700 or "
         "[fd00::1]:7700, not '" +

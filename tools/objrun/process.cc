@@ -12,6 +12,7 @@
 #include <sstream>
 
 #include "base/os/unique_fd.hh"
+#include "tools/child_process.hh"
 
 namespace objrun {
 namespace {
@@ -119,17 +120,8 @@ void set_process_title(const std::string& title) {
   title.copy(program_invocation_name, size - 1);
 }
 
-void die_with(pid_t parent) {
-  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (::getppid() != parent) ::_exit(kExitFailure);
-}
-
 void execute(const std::vector<std::string>& command) {
-  std::vector<char*> arguments;
-  arguments.reserve(command.size() + 1);
-  for (const std::string& word : command) arguments.push_back(const_cast<char*>(word.c_str()));
-  arguments.push_back(nullptr);
-  ::execvp(command.front().c_str(), arguments.data());
+  ::execvp(command.front().c_str(), objtool::argv_of(command).data());
   const int cause = errno;
   const std::string& program = command.front();
   // mpirun itself looks for a program in the working directory, so its users leave out the "./".

@@ -46,9 +46,6 @@ void redirect_to_null(int fd);
 // Overwrites the process's arguments.
 void set_process_title(const std::string& title);
 
-// In a child: the kernel kills it when `parent` ends. Ends at once if that has happened.
-void die_with(pid_t parent);
-
 // Replaces the process. If that fails: prints why, and exits with 126 or 127.
 [[noreturn]] void execute(const std::vector<std::string>& command);
 

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "tools/child_process.hh"
 #include "tools/objrun/process.hh"
 
 namespace objrun {
@@ -54,11 +55,9 @@ Outcome<void> Program::start(const std::vector<std::string>& command, int kept) 
   const auto inherited_action = ::signal(SIGCHLD, SIG_DFL);
   signals_ = obj::UniqueFd(::signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK));
   if (signals_.get() < 0) return system_failure("signalfd");
-  const pid_t wrapper = ::getpid();
-  pid_ = ::fork();
+  pid_ = objtool::fork_tied();
   if (pid_ < 0) return system_failure("cannot start " + command.front());
   if (pid_ == 0) {
-    die_with(wrapper);
     ::signal(SIGCHLD, inherited_action);
     ::sigprocmask(SIG_SETMASK, &inherited_mask, nullptr);
     execute(command);
@@ -77,11 +76,9 @@ Outcome<void> Program::start_witness() {
   }
   witness_ = obj::UniqueFd(pair[0]);
   const obj::UniqueFd other_end(pair[1]);
-  const pid_t wrapper = ::getpid();
-  witness_pid_ = ::fork();
+  witness_pid_ = objtool::fork_tied();
   if (witness_pid_ < 0) return system_failure("fork");
   if (witness_pid_ > 0) return {};
-  die_with(wrapper);
   act_as_witness(other_end.get());
 }
 

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: doctor reads rightly what kernel and programs print, and what a real attempt comes to.
 // Method: texts as they are printed; attempts on sockets of this test's own; this very machine.
-#include "tools/objctl/doctor/gathering.hh"
-
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -14,15 +12,16 @@
 #include <cerrno>
 #include <memory>
 
+#include "base/host_port.hh"
 #include "tests/fabric/ucx/name_server.hh"
 #include "tests/store/fake_system.hh"
 #include "tests/temp_dir.hh"
-#include "tools/objctl/term/address_text.hh"
-#include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/doctor/examination.hh"
+#include "tools/objctl/doctor/gathering.hh"
 #include "tools/objctl/doctor/socket_access.hh"
 #include "tools/objctl/doctor/tcp_attempt.hh"
 #include "tools/objctl/doctor/usable_memory.hh"
+#include "tools/objctl/io/descriptor.hh"
 
 namespace objctl {
 namespace {
@@ -49,12 +48,12 @@ class Listener {
 };
 
 TEST(AddressText, takes_addresses_apart) {
-  EXPECT_EQ(host_port_from("node-7:7461")->host, "node-7");
-  EXPECT_EQ(host_port_from("node-7:7461")->port, 7461);
-  EXPECT_EQ(host_port_from("[fe80::1]:0")->host, "fe80::1");
+  EXPECT_EQ(obj::host_port_from("node-7:7461")->host, "node-7");
+  EXPECT_EQ(obj::host_port_from("node-7:7461")->port, 7461);
+  EXPECT_EQ(obj::host_port_from("[fe80::1]:0")->host, "fe80::1");
   for (const char* text :
        {"", "7461", ":7461", "host:", "host:65536", "host:-1", "host:7x", "fe80::1:7461", "host"}) {
-    EXPECT_FALSE(host_port_from(text)) << text;
+    EXPECT_FALSE(obj::host_port_from(text)) << text;
   }
 }
 
@@ -177,7 +176,7 @@ TEST(Gathering, wants_the_next_port_for_a_node_that_is_told_of_no_directory) {
   while (facts.listen.state != PortFact::State::kFree) {  // it may be somebody else's
     ASSERT_LT(taken.size(), 100u);
     taken.push_back(std::make_unique<Listener>());
-    const int port = host_port_from(taken.back()->address())->port;
+    const int port = obj::host_port_from(taken.back()->address())->port;
     plan.listen = "127.0.0.1:" + std::to_string(port - 1);
     gather_plan(plan, facts);
   }

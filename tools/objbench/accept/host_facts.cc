@@ -11,7 +11,6 @@
 
 #include "base/os/unique_fd.hh"
 #include "tools/child_process.hh"
-#include "tools/objbench/harness/daemon_binary.hh"
 #include "tools/objbench/harness/machine.hh"
 
 namespace objbench {
@@ -82,13 +81,14 @@ std::vector<std::string> log_of(const std::filesystem::path& socket) {
 }  // namespace
 
 Outcome<nlohmann::json> doctor_findings(const std::vector<std::string>& arguments) {
-  OBJ_TRY(const std::string objctl, find_own_program("objctl"));
+  const auto objctl = objtool::find_own_program("objctl");
+  if (!objctl) return std::unexpected("there is no objctl beside this program nor in $PATH");
   const obj::UniqueFd output(::memfd_create("doctor", MFD_CLOEXEC));
   if (output.get() < 0) return system_failure("memfd_create");
   std::vector<std::string> words{"--json", "doctor"};
   words.insert(words.end(), arguments.begin(), arguments.end());
   OBJ_TRY(ChildProcess doctor,
-          ChildProcess::execute({objctl, words, {}, output.get(), output.get()}));
+          ChildProcess::execute({*objctl, words, {}, output.get(), output.get()}));
   if (!doctor.wait(kDoctorMs)) return std::unexpected("objctl doctor did not end in time");
   auto findings = nlohmann::json::array();
   std::string others;

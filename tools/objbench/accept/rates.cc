@@ -1,6 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/accept/steps.hh"
-
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -10,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/host_port.hh"
+#include "tools/objbench/accept/steps.hh"
 #include "tools/objbench/baselines/ib_perftest.hh"
 #include "tools/objbench/figures/remote_gets.hh"
 #include "tools/objbench/harness/build_kind.hh"
@@ -125,8 +125,7 @@ Outcome<uint16_t> serve_perftest(const std::string& rdma_port, IbTest test, uint
 Outcome<std::string> ask_perftest(const Ring& ring, const std::string& rdma_port, IbTest test,
                                   uint32_t rounds, const nlohmann::json& listener) {
   if (!listener.is_number()) return std::unexpected("on the source: " + json_text(listener));
-  std::string host = ring.source().address.substr(0, ring.source().address.rfind(':'));
-  std::erase_if(host, [](char each) { return each == '[' || each == ']'; });
+  const std::string host = obj::without_brackets(obj::host_part(ring.source().address));
   OBJ_TRY(const PairedProgram program,
           perftest_on(rdma_port, test, rounds, host, listener.get<uint16_t>()));
   return run_connector(program);

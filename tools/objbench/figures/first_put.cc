@@ -9,9 +9,8 @@
 
 #include "base/clock.hh"
 #include "tools/child_process.hh"
-#include "tools/objbench/harness/client.hh"
 #include "tools/objbench/baselines/copy_speed.hh"
-#include "tools/objbench/harness/daemon_binary.hh"
+#include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/percentiles.hh"
 
 namespace objbench {
@@ -66,7 +65,7 @@ Outcome<FirstPut> time_first_put_of_process(const std::string& socket, size_t si
   const obj::UniqueFd reader(ends[0]);
   obj::UniqueFd writer(ends[1]);
   OBJ_TRY(ChildProcess process,
-          ChildProcess::execute({.path = own_binary(),
+          ChildProcess::execute({.path = objtool::own_binary(),
                                  .arguments = {kFirstPutCommand, socket, std::to_string(size_bytes),
                                                std::to_string(later_puts)},
                                  .environment = {},

@@ -13,6 +13,7 @@
 
 #include "base/clock.hh"
 #include "base/os/unique_fd.hh"
+#include "tools/child_process.hh"
 
 namespace objbench {
 namespace {
@@ -71,10 +72,9 @@ Outcome<std::string> Supervisor::run(const Body& body, uint32_t deadline_s) {
   const obj::UniqueFd reader(ends[0]);
   obj::UniqueFd writer(ends[1]);
   std::fflush(nullptr);  // or the child would hold a copy of what is not yet written
-  const pid_t parent = ::getpid();
-  const pid_t child = ::fork();
+  const pid_t child = objtool::fork_tied();
   if (child < 0) return system_failure("fork");
-  if (child == 0) run_as_child(body, parent, writer.get());
+  if (child == 0) run_as_child(body, writer.get());
   ::setpgid(child, child);  // here too, so that the group exists before it can be killed
   writer = obj::UniqueFd(-1);
   const auto ended = wait_for(child, deadline_s);
@@ -88,10 +88,8 @@ Outcome<std::string> Supervisor::run(const Body& body, uint32_t deadline_s) {
   return text;
 }
 
-void Supervisor::run_as_child(const Body& body, pid_t parent, int output) const {
+void Supervisor::run_as_child(const Body& body, int output) const {
   ::setpgid(0, 0);
-  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (::getppid() != parent) ::_exit(1);
   ::sigprocmask(SIG_SETMASK, &before_, nullptr);
   const Outcome<std::string> outcome = body();
   std::string text = outcome ? kGood + *outcome : kBad + outcome.error();

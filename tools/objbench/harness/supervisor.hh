@@ -39,7 +39,7 @@ class Supervisor {
   std::optional<int> interrupted_by() const { return signal_; }
 
  private:
-  [[noreturn]] void run_as_child(const Body& body, pid_t parent, int output) const;
+  [[noreturn]] void run_as_child(const Body& body, int output) const;
   Outcome<void> wait_for(pid_t child, uint32_t deadline_s);
   void end_group(pid_t child) const;
 

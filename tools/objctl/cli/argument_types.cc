@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/host_port.hh"
 #include "base/parse.hh"
-#include "tools/objctl/term/address_text.hh"
 
 namespace objctl {
 namespace {
@@ -113,7 +113,8 @@ CLI::Validator is_address() {
   return CLI::Validator(
       [](std::string& text) {
         text = std::string(obj::trimmed(text));
-        return host_port_from(text) ? "" : "`" + text + "` is no HOST:PORT such as 10.0.0.7:7461";
+        return obj::host_port_from(text) ? ""
+                                         : "`" + text + "` is no HOST:PORT such as 10.0.0.7:7461";
       },
       "");
 }

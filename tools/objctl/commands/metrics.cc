@@ -6,11 +6,12 @@
 #include <filesystem>
 #include <vector>
 
+#include "tools/child_process.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/interruption.hh"
-#include "tools/objctl/pages/metrics_page.hh"
 #include "tools/objctl/io/output_file.hh"
 #include "tools/objctl/io/status_report.hh"
+#include "tools/objctl/pages/metrics_page.hh"
 
 namespace objctl {
 namespace {
@@ -23,17 +24,13 @@ std::unexpected<Failure> become_exporter(const MetricsOptions& options,
   if (!global.socket.empty()) words.push_back("--socket=" + global.socket);
   if (global.timeout_ms) words.push_back("--timeout=" + std::to_string(*global.timeout_ms));
   if (global.json) words.emplace_back("--json");
-  std::vector<char*> arguments;
-  for (std::string& word : words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
 
-  std::error_code ignored;
-  const auto folder = std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path();
+  const auto folder = std::filesystem::path(objtool::own_binary()).parent_path();
   const auto installed = (folder / OBJCTL_EXPORTER_DIR / "objctl-exporter").lexically_normal();
   // In a build tree it is beside objctl.
   for (const std::filesystem::path& program : {installed, folder / "objctl-exporter"}) {
     if (folder.empty()) break;  // without /proc, the paths would be relative to the caller's folder
-    ::execv(program.c_str(), arguments.data());
+    ::execv(program.c_str(), objtool::argv_of(words).data());
     if (errno != ENOENT) return system_failure(errno, "run " + program.string());
   }
   return std::unexpected(Failure{OBJ_ESYSTEM, "metrics --listen",

@@ -16,12 +16,12 @@
 #include <fstream>
 #include <memory>
 
-#include "tools/objctl/term/address_text.hh"
-#include "tools/objctl/io/descriptor.hh"
+#include "base/host_port.hh"
 #include "tools/objctl/doctor/rdma_ports.hh"
-#include "tools/objctl/pages/cluster_pages.hh"
 #include "tools/objctl/doctor/tcp_attempt.hh"
 #include "tools/objctl/doctor/usable_memory.hh"
+#include "tools/objctl/io/descriptor.hh"
+#include "tools/objctl/pages/cluster_pages.hh"
 
 namespace objctl {
 namespace {
@@ -104,9 +104,9 @@ void gather_storage(const Json& storage, MachineFacts& facts) {
 
 // Where an objd that listens on `address` runs a directory, if it is told of none.
 std::string next_port(const std::string& address) {
-  const auto parts = host_port_from(address);
+  const auto parts = obj::host_port_from(address);
   if (!parts || parts->port == 0) return address;
-  return address.substr(0, address.rfind(':') + 1) + std::to_string(parts->port + 1);
+  return obj::host_part(address) + ":" + std::to_string(parts->port + 1);
 }
 
 }  // namespace

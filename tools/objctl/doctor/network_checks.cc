@@ -6,7 +6,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "tools/objctl/term/address_text.hh"
+#include "base/host_port.hh"
 #include "tools/objctl/doctor/examination.hh"
 
 namespace objctl {
@@ -23,7 +23,7 @@ std::string joined(const std::vector<std::string>& words) {
 }
 
 std::string port_of(const std::string& address) {
-  const auto parts = host_port_from(address);
+  const auto parts = obj::host_port_from(address);
   return parts ? std::to_string(parts->port) : "PORT";
 }
 
@@ -32,7 +32,7 @@ std::string who_listens(const std::string& address) {
 }
 
 Finding unknown_host(const char* check, const std::string& address) {
-  const auto parts = host_port_from(address);
+  const auto parts = obj::host_port_from(address);
   const std::string host = parts ? parts->host : address;
   return {check, Verdict::kProblem, "the host of " + address + " has no address",
           "getent hosts " + host + "   # or write a numeric address"};
@@ -60,7 +60,7 @@ std::string connect_mend(const PortFact& port, const std::string& start_line) {
 
 Finding listen_of_planned(const PortFact& port) {
   if (port.state == State::kHiddenLoopback) {
-    const auto parts = host_port_from(port.address);
+    const auto parts = obj::host_port_from(port.address);
     return {"listen", Verdict::kProblem,
             port.address + " is a name for a loopback address: no other machine could connect",
             "getent ahosts " + (parts ? parts->host : port.address) +

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/host_port.hh"
 #include "base/parse.hh"
-#include "tools/objctl/term/address_text.hh"
 #include "tools/objctl/term/printable.hh"
 
 namespace objctl {
@@ -58,7 +58,7 @@ std::expected<std::string, Finding> address_on_host(const std::string& host,
                                                     const std::string& own_address,
                                                     const Json& nodes) {
   std::vector<std::string> alive;
-  std::string fallback = host + own_address.substr(own_address.rfind(':'));
+  std::string fallback = host + ":" + obj::port_part(own_address);
   for (const Json& node : field(nodes, "nodes")) {
     std::string address = as_text(field(node, "address"));
     if (address == own_address || !address.starts_with(host + ":")) continue;
@@ -90,9 +90,8 @@ std::expected<std::string, Finding> peer_address(
   const std::string text(obj::trimmed(typed));
   if (const auto id = obj::parse_count(text)) return address_of_id(*id, nodes);
 
-  const auto parts = host_port_from(text);
-  std::string name = parts ? parts->host : text;
-  if (name.starts_with('[') && name.ends_with(']')) name = name.substr(1, name.size() - 2);
+  const auto parts = obj::host_port_from(text);
+  const std::string name = obj::without_brackets(parts ? parts->host : text);
   // A host without a port has no colon, or several if it is an IPv6 address.
   const bool has_bad_port = parts ? parts->port == 0 : std::ranges::count(name, ':') == 1;
   if (name.empty() || has_bad_port) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "base/host_port.hh"
 #include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
@@ -29,8 +30,8 @@ std::string rate_text(uint64_t bytes_per_s) {
 
 Finding tcp_problem(const std::string& address, const Json& failure) {
   const std::string says = address + ": " + as_text(field(failure, "text"));
-  const std::string host = address.substr(0, address.rfind(':'));
-  const std::string port = address.substr(address.rfind(':') + 1);
+  const std::string host = obj::host_part(address);
+  const std::string port = obj::port_part(address);
   const uint64_t system_errno = as_count(field(failure, "errno")).value_or(0);
   if (system_errno == ECONNREFUSED) {
     return {"connect", Verdict::kProblem,
@@ -119,7 +120,7 @@ Finding check_messages(const Json& report) {
 Finding check_tcp_read(const Json& report) {
   const std::string address = as_text(field(report, "address"));
   const Json& stream_port = field(report, "stream_port");
-  const std::string stream = address.substr(0, address.rfind(':') + 1) + as_text(stream_port);
+  const std::string stream = obj::host_part(address) + ":" + as_text(stream_port);
   const bool is_stream_up = as_flag(field(report, "stream_up")).value_or(false);
   const PathFigures path{is_stream_up ? "tcp" : "ucx", is_stream_up ? stream : address,
                          as_count(field(report, "latency_ns")),

@@ -8,8 +8,8 @@
 #include <cerrno>
 #include <memory>
 
+#include "base/host_port.hh"
 #include "fabric/listen_address.hh"
-#include "tools/objctl/term/address_text.hh"
 #include "tools/objctl/io/descriptor.hh"
 
 namespace objctl {
@@ -24,7 +24,7 @@ using Addresses = std::unique_ptr<addrinfo, FreeAddresses>;
 
 // Null if the host has none.
 Addresses look_up(const std::string& address) {
-  const auto parts = host_port_from(address);
+  const auto parts = obj::host_port_from(address);
   if (!parts) return nullptr;
   addrinfo hints = {};
   hints.ai_socktype = SOCK_STREAM;

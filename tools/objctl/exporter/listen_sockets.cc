@@ -10,7 +10,7 @@
 #include <memory>
 #include <set>
 
-#include "tools/objctl/term/address_text.hh"
+#include "base/host_port.hh"
 
 namespace objctl {
 namespace {
@@ -54,7 +54,7 @@ Outcome<ListenSockets> listen_on(const std::string& address) {
   const auto failure = [&](const std::string& cause) {
     return std::unexpected(Failure{OBJ_ESYSTEM, "listen on " + address, cause});
   };
-  const HostPort wanted = host_port_from(address).value();
+  const obj::HostPort wanted = obj::host_port_from(address).value();
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* first = nullptr;
@@ -82,7 +82,7 @@ Outcome<ListenSockets> listen_on(const std::string& address) {
     if (!is_absent) return failure(listen_error(last_errno));
   }
   if (result.sockets.empty()) return failure(listen_error(last_errno));
-  result.address = address.substr(0, address.rfind(':') + 1) + std::to_string(ntohs(port));
+  result.address = obj::host_part(address) + ":" + std::to_string(ntohs(port));
   return result;
 }
 

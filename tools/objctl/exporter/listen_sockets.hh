@@ -16,7 +16,7 @@ struct ListenSockets {
 };
 
 // Listens on every address of HOST that this machine has. [::] accepts IPv4 too.
-// REQUIRES: host_port_from() accepts `address`.
+// REQUIRES: obj::host_port_from() accepts `address`.
 Outcome<ListenSockets> listen_on(const std::string& address);
 
 }  // namespace objctl
