@@ -9,15 +9,9 @@
 #include <string>
 
 #include "tools/argument_values.hh"
-#include "tools/objbench/accept/accept_command.hh"
-#include "tools/objbench/harness/command_output.hh"
-#include "tools/objbench/figures/figures_command.hh"
-#include "tools/objbench/figures/first_put.hh"
-#include "tools/objbench/load/cache_command.hh"
 #include "tools/objbench/commands.hh"
-#include "tools/objbench/load/remote_command.hh"
-#include "tools/objbench/load/shuffle_command.hh"
-#include "tools/objbench/load/spill_command.hh"
+#include "tools/objbench/figures/first_put.hh"
+#include "tools/objbench/harness/command_output.hh"
 #include "tools/objbench/harness/supervisor.hh"
 #include "tools/standard_descriptors.hh"
 

@@ -13,14 +13,10 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-constexpr Figure kFigure{"some_figure",
-                         "what",
-                         "us",
-                         Better::kLower,
-                         "some yardstick",
-                         {Target::Of::kRatio, Target::Bound::kAtMost, 1.5},
-                         nullptr,
-                         ""};
+constexpr Figure kFigure{
+    "some_figure",  "what",           "us",
+    Better::kLower, "some yardstick", {Target::Of::kRatio, Target::Bound::kAtMost, 1.5},
+    nullptr};
 
 FigureResult measured() { return judge(kFigure, {{3, 2.5, 7, "a \"quoted\" note"}}); }
 

@@ -11,7 +11,7 @@ namespace {
 using ::testing::HasSubstr;
 
 Figure figure_with(Target target) {
-  return {"some_figure", "what", "us", Better::kLower, "some yardstick", target, nullptr, ""};
+  return {"some_figure", "what", "us", Better::kLower, "some yardstick", target, nullptr};
 }
 
 Measurement run(double value, std::optional<double> yardstick = {}, std::string note = "") {

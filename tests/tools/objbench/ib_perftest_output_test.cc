@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: the yardstick's output is understood as that program means it, or refused.
 // Method: what perftest 6.06 prints, and what it prints when it fails.
-#include "tools/objbench/baselines/ib_perftest_output.hh"
-
 #include <gtest/gtest.h>
 
 #include <string>
+
+#include "tools/objbench/baselines/perftest_output.hh"
 
 namespace objbench {
 namespace {

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/tools/objbench/latency_histogram_test.cc -- the histogram against exact percentiles of the
 // same values.
-#include "tools/objbench/harness/latency_histogram.hh"
-
 #include <gtest/gtest.h>
 
 #include <random>

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: a yardstick that prints "inf" once does not cost its figure, and is not asked for ever.
 // Method: what perftest 6.06 prints where the processor's frequency changes under it.
-#include "tools/objbench/baselines/retried.hh"
-
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -10,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/objbench/baselines/ib_perftest_output.hh"
+#include "tools/objbench/baselines/perftest_output.hh"
 
 namespace objbench::retried_test {
 namespace {

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/accept/accept_command.hh"
-
+// tools/objbench/accept/accept_command.cc -- `objbench accept`: a test of the hosts of one objrun.
 #include <fmt/format.h>
 #include <sys/utsname.h>
 
@@ -12,10 +11,9 @@
 
 #include "base/clock.hh"
 #include "base/parse.hh"
-#include "tools/objbench/accept/host_facts.hh"
-#include "tools/objbench/accept/steps.hh"
-#include "tools/objbench/accept/reuse.hh"
 #include "tools/objbench/accept/ring.hh"
+#include "tools/objbench/accept/steps.hh"
+#include "tools/objbench/commands.hh"
 #include "tools/objbench/harness/command_output.hh"
 
 namespace objbench {

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/accept/host_facts.hh"
-
+// tools/objbench/accept/host_facts.cc -- what the report says about a host.
 #include <fmt/format.h>
 #include <sys/mman.h>
 
@@ -11,6 +10,7 @@
 
 #include "base/os/unique_fd.hh"
 #include "tools/child_process.hh"
+#include "tools/objbench/accept/steps.hh"
 #include "tools/objbench/harness/machine.hh"
 
 namespace objbench {

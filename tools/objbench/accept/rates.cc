@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+// tools/objbench/accept/rates.cc -- how fast a member reads from its source, by objd and by
+// perftest.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -10,9 +12,9 @@
 
 #include "base/host_port.hh"
 #include "tools/objbench/accept/steps.hh"
-#include "tools/objbench/baselines/ib_perftest.hh"
+#include "tools/objbench/baselines/perftest.hh"
 #include "tools/objbench/figures/remote_gets.hh"
-#include "tools/objbench/harness/build_kind.hh"
+#include "tools/objbench/harness/machine.hh"
 #include "tools/objbench/harness/percentiles.hh"
 
 namespace objbench {

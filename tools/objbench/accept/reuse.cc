@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/accept/reuse.hh"
-
+// tools/objbench/accept/reuse.cc -- reads of memory that its owner gives to another object.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -10,6 +9,7 @@
 #include <span>
 #include <thread>
 
+#include "tools/objbench/accept/steps.hh"
 #include "tools/objbench/load/shuffle_plan.hh"
 
 namespace objbench {

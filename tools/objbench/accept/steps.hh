@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/accept/steps.hh -- how fast a member reads from its source, by objd and by
-// perftest.
+// tools/objbench/accept/steps.hh -- the steps of `objbench accept`. Each returns its part of the
+// report.
 #pragma once
 
 #include <cstdint>
 #include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
 
 #include "tools/objbench/accept/ring.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 
@@ -16,5 +19,15 @@ Outcome<nlohmann::json> measure_rates(Ring& ring, uint32_t rounds);
 // ib_read_bw and ib_read_lat on each working rail of `path`, a result of obj_test_peer(). Where
 // perftest is missing or fails, the rail's entry says so, which is no failure.
 Outcome<nlohmann::json> measure_perftest(Ring& ring, const nlohmann::json& path, uint32_t rounds);
+
+// In each round a member reads an object of its source, which meanwhile deletes it and writes the
+// next one. A read must bring the right bytes or find no object. Returns the counts of the report.
+Outcome<nlohmann::json> test_reuse(Ring& ring, uint32_t rounds);
+
+// The findings of `objctl doctor` with these arguments.
+Outcome<nlohmann::json> doctor_findings(const std::vector<std::string>& arguments);
+
+// The machine, its cards, and the libraries and log of the daemon whose `status` this is.
+[[nodiscard]] nlohmann::json host_facts(const nlohmann::json& status);
 
 }  // namespace objbench

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/baselines/loopback_tcp.hh -- both ends of a TCP connection within this
-// machine.
+// tools/objbench/baselines/loopback_tcp.hh -- baselines: what plain TCP does within this machine.
 #pragma once
 
 #include <netinet/in.h>
+
+#include <cstdint>
 
 #include "base/os/unique_fd.hh"
 #include "tools/outcome.hh"
@@ -19,5 +20,14 @@ struct LoopbackConnection {
   obj::UniqueFd reader;
   obj::UniqueFd source;
 };
+
+// bytes/s from a process that sends `size_bytes` again and again to this one, which receives them
+// into warm memory: the median of `passes`. REQUIRES: this process has one thread.
+Outcome<double> raw_tcp_stream_bytes_per_second(uint64_t size_bytes, uint32_t passes);
+
+// The path of a remote get without any work on it: p50 in us. A client asks a second process
+// through a word of shared memory, and that asks a third for 4 KiB over TCP. They have the CPUs
+// that a figure's client and nodes have, and poll as those do.
+Outcome<double> bare_get_us();
 
 }  // namespace objbench

@@ -2,6 +2,7 @@
 #include "tools/objbench/baselines/perftest.hh"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <netinet/in.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -12,10 +13,12 @@
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
+#include <vector>
 
 #include "base/clock.hh"
 #include "base/os/unique_fd.hh"
 #include "tools/objbench/baselines/loopback_tcp.hh"
+#include "tools/objbench/baselines/perftest_output.hh"
 #include "tools/objbench/harness/cpu_place.hh"
 
 namespace objbench {
@@ -41,6 +44,51 @@ Outcome<ChildProcess> start_side(const PairedProgram& program,
                                 .environment = program.environment,
                                 .output = output,
                                 .error = output});
+}
+
+constexpr uint32_t kRoundTrips = 20'000;
+constexpr size_t kMessageBytes = 64;
+constexpr uint64_t kWarmUpMax = 1000;
+
+std::vector<std::string> client_arguments(const PerftestSpec& spec, uint16_t port) {
+  return {"127.0.0.1",
+          "-p",
+          std::to_string(port),
+          "-t",
+          spec.test,
+          "-s",
+          std::to_string(spec.size_bytes),
+          "-O",
+          std::to_string(spec.outstanding),
+          "-n",
+          std::to_string(spec.iterations),
+          "-w",
+          std::to_string(std::clamp<uint64_t>(spec.iterations / 10, 1, kWarmUpMax)),
+          "-f",
+          "-v"};
+}
+
+// 4 us x 2^18, 1 s: at its default, 14, slow guests break off reads of 1 MiB at depth.
+constexpr const char* kTimeout = "18";
+
+std::vector<std::string> arguments_of(const IbReadSpec& spec, uint16_t port) {
+  std::vector<std::string> arguments{"-d", spec.device.name,
+                                     "-i", std::to_string(spec.device.port),
+                                     "-p", std::to_string(port),
+                                     "-s", std::to_string(spec.size_bytes),
+                                     "-n", std::to_string(spec.iterations),
+                                     "-u", kTimeout,
+                                     "-F"};  // says nothing of CPU frequencies
+  if (spec.device.gid_index) {
+    arguments.emplace_back("-x");
+    arguments.push_back(std::to_string(*spec.device.gid_index));
+  }
+  return arguments;
+}
+
+Outcome<std::string> run_ib_program(IbTest test, const IbReadSpec& spec) {
+  OBJ_TRY(const uint16_t port, free_port());
+  return run_pair(ib_program(test, spec, "127.0.0.1", port));
 }
 
 }  // namespace
@@ -98,6 +146,70 @@ std::string first_words_of(const std::string& command) {
   const size_t count = std::fread(line.data(), 1, line.size(), pipe);
   ::pclose(pipe);
   return std::string(line.data(), count);
+}
+
+Outcome<PerftestResult> run_perftest(const PerftestSpec& spec) {
+  OBJ_TRY(const uint16_t port, free_port());
+  OBJ_TRY(const std::string text, run_pair({.name = "ucx_perftest",
+                                            .package = "ucx-utils",
+                                            .listener_arguments = {"-p", std::to_string(port)},
+                                            .connector_arguments = client_arguments(spec, port),
+                                            .environment = {"UCX_TLS=" + spec.transports}}));
+  return perftest_result(text);
+}
+
+Outcome<double> message_round_trip_us(const std::string& transports) {
+  OBJ_TRY(const PerftestResult result, run_perftest({.test = "ucp_am_lat",
+                                                     .size_bytes = kMessageBytes,
+                                                     .iterations = kRoundTrips,
+                                                     .transports = transports}));
+  return 2 * result.latency_us;  // it prints one way, half of what it timed
+}
+
+std::string perftest_version() {
+  unsigned major = 0;
+  unsigned minor = 0;
+  unsigned patch = 0;
+  const std::string said = first_words_of("ucx_info -v");
+  const int count = std::sscanf(said.c_str(), "# Version %u.%u.%u", &major, &minor, &patch);
+  return count == 3 ? fmt::format("ucx_perftest of UCX {}.{}.{}", major, minor, patch)
+                    : "ucx_perftest";
+}
+
+PairedProgram ib_program(IbTest test, const IbReadSpec& spec, const std::string& host,
+                         uint16_t port) {
+  std::vector<std::string> listener = arguments_of(spec, port);
+  if (test == IbTest::kBandwidth) {
+    listener.insert(listener.end(), {"--report_gbits", "-t", std::to_string(spec.depth)});
+  }
+  std::vector<std::string> connector = listener;
+  connector.push_back(host);
+  return {.name = test == IbTest::kBandwidth ? "ib_read_bw" : "ib_read_lat",
+          .package = "perftest",
+          .listener_arguments = std::move(listener),
+          .connector_arguments = std::move(connector)};
+}
+
+Outcome<std::optional<IbBandwidth>> run_ib_read_bw(const IbReadSpec& spec) {
+  return retried([&]() -> Outcome<std::optional<IbBandwidth>> {
+    OBJ_TRY(const std::string text, run_ib_program(IbTest::kBandwidth, spec));
+    return ib_bandwidth(text);
+  });
+}
+
+Outcome<std::optional<double>> run_ib_read_lat(const IbReadSpec& spec) {
+  return retried([&]() -> Outcome<std::optional<double>> {
+    OBJ_TRY(const std::string text, run_ib_program(IbTest::kLatency, spec));
+    return ib_latency_us(text);
+  });
+}
+
+std::string ib_perftest_version(const std::string& program) {
+  const std::string said = first_words_of(program + " --version");  // "Version: 6.06"
+  const size_t start = said.find_first_of("0123456789");
+  if (start == std::string::npos) return program + " of perftest";
+  return program + " of perftest " +
+         said.substr(start, said.find_first_not_of("0123456789.", start) - start);
 }
 
 }  // namespace objbench

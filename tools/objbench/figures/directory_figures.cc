@@ -3,28 +3,167 @@
 // run.
 //
 // The node polls on one core and a directory works on another, so two are needed.
-#include "tools/objbench/figures/directory_figures.hh"
-
 #include <fmt/format.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cstdint>
+#include <cstring>
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <string>
 #include <system_error>
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/error.hh"
+#include "base/log.hh"
+#include "directory/client/directory_client.hh"
+#include "fabric/ucx/ucx_fabric.hh"
+#include "tools/objbench/baselines/perftest.hh"
+#include "tools/objbench/figures/figure_registry.hh"
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/cpu_place.hh"
-#include "tools/objbench/figures/directory_node.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/private_cluster.hh"
-#include "tools/objbench/baselines/ucx_perftest.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 namespace {
+
+// The node's side of the directory is the daemon's own (directory::DirectoryClient over UCX on
+// TCP); its objects are numbers, and are nowhere.
+//
+// Threads: one, which polls all the time.
+class DirectoryNode : private obj::directory::DirectoryClientOwner {
+ public:
+  // `addresses`: of the directories, which must run. Fails where none is reached in kPatienceNs.
+  static Outcome<std::unique_ptr<DirectoryNode>> join(const std::vector<std::string>& addresses);
+
+  // The copies [first, first + count) are of this generation now. Returns once all directories have
+  // acknowledged them. Fails when it refuses one, or is silent for kPatienceNs.
+  Outcome<void> report(uint64_t first, uint64_t count, uint64_t generation);
+  // Asks for `count` objects at once and waits for the answers. The numbers: (first + n * stride) %
+  // objects. Fails when one is not found.
+  Outcome<void> look_up(uint64_t first, uint64_t count, uint64_t stride, uint64_t objects);
+
+ private:
+  static constexpr uint64_t kPatienceNs = 20'000'000'000;
+
+  DirectoryNode() = default;
+  template <class Done>
+  Outcome<void> turn_until(Done&& done);
+
+  // DirectoryClientOwner: holds nothing at first, counts answers.
+  size_t next_of_inventory(uint64_t&, std::span<obj::directory::CopyReport>) override { return 0; }
+  void on_located(obj::directory::RequestTag,
+                  const obj::Result<obj::directory::Located>& located) override {
+    located ? found_++ : missed_++;
+  }
+  void on_locations(const obj::ObjectId&, const obj::directory::Located&) override {}
+  void on_node(obj::directory::RequestTag,
+               const obj::Result<obj::directory::NodeAnswer>&) override {}
+  void on_nodes(obj::directory::RequestTag,
+                const obj::Result<std::vector<obj::directory::NodeAnswer>>&) override {}
+  void on_promote_order(const obj::directory::PromoteOrder&) override {}
+  void on_conflict(const obj::ObjectId&) override {}
+
+  uint64_t found_ = 0;
+  uint64_t missed_ = 0;
+  std::unique_ptr<obj::directory::DirectoryClient> client_;
+  std::unique_ptr<obj::UcxFabric> fabric_;  // ends before what it calls
+};
+
+using obj::Service;
+using namespace obj::directory;
+
+// Nodes draw theirs at random; one of a few million is as good.
+constexpr uint32_t kNodeBase = 1u << 24;
+constexpr uint64_t kObjectBytes = 4096;
+constexpr uint64_t kOffsets = 1024;
+
+// Spread over all bits, as random ids are, and computed from a number.
+obj::ObjectId id_of(uint64_t number) {
+  uint64_t words[2];
+  words[0] = (number + 1) * 0x9e3779b97f4a7c15;
+  words[1] = (words[0] ^ words[0] >> 29) * 0xbf58476d1ce4e5b9;
+  obj::ObjectId id;
+  std::memcpy(id.bytes.data(), words, sizeof words);
+  return id;
+}
+
+Copy copy_of(uint64_t number, uint64_t generation) {
+  return {.offset = number % kOffsets * kObjectBytes,
+          .generation = generation,
+          .slot = static_cast<uint32_t>(number),
+          .state = CopyState::kSealed,
+          .role = obj::CopyRole::kPrimary};
+}
+
+Outcome<std::unique_ptr<DirectoryNode>> DirectoryNode::join(
+    const std::vector<std::string>& addresses) {
+  obj::log::open(obj::log::Level::kError, "");  // directories that come and go are meant to
+  const obj::SourceNode self{kNodeBase + static_cast<uint32_t>(::getpid()), obj::monotonic_ns()};
+  obj::UcxFabricOptions fabric_options;
+  fabric_options.self = self;
+  auto fabric = obj::UcxFabric::create(fabric_options);
+  if (!fabric) return std::unexpected(std::string("UCX: ") + fabric.error().where);
+
+  std::unique_ptr<DirectoryNode> node(new DirectoryNode);
+  node->fabric_ = std::move(*fabric);
+  DirectoryClientOptions options;
+  options.addresses = addresses;
+  options.node = {.node = self,
+                  .address = "127.0.0.1:1",
+                  .arena_bytes = (kOffsets + 1) * kObjectBytes};  // the last has metadata too
+  DirectoryClientOwner& owner = *node;
+  node->client_ = std::make_unique<DirectoryClient>(node->fabric_->transport(Service::kDirectory),
+                                                    owner, options, 1, obj::monotonic_ns());
+  node->fabric_->attach(Service::kDirectory, *node->client_);
+  OBJ_DO(node->turn_until([&] {
+    const auto directories = node->client_->replicas();
+    return node->client_->caught_up() &&
+           std::ranges::all_of(directories, &ReplicaStatus::is_connected);
+  }));
+  return node;
+}
+
+template <class Done>
+Outcome<void> DirectoryNode::turn_until(Done&& done) {
+  const uint64_t until_ns = obj::monotonic_ns() + kPatienceNs;
+  while (!done()) {
+    const uint64_t now_ns = obj::monotonic_ns();
+    if (now_ns > until_ns) return std::unexpected("the directory did not answer in 20 s");
+    fabric_->step(now_ns);
+    client_->step(now_ns);
+    fabric_->progress(64);
+  }
+  return {};
+}
+
+Outcome<void> DirectoryNode::report(uint64_t first, uint64_t count, uint64_t generation) {
+  for (uint64_t number = first; number < first + count; number++) {
+    client_->report(id_of(number), {.data_bytes = kObjectBytes, .metadata_bytes = 8, .origin = 1},
+                    copy_of(number, generation));
+  }
+  OBJ_DO(turn_until([this] { return client_->caught_up(); }));
+  if (client_->reports_refused() > 0) return std::unexpected("the directory refused reports");
+  return {};
+}
+
+Outcome<void> DirectoryNode::look_up(uint64_t first, uint64_t count, uint64_t stride,
+                                     uint64_t objects) {
+  const uint64_t answered = found_ + missed_ + count;
+  for (uint64_t n = 0; n < count; n++) {
+    const obj::ObjectId id = id_of((first + n * stride) % objects);
+    if (!client_->lookup(id, 1, obj::kForeverNs)) return std::unexpected("too many lookups");
+  }
+  OBJ_DO(turn_until([&] { return found_ + missed_ == answered; }));
+  if (missed_ > 0) return std::unexpected("the directory did not find an object that it was told");
+  return {};
+}
 
 constexpr uint64_t kArenaBytes = uint64_t{64} << 20;
 constexpr uint64_t kObjects = 1'000'000;
@@ -78,10 +217,8 @@ Outcome<Measurement> on_directories(const Surroundings& surroundings, size_t cou
     return measure(*node, directories);
   };
   auto outcome = run();
-  if (outcome) return outcome;
-  std::string why = outcome.error();
-  for (PrivateCluster& daemon : directories.daemons) why = daemon.with_obituaries(why);
-  return std::unexpected(why);
+  for (PrivateCluster& daemon : directories.daemons) outcome = daemon.explain(std::move(outcome));
+  return outcome;
 }
 
 double per_second(uint64_t count, uint64_t elapsed_ns) {

@@ -95,8 +95,7 @@ std::string json_of(const FigureResult& result) {
 std::string list_of(std::span<const Figure> figures) {
   std::string text;
   for (const Figure& figure : figures) {
-    text += fmt::format("{:<27} {:<20} {}{}\n", figure.name, target_text(figure), figure.what,
-                        figure.measure == nullptr ? " (not in this build)" : "");
+    text += fmt::format("{:<27} {:<20} {}\n", figure.name, target_text(figure), figure.what);
   }
   return text;
 }

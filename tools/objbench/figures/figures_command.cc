@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/figures/figures_command.hh"
-
+// tools/objbench/figures/figures_command.cc -- `objbench figures`.
 #include <fmt/format.h>
 
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "tools/objbench/harness/build_kind.hh"
-#include "tools/objbench/harness/command_output.hh"
-#include "tools/objbench/harness/daemon_binary.hh"
+#include "tools/objbench/commands.hh"
 #include "tools/objbench/figures/figure_output.hh"
 #include "tools/objbench/figures/figure_registry.hh"
+#include "tools/objbench/harness/command_output.hh"
 #include "tools/objbench/harness/machine.hh"
+#include "tools/objbench/harness/private_daemon.hh"
 #include "tools/objbench/harness/temporary_directory.hh"
 
 namespace objbench {
@@ -19,11 +18,6 @@ namespace {
 
 // For one run of one figure, the slowest of which takes some ten seconds on a quiet machine.
 constexpr uint32_t kFigureDeadlineS = 300;
-
-int refuse(const std::string& sentence) {
-  fmt::print(stderr, "objbench: {}\n", sentence);
-  return kUsageError;
-}
 
 Outcome<std::vector<const Figure*>> choose(const std::vector<std::string>& names) {
   std::vector<const Figure*> chosen;
@@ -59,19 +53,16 @@ Measurement unpacked(const std::string& text) {
 
 Outcome<Measurement> run_once(const Figure& figure, const Surroundings& surroundings,
                               Supervisor& supervisor) {
-  OBJ_TRY(const std::string text, supervisor.run(
-                                      [&]() -> Outcome<std::string> {
-                                        OBJ_TRY(const Measurement run,
-                                                figure.measure(surroundings));
-                                        return packed(run);
-                                      },
-                                      kFigureDeadlineS));
+  const auto body = [&]() -> Outcome<std::string> {
+    OBJ_TRY(const Measurement run, figure.measure(surroundings));
+    return packed(run);
+  };
+  OBJ_TRY(const std::string text, supervisor.run(body, kFigureDeadlineS));
   return unpacked(text);
 }
 
 FigureResult measure_figure(const Figure& figure, uint32_t repeat, const Surroundings& surroundings,
                             Supervisor& supervisor) {
-  if (figure.measure == nullptr) return not_measured(figure, figure.missing);
   std::vector<Measurement> runs;
   while (runs.size() < repeat) {
     const auto run = run_once(figure, surroundings, supervisor);
@@ -101,16 +92,16 @@ void print_result(const FiguresOptions& options, const FigureResult& result) {
 
 int run_figures(const FiguresOptions& options, Supervisor& supervisor) {
   const auto chosen = choose(options.names);
-  if (!chosen) return refuse(chosen.error());
+  if (!chosen) return fail(kUsageError, chosen.error());
   if (options.list) {
     for (const Figure* figure : *chosen) print(list_of({figure, 1}));
     return 0;
   }
-  if (const auto reason = build_refusal()) return refuse(*reason);
+  if (const auto reason = build_refusal()) return fail(kUsageError, *reason);
   const auto objd = find_daemon_binary(options.objd);
-  if (!objd) return refuse(objd.error());
+  if (!objd) return fail(kUsageError, objd.error());
   const auto directory = TemporaryDirectory::create();
-  if (!directory) return refuse(directory.error());
+  if (!directory) return fail(kUsageError, directory.error());
   const Surroundings surroundings{directory->path(), *objd, options.rdma_device};
 
   print_head(options, *objd);

@@ -1,21 +1,123 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objbench/figures/hit_figures.cc -- local_get_hit_*: reading what is in this node's memory.
 #include <fmt/format.h>
+#include <obj/obj.h>
 
 #include <algorithm>
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
 #include <random>
+#include <span>
+#include <string>
+#include <vector>
 
+#include "base/check.hh"
+#include "base/clock.hh"
+#include "base/cpu/cpu_relax.hh"
+#include "tools/child_process.hh"
 #include "tools/objbench/baselines/cache_miss.hh"
-#include "tools/objbench/figures/hit_latency.hh"
-#include "tools/objbench/figures/hot_object.hh"
-#include "tools/objbench/figures/local_figures.hh"
+#include "tools/objbench/baselines/round_trips.hh"
+#include "tools/objbench/figures/figure_registry.hh"
+#include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/local_stage.hh"
 #include "tools/objbench/harness/percentiles.hh"
-#include "tools/objbench/harness/put_window.hh"
-#include "tools/objbench/baselines/round_trips.hh"
+#include "tools/objbench/harness/shared_value.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 namespace {
+
+// Times pairs of obj_get() and obj_release() in batches, since one pair takes about as long as
+// reading the clock. Walks round through `ids` in their order; what was read is not touched.
+//
+// Lifetime: client and ids must outlive it.
+class HitLatency {
+ public:
+  static constexpr size_t kPairsPerSample = 64;
+
+  HitLatency(const Client& client, std::span<const obj_id> ids) : client_(client), ids_(ids) {}
+
+  // One batch: ns a pair. Fails if an object is not here.
+  Outcome<double> sample();
+  // `count` batches.
+  Outcome<std::vector<double>> samples(size_t count);
+
+ private:
+  const Client& client_;
+  std::span<const obj_id> ids_;
+  size_t next_ = 0;
+};
+
+Outcome<double> HitLatency::sample() {
+  obj_client* const client = client_.get();
+  const uint64_t started_ns = obj::monotonic_ns();
+  for (size_t pair = 0; pair < kPairsPerSample; pair++) {
+    const obj_id& id = ids_[next_];
+    next_ = next_ + 1 == ids_.size() ? 0 : next_ + 1;
+    obj_view view;
+    if (const int status = obj_get(client, &id, 0, &view); status != OBJ_OK) {
+      return std::unexpected(succeeded(status, "obj_get").error());
+    }
+    obj_release(client, &view);
+  }
+  return static_cast<double>(obj::monotonic_ns() - started_ns) / kPairsPerSample;
+}
+
+Outcome<std::vector<double>> HitLatency::samples(size_t count) {
+  std::vector<double> all;
+  all.reserve(count);
+  while (all.size() < count) {
+    OBJ_TRY(const double one, sample());
+    all.push_back(one);
+  }
+  return all;
+}
+
+constexpr uint32_t kReadersMax = 8;
+constexpr size_t kHotWarmUpSamples = 1000;
+constexpr size_t kHotSamples = 20'000;
+constexpr int kEndMs = 60'000;
+
+// Shared by the readers.
+struct Meeting {
+  std::atomic<uint32_t> ready;     // readers that may start
+  std::atomic<uint32_t> finished;  // readers whose samples are taken
+  std::array<double, kReadersMax> p50_ns;
+};
+
+Outcome<void> read_hot(Meeting& meeting, uint32_t self, uint32_t readers, const std::string& socket,
+                       const obj_id& id) {
+  OBJ_TRY(const Client client, Client::open(socket));
+  HitLatency latency(client, {&id, 1});
+  OBJ_DO(latency.samples(kHotWarmUpSamples));
+  meeting.ready++;
+  while (meeting.ready < readers) obj::cpu_relax();
+  OBJ_TRY(auto samples, latency.samples(kHotSamples));
+  meeting.p50_ns[self] = median(std::move(samples));
+  meeting.finished++;
+  while (meeting.finished < readers) OBJ_DO(latency.sample());
+  return {};
+}
+
+// p50 in ns of get and release of `id` in the slowest of `readers` processes, each with a client of
+// its own, all of them at it for as long as any of them is being timed. REQUIRES: 1 <= readers
+// <= 8.
+Outcome<double> hot_object_hit_ns(const std::string& socket, const obj_id& id, uint32_t readers) {
+  OBJ_CHECK(readers >= 1);
+  OBJ_CHECK(readers <= kReadersMax);
+  OBJ_TRY(const auto meeting, SharedValue<Meeting>::create());
+  std::vector<ChildProcess> processes;
+  for (uint32_t self = 0; self < readers; self++) {
+    OBJ_TRY(ChildProcess process, ChildProcess::fork([&, self] {
+              return read_hot(*meeting, self, readers, socket, id) ? 0 : 1;
+            }));
+    processes.push_back(std::move(process));
+  }
+  for (ChildProcess& process : processes) OBJ_DO(process.join(kEndMs));
+  return *std::max_element(meeting->p50_ns.begin(), meeting->p50_ns.begin() + readers);
+}
 
 constexpr size_t kHitObjectBytes = 1024;
 constexpr size_t kWarmUpSamples = 1000;

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/figures/lifetime_figures.hh"
-
+// tools/objbench/figures/lifetime_figures.cc -- what replicas, deletes and put options cost.
 #include <fmt/format.h>
 #include <signal.h>
 #include <unistd.h>
@@ -11,7 +10,8 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "tools/objbench/baselines/raw_tcp_stream.hh"
+#include "tools/objbench/baselines/loopback_tcp.hh"
+#include "tools/objbench/figures/figure_registry.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/private_cluster.hh"
 #include "tools/objbench/harness/remote_stage.hh"
@@ -29,13 +29,6 @@ constexpr int32_t kReplicaMs = 60'000;
 
 double seconds_since(uint64_t start_ns) {
   return static_cast<double>(obj::monotonic_ns() - start_ns) / 1e9;
-}
-
-Outcome<void> put_with(const Client& client, const obj_id& id, std::span<const std::byte> data,
-                       const obj_put_options& options) {
-  return succeeded(
-      obj_put_with(client.get(), &id, data.data(), data.size(), nullptr, 0, kReplicaMs, &options),
-      "obj_put_with");
 }
 
 Outcome<void> put_twice(const Client& client, const obj_id& id, std::span<const std::byte> data) {
@@ -141,6 +134,20 @@ Outcome<Measurement> time_repair(const PrivateCluster& cluster) {
 
 // ---- deletes ------------------------------------------------------------------------------------
 
+// The time in us of an exclusive put under each id.
+Outcome<std::vector<double>> exclusive_puts_us(const Client& client, std::span<const obj_id> ids,
+                                               std::span<const std::byte> data) {
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.flags = OBJ_PUT_EXCLUSIVE;
+  std::vector<double> puts_us;
+  for (const obj_id& id : ids) {
+    const uint64_t start_ns = obj::monotonic_ns();
+    OBJ_DO(put_with(client, id, data, options));
+    puts_us.push_back(seconds_since(start_ns) * 1e6);
+  }
+  return puts_us;
+}
+
 // The last node puts exclusively, and then deletes; the first runs the directory. The value is the
 // time of a delete, and the yardstick that of a put.
 Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nodes) {
@@ -154,15 +161,8 @@ Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nod
   OBJ_TRY(const Client client, Client::open(cluster.sockets().back()));
   const std::vector<std::byte> data(1024, std::byte{0x5a});
   const std::vector<obj_id> ids = random_ids(kDeletedObjects);
-  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-  options.flags = OBJ_PUT_EXCLUSIVE;
-  std::vector<double> puts_us;
+  OBJ_TRY(const auto puts_us, exclusive_puts_us(client, ids, data));
   std::vector<double> deletes_us;
-  for (const obj_id& id : ids) {
-    const uint64_t start_ns = obj::monotonic_ns();
-    OBJ_DO(put_with(client, id, data, options));
-    puts_us.push_back(seconds_since(start_ns) * 1e6);
-  }
   OBJ_DO(wait_for_copies(client, ids.back(), 1));
   for (const obj_id& id : ids) {
     const uint64_t start_ns = obj::monotonic_ns();
@@ -180,14 +180,8 @@ Outcome<Measurement> time_replaces(const PrivateCluster& cluster) {
   OBJ_TRY(const Client writer, Client::open(cluster.sockets().back()));
   const std::vector<std::byte> data(4096, std::byte{0x5a});
   const std::vector<obj_id> ids = random_ids(kReplaces);
+  OBJ_TRY(const auto puts_us, exclusive_puts_us(writer, ids, data));
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-  options.flags = OBJ_PUT_EXCLUSIVE;
-  std::vector<double> puts_us;
-  for (const obj_id& id : ids) {
-    const uint64_t start_ns = obj::monotonic_ns();
-    OBJ_DO(put_with(writer, id, data, options));
-    puts_us.push_back(seconds_since(start_ns) * 1e6);
-  }
   options.flags = OBJ_PUT_REPLACE;
   std::vector<double> replaces_us;
   for (size_t round = 0; round < kReplaces; round++) {

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/figures/pull_figures.cc -- ucx_*_pull_*: large objects of another node at
-// the speed of the transport.
+// tools/objbench/figures/pull_figures.cc -- ucx_*: gets and range reads of large and small objects
+// of another node.
 #include <fmt/format.h>
 
-#include "tools/objbench/harness/percentiles.hh"
-#include "tools/objbench/baselines/raw_tcp_stream.hh"
-#include "tools/objbench/figures/remote_figures.hh"
+#include "tools/objbench/baselines/loopback_tcp.hh"
+#include "tools/objbench/baselines/perftest.hh"
+#include "tools/objbench/figures/figure_registry.hh"
 #include "tools/objbench/figures/remote_gets.hh"
+#include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/remote_stage.hh"
-#include "tools/objbench/baselines/ucx_perftest.hh"
 
 namespace objbench {
 namespace {
@@ -45,6 +45,45 @@ Outcome<Measurement> measure_tcp_pull(const Surroundings& surroundings, uint64_t
   return figure;
 }
 
+constexpr size_t kManyObjects = 10'000;
+constexpr uint32_t kManyRounds = 5;
+constexpr size_t kGets = 2000;
+
+Outcome<Measurement> measure_get_4k(const Surroundings& surroundings, Locations locations) {
+  auto outcome = on_remote_stage(
+      surroundings, {}, [locations](const RemoteStage& stage) -> Outcome<Measurement> {
+        OBJ_TRY(const auto latencies, small_get_latencies_us(stage, locations, kGets));
+        return Measurement{median(latencies),
+                           {},
+                           latencies.size(),
+                           fmt::format("p50; p99 {:.1f} us", percentile(latencies, 0.99))};
+      });
+  if (!outcome) return outcome;
+  OBJ_TRY(const double bare_us, bare_get_us());
+  outcome->yardstick = bare_us;
+  if (locations == Locations::kInTicket) return outcome;
+  // A get with an unknown location first asks the directory.
+  OBJ_TRY(const double round_trip_us, message_round_trip_us("tcp"));
+  outcome->yardstick = bare_us + round_trip_us;
+  outcome->note +=
+      fmt::format("; three processes {:.1f} us, round trip {:.1f} us ({} -t ucp_am_lat)", bare_us,
+                  round_trip_us, perftest_version());
+  return outcome;
+}
+
+Outcome<Measurement> measure_tcp_ranges(const Surroundings& surroundings, const RangeShape& shape,
+                                        RangeBuffer buffer) {
+  const RemoteStageOptions options{.memory_bytes = shape.total_bytes() * 9 / 4 + 64 * kMiB};
+  return on_remote_stage(
+      surroundings, options, [&](const RemoteStage& stage) -> Outcome<Measurement> {
+        OBJ_TRY(const BatchSpeeds speeds, range_speeds(stage, shape, buffer));
+        return Measurement{
+            median(speeds.ranges) / 1e9, median(speeds.gets) / 1e9, shape.rounds,
+            fmt::format("calls from {:.2f} to {:.2f}", percentile(speeds.ranges, 0) / 1e9,
+                        percentile(speeds.ranges, 1) / 1e9)};
+      });
+}
+
 }  // namespace
 
 Outcome<Measurement> measure_tcp_pull_64m(const Surroundings& surroundings) {
@@ -67,6 +106,41 @@ Outcome<Measurement> measure_shm_pull_64m(const Surroundings& surroundings) {
   figure.yardstick = get.bytes_per_second / 1e9;
   figure.note += "; " + perftest_version() + ", messages of 64 MiB";
   return figure;
+}
+
+Outcome<Measurement> measure_tcp_multi_get_4k(const Surroundings& surroundings) {
+  return on_remote_stage(surroundings, {}, [](const RemoteStage& stage) -> Outcome<Measurement> {
+    OBJ_TRY(const auto rates, small_multi_get_rates(stage, kManyObjects, kManyRounds));
+    return Measurement{median(rates),
+                       {},
+                       kManyRounds * kManyObjects,
+                       fmt::format("{} calls, from {:.0f} to {:.0f}", kManyRounds,
+                                   percentile(rates, 0), percentile(rates, 1))};
+  });
+}
+
+Outcome<Measurement> measure_tcp_get_4k_cached(const Surroundings& surroundings) {
+  return measure_get_4k(surroundings, Locations::kInTicket);
+}
+
+Outcome<Measurement> measure_tcp_get_4k_cold(const Surroundings& surroundings) {
+  return measure_get_4k(surroundings, Locations::kUnknown);
+}
+
+Outcome<Measurement> measure_tcp_ranges_8m(const Surroundings& surroundings) {
+  return measure_tcp_ranges(surroundings, kLargeRanges, RangeBuffer::kOrdinary);
+}
+
+Outcome<Measurement> measure_tcp_ranges_128k(const Surroundings& surroundings) {
+  return measure_tcp_ranges(surroundings, kSmallRanges, RangeBuffer::kOrdinary);
+}
+
+Outcome<Measurement> measure_tcp_registered_8m(const Surroundings& surroundings) {
+  return measure_tcp_ranges(surroundings, kLargeRanges, RangeBuffer::kRegistered);
+}
+
+Outcome<Measurement> measure_tcp_registered_128k(const Surroundings& surroundings) {
+  return measure_tcp_ranges(surroundings, kSmallRanges, RangeBuffer::kRegistered);
 }
 
 }  // namespace objbench

@@ -6,13 +6,12 @@
 #include <numeric>
 
 #include "base/clock.hh"
-#include "tools/objbench/baselines/eventfd_ping_pong.hh"
-#include "tools/objbench/figures/local_figures.hh"
+#include "tools/objbench/baselines/round_trips.hh"
+#include "tools/objbench/figures/figure_registry.hh"
+#include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/local_stage.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/private_cluster.hh"
-#include "tools/objbench/harness/put_window.hh"
-#include "tools/objbench/baselines/round_trips.hh"
 
 namespace objbench {
 namespace {
@@ -80,9 +79,7 @@ Outcome<Measurement> sustained_put_us_with_listen(const Surroundings& surroundin
                                  .objects_max = room.objects_max,
                                  .arguments = {"--huge-pages", "transparent"}}));
   OBJ_TRY(const Client client, Client::open(cluster.sockets().front()));
-  auto outcome = sustained_put_us(client);
-  if (!outcome) return std::unexpected(cluster.with_obituaries(outcome.error()));
-  return outcome;
+  return cluster.explain(sustained_put_us(client));
 }
 
 }  // namespace

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include "base/clock.hh"
-#include "tools/objbench/figures/local_figures.hh"
+#include "tools/objbench/figures/figure_registry.hh"
+#include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/local_stage.hh"
 #include "tools/objbench/harness/percentiles.hh"
-#include "tools/objbench/harness/put_window.hh"
 
 namespace objbench {
 namespace {

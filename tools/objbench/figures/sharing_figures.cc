@@ -9,8 +9,9 @@
 #include <cmath>
 
 #include "base/clock.hh"
+#include "tools/objbench/figures/figure_registry.hh"
+#include "tools/objbench/figures/remote_gets.hh"
 #include "tools/objbench/harness/percentiles.hh"
-#include "tools/objbench/figures/remote_figures.hh"
 #include "tools/objbench/harness/remote_stage.hh"
 
 namespace objbench {
@@ -33,18 +34,6 @@ constexpr uint64_t kUrgentGetBytes = 64 << 10;
 constexpr uint64_t kPrefetchBytes = 1024 * kMiB;
 constexpr size_t kSmallObjects = 400;  // more than fit beside one prefetch
 constexpr uint32_t kPrefetches = 3;
-
-Outcome<uint64_t> elapsed_of_get_many_ns(const Client& reader, std::span<const obj_id> ids) {
-  std::vector<obj_view> views(ids.size());
-  std::vector<int> statuses(ids.size());
-  const uint64_t started_ns = obj::monotonic_ns();
-  OBJ_DO(succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kSharingTimeoutMs,
-                                views.data(), statuses.data()),
-                   "obj_get_many"));
-  const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
-  OBJ_DO(succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
-  return elapsed_ns;
-}
 
 // ns that each of two gets takes that start together.
 Outcome<std::array<uint64_t, 2>> elapsed_of_two_ns(const Client& reader,
@@ -119,8 +108,8 @@ Outcome<Measurement> measure_pull_rate_limit_error(const Surroundings& surroundi
       surroundings, options, [](const RemoteStage& stage) -> Outcome<Measurement> {
         const std::vector<obj_id> ids = random_ids(kLimitedObjects);
         OBJ_DO(store_reported(stage.source, ids, kLimitedBytes));
-        OBJ_TRY(const uint64_t elapsed_ns, elapsed_of_get_many_ns(stage.reader, ids));
-        const double seconds = static_cast<double>(elapsed_ns) / 1e9;
+        OBJ_TRY(const double elapsed_us, timed_get_many_us(stage.reader, ids, kLimitedBytes));
+        const double seconds = elapsed_us / 1e6;
         const double rate = static_cast<double>(kLimitedObjects * kLimitedBytes) / seconds;
         const double limit = static_cast<double>(kLimitBytesPerS);
         return Measurement{100 * std::abs(rate - limit) / limit,

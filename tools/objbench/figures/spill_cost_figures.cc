@@ -4,16 +4,91 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <ctime>
+#include <memory>
+#include <string>
+#include <thread>
+#include <vector>
 
+#include "base/clock.hh"
 #include "spill/checksum.hh"
-#include "tools/objbench/figures/resident_reader.hh"
-#include "tools/objbench/figures/spill_figures.hh"
+#include "tools/objbench/figures/figure_registry.hh"
+#include "tools/objbench/harness/client.hh"
+#include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/spill_stage.hh"
-#include "tools/objbench/harness/storage_folder.hh"
+#include "tools/objbench/harness/temporary_directory.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 namespace {
+
+// A thread with a client of its own that gets and releases one object every 100 us, of a few that
+// are pinned. It begins at once.
+class ResidentReader {
+ public:
+  static Outcome<ResidentReader> start(const std::string& socket);
+
+  ResidentReader(ResidentReader&&) = default;
+
+  // Of each get with its release. An error: one of the objects was not there.
+  Outcome<LatencyHistogram> stop();
+
+ private:
+  struct Findings {
+    LatencyHistogram latencies;
+    Outcome<void> trouble;
+  };
+  ResidentReader(Client client, std::vector<obj_id> ids);
+
+  std::unique_ptr<Findings> findings_;  // the thread's until it has ended
+  std::jthread thread_;
+};
+
+constexpr size_t kResidentObjects = 64;
+constexpr size_t kResidentBytes = 4096;
+constexpr std::chrono::microseconds kPause{100};
+
+Outcome<uint64_t> timed_get(const Client& client, const obj_id& id) {
+  const uint64_t started_ns = obj::monotonic_ns();
+  obj_view view;
+  OBJ_DO(succeeded(obj_get(client.get(), &id, 0, &view), "obj_get"));
+  obj_release(client.get(), &view);
+  return obj::monotonic_ns() - started_ns;
+}
+
+Outcome<ResidentReader> ResidentReader::start(const std::string& socket) {
+  OBJ_TRY(Client client, Client::open(socket));
+  std::vector<obj_id> ids = random_ids(kResidentObjects);
+  const std::vector<std::byte> data(kResidentBytes);
+  for (const obj_id& id : ids) {
+    OBJ_DO(put(client, id, data));
+    OBJ_DO(succeeded(obj_pin(client.get(), &id, "objbench"), "obj_pin"));
+  }
+  return ResidentReader(std::move(client), std::move(ids));
+}
+
+ResidentReader::ResidentReader(Client client, std::vector<obj_id> ids)
+    : findings_(std::make_unique<Findings>()),
+      thread_([client = std::move(client), ids = std::move(ids),
+               findings = findings_.get()](const std::stop_token& stop) {
+        for (size_t next = 0; !stop.stop_requested() && findings->trouble; next++) {
+          const auto latency_ns = timed_get(client, ids[next % ids.size()]);
+          if (latency_ns) {
+            findings->latencies.record(*latency_ns);
+          } else {
+            findings->trouble = std::unexpected(latency_ns.error());
+          }
+          std::this_thread::sleep_for(kPause);
+        }
+      }) {}
+
+Outcome<LatencyHistogram> ResidentReader::stop() {
+  thread_.request_stop();
+  thread_.join();
+  if (!findings_->trouble) return std::unexpected(findings_->trouble.error());
+  return findings_->latencies;
+}
 
 constexpr uint64_t kCostArenaBytes = uint64_t{256} << 20;
 constexpr uint32_t kInFlight = 32;
@@ -23,8 +98,8 @@ constexpr uint64_t kCostDiskBytes = uint64_t{4} << 30;
 Outcome<Measurement> on_spill_stage(
     const Surroundings& surroundings,
     const std::function<Outcome<Measurement>(SpillStage&)>& measure) {
-  OBJ_TRY(const StorageFolder directory,
-          StorageFolder::create(surroundings.directory, kCostDiskBytes));
+  OBJ_TRY(const auto directory,
+          TemporaryDirectory::create_storage(surroundings.directory, kCostDiskBytes));
   OBJ_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
                                               .directory = directory.path(),
                                               .memory_bytes = kCostArenaBytes}));
@@ -41,11 +116,11 @@ double thread_cpu_seconds() {
 // its arena.
 double checksum_cpu_seconds_per_gib(std::span<std::byte> memory) {
   std::ranges::fill(memory, std::byte{0x5a});  // takes the page faults before the clock starts
-  const uint64_t objects = memory.size() / k1M;
+  const uint64_t objects = memory.size() / kMiB;
   const double before = thread_cpu_seconds();
-  for (uint64_t i = 0; i < kMovedBytes / k1M; i++) {
+  for (uint64_t i = 0; i < kMovedBytes / kMiB; i++) {
     [[maybe_unused]] const volatile uint64_t sum =
-        obj::spill_checksum(memory.subspan(i % objects * k1M, k1M));
+        obj::spill_checksum(memory.subspan(i % objects * kMiB, kMiB));
   }
   return (thread_cpu_seconds() - before) * (1 << 30) / kMovedBytes;
 }
@@ -61,10 +136,10 @@ Outcome<double> checksum_baseline(const SpillStage& stage) {
 Outcome<Measurement> measure_spill_cpu(const Surroundings& surroundings) {
   return on_spill_stage(surroundings, [](SpillStage& stage) -> Outcome<Measurement> {
     OBJ_TRY(const double checksum_seconds, checksum_baseline(stage));
-    OBJ_DO(stage.warm_up(kMovedBytes, k1M));
-    const std::vector<obj_id> ids = random_ids(kMovedBytes / k1M);
-    OBJ_TRY(const SpillPass out, stage.write(ids, k1M));
-    OBJ_TRY(const SpillPass in, stage.read(ids, k1M, kInFlight));
+    OBJ_DO(stage.warm_up(kMovedBytes, kMiB));
+    const std::vector<obj_id> ids = random_ids(kMovedBytes / kMiB);
+    OBJ_TRY(const SpillPass out, stage.write(ids, kMiB));
+    OBJ_TRY(const SpillPass in, stage.read(ids, kMiB, kInFlight));
     const double each_way[] = {out.cpu_seconds_per_gib(), in.cpu_seconds_per_gib()};
     return Measurement{*std::ranges::max_element(each_way), checksum_seconds,
                        out.objects + in.objects,
@@ -83,8 +158,8 @@ Outcome<Measurement> measure_spill_rss_growth(const Surroundings& surroundings) 
       if (const auto now = stage.private_bytes()) peak = std::max(peak, *now);
       looks++;
     });
-    const std::vector<obj_id> ids = random_ids(10 * kCostArenaBytes / k1M);
-    if (const auto pass = stage.write(ids, k1M); !pass) return std::unexpected(pass.error());
+    const std::vector<obj_id> ids = random_ids(10 * kCostArenaBytes / kMiB);
+    OBJ_DO(stage.write(ids, kMiB));
     OBJ_TRY(const uint64_t after, stage.private_bytes());
     peak = std::max(peak, after);
     return Measurement{static_cast<double>(peak - before) / (1 << 20),
@@ -98,18 +173,18 @@ Outcome<Measurement> measure_spill_rss_growth(const Surroundings& surroundings) 
 Outcome<Measurement> measure_working_set_3x(const Surroundings& surroundings) {
   return on_spill_stage(surroundings, [](SpillStage& stage) -> Outcome<Measurement> {
     // The yardstick, as spill_read_1m measures it.
-    const std::vector<obj_id> large = random_ids(kMovedBytes / k1M);
-    if (const auto wrote = stage.write(large, k1M); !wrote) return std::unexpected(wrote.error());
-    OBJ_TRY(const SpillPass once, stage.read(large, k1M, kInFlight));
+    const std::vector<obj_id> large = random_ids(kMovedBytes / kMiB);
+    OBJ_DO(stage.write(large, kMiB));
+    OBJ_TRY(const SpillPass once, stage.read(large, kMiB, kInFlight));
     OBJ_DO(stage.remove(large));
 
-    const std::vector<obj_id> ids = random_ids(3 * kCostArenaBytes / k1M);
-    if (const auto wrote = stage.write(ids, k1M); !wrote) return std::unexpected(wrote.error());
+    const std::vector<obj_id> ids = random_ids(3 * kCostArenaBytes / kMiB);
+    OBJ_DO(stage.write(ids, kMiB));
     uint64_t bytes = 0;
     uint64_t restored = 0;
     double seconds = 0;
     for (uint32_t round = 0; round < kRounds; round++) {
-      OBJ_TRY(const SpillPass pass, stage.read(ids, k1M, kInFlight));
+      OBJ_TRY(const SpillPass pass, stage.read(ids, kMiB, kInFlight));
       bytes += pass.bytes;
       restored += pass.restored_objects;
       seconds += pass.seconds;
@@ -125,12 +200,12 @@ Outcome<Measurement> measure_working_set_3x(const Surroundings& surroundings) {
 
 Outcome<Measurement> measure_get_beside_restores(const Surroundings& surroundings) {
   return on_spill_stage(surroundings, [](SpillStage& stage) -> Outcome<Measurement> {
-    const std::vector<obj_id> ids = random_ids(3 * kCostArenaBytes / k1M);
-    if (const auto wrote = stage.write(ids, k1M); !wrote) return std::unexpected(wrote.error());
+    const std::vector<obj_id> ids = random_ids(3 * kCostArenaBytes / kMiB);
+    OBJ_DO(stage.write(ids, kMiB));
     OBJ_TRY(ResidentReader reader, ResidentReader::start(stage.socket()));
     double seconds = 0;
     for (uint32_t round = 0; round < kRounds; round++) {
-      OBJ_TRY(const SpillPass pass, stage.read(ids, k1M, kInFlight));
+      OBJ_TRY(const SpillPass pass, stage.read(ids, kMiB, kInFlight));
       seconds += pass.seconds;
     }
     OBJ_TRY(const LatencyHistogram latencies, reader.stop());
@@ -144,7 +219,7 @@ Outcome<Measurement> measure_get_beside_restores(const Surroundings& surrounding
         fmt::format("p50 {:.2f}, p99.9 {:.1f}, longest {:.0f}; {:.1f} GB/s came "
                     "from storage meanwhile",
                     us(0.5), us(0.999), static_cast<double>(latencies.max_ns()) / 1e3,
-                    static_cast<double>(kRounds * ids.size() * k1M) / seconds / 1e9)};
+                    static_cast<double>(kRounds * ids.size() * kMiB) / seconds / 1e9)};
   });
 }
 

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objbench/figures/spill_figures.cc -- spill_write_*, spill_read_1m, durable_put_64m and
 // restore_4k: to storage and back at the speed of the file system.
-#include "tools/objbench/figures/spill_figures.hh"
-
 #include <fmt/format.h>
 
 #include <span>
@@ -10,9 +8,10 @@
 
 #include "base/clock.hh"
 #include "tools/objbench/baselines/fio.hh"
+#include "tools/objbench/figures/figure_registry.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/spill_stage.hh"
-#include "tools/objbench/harness/storage_folder.hh"
+#include "tools/objbench/harness/temporary_directory.hh"
 
 namespace objbench {
 namespace {
@@ -31,7 +30,8 @@ constexpr uint64_t kDiskBytes = uint64_t{3} << 30;
 Outcome<Measurement> in_directory(
     const Surroundings& surroundings,
     const std::function<Outcome<Measurement>(const std::string&)>& measure) {
-  OBJ_TRY(const StorageFolder directory, StorageFolder::create(surroundings.directory, kDiskBytes));
+  OBJ_TRY(const auto directory,
+          TemporaryDirectory::create_storage(surroundings.directory, kDiskBytes));
   return measure(directory.path());
 }
 
@@ -82,14 +82,11 @@ struct PutTimes {
 };
 
 Outcome<double> time_put_ms(const Client& client, std::span<const std::byte> data, uint32_t flags) {
-  constexpr int32_t kPutMs = 60'000;
   const obj_id id = random_ids(1).front();
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
   options.flags = flags;
   const uint64_t start_ns = obj::monotonic_ns();
-  OBJ_DO(succeeded(
-      obj_put_with(client.get(), &id, data.data(), data.size(), nullptr, 0, kPutMs, &options),
-      "obj_put_with"));
+  OBJ_DO(put_with(client, id, data, options));
   const double ms = static_cast<double>(obj::monotonic_ns() - start_ns) / 1e6;
   OBJ_DO(remove(client, id));
   return ms;
@@ -100,7 +97,7 @@ Outcome<PutTimes> time_puts(const Surroundings& surroundings, const std::string&
   OBJ_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
                                               .directory = directory,
                                               .memory_bytes = 8 * kDurableBytes}));
-  OBJ_DO(stage.warm_up(kMovedBytes, k1M));
+  OBJ_DO(stage.warm_up(kMovedBytes, kMiB));
   OBJ_TRY(const Client client, Client::open(stage.socket()));
   const std::vector<std::byte> data(kDurableBytes, std::byte{0x5a});
   const auto median_ms = [&](uint32_t flags) -> Outcome<double> {
@@ -141,7 +138,7 @@ Outcome<Measurement> measure_restores(const Surroundings& surroundings, uint64_t
             SpillStage::open(
                 {.objd = surroundings.objd, .directory = directory, .memory_bytes = memory_bytes}));
     std::vector<obj_id> ids = random_ids(kMovedBytes / k4K);
-    if (const auto wrote = stage.write(ids, k4K); !wrote) return std::unexpected(wrote.error());
+    OBJ_DO(stage.write(ids, k4K));
     OBJ_TRY(const FioResult fio, run_fio_on(directory, {.files = {},
                                                         .mode = "randread",
                                                         .block_bytes = k4K,
@@ -161,7 +158,7 @@ Outcome<Measurement> measure_restores(const Surroundings& surroundings, uint64_t
 }  // namespace
 
 Outcome<Measurement> measure_spill_write_1m(const Surroundings& surroundings) {
-  return measure_write(surroundings, k1M);
+  return measure_write(surroundings, kMiB);
 }
 
 Outcome<Measurement> measure_spill_write_4k(const Surroundings& surroundings) {
@@ -172,10 +169,10 @@ Outcome<Measurement> measure_spill_read_1m(const Surroundings& surroundings) {
   return in_directory(surroundings, [&](const std::string& directory) -> Outcome<Measurement> {
     OBJ_TRY(SpillStage stage,
             SpillStage::open({.objd = surroundings.objd, .directory = directory}));
-    const std::vector<obj_id> ids = random_ids(kMovedBytes / k1M);
-    if (const auto wrote = stage.write(ids, k1M); !wrote) return std::unexpected(wrote.error());
+    const std::vector<obj_id> ids = random_ids(kMovedBytes / kMiB);
+    OBJ_DO(stage.write(ids, kMiB));
     OBJ_TRY(const FioResult fio, run_fio_on(directory, {.files = {}, .mode = "read"}));
-    OBJ_TRY(const SpillPass pass, stage.read(ids, k1M, kLargeInFlight));
+    OBJ_TRY(const SpillPass pass, stage.read(ids, kMiB, kLargeInFlight));
     return Measurement{pass.restored().bytes_per_second() / 1e9, fio.bytes_per_second / 1e9,
                        pass.restored_objects, fio_note(stage_text(stage), fio)};
   });

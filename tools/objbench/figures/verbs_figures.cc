@@ -9,12 +9,12 @@
 #include <functional>
 
 #include "base/clock.hh"
-#include "tools/objbench/baselines/ib_perftest.hh"
-#include "tools/objbench/harness/percentiles.hh"
-#include "tools/objbench/harness/process_time.hh"
-#include "tools/objbench/harness/rdma_device.hh"
-#include "tools/objbench/figures/remote_figures.hh"
+#include "tools/objbench/baselines/perftest.hh"
+#include "tools/objbench/figures/figure_registry.hh"
 #include "tools/objbench/figures/remote_gets.hh"
+#include "tools/objbench/harness/percentiles.hh"
+#include "tools/objbench/harness/private_daemon.hh"
+#include "tools/objbench/harness/rdma_device.hh"
 #include "tools/objbench/harness/remote_stage.hh"
 
 namespace objbench {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/harness/client.hh -- sole owner of one session with a daemon.
+// tools/objbench/harness/client.hh -- one session with a daemon, and the puts and deletes that
+// measurements share.
 #pragma once
 
 #include <obj/obj.h>
@@ -50,11 +51,40 @@ std::vector<obj_id> random_ids(size_t count);
 
 // One put, one delete at a time.
 Outcome<void> put(const Client& client, const obj_id& id, std::span<const std::byte> data);
+Outcome<void> put_with(const Client& client, const obj_id& id, std::span<const std::byte> data,
+                       const obj_put_options& options, int32_t timeout_ms = 60'000);
 Outcome<void> remove(const Client& client, const obj_id& id);
 
 // Runs `measure` on an unsealed object of `size_bytes`, then aborts the object. A baseline measured
 // there uses the same kind of pages as the daemon.
 Outcome<double> measure_in_arena(const Client& client, size_t size_bytes,
                                  double (*measure)(std::span<std::byte> memory));
+
+// Collects the oldest put when all places are taken.
+//
+// Lifetime: ids and data of a put stay borrowed until drain(). Requests that are still in flight at
+// the end go when the client does.
+class PutWindow {
+ public:
+  PutWindow(const Client& client, size_t in_flight) : client_(client), requests_(in_flight) {}
+
+  Outcome<void> put(const obj_id& id, std::span<const std::byte> data,
+                    std::span<const std::byte> metadata = {});
+  // Until everything is put.
+  Outcome<void> drain();
+
+ private:
+  Outcome<void> collect(obj_request*& request);
+
+  const Client& client_;
+  std::vector<obj_request*> requests_;  // null: place free
+  size_t next_ = 0;                     // the oldest
+};
+
+// Puts one object under each id, all with the same bytes.
+Outcome<void> fill(const Client& client, std::span<const obj_id> ids,
+                   std::span<const std::byte> data, std::span<const std::byte> metadata = {});
+// The same with `size_bytes` of some data.
+Outcome<void> fill(const Client& client, std::span<const obj_id> ids, size_t size_bytes);
 
 }  // namespace objbench

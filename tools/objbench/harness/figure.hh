@@ -45,9 +45,7 @@ struct Figure {
   Better better;
   const char* yardstick;  // empty: there is none
   Target target;
-  // Null: this build cannot measure it, for the reason in `missing`.
   Outcome<Measurement> (*measure)(const Surroundings& surroundings);
-  const char* missing;
 };
 
 // What all repeats of a figure came to. Medians.

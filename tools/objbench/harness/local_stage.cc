@@ -22,9 +22,7 @@ Outcome<Measurement> on_local_stage(
                                 .memory_bytes = options.memory_bytes,
                                 .objects_max = options.objects_max,
                                 .uses_huge_page_pool = options.uses_huge_page_pool}));
-  auto outcome = with_client(daemon, measure);
-  if (!outcome) return std::unexpected(daemon.with_obituary(outcome.error()));
-  return outcome;
+  return daemon.explain(with_client(daemon, measure));
 }
 
 }  // namespace objbench

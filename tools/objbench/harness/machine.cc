@@ -7,10 +7,9 @@
 
 #include <fstream>
 #include <sstream>
+#include <string_view>
 #include <utility>
 #include <vector>
-
-#include "tools/objbench/harness/build_kind.hh"
 
 namespace objbench {
 namespace {
@@ -96,6 +95,17 @@ std::vector<std::pair<const char*, std::string>> facts(const std::string& objd) 
           {"objd", objd}};
 }
 
+// From meson.build: the compiler tells neither -O3 from -O1 nor whether UBSan is on.
+constexpr std::string_view kBuildType = OBJBENCH_BUILDTYPE;
+constexpr std::string_view kOptimization = OBJBENCH_OPTIMIZATION;
+constexpr std::string_view kSanitizers = OBJBENCH_SANITIZE;
+
+#if defined(__clang__)
+constexpr std::string_view kCompiler = "Clang " __clang_version__;
+#else
+constexpr std::string_view kCompiler = "GCC " __VERSION__;
+#endif
+
 }  // namespace
 
 uint64_t available_memory_bytes() { return memory_bytes("MemAvailable"); }
@@ -110,6 +120,21 @@ std::string machine_text(const std::string& objd) {
   std::string text;
   for (const auto& [name, value] : facts(objd)) text += fmt::format("{:<8} {}\n", name, value);
   return text;
+}
+
+std::string build_text() {
+  return fmt::format("{}, -O{}, {}{}", kBuildType, kOptimization,
+                     kSanitizers == "none" ? "" : fmt::format("{} sanitizer, ", kSanitizers),
+                     kCompiler);
+}
+
+std::optional<std::string> build_refusal() {
+  const bool is_optimized = kOptimization == "2" || kOptimization == "3";
+  if (is_optimized && kSanitizers == "none") return {};
+  return fmt::format(
+      "this is a {} build ({}), whose numbers mean nothing; use one of "
+      "`meson setup --buildtype=release`",
+      is_optimized ? "sanitizer" : "debug", build_text());
 }
 
 }  // namespace objbench

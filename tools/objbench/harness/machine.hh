@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/harness/machine.hh -- what the numbers were measured on.
+// tools/objbench/harness/machine.hh -- the machine and the build that numbers were measured on.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace objbench {
@@ -16,5 +17,11 @@ uint64_t available_memory_bytes();
 
 // The hardware, the kernel and the build in one line, for documents.
 std::string machine_sentence();
+
+// "release, -O3, GCC 12.2.0".
+std::string build_text();
+
+// Why this build must not report numbers; nothing if it may.
+std::optional<std::string> build_refusal();
 
 }  // namespace objbench

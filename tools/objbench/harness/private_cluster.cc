@@ -108,8 +108,7 @@ Outcome<PrivateCluster> PrivateCluster::start(const Options& options) {
     }
   }
   for (const PrivateDaemon& node : cluster.nodes_) {
-    const auto found = wait_for_nodes(node, options.nodes);
-    if (!found) return std::unexpected(cluster.with_obituaries(found.error()));
+    OBJ_DO(cluster.explain(wait_for_nodes(node, options.nodes)));
   }
   return cluster;
 }
@@ -130,6 +129,15 @@ std::vector<pid_t> PrivateCluster::pids() const {
   std::vector<pid_t> pids;
   for (const PrivateDaemon& node : nodes_) pids.push_back(node.pid());
   return pids;
+}
+
+Outcome<std::vector<Client>> PrivateCluster::clients() const {
+  std::vector<Client> clients;
+  for (const PrivateDaemon& node : nodes_) {
+    OBJ_TRY(Client client, Client::open(node.socket()));
+    clients.push_back(std::move(client));
+  }
+  return clients;
 }
 
 std::string PrivateCluster::with_obituaries(const std::string& sentence) {

@@ -9,8 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "tools/outcome.hh"
+#include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/private_daemon.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 
@@ -39,12 +40,19 @@ class PrivateCluster {
 
   std::vector<std::string> sockets() const;
   std::vector<pid_t> pids() const;
+  // Opens a client on each node.
+  Outcome<std::vector<Client>> clients() const;
 
-  // `sentence`, and behind it the last words of each node that has died.
-  std::string with_obituaries(const std::string& sentence);
+  // Returns `outcome`. If it is a failure, the message also says how each dead node has died.
+  template <class T>
+  Outcome<T> explain(Outcome<T> outcome) {
+    if (!outcome) outcome.error() = with_obituaries(outcome.error());
+    return outcome;
+  }
 
  private:
   PrivateCluster() = default;
+  std::string with_obituaries(const std::string& sentence);
 
   std::vector<PrivateDaemon> nodes_;
 };

@@ -2,6 +2,8 @@
 // tools/objbench/harness/private_daemon.hh -- an objd of our own, for one measurement.
 #pragma once
 
+#include <sys/types.h>
+
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -42,16 +44,27 @@ class PrivateDaemon {
 
   // Why it is gone: its fate and last words. Empty if it still runs after the time given.
   std::string obituary(int timeout_ms);
-  // What failed, and why the daemon is gone if that was the cause.
-  std::string with_obituary(const std::string& sentence);
+  // Returns `outcome`. If it is a failure and the daemon has died, the message says how.
+  template <class T>
+  Outcome<T> explain(Outcome<T> outcome) {
+    if (!outcome) outcome.error() = with_obituary(outcome.error());
+    return outcome;
+  }
 
  private:
   PrivateDaemon(const Options& options, ChildProcess process);
+  std::string with_obituary(const std::string& sentence);
 
   std::string socket_;
   std::string log_;
   ChildProcess process_;
   bool is_stopping_ = false;
 };
+
+// The objd that a measurement starts: `chosen` if it is not empty; else the project's objd.
+Outcome<std::string> find_daemon_binary(const std::string& chosen);
+
+// CPU time of all threads of a process so far, as the scheduler counts it: to the nanosecond.
+Outcome<uint64_t> run_time_ns(pid_t pid);
 
 }  // namespace objbench

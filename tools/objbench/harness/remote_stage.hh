@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/harness/remote_stage.hh -- what a figure of two nodes needs to be measured on.
+// tools/objbench/harness/remote_stage.hh -- two nodes to measure on, and objects whose bytes can be
+// checked.
 #pragma once
 
 #include <obj/obj.h>
@@ -8,12 +9,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/figure.hh"
-#include "tools/objbench/harness/remote_objects.hh"
+#include "tools/outcome.hh"
 
 namespace objbench {
 
@@ -42,5 +44,18 @@ Outcome<Measurement> on_remote_stage(
 // With a ticket, the get uses it.
 Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size_bytes,
                              const obj_ticket* ticket = nullptr);
+
+// Puts an object under each id and waits until the directory knows them, so that no get waits for a
+// put's report. First and last bytes tell the objects apart; see is_whole().
+Outcome<void> store_reported(const Client& client, std::span<const obj_id> ids, size_t size_bytes);
+
+// Until the directory knows so many copies of the object.
+Outcome<void> wait_for_copies(const Client& client, const obj_id& id, size_t copies);
+
+// Whether a view has the bytes that store_reported() put.
+Outcome<void> is_whole(const obj_view& view, const obj_id& id, size_t size_bytes);
+
+// Frees objects on all nodes.
+Outcome<void> remove_all(const Client& client, std::span<const obj_id> ids);
 
 }  // namespace objbench

@@ -12,7 +12,7 @@
 #include <span>
 
 #include "base/clock.hh"
-#include "tools/objbench/harness/process_time.hh"
+#include "tools/objbench/harness/private_daemon.hh"
 
 namespace objbench {
 namespace {

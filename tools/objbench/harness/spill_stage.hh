@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "tools/objbench/harness/client.hh"
-#include "tools/objbench/harness/latency_histogram.hh"
+#include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/private_daemon.hh"
 
 namespace objbench {
@@ -77,8 +77,7 @@ class SpillStage {
   const std::string& socket() const { return daemon_.socket(); }
   // How the daemon reaches its disk, e.g. "io_uring".
   Outcome<std::string> driver() const;
-  // What failed, and why the daemon is gone if that was the cause.
-  std::string with_obituary(const std::string& sentence) { return daemon_.with_obituary(sentence); }
+  PrivateDaemon& daemon() { return daemon_; }
 
  private:
   SpillStage(const SpillStageOptions& options, PrivateDaemon daemon, Client client,

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objbench/harness/temporary_directory.hh"
 
+#include <fmt/format.h>
+
 #include <cstdlib>
 #include <filesystem>
 #include <system_error>
@@ -13,6 +15,22 @@ Outcome<TemporaryDirectory> TemporaryDirectory::create(const std::string& parent
   if (!parent.empty()) path = parent;
   path += "/objbench-XXXXXX";
   if (::mkdtemp(path.data()) == nullptr) return system_failure("mkdtemp " + path);
+  return TemporaryDirectory(std::move(path));
+}
+
+Outcome<TemporaryDirectory> TemporaryDirectory::create_storage(const std::string& parent,
+                                                               uint64_t size_bytes,
+                                                               const char* remedy) {
+  std::error_code error;
+  const auto space = std::filesystem::space(parent, error);
+  if (error) return std::unexpected(parent + ": " + error.message());
+  if (space.available < size_bytes) {
+    return std::unexpected(fmt::format("needs {} MiB of disk in {}, {} MiB are free: {}",
+                                       size_bytes >> 20, parent, space.available >> 20, remedy));
+  }
+  std::string path = parent + "/storage";
+  std::filesystem::create_directory(path, error);
+  if (error) return std::unexpected(path + ": " + error.message());
   return TemporaryDirectory(std::move(path));
 }
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/load/cache_command.hh"
-
+// tools/objbench/load/cache_command.cc -- `objbench cache`: the hit rate of a cluster.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -14,9 +13,10 @@
 #include <vector>
 
 #include "base/size_text.hh"
+#include "tools/objbench/commands.hh"
 #include "tools/objbench/harness/command_output.hh"
-#include "tools/objbench/harness/daemon_binary.hh"
 #include "tools/objbench/harness/private_cluster.hh"
+#include "tools/objbench/harness/private_daemon.hh"
 #include "tools/objbench/harness/temporary_directory.hh"
 #include "tools/objbench/load/cache_nodes.hh"
 #include "tools/objbench/load/cache_trace.hh"
@@ -93,11 +93,7 @@ nlohmann::ordered_json hits_json(const CacheOptions& options, const CacheTrace& 
 
 Outcome<std::string> replay_on(const PrivateCluster& cluster, const CacheOptions& options,
                                const CacheTrace& trace) {
-  std::vector<Client> clients;
-  for (const std::string& socket : cluster.sockets()) {
-    OBJ_TRY(Client client, Client::open(socket));
-    clients.push_back(std::move(client));
-  }
+  OBJ_TRY(std::vector<Client> clients, cluster.clients());
   CacheNodes nodes(std::move(clients), options.block_bytes);
   OBJ_TRY(const uint64_t hits, replay_cache_trace(trace, options.writers, nodes));
   OBJ_TRY(const uint64_t moved_bytes, nodes.received_bytes());
@@ -142,9 +138,7 @@ Outcome<void> replay_and_print(const CacheOptions& options, const CacheTrace& tr
       .transports = options.transports};
   const auto replay = [&]() -> Outcome<std::string> {
     OBJ_TRY(PrivateCluster cluster, PrivateCluster::start(nodes));
-    auto report = replay_on(cluster, options, trace);
-    if (!report) return std::unexpected(cluster.with_obituaries(report.error()));
-    return report;
+    return cluster.explain(replay_on(cluster, options, trace));
   };
   OBJ_TRY(const std::string report, supervisor.run(replay, kDeadlineS));
   print(options.as_json ? report + "\n" : cache_text_of(nlohmann::ordered_json::parse(report)));

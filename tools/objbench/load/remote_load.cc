@@ -9,7 +9,7 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "tools/objbench/harness/client.hh"
-#include "tools/objbench/harness/remote_objects.hh"
+#include "tools/objbench/harness/remote_stage.hh"
 
 namespace objbench {
 namespace {

@@ -6,7 +6,7 @@
 #include <span>
 #include <string>
 
-#include "tools/objbench/harness/latency_histogram.hh"
+#include "tools/objbench/harness/percentiles.hh"
 #include "tools/outcome.hh"
 
 namespace objbench {

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/load/shuffle_command.hh"
-
+// tools/objbench/load/shuffle_command.cc -- `objbench shuffle`: an all-to-all, every byte checked.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -8,11 +7,11 @@
 #include <nlohmann/json.hpp>
 
 #include "base/size_text.hh"
-#include "tools/objbench/harness/build_kind.hh"
+#include "tools/objbench/commands.hh"
 #include "tools/objbench/harness/command_output.hh"
-#include "tools/objbench/harness/daemon_binary.hh"
+#include "tools/objbench/harness/machine.hh"
 #include "tools/objbench/harness/private_cluster.hh"
-#include "tools/objbench/harness/storage_folder.hh"
+#include "tools/objbench/harness/private_daemon.hh"
 #include "tools/objbench/harness/temporary_directory.hh"
 #include "tools/objbench/load/shuffle_load.hh"
 
@@ -73,9 +72,8 @@ std::string shuffle_text_of(const Json& report) {
 Outcome<std::string> shuffle_report(const ShuffleSpec& spec,
                                     const PrivateCluster::Options& cluster) {
   OBJ_TRY(PrivateCluster nodes, PrivateCluster::start(cluster));
-  const auto tally = run_shuffle_load(nodes.sockets(), spec);
-  if (!tally) return std::unexpected(nodes.with_obituaries(tally.error()));
-  return json_of_shuffle(spec, *tally).dump();
+  OBJ_TRY(const ShuffleTally tally, nodes.explain(run_shuffle_load(nodes.sockets(), spec)));
+  return json_of_shuffle(spec, tally).dump();
 }
 
 // On a cluster of its own.
@@ -86,9 +84,9 @@ Outcome<Json> shuffle_once(const ShuffleSpec& spec, const ShuffleOptions& option
   constexpr uint32_t kDeadlineS = 7 * 86'400;
   OBJ_TRY(const auto directory, TemporaryDirectory::create());
   OBJ_TRY(const auto parent, TemporaryDirectory::create(options.directory));
-  OBJ_TRY(const StorageFolder storage,
-          StorageFolder::create(parent.path(), spec.total_bytes() + spec.nodes * kSegmentBytes,
-                                "choose another --directory, or a smaller --memory or --ratio"));
+  OBJ_TRY(const auto storage, TemporaryDirectory::create_storage(
+                                  parent.path(), spec.total_bytes() + spec.nodes * kSegmentBytes,
+                                  "choose another --directory, or a smaller --memory or --ratio"));
   const PrivateCluster::Options cluster{.binary = objd,
                                         .directory = directory.path(),
                                         .nodes = spec.nodes,
