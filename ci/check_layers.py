@@ -18,7 +18,8 @@ REQUESTS = [f"node/{name}" for name in [
     "base", "session", "get", "lookup", "ranges", "put", "delete", "replicas", "serve", "members",
     "scope", "storage"]]
 NODE_CORE = [*NODE, *REQUESTS, "node/network", "node/journal", "directory", "fabric", "spill"]
-OBJBENCH = ["base", "tools/objbench/harness"]
+TOOLS = ["base", "tools/*"]
+OBJBENCH = [*TOOLS, "tools/objbench/harness", "tools/objbench/commands.hh"]
 MAY_INCLUDE = {
     "base": [],
     "store/shared": ["base"],
@@ -48,14 +49,17 @@ MAY_INCLUDE = {
     "node/journal": [*NODE, "directory/*", "directory/server/decision_store.hh", "spill/*"],
     # Operators' tools use the public C API, like everyone else.
     "tools": [],
-    # All programs read sizes, lists and choices with the same parsers.
+    # What the tools share.
     "tools/argument_values.hh": ["base/parse.hh"],
-    "tools/objctl": ["base", "tools/argument_values.hh", "tools/standard_descriptors.hh"],
+    "tools/outcome.hh": ["base/result.hh"],
+    "tools/child_process.hh": TOOLS,
+    "tools/child_process.cc": TOOLS,
+    "tools/objctl": TOOLS,
     "tools/objctl/term": ["base", "tools/objctl/io/descriptor.hh", "tools/objctl/io/failure.hh"],
     "tools/objctl/pages": ["base", "tools/objctl/io", "tools/objctl/term"],
     # What objd would make of the machine, also where no objd runs yet: its own code tells doctor.
     "tools/objctl/doctor/rdma_ports.cc": ["tools/objctl", "fabric/verbs"],
-    "tools/objctl/doctor/tcp_attempt.cc": ["tools/objctl", "fabric/listen_address.hh"],
+    "tools/objctl/doctor/tcp_attempt.cc": ["base", "tools/objctl", "fabric/listen_address.hh"],
     "tools/objctl/doctor/usable_memory.cc": ["tools/objctl", "store/host/shared_memory.hh",
                                              "store/host/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
@@ -65,8 +69,8 @@ MAY_INCLUDE = {
     "tools/objdir": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.
     # The baseline of spill_cpu is spill's own checksum.
-    "tools/objbench": ["base", "tools/argument_values.hh", "tools/standard_descriptors.hh"],
-    "tools/objbench/harness": ["base"],
+    "tools/objbench": TOOLS,
+    "tools/objbench/harness": TOOLS,
     "tools/objbench/baselines": OBJBENCH,
     "tools/objbench/load": [*OBJBENCH, "tools/objbench/baselines"],
     "tools/objbench/accept": [*OBJBENCH, "tools/objbench/baselines", "tools/objbench/figures",
@@ -74,7 +78,7 @@ MAY_INCLUDE = {
     "tools/objbench/figures": [*OBJBENCH, "tools/objbench/baselines", "directory", "fabric",
                                "spill/checksum.hh"],
     # Sizes the arena by the cgroup limits that objd itself reads.
-    "tools/objrun": ["base", "store/host/system_memory.hh", "tools/standard_descriptors.hh"],
+    "tools/objrun": [*TOOLS, "store/host/system_memory.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client"],
     "tests": ["base", "store", "fabric", "directory", "spill", "node", "client", "tools"],

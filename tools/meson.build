@@ -3,9 +3,10 @@
 beside_library = is_wheel ? '' : '$ORIGIN' / '..' / get_option('libdir')
 # Under a sanitizer, optimising CLI11 and JSON code takes far longer than the tests gain from it.
 tool_options = get_option('b_sanitize') == 'none' ? [] : ['optimization=0']
-# objctl waits for the daemon or copies memory, so more than -O1 would only cost build time.
-objctl_options = tool_options == [] and get_option('optimization') in ['2', '3'] ? ['optimization=1'] : tool_options
-tools_lib = static_library('tools', 'child_process.cc', override_options: ['optimization=0'], dependencies: base_dep)
+# For code that runs once or only waits, where optimising would cost build time and gain nothing. Link
+# it after the optimised code: the linker keeps the first copy of an inline function or template.
+cold_options = ['optimization=0']
+tools_lib = static_library('tools', 'child_process.cc', override_options: cold_options, dependencies: base_dep)
 tools_dep = declare_dependency(link_with: tools_lib, dependencies: base_dep)
 subdir('objctl')
 subdir('daemon')

@@ -3,11 +3,10 @@ daemon_lib = static_library('daemon',
   'command_line.cc',
   'config_file.cc',
   'etcd_settings.cc',
-  'manager_notice.cc',
   'secret_file.cc',
   'service_status.cc',
   'setting.cc',
   'start_wait.cc',
-  override_options: tool_options,
+  override_options: cold_options,
   dependencies: [base_dep, log_dep, cli11])
 daemon_dep = declare_dependency(link_with: daemon_lib, dependencies: [base_dep, log_dep])

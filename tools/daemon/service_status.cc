@@ -1,17 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/daemon/service_status.hh"
 
+#include <sys/socket.h>
+#include <sys/un.h>
+
 #include <algorithm>
+#include <cstddef>
+#include <cstdlib>
 #include <utility>
 
-#include "tools/daemon/manager_notice.hh"
+#include "base/os/unique_fd.hh"
 
 namespace obj {
+
+void notify_manager(std::string_view assignment) {
+  const char* const variable = std::getenv("NOTIFY_SOCKET");
+  const std::string_view path = variable != nullptr ? variable : "";
+  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
+  if (path.empty() || path.size() >= sizeof address.sun_path) return;
+  std::ranges::copy(path, address.sun_path);
+  if (path.front() == '@') address.sun_path[0] = '\0';  // an abstract name
+  const UniqueFd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  ::sendto(socket.get(), assignment.data(), assignment.size(), MSG_NOSIGNAL,
+           reinterpret_cast<const sockaddr*>(&address),
+           static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size()));
+}
 
 void ServiceStatus::change(std::string& part, const std::string& text) {
   if (std::exchange(part, text) == text) return;
   constexpr size_t kBytesMax = 1024;  // systemd drops a long notice
-  std::string line = reload_ + (reload_.empty() || trouble_.empty() ? "" : "; ") + trouble_;
+  std::string line = reload_ + (reload_.empty() || problem_.empty() ? "" : "; ") + problem_;
   line.resize(std::min(line.size(), kBytesMax));
   // A line end would begin another assignment, and systemd ignores text that is not UTF-8.
   std::ranges::replace_if(line, [](char each) { return each < ' ' || each > '~'; }, '?');

@@ -1,23 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/daemon/service_status.hh -- the line "Status:" of systemctl status.
+// tools/daemon/service_status.hh -- tells systemd, or another manager that sets NOTIFY_SOCKET, how
+// the daemon is.
 #pragma once
 
 #include <string>
+#include <string_view>
 
 namespace obj {
 
-// The line is absent while all is well. Without systemd it does nothing.
+// Sends an assignment of sd_notify(3), such as "READY=1". It does nothing without a manager.
+void notify_manager(std::string_view assignment);
+
+// The line "Status:" of systemctl status. It is absent while all is well.
 class ServiceStatus {
  public:
-  // What the daemon waits for or is cut off from. Empty: nothing.
-  void set_trouble(const std::string& text) { change(trouble_, text); }
-  // What the last reload has left undone. Empty: nothing.
+  // Shows what the daemon waits for or is cut off from. An empty text clears it.
+  void set_problem(const std::string& text) { change(problem_, text); }
+  // Shows what the last reload has left undone. An empty text clears it.
   void set_reload(const std::string& text) { change(reload_, text); }
 
  private:
   void change(std::string& part, const std::string& text);
 
-  std::string trouble_;
+  std::string problem_;
   std::string reload_;
 };
 

@@ -9,7 +9,6 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "tools/daemon/daemon_signals.hh"
-#include "tools/daemon/manager_notice.hh"
 #include "tools/daemon/service_status.hh"
 
 namespace obj {
@@ -37,14 +36,14 @@ std::optional<int> wait_until_ready(const char* program, uint32_t seconds,
     if (std::exchange(logged, why) != why) {
       log::warn("start_waits", {{"reason", why}, {"start_wait_s", seconds}});
     }
-    status.set_trouble("waiting: " + why);
+    status.set_problem("waiting: " + why);
     notify_manager("EXTEND_TIMEOUT_USEC=90000000");  // a name server may take that long
     if (const int signal = ::sigtimedwait(&stops, nullptr, &kPause); signal > 0) {
       log::info("stopping", {{"signal", signal}});
       return 0;
     }
   }
-  status.set_trouble("");
+  status.set_problem("");
   return std::nullopt;
 }
 

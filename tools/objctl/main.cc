@@ -3,7 +3,6 @@
 #include <new>
 
 #include "tools/objctl/cli/command_line.hh"
-#include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/standard_descriptors.hh"

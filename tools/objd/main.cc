@@ -19,7 +19,6 @@
 #include "node/node.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
-#include "tools/daemon/manager_notice.hh"
 #include "tools/daemon/open_files.hh"
 #include "tools/daemon/service_status.hh"
 #include "tools/daemon/start_wait.hh"
@@ -87,7 +86,7 @@ class TroubleWatch {
  public:
   TroubleWatch(Node& node, ServiceStatus& status)
       : timer_(node.timers(), [this, &node, &status](uint64_t now_ns) {
-          status.set_trouble(node.trouble());
+          status.set_problem(node.trouble());
           timer_.fire_by(now_ns + kLookEveryNs);
         }) {
     if (node.cluster() != nullptr && std::getenv("NOTIFY_SOCKET") != nullptr)

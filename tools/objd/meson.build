@@ -2,13 +2,13 @@
 objd_settings_lib = static_library('objd_settings',
   'settings.cc',
   cpp_args: '-DOBJD_VERSION="' + meson.project_version() + '"',
+  override_options: cold_options,
   dependencies: [node_dep, daemon_dep])
 objd = executable('objd',
   'main.cc',
   'reload.cc',
   'takeover.cc',
-  dependencies: [mimalloc, node_dep, daemon_dep],
+  dependencies: [mimalloc, node_dep, declare_dependency(link_with: objd_settings_lib), daemon_dep],
   cpp_args: hot_args,
   link_args: hot_link_args,
-  link_with: objd_settings_lib,
   install: true)

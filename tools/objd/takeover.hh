@@ -16,7 +16,7 @@ int check_restart(const ObjdCommand& command);
 // The command line, or the old settings if a successor has returned the handover.
 ObjdCommand command_in_force(int argc, char** argv, const Inheritance* inheritance);
 
-// Null: the takeover has failed, which is logged, and the inheritance is closed.
+// Returns null if the takeover fails. The failure is then logged, and the inheritance is closed.
 std::unique_ptr<Node> take_over(const NodeConfig& config, std::unique_ptr<Inheritance> inheritance);
 
 }  // namespace obj

@@ -10,7 +10,6 @@
 #include "node/process_memory.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
-#include "tools/daemon/manager_notice.hh"
 #include "tools/daemon/open_files.hh"
 #include "tools/daemon/service_status.hh"
 #include "tools/daemon/start_wait.hh"

@@ -47,12 +47,12 @@ struct Endpoint {
 Endpoint numeric_endpoint(const sockaddr* address);
 Endpoint local_endpoint(int socket);
 
-// Port 0 is any free one. Empty if the port is taken. Listening sockets do not block.
+// Port 0 is any free one. Returns nothing if the port is taken. Listening sockets do not block.
 Outcome<std::optional<obj::UniqueFd>> listen_on_endpoint(const Endpoint& endpoint);
 Outcome<Channel> connect_to_endpoint(const Endpoint& endpoint, uint64_t deadline_ns);
 
 // Names in the abstract namespace: only one process can hold one, and it ends with that process.
-// Both return an empty value if the name is taken, or if nobody listens, respectively.
+// The first returns an empty value if the name is taken, and the second if it has no listener.
 Outcome<std::optional<obj::UniqueFd>> listen_on_name(const std::string& name);
 Outcome<std::optional<Channel>> connect_to_name(const std::string& name);
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objrun/daemon.hh -- the objd process of one host.
+// tools/objrun/daemon.hh -- the objd process of one host, and the arguments with which it starts.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,12 +13,34 @@
 
 namespace objrun {
 
+struct MemoryFacts {
+  uint64_t machine_bytes = 0;
+  uint64_t limit_bytes = 0;      // the least of the machine's memory and all limits on the job
+  uint64_t available_bytes = 0;  // that is free now
+};
+
+struct DaemonPlan {
+  std::map<std::string, std::string> settings;  // the user's
+  MemoryFacts memory;
+  uint32_t local_ranks = 1;
+  std::string socket;
+  std::vector<std::string> spill_folders;
+  uint32_t node_id = 1;
+  std::string address;    // to listen on, without a port; empty: the daemon is alone
+  std::string directory;  // HOST:PORT; empty: this daemon runs it
+  std::string secret_file;
+  bool is_visitor = false;  // of --join, so it may end long before the job
+};
+
+// Fails if the user's arena is no size, or does not fit into the job's memory limit.
+Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan);
+
 // The kernel kills the daemon when the process that started it ends.
 class Daemon {
  public:
   struct Status {
     std::string directory;  // HOST:PORT; empty for a daemon that is alone
-    std::string trouble;    // why the directory is not connected; empty if it is
+    std::string error;      // why the directory is not connected; empty if it is
   };
 
   // Takes the objd beside this program, or else the one on PATH.
@@ -25,7 +49,7 @@ class Daemon {
   // Empty until the daemon answers on `socket`.
   static std::optional<Status> status(const std::string& socket);
 
-  // If the daemon has ended: how, with the end of its log. Returns that once.
+  // After the daemon has ended, the first call returns how it ended, with the end of its log.
   std::optional<std::string> reap();
 
   // Sends SIGTERM, and SIGKILL at the deadline. The daemon is gone afterwards.

@@ -60,10 +60,10 @@ void HostState::on_coordinator_message(const Message& message) {
 
 void HostState::on_coordinator_closed() {
   has_coordinator_ = false;
-  on_trouble("lost the host that runs the job's directory; objects of other hosts are unavailable");
+  on_error("lost the host that runs the job's directory; objects of other hosts are unavailable");
 }
 
-void HostState::on_trouble(const std::string& text) {
+void HostState::on_error(const std::string& text) {
   if (ending_) return;
   const std::string named = "host " + terms_.host + ": " + text;
   if (!has_started_) {
@@ -81,7 +81,7 @@ void HostState::settle(uint64_t now_ns) {
   const bool is_active =
       std::ranges::any_of(wrappers_, [](const auto& entry) { return entry.second.is_active(); });
   if (!has_started_) {
-    if (!is_active && has_lost_wrapper_) on_trouble("its ranks ended before the job had started");
+    if (!is_active && has_lost_wrapper_) on_error("its ranks ended before the job had started");
     return;
   }
   if (is_active) {
@@ -129,8 +129,8 @@ void HostState::release_leaving_wrappers() {
   });
 }
 
-// They keep the launcher alive, so waiting for its end would be a deadlock. They get no new store,
-// because a rank that is only slow would join that one with its first call.
+// Deferred wrappers keep the launcher alive, so waiting for its end would be a deadlock. They get
+// no new store, because a rank that is only slow would join that one with its first call.
 void HostState::refuse_deferred_wrappers() {
   std::erase_if(wrappers_, [&](const auto& entry) {
     if (entry.second.stage != Stage::kDeferred) return false;

@@ -39,7 +39,7 @@ class HostState {
   void on_coordinator_closed();
   void on_launcher_ended() { may_ranks_come_ = false; }
   // Ends a job that has not started. Later the text is only shown: the ranks decide what to do.
-  void on_trouble(const std::string& text);
+  void on_error(const std::string& text);
   void settle(uint64_t now_ns);
 
   std::vector<Delivery> take_deliveries() { return std::exchange(deliveries_, {}); }

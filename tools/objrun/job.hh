@@ -17,7 +17,7 @@ using Environment = std::map<std::string, std::string>;
 // kOther: the options, or RANK and WORLD_SIZE alone, describe the job.
 enum class LauncherKind { kNone, kTorchrun, kOpenMpi, kHydra, kFlux, kPals, kSlurm, kOther };
 
-// What the command line says about the job. An empty text says nothing.
+// What the command line says about the job. An empty text is an option that was not given.
 struct JobOptions {
   // Each is a number, or the name of a variable that holds one.
   std::string rank = {};
@@ -62,7 +62,7 @@ Outcome<Job> identify_job(const Environment& environment, const std::string& hos
 // Whether `command` runs torchrun or the like for several hosts, so that it is only part of a job.
 bool launches_part_of_job(const std::vector<std::string>& command, const Environment& environment);
 
-// The memory that Slurm grants the job on this host, enforced or not. 0: no limit is known.
+// The memory that Slurm grants the job on this host, enforced or not. It is 0 if no limit is known.
 uint64_t granted_memory_bytes(const Environment& environment);
 
 // Slurm's notation: "a,n[08-10,12]" is a, n08, n09, n10 and n12.

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objrun/launch.hh -- all that one objrun process knows when it starts.
+// tools/objrun/launch.hh -- what one objrun process knows when it starts, and the two roles that it
+// takes.
 #pragma once
 
 #include <string>
 
 #include "base/object_id.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objrun/job.hh"
 #include "tools/objrun/options.hh"
 #include "tools/objrun/process.hh"
+#include "tools/outcome.hh"
 
 namespace objrun {
 
@@ -23,5 +26,14 @@ struct Launch {
 
   bool is_guest() const { return options.mode == Options::Mode::kJoin; }
 };
+
+// Forks the supervisor, which serves the host's wrappers on `listener` until the job is over. It
+// has its own session and none of the caller's descriptors, so a launcher neither waits for its
+// output nor kills it with the process group of the rank that happened to start it.
+Outcome<void> spawn_supervisor(const Launch& launch, obj::UniqueFd listener);
+
+// Ends this process as the program ends. Returns only if the program could not be started, with
+// the reason; that is empty if another rank prints it.
+std::string run_wrapped(const Launch& launch);
 
 }  // namespace objrun

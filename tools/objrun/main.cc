@@ -12,7 +12,6 @@
 #include "tools/objrun/job_scope.hh"
 #include "tools/objrun/launch.hh"
 #include "tools/objrun/meeting_key.hh"
-#include "tools/objrun/wrapper.hh"
 #include "tools/standard_descriptors.hh"
 
 namespace objrun {

@@ -29,8 +29,9 @@ class Membership {
   Membership(const Membership&) = delete;
   ~Membership() { withdraw(); }
 
-  // Blocks until this host leads or is admitted, at most for the timeout. False: the job that a
-  // guest host wanted to join is not there, or `is_wanted` has said that no rank waits any more.
+  // Blocks until this host leads or is admitted, at most for the timeout. Returns false if the job
+  // that a guest host wanted to join is not there, or if `is_wanted` has said that no rank waits
+  // any more.
   Outcome<bool> establish(uint64_t ready_deadline_ns, const std::function<bool()>& is_wanted);
 
   // The rest REQUIRES that establish() returned true.
@@ -39,7 +40,7 @@ class Membership {
   const std::string& secret() const { return invitation_.secret; }
   const std::string& failed_attempt() const { return failed_attempt_; }  // to reach another host
 
-  // The coordinator's part of the event loop. Nothing on other hosts.
+  // These are the coordinator's part of the event loop. They do nothing on other hosts.
   void add_descriptors(std::vector<pollfd>& watched) const;
   void serve(uint64_t now_ns);
 

@@ -134,7 +134,8 @@ void execute(const std::vector<std::string>& command) {
 
 void complain(const std::string& text) {
   const std::string line = "objrun: " + text + "\n";
-  if (::write(STDERR_FILENO, line.data(), line.size()) < 0) return;  // nobody is left to tell
+  if (::write(STDERR_FILENO, line.data(), line.size()) < 0)
+    return;  // there is no other place to report it
 }
 
 }  // namespace objrun

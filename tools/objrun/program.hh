@@ -29,7 +29,8 @@ class Program {
   // Readable when take_signals() has work.
   int signal_fd() const { return signals_.get(); }
 
-  // Forwards the pending signals. After the program's end: true if one asks the wrapper to exit.
+  // Forwards the pending signals. After the program's end it returns true if one asks the wrapper
+  // to exit.
   bool take_signals();
 
   void send(int signal) const;

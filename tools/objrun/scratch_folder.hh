@@ -25,7 +25,7 @@ class ScratchFolder {
   ScratchFolder(ScratchFolder&&) = default;
   ~ScratchFolder() { remove(); }
 
-  // With all that is in it.
+  // Removes the folder with all that is in it.
   void remove();
 
   const std::string& path() const { return path_; }  // absolute

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objrun/supervisor.hh"
-
+// tools/objrun/supervisor.cc -- the process that owns a job's daemon on one host.
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
@@ -13,9 +12,9 @@
 #include "base/clock.hh"
 #include "store/host/system_memory.hh"
 #include "tools/objrun/daemon.hh"
-#include "tools/objrun/daemon_plan.hh"
 #include "tools/objrun/host_state.hh"
 #include "tools/objrun/job_scope.hh"
+#include "tools/objrun/launch.hh"
 #include "tools/objrun/membership.hh"
 #include "tools/objrun/scratch_folder.hh"
 
@@ -92,7 +91,7 @@ class Supervisor {
                                             : std::unexpected(folder_.error());
     if (!is_member) {
       serve_wrappers(obj::monotonic_ns() + kFarewellNs / 10);
-      state_.on_trouble(is_member.error());
+      state_.on_error(is_member.error());
     }
     if (is_member.value_or(false)) {
       while (!state_.ending() && !is_terminated_) iterate();
@@ -154,7 +153,7 @@ class Supervisor {
         continue;
       }
       is_terminated_ = true;
-      state_.on_trouble("the job's store is stopped by SIGTERM");
+      state_.on_error("the job's store is stopped by SIGTERM");
     }
   }
 
@@ -180,7 +179,7 @@ class Supervisor {
       if (message->verb != "start") {
         state_.on_coordinator_message(*message);
       } else if (const auto started = start_daemon(*message); !started) {
-        state_.on_trouble(started.error());
+        state_.on_error(started.error());
       }
     }
     if (coordinator.is_closed()) state_.on_coordinator_closed();
@@ -216,24 +215,24 @@ class Supervisor {
   }
 
   void watch_daemon(uint64_t now_ns) {
-    if (const auto fate = daemon_.reap()) state_.on_trouble(*fate);
+    if (const auto fate = daemon_.reap()) state_.on_error(*fate);
     if (!state_.has_started() && now_ns > start_deadline_ns_) {
-      state_.on_trouble("the job did not start in time; try a longer --timeout");
+      state_.on_error("the job did not start in time; try a longer --timeout");
     }
     if (!daemon_.is_running() || is_daemon_ready_) return;
     const auto status = Daemon::status(path_of("objd.sock"));
     if (!status) return;
-    if (status->trouble.empty()) {
+    if (status->error.empty()) {
       is_daemon_ready_ = true;
       if (is_first_host_) {
         const auto created = create_own_store_scope(path_of("objd.sock"));
-        if (!created) return state_.on_trouble(created.error());
+        if (!created) return state_.on_error(created.error());
       }
       membership_.coordinator().send({"ready", {status->directory}});
     } else if (directory_deadline_ns_ == 0) {
       directory_deadline_ns_ = now_ns + launch_.options.timeout_ns();
     } else if (now_ns > directory_deadline_ns_) {
-      state_.on_trouble(status->trouble);
+      state_.on_error(status->error);
     }
   }
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objrun/wrapper.hh"
-
+// tools/objrun/wrapper.cc -- one rank's objrun: gets the store, runs the program, and leaves.
 #include <poll.h>
 #include <sys/stat.h>
 
@@ -10,11 +9,11 @@
 #include "base/clock.hh"
 #include "tools/objrun/channel.hh"
 #include "tools/objrun/job_scope.hh"
+#include "tools/objrun/launch.hh"
 #include "tools/objrun/missing_hosts.hh"
 #include "tools/objrun/program.hh"
 #include "tools/objrun/rendezvous.hh"
 #include "tools/objrun/scratch_folder.hh"
-#include "tools/objrun/supervisor.hh"
 
 namespace objrun {
 namespace {
@@ -51,8 +50,8 @@ bool may_job_be_running(const Options& options) {
   return folder && folder->read(Rendezvous::entry_for_guests(options.name));
 }
 
-// Connects to the host's supervisor, and starts it if there is none. Empty: try again.
-// `is_apart`: this guest cannot use the job's own daemon on this host.
+// Connects to the host's supervisor, and starts it if there is none. After an empty result the
+// caller tries again. `is_apart`: this guest cannot use the job's own daemon on this host.
 Outcome<std::optional<Channel>> reach_supervisor(const Launch& launch, bool is_apart) {
   std::string name = supervisor_name(launch);
   if (launch.is_guest()) {

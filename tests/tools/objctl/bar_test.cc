@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/term/bar.hh"
-
 #include <gtest/gtest.h>
 
 #include <vector>
+
+#include "tools/objctl/term/progress.hh"
 
 namespace objctl {
 namespace {

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/cli/command_line.hh"
-
 #include <gtest/gtest.h>
+
+#include "tools/objctl/cli/command_line.hh"
+#include "tools/objctl/commands/get_ranges.hh"
+#include "tools/objctl/commands/put.hh"
+#include "tools/objctl/doctor/gathering.hh"
+#include "tools/objctl/pages/listing.hh"
 
 namespace objctl::command_line_test {
 namespace {
@@ -18,7 +22,7 @@ Options parsed(const Arguments& arguments) {
     ADD_FAILURE() << invocation.error().error;
     return {};
   }
-  const auto* const options = std::get_if<Options>(&invocation->command);
+  const auto* const options = std::any_cast<Options>(&invocation->options);
   if (options == nullptr) ADD_FAILURE() << "another command";
   return options == nullptr ? Options() : *options;
 }
@@ -28,6 +32,9 @@ GlobalOptions global(const Arguments& arguments) {
   EXPECT_TRUE(invocation);
   return invocation ? invocation->global : GlobalOptions();
 }
+
+// For a command whose options are private to its file. commands_test.cc checks their effect.
+bool accepted(const Arguments& arguments) { return parse_command_line(arguments).has_value(); }
 
 // The complaint about arguments that are wrong.
 std::string refused(const Arguments& arguments) {
@@ -124,27 +131,21 @@ TEST(CommandLine, ls_shows_everything_by_id_unless_told_otherwise) {
 }
 
 TEST(CommandLine, takes_several_objects) {
-  EXPECT_EQ(parsed<RmOptions>({"rm", kHex, "name:a", "name:b"}).objects.size(), 3u);
-  EXPECT_EQ(parsed<StatOptions>({"stat", kHex}).objects.size(), 1u);
-  EXPECT_EQ(parsed<ContainsOptions>({"contains", kHex, kHex}).objects.size(), 2u);
-  const auto pin = parsed<PinOptions>({"pin", "name:a", "--owner", "serving", "name:b"});
-  EXPECT_EQ(pin.objects.size(), 2u);
-  EXPECT_EQ(pin.owner, "serving");
-  EXPECT_EQ(parsed<UnpinOptions>({"unpin", "name:a", "--owner", "x"}).owner, "x");
-  const auto wait = parsed<WaitOptions>({"wait", "name:a", "name:b", "--count", "1"});
-  EXPECT_EQ(wait.objects.size(), 2u);
-  EXPECT_EQ(wait.count, 1u);
-  EXPECT_EQ(parsed<WaitOptions>({"wait", "name:a"}).count, std::nullopt);
+  EXPECT_EQ(parsed<Objects>({"stat", kHex}).size(), 1u);
+  EXPECT_EQ(parsed<Objects>({"contains", kHex, kHex}).size(), 2u);
+  EXPECT_TRUE(accepted({"rm", kHex, "name:a", "name:b"}));
+  EXPECT_TRUE(accepted({"rm", "--prefix", "", "--force"}));
+  EXPECT_TRUE(accepted({"pin", "name:a", "--owner", "serving", "name:b"}));
+  EXPECT_TRUE(accepted({"unpin", "name:a", "--owner", "x"}));
+  EXPECT_TRUE(accepted({"wait", "name:a", "name:b", "--count", "2"}));
+  EXPECT_TRUE(accepted({"wait", "name:a"}));
 }
 
 TEST(CommandLine, status_top_and_completion_take_their_options) {
-  EXPECT_FALSE(parsed<StatusOptions>({"status"}).audit);
-  EXPECT_TRUE(parsed<StatusOptions>({"status", "--audit"}).audit);
-  const auto top = parsed<TopOptions>({"top", "-n", "3", "-d", "0.5"});
-  EXPECT_EQ(top.frames_max, 3u);
-  EXPECT_DOUBLE_EQ(top.interval_s, 0.5);
-  EXPECT_EQ(parsed<TopOptions>({"top"}).frames_max, std::nullopt);
-  EXPECT_EQ(parsed<CompletionOptions>({"completion", "bash"}).shell, "bash");
+  EXPECT_TRUE(accepted({"status", "--audit"}));
+  EXPECT_TRUE(accepted({"top", "-n", "3", "-d", "0.5"}));
+  EXPECT_TRUE(accepted({"top"}));
+  EXPECT_EQ(parsed<std::string>({"completion", "bash"}), "bash");
 }
 
 TEST(CommandLine, refuses_what_is_wrong_and_says_so_in_one_line) {
@@ -223,16 +224,10 @@ TEST(CommandLine, refuses_what_is_wrong_and_says_so_in_one_line) {
 }
 
 TEST(CommandLine, takes_the_arguments_of_the_cluster_commands) {
-  EXPECT_EQ(parsed<WhereOptions>({"where", kHex, "name:x"}).objects.size(), 2u);
-  EXPECT_EQ(parsed<PrefetchOptions>({"prefetch", kHex}).objects.size(), 1u);
-  const auto push = parsed<PushOptions>({"push", kHex, "name:x", "--node", "4294967295"});
-  EXPECT_EQ(push.objects.size(), 2u);
-  EXPECT_EQ(push.node, 4294967295u);
-  EXPECT_FALSE(parsed<TransfersOptions>({"transfers"}).watch);
-  const auto watch = parsed<TransfersOptions>({"transfers", "-w", "-n", "3", "-d", "0.5"});
-  EXPECT_TRUE(watch.watch);
-  EXPECT_EQ(watch.frames_max, 3u);
-  EXPECT_EQ(watch.interval_s, 0.5);
+  EXPECT_EQ(parsed<Objects>({"where", kHex, "name:x"}).size(), 2u);
+  EXPECT_EQ(parsed<Objects>({"prefetch", kHex}).size(), 1u);
+  EXPECT_TRUE(accepted({"push", kHex, "name:x", "--node", "4294967295"}));
+  EXPECT_TRUE(accepted({"transfers", "-w", "-n", "3", "-d", "0.5"}));
   EXPECT_EQ(parsed<DoctorOptions>({"doctor"}).memory_bytes, std::nullopt);
   const auto doctor = parsed<DoctorOptions>({"doctor", "--memory", "64G", "--listen", "[::1]:0",
                                              "--directory", "node-1:7462,node-2:7462"});

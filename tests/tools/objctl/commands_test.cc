@@ -2,7 +2,6 @@
 // Goal: each command calls libobj rightly, prints what it should, and leaves nothing half done.
 // Method: whole command lines against a libobj that keeps objects in this process and fails on
 // demand.
-#include "tools/objctl/commands/commands.hh"
 
 #include <gtest/gtest.h>
 #include <sys/resource.h>
@@ -19,6 +18,8 @@
 #include "tests/tools/objctl/file_content.hh"
 #include "tools/objctl/cli/command_line.hh"
 #include "tools/objctl/io/json_fields.hh"
+#include "tools/objctl/io/object_name.hh"
+#include "tools/objctl/pages/listing.hh"
 
 // What close(2) says of files. NFS, CIFS and FUSE may tell only there that a disk or quota is full.
 static int error_of_close = 0;

@@ -409,10 +409,10 @@ TEST(Examination, each_trouble_of_the_cluster_is_one_finding) {
   EXPECT_EQ(finding([](ClusterFact&) {}), "");
   expect("PROBLEM  leader", "etcd is away", [](ClusterFact& cluster) {
     cluster.leader = "";
-    cluster.leader_trouble = "etcd is away";
+    cluster.leader_error = "etcd is away";
   });
   expect("PROBLEM  leader", "the disk is full",
-         [](ClusterFact& cluster) { cluster.store_trouble = "the disk is full"; });
+         [](ClusterFact& cluster) { cluster.store_error = "the disk is full"; });
   expect("warning  nodes", "nodes 7, 9 are absent, with the last copy of 1 kept object\n",
          [](ClusterFact& cluster) {
            cluster.nodes_absent = 2;

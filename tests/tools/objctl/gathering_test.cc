@@ -18,9 +18,6 @@
 #include "tests/temp_dir.hh"
 #include "tools/objctl/doctor/examination.hh"
 #include "tools/objctl/doctor/gathering.hh"
-#include "tools/objctl/doctor/socket_access.hh"
-#include "tools/objctl/doctor/tcp_attempt.hh"
-#include "tools/objctl/doctor/usable_memory.hh"
 #include "tools/objctl/io/descriptor.hh"
 
 namespace objctl {

@@ -1,6 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-objctl_test_dep = declare_dependency(link_with: objctl_lib, dependencies: [cli11, json, fmt])
-
 # The pure parts, with the libobj that the tool uses.
 gtest_programs += {
   'folder': 'tools/objctl',
@@ -31,7 +29,7 @@ gtest_programs += {
     'top_page',
   ],
   'sources': name_server,
-  'dependencies': [objctl_test_dep, obj_dep],
+  'dependencies': [objctl_dep, obj_dep],
   'options': {'suite': 'unit'},
 }
 
@@ -41,6 +39,6 @@ gtest_programs += {
   'name': 'tools_objctl_commands',
   'tests': ['commands', 'request_window'],
   'sources': files('fake_libobj.cc'),
-  'dependencies': [objctl_test_dep, obj_dep.partial_dependency(compile_args: true, includes: true)],
+  'dependencies': [objctl_dep, obj_dep.partial_dependency(compile_args: true, includes: true)],
   'options': {'suite': 'unit'},
 }

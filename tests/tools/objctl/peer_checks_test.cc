@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: --peer finds the node that was meant, and judges what loopback daemons cannot show: rails.
 // Method: made-up reports. tests/tools/doctor_peer_test.py runs the real thing over TCP.
-#include "tools/objctl/doctor/peer_checks.hh"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
 
-#include "tools/objctl/doctor/peer_address.hh"
+#include "tools/objctl/doctor/peer_checks.hh"
 
 namespace objctl::peer_checks_test {
 namespace {

@@ -1,6 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/pages/storage_rates.hh"
-
 #include <gtest/gtest.h>
 
 #include "tools/objctl/pages/storage_page.hh"

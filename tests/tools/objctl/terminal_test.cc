@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/term/terminal.hh"
-
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
+
+#include "tools/objctl/term/screen.hh"
 
 namespace objctl {
 namespace {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/term/time_text.hh"
-
 #include <gtest/gtest.h>
 
 #include <cmath>
+
+#include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
 namespace {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/pages/top_page.hh"
-
 #include <gtest/gtest.h>
+
+#include "tools/objctl/pages/status_page.hh"
 
 namespace objctl::top_page_test {
 namespace {

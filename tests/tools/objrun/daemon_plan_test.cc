@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The daemon's arguments, above all the size of its arena.
-#include "tools/objrun/daemon_plan.hh"
-
 #include <gtest/gtest.h>
 
 #include <algorithm>
+
+#include "tools/objrun/daemon.hh"
 
 namespace objrun::daemon_plan_test {
 

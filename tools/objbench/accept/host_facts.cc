@@ -69,7 +69,7 @@ std::set<std::string> libraries_of(int64_t pid) {
   return names;
 }
 
-// objrun keeps it beside the socket.
+// objrun keeps the daemon's log beside the socket.
 std::vector<std::string> log_of(const std::filesystem::path& socket) {
   std::vector<std::string> lines = lines_of_file(socket.parent_path() / "objd.log");
   if (lines.size() > kLogLinesMax) {

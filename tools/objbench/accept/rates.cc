@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objbench/accept/rates.cc -- how fast a member reads from its source, by objd and by
 // perftest.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <functional>
@@ -24,7 +23,7 @@ constexpr uint64_t kRateLargeBytes = 64 << 20;
 constexpr uint64_t kRateSmallBytes = 4096;
 constexpr uint64_t kRateSmallObjects = 1000;  // in one call
 constexpr uint32_t kRateRepeats = 7;
-// As objd reads a large object.
+// perftest reads as objd reads a large object.
 constexpr uint64_t kPerftestBytes = 1 << 20;
 constexpr uint32_t kPerftestDepth = 16;
 

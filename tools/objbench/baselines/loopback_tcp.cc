@@ -16,7 +16,6 @@
 #include "base/clock.hh"
 #include "base/os/unique_fd.hh"
 #include "tools/child_process.hh"
-#include "tools/objbench/baselines/copy_speed.hh"
 #include "tools/objbench/harness/cpu_place.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/shared_value.hh"
@@ -126,7 +125,8 @@ Outcome<double> raw_tcp_stream_bytes_per_second(uint64_t size_bytes, uint32_t pa
   while (speeds.size() < passes) {
     const uint64_t started_ns = obj::monotonic_ns();
     OBJ_DO(receive_all(ends.reader, data));
-    speeds.push_back(bytes_per_second(size_bytes, obj::monotonic_ns() - started_ns));
+    const double seconds = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e9;
+    speeds.push_back(static_cast<double>(size_bytes) / seconds);
   }
   return median(std::move(speeds));
 }

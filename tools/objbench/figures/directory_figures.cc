@@ -28,7 +28,6 @@
 #include "tools/objbench/harness/cpu_place.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/private_cluster.hh"
-#include "tools/outcome.hh"
 
 namespace objbench {
 namespace {

@@ -8,11 +8,16 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <span>
 #include <vector>
 
+#include "base/check.hh"
 #include "base/clock.hh"
+#include "base/cpu/streaming_copy.hh"
 #include "tools/child_process.hh"
-#include "tools/objbench/baselines/copy_speed.hh"
 #include "tools/objbench/figures/figure_registry.hh"
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/local_stage.hh"
@@ -21,6 +26,61 @@
 
 namespace objbench {
 namespace {
+
+// The baseline: the speed of memcpy(3) and of a non-temporal copy, each a median over its passes.
+//
+// Lifetime: destination and source must outlive it.
+class CopySpeed {
+ public:
+  // The destination is written once here, so that no pass meets an empty page table.
+  // REQUIRES: both are equally large and do not overlap.
+  CopySpeed(std::span<std::byte> destination, std::span<const std::byte> source);
+
+  // One pass of each kind. Called between the operations that it is compared with, so that both
+  // see the same disturbances.
+  void pass();
+
+  double memcpy_bytes_per_second() const;
+  double streaming_bytes_per_second() const;
+
+ private:
+  std::span<std::byte> destination_;
+  std::span<const std::byte> source_;
+  std::vector<double> memcpy_speeds_;
+  std::vector<double> streaming_speeds_;
+};
+
+// REQUIRES: elapsed_ns > 0.
+double bytes_per_second(size_t size_bytes, uint64_t elapsed_ns) {
+  return static_cast<double>(size_bytes) / (static_cast<double>(elapsed_ns) / 1e9);
+}
+
+// The compiler could replace a memcpy whose result is never read.
+void keep(std::span<std::byte> memory) { asm volatile("" : : "r"(memory.data()) : "memory"); }
+
+template <class Copy>
+double timed(Copy copy, std::span<std::byte> destination, std::span<const std::byte> source) {
+  const uint64_t started_ns = obj::monotonic_ns();
+  copy(destination.data(), source.data(), source.size());
+  keep(destination);
+  return bytes_per_second(source.size(), obj::monotonic_ns() - started_ns);
+}
+
+CopySpeed::CopySpeed(std::span<std::byte> destination, std::span<const std::byte> source)
+    : destination_(destination), source_(source) {
+  OBJ_CHECK(destination.size() == source.size());
+  std::memset(destination_.data(), 1, destination_.size());
+}
+
+void CopySpeed::pass() {
+  memcpy_speeds_.push_back(timed(
+      [](void* to, const void* from, size_t size_bytes) { std::memcpy(to, from, size_bytes); },
+      destination_, source_));
+  streaming_speeds_.push_back(timed(obj::non_temporal_copy, destination_, source_));
+}
+
+double CopySpeed::memcpy_bytes_per_second() const { return median(memcpy_speeds_); }
+double CopySpeed::streaming_bytes_per_second() const { return median(streaming_speeds_); }
 
 constexpr int32_t kFirstPutTimeoutMs = 10'000;
 constexpr int kProcessMs = 120'000;

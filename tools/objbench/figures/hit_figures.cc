@@ -24,7 +24,6 @@
 #include "tools/objbench/harness/local_stage.hh"
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/shared_value.hh"
-#include "tools/outcome.hh"
 
 namespace objbench {
 namespace {

@@ -18,7 +18,6 @@
 #include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/spill_stage.hh"
 #include "tools/objbench/harness/temporary_directory.hh"
-#include "tools/outcome.hh"
 
 namespace objbench {
 namespace {

@@ -23,7 +23,6 @@
 #include "base/os/unique_fd.hh"
 #include "tools/child_process.hh"
 #include "tools/objbench/harness/machine.hh"
-#include "tools/outcome.hh"
 
 namespace objbench {
 namespace {

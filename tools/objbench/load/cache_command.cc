@@ -24,6 +24,8 @@
 namespace objbench {
 namespace {
 
+using Json = nlohmann::ordered_json;
+
 uint64_t blocks_a_node(const CacheOptions& options) {
   return options.memory_bytes / options.block_bytes;
 }
@@ -69,10 +71,8 @@ Outcome<CacheTrace> load_cache_trace(const CacheOptions& options) {
   return trace;
 }
 
-nlohmann::ordered_json hits_json(const CacheOptions& options, const CacheTrace& trace,
-                                 uint64_t hits) {
+Json hits_json(const CacheOptions& options, const CacheTrace& trace, uint64_t hits) {
   const auto share = [](uint64_t part, uint64_t whole) {
-    using Json = nlohmann::ordered_json;
     return whole == 0 ? Json() : Json(static_cast<double>(part) / static_cast<double>(whole));
   };
   uint64_t blocks = 0;
@@ -97,13 +97,13 @@ Outcome<std::string> replay_on(const PrivateCluster& cluster, const CacheOptions
   CacheNodes nodes(std::move(clients), options.block_bytes);
   OBJ_TRY(const uint64_t hits, replay_cache_trace(trace, options.writers, nodes));
   OBJ_TRY(const uint64_t moved_bytes, nodes.received_bytes());
-  nlohmann::ordered_json report = hits_json(options, trace, hits);
+  Json report = hits_json(options, trace, hits);
   report["moved_bytes"] = moved_bytes;
   report["remote_read_bytes"] = nodes.remote_read_bytes();
   return report.dump();
 }
 
-std::string cache_text_of(const nlohmann::ordered_json& report) {
+std::string cache_text_of(const Json& report) {
   const auto count = [&](const char* key) { return report[key].get<uint64_t>(); };
   const auto share = [&](const char* key) {
     return report[key].is_null() ? "-" : fmt::format("{:.3f}", report[key].get<double>());
@@ -141,7 +141,7 @@ Outcome<void> replay_and_print(const CacheOptions& options, const CacheTrace& tr
     return cluster.explain(replay_on(cluster, options, trace));
   };
   OBJ_TRY(const std::string report, supervisor.run(replay, kDeadlineS));
-  print(options.as_json ? report + "\n" : cache_text_of(nlohmann::ordered_json::parse(report)));
+  print(options.as_json ? report + "\n" : cache_text_of(Json::parse(report)));
   return {};
 }
 

@@ -17,7 +17,6 @@
 #include "tools/child_process.hh"
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/shared_value.hh"
-#include "tools/outcome.hh"
 
 namespace objbench {
 namespace {

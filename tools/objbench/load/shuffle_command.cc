@@ -76,7 +76,7 @@ Outcome<std::string> shuffle_report(const ShuffleSpec& spec,
   return json_of_shuffle(spec, tally).dump();
 }
 
-// On a cluster of its own.
+// Runs one ratio on a cluster of its own.
 Outcome<Json> shuffle_once(const ShuffleSpec& spec, const ShuffleOptions& options,
                            const std::string& objd, Supervisor& supervisor) {
   constexpr uint64_t kSegmentBytes = 64 << 20;

@@ -42,7 +42,7 @@ std::vector<std::vector<Partition>> calls_of_reducer(const ShuffleSpec& spec, ui
 
 // Each 8 bytes depend on the partition and on their position in it.
 void fill_partition(const Partition& partition, std::span<std::byte> data);
-// The offset of the first byte that is wrong, missing or too many. Nothing: all are right.
+// The offset of the first byte that is wrong, missing or too many. It is empty if all are right.
 std::optional<uint64_t> first_wrong_byte(const Partition& partition,
                                          std::span<const std::byte> data);
 

@@ -17,7 +17,6 @@
 #include "tools/objbench/harness/private_daemon.hh"
 #include "tools/objbench/harness/spill_stage.hh"
 #include "tools/objbench/harness/temporary_directory.hh"
-#include "tools/outcome.hh"
 
 namespace objbench {
 namespace {

@@ -6,9 +6,11 @@
 #include <sstream>
 #include <string_view>
 
-#include "tools/objctl/cli/argument_types.hh"
-#include "tools/objctl/io/failure.hh"
+#include "tools/argument_values.hh"
 #include "tools/objctl/cli/command_table.hh"
+#include "tools/objctl/commands/commands.hh"
+#include "tools/objctl/io/descriptor.hh"
+#include "tools/objctl/io/failure.hh"
 
 namespace objctl {
 namespace {
@@ -88,6 +90,37 @@ std::vector<std::string> with_empty_values(const std::vector<std::string>& argum
   return split;
 }
 
+// The command line admits only bash so far.
+Outcome<int> run_completion(const std::string& /*shell*/, const GlobalOptions&) {
+  OBJ_DO(print(kBashCompletion));
+  return kExitOk;
+}
+
+// In the order of the help text.
+void add_commands(CommandTable& table) {
+  add_put_command(table);
+  add_get_command(table);
+  add_put_many_command(table);
+  add_read_ranges_command(table);
+  add_ls_command(table);
+  add_object_commands(table);
+  add_status_commands(table);
+  add_cluster_commands(table);
+  add_lookup_commands(table);
+  add_transfer_commands(table);
+  add_drain_commands(table);
+  add_storage_commands(table);
+  add_scope_commands(table);
+  add_doctor_command(table);
+  const auto completion = table.add({"completion", "Print the shell's completion script",
+                                     "  eval \"$(objctl completion bash)\"\n"},
+                                    run_completion);
+  completion.app.add_option("SHELL", completion.options, "bash")
+      ->required()
+      ->transform(obj::choice_argument({"bash"}))
+      ->type_name("");
+}
+
 }  // namespace
 
 std::expected<Invocation, Reply> parse_command_line(const std::vector<std::string>& arguments) {
@@ -96,9 +129,8 @@ std::expected<Invocation, Reply> parse_command_line(const std::vector<std::strin
   CLI::App app("Operate the object store of this node", "objctl");
   Invocation invocation;
   declare_global(app, invocation.global);
-  const auto subcommands = all_subcommands();
-  std::vector<CLI::App*> apps;
-  for (const auto& subcommand : subcommands) apps.push_back(subcommand->declare(app));
+  CommandTable table(app);
+  add_commands(table);
   app.footer(kFooter);  // after the commands, which would inherit it
 
   std::vector<std::string> reversed = with_empty_values(arguments);
@@ -108,14 +140,22 @@ std::expected<Invocation, Reply> parse_command_line(const std::vector<std::strin
   } catch (const CLI::ParseError& stop) {
     return std::unexpected(reply_to(stop, app, as_json));
   }
-  for (size_t i = 0; i < apps.size(); i++) {
-    if (!apps[i]->parsed()) continue;
-    auto command = subcommands[i]->command();
-    if (!command)
-      return std::unexpected(usage_error(command.error(), apps[i]->get_name(), as_json));
-    invocation.command = std::move(*command);
+  if (const Problem problem = table.fill_in(invocation)) {
+    return std::unexpected(usage_error(*problem, given_command(app), as_json));
   }
   return invocation;
+}
+
+int carry_out(const Invocation& invocation) {
+  const Outcome<int> outcome = invocation.run(invocation);
+  if (!outcome.has_value()) return report(outcome.error(), invocation.global);
+  const Outcome<void> printed = finish_printing();
+  return printed.has_value() ? outcome.value() : report(printed.error(), invocation.global);
+}
+
+int report(const Failure& failure, const GlobalOptions& global) {
+  complain(failure_line(failure, global.json));
+  return exit_code(failure);
 }
 
 }  // namespace objctl

@@ -1,181 +1,81 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objctl/cli/command_table.hh"
 
-#include "tools/argument_values.hh"
-#include "tools/objctl/cli/argument_types.hh"
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "base/host_port.hh"
+#include "base/parse.hh"
 
 namespace objctl {
 namespace {
 
-class Stat : public Plain<StatOptions> {
- public:
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app = root.add_subcommand("stat", "Show what is known about objects");
-    add_objects(*app, options_.objects);
-    add_examples(*app, "  objctl stat name:model-7\n");
-    return app;
-  }
-};
+// A check whose complaint is "`TEXT` IS_NOT"; `accepts` decides. CLI11 takes an empty string for
+// yes.
+CLI::Validator check_that(bool (*accepts)(const std::string&), const char* complaint) {
+  return CLI::Validator(
+      [accepts, complaint](std::string& text) {
+        return accepts(text) ? std::string() : "`" + text + "` " + complaint;
+      },
+      "");
+}
 
-class Rm : public Plain<RmOptions> {
- public:
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app =
-        root.add_subcommand("rm", "Delete objects; one that is not there is no error");
-    CLI::Option* const objects = add_objects(*app, options_.objects)->required(false);
-    prefix_given_ = app->add_option("--prefix", prefix_,
-                                    "All objects of the cluster whose name begins with this text")
-                        ->check(fits_name())
-                        ->excludes(objects)
-                        ->type_name("TEXT");
-    app->add_flag("--force", force_, "Allow an empty prefix, which deletes every named object")
-        ->needs(prefix_given_);
-    add_examples(*app, "  objctl rm name:model-6 name:model-7\n  objctl rm --prefix run-7/\n");
-    return app;
-  }
+// The number that `text` is, if it is digits and nothing else.
+template <class Number>
+std::optional<Number> whole_number(const std::string& text) {
+  Number number = 0;
+  const char* const end = text.data() + text.size();
+  const auto [rest, error] = std::from_chars(text.data(), end, number);
+  if (error != std::errc{} || rest != end) return std::nullopt;
+  return number;
+}
 
-  Converted command() const override {
-    if (prefix_given_->count() == 0) {
-      if (options_.objects.empty()) return std::unexpected("an ID or --prefix is required");
-      return options_;
-    }
-    if (prefix_.empty() && !force_) {
-      return std::unexpected(
-          "an empty --prefix deletes every named object: add --force if you mean that");
-    }
-    return RmOptions{{}, prefix_};
-  }
-
- private:
-  CLI::Option* prefix_given_ = nullptr;
-  std::string prefix_;
-  bool force_ = false;
-};
-
-// pin and unpin.
-template <class Options>
-class OwnerPin : public Plain<Options> {
- public:
-  OwnerPin(const char* verb, const char* description) : verb_(verb), description_(description) {}
-
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app = root.add_subcommand(verb_, description_);
-    add_objects(*app, this->options_.objects);
-    app->add_option("--owner", this->options_.owner, "On whose behalf: a name of 1 to 31 bytes")
-        ->required()
-        ->check(is_owner())
-        ->type_name("NAME");
-    add_examples(*app, "  objctl " + std::string(verb_) + " name:model-7 --owner serving\n");
-    return app;
-  }
-
- private:
-  const char* verb_;
-  const char* description_;
-};
-
-class Contains : public Plain<ContainsOptions> {
- public:
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app =
-        root.add_subcommand("contains", "Tell whether objects are here; exit code 1 if one is not");
-    add_objects(*app, options_.objects);
-    add_examples(*app, "  objctl contains name:model-7 || objctl put model.bin --name model-7\n");
-    return app;
-  }
-};
-
-class Wait : public Plain<WaitOptions> {
- public:
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app = root.add_subcommand(
-        "wait", "Wait until objects are here; prints the ids of those that are");
-    add_objects(*app, options_.objects);
-    app->add_option("--count", options_.count, "Until so many of them are here; otherwise all")
-        ->check(is_count())
-        ->type_name("COUNT");
-    add_examples(*app, "  objctl wait --count 1 --timeout 60000 name:shard-1 name:shard-2\n");
-    return app;
-  }
-
-  Converted command() const override {
-    if (options_.count.value_or(0) > options_.objects.size()) {
-      return std::unexpected("--count is more than the ids given");
-    }
-    return options_;
-  }
-};
-
-class Status : public Plain<StatusOptions> {
- public:
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app =
-        root.add_subcommand("status", "Show the daemon's state: memory, who holds it, sessions");
-    app->add_flag("--audit", options_.audit,
-                  "Recount the ledger from the objects; exit code 1 if it disagrees");
-    add_examples(*app, "  objctl status --json | jq .ledger\n");
-    return app;
-  }
-};
-
-class Top : public Plain<TopOptions> {
- public:
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app =
-        root.add_subcommand("top", "Show state and rates, refreshed in place; q ends it");
-    app->add_option("-n,--frames", options_.frames_max, "End after so many frames")
-        ->check(is_count())
-        ->check(CLI::PositiveNumber.description(""))
-        ->type_name("COUNT");
-    app->add_option("-d,--delay", options_.interval_s, "Seconds between two frames; otherwise 2")
-        ->check(CLI::Range(0.05, 86400.0).description(""))
-        ->type_name("SECONDS");
-    add_examples(*app, "  objctl top --delay 0.5\n  objctl top --json -n 60 -d 1 > minute.json\n");
-    return app;
-  }
-};
-
-class Metrics : public Plain<MetricsOptions> {
- public:
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app =
-        root.add_subcommand("metrics", "Print the daemon's state as metrics for Prometheus");
-    app->add_option("-o,--output", options_.output,
-                    "Write them to this file, which is replaced at once; - is standard output")
-        ->check(is_not_empty())
-        ->type_name("FILE");
-    app->add_option("--listen", options_.listen, "Serve them at http://HOST:PORT/metrics instead")
-        ->transform(is_address())
-        ->excludes("--output")
-        ->type_name("HOST:PORT");
-    app->add_flag("--no-holders", options_.omits_holders,
-                  "Leave out the series for each other node, as a large cluster should");
-    add_examples(*app,
-                 "  objctl metrics --listen 0.0.0.0:9461\n"
-                 "  objctl metrics --output /var/lib/prometheus/node-exporter/objd.prom\n");
-    return app;
-  }
-};
-
-class Completion : public Plain<CompletionOptions> {
- public:
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app = root.add_subcommand("completion", "Print the shell's completion script");
-    app->add_option("SHELL", options_.shell, "bash")
-        ->required()
-        ->transform(obj::choice_argument({"bash"}))
-        ->type_name("");
-    add_examples(*app, "  eval \"$(objctl completion bash)\"\n");
-    return app;
-  }
-};
+bool is_all_hex(const std::string& text) {
+  return std::ranges::all_of(text, [](unsigned char byte) { return std::isxdigit(byte) != 0; });
+}
 
 }  // namespace
 
-CLI::Option* add_objects(CLI::App& app, std::vector<ObjectName>& objects) {
+CommandTable::Command& CommandTable::add_command(const CommandHelp& help) {
+  Command& command = commands_.emplace_back();
+  command.app = root_.add_subcommand(help.name, help.summary);
+  command.app->footer(
+      std::string("Also --socket, --json and --timeout: see `objctl --help`.\n\nExamples:\n") +
+      help.examples);
+  return command;
+}
+
+void CommandTable::add_for_objects(const CommandHelp& help,
+                                   Outcome<int> (*run)(const Objects&, const GlobalOptions&)) {
+  const Entry<Objects> entry = add(help, run);
+  add_objects(entry.app, entry.options);
+}
+
+Problem CommandTable::fill_in(Invocation& invocation) {
+  for (Command& command : commands_) {
+    if (!command.app->parsed()) continue;
+    if (Problem problem = command.finish()) return problem;
+    invocation.options = std::move(command.options);
+    invocation.run = command.run;
+  }
+  return {};
+}
+
+CLI::Option* add_objects(CLI::App& app, Objects& objects) {
   return app.add_option("ID", objects, "Objects: 32 hex digits or name:NAME")
       ->required()
       ->check(is_object_name())
+      ->type_name("");
+}
+
+void add_list(CLI::App& app, std::string& list, const std::string& line) {
+  app.add_option("LIST", list, "A file with lines `" + line + "`; - is standard input")
+      ->required()
+      ->check(is_not_empty())
       ->type_name("");
 }
 
@@ -183,30 +83,94 @@ void add_no_progress(CLI::App& app, bool& no_progress) {
   app.add_flag("--no-progress", no_progress, "Show no progress bar");
 }
 
-void add_examples(CLI::App& app, const std::string& examples) {
-  app.footer("Also --socket, --json and --timeout: see `objctl --help`.\n\nExamples:\n" + examples);
+CLI::Option* add_text(CLI::App& app, const char* name, std::optional<std::string>& text,
+                      const char* help) {
+  return app.add_option_function<std::string>(
+      name, [&text](const std::string& value) { text = value; }, help);
 }
 
-std::vector<std::unique_ptr<Subcommand>> all_subcommands() {
-  std::vector<std::unique_ptr<Subcommand>> all;
-  all.push_back(put_subcommand());
-  all.push_back(get_subcommand());
-  all.push_back(put_many_subcommand());
-  all.push_back(read_ranges_subcommand());
-  all.push_back(ls_subcommand());
-  all.push_back(std::make_unique<Stat>());
-  all.push_back(std::make_unique<Rm>());
-  all.push_back(std::make_unique<OwnerPin<PinOptions>>(
-      "pin", "Keep objects in memory on behalf of an owner, until unpinned or deleted"));
-  all.push_back(std::make_unique<OwnerPin<UnpinOptions>>("unpin", "End the pins of an owner"));
-  all.push_back(std::make_unique<Contains>());
-  all.push_back(std::make_unique<Wait>());
-  all.push_back(std::make_unique<Status>());
-  all.push_back(std::make_unique<Top>());
-  all.push_back(std::make_unique<Metrics>());
-  for (auto& subcommand : cluster_subcommands()) all.push_back(std::move(subcommand));
-  all.push_back(std::make_unique<Completion>());
-  return all;
+CLI::Validator is_object_name() {
+  return check_that([](const std::string& text) { return object_name_from(text).has_value(); },
+                    "is neither 32 hex digits nor name:NAME nor an intact ticket");
+}
+
+CLI::Validator is_hex() {
+  return check_that(
+      [](const std::string& text) {
+        return !text.empty() && text.size() <= 2 * OBJ_ID_BYTES && is_all_hex(text);
+      },
+      "is not the beginning of an id: 1 to 32 hex digits (for names, use --prefix)");
+}
+
+CLI::Validator is_owner() {
+  return check_that(
+      [](const std::string& text) { return !text.empty() && text.size() <= OBJ_OWNER_BYTES_MAX; },
+      "is no owner's name: 1 to 31 bytes");
+}
+
+CLI::Validator is_count() {
+  return check_that(
+      [](const std::string& text) { return whole_number<uint64_t>(text).has_value(); },
+      "is no count");
+}
+
+CLI::Validator is_node() {
+  return check_that(
+      [](const std::string& text) { return whole_number<uint32_t>(text).value_or(0) != 0; },
+      "is no number of a node, such as `objctl nodes` shows");
+}
+
+CLI::Validator fits_name() {
+  return check_that([](const std::string& text) { return text.size() <= OBJ_NAME_BYTES_MAX; },
+                    "is longer than a name can be: 1024 bytes");
+}
+
+CLI::Validator is_duration() {
+  return check_that(
+      [](const std::string& text) {
+        constexpr double kSecondsMax = 100 * 365 * 86400.0;
+        const double seconds = whole_number<double>(text).value_or(0);
+        return seconds > 0 && seconds <= kSecondsMax;
+      },
+      "is no number of seconds above 0 and up to 100 years, such as 3600 or 0.5");
+}
+
+CLI::Validator is_replica_count() {
+  return CLI::Validator(
+      [](std::string& text) {
+        const uint64_t count = obj::parse_count(text).value_or(0);
+        if (count == 0 || count > OBJ_REPLICAS_MAX) {
+          return "`" + text + "` is no count from 1 to " + std::to_string(OBJ_REPLICAS_MAX);
+        }
+        text = std::to_string(count);
+        return std::string();
+      },
+      "");
+}
+
+CLI::Validator is_version() {
+  return CLI::Validator(
+      [](std::string& text) {
+        const auto version = obj::parse_count(text);
+        if (!version) return "`" + text + "` is no version: `objctl lookup --json` prints one";
+        text = std::to_string(*version);
+        return std::string();
+      },
+      "");
+}
+
+CLI::Validator is_address() {
+  return CLI::Validator(
+      [](std::string& text) {
+        text = std::string(obj::trimmed(text));
+        return obj::host_port_from(text) ? ""
+                                         : "`" + text + "` is no HOST:PORT such as 10.0.0.7:7461";
+      },
+      "");
+}
+
+CLI::Validator is_not_empty() {
+  return check_that([](const std::string& text) { return !text.empty(); }, "must not be empty");
 }
 
 }  // namespace objctl

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/cluster.cc -- `objctl where`: which nodes have an object.
+// tools/objctl/commands/cluster.cc -- nodes and where: the nodes of the cluster, and which of them
+// have an object.
 #include <algorithm>
 
-#include "tools/objctl/pages/cluster_pages.hh"
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
-#include "tools/objctl/io/status_report.hh"
+#include "tools/objctl/io/session.hh"
+#include "tools/objctl/pages/cluster_pages.hh"
+#include "tools/objctl/pages/put_details.hh"
 #include "tools/objctl/term/printable.hh"
 
 namespace objctl {
@@ -33,12 +36,17 @@ std::string where_text(const ObjectName& object, Json report, const PutDetails& 
   return page;
 }
 
-}  // namespace
+Outcome<int> run_nodes(const NoOptions&, const GlobalOptions& global) {
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Json report, cluster_report(session, OBJ_STATUS_NODES, "nodes"));
+  OBJ_DO(print(global.json ? json_line(report) : nodes_page(report)));
+  return kExitOk;
+}
 
-Outcome<int> run(const WhereOptions& options, const GlobalOptions& global) {
+Outcome<int> run_where(const Objects& objects, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   int worst = kExitOk;
-  for (const ObjectName& object : options.objects) {
+  for (const ObjectName& object : objects) {
     const Outcome<Json> found = location_report(session, object);
     if (!found.has_value()) {
       worst = std::max(worst, report(found.error(), global));
@@ -51,6 +59,18 @@ Outcome<int> run(const WhereOptions& options, const GlobalOptions& global) {
     if (!is_somewhere(*found)) worst = std::max<int>(worst, kExitFailed);
   }
   return worst;
+}
+
+}  // namespace
+
+void add_cluster_commands(CommandTable& table) {
+  table.add({"nodes", "Show the nodes of the cluster",
+             "  objctl nodes --json | jq '.nodes[] | select(.status == \"dead\")'\n"},
+            run_nodes);
+  table.add_for_objects(
+      {"where", "Show which nodes have objects; exit code 1 if no node has one of them",
+       "  objctl where name:model-7\n"},
+      run_where);
 }
 
 }  // namespace objctl

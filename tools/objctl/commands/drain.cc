@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/drain.cc -- `objctl drain`: hands this node's objects to other nodes.
+// tools/objctl/commands/drain.cc -- drain, forget and restart: the maintenance of a node.
 #include <fmt/format.h>
 
 #include <chrono>
@@ -7,16 +7,26 @@
 #include <string>
 #include <utility>
 
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/session.hh"
-#include "tools/objctl/io/status_report.hh"
-#include "tools/objctl/term/progress.hh"
 #include "tools/objctl/term/number_text.hh"
+#include "tools/objctl/term/progress.hh"
 
 namespace objctl {
 namespace {
+
+struct DrainOptions {
+  bool cancel = false;
+  bool no_progress = false;
+  bool evict = false;
+};
+
+struct ForgetOptions {
+  uint32_t node = 0;
+};
 
 constexpr const char* kDrain = "drain";
 
@@ -125,9 +135,7 @@ Outcome<int> report_drained(const Session& session, const GlobalOptions& global)
   return kExitOk;
 }
 
-}  // namespace
-
-Outcome<int> run(const DrainOptions& options, const GlobalOptions& global) {
+Outcome<int> run_drain(const DrainOptions& options, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
   if (options.cancel) {
     OBJ_DO(cancel_drain(session));
@@ -138,6 +146,54 @@ Outcome<int> run(const DrainOptions& options, const GlobalOptions& global) {
   if (status != OBJ_OK) return library_failure(status, kDrain);
   OBJ_DO(await_drain(session, options, global));
   return report_drained(session, global);
+}
+
+Outcome<int> run_forget(const ForgetOptions& options, const GlobalOptions& global) {
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  if (const int status = obj_forget_node(session.get(), options.node)) {
+    return library_failure(status, "forget");
+  }
+  OBJ_DO(print(global.json ? json_line(Json{{"forgotten", options.node}})
+                           : fmt::format("node {} is no member any more\n", options.node)));
+  return kExitOk;
+}
+
+Outcome<int> run_restart(const NoOptions&, const GlobalOptions& global) {
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  if (const int status = obj_restart(session.get(), OBJ_FOREVER)) {
+    return library_failure(status, "restart");
+  }
+  OBJ_DO(print(global.json ? json_line(Json{{"restarted", true}})
+                           : "objd has restarted, with its objects and clients\n"));
+  return kExitOk;
+}
+
+}  // namespace
+
+void add_drain_commands(CommandTable& table) {
+  const auto drain =
+      table.add({"drain", "Hand this node's objects to other nodes; returns when it can be stopped",
+                 "  objctl drain && systemctl stop objd\n  objctl drain --cancel\n"},
+                run_drain);
+  CLI::Option* const cancel = drain.app.add_flag(
+      "--cancel", drain.options.cancel, "End the drain, so that the node takes puts again");
+  drain.app
+      .add_flag("--evict", drain.options.evict,
+                "Let the other nodes drop objects that are not kept")
+      ->excludes(cancel);
+  add_no_progress(drain.app, drain.options.no_progress);
+
+  const auto forget = table.add(
+      {"forget", "Remove a dead node from the cluster", "  objctl forget 3\n"}, run_forget);
+  forget.app
+      .add_option("NODE", forget.options.node, "Number of the node, as `objctl nodes` shows it")
+      ->required()
+      ->check(is_node())
+      ->type_name("");
+
+  table.add({"restart", "Replace objd by the installed program, keeping its objects and clients",
+             "  objctl restart\n"},
+            run_restart);
 }
 
 }  // namespace objctl

@@ -5,16 +5,16 @@
 #include <chrono>
 #include <cstring>
 
-#include "tools/objctl/pages/cluster_pages.hh"
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/commands/get_ranges.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/io/output_file.hh"
-#include "tools/objctl/term/progress.hh"
 #include "tools/objctl/io/session.hh"
-#include "tools/objctl/io/status_report.hh"
-#include "tools/objctl/term/terminal.hh"
+#include "tools/objctl/pages/cluster_pages.hh"
+#include "tools/objctl/term/progress.hh"
+#include "tools/objctl/term/screen.hh"
 
 namespace objctl {
 namespace {
@@ -147,9 +147,7 @@ Outcome<int> deliver(std::span<const std::byte> bytes, const GetOptions& options
   return kExitOk;
 }
 
-}  // namespace
-
-Outcome<int> run(const GetOptions& options, const GlobalOptions& global) {
+Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   if (!options.ranges.empty()) {
     OBJ_TRY(const RangeBytes read, get_ranges(session, options, global.timeout_ms));
@@ -157,6 +155,58 @@ Outcome<int> run(const GetOptions& options, const GlobalOptions& global) {
   }
   OBJ_TRY(const obj_view view, get_as_asked(session, options, global));
   return deliver(bytes_of(view, options), options, global);
+}
+
+// With --name the only positional argument is the file.
+Problem finish_get(GetOptions& options) {
+  for (const std::string& text : options.range_texts) {
+    const auto range = byte_range_from(text);
+    if (!range) return "--range: `" + text + "` is not OFFSET:LENGTH, as in 1M:4K";
+    options.ranges.push_back(*range);
+  }
+  const std::string first = options.first_word.value_or("");
+  if (!options.name.empty()) {
+    if (!options.file.empty()) return "with --name only one FILE may follow";
+    // A script's variable that is not set must not become standard output.
+    if (options.first_word && first.empty()) return "FILE: `` must not be empty";
+    options.object = object_named(options.name);
+    options.file = first;
+    return {};
+  }
+  if (first.empty()) return "an ID or --name is required";
+  const auto object = object_name_from(first);
+  if (!object)
+    return "ID: `" + first + "` is neither 32 hex digits nor name:NAME nor an intact ticket";
+  options.object = *object;
+  return {};
+}
+
+}  // namespace
+
+void add_get_command(CommandTable& table) {
+  const auto [app, options] =
+      table.add({"get", "Write an object to a file",
+                 "  objctl get name:model-7 model.bin\n"
+                 "  objctl get name:model-7 --range 1G:4K part.bin\n"
+                 "  objctl get --name model-7 --timeout 5000 - | sha256sum\n"},
+                run_get, finish_get);
+  add_text(app, "ID", options.first_word, "The object: 32 hex digits, name:NAME or a ticket")
+      ->type_name("");
+  app.add_option("FILE", options.file, "Where to; - or nothing is standard output")
+      ->check(is_not_empty())
+      ->type_name("");
+  app.add_option("--name", options.name, "The object's name, instead of ID")
+      ->check(is_not_empty())
+      ->type_name("NAME");
+  app.add_flag("--metadata", options.metadata_only, "Write the metadata instead of the data");
+  app.add_flag("--if-exists", options.if_exists,
+               "Fail as soon as no node has it, also with --timeout");
+  app.add_option("--range", options.range_texts, "Only these bytes, and leave no copy on this node")
+      ->allow_extra_args(false)
+      ->excludes("--metadata")
+      ->type_name("OFFSET:[LENGTH]");
+  app.add_flag("--sync", options.sync, "Return when the file is safe on disk");
+  add_no_progress(app, options.no_progress);
 }
 
 }  // namespace objctl

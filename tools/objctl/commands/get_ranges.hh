@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/get_ranges.hh -- the bytes of `objctl get --range`.
+// tools/objctl/commands/get_ranges.hh -- the options of `objctl get`, and the bytes of --range.
 #pragma once
 
 #include <cstddef>
@@ -9,11 +9,32 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "tools/objctl/cli/invocation.hh"
+#include "tools/objctl/io/object_name.hh"
 #include "tools/objctl/io/session.hh"
 
 namespace objctl {
+
+struct ByteRange {
+  uint64_t offset = 0;
+  std::optional<uint64_t> size_bytes{};  // nothing: up to the end
+};
+
+struct GetOptions {
+  ObjectName object;
+  std::string file;  // "-": standard output; empty: that too, but no binary data to a terminal
+  bool metadata_only = false;
+  bool sync = false;
+  bool no_progress = false;
+  bool if_exists = false;
+  std::vector<ByteRange> ranges{};  // empty: the whole object
+
+  // As typed. They are converted into `object`, `file` and `ranges` after parsing.
+  std::optional<std::string> first_word{};  // ID, or FILE if there is a name
+  std::string name{};
+  std::vector<std::string> range_texts{};
+};
 
 struct RangeBytes {
   static Outcome<RangeBytes> allocate(uint64_t size_bytes, const std::string& what);

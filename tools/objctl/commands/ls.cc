@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/commands/ls.cc -- `objctl ls`: the objects on this node, or in the cluster.
 #include <algorithm>
+#include <map>
 #include <span>
 #include <utility>
 
+#include "base/parse.hh"
+#include "tools/argument_values.hh"
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/session.hh"
+#include "tools/objctl/pages/listing.hh"
 #include "tools/objctl/term/printable.hh"
 
 namespace objctl {
@@ -118,12 +123,85 @@ class Lister {
   std::vector<Listed> found_;  // not printed yet
 };
 
-}  // namespace
-
-Outcome<int> run(const LsOptions& options, const GlobalOptions& global) {
+Outcome<int> run_ls(const LsOptions& options, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   OBJ_DO(Lister(session, options, global.json).run());
   return kExitOk;
+}
+
+Problem finish_ls(LsOptions& options) {
+  using Key = ListingOrder::Key;
+  const std::map<std::string, Key> keys = {{"id", Key::kId},
+                                           {"name", Key::kName},
+                                           {"size", Key::kSize},
+                                           {"state", Key::kState},
+                                           {"none", Key::kNone}};
+  if (!options.after.empty() || options.delimiter)
+    options.name_prefix = options.name_prefix.value_or("");
+  const bool is_about_names = options.name_prefix || options.columns.is_cluster;
+  const Key usual = is_about_names ? Key::kName : Key::kId;
+  options.order.key = options.sort_text.empty() ? usual : keys.at(options.sort_text);
+  options.filter.id_prefix = obj::lower_case(options.filter.id_prefix);
+  for (const std::string& state : options.state_texts) {
+    options.filter.states.push_back(state_from(state).value_or(0));
+  }
+  return {};
+}
+
+}  // namespace
+
+void add_ls_command(CommandTable& table) {
+  const auto [app, options] =
+      table.add({"ls", "List the objects on this node or in the cluster",
+                 "  objctl ls --sort size --reverse --limit 20\n"
+                 "  objctl ls --cluster --prefix run-7/ --limit 100\n"
+                 "  objctl ls --prefix run-7/ --delimiter /\n"
+                 "  objctl ls --cluster --lost\n"
+                 "  objctl ls --quiet --state sealed --min-size 1G | xargs -r objctl rm\n"},
+                run_ls, finish_ls);
+  app.add_option("PREFIX", options.filter.id_prefix,
+                 "Only ids that begin with these hex digits; for names, see --prefix")
+      ->check(is_hex())
+      ->type_name("");
+  ListingColumns& columns = options.columns;
+  app.add_flag("--cluster", columns.is_cluster, "The objects of all nodes");
+  app.add_flag("--lost", columns.is_lost, "The kept objects that have no copy left")
+      ->needs("--cluster");
+  app.add_flag("--under-replicated", options.is_under_replicated,
+               "Only objects with fewer replicas than their puts asked for")
+      ->needs("--cluster")
+      ->excludes("--lost");
+  add_text(app, "--prefix", options.name_prefix, "Only names that begin with this text")
+      ->check(fits_name())
+      ->type_name("TEXT");
+  app.add_option("--after", options.after, "Only names that sort after this one")
+      ->check(fits_name())
+      ->type_name("NAME");
+  app.add_option("--delimiter", options.delimiter,
+                 "One row for all names that agree up to this text, as for a folder")
+      ->check(fits_name())
+      ->excludes("--lost")
+      ->type_name("TEXT");
+  app.add_flag("-l,--long", columns.is_long, "All that is known, with pins and views");
+  app.add_flag("-b,--bytes", columns.exact_sizes, "Exact sizes");
+  app.add_flag("-q,--quiet", columns.ids_only, "Only the ids");
+  app.add_option("--state", options.state_texts,
+                 "Only creating, sealed, evicting or spilled ones; a list with commas")
+      ->transform(obj::choice_argument({"creating", "sealed", "evicting", "spilled"}))
+      ->delimiter(',')
+      ->allow_extra_args(false)  // what follows is the prefix
+      ->type_name("STATE");
+  app.add_option("--min-size", options.filter.size_bytes_min,
+                 "Only objects with at least this much data, e.g. 64M")
+      ->transform(obj::size_argument())
+      ->type_name("SIZE");
+  app.add_option("--sort", options.sort_text, "By id, name, size, state or none, which is quickest")
+      ->transform(obj::choice_argument({"id", "name", "size", "state", "none"}))
+      ->type_name("KEY");
+  app.add_flag("-r,--reverse", options.order.is_reversed, "The other way round");
+  app.add_option("--limit", options.limit, "At most so many")
+      ->check(is_count())
+      ->type_name("COUNT");
 }
 
 }  // namespace objctl

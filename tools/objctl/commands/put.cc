@@ -9,17 +9,17 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <cmath>
 #include <csignal>
 #include <cstdio>
 #include <cstring>
 
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/input.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/io/session.hh"
-#include "tools/objctl/term/number_text.hh"
-#include "tools/objctl/io/spool.hh"
 
 namespace objctl {
 namespace {
@@ -71,6 +71,53 @@ ObjectName random_name() {
   return object;
 }
 
+Outcome<int> run_put(const PutOptions& options, const GlobalOptions& global) {
+  // Whatever can fail without objd fails first.
+  OBJ_TRY(Input input, Input::open(options.file));
+  OBJ_TRY(const std::string metadata, metadata_of(options));
+  const ObjectName object = options.object.value_or(random_name());
+  if (name_in(object).size() > OBJ_NAME_BYTES_MAX) {
+    std::fputs("objctl: the name has more than 1024 bytes, so only its id is stored\n", stderr);
+  }
+  obj_buffer buffer = {};
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  const Interruption interruption;
+  if (!input.has_size()) OBJ_DO(input.measure(size_bytes_max(session), shown(options)));
+
+  const auto start = Clock::now();
+  const int32_t timeout_ms =
+      global.timeout_ms.value_or(default_timeout_ms(options, input.size_bytes()));
+  const auto create = [&](obj_request** request) {
+    const obj_put_options how = library_options(options);
+    return obj_create_with_async(session.get(), &object.id, input.size_bytes(), metadata.size(),
+                                 timeout_ms, &how, &buffer, request);
+  };
+  const auto seal = [&](obj_request** request) {
+    return obj_seal_async(session.get(), &buffer, request);
+  };
+  OBJ_DO(await(session, object, timeout_ms, create));
+  OBJ_DO(fill(input, metadata, options, buffer));
+  OBJ_DO(await(session, object, timeout_ms, seal));
+  const std::chrono::duration<double> took = Clock::now() - start;
+  const std::string id = id_text(object.id);
+  std::signal(SIGPIPE, SIG_IGN);  // who reads the id may be gone: print() fails then
+  const auto printed = print(global.json ? json_line({{"id", id},
+                                                      {"data_bytes", input.size_bytes()},
+                                                      {"metadata_bytes", metadata.size()},
+                                                      {"seconds", took.count()}})
+                                         : id + "\n");
+  if (printed) return kExitOk;
+  // Nobody would know its name. The old value of a replace is gone, so the new one stays.
+  if (!options.replace && !options.if_version) obj_delete(session.get(), &object.id);
+  return std::unexpected(printed.error());
+}
+
+Problem finish_put(PutOptions& options) {
+  const std::string_view name = options.object ? name_in(*options.object) : "";
+  if (name.size() <= OBJ_NAME_BYTES_MAX) options.name = name;
+  return check_put_options(options);
+}
+
 }  // namespace
 
 Outcome<std::string> metadata_of(const PutOptions& options) {
@@ -113,51 +160,70 @@ obj_put_options library_options(const PutOptions& options) {
               (options.if_version ? OBJ_PUT_IF_VERSION : 0);
   how.if_version = options.if_version.value_or(0);
   how.replicas = options.replicas;
-  how.ttl_ms = options.ttl_ms;
+  how.ttl_ms = static_cast<uint64_t>(std::ceil(options.ttl_s * 1000));
   if (!options.name.empty()) how.name = options.name.c_str();
   if (!options.scope.empty()) how.scope = options.scope.c_str();
   return how;
 }
 
-Outcome<int> run(const PutOptions& options, const GlobalOptions& global) {
-  // Whatever can fail without objd fails first.
-  OBJ_TRY(Input input, Input::open(options.file));
-  OBJ_TRY(const std::string metadata, metadata_of(options));
-  const ObjectName object = options.object.value_or(random_name());
-  if (name_in(object).size() > OBJ_NAME_BYTES_MAX) {
-    std::fputs("objctl: the name has more than 1024 bytes, so only its id is stored\n", stderr);
-  }
-  obj_buffer buffer = {};
-  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
-  const Interruption interruption;
-  if (!input.has_size()) OBJ_DO(input.measure(size_bytes_max(session), shown(options)));
+void add_put_options(CLI::App& app, PutOptions& options) {
+  app.add_option("--metadata", options.metadata, "Text to keep beside the data, or @FILE")
+      ->type_name("TEXT|@FILE");
+  CLI::Option* const keep = app.add_flag("--keep", options.keep, "Never drop it to make room");
+  app.add_flag("--cache", options.cache, "Drop it first, and from storage too when that is full")
+      ->excludes(keep);
+  app.add_option("--scope", options.scope, "Free it when this scope ends")
+      ->check(is_not_empty())
+      ->type_name("NAME");
+  app.add_option("--ttl", options.ttl_s, "Free it after this time")
+      ->check(is_duration())
+      ->type_name("SECONDS");
+  app.add_flag("--exclusive", options.exclusive, "Fail if any node has an object of this id");
+  app.add_option("--replicas", options.replicas, "Return when so many nodes keep it")
+      ->transform(is_replica_count())
+      ->type_name("N");
+  app.add_flag("--durable", options.durable, "Return when each replica is in storage");
+  app.add_flag("--replace", options.replace, "Take the place of the object with this id");
+  app.add_flag("--visible", options.visible, "Return when a lookup on any node finds it");
+}
 
-  const auto start = Clock::now();
-  const int32_t timeout_ms =
-      global.timeout_ms.value_or(default_timeout_ms(options, input.size_bytes()));
-  const auto create = [&](obj_request** request) {
-    const obj_put_options how = library_options(options);
-    return obj_create_with_async(session.get(), &object.id, input.size_bytes(), metadata.size(),
-                                 timeout_ms, &how, &buffer, request);
+Problem check_put_options(const PutOptions& options) {
+  if (options.cache && options.replicas > 1)
+    return "--cache excludes --replicas above 1, which implies --keep";
+  if (options.cache && options.durable) return "--cache excludes --durable, which implies --keep";
+  if (options.exclusive && (options.replace || options.if_version))
+    return "--exclusive excludes --replace and --if-version";
+  return {};
+}
+
+void add_put_command(CommandTable& table) {
+  const auto [app, options] =
+      table.add({"put", "Store a file as an object; prints its id",
+                 "  objctl put model.bin --name model-7 --keep\n"
+                 "  tar c data | objctl put - --metadata '{\"kind\":\"tar\"}'\n"},
+                run_put, finish_put);
+  app.add_option("FILE", options.file, "What to store; - is standard input")
+      ->required()
+      ->check(is_not_empty())
+      ->type_name("");
+  const auto set_id = [&object = options.object](const ObjectName& given) { object = given; };
+  const auto set_name = [&object = options.object](const std::string& name) {
+    object = object_named(name);
   };
-  const auto seal = [&](obj_request** request) {
-    return obj_seal_async(session.get(), &buffer, request);
-  };
-  OBJ_DO(await(session, object, timeout_ms, create));
-  OBJ_DO(fill(input, metadata, options, buffer));
-  OBJ_DO(await(session, object, timeout_ms, seal));
-  const std::chrono::duration<double> took = Clock::now() - start;
-  const std::string id = id_text(object.id);
-  std::signal(SIGPIPE, SIG_IGN);  // who reads the id may be gone: print() fails then
-  const auto printed = print(global.json ? json_line({{"id", id},
-                                                      {"data_bytes", input.size_bytes()},
-                                                      {"metadata_bytes", metadata.size()},
-                                                      {"seconds", took.count()}})
-                                         : id + "\n");
-  if (printed) return kExitOk;
-  // Nobody would know its name. The old value of a replace is gone, so the new one stays.
-  if (!options.replace && !options.if_version) obj_delete(session.get(), &object.id);
-  return std::unexpected(printed.error());
+  CLI::Option* const id =
+      app.add_option_function<ObjectName>("--id", set_id, "Its id; otherwise a random one")
+          ->check(is_object_name())
+          ->type_name("ID");
+  app.add_option_function<std::string>("--name", set_name, "Its name, from which the id follows")
+      ->check(is_not_empty())
+      ->type_name("NAME")
+      ->excludes(id);
+  add_put_options(app, options);
+  app.add_option("--if-version", options.if_version,
+                 "Replace only this version; 0: only if there is no object")
+      ->transform(is_version())
+      ->type_name("VERSION");
+  add_no_progress(app, options.no_progress);
 }
 
 }  // namespace objctl

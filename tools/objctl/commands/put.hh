@@ -3,12 +3,35 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
-#include "tools/objctl/cli/invocation.hh"
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/io/session.hh"
 
 namespace objctl {
+
+struct PutOptions {
+  std::string file;                  // "-": standard input
+  std::optional<ObjectName> object;  // nothing: a random id
+  std::string metadata;              // text, or @FILE
+  bool no_progress = false;
+  std::string name{};   // to store with the object; empty: none
+  std::string scope{};  // empty: $OBJD_SCOPE, if that is set
+  bool keep = false;
+  bool cache = false;
+  bool exclusive = false;
+  uint32_t replicas = 1;
+  bool durable = false;
+  double ttl_s = 0;  // 0: none
+  bool replace = false;
+  bool visible = false;
+  std::optional<uint64_t> if_version{};  // 0: there must be no object
+};
+
+// Declares the options that both commands have, and checks them together.
+void add_put_options(CLI::App& app, PutOptions& options);
+Problem check_put_options(const PutOptions& options);
 
 Outcome<std::string> metadata_of(const PutOptions& options);
 
@@ -17,7 +40,7 @@ uint64_t size_bytes_max(const Session& session);
 
 int32_t default_timeout_ms(const PutOptions& options, uint64_t size_bytes);
 
-// It borrows the text of `options`.
+// The result borrows the text of `options`.
 obj_put_options library_options(const PutOptions& options);
 
 }  // namespace objctl

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/commands/put.hh"
 #include "tools/objctl/io/batch_list.hh"
@@ -19,6 +20,11 @@
 
 namespace objctl {
 namespace {
+
+struct PutManyOptions {
+  std::string list;  // "-": standard input
+  PutOptions each;   // without file, object and name
+};
 
 struct LoadedObject {
   ObjectName object;
@@ -145,9 +151,7 @@ class BatchWriter {
   int worst_ = kExitOk;
 };
 
-}  // namespace
-
-Outcome<int> run(const PutManyOptions& options, const GlobalOptions& global) {
+Outcome<int> run_put_many(const PutManyOptions& options, const GlobalOptions& global) {
   const Outcome<BatchList> list = objects_listed_in(options.list);
   if (!list.has_value()) {
     report(list.error(), global);
@@ -158,6 +162,20 @@ Outcome<int> run(const PutManyOptions& options, const GlobalOptions& global) {
           Session::open(global, Session::Access::kWrite, Session::kDaemonDefault));
   std::signal(SIGPIPE, SIG_IGN);  // a reader that leaves ends the batch with an error
   return BatchWriter(session, options.each, std::move(metadata), global).write(*list);
+}
+
+Problem finish_put_many(PutManyOptions& options) { return check_put_options(options.each); }
+
+}  // namespace
+
+void add_put_many_command(CommandTable& table) {
+  const auto [app, options] =
+      table.add({"put-many", "Store a batch of objects, each from one or more files",
+                 "  find data -type f -printf 'name:%p\\t%p\\n' | objctl put-many - --keep\n"
+                 "  echo name:model-7 header.bin weights.bin | objctl put-many -\n"},
+                run_put_many, finish_put_many);
+  add_list(app, options.list, "ID FILE...");
+  add_put_options(app, options.each);
 }
 
 }  // namespace objctl

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/commands/get_ranges.hh"
 #include "tools/objctl/io/batch_list.hh"
@@ -21,6 +22,11 @@
 
 namespace objctl {
 namespace {
+
+struct ReadRangesOptions {
+  std::string list;  // "-": standard input
+  bool if_exists = false;
+};
 
 constexpr int32_t kRangesTimeoutMs = 60'000;
 
@@ -202,9 +208,7 @@ class BatchReader {
   int worst_ = kExitOk;
 };
 
-}  // namespace
-
-Outcome<int> run(const ReadRangesOptions& options, const GlobalOptions& global) {
+Outcome<int> run_read_ranges(const ReadRangesOptions& options, const GlobalOptions& global) {
   const Outcome<BatchList> list = ranges_listed_in(options.list);
   if (!list.has_value()) {
     report(list.error(), global);
@@ -212,6 +216,17 @@ Outcome<int> run(const ReadRangesOptions& options, const GlobalOptions& global) 
   }
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   return BatchReader(session, options.if_exists, global).read(*list);
+}
+
+}  // namespace
+
+void add_read_ranges_command(CommandTable& table) {
+  const auto [app, options] =
+      table.add({"read-ranges", "Write byte ranges of many objects to files",
+                 "  printf 'name:shard-%s 0:4K head-%s\\n' 1 1 2 2 | objctl read-ranges -\n"},
+                run_read_ranges);
+  add_list(app, options.list, "ID OFFSET:[LENGTH] FILE");
+  app.add_flag("--if-exists", options.if_exists, "Wait for no put, also with --timeout");
 }
 
 }  // namespace objctl

@@ -6,16 +6,30 @@
 #include <thread>
 #include <utility>
 
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/request_window.hh"
 #include "tools/objctl/io/session.hh"
-#include "tools/objctl/io/status_report.hh"
 #include "tools/objctl/pages/storage_page.hh"
-#include "tools/objctl/pages/storage_rates.hh"
 
 namespace objctl {
 namespace {
+
+struct SpillOptions {
+  std::vector<ObjectName> objects;
+  bool all = false;  // instead of `objects`
+  bool no_progress = false;
+};
+
+struct RestoreOptions {
+  std::vector<ObjectName> objects;
+  bool no_progress = false;
+};
+
+struct SpillStatusOptions {
+  double interval_s = 1;  // over which rates are measured; 0: none are
+};
 
 Progress::Shown shown(bool no_progress) {
   return no_progress ? Progress::Shown::kNever : Progress::Shown::kAuto;
@@ -63,9 +77,7 @@ Outcome<std::vector<SizedObject>> all_in_memory(const Session& session) {
   return objects;
 }
 
-}  // namespace
-
-Outcome<int> run(const SpillOptions& options, const GlobalOptions& global) {
+Outcome<int> run_spill(const SpillOptions& options, const GlobalOptions& global) {
   std::vector<SizedObject> objects;  // outlives the session
   OBJ_TRY(const Session session,
           Session::open(global, Session::Access::kWrite, RequestWindow::kRequestsMax));
@@ -84,7 +96,7 @@ Outcome<int> run(const SpillOptions& options, const GlobalOptions& global) {
   return RequestWindow(session, objects, calls, global).run();
 }
 
-Outcome<int> run(const RestoreOptions& options, const GlobalOptions& global) {
+Outcome<int> run_restore(const RestoreOptions& options, const GlobalOptions& global) {
   std::vector<SizedObject> objects;  // outlives the session
   OBJ_TRY(const Session session,
           Session::open(global, Session::Access::kRead, RequestWindow::kRequestsMax));
@@ -101,7 +113,7 @@ Outcome<int> run(const RestoreOptions& options, const GlobalOptions& global) {
   return RequestWindow(session, objects, calls, global).run();
 }
 
-Outcome<int> run(const SpillStatusOptions& options, const GlobalOptions& global) {
+Outcome<int> run_spill_status(const SpillStatusOptions& options, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   OBJ_TRY(Json storage, storage_report(session, "spill-status"));
   if (options.interval_s > 0) {
@@ -114,6 +126,37 @@ Outcome<int> run(const SpillStatusOptions& options, const GlobalOptions& global)
   }
   OBJ_DO(print(global.json ? json_line(storage) : storage_page(storage)));
   return kExitOk;
+}
+
+Problem finish_spill(SpillOptions& options) {
+  if (options.objects.empty() && !options.all) return "an ID or --all is required";
+  return {};
+}
+
+}  // namespace
+
+void add_storage_commands(CommandTable& table) {
+  const auto spill = table.add({"spill", "Write objects to storage now; returns when they are safe",
+                                "  objctl spill name:checkpoint-9\n  objctl spill --all\n"},
+                               run_spill, finish_spill);
+  CLI::Option* const objects = add_objects(spill.app, spill.options.objects)->required(false);
+  spill.app.add_flag("--all", spill.options.all, "All that are in memory")->excludes(objects);
+  add_no_progress(spill.app, spill.options.no_progress);
+
+  const auto restore = table.add({"restore", "Bring objects back from storage into memory",
+                                  "  objctl restore name:shard-1 name:shard-2 --timeout 60000\n"},
+                                 run_restore);
+  add_objects(restore.app, restore.options.objects);
+  add_no_progress(restore.app, restore.options.no_progress);
+
+  const auto status = table.add({"spill-status", "Show storage: what is in it, and each directory",
+                                 "  objctl spill-status --json --delay 0 | jq .only_in_storage\n"},
+                                run_spill_status);
+  status.app
+      .add_option("-d,--delay", status.options.interval_s,
+                  "Measure rates for so many seconds; otherwise 1; 0: no rates, at once")
+      ->check(CLI::Range(0.0, 86400.0).description(""))
+      ->type_name("SECONDS");
 }
 
 }  // namespace objctl

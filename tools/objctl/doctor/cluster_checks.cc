@@ -13,13 +13,13 @@ Finding leader_finding(const ClusterFact& cluster) {
   constexpr const char* kEffect = "deletes, scopes, and exclusive and replicated puts fail";
   if (cluster.leader.empty()) {
     return {"leader", Verdict::kProblem,
-            fmt::format("objd reaches no leader, so {}: {}", kEffect, cluster.leader_trouble),
+            fmt::format("objd reaches no leader, so {}: {}", kEffect, cluster.leader_error),
             "journalctl -u objdir -u objd -p warning   # on the directories' nodes"};
   }
-  if (!cluster.store_trouble.empty()) {
+  if (!cluster.store_error.empty()) {
     return {"leader", Verdict::kProblem,
             fmt::format("the leader at {} cannot store its decisions: {}", cluster.leader,
-                        cluster.store_trouble),
+                        cluster.store_error),
             "journalctl -u objdir -u objd -p warning   # on the leader's node"};
   }
   return {"leader", Verdict::kOk, "the directory at " + cluster.leader + " leads", ""};

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/doctor/doctor.cc -- `objctl doctor`: what is wrong here, and the line that mends it.
+#include "tools/argument_values.hh"
+#include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
-#include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/doctor/examination.hh"
 #include "tools/objctl/doctor/gathering.hh"
-#include "tools/objctl/doctor/peer_address.hh"
 #include "tools/objctl/doctor/peer_checks.hh"
-#include "tools/objctl/doctor/socket_access.hh"
-#include "tools/objctl/io/status_report.hh"
+#include "tools/objctl/io/descriptor.hh"
+#include "tools/objctl/io/session.hh"
 
 namespace objctl {
 namespace {
@@ -55,10 +55,8 @@ Outcome<std::vector<Finding>> examine_peer(const std::string& peer, const Global
   return findings;
 }
 
-}  // namespace
-
 // That no objd answers is a finding like others, not a failure of the examination.
-Outcome<int> run(const DoctorOptions& options, const GlobalOptions& global) {
+Outcome<int> run_doctor(const DoctorOptions& options, const GlobalOptions& global) {
   MachineFacts facts;
   facts.socket = global.socket;
   Json nodes;
@@ -82,6 +80,34 @@ Outcome<int> run(const DoctorOptions& options, const GlobalOptions& global) {
   }
   OBJ_DO(print(global.json ? examination_json(findings) : examination_page(findings)));
   return has_problem(findings) ? kExitFailed : kExitOk;
+}
+
+}  // namespace
+
+void add_doctor_command(CommandTable& table) {
+  const auto [app, options] =
+      table.add({"doctor", "Examine this machine and its objd; exit code 1 if there is a problem",
+                 "  objctl doctor\n"
+                 "  objctl doctor --peer 10.0.0.8:7461\n"
+                 "  objctl doctor --memory 64G --listen 10.0.0.7:7461 --directory 10.0.0.1:7462\n"},
+                run_doctor);
+  app.add_option("--memory", options.memory_bytes,
+                 "How large the arena of an objd that is not running shall be")
+      ->transform(obj::size_argument())
+      ->type_name("SIZE");
+  app.add_option("--listen", options.listen, "Where an objd that is not running shall listen")
+      ->transform(is_address())
+      ->type_name("HOST:PORT");
+  app.add_option("--directory", options.directories,
+                 "The directory that it shall find there; several: with commas")
+      ->delimiter(',')
+      ->transform(is_address())
+      ->type_name("HOST:PORT");
+  app.add_option("--peer", options.peer,
+                 "Test objd's path to another node instead: its id, host or HOST:PORT")
+      ->check(is_not_empty())
+      ->excludes("--memory", "--listen", "--directory")
+      ->type_name("NODE");
 }
 
 }  // namespace objctl

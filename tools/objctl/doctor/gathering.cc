@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objctl/doctor/gathering.hh"
 
-#include <fmt/format.h>
+#include <fcntl.h>
+#include <grp.h>
 #include <linux/io_uring.h>
+#include <pwd.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -12,14 +15,12 @@
 #include <cerrno>
 #include <charconv>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <memory>
 
 #include "base/host_port.hh"
-#include "tools/objctl/doctor/rdma_ports.hh"
-#include "tools/objctl/doctor/tcp_attempt.hh"
-#include "tools/objctl/doctor/usable_memory.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/pages/cluster_pages.hh"
 
@@ -109,6 +110,23 @@ std::string next_port(const std::string& address) {
   return obj::host_part(address) + ":" + std::to_string(parts->port + 1);
 }
 
+// Where obj_open() looks, if not for an objd of this user's own, which lets its user in.
+std::string path_of(const std::string& socket) {
+  if (!socket.empty()) return socket;
+  const char* const chosen = std::getenv("OBJD_SOCKET");
+  return chosen != nullptr && *chosen != '\0' ? chosen : "/run/objd/objd.sock";
+}
+
+std::string group_name(gid_t id) {
+  const group* const found = ::getgrgid(id);
+  return found != nullptr ? found->gr_name : std::to_string(id);
+}
+
+std::string user_name(uid_t id) {
+  const passwd* const found = ::getpwuid(id);
+  return found != nullptr ? found->pw_name : std::to_string(id);
+}
+
 }  // namespace
 
 std::vector<std::string> transports_in(std::string_view ucx_info_text) {
@@ -161,8 +179,8 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
   const auto count = [](const Json& value) { return as_count(value).value_or(0); };
   facts.cluster = {
       .leader = text(field(cluster, "leader", "address")),
-      .leader_trouble = text(field(cluster, "leader_trouble")),
-      .store_trouble = text(field(cluster, "store_trouble")),
+      .leader_error = text(field(cluster, "leader_trouble")),
+      .store_error = text(field(cluster, "store_trouble")),
       .nodes_absent = count(field(cluster, "nodes_absent")),
       .absent_nodes = absent_nodes_text(cluster),
       .missing_objects = count(field(cluster, "missing_objects")),
@@ -218,6 +236,23 @@ void gather_plan(const DoctorOptions& options, MachineFacts& facts) {
   if (is_listen_free && options.directories.empty()) {
     facts.own_directory = attempt_bind(next_port(options.listen));
   }
+}
+
+std::optional<SocketRefusal> socket_refusal(const std::string& socket) {
+  std::filesystem::path path = path_of(socket);
+  const int answer = ::faccessat(AT_FDCWD, path.c_str(), W_OK, AT_EACCESS);
+  if (answer == 0 || errno != EACCES) return std::nullopt;
+  // Of what lies behind a closed folder nothing can be seen.
+  struct stat found = {};
+  while (::stat(path.c_str(), &found) != 0 && path.has_relative_path()) path = path.parent_path();
+  SocketRefusal refusal;
+  refusal.path = path;
+  refusal.is_folder = S_ISDIR(found.st_mode);
+  refusal.user = user_name(::geteuid());
+  const bool lets_group_in = (found.st_mode & (refusal.is_folder ? S_IXGRP : S_IWGRP)) != 0;
+  // Root's group opens more than this socket.
+  if (lets_group_in && found.st_gid != 0) refusal.group = group_name(found.st_gid);
+  return refusal;
 }
 
 }  // namespace objctl

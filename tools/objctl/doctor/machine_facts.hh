@@ -66,9 +66,9 @@ struct StorageFact {
 
 // What objd has heard of the whole cluster.
 struct ClusterFact {
-  std::string leader;          // its address; empty: objd reaches none
-  std::string leader_trouble;  // why not
-  std::string store_trouble;   // why the leader cannot store its decisions
+  std::string leader;        // its address; empty: objd reaches none
+  std::string leader_error;  // why not
+  std::string store_error;   // why the leader cannot store its decisions
   uint64_t nodes_absent = 0;
   std::string absent_nodes;  // their numbers
   uint64_t missing_objects = 0;

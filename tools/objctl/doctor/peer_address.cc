@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/doctor/peer_address.hh"
-
+// tools/objctl/doctor/peer_address.cc -- the address that the argument of --peer means.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <netdb.h>
@@ -14,6 +13,7 @@
 
 #include "base/host_port.hh"
 #include "base/parse.hh"
+#include "tools/objctl/doctor/peer_checks.hh"
 #include "tools/objctl/term/printable.hh"
 
 namespace objctl {
@@ -38,8 +38,8 @@ std::optional<std::string> blocking_numeric_host(const std::string& host) {
   return is_ipv4 ? std::string(digits) : fmt::format("[{}]", digits);
 }
 
-std::unexpected<Finding> no_address(std::string says, std::string mend) {
-  return std::unexpected(Finding{"peer", Verdict::kProblem, std::move(says), std::move(mend)});
+std::unexpected<Finding> no_address(std::string says, std::string fix) {
+  return std::unexpected(Finding{"peer", Verdict::kProblem, std::move(says), std::move(fix)});
 }
 
 std::expected<std::string, Finding> address_of_id(uint64_t id, const Json& nodes) {
@@ -75,7 +75,7 @@ std::expected<std::string, Finding> address_on_host(const std::string& host,
 
 }  // namespace
 
-// getaddrinfo() has no timeout, so a thread that nobody joins calls it.
+// getaddrinfo() has no timeout, so a detached thread calls it.
 std::optional<std::string> numeric_host(const std::string& host) {
   std::packaged_task lookup([host] { return blocking_numeric_host(host); });
   auto answer = lookup.get_future();

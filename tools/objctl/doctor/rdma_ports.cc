@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/doctor/rdma_ports.hh"
-
+// tools/objctl/doctor/rdma_ports.cc -- the machine's RDMA ports, judged as objd would judge them.
 #include <fmt/format.h>
 
 #include <utility>
@@ -9,6 +8,7 @@
 #include "fabric/verbs/device/locked_memory.hh"
 #include "fabric/verbs/device/pkey.hh"
 #include "fabric/verbs/device/port_choice.hh"
+#include "tools/objctl/doctor/gathering.hh"
 
 namespace objctl {
 namespace {

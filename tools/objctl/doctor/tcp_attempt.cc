@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/doctor/tcp_attempt.hh"
-
+// tools/objctl/doctor/tcp_attempt.cc -- whether a TCP connection to an address can be made, or a
+// listener.
 #include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -10,6 +10,7 @@
 
 #include "base/host_port.hh"
 #include "fabric/listen_address.hh"
+#include "tools/objctl/doctor/gathering.hh"
 #include "tools/objctl/io/descriptor.hh"
 
 namespace objctl {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/doctor/usable_memory.hh"
-
+// tools/objctl/doctor/usable_memory.cc -- the memory that objd may use, as objd itself finds it
+// out.
 #include "store/host/shared_memory.hh"
 #include "store/host/system_memory.hh"
+#include "tools/objctl/doctor/gathering.hh"
 
 namespace objctl {
 

@@ -1,14 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/exporter/http_server.hh -- answers GET /metrics, whatever other clients do.
+// tools/objctl/exporter/http_server.hh -- listens on HOST:PORT and answers GET /metrics, whatever
+// other clients do.
 #pragma once
 
 #include <functional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "base/os/unique_fd.hh"
+#include "tools/objctl/io/failure.hh"
 
 namespace objctl {
+
+struct ListenSockets {
+  std::vector<obj::UniqueFd> sockets;  // non-blocking; at least one
+  std::string address;                 // HOST:PORT, with the port that the kernel chose for 0
+};
+
+// Listens on every address of HOST that this machine has. [::] accepts IPv4 too.
+// REQUIRES: obj::host_port_from() accepts `address`.
+Outcome<ListenSockets> listen_on(const std::string& address);
 
 // Serves one request on each connection, in a thread of its own, until `stop_fd` is readable. Then
 // closes all connections and waits for their threads. Several threads may call `page` at once.

@@ -5,6 +5,7 @@
 // Brotli, which would slow down the start of every other command.
 #include <sys/signalfd.h>
 
+#include <any>
 #include <cerrno>
 #include <csignal>
 #include <mutex>
@@ -13,7 +14,6 @@
 #include "tools/objctl/cli/command_line.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/exporter/http_server.hh"
-#include "tools/objctl/exporter/listen_sockets.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/pages/metrics_page.hh"
@@ -83,7 +83,7 @@ int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   const auto invocation = parse_command_line({argv + 1, argv + argc});
   const auto* const options =
-      invocation ? std::get_if<MetricsOptions>(&invocation->command) : nullptr;
+      invocation ? std::any_cast<MetricsOptions>(&invocation->options) : nullptr;
   if (options == nullptr || options->listen.empty()) {
     complain("This program is a part of objctl. Run: objctl metrics --listen HOST:PORT\n");
     return kExitUsage;

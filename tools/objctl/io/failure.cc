@@ -2,7 +2,6 @@
 #include "tools/objctl/io/failure.hh"
 
 #include <cstring>
-#include <nlohmann/json.hpp>
 
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/term/printable.hh"

@@ -42,4 +42,10 @@ std::string id_text(const obj_id& id) {
   return text;
 }
 
+std::vector<obj_id> ids_of(std::span<const ObjectName> objects) {
+  std::vector<obj_id> ids;
+  for (const ObjectName& object : objects) ids.push_back(object.id);
+  return ids;
+}
+
 }  // namespace objctl

@@ -6,8 +6,10 @@
 #include <obj/obj.h>
 
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace objctl {
 
@@ -28,5 +30,7 @@ std::string_view name_in(const ObjectName& object);
 
 // 32 lower-case hex digits.
 std::string id_text(const obj_id& id);
+
+std::vector<obj_id> ids_of(std::span<const ObjectName> objects);
 
 }  // namespace objctl

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <numeric>
 
-#include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/interruption.hh"
 
 namespace objctl {

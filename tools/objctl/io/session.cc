@@ -33,6 +33,24 @@ Outcome<std::string> whole_text(const std::string& what, Read read) {
   }
 }
 
+Outcome<Json> parsed(const std::string& text, const std::string& what) {
+  Json report = Json::parse(text, nullptr, false);
+  if (!report.is_object()) {
+    return std::unexpected(Failure{OBJ_ESYSTEM, what, "objd's answer is not JSON"});
+  }
+  return report;
+}
+
+// A report that consists of the reason why there is none is a failure.
+Outcome<Json> parsed_answer(const std::string& text, const std::string& what) {
+  OBJ_TRY(Json report, parsed(text, what));
+  const Json& error = field(report, "error");
+  if (!error.is_null()) {
+    return std::unexpected(Failure{OBJ_EUNAVAILABLE, what, as_text(error)});
+  }
+  return report;
+}
+
 }  // namespace
 
 std::optional<std::chrono::milliseconds> patience_for(int32_t timeout_ms) {
@@ -79,6 +97,28 @@ Outcome<std::string> Session::test_peer(const std::string& address, const std::s
   return whole_text(what, [&](char* text, size_t capacity, size_t* needed_bytes) {
     return obj_test_peer(get(), address.c_str(), text, capacity, needed_bytes);
   });
+}
+
+Outcome<Json> status_report(const Session& session, uint32_t topic) {
+  OBJ_TRY(const std::string text, session.status(topic));
+  return parsed(text, "status");
+}
+
+Outcome<Json> cluster_report(const Session& session, uint32_t topic, const std::string& what) {
+  OBJ_TRY(const std::string text, session.status(topic, what));
+  return parsed_answer(text, what);
+}
+
+Outcome<Json> location_report(const Session& session, const ObjectName& object) {
+  const std::string what = "where " + object.spelling;
+  OBJ_TRY(const std::string text, session.locate(object.id, what));
+  return parsed_answer(text, what);
+}
+
+Outcome<Json> peer_report(const Session& session, const std::string& address) {
+  const std::string what = "doctor --peer " + address;
+  OBJ_TRY(const std::string text, session.test_peer(address, what));
+  return parsed_answer(text, what);
 }
 
 }  // namespace objctl

@@ -1,17 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/io/session.hh -- the connection to objd that one command uses.
+// tools/objctl/io/session.hh -- the connection to objd that one command uses, and the reports that
+// it asks for.
 #pragma once
 
 #include <obj/obj.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "tools/objctl/cli/command_line.hh"
 #include "tools/objctl/io/failure.hh"
-#include "tools/objctl/cli/invocation.hh"
+#include "tools/objctl/io/json_fields.hh"
+#include "tools/objctl/io/object_name.hh"
 
 namespace objctl {
 
@@ -52,5 +57,35 @@ class Session {
 
   std::unique_ptr<obj_client, Close> client_;
 };
+
+// The daemon's state. `topic`: OBJ_STATUS_AUDIT or 0. OBJ_ESYSTEM if the answer is no JSON object,
+// here and below.
+Outcome<Json> status_report(const Session& session, uint32_t topic);
+
+// Of the cluster: `topic` is OBJ_STATUS_NODES or OBJ_STATUS_TRANSFERS, `what` the command.
+// OBJ_EUNAVAILABLE, with objd's sentence, if objd is alone or its directory does not answer.
+Outcome<Json> cluster_report(const Session& session, uint32_t topic, const std::string& what);
+
+// Where the copies of an object are. Errors as cluster_report().
+Outcome<Json> location_report(const Session& session, const ObjectName& object);
+
+// The result of objd's test of its path to this numeric HOST:PORT.
+Outcome<Json> peer_report(const Session& session, const std::string& address);
+
+// Calls `act`, which returns an enum obj_error, for each object. A failure is told as "VERB NAME:
+// ..." and the rest is still done, unless objd is gone. Returns the worst exit code.
+template <class Act>
+int for_each_object(const std::vector<ObjectName>& objects, const std::string& verb,
+                    const GlobalOptions& global, Act act) {
+  int worst = kExitOk;
+  for (const ObjectName& object : objects) {
+    const int status = act(object.id);
+    if (status == OBJ_OK) continue;
+    const Failure failure = library_failure(status, verb + " " + object.spelling).error();
+    worst = std::max(worst, report(failure, global));
+    if (status == OBJ_EDISCONNECTED) break;
+  }
+  return worst;
+}
 
 }  // namespace objctl

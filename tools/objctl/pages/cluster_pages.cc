@@ -6,10 +6,9 @@
 #include <algorithm>
 #include <vector>
 
+#include "tools/objctl/pages/status_page.hh"
 #include "tools/objctl/term/columns.hh"
 #include "tools/objctl/term/number_text.hh"
-#include "tools/objctl/pages/status_tables.hh"
-#include "tools/objctl/term/time_text.hh"
 
 namespace objctl {
 namespace {

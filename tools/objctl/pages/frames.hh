@@ -1,28 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/pages/frames.hh -- a page that is refreshed on the screen until somebody has seen
-// enough.
+// tools/objctl/pages/frames.hh -- a report of objd that is refreshed on the screen.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <string>
 
 #include "tools/objctl/io/failure.hh"
-#include "tools/objctl/term/screen.hh"
+#include "tools/objctl/io/json_fields.hh"
 
 namespace objctl {
 
-// What the frames show.
-class Frames {
- public:
-  virtual ~Frames() = default;
+// Makes a page of a report and of the one `elapsed_s` before it, which is null for the first frame.
+using FramePage = std::function<std::string(const Json& now, const Json& before, double elapsed_s)>;
 
-  // Asks objd, and shows what it says on `screen`.
-  virtual Outcome<void> refresh(Screen& screen) = 0;
-  // The same frame again, for a terminal of another size.
-  virtual Outcome<void> paint(Screen& screen) = 0;
-};
-
-// `frames_max` frames, `interval_s` apart; nothing: until q or a signal.
-Outcome<void> show_frames(Frames& frames, std::optional<uint64_t> frames_max, double interval_s);
+// Shows `frames_max` frames, `interval_s` apart; without a limit, until q or a signal. With
+// `as_json` each report is printed as it is.
+Outcome<void> show_frames(const std::function<Outcome<Json>()>& ask, const FramePage& page,
+                          bool as_json, std::optional<uint64_t> frames_max, double interval_s);
 
 }  // namespace objctl

@@ -61,4 +61,20 @@ std::string listing_header(ListingColumns columns);
 std::string listing_row(const Listed& info, ListingColumns columns);
 Json listing_fields(const Listed& info, ListingColumns columns);
 
+// What `objctl ls` is asked for.
+struct LsOptions {
+  ListingFilter filter;
+  ListingOrder order;
+  ListingColumns columns;
+  std::optional<uint64_t> limit;
+  std::optional<std::string> name_prefix{};
+  std::string after{};  // only greater names
+  bool is_under_replicated = false;
+  std::optional<std::string> delimiter{};
+
+  // As typed. They are converted into `filter` and `order` after parsing.
+  std::vector<std::string> state_texts{};
+  std::string sort_text{};
+};
+
 }  // namespace objctl

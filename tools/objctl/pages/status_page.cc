@@ -5,12 +5,10 @@
 
 #include <array>
 
-#include "tools/objctl/term/bar.hh"
 #include "tools/objctl/pages/cluster_pages.hh"
-#include "tools/objctl/term/number_text.hh"
-#include "tools/objctl/pages/status_tables.hh"
 #include "tools/objctl/pages/storage_page.hh"
-#include "tools/objctl/term/time_text.hh"
+#include "tools/objctl/term/number_text.hh"
+#include "tools/objctl/term/progress.hh"
 
 namespace objctl {
 namespace {

@@ -25,4 +25,20 @@ std::string audit_lines(const Json& status);
 // True also if no audit was made.
 bool audit_agrees(const Json& status);
 
+// The tables of the page. Each is empty where the report has nothing for it, or ends in a newline.
+std::string ledger_lines(const Json& status);
+std::string blocker_lines(const Json& status);
+std::string session_lines(const Json& status);
+std::string counter_lines(const Json& status);
+std::string option_lines(const Json& status);
+
+// One cell: grouped digits or a size; "-" for what is no such number.
+std::string count_cell(const Json& value);
+std::string size_cell(const Json& value);
+
+// One frame of `top`. Rates come from the counters of two reports `elapsed_s` apart. `before` null:
+// no rates yet, and a restart of objd in between (another incarnation, or counters that fell) gives
+// none either.
+std::string top_page(const Json& now, const Json& before, double elapsed_s, size_t columns);
+
 }  // namespace objctl

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/pages/status_tables.hh"
-
+// tools/objctl/pages/status_tables.cc -- the tables of the status page.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 #include <vector>
 
+#include "tools/objctl/pages/status_page.hh"
 #include "tools/objctl/term/columns.hh"
 #include "tools/objctl/term/number_text.hh"
-#include "tools/objctl/term/time_text.hh"
 
 namespace objctl {
 namespace {

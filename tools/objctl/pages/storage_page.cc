@@ -3,10 +3,13 @@
 
 #include <fmt/format.h>
 
+#include <array>
+#include <utility>
+
+#include "tools/objctl/pages/cluster_pages.hh"
+#include "tools/objctl/pages/status_page.hh"
 #include "tools/objctl/term/columns.hh"
 #include "tools/objctl/term/number_text.hh"
-#include "tools/objctl/pages/cluster_pages.hh"
-#include "tools/objctl/pages/status_tables.hh"
 
 namespace objctl {
 namespace {
@@ -43,6 +46,22 @@ uint64_t errors_of(const Json& directory) {
 std::string rate_cell(const Json& rate) {
   const auto bytes_per_s = as_number(rate);
   return bytes_per_s ? human_rate(*bytes_per_s) : "-";
+}
+
+constexpr std::array<std::pair<const char*, const char*>, 2> kRateOfCounter = {{
+    {"bytes_written", "write_bytes_per_s"},
+    {"bytes_restored", "read_bytes_per_s"},
+}};
+
+// Null if there is none.
+const Json& directory_at(const Json& path, const Json& storage) {
+  static const Json kNull;
+  const Json& directories = field(storage, "directories");
+  if (!directories.is_array()) return kNull;
+  for (const Json& directory : directories) {
+    if (field(directory, "path") == path) return directory;
+  }
+  return kNull;
 }
 
 }  // namespace
@@ -87,6 +106,20 @@ std::string storage_page(const Json& storage) {
          works ? is_shared ? "works, shared" : "works" : as_text(failure)});
   }
   return columns.empty() ? page : page + "\n" + columns.text();
+}
+
+void add_rates(Json& now, const Json& before, double elapsed_s) {
+  const auto directories = now.find("directories");
+  if (directories == now.end() || !directories->is_array() || elapsed_s <= 0) return;
+  for (Json& directory : *directories) {
+    const Json& earlier = directory_at(field(directory, "path"), before);
+    for (const auto& [counter, rate] : kRateOfCounter) {
+      const auto count = as_count(field(directory, counter));
+      const auto count_before = as_count(field(earlier, counter));
+      if (!count || !count_before || *count < *count_before) continue;
+      directory[rate] = static_cast<double>(*count - *count_before) / elapsed_s;
+    }
+  }
 }
 
 }  // namespace objctl

@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/pages/top_page.hh"
-
+// tools/objctl/pages/top_page.cc -- one frame of `top`.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 #include <optional>
 
+#include "tools/objctl/pages/status_page.hh"
 #include "tools/objctl/term/columns.hh"
 #include "tools/objctl/term/number_text.hh"
-#include "tools/objctl/pages/status_page.hh"
-#include "tools/objctl/pages/status_tables.hh"
 
 namespace objctl {
 namespace {

@@ -6,11 +6,22 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <cstdint>
 
 namespace objctl {
 namespace {
 
 constexpr std::array<std::string_view, 7> kUnits = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+
+constexpr uint64_t kMinute = 60;
+constexpr uint64_t kHour = 60 * kMinute;
+constexpr uint64_t kDay = 24 * kHour;
+
+// Bounded, because the seconds may come out of somebody's JSON or out of a division.
+uint64_t whole_seconds(double seconds) {
+  constexpr double kMax = 1e12;
+  return std::isnan(seconds) ? 0 : static_cast<uint64_t>(std::clamp(seconds, 0.0, kMax));
+}
 
 }  // namespace
 
@@ -45,6 +56,21 @@ std::string grouped(uint64_t count) {
 
 std::string counted(uint64_t count, const char* one, const char* many) {
   return grouped(count) + " " + (count == 1 ? one : many);
+}
+
+std::string age_text(double seconds) {
+  if (seconds >= 0 && seconds < 10) return fmt::format("{:.1f} s", seconds);
+  const uint64_t total = whole_seconds(seconds);
+  if (total < kMinute) return fmt::format("{} s", total);
+  if (total < kHour) return fmt::format("{} min {} s", total / kMinute, total % kMinute);
+  if (total < kDay) return fmt::format("{} h {} min", total / kHour, total % kHour / kMinute);
+  return fmt::format("{} d {} h", total / kDay, total % kDay / kHour);
+}
+
+std::string clock_text(double seconds) {
+  const uint64_t total = whole_seconds(std::ceil(seconds));
+  if (total < kHour) return fmt::format("{}:{:02}", total / kMinute, total % kMinute);
+  return fmt::format("{}:{:02}:{:02}", total / kHour, total % kHour / kMinute, total % kMinute);
 }
 
 }  // namespace objctl

@@ -6,15 +6,20 @@
 #include <algorithm>
 #include <utility>
 
-#include "tools/objctl/term/bar.hh"
 #include "tools/objctl/io/descriptor.hh"
-#include "tools/objctl/term/printable.hh"
 #include "tools/objctl/term/number_text.hh"
-#include "tools/objctl/term/terminal.hh"
-#include "tools/objctl/term/time_text.hh"
+#include "tools/objctl/term/printable.hh"
+#include "tools/objctl/term/screen.hh"
 
 namespace objctl {
 namespace {
+
+// How many of `cells` the first `amount` of `whole` fills.
+size_t filled(double amount, uint64_t whole, size_t cells) {
+  if (whole == 0) return 0;
+  const double share = std::min(amount / static_cast<double>(whole), 1.0);
+  return static_cast<size_t>(share * static_cast<double>(cells));
+}
 
 constexpr size_t kProgressBarMax = 40;
 constexpr size_t kProgressBarMin = 8;
@@ -33,6 +38,20 @@ std::string figures(uint64_t done_bytes, uint64_t total_bytes, double elapsed_s)
 }
 
 }  // namespace
+
+std::string bar(std::span<const BarPart> parts, uint64_t whole, size_t cells) {
+  std::string marks;
+  double sum = 0;
+  for (const BarPart& part : parts) {
+    if (part.amount == 0 || whole == 0) continue;
+    sum += static_cast<double>(part.amount);
+    // Where the part ends follows from the sum, so that rounding does not add up.
+    const size_t end = std::max(filled(sum, whole, cells), marks.size() + 1);
+    marks.resize(std::min(end, cells), part.mark);
+  }
+  marks.resize(cells, '.');
+  return "[" + marks + "]";
+}
 
 std::string progress_line(const std::string& label, uint64_t done_bytes, uint64_t total_bytes,
                           double elapsed_s, size_t columns) {

@@ -1,13 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/term/progress.hh -- how far a long copy is, on the last line of a terminal.
+// tools/objctl/term/progress.hh -- bars of characters, and the progress of a long copy on the last
+// line of a terminal.
 #pragma once
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 
 namespace objctl {
+
+struct BarPart {
+  uint64_t amount;
+  char mark;
+};
+
+// "[####PPuu......]": `cells` characters between the brackets, each part as long as its share of
+// `whole`, the rest '.'. A part that is not zero shows at least one mark while there is room, so
+// that a small leak is not invisible. Parts beyond the whole are cut.
+std::string bar(std::span<const BarPart> parts, uint64_t whole, size_t cells);
 
 // "model.bin  [########........]  50%  1 GiB of 2 GiB  1.2 GiB/s  0:01 left", at most `columns`
 // wide: the bar gives way first, then the label. total_bytes 0 means that nobody knows: then

@@ -2,7 +2,9 @@
 #include "tools/objctl/term/screen.hh"
 
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/signalfd.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -10,10 +12,18 @@
 #include <cstdint>
 #include <iterator>
 
-#include "tools/objctl/term/terminal.hh"
-
 namespace objctl {
 namespace {
+
+// The bytes of `line` that fill at most `columns` columns.
+std::string cut_line(const std::string& line, size_t columns) {
+  size_t at = 0;
+  for (size_t shown = 0; at < line.size(); at++) {
+    const bool begins_character = (static_cast<uint8_t>(line[at]) & 0xc0) != 0x80;
+    if (begins_character && shown++ == columns) break;
+  }
+  return line.substr(0, at);
+}
 
 constexpr const char* kEnter = "\x1b[?1049h\x1b[?25l";  // alternate screen, no cursor
 constexpr const char* kLeave = "\x1b[?25h\x1b[?1049l";
@@ -37,6 +47,31 @@ int milliseconds_until(std::chrono::steady_clock::time_point deadline) {
 }
 
 }  // namespace
+
+bool is_terminal(int fd) { return ::isatty(fd) == 1; }
+
+bool is_terminal_of_ours(int fd) {
+  const pid_t in_front = ::tcgetpgrp(fd);  // -1: it does not control us, and stops nobody
+  return is_terminal(fd) && (in_front < 0 || in_front == ::getpgrp());
+}
+
+TerminalSize terminal_size(int fd) {
+  winsize size = {};
+  if (::ioctl(fd, TIOCGWINSZ, &size) != 0 || size.ws_col == 0 || size.ws_row == 0) return {80, 24};
+  return {size.ws_col, size.ws_row};
+}
+
+std::string fit(const std::string& page, TerminalSize size) {
+  std::string shown;
+  size_t start = 0;
+  for (size_t line = 0; line < size.lines && start < page.size(); line++) {
+    const size_t end = std::min(page.find('\n', start), page.size());
+    if (line > 0) shown += '\n';
+    shown += cut_line(page.substr(start, end - start), size.columns);
+    start = end + 1;
+  }
+  return shown;
+}
 
 Outcome<Descriptor> Screen::watch_signals() {
   const sigset_t set = watched_signals();

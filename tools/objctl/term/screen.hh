@@ -1,16 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/term/screen.hh -- the screen that `top` borrows from the terminal.
+// tools/objctl/term/screen.hh -- the terminal, and the screen that `top` borrows from it.
 #pragma once
 
 #include <termios.h>
 
 #include <chrono>
+#include <cstddef>
 #include <string>
 
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/failure.hh"
 
 namespace objctl {
+
+bool is_terminal(int fd);
+// One that this process may set and read keys from: who does so in the background is stopped.
+bool is_terminal_of_ours(int fd);
+
+struct TerminalSize {
+  size_t columns;
+  size_t lines;
+};
+// Of the terminal behind `fd`; 80 x 24 where there is none or it does not say.
+TerminalSize terminal_size(int fd);
+
+// The lines and columns of `page` that fit, without a newline after the last line.
+std::string fit(const std::string& page, TerminalSize size);
 
 // A page that is shown again and again. On a terminal it lives on the alternate screen, and keys
 // are read without echo; elsewhere, and in the background of a terminal, each page is printed, with
