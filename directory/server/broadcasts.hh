@@ -13,7 +13,7 @@
 #include "base/containers/seeded_id_hash.hh"
 #include "directory/location_answer.hh"
 #include "directory/server/broadcast_tree.hh"
-#include "directory/server/table/directory_listener.hh"
+#include "directory/server/table/object_observer.hh"
 
 namespace obj::directory {
 

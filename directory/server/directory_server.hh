@@ -20,7 +20,7 @@
 
 #include "base/log.hh"
 #include "directory/server/directory_service.hh"
-#include "directory/server/table/directory_listener.hh"
+#include "directory/server/table/object_observer.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"

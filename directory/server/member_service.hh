@@ -5,22 +5,63 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <set>
 #include <span>
 #include <utility>
 #include <vector>
-#include <deque>
 
+#include "base/clock.hh"
 #include "directory/member_messages.hh"
 #include "directory/server/directory_service.hh"
+#include "directory/server/members.hh"
 #include "directory/server/table/directory_state.hh"
-#include "directory/server/writes/flush_rounds.hh"
 #include "directory/server/writes/order_queues.hh"
 #include "directory/topic_batch.hh"
 
 namespace obj::directory {
+
+// Asks all members for their pending reports, one round at a time. All callers that want a round
+// before it begins share it. Pure.
+//
+// Limits: rounds take at most about a tenth of the directory's time.
+class FlushRounds {
+ public:
+  // The number of a round that has not begun yet.
+  uint64_t want() { return wanted_ = begun_ + 1; }
+  bool has_passed(uint64_t round) const { return round + (awaited_.empty() ? 0 : 1) <= begun_; }
+
+  uint64_t next_deadline_ns() const {
+    return wanted_ > begun_ && awaited_.empty() ? next_ns_ : kForeverNs;
+  }
+  // Calls send(node, round) for each member that deletes wait for.
+  template <class Send>
+  void begin(const Members& members, uint64_t now_ns, Send&& send) {
+    begun_++;
+    for (const auto& [node, entry] : members.all()) {
+      if (!entry.is_awaited()) continue;
+      awaited_.insert(node);
+      send(node, begun_);
+    }
+    next_ns_ = now_ns + awaited_.size() * kNsPerNode;
+  }
+  void on_flushed(NodeId node, uint64_t round) {
+    if (round == begun_) awaited_.erase(node);
+  }
+  void stop_awaiting(NodeId node) { awaited_.erase(node); }
+  const std::set<NodeId>& awaited() const { return awaited_; }
+
+ private:
+  // Ten times what a message to a node and its answer cost the directory.
+  static constexpr uint64_t kNsPerNode = 20'000;
+
+  uint64_t wanted_ = 0;
+  uint64_t begun_ = 0;
+  uint64_t next_ns_ = 0;
+  std::set<NodeId> awaited_;
+};
 
 // Lifetime: `state` and `channel` must outlive it.  Threads: the reactor thread.
 class MemberService : public DirectoryService {

@@ -7,7 +7,9 @@
 #include <set>
 #include <span>
 
+#include "base/fields.hh"
 #include "base/memory_limit.hh"
+#include "directory/room_notice.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/table/directory_state.hh"
 
@@ -27,7 +29,20 @@ class RoomService : public DirectoryService {
   }
   void on_connected(const NodeRef& node) override { connected_.insert(node.node); }
   void on_disconnected(NodeId node) override { connected_.erase(node); }
-  void step(uint64_t now_ns) override;
+  void step(uint64_t now_ns) override {
+    constexpr uint64_t kRepeatNs = 100'000'000;
+    const uint32_t objects = state_.objects();
+    if (headroom_.is_due(objects, now_ns)) {
+      headroom_.measure(objects, now_ns);
+      state_.set_takes_objects(!headroom_.is_at_ceiling());
+    }
+    const Pressure pressure = headroom_.pressure(objects);
+    if (pressure == told_ && now_ns < repeat_at_ns_) return;
+    told_ = pressure;
+    repeat_at_ns_ = pressure == Pressure::kNone ? kForeverNs : now_ns + kRepeatNs;
+    const ByteWriter notice = encode_record(RoomNotice{pressure});
+    for (const NodeId node : connected_) nodes_.send(node, Topic::kRoom, notice.bytes());
+  }
   [[nodiscard]] uint64_t next_deadline_ns() const override { return repeat_at_ns_; }
 
  private:

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "directory/server/orphaned_lifetimes.hh"
+#include "directory/server/scope_service.hh"
 
 #include <algorithm>
 #include <limits>

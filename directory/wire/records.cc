@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/check.hh"
-#include "directory/wire/copy_flags.hh"
 
 namespace obj::directory::wire {
 namespace {

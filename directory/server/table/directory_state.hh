@@ -19,8 +19,7 @@
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
 #include "directory/server/decisions.hh"
-#include "directory/server/store_history.hh"
-#include "directory/server/table/directory_listener.hh"
+#include "directory/server/table/object_observer.hh"
 #include "directory/server/table/holdings.hh"
 #include "directory/server/table/node_registry.hh"
 

@@ -20,13 +20,11 @@
 #include "directory/server/broadcasts.hh"
 #include "directory/server/members.hh"
 #include "directory/server/table/copies.hh"
-#include "directory/server/table/directory_listener.hh"
 #include "directory/server/table/node_registry.hh"
 #include "directory/server/table/object_map.hh"
 #include "directory/server/table/object_observer.hh"
 #include "directory/server/table/subscriptions.hh"
 #include "directory/server/table/tenures.hh"
-#include "directory/server/table/writers.hh"
 #include "directory/server/writes/removals.hh"
 
 namespace obj::directory {

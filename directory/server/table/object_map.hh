@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "base/check.hh"
 #include "base/containers/id_index.hh"
 #include "base/containers/slab.hh"
 #include "base/object_id.hh"
@@ -36,9 +37,21 @@ class ObjectMap {
   }
   // With neither copies nor watches if it is new. 0: it is not here, and `records_max` others are.
   // REQUIRES: records_max <= kRecordsMax.
-  uint32_t find_or_add(const ObjectId& id, uint64_t hash, uint32_t records_max = kRecordsMax);
+  uint32_t find_or_add(const ObjectId& id, uint64_t hash, uint32_t records_max = kRecordsMax) {
+    if (const uint32_t number = find(id, hash)) return number;
+    if (records_.used() >= records_max) return 0;
+    const uint32_t number = records_.allocate();
+    records_[number] = {};
+    records_[number].id = id;
+    index_.insert(hash, number);
+    return number;
+  }
   // REQUIRES: the record is not in_use().
-  void erase(uint32_t number);
+  void erase(uint32_t number) {
+    OBJ_CHECK(!records_[number].in_use());
+    index_.erase(hash_of(records_[number].id), number);
+    records_.release(number);
+  }
 
   ObjectRecord& operator[](uint32_t number) { return records_[number]; }
   const ObjectRecord& operator[](uint32_t number) const { return records_[number]; }

@@ -1,12 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/table/object_observer.hh -- seams: who hears of the copies of objects.
+// directory/server/table/object_observer.hh -- seams: how the table reports changes to the server
+// and to its services.
 #pragma once
 
 #include <cstdint>
 
+#include "directory/location.hh"
 #include "directory/location_answer.hh"
+#include "fabric/message_transport.hh"
 
 namespace obj::directory {
+
+// Receives what the table has to tell peers. It is called from inside commands, so it must not call
+// back into the state. The peers rely on the order of the calls.
+class DirectoryListener {
+ public:
+  virtual ~DirectoryListener() = default;
+
+  virtual void on_change(PeerId subscriber, const LocationChange& change) = 0;
+  virtual void on_free(PeerId holder, const FreeOrder& order) = 0;
+  virtual void on_promote(PeerId holder, const PromoteOrder& order) = 0;
+  // The peer's node is registered elsewhere, or its lease ran out: hang up, so that it learns.
+  virtual void on_expelled(PeerId peer, const char* why) = 0;
+};
 
 enum class ChangeCause : uint8_t {
   kReport,   // the holder said so
