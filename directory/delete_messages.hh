@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <tuple>
 #include <variant>
-#include <vector>
 
 #include "base/access.hh"
 #include "directory/location.hh"

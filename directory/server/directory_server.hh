@@ -15,7 +15,6 @@
 #include <string>
 #include <unordered_map>
 #include <utility>
-#include <utility>
 #include <vector>
 
 #include "base/log.hh"

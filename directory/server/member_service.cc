@@ -216,7 +216,7 @@ Tombstone MemberService::spare_survivors(Tombstone tombstone, bool is_of_this_ep
       tombstone.version = put - 1;
     }
   };
-  state_.for_each_put(tombstone.id, [&](NodeId holder, Version put, const Copy& copy) {
+  state_.holdings().for_each_put(tombstone.id, [&](NodeId holder, Version put, const Copy& copy) {
     if (copy.role == CopyRole::kPrimary && (is_of_this_epoch || members_.is_present(holder))) {
       spare(put);
     }
@@ -328,12 +328,12 @@ void MemberService::on_refused(NodeId node) {
 void MemberService::take(NodeId from, const membership::Confirm& confirm) {
   membership::Confirmed answer{.cookie = confirm.cookie};
   for (const PutName& put : confirm.puts) {
-    bool is_held = false;
-    state_.for_each_put(put.id, [&](NodeId holder, Version version, const Copy& copy) {
-      // An absent member that lists its copies again may have the same doubt.
-      const bool is_trusted = copy.state != CopyState::kPartial && !members_.is_absent(holder);
-      is_held = is_held || (holder != from && version == put.version && is_trusted);
-    });
+    bool is_held =
+        state_.holdings().has_put(put.id, [&](NodeId holder, Version version, const Copy& copy) {
+          // An absent member that lists its copies again may have the same doubt.
+          const bool is_trusted = copy.state != CopyState::kPartial && !members_.is_absent(holder);
+          return holder != from && version == put.version && is_trusted;
+        });
     for (const auto& [node, held] : members_.silent_holders(put.id)) {
       is_held = is_held || held.put == put.version;
     }

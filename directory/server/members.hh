@@ -127,6 +127,20 @@ class Members {
     }
     return holders;
   }
+  // The last of those members, or else the first member whose copies are not all known, or kNoNode.
+  NodeId likely_holder(const ObjectId& id) const {
+    if (const auto holders = silent_holders(id); !holders.empty()) return holders.back().first;
+    const auto unknown = std::ranges::find_if(
+        irregular_, [this](NodeId node) { return !find(node)->are_copies_known; });
+    return unknown == irregular_.end() ? kNoNode : *unknown;
+  }
+  // Whether the member may have a put of the id above that version, which the table does not show.
+  bool may_hold_newer(NodeId node, const ObjectId& id, Version version) const {
+    if (holds_unknown(node)) return true;
+    const auto& held = find(node)->held;
+    const auto found = held.find(id);
+    return found != held.end() && (found->second.put == 0 || found->second.put > version);
+  }
   // The highest version that an exclusive put may supersede on a member. One that has been present
   // since a put was made was not lost with it.
   Version superseded_up_to(NodeId node, Version winner) const {

@@ -30,8 +30,8 @@ struct StoredLoss {
 
 MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended, OnMissing on_missing)
     : state_(state), has_ended_(std::move(has_ended)), on_missing_(std::move(on_missing)) {
-  state_.add_observer(*this);
-  state_.set_missing_puts(*this);
+  state_.holdings().add_observer(*this);
+  state_.holdings().set_missing_puts(*this);
   state_.add_delete_observer([this](const Tombstone& tombstone) {
     const auto found = entries_.find(tombstone.id);
     if (found == entries_.end() || !tombstone.covers(found->second.version, found->second.origin))
@@ -114,7 +114,7 @@ MissingObjects::Entry& MissingObjects::insert(const ObjectId& id, const ObjectSh
   erase(id);
   if (put.attributes.is_kept()) kept_++;
   // A plain put of the id may be held back, or end the loss.
-  state_.observe_plain_objects(this);
+  state_.holdings().observe_plain_objects(this);
   return entries_.emplace(id, Entry{put, node, false, 0, state_.now_ns(), 0}).first->second;
 }
 
@@ -146,9 +146,9 @@ void MissingObjects::step(std::vector<ObjectId>& changed) {
   for (size_t done = 0; done < kSlice && !released_.empty(); done++) {
     const ObjectId id = released_.front();
     released_.pop_front();
-    state_.choose_put(id);
+    state_.holdings().choose_put(id);
   }
-  if (entries_.empty()) state_.observe_plain_objects(nullptr);
+  if (entries_.empty()) state_.holdings().observe_plain_objects(nullptr);
   // Waiters hear of a put that was held back before they hear that the other one is gone.
   if (!released_.empty()) return;
   changed.insert(changed.end(), changed_.begin(), changed_.end());
@@ -244,7 +244,7 @@ void MissingObjects::end_waits(NodeId node, LastHolder& holder, size_t& work) {
     if (state_.now_ns() < waiting.since_ns + patience_ns()) return;
     holder.lasting.pop_front();
     const ObjectId& id = waiting.id;
-    if (entries_.contains(id)) state_.choose_put(id);
+    if (entries_.contains(id)) state_.holdings().choose_put(id);
     const bool has_copies = entries_.contains(id) && !state_.describe(id).copies.empty();
     if (!is_current(waiting)) continue;
     Entry& entry = entries_.at(id);

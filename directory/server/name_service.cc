@@ -21,7 +21,7 @@ NameService::NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epo
       missing_(missing),
       reconciler_(reconciler),
       members_(members) {
-  state_.add_observer(*this);
+  state_.holdings().add_observer(*this);
 }
 
 void NameService::on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) {
@@ -133,7 +133,7 @@ void NameService::add_unnamed(const ListQuery& query, PageBuilder& builder) {
     const uint32_t count = std::min(builder.room(), kVisitsMax - visits);
     visits += count;
     ids.clear();
-    next.position = state_.list(next.position, count, ids);
+    next.position = state_.holdings().list(next.position, count, ids);
     for (const ObjectId& id : ids) {
       const Located located = state_.describe(id);
       if (located.copies.empty() || !located.shape.attributes->name.empty()) continue;

@@ -17,7 +17,7 @@ namespace obj::directory {
 class ProgressService : public DirectoryService {
  public:
   ProgressService(DirectoryState& state, NodeChannel& nodes)
-      : broadcasts_(state.broadcasts()), nodes_(nodes) {}
+      : broadcasts_(state.holdings().broadcasts()), nodes_(nodes) {}
 
   bool on_message(NodeId from, std::span<const std::byte> message) override {
     const auto answers = decode_batch<wire::ProgressMessage>(message);

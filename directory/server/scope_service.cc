@@ -7,7 +7,7 @@
 namespace obj::directory {
 
 OrphanedLifetimes::OrphanedLifetimes(DirectoryState& state) : state_(state) {
-  state_.add_observer(*this);
+  state_.holdings().add_observer(*this);
 }
 
 void OrphanedLifetimes::on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) {

@@ -48,7 +48,7 @@ Record load(const std::byte* bytes) {
 template <class Value>
 class Records {
  public:
-  using Record = typename RecordOf<Value>::Type;
+  using Record = RecordOf<Value>;
 
   Records() = default;
   // REQUIRES: whole records, each valid.

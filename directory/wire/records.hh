@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <type_traits>
+#include <utility>
 
 #include "base/check.hh"
 #include "directory/location.hh"
@@ -124,26 +126,6 @@ size_t wire_bytes(const Value& value) {
 
 // The record in which a value travels.
 template <class Value>
-struct RecordOf;
-template <>
-struct RecordOf<CopyReport> {
-  using Type = ReportRecord;
-};
-template <>
-struct RecordOf<LocationChange> {
-  using Type = ChangeRecord;
-};
-template <>
-struct RecordOf<PromoteOrder> {
-  using Type = PromoteRecord;
-};
-template <>
-struct RecordOf<ObjectId> {
-  using Type = ObjectId;
-};
-template <>
-struct RecordOf<uint32_t> {
-  using Type = uint32_t;
-};
+using RecordOf = std::remove_cvref_t<decltype(to_wire(std::declval<const Value&>()))>;
 
 }  // namespace obj::directory::wire

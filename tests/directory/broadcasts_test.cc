@@ -100,8 +100,8 @@ TEST(Broadcasts, messages_grow_linearly_with_the_readers) {
     audience.unsubscribe(node);
   }
   EXPECT_LE(audience.changes, 8 * kNodes);
-  for (int round = 0; round < 5; round++) audience.state.broadcasts().end_round();
-  EXPECT_TRUE(audience.state.broadcasts().empty());
+  for (int round = 0; round < 5; round++) audience.state.holdings().broadcasts().end_round();
+  EXPECT_TRUE(audience.state.holdings().broadcasts().empty());
 }
 
 TEST(Broadcasts, a_small_object_and_a_single_reader_get_no_tree) {
@@ -111,7 +111,7 @@ TEST(Broadcasts, a_small_object_and_a_single_reader_get_no_tree) {
   Audience single(3, kLargeBytes);
   single.subscribe(2);
   for (Audience* const audience : {&small, &single}) {
-    EXPECT_TRUE(audience->state.broadcasts().empty());
+    EXPECT_TRUE(audience->state.holdings().broadcasts().empty());
     EXPECT_EQ(audience->told[2].at(kHolder).use, SourceUse::kAny);
   }
 }
@@ -147,9 +147,9 @@ TEST(Broadcasts, readers_are_polled_only_if_one_reads_from_another) {
   Audience audience(3, kLargeBytes);
   start_chain(audience, 2);
   audience.subscribe(3);
-  EXPECT_TRUE(audience.state.broadcasts().end_round().empty());
+  EXPECT_TRUE(audience.state.holdings().broadcasts().end_round().empty());
   audience.hold(3, CopyState::kPartial);
-  EXPECT_EQ(audience.state.broadcasts().end_round().size(), 2u);
+  EXPECT_EQ(audience.state.holdings().broadcasts().end_round().size(), 2u);
 }
 
 TEST(Broadcasts, a_reader_that_leaves_and_keeps_its_partial_copy_loses_its_child) {
@@ -158,7 +158,7 @@ TEST(Broadcasts, a_reader_that_leaves_and_keeps_its_partial_copy_loses_its_child
     start_chain(audience, 4);
     ASSERT_TRUE(audience.told[4].contains(3));
     is_disconnected ? audience.state.peer_gone(3) : audience.unsubscribe(3);
-    for (int round = 0; round < 2; round++) audience.state.broadcasts().end_round();
+    for (int round = 0; round < 2; round++) audience.state.holdings().broadcasts().end_round();
     EXPECT_FALSE(audience.told[4].contains(3)) << is_disconnected;
     EXPECT_TRUE(audience.told[4].contains(2)) << is_disconnected;
   }
@@ -192,12 +192,12 @@ TEST(Broadcasts, the_holder_feeds_at_most_two_readers_however_many_are_slow) {
     return each.second.at(kHolder).use == SourceUse::kSender;
   };
   for (uint64_t round = 1; round <= kRounds; round++) {
-    audience.state.broadcasts().end_round();
+    audience.state.holdings().broadcasts().end_round();
     ASSERT_LE(std::ranges::count_if(audience.told, reads_from_holder), 2) << round;
     // No reader can send, so only those that read from the holder advance.
     for (const auto& each : audience.told) {
       if (!reads_from_holder(each)) continue;
-      audience.state.broadcasts().on_progress(audience.id, each.first, round * 1000);
+      audience.state.holdings().broadcasts().on_progress(audience.id, each.first, round * 1000);
     }
   }
 }
@@ -208,9 +208,9 @@ TEST(Broadcasts, a_reader_that_loses_its_sender_is_not_attached_to_a_latecomer) 
   start_chain(audience, 9);
   for (const uint64_t ready_mib : {40U, 48U}) {
     for (NodeId node = 2; node <= 9; node++) {
-      audience.state.broadcasts().on_progress(audience.id, node, ready_mib << 20);
+      audience.state.holdings().broadcasts().on_progress(audience.id, node, ready_mib << 20);
     }
-    audience.state.broadcasts().end_round();
+    audience.state.holdings().broadcasts().end_round();
   }
   audience.subscribe(kLatecomer);
   audience.hold(kLatecomer, CopyState::kPartial);
@@ -261,10 +261,10 @@ void expect_sound(const Audience& audience) {
 }
 
 void end_round(Audience& audience, std::mt19937_64& random) {
-  for (const auto& [node, ids] : audience.state.broadcasts().end_round()) {
+  for (const auto& [node, ids] : audience.state.holdings().broadcasts().end_round()) {
     const bool is_stuck = node % 3 == 0;
-    audience.state.broadcasts().on_progress(audience.id, node,
-                                            is_stuck ? 0 : random() % kLargeBytes);
+    audience.state.holdings().broadcasts().on_progress(audience.id, node,
+                                                       is_stuck ? 0 : random() % kLargeBytes);
   }
 }
 

@@ -17,7 +17,7 @@ bool is_being_pulled(const Copy& copy) {
 
 ReplicationService::ReplicationService(DirectoryState& state, NodeChannel& channel, uint64_t seed)
     : state_(state), channel_(channel), reconciler_(*this, seed) {
-  state_.add_observer(*this);
+  state_.holdings().add_observer(*this);
 }
 
 bool ReplicationService::on_message(NodeId from, std::span<const std::byte> message) {
@@ -78,7 +78,8 @@ std::optional<replication::PutView> ReplicationService::describe(const ObjectId&
   replication::PutView put = replication::view_of(located.shape);
   put.is_replacing = located.shape.attributes.is_replacing();
   // Two plain puts can have one version, so a rival is any holder that is not shown.
-  state_.for_each_put(id, [&](NodeId node, Version, const Copy&) { put.rivals.push_back(node); });
+  state_.holdings().for_each_put(
+      id, [&](NodeId node, Version, const Copy&) { put.rivals.push_back(node); });
   for (const auto& [node, copy] : located.copies) {
     std::erase(put.rivals, node.node);
     if (is_being_pulled(copy) || copy.state == CopyState::kShared) continue;
@@ -90,12 +91,6 @@ std::optional<replication::PutView> ReplicationService::describe(const ObjectId&
     if (!put.source && copy.state == CopyState::kSealed) put.source = {located.shape, {node, copy}};
   }
   return put;
-}
-
-bool ReplicationService::has_any_put(const ObjectId& id) {
-  bool has_any = false;
-  state_.for_each_put(id, [&](NodeId, Version, const Copy&) { has_any = true; });
-  return has_any;
 }
 
 bool ReplicationService::is_alive(NodeId node) const {

@@ -49,7 +49,7 @@ class ReplicationService : public DirectoryService,
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
 
   std::optional<replication::PutView> describe(const ObjectId& id) override;
-  bool has_any_put(const ObjectId& id) override;
+  bool has_any_put(const ObjectId& id) override { return state_.holdings().has_put(id); }
   bool is_leading() const override { return state_.is_leading(); }
   bool is_rebuilding() const override { return state_.rebuilding(); }
   bool is_settled() const override { return state_.is_settled(); }

@@ -125,7 +125,8 @@ class DirectoryState {
   void add_delete_observer(std::function<void(const Tombstone&)> observer) {
     delete_observers_.push_back(std::move(observer));
   }
-  Broadcasts& broadcasts() { return holdings_.broadcasts(); }
+  // Services query and observe it. Reports, subscriptions and deletes go through this class.
+  Holdings& holdings() { return holdings_; }
   Decisions& decisions() { return decisions_; }
   const Decisions& decisions() const { return decisions_; }
   StoreHistory& history() { return history_; }
@@ -142,34 +143,11 @@ class DirectoryState {
   void expel(NodeId id, const char* why);
   // Takes a dead node off the list. False: it is alive or unknown.
   bool forget_node(NodeId id) { return nodes_.forget(id); }
-  template <class Visit>
-  void for_each_put(const ObjectId& id, Visit&& visit) {
-    holdings_.for_each_put(id, visit);
-  }
-  template <class Visit>
-  void for_each_copy(const ObjectId& id, Visit&& visit) {
-    holdings_.for_each_copy(id, visit);
-  }
-  void set_on_rivals(std::function<void(const ObjectId&)> listener) {
-    holdings_.set_on_rivals(std::move(listener));
-  }
-  UserId foreign_owner(const ObjectId& id, const Access& access) {
-    return holdings_.foreign_owner(id, access);
-  }
   // Its lease has not expired.
   bool is_alive(NodeId id) const;
   uint32_t nodes_alive() const { return nodes_.alive(); }
-  // For services; see Holdings. describe() may notify observers.
+  // See Holdings. It may notify observers.
   Located describe(const ObjectId& id) { return holdings_.describe(id); }
-  uint32_t list(uint32_t cursor, uint32_t count_max, std::vector<ObjectId>& ids) const {
-    return holdings_.list(cursor, count_max, ids);
-  }
-  void add_observer(ObjectObserver& observer) { holdings_.add_observer(observer); }
-  void observe_plain_objects(ObjectObserver* observer) {
-    holdings_.observe_plain_objects(observer);
-  }
-  void set_missing_puts(MissingPuts& missing) { holdings_.set_missing_puts(missing); }
-  void choose_put(const ObjectId& id) { holdings_.choose_put(id); }
   // Copies of dead nodes wait for the sweep.
   bool has_retired_copies() const { return holdings_.tenures().retired_copies() > 0; }
   // The node is alive, and has told what it holds.

@@ -126,7 +126,19 @@ class Holdings {
       visit(each.node.node, put.version, each.copy);
     });
   }
-  // The same with visit(shape, location).
+  // Whether matches(holder, version, copy) is true for one of those copies.
+  template <class Matches>
+  bool has_put(const ObjectId& id, Matches&& matches) {
+    bool is_found = false;
+    for_each_put(id, [&](NodeId holder, Version put, const Copy& copy) {
+      is_found = is_found || matches(holder, put, copy);
+    });
+    return is_found;
+  }
+  bool has_put(const ObjectId& id) {
+    return has_put(id, [](NodeId, Version, const Copy&) { return true; });
+  }
+  // As for_each_put(), with visit(shape, location).
   template <class Visit>
   void for_each_copy(const ObjectId& id, Visit&& visit) {
     const uint32_t number = objects_.find(id, objects_.hash_of(id));

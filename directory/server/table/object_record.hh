@@ -5,7 +5,6 @@
 // Tens of millions of these are the directory's memory, hence the packing.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 
 #include "directory/location.hh"

@@ -18,7 +18,7 @@ ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObj
       deletes_(deletes),
       commits_(commits),
       rivals_(rivals) {
-  state_.add_observer(*this);
+  state_.holdings().add_observer(*this);
   // An object that is deleted at once may never be reported.
   state_.add_delete_observer([this](const Tombstone& tombstone) {
     const auto found = claims_.find(tombstone.id);
@@ -67,7 +67,7 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
     return {.kind = kTaken, .node = holder.node};
   }
   if (!located.copies.empty()) return {.kind = kRetry, .node = located.copies.front().node.node};
-  if (const NodeId silent = silent_holder(id)) return {.kind = kRetry, .node = silent};
+  if (const NodeId silent = awaited_holder(id)) return {.kind = kRetry, .node = silent};
   if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
   // Such a delete may have freed the id, and would then remove this put too.
   if (deletes_.is_held_back()) return {.kind = kRetry};
@@ -81,11 +81,7 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
     return {.kind = kRetry, .node = claim->second.node};
   }
   ClaimMessage granted = grant(claimant, id, false);
-  for (const NodeId node : state_.members().irregular()) {
-    const Members::Entry& entry = *state_.members().find(node);
-    const bool is_first_guess = granted.node == kNoNode && !entry.are_copies_known;
-    if (entry.held.contains(id) || is_first_guess) granted.node = node;
-  }
+  granted.node = state_.members().likely_holder(id);
   return granted;
 }
 
@@ -94,10 +90,10 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
 ClaimMessage ClaimService::confirm(NodeId claimant, const PutName& winner, NodeId lost) {
   using enum ClaimMessage::Kind;
   if (state_.rebuilding() || !state_.members().is_present(claimant) ||
-      silent_holder(winner.id) != kNoNode) {
+      awaited_holder(winner.id) != kNoNode) {
     return {.kind = kRetry, .version = winner.version};
   }
-  state_.for_each_put(winner.id, [&](NodeId holder, Version put, const Copy& copy) {
+  state_.holdings().for_each_put(winner.id, [&](NodeId holder, Version put, const Copy& copy) {
     const bool has_returned = holder == lost && copy.role == CopyRole::kPrimary;
     if (has_returned && put <= state_.members().superseded_up_to(lost, winner.version))
       deletes_.remove_put({winner.id, put});
@@ -155,20 +151,16 @@ bool ClaimService::awaits_conditional_put(const ObjectId& id) {
 }
 
 bool ClaimService::is_reported(const PutName& put) {
-  bool is_found = false;
-  state_.for_each_put(put.id, [&](NodeId /*holder*/, Version version, const Copy& /*copy*/) {
-    is_found = is_found || version == put.version;
-  });
-  return is_found;
+  return state_.holdings().has_put(
+      put.id, [&](NodeId, Version version, const Copy&) { return version == put.version; });
 }
 
 // As for a delete, a flush finds a put that has returned and whose report is still on its node.
 bool ClaimService::has_all_reports(Queued& queued) {
-  bool has_primary = false;
-  state_.for_each_put(queued.request.id, [&](NodeId /*holder*/, Version /*put*/, const Copy& copy) {
-    has_primary = has_primary || copy.role == CopyRole::kPrimary;
-  });
-  if (has_primary) return true;
+  const auto is_primary = [](NodeId, Version, const Copy& copy) {
+    return copy.role == CopyRole::kPrimary;
+  };
+  if (state_.holdings().has_put(queued.request.id, is_primary)) return true;
   if (queued.round == 0) queued.round = members_.flush();
   return queued.round != 0 && members_.is_flushed(queued.round);
 }
@@ -192,7 +184,7 @@ NodeId ClaimService::rival_of(const Queued& queued) {
 ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
   using enum ClaimMessage::Kind;
   const ObjectShape shown = state_.describe(id).shape;
-  if (const NodeId silent = silent_holder(id, shown.version))
+  if (const NodeId silent = awaited_holder(id, shown.version))
     return {.kind = kRetry, .node = silent};
   if (state_.rebuilding() || (shown.version == 0 && deletes_.is_unfinished(id)))
     return {.kind = kRetry};
@@ -254,19 +246,13 @@ bool ClaimService::may_return(NodeId node) const {
   return entry.record.is_absent && !entry.record.is_lost && !is_overdue;
 }
 
-// A member that may have a put that is newer than the one that the table shows.
-NodeId ClaimService::silent_holder(const ObjectId& id, Version shown) const {
+// The member that a claim must wait for, because it may have a newer put than the table shows.
+NodeId ClaimService::awaited_holder(const ObjectId& id, Version shown) const {
   for (const NodeId node : commits_.unpublished(id, shown)) {
     if (!state_.members().is_absent(node) || may_return(node)) return node;
   }
-  const Members& members = state_.members();
-  for (const NodeId node : members.irregular()) {
-    const Members::Entry& entry = *members.find(node);
-    const auto held = entry.held.find(id);
-    const bool may_hold =
-        members.holds_unknown(node) ||
-        (held != entry.held.end() && (held->second.put == 0 || held->second.put > shown));
-    if (may_hold && may_return(node)) return node;
+  for (const NodeId node : state_.members().irregular()) {
+    if (state_.members().may_hold_newer(node, id, shown) && may_return(node)) return node;
   }
   return kNoNode;
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/server/writes/commit_service.hh"
 
-#include <algorithm>
 #include <functional>
 #include <utility>
 #include <variant>
@@ -112,11 +111,12 @@ std::optional<replication::PutView> CommitService::describe(const ObjectId& key)
   std::set<NodeId> holders = staging.confirmed;
   holders.insert(staging.source_node());
   if (staging.is_repair) {
-    state_.for_each_copy(found->second.id, [&](const ObjectShape& put, const Location& each) {
-      if (each.copy.role != CopyRole::kPrimary) return;
-      if (put == shape) holders.insert(each.node.node);
-      if (put != shape) view.rivals.push_back(each.node.node);
-    });
+    state_.holdings().for_each_copy(found->second.id,
+                                    [&](const ObjectShape& put, const Location& each) {
+                                      if (each.copy.role != CopyRole::kPrimary) return;
+                                      if (put == shape) holders.insert(each.node.node);
+                                      if (put != shape) view.rivals.push_back(each.node.node);
+                                    });
   }
   view.primaries.assign(holders.begin(), holders.end());
   return view;
@@ -151,10 +151,11 @@ bool CommitService::divert(NodeId node, const replication::ToNode& message) {
 void CommitService::order(NodeId node, const PutName& put, uint64_t number, bool may_drop) {
   Staging& staging = staging_.at(put);
   const commits::Stage stage{put.id, staging.source, number, may_drop, staging.is_repair};
-  bool is_published = false;  // there, so the order only asks for a confirmation
-  state_.for_each_put(put.id, [&](NodeId holder, Version version, const Copy& /*copy*/) {
-    is_published = is_published || (holder == node && version == put.version);
-  });
+  // If the node has published the put, the order only asks for a confirmation.
+  const bool is_published =
+      state_.holdings().has_put(put.id, [&](NodeId holder, Version version, const Copy&) {
+        return holder == node && version == put.version;
+      });
   if (!is_published) staging.ordered.insert(node);
   if (is_published || staging.is_repair || !staging.source.shape.attributes.is_durable()) {
     return tell(node, stage);

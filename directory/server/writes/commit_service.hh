@@ -16,7 +16,6 @@
 #include <optional>
 #include <set>
 #include <span>
-#include <vector>
 
 #include "directory/commit_messages.hh"
 #include "directory/server/replicas/replication_service.hh"

@@ -45,7 +45,7 @@ void DeleteCoordinator::on_epoch() {
       if (tombstone.is_staged) continue;
       const ObjectId id = key.first;
       std::vector<Tombstone> puts;
-      state_.for_each_copy(id, [&](const ObjectShape& put, const Location& each) {
+      state_.holdings().for_each_copy(id, [&](const ObjectShape& put, const Location& each) {
         if (state_.removals().covers(each.node.node, each.copy.state == CopyState::kShared, id,
                                      put)) {
           add_once(puts, Tombstone::of_put(id, put.version, put.origin));
@@ -233,11 +233,12 @@ void DeleteCoordinator::start(Delete& open) {
 // A pulled copy may be reported before the put itself. A replace has had its flush with its claim.
 bool DeleteCoordinator::is_known(const Delete& open) {
   const deletes::Request& request = open.request;
-  bool has_primary = request.called == 0 || request.own.is_primary || open.verdict.put.version != 0;
-  state_.for_each_put(request.id, [&](NodeId holder, Version /*put*/, const Copy& copy) {
-    has_primary = has_primary || (holder != open.asker && copy.role == CopyRole::kPrimary);
-  });
-  return has_primary;
+  const bool has_primary =
+      state_.holdings().has_put(request.id, [&](NodeId holder, Version, const Copy& copy) {
+        return holder != open.asker && copy.role == CopyRole::kPrimary;
+      });
+  return has_primary || request.called == 0 || request.own.is_primary ||
+         open.verdict.put.version != 0;
 }
 
 bool DeleteCoordinator::is_unfinished(const ObjectId& id) const {
@@ -249,7 +250,8 @@ UserId DeleteCoordinator::foreign_owner(const ObjectId& id, const Access& access
   const MissingObjects::Entry* const missing = missing_->find(id);
   if (missing != nullptr && !access.may_change(missing->attributes->owner))
     return missing->attributes->owner;
-  if (const UserId owner = state_.foreign_owner(id, access); owner != kNoUser) return owner;
+  if (const UserId owner = state_.holdings().foreign_owner(id, access); owner != kNoUser)
+    return owner;
   for (const auto& [node, held] : state_.members().silent_holders(id)) {
     if (!access.may_change(held.owner)) return held.owner;
   }
@@ -259,10 +261,10 @@ UserId DeleteCoordinator::foreign_owner(const ObjectId& id, const Access& access
 // The delete would reach whatever a member holds that has never reported to this leader.
 bool DeleteCoordinator::is_blind(const deletes::Request& request) {
   if (request.own.deleter.may_administer() || request.own.put != 0) return false;
-  bool has_put = missing_->find(request.id) != nullptr;
-  state_.for_each_put(request.id, [&](NodeId, Version, const Copy&) { has_put = true; });
+  const bool is_missing = missing_->find(request.id) != nullptr;
+  if (state_.holdings().has_put(request.id) || is_missing) return false;
   const Members& members = state_.members();
-  return !has_put && std::ranges::any_of(members.irregular(), [&](NodeId node) {
+  return std::ranges::any_of(members.irregular(), [&](NodeId node) {
     return members.holds_unknown(node) && !members.find(node)->record.is_written_off;
   });
 }
@@ -285,7 +287,7 @@ void DeleteCoordinator::decide(Delete& open) {
   open.earlier = std::exchange(latest_[request.id], open.number);
 
   // A replace follows its report, so a writer that still shows the old put has fetched it again.
-  state_.for_each_put(request.id, [&](NodeId holder, Version put, const Copy& /*copy*/) {
+  state_.holdings().for_each_put(request.id, [&](NodeId holder, Version put, const Copy& /*copy*/) {
     if (open.verdict.put.version != 0 && holder == open.asker && put == request.own.put)
       open.request.own.may_return = true;
   });
@@ -323,10 +325,11 @@ void DeleteCoordinator::decide(Delete& open) {
 bool DeleteCoordinator::has_later_grant(const deletes::Request& request) {
   const Version called = std::max(request.called, request.own.put);
   bool is_found = false;
-  state_.for_each_copy(request.id, [&](const ObjectShape& put, const Location& /*location*/) {
-    const bool was_granted = put.attributes->is_exclusive || put.attributes.is_replacing();
-    is_found = is_found || (was_granted && put.version > called);
-  });
+  state_.holdings().for_each_copy(
+      request.id, [&](const ObjectShape& put, const Location& /*location*/) {
+        const bool was_granted = put.attributes->is_exclusive || put.attributes.is_replacing();
+        is_found = is_found || (was_granted && put.version > called);
+      });
   // The leader does not know what kind of put a silent member has.
   return is_found ||
          std::ranges::any_of(state_.members().silent_holders(request.id),
@@ -343,25 +346,27 @@ void DeleteCoordinator::name_puts(Delete& open) {
   } else {
     open.all = {.id = request.id, .version = state_.clock().stamp()};
     // A client may put the id again without waiting for its delete.
-    state_.for_each_put(request.id, [&](NodeId holder, Version put, const Copy& copy) {
+    state_.holdings().for_each_put(request.id, [&](NodeId holder, Version put, const Copy& copy) {
       if (holder == open.asker && put > request.called && put != request.own.put &&
           copy.role == CopyRole::kPrimary) {
         open.all.spared = put;
       }
     });
   }
-  state_.for_each_copy(request.id, [&](const ObjectShape& shape, const Location& /*location*/) {
-    const Tombstone put = Tombstone::of_put(request.id, shape.version, shape.origin);
-    if (!open.spares(put)) add_once(open.puts, put);
-  });
+  state_.holdings().for_each_copy(
+      request.id, [&](const ObjectShape& shape, const Location& /*location*/) {
+        const Tombstone put = Tombstone::of_put(request.id, shape.version, shape.origin);
+        if (!open.spares(put)) add_once(open.puts, put);
+      });
 }
 
 // The table does not show all that these members hold.
 void DeleteCoordinator::reach_irregular_members(Delete& open) {
   const ObjectId& id = open.request.id;
   Members& members = state_.members();
-  state_.for_each_put(id, [](NodeId, Version, const Copy&) {});  // notes what silent nodes held
-  const std::set<NodeId> irregular = members.irregular();        // a write-off changes it
+  state_.holdings().for_each_put(
+      id, [](NodeId, Version, const Copy&) {});            // notes what silent nodes held
+  const std::set<NodeId> irregular = members.irregular();  // a write-off changes it
   for (const NodeId node : irregular) {
     const std::optional<Members::Held> held = members.take_held(node, id);
     if (!held) continue;
@@ -390,7 +395,7 @@ void DeleteCoordinator::remove_puts(Delete& open) {
   const ObjectId& id = open.request.id;
   bool must_wait = false;
   std::vector<Holding> found;
-  state_.for_each_copy(id, [&](const ObjectShape& shape, const Location& location) {
+  state_.holdings().for_each_copy(id, [&](const ObjectShape& shape, const Location& location) {
     const auto covers = [&](const Tombstone& put) {
       return put.covers(shape.version, shape.origin);
     };

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/server/writes/removals.hh"
 
-#include <string_view>
 #include <algorithm>
 
 namespace obj::directory {

@@ -9,7 +9,7 @@ namespace obj::directory {
 
 RivalPuts::RivalPuts(DirectoryState& state, DeleteCoordinator& deletes)
     : state_(state), deletes_(deletes) {
-  state_.set_on_rivals([this](const ObjectId& id) {
+  state_.holdings().set_on_rivals([this](const ObjectId& id) {
     if (ids_.insert(id).second) due_.push_back({id, state_.now_ns() + kCheckEveryNs});
   });
 }
@@ -18,7 +18,7 @@ bool RivalPuts::is_committed(const ObjectId& id, const ObjectShape& put) {
   if (put.attributes->replicas == 1 && !put.attributes.is_durable()) return true;
   bool has_new_holder = false;
   bool has_old_holder = false;
-  state_.for_each_put(id, [&](NodeId holder, Version version, const Copy& copy) {
+  state_.holdings().for_each_put(id, [&](NodeId holder, Version version, const Copy& copy) {
     const Members::Entry* const member = state_.members().find(holder);
     if (version != put.version || copy.role != CopyRole::kPrimary || member == nullptr) return;
     ((member->record.features & wire::kFeatureCommits) != 0 ? has_new_holder : has_old_holder) =
@@ -43,7 +43,7 @@ void RivalPuts::step(const Repair& repair) {
 // False: the id has one put or none. A standby only remembers the others, for when it takes over.
 bool RivalPuts::examine(const ObjectId& id, const Repair& repair) {
   std::vector<PutSource> copies;
-  state_.for_each_copy(id, [&](const ObjectShape& put, const Location& location) {
+  state_.holdings().for_each_copy(id, [&](const ObjectShape& put, const Location& location) {
     copies.push_back({put, location});
   });
   const auto differs = [&](const PutSource& each) { return each.shape != copies.front().shape; };
