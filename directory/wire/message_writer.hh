@@ -117,8 +117,8 @@ std::span<const std::byte> encode_cluster_features(MessageWriter& writer, uint64
 // Any type that is nothing but its number.
 std::span<const std::byte> encode_bare(MessageWriter& writer, Type type, uint64_t sequence);
 
-// ---- messages of equal records
-// -----------------------------------------------------------------------
+// ---- messages of equal records -----------------------------------------------------------------
+
 template <class Value>
 std::span<const std::byte> encode_records(MessageWriter& writer, Type type, uint64_t sequence,
                                           std::span<const Value> values) {
@@ -126,8 +126,5 @@ std::span<const std::byte> encode_records(MessageWriter& writer, Type type, uint
   writer.add_all(values);
   return writer.finish();
 }
-
-// Any message again as bytes, the same that it was decoded from.
-std::span<const std::byte> encode(MessageWriter& writer, const Message& message);
 
 }  // namespace obj::directory::wire

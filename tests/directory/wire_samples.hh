@@ -7,6 +7,7 @@
 #include <random>
 #include <span>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "base/check.hh"
@@ -18,6 +19,70 @@ namespace obj::directory::wire {
 using Bytes = std::vector<std::byte>;
 
 inline Bytes copy(std::span<const std::byte> bytes) { return {bytes.begin(), bytes.end()}; }
+
+// One overload for each message.
+struct Encoder {
+  MessageWriter& writer;
+  using Encoded = std::span<const std::byte>;
+
+  template <class Value>
+  Encoded records(Type type, uint64_t sequence, const Records<Value>& values) {
+    writer.begin(type, sequence);
+    for (size_t i = 0; i < values.size(); i++) writer.add(values[i]);
+    return writer.finish();
+  }
+  template <class List, class Value>
+  Encoded list(Type type, uint64_t cookie, List values, Value value) {
+    writer.begin(type, cookie);
+    while (values.next(value)) writer.add(value);
+    return writer.finish();
+  }
+
+  Encoded operator()(const Register& m) {
+    return encode_register(writer, m.info, m.is_first, m.protocol, m.seen);
+  }
+  Encoded operator()(const Heartbeat& m) { return encode_heartbeat(writer, m.load); }
+  Encoded operator()(const Report& m) { return records(Type::kReport, m.sequence, m.reports); }
+  Encoded operator()(const InventoryBegin& m) {
+    return encode_bare(writer, Type::kInventoryBegin, m.sequence);
+  }
+  Encoded operator()(const InventoryEnd& m) {
+    return encode_bare(writer, Type::kInventoryEnd, m.sequence);
+  }
+  Encoded operator()(const Lookup& m) { return records(Type::kLookup, m.cookie, m.ids); }
+  Encoded operator()(const Subscribe& m) { return records(Type::kSubscribe, m.cookie, m.ids); }
+  Encoded operator()(const Unsubscribe& m) { return records(Type::kUnsubscribe, m.cookie, m.ids); }
+  Encoded operator()(const NodeQuery& m) { return records(Type::kNodeQuery, m.cookie, m.nodes); }
+  Encoded operator()(const NodeList& m) { return encode_node_list(writer, m.cookie, m.after); }
+  Encoded operator()(const Registered& m) { return encode_registered(writer, m); }
+  Encoded operator()(const Reported& m) {
+    writer.begin(Type::kReported, m.sequence);
+    writer.add_body(ReportedBody{m.refused, 0});
+    for (size_t i = 0; i < m.conflicts.size(); i++) writer.add(m.conflicts[i]);
+    return writer.finish();
+  }
+  Encoded operator()(const Located& m) {
+    return list(Type::kLocated, m.cookie, m.answers, Answer{});
+  }
+  Encoded operator()(const Subscribed& m) {
+    return records(Type::kSubscribed, m.cookie, m.changes);
+  }
+  Encoded operator()(const Changes& m) { return records(Type::kChanges, 0, m.changes); }
+  Encoded operator()(const ClusterFeatures& m) {
+    return encode_cluster_features(writer, m.features, m.trouble);
+  }
+  Encoded operator()(const Unknown&) { return encode_bare(writer, Type{0}, 0); }
+  Encoded operator()(const TopicMessage& m) { return encode_topic(writer, m); }
+  Encoded operator()(const PromoteOrders& m) { return records(Type::kPromoteOrders, 0, m.orders); }
+  Encoded operator()(const Nodes& m) {
+    return list(Type::kNodes, m.cookie, m.answers, NodeAnswer{});
+  }
+};
+
+// Encodes a message into the bytes that it was decoded from.
+inline std::span<const std::byte> encode(MessageWriter& writer, const Message& message) {
+  return std::visit(Encoder{writer}, message);
+}
 
 inline ObjectId numbered_id(uint64_t number) {
   ObjectId id;
