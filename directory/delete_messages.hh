@@ -104,7 +104,7 @@ struct Answer {
   enum class Outcome : uint8_t {
     kDone,
     kExpired,    // nothing was done
-    kMinority,   // the same; the leader hears fewer than half of the members
+    kMinority,   // nothing was done, because the leader hears under half of the members
     kNotStored,  // a member is absent, and the decision store cannot take the removal
     kNotOwner,   // only the node's own put was removed; sent only for a deleter that is limited
     kOvertaken,  // of a repeat: a later put may build on the first try, and stays

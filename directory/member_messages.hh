@@ -26,7 +26,7 @@ enum class Doubt : uint8_t { kNone, kPulledCopies, kAll, kLast = kAll };
 
 namespace membership {
 
-// Of each list in one message.
+// The greatest length of a list in one message.
 inline constexpr size_t kListMax = 1024;
 
 // ---- from a node --------------------------------------------------------------------------------

@@ -200,7 +200,7 @@ struct HeirLost {
   static auto fields(auto&) { return std::tie(); }
 };
 
-// Of the whole cluster.
+// The state of replication in the whole cluster.
 struct Summary {
   uint64_t under_replicated = 0;  // objects, without puts in progress
   uint64_t repairs = 0;           // objects that are being repaired

@@ -71,7 +71,7 @@ struct ScopeRecord {
   ScopeSetting grace_ms{};
   ScopeSetting lasting{};
   ScopeSetting quota_bytes{};
-  UserId owner = kNoUser;  // who started this life
+  UserId owner = kNoUser;  // the user that started this life
 
   static auto fields(auto& m) {
     return std::tie(m.id, m.name, m.born, m.store, m.is_adopted, m.default_grace_ms, m.grace_ms,
@@ -95,7 +95,7 @@ ObjectId scope_end_key(ScopeId id, Version version);
 
 // Release 0.1 stored a scope's life and its last end in one entry of every node's journal.
 bool is_merged_scope_key(const ObjectId& key);
-// Nothing: the bytes are malformed.
+// Returns nothing if the bytes are malformed.
 std::optional<StoredScope> decode_merged_scope(std::span<const std::byte> bytes);
 
 }  // namespace obj::directory

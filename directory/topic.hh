@@ -29,7 +29,7 @@ inline constexpr bool needs_leader(Topic topic) {
          topic == Topic::kMembers || topic == Topic::kCommits;
 }
 
-// Of one message of a topic.
+// The greatest size of one message of a topic.
 inline constexpr size_t kTopicMessageBytesMax = size_t{63} * 1024;
 
 }  // namespace obj::directory

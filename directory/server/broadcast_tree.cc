@@ -267,7 +267,7 @@ void BroadcastTree::end_round() {
     if (!member.is_subscribed && ++member.unsubscribed_rounds > 1) {
       detach(member);
       reassign_children(member);
-    } else if (member.late_rounds >= member.patience_rounds) {
+    } else if (member.late_rounds >= member.grace_rounds) {
       move_late(member);
     }
   }
@@ -287,7 +287,7 @@ bool BroadcastTree::is_late(const Member& reader) {
 void BroadcastTree::move_late(Member& reader) {
   Member& sender = *reader.sender;
   const NodeId earlier = reader.is_slow ? kNoNode : std::exchange(sender.late_child, reader.node);
-  reader.patience_rounds *= 2;
+  reader.grace_rounds *= 2;
   if (earlier != kNoNode && earlier != reader.node) {
     sender.is_slow = true;
     if (const auto blamed = members_.find(earlier); blamed != members_.end()) {
@@ -313,7 +313,7 @@ void BroadcastTree::make_leaf(Member& member, Member* avoided) {
 bool BroadcastTree::may_hold_others_up(const Member& reader) const {
   const bool reads_memory = reader.is_head ? std::ranges::any_of(origins_, is_in_memory)
                                            : reader.sender != nullptr && reader.sender->is_whole();
-  const bool ends_soon = size_bytes_ - reader.ready_bytes <= reader.pace_bytes * kPatienceRounds;
+  const bool ends_soon = size_bytes_ - reader.ready_bytes <= reader.pace_bytes * kGraceRounds;
   return reads_memory && !ends_soon &&
          std::ranges::any_of(reader.children, [&](const Member* child) {
            return !child->is_slow && child->ready_bytes >= reader.earlier_ready_bytes;
@@ -348,7 +348,7 @@ void BroadcastTree::mark(Member& member) {
   }
 }
 
-// Those who may read from the finished members: the heads, and a single subscriber.
+// The nodes that may read from the finished members: the heads, and a single subscriber.
 void BroadcastTree::mark_unassigned() {
   if (subscribers_ == 0) return;
   for (auto& [node, member] : members_) {

@@ -51,10 +51,10 @@ class BroadcastTree {
   // False: no whole copy is left, so the tree cannot deliver the object.
   bool has_origin() const { return !origins_.empty(); }
   // Nobody has subscribed for a second.
-  bool is_abandoned() const { return idle_rounds_ > kPatienceRounds; }
+  bool is_abandoned() const { return idle_rounds_ > kGraceRounds; }
 
  private:
-  static constexpr uint32_t kPatienceRounds = 4;
+  static constexpr uint32_t kGraceRounds = 4;
   // Of origins, and of a head's senders, that one subscriber is told.
   static constexpr size_t kSourcesMax = 8;
 
@@ -73,7 +73,7 @@ class BroadcastTree {
     uint64_t earlier_ready_bytes = 0;  // a round before
     uint64_t pace_bytes = 1;           // gained in its last round as a reader; 1: unknown
     uint32_t late_rounds = 0;          // in a row
-    uint32_t patience_rounds = kPatienceRounds;
+    uint32_t grace_rounds = kGraceRounds;
     uint32_t unsubscribed_rounds = 0;
     NodeId late_child = kNoNode;  // the last one that fell behind it
     bool is_slow = false;
@@ -124,7 +124,7 @@ class BroadcastTree {
   bool has_added_head_ = false;  // in place of a slow sender, which is allowed once
   uint32_t idle_rounds_ = 0;
   uint32_t busy_rounds_ = 0;  // since the last rotation
-  uint32_t rotation_rounds_ = kPatienceRounds;
+  uint32_t rotation_rounds_ = kGraceRounds;
 };
 
 }  // namespace obj::directory

@@ -38,7 +38,7 @@ class Broadcasts {
   // REQUIRES: !has(id).
   bool start(const ObjectId& id, const Located& located,
              const std::vector<Subscriber>& subscribers);
-  // False: it had no tree. Otherwise the caller owes the subscribers a snapshot.
+  // Returns true if the object had a tree. The caller must then send its subscribers a snapshot.
   bool end(const ObjectId& id) { return !trees_.empty() && trees_.erase(id) > 0; }
 
   // False: the last whole copy is gone, and the caller must end() the tree. REQUIRES: has(id).

@@ -52,8 +52,8 @@ class DecisionStore {
   virtual void step(uint64_t now_ns) = 0;
   virtual uint64_t next_deadline_ns() const { return kForeverNs; }
 
-  // Nothing: this directory does not lead. Renewals extend `until_ns`. Once a step() has seen that
-  // time pass, the epoch is over for good, and a later lease has a greater term.
+  // Returns nothing unless this directory leads. Renewals extend `until_ns`. Once a step() has seen
+  // that time pass, the epoch is over for good, and a later lease has a greater term.
   virtual std::optional<Lease> lease() const = 0;
   // All entries, as the earlier epochs left them. REQUIRES: once for each epoch of lease().
   virtual std::vector<Decision> load() = 0;
@@ -72,7 +72,7 @@ class DecisionStore {
 
   // True: etcd chooses the leader. False: the first directory of the nodes' list leads.
   virtual bool is_elected() const = 0;
-  // Why writes fail, as a sentence that names the fix. Empty: they do not.
+  // Says why writes fail, in a sentence that names the fix. It is empty while they succeed.
   virtual std::string trouble() const = 0;
 };
 

@@ -35,7 +35,7 @@ class Decisions {
  public:
   explicit Decisions(DecisionStore& store) : store_(store) {}
 
-  // True: an epoch has begun or ended.
+  // Returns true if an epoch has begun or ended.
   bool advance(uint64_t now_ns) {
     store_.step(now_ns);
     const std::optional<Lease> lease = store_.lease();
@@ -51,7 +51,7 @@ class Decisions {
     }
     return true;
   }
-  // Hands the changes since the last call to the store. False: there were none.
+  // Hands the changes since the last call to the store. Returns false if there were none.
   bool commit() {
     if (changes_.empty()) return false;
     store_.commit(*epoch_, last_change_, std::exchange(changes_, {}));
@@ -65,7 +65,7 @@ class Decisions {
     return changes_.empty() ? std::min(until_ns_, store_.next_deadline_ns()) : 0;
   }
 
-  // Nothing: this directory does not hold the lease.
+  // It is empty unless this directory holds the lease.
   const std::optional<Epoch>& epoch() const { return epoch_; }
   const DecisionStore& store() const { return store_; }
 
@@ -152,7 +152,7 @@ class StoreHistory {
     }
     return decisions_.put(DecisionTable::kHistory, decision_key(own_.ordinal % kEpochsMax), own_);
   }
-  // Of the last durable commit. Its `change` is 0 if this epoch has none.
+  // The mark of the last durable commit. Its `change` is 0 if this epoch has none.
   StoreMark stored() const {
     const uint64_t change = decisions_.store().committed();
     if (first_change_ == 0 || change < first_change_) return {};
@@ -177,13 +177,13 @@ class StoreHistory {
            (seen.mark.store == epoch.store && !contains(seen.mark));
   }
 
-  // The store notes its first delete. Returns the store's change, or 0 if it has done that.
+  // Records that a delete was decided. Returns the store's change, or 0 if it is on record already.
   uint64_t note_delete(VersionClock& clock) {
     if (own_.has_deleted) return 0;
     own_.has_deleted = true;
     return add_mark(clock);
   }
-  // An earlier epoch has decided one, under the store's present identity.
+  // An earlier epoch has decided a delete, under the store's present identity.
   bool had_deleted() const { return had_deleted_; }
 
  private:

@@ -192,14 +192,14 @@ void LossService::send_events(NodeId node, uint32_t number, Subscription& subscr
 void LossService::update_health() {
   constexpr uint64_t kEveryNs = 500'000'000;
   constexpr uint64_t kInBurstEveryNs = 10'000'000'000;
-  constexpr size_t kTroubleBytesMax = 1024;
+  constexpr size_t kErrorBytesMax = 1024;
   const uint64_t pause_ns = missing_.is_declaring() ? kInBurstEveryNs : kEveryNs;
   if (health_ns_ != 0 && state_.now_ns() < health_ns_ + pause_ns) return;
   health_ns_ = state_.now_ns();
   Health health{.missing_objects = missing_.kept_missing(),
                 .lost_objects = missing_.losses().size(),
                 .declared = health_.declared,
-                .store_trouble = state_.decisions().store().trouble().substr(0, kTroubleBytesMax)};
+                .store_trouble = state_.decisions().store().trouble().substr(0, kErrorBytesMax)};
   for (const NodeId node : state_.members().irregular()) {
     if (!state_.members().is_absent(node)) continue;
     if (health.nodes_absent++ < Health::kNamedNodesMax) health.absent_nodes.push_back(node);

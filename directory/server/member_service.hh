@@ -70,7 +70,7 @@ class MemberService : public DirectoryService {
     // The member's connection has ended with these orders unacknowledged.
     std::function<void(NodeId, const std::deque<OrderQueues::Item>&)> on_unlinked;
     std::function<void(NodeId)> on_removed;
-    // Those of a node that has registered.
+    // Returns the protocol features of a registered node.
     std::function<uint64_t(NodeId)> features_of;
   };
 
@@ -85,10 +85,11 @@ class MemberService : public DirectoryService {
   // ---- for deletes -----------------------------------------------------------------------------
 
   OrderQueues& queues() { return queues_; }
-  // Every member is connected or known to all others as absent, and the leader knows of all
-  // copies that were read from the absent ones. Otherwise it sees to that.
+  // True if every member is connected or known to all others as absent, and the leader knows all
+  // copies that were read from the absent ones. The call requests a flush if one is needed.
   bool may_delete();
-  // A round whose end shows every put that has returned by now. 0: a member is still joining.
+  // Requests a flush round, after which the table has every put that has returned by now. Returns
+  // the number of the round, or 0 while a member is joining.
   uint64_t flush();
   bool is_flushed(uint64_t round) const { return rounds_.has_passed(round); }
   // Nodes that do not reach this directory may be serving each other.
@@ -99,7 +100,7 @@ class MemberService : public DirectoryService {
   uint64_t absence_change() const { return absence_change_; }
   // Stores the removal for the member, or writes the member off. Returns the store's change.
   uint64_t owe(NodeId node, const Tombstone& tombstone);
-  // The same, and a member that is connected gets the order, for which nobody waits.
+  // Calls owe(), and sends the order if the member is connected. No delete waits for the order.
   void owe_and_order(NodeId node, const Tombstone& tombstone) {
     owe(node, tombstone);
     order(node, tombstone);
@@ -107,7 +108,7 @@ class MemberService : public DirectoryService {
   void order(NodeId node, const Tombstone& tombstone) {
     if (queues_.find(node) != nullptr) queues_.add(node, {{.tombstone = tombstone}});
   }
-  // The member has durably applied it.
+  // The member has durably applied the removal, and no longer owes it.
   void settle(NodeId node, const Tombstone& tombstone);
 
   // The table lacks puts that the node counts as confirmed, so a repeated removal could hit them.

@@ -75,9 +75,9 @@ class Members {
   };
 
   const std::map<NodeId, Entry>& all() const { return entries_; }
-  // Those that are not present, or whose copies are not all known. A delete looks at no others.
+  // The members that are not present, or whose copies are not all known. Deletes check only these.
   const std::set<NodeId>& irregular() const { return irregular_; }
-  // Null: it is no member.
+  // Returns null if the node is not a member.
   const Entry* find(NodeId node) const {
     const auto found = entries_.find(node);
     return found == entries_.end() ? nullptr : &found->second;
@@ -88,7 +88,7 @@ class Members {
   }
   bool is_absent(NodeId node) const { return is_member(node) && find(node)->record.is_absent; }
   bool holds_unknown(NodeId node) const { return is_absent(node) && !find(node)->are_copies_known; }
-  // Of the members that count. Both hold if there are none.
+  // These two leave out the members that are lost. Both are true if no member is left.
   bool hears_majority() const { return counted_ == 0 || 2 * heard_ > counted_; }
   bool hears_half() const { return 2 * heard_ >= counted_; }
   bool is_any_expected() const { return expected_ > 0; }

@@ -187,7 +187,7 @@ void MissingObjects::check_holders() {
   if (state_.nodes_alive() >= usual_nodes_ ||
       (!is_any_silent && state_.now_ns() >= usual_until_ns_)) {
     usual_nodes_ = state_.nodes_alive();
-    usual_until_ns_ = state_.now_ns() + patience_ns();
+    usual_until_ns_ = state_.now_ns() + loss_delay_ns();
   }
   if (state_.is_leading() && state_.decisions().is_stored(last_change_)) {
     stored_through_ = last_loss_number_;
@@ -198,7 +198,7 @@ void MissingObjects::check_holders() {
 // A standby knows no members. It must stop waiting too, or it would hide new puts for good.
 bool MissingObjects::is_still_silent(NodeId node, const LastHolder& holder) const {
   if (state_.has_reported(node)) return false;
-  const bool is_overdue = state_.now_ns() >= holder.since_ns + patience_ns();
+  const bool is_overdue = state_.now_ns() >= holder.since_ns + loss_delay_ns();
   if (!state_.is_leading()) return !is_overdue || 2 * state_.nodes_alive() < usual_nodes_;
   if (!state_.is_alive(node)) return state_.members().is_member(node) && !state_.is_lost(node);
   // Its heartbeats pass, but it may never complete its inventory.
@@ -206,7 +206,7 @@ bool MissingObjects::is_still_silent(NodeId node, const LastHolder& holder) cons
 }
 
 // The holder was silent for a lease before its copies went.
-uint64_t MissingObjects::patience_ns() const {
+uint64_t MissingObjects::loss_delay_ns() const {
   const DirectoryOptions& options = state_.options();
   return uint64_t{options.loss_timeout_ms - std::min(options.lease_ms, options.loss_timeout_ms)} *
          1'000'000;
@@ -241,7 +241,7 @@ void MissingObjects::end_waits(NodeId node, LastHolder& holder, size_t& work) {
   if (is_leading ? !state_.is_settled() : !state_.has_reported(node)) return;
   for (; work < kSlice && !holder.lasting.empty(); work++) {
     const Waiting waiting = holder.lasting.front();
-    if (state_.now_ns() < waiting.since_ns + patience_ns()) return;
+    if (state_.now_ns() < waiting.since_ns + loss_delay_ns()) return;
     holder.lasting.pop_front();
     const ObjectId& id = waiting.id;
     if (entries_.contains(id)) state_.holdings().choose_put(id);
@@ -267,7 +267,7 @@ bool MissingObjects::is_declaring() const {
   return std::ranges::any_of(declared_, [this](const auto& declared) {
     const auto holder = holders_.find(declared.first);
     if (holder == holders_.end() || holder->second.lasting.empty()) return false;
-    return holder->second.lasting.front().since_ns + patience_ns() <= state_.now_ns() + kSoonNs;
+    return holder->second.lasting.front().since_ns + loss_delay_ns() <= state_.now_ns() + kSoonNs;
   });
 }
 

@@ -35,7 +35,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
 
   struct Entry : ObjectShape {
     NodeId node = kNoNode;      // its last holder
-    bool holds_back = false;    // another put of the id
+    bool holds_back = false;    // it hides another put of the id
     uint16_t stored_bytes = 0;  // of its loss in the decision store
     uint64_t since_ns = 0;
     uint64_t loss_number = 0;  // 0: not declared lost
@@ -49,7 +49,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
 
   MissingObjects(DirectoryState& state, HasEnded has_ended, OnMissing on_missing);
 
-  // Takes the losses that earlier leaders have stored in place of its own.
+  // Replaces the losses in memory by those that earlier leaders have stored.
   void on_epoch();
   // Appends the ids whose entry was made, declared lost or removed since the last call.
   void step(std::vector<ObjectId>& changed);
@@ -57,7 +57,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
     return !noted_.empty() || !released_.empty() || !changed_.empty() || is_behind_;
   }
 
-  // Null: the object is not missing. It is valid until the next call.
+  // Returns null if the object is not missing. The entry is valid until the next call.
   const Entry* find(const ObjectId& id);
   // A silent node with more objects than there was room for, so that any id may be one of them.
   NodeId unrecorded_holder() const { return unrecorded_holder_; }
@@ -98,7 +98,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   Entry& insert(const ObjectId& id, const ObjectShape& put, NodeId node);
   bool is_freed(const ObjectShape& put) const;
   bool is_current(const Waiting& waiting);
-  uint64_t patience_ns() const;
+  uint64_t loss_delay_ns() const;
   void examine(const ObjectId& id);
   void check_holders();
   bool is_still_silent(NodeId node, const LastHolder& holder) const;

@@ -69,7 +69,7 @@ bool NameService::on_message(NodeId from, std::span<const std::byte> message) {
   if (round == 0) {
     answer(from, *request, false);
   } else {
-    waiting_.push_back({from, std::move(*request), round, state_.now_ns() + kFlushPatienceNs});
+    waiting_.push_back({from, std::move(*request), round, state_.now_ns() + kFlushTimeoutNs});
   }
   return true;
 }

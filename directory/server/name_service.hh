@@ -29,7 +29,7 @@ class NameService : public DirectoryService, private ObjectObserver {
  public:
   static constexpr uint32_t kVisitsMax = 2048;
   // A member that has stopped delays a listing by so much, until it is absent.
-  static constexpr uint64_t kFlushPatienceNs = 250'000'000;
+  static constexpr uint64_t kFlushTimeoutNs = 250'000'000;
 
   NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch, MissingObjects& missing,
               const replication::Reconciler& reconciler, MemberService& members);

@@ -75,7 +75,7 @@ void ScopeCoordinator::step() {
     announced_++;
     announce(outbox_.front());
   }
-  if (!outbox_.empty() && awake_ns_ >= trouble_at_ns_) tell_trouble();
+  if (!outbox_.empty() && awake_ns_ >= store_error_at_ns_) send_store_error();
   send_mail();
 }
 
@@ -448,10 +448,10 @@ void ScopeCoordinator::announce(End& end) {
   }
 }
 
-void ScopeCoordinator::tell_trouble() {
+void ScopeCoordinator::send_store_error() {
   const ScopeTrouble trouble{decisions_.store().trouble().substr(0, kDecisionBytesMax)};
   if (trouble.text.empty()) return;
-  trouble_at_ns_ = awake_ns_ + kSecondNs;
+  store_error_at_ns_ = awake_ns_ + kSecondNs;
   for (const auto& [id, node] : nodes_) mail(id, trouble);
 }
 

@@ -161,7 +161,7 @@ class ScopeCoordinator {
   uint64_t post_flush();
   void announce(const Announcement& announcement);
   void announce(End& end);
-  void tell_trouble();
+  void send_store_error();
   void send_owed(NodeId id);
   void send_record(NodeId to, const Scope& scope);
   void send_page(NodeId id);
@@ -192,7 +192,7 @@ class ScopeCoordinator {
   std::deque<std::pair<uint64_t, EndKey>> recent_;
 
   uint64_t last_change_ = 0;
-  uint64_t trouble_at_ns_ = 0;
+  uint64_t store_error_at_ns_ = 0;
   uint64_t announced_ = kEarlierEpochs;  // the outbox has the numbers that follow
   std::deque<Announcement> outbox_;
   std::vector<WaitingAnswer> waiting_;

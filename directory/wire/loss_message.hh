@@ -58,7 +58,8 @@ struct Health {
 
 namespace wire {
 
-// To the losses of a scope, beginning with the present ones. `subscription` is the node's number.
+// Subscribes to the losses of a scope, beginning with the present ones. The node chooses the number
+// `subscription`.
 struct SubscribeLosses {
   uint32_t subscription = 0;
   ScopeId scope = kNoScope;
@@ -84,7 +85,7 @@ struct WatchHealth {
   static auto fields(auto& /*m*/) { return std::tie(); }
 };
 
-// No more come before a MoreLosses.
+// The leader sends no further events until the node has answered with MoreLosses.
 struct LossEvents {
   // So many fit with the longest names.
   static constexpr size_t kLossesMax = 60;
@@ -95,7 +96,7 @@ struct LossEvents {
   static auto fields(auto& m) { return std::tie(m.subscription, m.losses); }
 };
 
-// Of an object whose locations the node subscribes to.
+// The loss state of an object whose locations the node subscribes to.
 struct ObjectState {
   ObjectId id{};
   LossState state = LossState::kNone;

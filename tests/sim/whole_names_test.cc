@@ -111,7 +111,7 @@ TEST_F(WholeNames, a_listing_has_the_put_of_a_slow_node_and_does_not_wait_for_a_
   cluster_.node(3).freeze(true);
   const uint64_t began_ns = cluster_.now_ns();
   EXPECT_EQ(list(query), Names{"slow"});
-  EXPECT_LT(cluster_.now_ns() - began_ns, directory::NameService::kFlushPatienceNs + 20'000'000);
+  EXPECT_LT(cluster_.now_ns() - began_ns, directory::NameService::kFlushTimeoutNs + 20'000'000);
 }
 
 class WholeElectedNames : public WholeNames {

@@ -368,7 +368,7 @@ void Reconciler::answer_strangers(Job& job, const std::optional<PutView>& put) {
            if (!put) return now_ns_ >= waiter.since_ns + kReportNs;
            if (!is_stranger(waiter) || waiter.request.purpose == Purpose::kDrain)
              return is_stranger(waiter);
-           return !is_undecided && now_ns_ >= waiter.since_ns + kPatienceNs;
+           return !is_undecided && now_ns_ >= waiter.since_ns + kShortageDelayNs;
          });
 }
 
@@ -410,12 +410,12 @@ void Reconciler::secure(Job& job, const PutView& put, const Waiter& waiter) {
   const size_t takers = count_takers(members_, put.is_durable);
   const bool needs_all = waiter.is_put() || host_.is_rebuilding();
   const size_t wanted = needs_all ? replicas : std::clamp<size_t>(takers, 1, replicas);
-  Wish wish = wish_for(job, put);
-  wish.may_drop = waiter.is_put() || request.may_evict;
+  Constraints constraints = constraints_for(job, put);
+  constraints.may_drop = waiter.is_put() || request.may_evict;
   // A copy of the shown put is of no use once that has turned out to differ.
-  wish.may_copy = request.origin == put.origin || refuser(job, Reply::kOtherPut) == kNoNode;
-  if (takers >= wanted) place(job, wish, wanted, action);
-  if (job.orders.size() < wanted) return tell_shortage(job, wish, waiter, wanted);
+  constraints.may_copy = request.origin == put.origin || refuser(job, Reply::kOtherPut) == kNoNode;
+  if (takers >= wanted) place(job, constraints, wanted, action);
+  if (job.orders.size() < wanted) return tell_shortage(job, constraints, waiter, wanted);
   job.blocked_since_ns = kForeverNs;
 
   if (!std::ranges::all_of(job.orders,
@@ -441,16 +441,18 @@ void Reconciler::renew_orders(Job& job, Action action) {
   }
 }
 
-void Reconciler::tell_shortage(Job& job, const Wish& wish, const Waiter& waiter, size_t wanted) {
-  if (count_takers(members_, wish.put.is_durable) >= wanted && may_find_room(members_, wish)) {
+void Reconciler::tell_shortage(Job& job, const Constraints& constraints, const Waiter& waiter,
+                               size_t wanted) {
+  if (count_takers(members_, constraints.put.is_durable) >= wanted &&
+      may_find_room(members_, constraints)) {
     job.blocked_since_ns = kForeverNs;
     return;
   }
-  const Answer shortage = name_shortage(job, wish, waiter, wanted);
+  const Answer shortage = name_shortage(job, constraints, waiter, wanted);
   if (host_.is_rebuilding() || job.blocked_since_ns == kForeverNs) job.blocked_since_ns = now_ns_;
   // The draining node comes back with a digest.
   const bool needs_likeness = shortage.verdict == Verdict::kOtherPut && !job.terms.likeness;
-  if (!needs_likeness && now_ns_ < job.blocked_since_ns + kPatienceNs) return;
+  if (!needs_likeness && now_ns_ < job.blocked_since_ns + kShortageDelayNs) return;
   job.blocked_since_ns = kForeverNs;
   if (!waiter.is_put()) return finish(job, shortage);
   tell(waiter, shortage);
@@ -458,11 +460,11 @@ void Reconciler::tell_shortage(Job& job, const Wish& wish, const Waiter& waiter,
   // Two puts would wait for each other's nodes, so the hidden one gives way.
   if (shortage.verdict != Verdict::kRival) return;
   answer(job, {.id = job.id, .verdict = Verdict::kOtherPut},
-         [&](const Waiter& other) { return other.is_put() && !can_serve(other, wish.put); });
+         [&](const Waiter& other) { return other.is_put() && !can_serve(other, constraints.put); });
 }
 
-Answer Reconciler::name_shortage(const Job& job, const Wish& wish, const Waiter& waiter,
-                                 size_t wanted) const {
+Answer Reconciler::name_shortage(const Job& job, const Constraints& constraints,
+                                 const Waiter& waiter, size_t wanted) const {
   const auto shortage = [&](Verdict verdict, size_t possible, NodeId node = kNoNode) {
     return Answer{.id = job.id,
                   .verdict = verdict,
@@ -473,12 +475,12 @@ Answer Reconciler::name_shortage(const Job& job, const Wish& wish, const Waiter&
   const size_t takers = count_takers(members_, false);
   if (takers < wanted) return shortage(Verdict::kTooFewNodes, takers);
   const size_t with_storage = count_takers(members_, true);
-  if (job.terms.must_store && with_storage < (wish.put.is_durable ? wanted : 1)) {
+  if (job.terms.must_store && with_storage < (constraints.put.is_durable ? wanted : 1)) {
     return shortage(Verdict::kTooFewWithStorage, with_storage);
   }
   NodeId rival = refuser(job, Reply::kOtherPut);
-  for (const NodeId node : wish.put.rivals) {
-    if (!wish.takes_rivals && takes_copies(node)) rival = node;
+  for (const NodeId node : constraints.put.rivals) {
+    if (!constraints.takes_rivals && takes_copies(node)) rival = node;
   }
   const size_t possible = job.orders.size();
   if (rival != kNoNode) {
@@ -580,18 +582,20 @@ void Reconciler::hand_on(Job& job, const PutView& put, const Waiter& waiter, con
 // False: there are not enough nodes. A primary that an earlier move has left behind counts.
 bool Reconciler::order_keepers(Job& job, const PutView& put, NodeId giver, const Guest& guest) {
   if (job.orders.size() >= put.replicas) return true;
-  Wish wish = wish_for(job, put);
-  wish.excluded.push_back(giver);
+  Constraints constraints = constraints_for(job, put);
+  constraints.excluded.push_back(giver);
   for (const NodeId node : put.primaries) {
-    if (wish.chosen.size() == put.replicas) return true;
-    if (!takes_copies(node) || has(wish.chosen, node) || has(wish.excluded, node)) continue;
+    if (constraints.chosen.size() == put.replicas) return true;
+    if (!takes_copies(node) || has(constraints.chosen, node) || has(constraints.excluded, node))
+      continue;
     if (!put.is_managed() && !members_.at(node).vacancy) continue;
     job.orders.push_back({node, 0, Action::kConfirm, false, 0});
     send_order(job, job.orders.back());
-    wish.chosen.push_back(node);
+    constraints.chosen.push_back(node);
   }
-  if (wish.chosen.size() + 1 != put.replicas) return wish.chosen.size() == put.replicas;
-  const std::optional<Host> host = choose_host(members_, wish, giver, guest, now_ns_);
+  if (constraints.chosen.size() + 1 != put.replicas)
+    return constraints.chosen.size() == put.replicas;
+  const std::optional<Host> host = choose_host(members_, constraints, giver, guest, now_ns_);
   if (!host) return false;
   if (host->is_crowded) {
     if (enter(job, kCrowded)) crowded_.push_back(job.id);
@@ -639,16 +643,16 @@ void Reconciler::repair(Job& job, const PutView& put) {
   drop_orders(job, [&](const SentOrder& order) {
     return order.action != Action::kKeepForRepair || has(put.primaries, order.node);
   });
-  Wish wish = wish_for(job, put);
-  std::ranges::copy(replicas_of(put), std::back_inserter(wish.chosen));
+  Constraints constraints = constraints_for(job, put);
+  std::ranges::copy(replicas_of(put), std::back_inserter(constraints.chosen));
   for (const NodeId node : job.absent) {
-    if (!has(wish.chosen, node)) wish.chosen.push_back(node);
+    if (!has(constraints.chosen, node)) constraints.chosen.push_back(node);
   }
   // A new put's request follows its report, and an object that expires leaves one node after the
   // other. Neither needs a repair.
   const bool is_recent = now_ns_ < job.short_since_ns + kRecheckNs;
-  if (is_recent || wish.chosen.size() >= put.replicas || !may_start_background(job)) return;
-  place(job, wish, put.replicas, Action::kKeepForRepair);
+  if (is_recent || constraints.chosen.size() >= put.replicas || !may_start_background(job)) return;
+  place(job, constraints, put.replicas, Action::kKeepForRepair);
 }
 
 // A copy is released only after enough other nodes have confirmed theirs.
@@ -669,8 +673,8 @@ void Reconciler::begin_trim(Job& job, const PutView& put) {
   std::vector<NodeId> others = put.primaries;
   std::erase_if(others, [&](NodeId node) { return !takes_copies(node); });
   if (others.size() <= put.replicas || !may_start_background(job)) return;
-  Wish wish = wish_for(job, put);
-  place(job, wish, put.replicas, Action::kConfirm);
+  Constraints constraints = constraints_for(job, put);
+  place(job, constraints, put.replicas, Action::kConfirm);
   if (job.orders.size() < put.replicas) return drop_orders(job);
   const std::vector<NodeId> keepers = ordered_nodes(job);
   job.surplus = *std::ranges::find_if(others, [&](NodeId node) { return !has(keepers, node); });
@@ -679,24 +683,24 @@ void Reconciler::begin_trim(Job& job, const PutView& put) {
 
 // ---- orders -------------------------------------------------------------------------------------
 
-Wish Reconciler::wish_for(const Job& job, const PutView& put) {
-  Wish wish{
+Constraints Reconciler::constraints_for(const Job& job, const PutView& put) {
+  Constraints constraints{
       .put = put, .chosen = ordered_nodes(job), .takes_rivals = job.terms.likeness.has_value()};
-  for (const Refusal& refusal : job.refusals) wish.excluded.push_back(refusal.node);
-  return wish;
+  for (const Refusal& refusal : job.refusals) constraints.excluded.push_back(refusal.node);
+  return constraints;
 }
 
 // Orders further nodes to keep the put, until `wanted` are chosen or none is left. Each copy of a
 // durable put needs storage, and one copy of another put that must stay stored.
-void Reconciler::place(Job& job, Wish& wish, size_t wanted, Action action) {
-  const PutView& put = wish.put;
-  if (action == Action::kConfirm) wish.last_resort = job.heirs;
-  while (wish.chosen.size() < wanted) {
+void Reconciler::place(Job& job, Constraints& constraints, size_t wanted, Action action) {
+  const PutView& put = constraints.put;
+  if (action == Action::kConfirm) constraints.last_resort = job.heirs;
+  while (constraints.chosen.size() < wanted) {
     if (job.terms.must_store) {
-      wish.storing =
-          put.is_durable || wish.chosen.empty() ? Storing::kRequired : Storing::kPreferred;
+      constraints.storing =
+          put.is_durable || constraints.chosen.empty() ? Storing::kRequired : Storing::kPreferred;
     }
-    const auto target = choose_target(members_, wish);
+    const auto target = choose_target(members_, constraints);
     if (!target) return;
     const NodeId node = target->node;
     const bool is_new = !has(put.primaries, node) && !has(put.rivals, node);
@@ -706,10 +710,11 @@ void Reconciler::place(Job& job, Wish& wish, size_t wanted, Action action) {
     const uint64_t bytes = is_new && !put.is_at(node) ? put.bytes : 0;
     members_.at(node).promised_bytes += bytes;
     // A drain has one attempt, which must not depend on how well the node's state is known.
-    job.orders.push_back({node, 0, action, is_drain ? wish.may_drop : target->needs_drop, bytes});
+    job.orders.push_back(
+        {node, 0, action, is_drain ? constraints.may_drop : target->needs_drop, bytes});
     const bool names_source = action == Action::kKeepForPut && is_new;
     send_order(job, job.orders.back(), names_source ? put.source : std::nullopt);
-    wish.chosen.push_back(node);
+    constraints.chosen.push_back(node);
   }
 }
 

@@ -25,7 +25,7 @@ class ReconcilerHost {
  public:
   virtual ~ReconcilerHost() = default;
 
-  // Nothing: no live node has the object. May call Reconciler::on_copies_changed().
+  // Returns nothing if no live node has the object. It may call Reconciler::on_copies_changed().
   virtual std::optional<PutView> describe(const ObjectId& id) = 0;
   // The table has a put of the id, but may hide it until a silent node's earlier one is lost.
   virtual bool has_any_put(const ObjectId& id) = 0;
@@ -48,7 +48,7 @@ class Reconciler {
  public:
   // How long a request lacks nodes or room before it is told so. Nodes may be joining, and their
   // states are up to 200 ms old.
-  static constexpr uint64_t kPatienceNs = 1'500'000'000;
+  static constexpr uint64_t kShortageDelayNs = 1'500'000'000;
   // Repairs and releases in flight: objects in all, and bytes for each member.
   static constexpr size_t kBackgroundMax = 256;
   static constexpr uint64_t kBackgroundBytesMax = uint64_t{128} << 20;
@@ -58,10 +58,10 @@ class Reconciler {
   void on_message(NodeId from, const ToDirectory& message);
   // The node's connection has ended, and with it its requests and orders.
   void on_node_down(NodeId node);
-  // It has left the cluster, or was forgotten.
+  // The node has left the cluster, or was forgotten.
   void on_node_removed(NodeId node);
   void on_all_nodes_down();
-  // Of a managed object. `departed`: the node whose primary copy went, or kNoNode.
+  // The copies of a managed object have changed. `departed` has lost its primary, or is kNoNode.
   void on_copies_changed(const ObjectId& id, NodeId departed);
   void on_deleted(const ObjectId& id);
 
@@ -69,7 +69,7 @@ class Reconciler {
   uint64_t next_step_ns() const;
 
   const Summary& summary() const { return summary_; }
-  // Whether the summary counts it.
+  // Whether the summary counts the object as under-replicated.
   bool is_under_replicated(const ObjectId& id) const {
     const auto found = jobs_.find(id);
     return found != jobs_.end() && found->second.is_under_replicated;
@@ -104,7 +104,7 @@ class Reconciler {
     NodeId node;
     Request request;
     uint64_t number;
-    uint64_t since_ns = kForeverNs;  // when its patience began
+    uint64_t since_ns = kForeverNs;  // the start of its kShortageDelayNs
     std::optional<Guest> guest{};    // of an offer, whose request is like that of a drain
 
     bool is_put() const { return request.purpose == Purpose::kPut; }
@@ -176,8 +176,9 @@ class Reconciler {
   void answer_secondaries(Job& job, const PutView& put);
   void secure(Job& job, const PutView& put, const Waiter& waiter);
   void renew_orders(Job& job, Action action);
-  void tell_shortage(Job& job, const Wish& wish, const Waiter& waiter, size_t wanted);
-  Answer name_shortage(const Job& job, const Wish& wish, const Waiter& waiter, size_t wanted) const;
+  void tell_shortage(Job& job, const Constraints& constraints, const Waiter& waiter, size_t wanted);
+  Answer name_shortage(const Job& job, const Constraints& constraints, const Waiter& waiter,
+                       size_t wanted) const;
   void take_back(Job& job, const PutView& put, const Waiter& waiter);
   void tell(const Waiter& waiter, Answer answer);
   template <class Matches>
@@ -197,7 +198,7 @@ class Reconciler {
   bool has_background_room() const;
   bool may_start_background(Job& job);
 
-  void place(Job& job, Wish& wish, size_t wanted, Action action);
+  void place(Job& job, Constraints& constraints, size_t wanted, Action action);
   void send_order(const Job& job, SentOrder& order,
                   const std::optional<directory::PutSource>& source = {});
   void end_promise(SentOrder& order);
@@ -207,7 +208,7 @@ class Reconciler {
   bool takes_copies(NodeId node) const;
   bool has_storage(NodeId node) const;
   std::vector<NodeId> replicas_of(const PutView& put) const;
-  static Wish wish_for(const Job& job, const PutView& put);
+  static Constraints constraints_for(const Job& job, const PutView& put);
   static std::vector<NodeId> ordered_nodes(const Job& job);
   static NodeId refuser(const Job& job, Reply reply);
   void tell_summary();
@@ -227,7 +228,7 @@ class Reconciler {
   uint64_t background_bytes_ = 0;
   Summary summary_;
   Summary told_;
-  std::vector<NodeId> untold_;  // have connected since
+  std::vector<NodeId> untold_;  // nodes that have not been sent the summary
   uint64_t tell_at_ns_ = 0;
 };
 

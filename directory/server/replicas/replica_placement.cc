@@ -9,22 +9,25 @@ namespace {
 // Sizes come from other nodes. Capped at 1 EiB, their sums cannot overflow.
 int64_t capped(uint64_t bytes) { return static_cast<int64_t>(std::min(bytes, uint64_t{1} << 60)); }
 
-bool has_room(const NodeState& state, const Wish& wish, uint64_t promised_bytes, bool may_drop) {
+bool has_room(const NodeState& state, const Constraints& constraints, uint64_t promised_bytes,
+              bool may_drop) {
   int64_t room = capped(state.storage_bytes) - capped(promised_bytes);
-  if (wish.storing != Storing::kRequired) {
+  if (constraints.storing != Storing::kRequired) {
     room += capped(state.free_bytes) + (may_drop ? capped(state.droppable_bytes) : 0);
   }
-  return wish.may_copy && wish.put.bytes <= state.capacity_bytes && capped(wish.put.bytes) <= room;
+  return constraints.may_copy && constraints.put.bytes <= state.capacity_bytes &&
+         capped(constraints.put.bytes) <= room;
 }
 
-bool is_candidate(NodeId node, const Member& member, const Wish& wish) {
-  return member.takes_copies() && !has(wish.chosen, node) && !has(wish.excluded, node) &&
-         (wish.takes_rivals || !has(wish.put.rivals, node)) &&
-         (wish.storing != Storing::kRequired || member.state.has_storage);
+bool is_candidate(NodeId node, const Member& member, const Constraints& constraints) {
+  return member.takes_copies() && !has(constraints.chosen, node) &&
+         !has(constraints.excluded, node) &&
+         (constraints.takes_rivals || !has(constraints.put.rivals, node)) &&
+         (constraints.storing != Storing::kRequired || member.state.has_storage);
 }
 
-bool is_new_domain(const Members& members, const Member& member, const Wish& wish) {
-  return member.state.domain.empty() || std::ranges::none_of(wish.chosen, [&](NodeId node) {
+bool is_new_domain(const Members& members, const Member& member, const Constraints& constraints) {
+  return member.state.domain.empty() || std::ranges::none_of(constraints.chosen, [&](NodeId node) {
            const auto other = members.find(node);
            return other != members.end() && other->second.state.domain == member.state.domain;
          });
@@ -54,20 +57,20 @@ bool is_crowded(const Member& member, const Vacancy& vacancy, const Guest& guest
 
 }  // namespace
 
-std::optional<Target> choose_target(const Members& members, const Wish& wish) {
-  const PutView& put = wish.put;
+std::optional<Target> choose_target(const Members& members, const Constraints& constraints) {
+  const PutView& put = constraints.put;
   std::optional<Target> best;
   std::tuple<bool, bool, bool, bool, bool, bool, int64_t> best_merit;
   for (const auto& [node, member] : members) {
-    if (!is_candidate(node, member, wish)) continue;
+    if (!is_candidate(node, member, constraints)) continue;
     const bool is_primary = has(put.primaries, node) || has(put.rivals, node);
     const bool is_there = is_primary || put.is_at(node);
     const uint64_t promised = member.promised_bytes;
-    if (!is_there && !has_room(member.state, wish, promised, wish.may_drop)) continue;
-    const bool fits = is_there || has_room(member.state, wish, promised, false);
-    const std::tuple merit(is_primary, !has(wish.last_resort, node),
-                           wish.storing != Storing::kAny && member.state.has_storage,
-                           is_new_domain(members, member, wish), fits, is_there,
+    if (!is_there && !has_room(member.state, constraints, promised, constraints.may_drop)) continue;
+    const bool fits = is_there || has_room(member.state, constraints, promised, false);
+    const std::tuple merit(is_primary, !has(constraints.last_resort, node),
+                           constraints.storing != Storing::kAny && member.state.has_storage,
+                           is_new_domain(members, member, constraints), fits, is_there,
                            is_primary ? rank_of(node, put.origin)
                                       : capped(member.state.free_bytes) - capped(promised));
     if (best && merit <= best_merit) continue;
@@ -77,28 +80,28 @@ std::optional<Target> choose_target(const Members& members, const Wish& wish) {
   return best;
 }
 
-bool may_find_room(const Members& members, const Wish& wish) {
+bool may_find_room(const Members& members, const Constraints& constraints) {
   return std::ranges::any_of(members, [&](const auto& each) {
-    return is_candidate(each.first, each.second, wish) &&
-           has_room(each.second.state, wish, 0, wish.may_drop);
+    return is_candidate(each.first, each.second, constraints) &&
+           has_room(each.second.state, constraints, 0, constraints.may_drop);
   });
 }
 
-std::optional<Host> choose_host(const Members& members, const Wish& wish, NodeId giver,
-                                const Guest& guest, uint64_t now_ns) {
-  const bool needs_domain = is_new_domain(members, members.at(giver), wish);
+std::optional<Host> choose_host(const Members& members, const Constraints& constraints,
+                                NodeId giver, const Guest& guest, uint64_t now_ns) {
+  const bool needs_domain = is_new_domain(members, members.at(giver), constraints);
   std::optional<Host> best;
   std::tuple<bool, Fit, bool, bool, int64_t> best_merit;
   for (const auto& [node, member] : members) {
-    if (!is_candidate(node, member, wish) || has(wish.put.primaries, node)) continue;
+    if (!is_candidate(node, member, constraints) || has(constraints.put.primaries, node)) continue;
     const Vacancy vacancy = vacancy_of(member, now_ns);
     const Fit fit = fit_of(vacancy, guest);
     if (!member.vacancy || fit == Fit::kNone) continue;
-    if (needs_domain && !is_new_domain(members, member, wish)) continue;
+    if (needs_domain && !is_new_domain(members, member, constraints)) continue;
     const bool must_wait = is_crowded(member, vacancy, guest, fit);
     const bool is_free = fit == Fit::kFree;
     const std::tuple merit(now_ns >= member.slow_until_ns, fit, is_free && !must_wait,
-                           wish.put.is_at(node),
+                           constraints.put.is_at(node),
                            is_free ? capped(vacancy.free_bytes) - capped(member.promised_bytes)
                                    : capped(victim_age_ns(vacancy, guest)));
     if (best && merit <= best_merit) continue;

@@ -38,7 +38,7 @@ struct PutView {
   bool is_at(NodeId node) const { return has(primaries, node) || has(secondaries, node); }
 };
 
-// Without its copies.
+// Returns a view of the put that lists no copies.
 inline PutView view_of(const directory::ObjectShape& put) {
   PutView view;
   view.origin = put.origin;
@@ -65,7 +65,8 @@ using Members = std::map<NodeId, Member>;
 
 enum class Storing : uint8_t { kAny, kPreferred, kRequired };
 
-struct Wish {
+// What the node for the next copy of a put must satisfy.
+struct Constraints {
   const PutView& put;
   std::vector<NodeId> chosen{};    // keep a copy, or will
   std::vector<NodeId> excluded{};  // have refused
@@ -81,25 +82,25 @@ struct Target {
   bool needs_drop;
 };
 
-// Prefers, in this order: a node with a primary copy, no last resort, storage if that is wished, a
-// failure domain without a chosen node, room without dropping anything, a node with a secondary
+// Prefers, in this order: a node with a primary copy, no last resort, storage if that is preferred,
+// a failure domain without a chosen node, room without dropping anything, a node with a secondary
 // copy, and the most free memory.
-std::optional<Target> choose_target(const Members& members, const Wish& wish);
+std::optional<Target> choose_target(const Members& members, const Constraints& constraints);
 
 // Whether a node might have room once the copies that it is fetching have arrived or failed.
-bool may_find_room(const Members& members, const Wish& wish);
+bool may_find_room(const Members& members, const Constraints& constraints);
 
 struct Host {
   NodeId node;
   bool is_crowded;  // the guest must wait until others have arrived there
 };
 
-// Where the giver's copy can go, beside those of `wish.chosen`, without leaving fewer failure
-// domains. Prefers, in this order: a node that is not slow, free memory, a secondary copy, and the
-// most free memory or else the coldest objects.
-std::optional<Host> choose_host(const Members& members, const Wish& wish, NodeId giver,
-                                const Guest& guest, uint64_t now_ns);
-// Of all nodes but the giver.
+// Where the giver's copy can go, beside those of `constraints.chosen`, without leaving fewer
+// failure domains. Prefers, in this order: a node that is not slow, free memory, a secondary copy,
+// and the most free memory or else the coldest objects.
+std::optional<Host> choose_host(const Members& members, const Constraints& constraints,
+                                NodeId giver, const Guest& guest, uint64_t now_ns);
+// Combines the vacancies of all nodes but the giver.
 Vacancy best_vacancy(const Members& members, NodeId giver, uint64_t now_ns);
 
 size_t count_takers(const Members& members, bool with_storage);

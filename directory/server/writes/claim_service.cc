@@ -112,17 +112,17 @@ ClaimMessage ClaimService::grant(NodeId claimant, const ObjectId& id, bool is_re
 
 void ClaimService::serve_queue() {
   for (Queued& queued : std::exchange(queue_, {})) {
-    const ClaimMessage verdict = judge_replace(queued);
-    if (verdict.kind == ClaimMessage::Kind::kRetry && state_.now_ns() < queued.until_ns) {
+    const ClaimMessage decision = decide_replace(queued);
+    if (decision.kind == ClaimMessage::Kind::kRetry && state_.now_ns() < queued.until_ns) {
       queue_.push_back(queued);
     } else {
-      answer(queued.node, queued.request, verdict);
+      answer(queued.node, queued.request, decision);
     }
   }
 }
 
 // The grant carries the leader's clock, so the put is newer than all that have been reported.
-ClaimMessage ClaimService::judge_replace(Queued& queued) {
+ClaimMessage ClaimService::decide_replace(Queued& queued) {
   using enum ClaimMessage::Kind;
   const ObjectId& id = queued.request.id;
   if (!state_.members().is_present(queued.node) || members_.is_minority() ||
@@ -215,7 +215,7 @@ bool ClaimService::begin_staging(NodeId node, const PutName& put) {
   return false;
 }
 
-ClaimMessage::Kind ClaimService::judge_commit(const PutName& put) {
+ClaimMessage::Kind ClaimService::check_commit(const PutName& put) {
   using enum ClaimMessage::Kind;
   Claim* const claim = find(put);
   if (claim == nullptr) return kTaken;

@@ -34,18 +34,18 @@ class ClaimService : public DirectoryService, private ObjectObserver {
                RivalPuts& rivals);
 
   // ---- for a put that is staged under its claim ------------------------------------------------
-  // False: the node's connection does not hold the claim for this put.
+  // Returns false if the node's connection does not hold the claim for this put.
   bool begin_staging(NodeId node, const PutName& put);
   // kGranted: the claim lasts, and its condition holds now. kRetry: that is not known yet.
-  wire::ClaimMessage::Kind judge_commit(const PutName& put);
-  // Also true if the put has lost its claim.
+  wire::ClaimMessage::Kind check_commit(const PutName& put);
+  // True if the put is conditional, or has lost its claim.
   bool has_condition(const PutName& put) {
     const Claim* const claim = find(put);
     return claim == nullptr || claim->condition.has_value();
   }
-  // The put lacks nodes or room, so a rival may take its claim. False: one has.
+  // The put lacks nodes or room, so a rival may take its claim. Returns false if a rival has it.
   bool yield(const PutName& put);
-  // No effect if the claim is not that of this put.
+  // Ends the claim of the id, if it belongs to this put.
   void end(const PutName& put);
 
   // Whether a delete of the id must wait.
@@ -89,7 +89,7 @@ class ClaimService : public DirectoryService, private ObjectObserver {
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   wire::ClaimMessage decide(NodeId claimant, const ObjectId& id);
   wire::ClaimMessage confirm(NodeId claimant, const PutName& winner, NodeId lost);
-  wire::ClaimMessage judge_replace(Queued& queued);
+  wire::ClaimMessage decide_replace(Queued& queued);
   wire::ClaimMessage compare(const ObjectId& id, Version wanted);
   bool has_all_reports(Queued& queued);
   Claim* find(const PutName& put);
@@ -111,7 +111,7 @@ class ClaimService : public DirectoryService, private ObjectObserver {
   RivalPuts& rivals_;
   std::unordered_map<ObjectId, Claim, SeededIdHash> claims_{16, SeededIdHash::random()};
   std::deque<Ending> endings_;  // the earliest first; some are outdated
-  std::vector<Queued> queue_;   // the same
+  std::vector<Queued> queue_;   // the earliest first
 };
 
 }  // namespace obj::directory

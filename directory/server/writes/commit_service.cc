@@ -188,7 +188,7 @@ void CommitService::decide(const PutName& put, uint64_t until_ns) {
   if (staging.confirmed.size() < staging.source.shape.attributes->replicas) {
     return refuse(put, Why::kAgain);
   }
-  const auto judged = staging.is_repair ? kGranted : parts_.claims.judge_commit(put);
+  const auto judged = staging.is_repair ? kGranted : parts_.claims.check_commit(put);
   if (judged == kRetry && state_.now_ns() < until_ns) {
     deciding_.emplace(put, until_ns);
   } else if (judged != kGranted) {

@@ -12,7 +12,7 @@ namespace {
 
 using DeleteOutcome = deletes::Answer::Outcome;
 
-// False: it was there already.
+// Returns false if the item was in the list already.
 template <class Value>
 bool add_once(std::vector<Value>& values, const Value& value) {
   if (std::ranges::find(values, value) != values.end()) return false;
@@ -483,7 +483,7 @@ void DeleteCoordinator::repeat(Delete& open) {
   if (!std::exchange(open.is_repeating, true)) repeating_.push_back(open.number);
 }
 
-// False: not yet.
+// Returns false if the delete cannot end yet.
 bool DeleteCoordinator::end(Delete& open) {
   if (open_.contains(open.earlier)) return false;
   const Decisions& decisions = state_.decisions();

@@ -44,7 +44,7 @@ class DeleteCoordinator : public DirectoryService {
     // A removal waits while this is true. `is_delete`: it is of all puts.
     std::function<bool(const ObjectId&, bool is_delete)> holds_up;
     std::function<void(const Tombstone&, bool is_delete)> on_decided;
-    // Those that were told where to fetch the object, and may not have subscribed yet.
+    // The nodes that were told where to fetch the object, and may not have subscribed yet.
     std::function<std::vector<NodeId>(const ObjectId&)> fetchers;
   };
 
@@ -59,7 +59,7 @@ class DeleteCoordinator : public DirectoryService {
   // Removes one put on all nodes.
   void remove_put(const PutName& put);
   // An exclusive put has won. Older puts of the id give way on members that could not show them.
-  // False: the store does not have that yet.
+  // Returns false until the store has that decision.
   bool supersede(const PutName& winner);
   // Deletes wait for a member. Their nodes have already removed their own puts.
   bool is_held_back() { return !arrived_.empty() && !members_.may_delete(); }

@@ -28,7 +28,7 @@ class OrderQueues {
   };
   struct Queue {
     bool has_unsent() const { return items.size() > sent; }
-    // How many orders the member has applied once the queue is as good as empty.
+    // How many orders the member has applied once it has acknowledged all of `items`.
     uint64_t end() const { return applied + items.size(); }
 
     std::deque<Item> items;
@@ -46,16 +46,16 @@ class OrderQueues {
     return queue.empty() ? std::deque<Item>() : std::move(queue.mapped().items);
   }
   void clear() { queues_.clear(); }
-  // Null: it is not open.
+  // Returns null if the node's queue is not open.
   const Queue* find(NodeId node) const {
     const auto found = queues_.find(node);
     return found == queues_.end() ? nullptr : &found->second;
   }
 
-  // These three: REQUIRES: the queue is open.
+  // REQUIRES of these three: the node's queue is open.
   void add(NodeId node, const Item& item) { touch(node).items.push_back(item); }
   void answer(NodeId node, const deletes::Answer& answer) { touch(node).batch.add(answer); }
-  // REQUIRES: one has been sent.
+  // Removes the oldest order. REQUIRES: it has been sent.
   Item take_applied(NodeId node) {
     Queue& queue = touch(node);
     const Item item = queue.items.front();

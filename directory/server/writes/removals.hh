@@ -50,7 +50,7 @@ class Removals {
   void forget_before(uint64_t time_ns);
   const std::deque<Recent>& recent() const { return recent_; }
   uint64_t last_number() const { return last_number_; }
-  // When the latest of those was decided that recent() lacks; 0: it lacks none.
+  // The time of the latest removal that has been dropped from recent(), or 0 if none has.
   uint64_t forgotten_ns() const { return forgotten_ns_; }
 
   // `member` is kNoNode for what all members owe. Returns the number of the store's change.
@@ -61,7 +61,7 @@ class Removals {
   const std::map<NodeId, Owed>& owed() const { return owed_; }
   // Some member owes a removal of the id.
   bool is_owed(const ObjectId& id) const;
-  // The last one that owe() has returned in this epoch.
+  // The last change that owe() has returned in this epoch.
   uint64_t last_change() const { return last_change_; }
   size_t owed_count() const { return owed_count_; }
 
