@@ -24,7 +24,6 @@
 #include "base/os/default_socket.hh"
 #include "base/size_text.hh"
 #include "node/journal/journal_path.hh"
-#include "node/members/node_id.hh"
 #include "node/members/node_id_files.hh"
 #include "node/mount_note.hh"
 #include "node/network/numa_host.hh"
@@ -32,10 +31,8 @@
 #include "node/restart/handover.hh"
 #include "node/status/cluster_report.hh"
 #include "node/status/listing_report.hh"
-#include "node/status/peer_report.hh"
 #include "node/status/scope_report.hh"
 #include "node/status/status_report.hh"
-#include "node/status/stored_page.hh"
 #include "spill/disk/local_spill.hh"
 #include "store/host/shared_memory.hh"
 #include "store/object_extent.hh"
@@ -313,9 +310,8 @@ std::expected<void, std::string> Node::start_fallback(Inheritance* inheritance) 
 }
 
 std::expected<void, std::string> Node::start_storage() {
-  auto storage =
-      StorageHost::start(config_.spill, config_.cluster.node_id, core_.storage_parts(), reactor_,
-                         *workers_, mounts_of(config_), daemon_identity(config_));
+  auto storage = StorageHost::start(config_.spill, config_.cluster.node_id, core_.parts(), reactor_,
+                                    *workers_, mounts_of(config_), daemon_identity(config_));
   if (!storage) return std::unexpected(storage.error());
   storage_ = std::move(*storage);
   core_.attach(storage_->storage(), *storage_);
@@ -333,8 +329,7 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
       decision_paths(config_, std::getenv("STATE_DIRECTORY"), mounts_of(config_)),
       mounts_of(config_),
       &memory_->limit()};
-  auto cluster =
-      Cluster::start(config_.cluster, incarnation_, core_.cluster_parts(), network, reactor_);
+  auto cluster = Cluster::start(config_.cluster, incarnation_, core_.parts(), network, reactor_);
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);
   core_.attach(cluster_->objects(), *cluster_);
@@ -450,7 +445,7 @@ bool Node::run(const std::function<bool()>& may_drain) {
                             .others = config_.spill.drain_to_disk == SpillConfig::Drain::kAll};
   std::optional<NodeStop> stop;
   if (cluster_) {
-    stop.emplace(core_.cluster_parts(), cluster_->objects(), stored,
+    stop.emplace(core_.parts(), cluster_->objects(), stored,
                  uint64_t{config_.cluster.stop_timeout_s} * 1000, monotonic_ns());
     hand_on(*stop, may_drain);
   }
@@ -533,7 +528,7 @@ void Node::hand_over() {
 // Waits for the requests that cannot be repeated. Why there can be no handover; empty: there can.
 std::string Node::settle() {
   constexpr uint64_t kLookEveryNs = 1'000'000;
-  if (core_.service().is_draining()) {
+  if (core_.parts().is_draining()) {
     return "this node is draining: stop it, or end the drain with `objctl drain --cancel`";
   }
   const uint64_t until_ns = monotonic_ns() + kStopPatienceNs;
@@ -689,7 +684,7 @@ void Node::end_connections() {
 }
 
 void Node::drain_storage(const std::function<bool()>& may_drain, Unsafe which) {
-  if (which == Unsafe::kKept && storage_->storage().count_unsafe(which) == 0) return;
+  if (which == Unsafe::kKept && storage_->storage().spiller().count_unsafe(which) == 0) return;
   constexpr uint64_t kPatienceNs = 600'000'000'000;
   bool is_cut_short = false;
   const uint64_t left = storage_->drain(

@@ -15,11 +15,11 @@
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
 #include "fabric/source_node.hh"
-#include "node/base/all_readers.hh"
 #include "node/base/buffer_table.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/base/io_driver.hh"
 #include "node/base/journal.hh"
+#include "node/base/node_parts.hh"
 #include "node/network/remote_objects.hh"
 #include "node/ranges/range_service.hh"
 #include "node/scope/lifetimes.hh"
@@ -35,14 +35,14 @@
 namespace obj {
 
 // A node can have a fallback file, storage and a cluster. Attach them in that order, before the
-// first step(). Build Storage from storage_parts() and RemoteObjects from cluster_parts().
+// first step(). Build Storage and RemoteObjects from parts().
 //
 // Lifetime: the constructor's arguments must outlive it. Whatever is attached must live until the
 //           last call, and be destroyed before the core is.
 // Threads:  the reactor thread.
 class NodeCore {
  public:
-  struct Parts {
+  struct Setup {
     SourceNode self;  // node 0: not in a cluster
     ObjectTable& table;
     std::span<std::byte> arena;
@@ -55,13 +55,11 @@ class NodeCore {
     Journal* journal = nullptr;        // null: nothing is stored
     uint64_t scope_grace_ms = 30'000;  // of a scope that names none
   };
-  explicit NodeCore(const Parts& parts);
+  explicit NodeCore(const Setup& setup);
 
   // A create goes to the file after it has waited `grace_ns` for memory.
   void attach(FallbackFile& file, uint64_t grace_ns);
-  StorageParts storage_parts();
   void attach(Storage& storage, IoDriver& disks);
-  ClusterParts cluster_parts();
   void attach(RemoteObjects& cluster, IoDriver& network);
 
   // The journal has read the tombstones and doubts of a spill directory that was away.
@@ -71,22 +69,26 @@ class NodeCore {
   void step(uint64_t now_ns);
   // The directory client's deadline changes several times in each get, so it has no timer.
   uint64_t next_deadline_ns() {
-    return std::min(timers_.next_ns(),
-                    cluster_ != nullptr ? cluster_->directory().next_step_ns() : kForeverNs);
+    return std::min(parts_.timers.next_ns(), parts_.cluster != nullptr
+                                                 ? parts_.cluster->directory().next_step_ns()
+                                                 : kForeverNs);
   }
   // Only the cluster's part of step() and the timers, for start-up and shutdown, when no client is
   // served.
   void step_cluster(uint64_t now_ns);
   // The report of a put waits some microseconds for further puts. A driver whose sleep is not that
   // precise calls send_held_reports() before it sleeps.
-  bool holds_reports() const { return cluster_ != nullptr && cluster_->directory().holds_put(); }
+  bool holds_reports() const {
+    return parts_.cluster != nullptr && parts_.cluster->directory().holds_put();
+  }
   void send_held_reports();
 
   uint32_t origin_of(const Placement& placement) const;
 
+  NodeParts& parts() { return parts_; }
   ObjectStore& store() { return store_; }
   const ObjectStore& store() const { return store_; }
-  TimerQueue& timers() { return timers_; }
+  TimerQueue& timers() { return parts_.timers; }
   BufferTable& buffers() { return buffers_; }
   Dispatcher& service() { return service_; }
   Lifetimes& lifetimes() { return *lifetimes_; }
@@ -98,32 +100,21 @@ class NodeCore {
   void set_alarms();
   void keep_house(uint64_t now_ns);
 
-  const SourceNode self_;
-  const std::span<std::byte> arena_;
-  TimerQueue& timers_;
-  Workers& workers_;
+  NodeParts parts_;
   Answers& answers_;
-  Journal* const journal_;
-  const VersionClock machine_clock_;
-  DaemonPins pull_pins_;
-  DaemonPins spill_pins_{kSpillSession};
-  ReadLeases leases_;
   BufferTable buffers_;
   AllReaders readers_;
   ObjectStore store_;
   Admission admission_;
   Dispatcher service_;
-  RangeService ranges_{answers_, buffers_, [this] { return cluster_parts(); }};
+  RangeService ranges_{answers_, buffers_, parts_};
   std::optional<Lifetimes> lifetimes_;  // made once the version clock is set
 
   Tick tick_;
 
   // Null or empty unless attached.
-  const FallbackFile* fallback_ = nullptr;
   std::optional<FallbackMover> fallback_mover_;
-  Storage* storage_ = nullptr;
   IoDriver* disks_ = nullptr;
-  RemoteObjects* cluster_ = nullptr;
   IoDriver* network_ = nullptr;
 };
 

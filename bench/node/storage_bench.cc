@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // bench/node/storage_bench.cc -- what spilling a small object costs the node, the disk left out.
 #include "base/loop/worker_pool.hh"
+#include "node/base/node_parts.hh"
 #include "node/storage/storage.hh"
 
 #include <cstdint>
 #include <cstring>
 #include <deque>
+#include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "bench/release_only.hh"
 #include "bench/store/fixed_pins.hh"
-#include "node/base/all_readers.hh"
 #include "store/object_table.hh"
 
 namespace obj {
@@ -58,6 +60,14 @@ class PromptTier : public SpillTier {
   uint64_t end_ = 0;
 };
 
+class NoClients : public Answers {
+ public:
+  void complete(SessionId, const session::Completion&, const std::string&) override {}
+  void set_pin(SessionId, uint32_t, ObjectRef) override {}
+  std::string describe(SessionId) const override { return {}; }
+  int32_t pid(SessionId) const override { return 0; }
+};
+
 class NoNews : public RestoreListener {
  public:
   void on_restored(const Placement&) override {}
@@ -71,28 +81,26 @@ class NoNews : public RestoreListener {
 void put_and_spill(benchmark::State& state) {
   constexpr uint64_t kArenaBytes = kObjects * kObjectBytes;
   ObjectTable table = ObjectTable::create({.slot_count = 2 * kObjects}).value();
-  FixedPins clients(256);
-  DaemonPins daemon;
-  DaemonPins spills(kSpillSession);
-  const ReadLeases leases;
-  AllReaders readers(clients, daemon, spills, leases);
-  ObjectStore store(table, kArenaBytes, readers);
-  Admission admission(store);
-  std::vector<std::byte> arena(kArenaBytes);
+  // The parts own the pins that the store reads, so these refer to each other.
+  struct Memory {
+    explicit Memory(ObjectTable& objects) : store(objects, kArenaBytes, readers) {}
+    FixedPins clients{256};
+    std::vector<std::byte> arena = std::vector<std::byte>(kArenaBytes);
+    NoClients nobody;
+    TimerQueue timers;
+    std::unique_ptr<WorkerPool> workers = WorkerPool::create(0).value();
+    NodeParts parts{store, admission, nobody, arena, timers, *workers};
+    AllReaders readers{clients, parts.pins, parts.spill_pins, parts.leases};
+    ObjectStore store;
+    Admission admission{store};
+  } memory(table);
+  ObjectStore& store = memory.store;
   NoNews news;
-  TimerQueue timers;
-  const auto workers = WorkerPool::create(0).value();
+  memory.parts.restore_listener = &news;
+  memory.parts.puts.set_origin_of([](const Placement&) { return 1U; });
   SpillCompletions* completions = nullptr;
   PromptTier tier(completions, static_cast<size_t>(state.range(0)));
-  Storage storage({.store = store,
-                   .admission = admission,
-                   .pins = spills,
-                   .arena = arena,
-                   .timers = timers,
-                   .workers = *workers,
-                   .listener = news,
-                   .origin_of = [](const Placement&) { return 1u; }},
-                  tier, {.spiller = {.high = 0.01, .low = 0.01}, .restorer = {}});
+  Storage storage(memory.parts, tier, {.spiller = {.high = 0.01, .low = 0.01}, .restorer = {}});
   completions = &storage;
   uint64_t number = 0;
   uint64_t now_ns = 0;

@@ -65,7 +65,7 @@ class Daemon final : IoDriver {
                .timers = timers_,
                .workers = *workers_,
                .clock = {kWallClockNs, kStartNs}}),
-        objects_(core_.cluster_parts(), to_directory_, to_nodes_, options_of(self), kStartNs) {
+        objects_(core_.parts(), to_directory_, to_nodes_, options_of(self), kStartNs) {
     const auto open = [this](uint8_t, std::span<std::byte>, verbs::AdapterEvents& events) {
       return verbs::OpenedAdapter(std::make_unique<InstantAdapter>(memory_, events));
     };

@@ -2,6 +2,7 @@
 // node/base/config.hh -- what an operator can choose about one node.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -16,12 +17,17 @@
 #include "fabric/verbs/device/gid.hh"
 #include "node/base/etcd_options.hh"
 #include "node/base/numa_plan.hh"
-#include "node/base/pool_mode.hh"
-#include "node/base/unconfirmed_policy.hh"
 #include "spill/segment_format.hh"
 #include "store/host/arena.hh"
+#include "store/host/control_groups.hh"
 
 namespace obj {
+
+// Whether a full node hands objects to other nodes, and takes theirs.
+enum class PoolMode : uint8_t { kOff, kGive, kOn };
+
+// What a node does with objects that may have been deleted while it was away.
+enum class UnconfirmedPolicy : uint8_t { kWithhold, kServe, kDrop };
 
 // A setting as `objd --print-config` and `objctl status` show it.
 struct ShownSetting {
@@ -142,5 +148,11 @@ struct NodeConfig {
 
   std::vector<ShownSetting> shown;  // for people; not read by the node
 };
+
+// The core mostly sleeps while workers are busy, so it needs no CPU of its own. Eight workers come
+// near the memory bandwidth of a socket; the other CPUs belong to the programs that objd serves.
+inline uint32_t default_workers(uint32_t cpus = usable_cpus()) {
+  return cpus > 1 ? std::min(cpus, 8U) : 0;
+}
 
 }  // namespace obj

@@ -8,13 +8,14 @@
 
 #include "base/fields.hh"
 #include "directory/wire/layout.hh"
+#include "node/delete/object_deleter.hh"
 #include "node/get/locations.hh"
 
 namespace obj {
 
 namespace deletes = directory::deletes;
 
-DeleteAgent::DeleteAgent(const ClusterParts& parts, directory::DirectoryClient& directory,
+DeleteAgent::DeleteAgent(NodeParts& parts, directory::DirectoryClient& directory,
                          Membership& membership)
     : parts_(parts),
       directory_(directory),
@@ -136,7 +137,7 @@ void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std:
     const ObjectId& id = open.request.id;
     const auto copy = parts_.store.look_up(id);
     if (copy && copy->placement.role == CopyRole::kSecondary)
-      parts_.listeners.deletes.delete_here(id, DeleteListener::Scope::kMemoryOnly);
+      parts_.deleter->delete_here(id, ObjectDeleter::Scope::kMemoryOnly);
     directory_.end_delete(id);
   }
   open.done(result, why);
@@ -173,7 +174,7 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
   for (const deletes::ToNode& each : *batch) {
     if (const auto* const answer = std::get_if<deletes::Answer>(&each)) take(*answer);
     if (const auto* const verdict = std::get_if<deletes::Verdict>(&each)) {
-      if (!verdict->has_failed) parts_.listeners.deletes.delete_older(verdict->put);
+      if (!verdict->has_failed) parts_.deleter->delete_older(verdict->put);
     }
     if (!std::holds_alternative<directory::FreeOrder>(each)) continue;
     directory::FreeOrder order = std::get<directory::FreeOrder>(each);
@@ -189,7 +190,7 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
 void DeleteAgent::apply(const directory::FreeOrder& order) {
   const directory::Tombstone& tombstone = order.tombstone;
   on_order_(tombstone);
-  parts_.listeners.deletes.delete_up_to(tombstone);
+  parts_.deleter->delete_up_to(tombstone);
   if (tombstone.is_staged) return;
   name_readers(tombstone, mail_);
   // This node may be about to read another node's record of the put.
@@ -201,7 +202,7 @@ void DeleteAgent::apply(const directory::FreeOrder& order) {
   // Standbys must not show the record either, also if this node cannot remove it.
   directory_.withdraw_stored(tombstone.id, order.writer);
   if (parts_.storage == nullptr) return;
-  parts_.storage->remove_left(
+  parts_.storage->tier().remove_left(
       {{.id = tombstone.id, .origin = order.origin}, place_of(order.record, order.writer)});
 }
 
@@ -222,11 +223,11 @@ void DeleteAgent::acknowledge(std::vector<directory::Tombstone> applied) {
     has_mail_ = true;
   };
   std::erase_if(applied, [this](const directory::Tombstone& each) {
-    return !parts_.tombstones.may_return(each.id);
+    return !parts_.tombstones->may_return(each.id);
   });
   if (applied.empty() && confirming_ == 0) return done(true);
   confirming_++;
-  parts_.tombstones.secure(std::move(applied), [this, done](bool is_durable) {
+  parts_.tombstones->secure(std::move(applied), [this, done](bool is_durable) {
     confirming_--;
     done(is_durable);
   });

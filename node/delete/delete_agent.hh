@@ -3,35 +3,83 @@
 // clients' deletes, and carries out the leader's orders. See docs/internals/deletes.md.
 #pragma once
 
+#include <array>
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <set>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "base/loop/open_requests.hh"
+#include "base/object_id.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/delete_messages.hh"
 #include "directory/topic_batch.hh"
-#include "node/base/cluster_parts.hh"
 #include "node/base/done_callback.hh"
+#include "node/base/node_parts.hh"
 #include "node/members/membership.hh"
-#include "node/serve/ticket_readers.hh"
 
 namespace obj {
+
+// The nodes that have lately asked this one for an object by ticket. The leader does not know their
+// copies yet, so a holder names them to a delete. Pure.
+//
+// It may name a node that has not asked, which costs that node one order.
+//
+// Limits: 16 KiB for each reader.
+class TicketReaders {
+ public:
+  void add(uint32_t node, const ObjectId& id) { readers_[node].front().set(bit_of(id)); }
+  bool empty() const { return readers_.empty(); }
+
+  template <class Visit>
+  void for_each(const ObjectId& id, Visit&& visit) const {
+    for (const auto& [node, periods] : readers_) {
+      if (periods.front().test(bit_of(id)) || periods.back().test(bit_of(id))) visit(node);
+    }
+  }
+
+  void step(uint64_t now_ns) {
+    if (now_ns < period_end_ns_) return;
+    period_end_ns_ = now_ns + kPeriodNs;
+    std::erase_if(readers_, [](const auto& each) { return each.second.front().none(); });
+    for (auto& [node, periods] : readers_) periods = {Ids(), periods.front()};
+  }
+
+ private:
+  // A reader reports its copy within half a second, or misses its lease.
+  static constexpr uint64_t kPeriodNs = 3'000'000'000;
+  static constexpr size_t kBits = 65'536;
+  using Ids = std::bitset<kBits>;
+
+  static size_t bit_of(const ObjectId& id) { return hash(id, 0) % kBits; }
+
+  std::map<uint32_t, std::array<Ids, 2>> readers_;  // this period and the last
+  uint64_t period_end_ns_ = 0;
+};
 
 // Lifetime: the arguments must outlive it.  Threads: the reactor thread.
 class DeleteAgent : private directory::TopicListener {
  public:
-  DeleteAgent(const ClusterParts& parts, directory::DirectoryClient& directory,
-              Membership& membership);
+  DeleteAgent(NodeParts& parts, directory::DirectoryClient& directory, Membership& membership);
 
-  // See ClusterClient::remove(). `called` is 0 if only the put of `own` is to go.
+  // Has every other holder delete the object, except this node's puts after `called`. `own` is what
+  // this node has deleted. On kLimit, `done` is not called. `done` may get refusal_for().
+  // `called` is 0 if only the put of `own` is to go.
   Result<void> remove(const ObjectId& id, Version called, const directory::deletes::OwnCopy& own,
                       uint64_t now_ns, DoneCallback done);
-  // See ClusterClient::end_replace().
+  // The same for one put of this node, which it has deleted here.
+  Result<void> remove_put(const directory::Tombstone& put, uint64_t now_ns, DoneCallback done) {
+    return remove(
+        put.id, 0,
+        {.put = put.version, .is_primary = true, .may_return = true, .origin = put.origin}, now_ns,
+        std::move(done));
+  }
+  // Has all nodes remove the puts that a published one replaces. On kLimit, `done` is not called.
   Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
                            DoneCallback done);
   // `listener` hears of each order before it is carried out.
@@ -54,7 +102,7 @@ class DeleteAgent : private directory::TopicListener {
   }
 
   // In this node's journal, and in the leader's store.
-  size_t tombstones() const { return parts_.tombstones.size() + membership_.owed_removals(); }
+  size_t tombstones() const { return parts_.tombstones->size() + membership_.owed_removals(); }
 
  private:
   using Mail = directory::TopicBatch<directory::deletes::ToLeader>;
@@ -86,7 +134,7 @@ class DeleteAgent : private directory::TopicListener {
   void send(uint64_t cookie);
   void finish(uint64_t cookie, const Result<void>& result, const std::string& why);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   directory::DirectoryClient& directory_;
   Membership& membership_;
   TicketReaders readers_;

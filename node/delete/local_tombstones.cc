@@ -30,7 +30,7 @@ std::vector<directory::Tombstone> LocalTombstones::attach(Journal& journal, Vers
   return loaded;
 }
 
-void LocalTombstones::attach(ColdStorage& storage) {
+void LocalTombstones::attach(Storage& storage) {
   storage_ = &storage;
   storage.add_record_listener(*this);
   storage.set_screen([this](const SpillCopy& copy) {

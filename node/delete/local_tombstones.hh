@@ -16,7 +16,7 @@
 #include "base/loop/timer_queue.hh"
 #include "directory/tombstone.hh"
 #include "node/base/journal.hh"
-#include "node/storage/cold_storage.hh"
+#include "node/storage/storage.hh"
 
 namespace obj {
 
@@ -33,7 +33,7 @@ class LocalTombstones : private RecordListener {
   // Loads the journal's tombstones, has `clock` observe them, and returns those that it has loaded.
   std::vector<directory::Tombstone> attach(Journal& journal, VersionClock& clock);
   // Removes the records that they cover, also those that are found later.
-  void attach(ColdStorage& storage);
+  void attach(Storage& storage);
 
   // Calls `done` from its timer, in the order of the calls. True: no record that they cover
   // can return, since storage has confirmed all removals so far or the journal has the tombstones.
@@ -100,7 +100,7 @@ class LocalTombstones : private RecordListener {
 
   Timer timer_;
   Journal* journal_ = nullptr;
-  ColdStorage* storage_ = nullptr;
+  Storage* storage_ = nullptr;
   std::function<void()> on_dropped_;
   bool is_deleting_ = false;
   std::map<ObjectId, Kept> kept_;

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/delete/object_deleter.hh"
 
+#include "node/network/remote_objects.hh"
+#include "node/put/put_service.hh"
+
 namespace obj {
 
 void ObjectDeleter::delete_here(const ObjectId& id, Scope scope) { remove_copy(id, scope, false); }
@@ -21,22 +24,26 @@ directory::deletes::OwnCopy ObjectDeleter::make_way(const ObjectId& id) {
 
 void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replaced) {
   if (scope != Scope::kStorageOnly) {
-    const auto sight = context_.storage != nullptr ? context_.store.look_up(id) : std::nullopt;
+    const auto sight = parts_.storage != nullptr ? parts_.store.look_up(id) : std::nullopt;
     if (sight && sight->is_being_spilled) tombstones_.note_removal(id);
-    if (context_.cluster != nullptr) context_.cluster->before_removal(id, is_replaced);
-    context_.store.withdraw(id);
+    if (parts_.cluster != nullptr) {
+      // Other nodes may finish reading a copy that is replaced.
+      ReplacedCopies& replaced = parts_.cluster->replaced();
+      is_replaced ? replaced.keep(id) : replaced.drop(id);
+    }
+    parts_.store.withdraw(id);
   }
-  if (scope != Scope::kMemoryOnly && context_.storage != nullptr) tombstones_.remove_record(id);
+  if (scope != Scope::kMemoryOnly && parts_.storage != nullptr) tombstones_.remove_record(id);
   gets_.on_deleted(id, is_replaced);
-  if (observer_) observer_(id);
-  context_.admission.wake();
+  parts_.put_service->on_deleted(id);
+  parts_.admission.wake();
 }
 
 // A client's object has no version before it is sealed, and will get a later one.
 void ObjectDeleter::remove_up_to(const directory::Tombstone& tombstone, bool is_replaced) {
   bool is_in_memory = false;
   bool is_in_storage = false;
-  for (const LocalPut& put : context_.puts.list(tombstone.id)) {
+  for (const LocalPut& put : parts_.puts.list(tombstone.id)) {
     const bool is_filling = put.hidden == LocalPut::Hidden::kFilling;
     if ((is_filling && put.version == 0) || !tombstone.covers(put.version, put.origin)) continue;
     if (put.hidden == LocalPut::Hidden::kNo || is_filling) {
@@ -46,8 +53,8 @@ void ObjectDeleter::remove_up_to(const directory::Tombstone& tombstone, bool is_
     }
   }
   if (is_in_memory) {
-    const bool has_other = !is_in_storage && context_.storage != nullptr &&
-                           context_.storage->find(tombstone.id) != nullptr;
+    const bool has_other = !is_in_storage && parts_.storage != nullptr &&
+                           parts_.storage->find(tombstone.id) != nullptr;
     remove_copy(tombstone.id, has_other ? Scope::kMemoryOnly : Scope::kMemoryAndStorage,
                 is_replaced);
   } else if (is_in_storage) {
@@ -58,21 +65,21 @@ void ObjectDeleter::remove_up_to(const directory::Tombstone& tombstone, bool is_
 // A put that no reader sees. One in memory may be being written to storage.
 void ObjectDeleter::remove(const ObjectId& id, const LocalPut& put) {
   const bool is_in_memory = put.place == LocalPut::Place::kMemory;
-  if (put.hidden == LocalPut::Hidden::kStaged) return context_.staged.drop({id, put.version});
+  if (put.hidden == LocalPut::Hidden::kStaged) return parts_.staged.drop({id, put.version});
   if (put.hidden == LocalPut::Hidden::kSuperseded) {
-    context_.storage->remove_extra({id, put.version});
+    parts_.storage->remove_extra({id, put.version});
   } else if (is_in_memory) {
-    context_.store.remove_withheld(id);
+    parts_.store.remove_withheld(id);
     gets_.on_withheld_gone(id);
-    context_.admission.wake();
+    parts_.admission.wake();
   } else {
-    context_.storage->remove_withheld(id);
+    parts_.storage->remove_withheld(id);
   }
-  if (context_.storage != nullptr) tombstones_.note_removal(id);
+  if (parts_.storage != nullptr) tombstones_.note_removal(id);
 }
 
 directory::deletes::OwnCopy ObjectDeleter::own_copy(const ObjectId& id) const {
-  const std::optional<LocalPut> put = context_.puts.current(id);
+  const std::optional<LocalPut> put = parts_.puts.current(id);
   if (!put) return {};
   return {.put = put->version,
           .is_primary = put->is_primary && put->hidden == LocalPut::Hidden::kNo,
@@ -80,36 +87,36 @@ directory::deletes::OwnCopy ObjectDeleter::own_copy(const ObjectId& id) const {
 }
 
 void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id, const Access& access) {
-  if (!context_.permits(request, access, "delete", id)) return;
-  context_.counters.deletes++;
-  const directory::Tombstone tombstone{id, context_.store.clock().stamp()};
-  const bool has_storage = context_.storage != nullptr;
-  const bool was_in_memory = has_storage && context_.store.look_up(id).has_value();
+  if (!parts_.permits(request, access, "delete", id)) return;
+  parts_.counters.deletes++;
+  const directory::Tombstone tombstone{id, parts_.store.clock().stamp()};
+  const bool has_storage = parts_.storage != nullptr;
+  const bool was_in_memory = has_storage && parts_.store.look_up(id).has_value();
   directory::deletes::OwnCopy own = own_copy(id);
   delete_here(id, Scope::kMemoryAndStorage);
   // The leader decides whether a staged put comes before the delete.
-  for (const LocalPut& put : context_.puts.list(id)) {
+  for (const LocalPut& put : parts_.puts.list(id)) {
     if (put.hidden > LocalPut::Hidden::kStaged) remove(id, put);
   }
-  if (context_.cluster == nullptr) {
-    return secure(tombstone, was_in_memory, context_.answer_when_done(request));
+  if (parts_.cluster == nullptr) {
+    return secure(tombstone, was_in_memory, parts_.answer_when_done(request));
   }
   own.may_return = tombstones_.may_return(id);
   own.deleter = access;
-  if (!context_.cluster->remove(id, tombstone.version, own, context_.now_ns,
-                                answer_of_leader(request, id, access))) {
-    context_.answer_unknown(request, session::Outcome::kLimit, {});  // it is gone on this node
+  if (!parts_.cluster->deletes().remove(id, tombstone.version, own, parts_.now_ns,
+                                        answer_of_leader(request, id, access))) {
+    parts_.answer_unknown(request, session::Outcome::kLimit, {});  // it is gone on this node
   }
 }
 
 DoneCallback ObjectDeleter::answer_of_leader(RequestId request, const ObjectId& id,
                                              const Access& access) {
-  if (access.may_administer()) return context_.answer_when_done(request);
+  if (access.may_administer()) return parts_.answer_when_done(request);
   return [this, request, id, access](const Result<void>& result, const std::string& why) {
     if (result || result.error().code != ErrorCode::kNotOwner)
-      return context_.answer_when_done(request)(result, why);
-    context_.refuse(request, access,
-                    {"delete", "object " + to_hex(id), owner_in_refusal(result.error())});
+      return parts_.answer_when_done(request)(result, why);
+    parts_.refuse(request, access,
+                  {"delete", "object " + to_hex(id), owner_in_refusal(result.error())});
   };
 }
 

@@ -2,24 +2,27 @@
 // node/delete/object_deleter.hh -- deletes objects, for clients and on the directory's orders.
 #pragma once
 
-#include <functional>
-#include <utility>
+#include <cstdint>
 
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/delete/local_tombstones.hh"
 #include "node/get/get_service.hh"
 
 namespace obj {
 
 // Threads: the reactor thread.
-class ObjectDeleter : public DeleteListener {
+class ObjectDeleter {
  public:
-  ObjectDeleter(ServiceContext& context, GetService& gets) : context_(context), gets_(gets) {}
+  enum class Scope : uint8_t { kMemoryAndStorage, kStorageOnly, kMemoryOnly };
+
+  ObjectDeleter(NodeParts& parts, GetService& gets) : parts_(parts), gets_(gets) {}
 
   // The id is free when this returns. The memory comes back when the last view is released.
-  void delete_here(const ObjectId& id, Scope scope) override;
-  void delete_up_to(const directory::Tombstone& tombstone) override;
-  void delete_older(const directory::PutName& put) override;
+  void delete_here(const ObjectId& id, Scope scope);
+  // Deletes what the tombstone covers here: in memory, in storage, or on its way.
+  void delete_up_to(const directory::Tombstone& tombstone);
+  // The same for the puts that this one has replaced. Gets that wait go on with the new one.
+  void delete_older(const directory::PutName& put);
 
   // Frees the id for a replacing put, and returns what had it.
   directory::deletes::OwnCopy make_way(const ObjectId& id);
@@ -31,11 +34,6 @@ class ObjectDeleter : public DeleteListener {
   // Answers when the delete is final: see docs/internals/deletes.md.
   void delete_everywhere(RequestId request, const ObjectId& id, const Access& access = {});
 
-  // Hears of each id after its copy here was deleted.
-  void set_observer(std::function<void(const ObjectId&)> observer) {
-    observer_ = std::move(observer);
-  }
-
   LocalTombstones& tombstones() { return tombstones_; }
   const LocalTombstones& tombstones() const { return tombstones_; }
 
@@ -45,10 +43,9 @@ class ObjectDeleter : public DeleteListener {
   void remove(const ObjectId& id, const LocalPut& put);
   void remove_up_to(const directory::Tombstone& tombstone, bool is_replaced);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   GetService& gets_;
-  LocalTombstones tombstones_{context_.timers};
-  std::function<void(const ObjectId&)> observer_;
+  LocalTombstones tombstones_{parts_.timers};
 };
 
 }  // namespace obj

@@ -11,7 +11,7 @@
 #include "base/object_id.hh"
 #include "base/parse.hh"
 #include "base/result.hh"
-#include "node/etcd/keys.hh"
+#include "node/etcd/gateway.hh"
 
 namespace obj::etcd {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "base/log.hh"
 #include "base/result.hh"
-#include "node/etcd/keys.hh"
+#include "node/etcd/gateway.hh"
 
 namespace obj::etcd {
 namespace {

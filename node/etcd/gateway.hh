@@ -2,6 +2,7 @@
 // node/etcd/gateway.hh -- seam: requests to etcd's JSON gateway, and how it spells their values.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <expected>
 #include <string>
@@ -33,5 +34,18 @@ std::string encoded(std::string_view bytes);
 const Json& part_at(const Json& answer, const std::string& pointer);
 std::string bytes_at(const Json& answer, const std::string& pointer);
 uint64_t number_at(const Json& answer, const std::string& pointer);
+
+// The keys that the directories use in etcd, in their order.
+inline constexpr const char* kValuesBegin = "decisions/";
+inline constexpr const char* kValuesEnd = "decisions/:";  // the colon follows the digits
+inline constexpr const char* kFingerprintKey = "fingerprint";
+inline constexpr const char* kIdentityKey = "identity";
+inline constexpr const char* kLeaderKey = "leader";
+
+inline std::string value_key(uint64_t number) {
+  constexpr size_t kDigits = 20;
+  const std::string digits = std::to_string(number);
+  return kValuesBegin + std::string(kDigits - digits.size(), '0') + digits;
+}
 
 }  // namespace obj::etcd

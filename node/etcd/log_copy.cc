@@ -5,7 +5,7 @@
 
 #include "base/parse.hh"
 #include "base/result.hh"
-#include "node/etcd/keys.hh"
+#include "node/etcd/gateway.hh"
 
 namespace obj::etcd {
 

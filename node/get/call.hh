@@ -58,7 +58,7 @@ struct CallMember : Want {
   uint32_t reason = 0;  // the message for that outcome: its place in Call::reasons plus 1, or 0
   uint64_t arena_bytes = 0;
   ObjectRef ref{};          // while it is in memory
-  uint64_t get_number = 0;  // from Locator::follow()
+  uint64_t get_number = 0;  // from ClusterLocator::follow()
 
   // CallTable's ring of the members with this id, whose oldest is in its table.
   Call* call = nullptr;

@@ -10,11 +10,18 @@
 #include <optional>
 #include <vector>
 
-#include "node/base/cluster_client.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/call.hh"
 #include "node/get/call_room.hh"
+#include "store/room/memory_budget.hh"
 
 namespace obj {
+
+// The first get that waits for memory which no other call will free.
+struct BlockedCall {
+  ObjectId id{};  // of its first object
+  Space need{};   // nothing: calls wait only for each other
+};
 
 // A call is admitted as a whole or not at all. Its client has no view before the call ends, so an
 // admission can always be taken back. Background calls run in the room that the others leave.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "fabric/pull/pull_options.hh"
+#include "node/network/remote_objects.hh"
 #include "store/object_extent.hh"
 
 namespace obj {
@@ -37,7 +38,7 @@ inline void CallLoader::set_state(CallMember& member, State state, uint64_t aren
   Call& call = *member.call;
   call.set_state(member, state, arena_bytes);
   if (std::exchange(member.has_arrived, false)) call.arrivals--;
-  if (member.is_linked() && !member.is_elsewhere()) context_.cluster->drop(member);
+  if (member.is_linked() && !member.is_elsewhere()) parts_.cluster->driver().manager().drop(member);
   if (state == State::kMissing && !member.is_linked()) call.needs_request = true;
   note_change(call);
 }
@@ -48,14 +49,14 @@ void CallLoader::add(Call& call) {
   call.needs_request = true;
   note_change(call);
   for (CallMember& member : std::views::reverse(call.members)) find_here(member);
-  if (call.has_client()) context_.counters.restores += call.stored();
+  if (call.has_client()) parts_.counters.restores += call.stored();
 }
 
 inline void CallLoader::find_here(CallMember& member) {
-  const auto found = find_for(*member.call, context_.store, member.id);
+  const auto found = find_for(*member.call, parts_.store, member.id);
   if (found) return on_sealed(member, *found);
   release_hold(member);
-  const SpillCopy* const copy = context_.find_cold(member.id);
+  const SpillCopy* const copy = parts_.find_cold(member.id);
   if (copy == nullptr && member.is_linked()) return;  // the cluster says where it is
   if (copy == nullptr && member.state == State::kMissing && member.call->needs_request) return;
   if (copy == nullptr) return set_state(member, State::kMissing, 0);
@@ -85,7 +86,7 @@ void CallLoader::on_sealed(CallMember& member, const Placement& placement) {
   // The last object needs no hold, because GetService answers the call next.
   const bool is_last = call.missing() + call.remote() + call.stored() == 0;
   if (call.is_loading && !is_last && !member.is_held)
-    member.is_held = context_.store.hold(member.ref);
+    member.is_held = parts_.store.hold(member.ref);
 }
 
 void CallLoader::hold_replaced(CallMember& member, const Placement& placement) {
@@ -93,7 +94,7 @@ void CallLoader::hold_replaced(CallMember& member, const Placement& placement) {
   set_state(member, State::kInMemory, extent_bytes(placement));
   member.ref = placement.ref;
   member.is_held = member.is_replaced = true;
-  context_.cluster->pins().add(member.ref);
+  parts_.pins.add(member.ref);
 }
 
 void CallLoader::fail(CallMember& member, Outcome outcome, const std::string& why) {
@@ -112,7 +113,7 @@ void CallLoader::follow_admission(Call& call) {
   if (std::exchange(call.is_loading, call.may_load) == call.may_load) return;
   for (CallMember& member : call.members) {
     if (member.is_linked()) {
-      context_.cluster->set_pulling(member, call.is_loading);
+      parts_.cluster->driver().manager().set_pulling(member, call.is_loading);
     } else {
       call.is_loading ? load(member) : release_hold(member);
     }
@@ -126,20 +127,20 @@ inline void CallLoader::load(CallMember& member) {
     return note_change(*member.call);  // it has only waited for its turn
   }
   if (member.state == State::kInMemory && !member.is_held) {
-    member.is_held = context_.store.hold(member.ref);
+    member.is_held = parts_.store.hold(member.ref);
     if (!member.is_held) find_here(member);
   }
-  if (member.state == State::kStored && !context_.is_cold(member.id)) find_here(member);
+  if (member.state == State::kStored && !parts_.is_cold(member.id)) find_here(member);
   if (member.state != State::kStored) return;
-  context_.storage->restore(member.id, member.call->deadline_ns, context_.now_ns);
+  parts_.storage->restore(member.id, member.call->deadline_ns, parts_.now_ns);
 }
 
 void CallLoader::hold_all(Call& call) {
   for (CallMember& member : call.members) {
     if (member.is_held) continue;
-    const auto object = context_.store.look_up(member.id);
+    const auto object = parts_.store.look_up(member.id);
     if (object) member.ref = object->placement.ref;
-    member.is_held = object && context_.store.hold(member.ref);
+    member.is_held = object && parts_.store.hold(member.ref);
   }
 }
 
@@ -152,11 +153,11 @@ inline void CallLoader::release_hold(CallMember& member) {
   if (!std::exchange(member.is_held, false)) return;
   if (member.is_replaced) [[unlikely]] {
     member.is_replaced = false;
-    if (context_.cluster != nullptr) context_.cluster->pins().remove(member.ref);
+    if (parts_.cluster != nullptr) parts_.pins.remove(member.ref);
   } else {
-    context_.store.release_hold(member.ref);
+    parts_.store.release_hold(member.ref);
   }
-  context_.admission.wake();
+  parts_.admission.wake();
 }
 
 // ---- other nodes --------------------------------------------------------------------------------
@@ -166,14 +167,14 @@ void CallLoader::request_missing(Call& call) {
   if (!std::exchange(call.needs_request, false)) return;
   for (CallMember& member : call.members) {
     if (member.state != State::kMissing || member.is_linked()) continue;
-    const Result<uint64_t> bytes = context_.cluster != nullptr
-                                       ? context_.cluster->want(member, member.id, context_.now_ns)
-                                       : std::unexpected(Error{ErrorCode::kDisconnected});
+    const Result<uint64_t> bytes =
+        parts_.cluster != nullptr ? parts_.cluster->driver().want(member, member.id, parts_.now_ns)
+                                  : std::unexpected(Error{ErrorCode::kDisconnected});
     if (bytes) {
       if (*bytes > 0) on_located(member, *bytes);
-      if (call.is_loading) context_.cluster->set_pulling(member, true);
+      if (call.is_loading) parts_.cluster->driver().manager().set_pulling(member, true);
     } else if (bytes.error().code == ErrorCode::kLimit || !call.has_client()) {
-      if (call.has_client()) context_.counters.remote_failures++;
+      if (call.has_client()) parts_.counters.remote_failures++;
       fail(member, Outcome::kLimit, "too many objects of other nodes are wanted at once");
     }
   }
@@ -183,7 +184,7 @@ void CallLoader::drop_wants(Call& call) {
   if (call.claim_hook.is_linked()) claims_.erase(claims_.iterator_to(call));
   if (call.missing() + call.remote() == 0) return;
   for (CallMember& member : call.members) {
-    if (member.is_linked()) context_.cluster->drop(member);
+    if (member.is_linked()) parts_.cluster->driver().manager().drop(member);
   }
 }
 
@@ -206,7 +207,7 @@ void CallLoader::on_arrived(Want& want) {
 
 void CallLoader::on_failed(Want& want, const PullFailure& failure) {
   auto& member = static_cast<CallMember&>(want);
-  if (member.call->has_client()) context_.counters.remote_failures++;
+  if (member.call->has_client()) parts_.counters.remote_failures++;
   fail(member, outcome_of_pull(*member.call, failure), to_text(failure));
 }
 
@@ -219,14 +220,14 @@ void CallLoader::start_claim_timer(Call& call) {
   if (call.claim_hook.is_linked() || call.kind == Call::Kind::kPrefetch) return;
   call.has_progressed = false;
   call.claim_at_ns =
-      context_.now_ns + kDelayNs + (call.missing() + call.remote()) * kDelayNsPerObject;
+      parts_.now_ns + kDelayNs + (call.missing() + call.remote()) * kDelayNsPerObject;
   claims_.insert(claims_.end(), call);
 }
 
 // A claim costs as much as the read of a small object, so a call of small objects claims none while
 // it makes progress.
 void CallLoader::claim_overdue() {
-  while (next_deadline_ns() <= context_.now_ns) {
+  while (next_deadline_ns() <= parts_.now_ns) {
     Call& call = *claims_.begin();
     claims_.erase(claims_.begin());
     uint64_t wants = 0;
@@ -239,7 +240,7 @@ void CallLoader::claim_overdue() {
     bool looks_again = is_patient;
     for (const CallMember& member : call.members) {
       if (is_patient || !member.is_linked()) continue;
-      looks_again |= !context_.cluster->claim_copy(member, context_.now_ns);
+      looks_again |= !parts_.cluster->driver().claim_copy(member, parts_.now_ns);
     }
     if (looks_again) start_claim_timer(call);
   }

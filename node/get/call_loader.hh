@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "fabric/pull/want.hh"
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/call.hh"
 
 namespace obj {
@@ -20,8 +20,8 @@ namespace obj {
 // Threads: the reactor thread.
 class CallLoader final : public WantListener {
  public:
-  explicit CallLoader(ServiceContext& context)
-      : context_(context), capacity_bytes_(context.store.ledger().capacity_bytes) {}
+  explicit CallLoader(NodeParts& parts)
+      : parts_(parts), capacity_bytes_(parts.store.ledger().capacity_bytes) {}
 
   // Looks for the members of a new call on this node.
   void add(Call& call);
@@ -82,7 +82,7 @@ class CallLoader final : public WantListener {
   void load(CallMember& member);
   void release_hold(CallMember& member);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   const uint64_t capacity_bytes_;  // of the arena
   CallOrder<&Call::claim_hook, &Call::claim_at_ns>::Set claims_;
   std::vector<Call*> changed_;  // null: forgotten

@@ -54,6 +54,8 @@ class ClaimSender {
     if (!entries_.empty()) end_claim(id);
   }
 
+  bool is_claimed(const ObjectId& id) const { return entries_.contains(id); }
+
   void on_reply(ReadCookie cookie, const Result<SlotSighting>& reply);
 
  private:

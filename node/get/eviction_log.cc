@@ -17,36 +17,35 @@ constexpr const char* kCacheEvictionHint =
 
 }  // namespace
 
-EvictionLog::EvictionLog(const ServiceContext& context) : context_(context) {
-  context_.store.add_listener(*this);
+EvictionLog::EvictionLog(const NodeParts& parts) : parts_(parts) {
+  parts_.store.add_listener(*this);
 }
 
 // With storage, a primary is evicted only after it was spilled, unless it is a cache object.
 void EvictionLog::on_gone(const Placement& placement, Departure why) {
   if (why != Departure::kEvicted || placement.role != CopyRole::kPrimary) return;
-  const ColdStorage* const storage = context_.storage;
+  const Storage* const storage = parts_.storage;
   if (storage != nullptr &&
       (!placement.attributes.is_cache() || storage->find(placement.id) != nullptr))
     return;
   add(placement.id);
-  if (context_.now_ns < log_at_ns_ || placement.attributes.is_cache()) return;
-  log_at_ns_ = context_.now_ns + kLogEveryNs;
+  if (parts_.now_ns < log_at_ns_ || placement.attributes.is_cache()) return;
+  log_at_ns_ = parts_.now_ns + kLogEveryNs;
   log::info("evicted_without_storage",
             {{"id", to_hex(placement.id)}, {"total", count_}, {"hint", kEvictionHint}});
 }
 
 void EvictionLog::add(const ObjectId& id) {
   if (ring_.size() < kEntriesMax) ring_.emplace_back();
-  ring_[count_++ % kEntriesMax] = {id, context_.now_ns};
+  ring_[count_++ % kEntriesMax] = {id, parts_.now_ns};
 }
 
 std::string EvictionLog::explain(const ObjectId& id) {
   const Entry* const entry = find(id);
   if (entry == nullptr || entry->at_ns == kForeverNs) return {};
-  const uint64_t age_s =
-      (context_.now_ns - std::min(entry->at_ns, context_.now_ns)) / 1'000'000'000;
+  const uint64_t age_s = (parts_.now_ns - std::min(entry->at_ns, parts_.now_ns)) / 1'000'000'000;
   return "this node evicted it " + std::to_string(age_s) + " s ago to make room; " +
-         (context_.storage != nullptr ? kCacheEvictionHint : kEvictionHint);
+         (parts_.storage != nullptr ? kCacheEvictionHint : kEvictionHint);
 }
 
 void EvictionLog::forget(const ObjectId& id) {

@@ -10,7 +10,7 @@
 
 #include "base/containers/flat_map.hh"
 #include "base/containers/seeded_id_hash.hh"
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 
 namespace obj {
 
@@ -22,8 +22,8 @@ class EvictionLog : private ChangeListener {
  public:
   static constexpr size_t kEntriesMax = 65'536;
 
-  explicit EvictionLog(const ServiceContext& context);
-  ~EvictionLog() override { context_.store.remove_listener(*this); }
+  explicit EvictionLog(const NodeParts& parts);
+  ~EvictionLog() override { parts_.store.remove_listener(*this); }
 
   // For evictions from storage. The store reports those from memory.
   void add(const ObjectId& id);
@@ -44,7 +44,7 @@ class EvictionLog : private ChangeListener {
   void on_gone(const Placement& placement, Departure why) override;
   Entry* find(const ObjectId& id);
 
-  const ServiceContext& context_;
+  const NodeParts& parts_;
   std::vector<Entry> ring_;  // eviction number n is at n % kEntriesMax
   uint64_t count_ = 0;
   // The last eviction number of each id, for the numbers below `indexed_`.

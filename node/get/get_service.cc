@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/network/remote_objects.hh"
+
 namespace obj {
 namespace {
 
@@ -43,12 +45,12 @@ Outcome outcome_of_restore(const Error& error) {
 // ---- requests -----------------------------------------------------------------------------------
 
 void GetService::get(RequestId request, const op::Get& get) {
-  context_.counters.slow_gets++;
+  parts_.counters.slow_gets++;
   if (get.call != 0) return take_view(request, get);
   if (get.timeout_ms == 0) return poll(request, get.id, get.pin_cell);
   if (arriving_ != nullptr && arriving_->session != request.session) start_arriving();
   if (arriving_ == nullptr) arriving_ = &calls_.add(request.session, Call::Kind::kGet);
-  arriving_->deadline_ns = deadline_after_ms(context_.now_ns, get.timeout_ms);
+  arriving_->deadline_ns = deadline_after_ms(parts_.now_ns, get.timeout_ms);
   CallMember& member = arriving_->members.emplace_back(get.id);
   member.tag = request.tag;
   member.pin_cell = get.pin_cell;
@@ -59,31 +61,31 @@ void GetService::get(RequestId request, const op::Get& get) {
 
 // A poll asks only this node. It starts a restore for the next get.
 void GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cell) {
-  if (const auto found = context_.store.find_sealed(id)) {
-    context_.answers.set_pin(request.session, pin_cell, found->ref);
-    return context_.answer(request, *found);
+  if (const auto found = parts_.store.find_sealed(id)) {
+    parts_.answers.set_pin(request.session, pin_cell, found->ref);
+    return parts_.answer(request, *found);
   }
-  if (context_.is_cold(id)) {
-    context_.counters.restores++;
-    context_.storage->restore(id, context_.now_ns + kKeepAfterPollNs, context_.now_ns);
+  if (parts_.is_cold(id)) {
+    parts_.counters.restores++;
+    parts_.storage->restore(id, parts_.now_ns + kKeepAfterPollNs, parts_.now_ns);
   }
   const Miss miss = misses_.here(id);
-  context_.answer(request, miss.outcome, miss.why);
+  parts_.answer(request, miss.outcome, miss.why);
 }
 
 void GetService::wait(RequestId request, const op::Wait& wait) {
-  context_.counters.waits++;
-  if (const auto found = context_.store.find_sealed(wait.id)) {
-    return context_.answer(request, *found);
+  parts_.counters.waits++;
+  if (const auto found = parts_.store.find_sealed(wait.id)) {
+    return parts_.answer(request, *found);
   }
-  if (context_.is_cold(wait.id)) return context_.answer(request, Outcome::kOk);
+  if (parts_.is_cold(wait.id)) return parts_.answer(request, Outcome::kOk);
   if (wait.timeout_ms != 0) {
     Call& call = add_single(request, Call::Kind::kWait, wait.id, wait.timeout_ms);
     call.members.front().pull_class = PullClass::kWait;
     return start(call);
   }
   const Miss miss = misses_.here(wait.id);
-  context_.answer(request, miss.outcome, miss.why);
+  parts_.answer(request, miss.outcome, miss.why);
 }
 
 void GetService::pin(RequestId request, const op::Pin& pin) {
@@ -97,14 +99,14 @@ void GetService::restore(RequestId request, const op::Restore& restore) {
 // Pin and restore apply only to an object that this node has.
 void GetService::start_local(RequestId request, const ObjectId& id, int32_t timeout_ms,
                              const std::string& owner) {
-  if (const auto found = context_.store.find_sealed(id)) {
-    if (owner.empty()) return context_.answer(request, *found);
-    return context_.answer(request, context_.store.pin(id, owner));
+  if (const auto found = parts_.store.find_sealed(id)) {
+    if (owner.empty()) return parts_.answer(request, *found);
+    return parts_.answer(request, parts_.store.pin(id, owner));
   }
-  if (!context_.is_cold(id)) {
+  if (!parts_.is_cold(id)) {
     // Another node may still have an object that this one evicted.
-    const std::string why = context_.cluster == nullptr ? misses_.here(id).why : "";
-    return context_.answer(request, Outcome::kNotFound, why);
+    const std::string why = parts_.cluster == nullptr ? misses_.here(id).why : "";
+    return parts_.answer(request, Outcome::kNotFound, why);
   }
   if (timeout_ms == 0) return poll(request, id, 0);
   const Call::Kind kind = owner.empty() ? Call::Kind::kRestore : Call::Kind::kPin;
@@ -116,7 +118,7 @@ void GetService::start_local(RequestId request, const ObjectId& id, int32_t time
 Call& GetService::add_single(RequestId request, Call::Kind kind, const ObjectId& id,
                              int32_t timeout_ms) {
   Call& call = calls_.add(request.session, kind);
-  call.deadline_ns = deadline_after_ms(context_.now_ns, timeout_ms);
+  call.deadline_ns = deadline_after_ms(parts_.now_ns, timeout_ms);
   call.members.emplace_back(id).tag = request.tag;
   return call;
 }
@@ -133,7 +135,7 @@ bool GetService::cancel(RequestId request) {
     loader_.fail(*member, Outcome::kCancelled, {});
   } else {
     if (call.kind == Call::Kind::kWait) {
-      keep_transfers(call, std::min(call.deadline_ns, context_.now_ns + kKeepAfterWaitNs));
+      keep_transfers(call, std::min(call.deadline_ns, parts_.now_ns + kKeepAfterWaitNs));
     }
     discard(call);
   }
@@ -156,27 +158,27 @@ void GetService::end_session(SessionId session) {
 void GetService::add_to_call(RequestId request, const op::CallAdd& add) {
   size_t& ids = long_ids_[request.session];
   if (ids >= add.ids_max) {
-    return context_.answer(request, Outcome::kLimit, "multi-gets name more objects than pins_max");
+    return parts_.answer(request, Outcome::kLimit, "multi-gets name more objects than pins_max");
   }
   Call*& call = long_gets_[{request.session, add.call}];
   if (call == nullptr) call = &calls_.add(request.session, Call::Kind::kLongGet);
   if (call->is_started || call->queue == Call::Queue::kReady) {
-    return context_.answer(request, Outcome::kExists);
+    return parts_.answer(request, Outcome::kExists);
   }
   call->members.emplace_back(add.id).hints = add.hints;
   call->has_hints |= add.hints.any();
   ids++;
-  context_.answer(request, Outcome::kOk);
+  parts_.answer(request, Outcome::kOk);
 }
 
 void GetService::wait_for_call(RequestId request, const op::CallWait& wait) {
   const auto found = long_gets_.find({request.session, wait.call});
-  if (found == long_gets_.end()) return context_.answer(request, Outcome::kNotFound);
+  if (found == long_gets_.end()) return parts_.answer(request, Outcome::kNotFound);
   Call& call = *found->second;
   if (call.is_started || call.queue == Call::Queue::kReady) {
-    return context_.answer(request, Outcome::kExists);
+    return parts_.answer(request, Outcome::kExists);
   }
-  call.deadline_ns = deadline_after_ms(context_.now_ns, wait.timeout_ms);
+  call.deadline_ns = deadline_after_ms(parts_.now_ns, wait.timeout_ms);
   call.members.front().tag = request.tag;
   start(call);
 }
@@ -185,13 +187,13 @@ void GetService::take_view(RequestId request, const op::Get& get) {
   const auto found = long_gets_.find({request.session, get.call});
   const bool is_ready = found != long_gets_.end() && found->second->queue == Call::Queue::kReady;
   if (!is_ready || get.member >= found->second->members.size()) {
-    return context_.answer(request, Outcome::kNotFound);
+    return parts_.answer(request, Outcome::kNotFound);
   }
   CallMember& member = found->second->members[get.member];
   member.pin_cell = get.pin_cell;
   // Another node's put may have replaced the object since the call became ready.
   if (has_seen_replace_ && member.state == CallMember::State::kInMemory &&
-      !peek_sealed(context_.store, member)) [[unlikely]] {
+      !peek_sealed(parts_.store, member)) [[unlikely]] {
     constexpr int32_t kFetchAgainMs = 5000;
     return this->get(request, {.id = member.id,
                                .timeout_ms = kFetchAgainMs,
@@ -207,16 +209,16 @@ void GetService::end_call(RequestId request, const op::CallEnd& end) {
     const uint32_t waiting_tag = found->second->members.front().tag;
     discard(found);
     if (waiting_tag != CallMember::kNoTag) {
-      context_.answer({request.session, waiting_tag}, Outcome::kCancelled);
+      parts_.answer({request.session, waiting_tag}, Outcome::kCancelled);
     }
   }
-  context_.answer(request, Outcome::kOk);
+  parts_.answer(request, Outcome::kOk);
 }
 
 GetService::LongGets::iterator GetService::discard(LongGets::iterator long_get) {
   Call& call = *long_get->second;
   long_ids_[call.session] -= call.members.size();
-  if (call.queue == Call::Queue::kReady) admission_.on_delivered(call.size(), context_.now_ns);
+  if (call.queue == Call::Queue::kReady) admission_.on_delivered(call.size(), parts_.now_ns);
   discard(call);
   return long_gets_.erase(long_get);
 }
@@ -264,7 +266,7 @@ void GetService::cancel_replica(const ObjectId& id) {
 void GetService::keep_transfers(const Call& call, uint64_t until_ns) {
   const bool has_room =
       call.is_loading || call.is_background() || call.size().bytes <= admission_.spare_bytes();
-  if (!has_room || until_ns <= context_.now_ns) return;
+  if (!has_room || until_ns <= parts_.now_ns) return;
   for (const CallMember& member : call.members) {
     if (calls_.unawaited() >= kUnawaitedMax) return;
     if (member.state != CallMember::State::kRemote || member.is_duplicate) continue;
@@ -292,12 +294,12 @@ void GetService::advance_calls() {
   settle();
   // The prefetches of a whole epoch share one deadline, so they end over several turns.
   size_t unrequested_left = 1024;
-  while (Call* const call = calls_.first_expired(context_.now_ns)) {
+  while (Call* const call = calls_.first_expired(parts_.now_ns)) {
     if (!call->has_client() && unrequested_left-- == 0) break;
     call->has_client() ? expire(*call) : discard(*call);
   }
-  if (loader_.has_changed() || admission_.needs_plan(context_.now_ns)) admit();
-  if (loader_.next_deadline_ns() <= context_.now_ns) loader_.claim_overdue();
+  if (loader_.has_changed() || admission_.needs_plan(parts_.now_ns)) admit();
+  if (loader_.next_deadline_ns() <= parts_.now_ns) loader_.claim_overdue();
 }
 
 void GetService::set_alarm_for_calls() {
@@ -308,9 +310,9 @@ void GetService::set_alarm_for_calls() {
 
 [[gnu::noinline]] void GetService::admit() {
   settle();
-  while (admission_.needs_plan(context_.now_ns)) {
+  while (admission_.needs_plan(parts_.now_ns)) {
     replanned_.clear();
-    admission_.plan(context_.now_ns, replanned_);
+    admission_.plan(parts_.now_ns, replanned_);
     if (replanned_.empty()) return;
     for (Call* const call : replanned_) follow_admission(*call);
     settle();
@@ -319,7 +321,7 @@ void GetService::set_alarm_for_calls() {
 
 void GetService::follow_admission(Call& call) {
   loader_.follow_admission(call);
-  if (call.is_restore && call.is_loading) calls_.end_by(call, context_.now_ns + kPrefetchRestoreNs);
+  if (call.is_restore && call.is_loading) calls_.end_by(call, parts_.now_ns + kPrefetchRestoreNs);
 }
 
 void GetService::settle(Call& call) {
@@ -337,15 +339,15 @@ void GetService::settle(Call& call) {
   }
   const bool is_resized = std::exchange(call.is_resized, false);
   const bool may_not_fit =
-      is_resized && !call.size().fits_into(context_.admission.budget().capacity());
+      is_resized && !call.size().fits_into(parts_.admission.budget().capacity());
   if (const auto miss = may_not_fit ? misses_.too_large(call) : std::nullopt) {
-    if (call.has_client()) context_.counters.remote_failures += call.remote();
+    if (call.has_client()) parts_.counters.remote_failures += call.remote();
     for (CallMember& member : call.members) {
       if (is_absent(member)) loader_.fail(member, miss->outcome, miss->why);
     }
     return;
   }
-  if (is_resized || call.is_background()) admission_.update(call, context_.now_ns);
+  if (is_resized || call.is_background()) admission_.update(call, parts_.now_ns);
   if (call.is_background()) follow_admission(call);
   if (call.has_new_holders) loader_.start_claim_timer(call);
   if (call.has_hints && call.needs_request) follow_hints(call);
@@ -356,11 +358,11 @@ void GetService::settle(Call& call) {
 void GetService::follow_hints(Call& call) {
   for (CallMember& member : call.members) {
     if (member.state != CallMember::State::kMissing || member.is_linked()) continue;
-    if (context_.locator == nullptr) {
+    if (parts_.cluster == nullptr) {
       fail_if_not_waiting(member);
     } else if (member.hints.any()) {
-      member.get_number =
-          context_.locator->follow(member.id, member.hints, call.deadline_ns, context_.now_ns);
+      member.get_number = parts_.cluster->locator().follow(member.id, member.hints,
+                                                           call.deadline_ns, parts_.now_ns);
     }
   }
 }
@@ -376,7 +378,7 @@ bool GetService::find_all(Call& call) {
   bool are_all_there = true;
   for (CallMember& member : call.members) {
     if (member.state != CallMember::State::kInMemory) continue;
-    if (context_.store.is_sealed(member.ref) || member.is_replaced) continue;
+    if (parts_.store.is_sealed(member.ref) || member.is_replaced) continue;
     loader_.look_again(member);
     are_all_there = false;
   }
@@ -386,13 +388,12 @@ bool GetService::find_all(Call& call) {
 [[gnu::noinline]] void GetService::expire(Call& call) {
   const bool lacks_room = !call.is_loading && call.kind != Call::Kind::kWait &&
                           (call.queue == Call::Queue::kWaiting || call.missing() > 0);
-  keep_transfers(call, context_.now_ns + kKeepAfterPollNs);
+  keep_transfers(call, parts_.now_ns + kKeepAfterPollNs);
   for (CallMember& member : call.members) {
-    if (member.state == CallMember::State::kFailed || peek_sealed(context_.store, member)) continue;
+    if (member.state == CallMember::State::kFailed || peek_sealed(parts_.store, member)) continue;
     Miss miss = misses_.at_deadline(member.id, lacks_room);
     // Such a get fails as soon as an answer from after its start denies the object. None came.
-    if (member.hints.if_exists && miss.outcome == Outcome::kNotFound &&
-        context_.locator != nullptr) {
+    if (member.hints.if_exists && miss.outcome == Outcome::kNotFound && parts_.cluster != nullptr) {
       miss = {Outcome::kTimeout, "the directory or the ticket's holder did not answer in time"};
     }
     loader_.fail(member, miss.outcome, miss.why);
@@ -408,13 +409,13 @@ void GetService::finish(Call& call) {
     loader_.drop_wants(call);
     calls_.stop(call);
     admission_.set_ready(call);
-    if (tag != CallMember::kNoTag) context_.answer({call.session, tag}, Outcome::kOk);
+    if (tag != CallMember::kNoTag) parts_.answer({call.session, tag}, Outcome::kOk);
     return;
   }
   for (const CallMember& member : call.members) {
     if (member.tag != CallMember::kNoTag) answer({call.session, member.tag}, member);
   }
-  if (call.kind == Call::Kind::kGet) admission_.on_delivered(call.size(), context_.now_ns);
+  if (call.kind == Call::Kind::kGet) admission_.on_delivered(call.size(), parts_.now_ns);
   discard(call);
 }
 
@@ -423,31 +424,31 @@ void GetService::finish(Call& call) {
   const bool has_failed = member.state == CallMember::State::kFailed;
   const Call::Kind kind = call.kind;
   const std::optional<Placement> copy =
-      has_failed ? std::nullopt : peek_sealed(context_.store, member);
+      has_failed ? std::nullopt : peek_sealed(parts_.store, member);
   const ObjectId id = member.id;
   const Outcome outcome = has_failed ? member.outcome : Outcome::kOk;
   discard(call);
   if (kind == Call::Kind::kPrefetch) on_prefetch_ended_(copy ? &*copy : nullptr);
-  if (kind == Call::Kind::kReplica) context_.cluster->on_replica_fetched(id, outcome);
+  if (kind == Call::Kind::kReplica) parts_.cluster->replication().keeper().on_fetched(id, outcome);
 }
 
 inline void GetService::answer(RequestId request, const CallMember& member) {
-  const std::optional<Placement> found = peek_sealed(context_.store, member);
+  const std::optional<Placement> found = peek_sealed(parts_.store, member);
   const Call& call = *member.call;
   if (!found) {
     // For a wait, being in this node's storage is enough.
     const bool is_stored = member.state == CallMember::State::kStored;
     static const std::string kNoReason;
-    return context_.answer(request, is_stored ? Outcome::kOk : member.outcome,
-                           member.reason == 0 ? kNoReason : call.reasons[member.reason - 1]);
+    return parts_.answer(request, is_stored ? Outcome::kOk : member.outcome,
+                         member.reason == 0 ? kNoReason : call.reasons[member.reason - 1]);
   }
   if (call.kind == Call::Kind::kPin) {
-    return context_.answer(request, context_.store.pin(member.id, call.owner));
+    return parts_.answer(request, parts_.store.pin(member.id, call.owner));
   }
   if (call.kind == Call::Kind::kGet || call.kind == Call::Kind::kLongGet) {
-    context_.answers.set_pin(request.session, member.pin_cell, found->ref);
+    parts_.answers.set_pin(request.session, member.pin_cell, found->ref);
   }
-  context_.answer(request, *found);
+  parts_.answer(request, *found);
 }
 
 void GetService::discard(Call& call) {
@@ -490,9 +491,8 @@ void GetService::on_replaced_pulled(const Placement& placement) {
 
 // Otherwise a multi-get of objects that change often would never have all of them at once.
 bool GetService::keep_replaced(CallMember& member) {
-  if (context_.cluster == nullptr || !member.is_held || !member.call->takes_replaced())
-    return false;
-  const std::optional<Placement> replaced = context_.store.withdrawn(member.ref);
+  if (parts_.cluster == nullptr || !member.is_held || !member.call->takes_replaced()) return false;
+  const std::optional<Placement> replaced = parts_.store.withdrawn(member.ref);
   if (!replaced || member.arena_bytes == 0) return false;
   loader_.hold_replaced(member, *replaced);
   return true;
@@ -506,7 +506,7 @@ void GetService::on_deleted(const ObjectId& id, bool is_replaced) {
   calls_.for_each_member(id, [&](CallMember& member) {
     const bool was_here =
         member.state == CallMember::State::kInMemory || member.state == CallMember::State::kStored;
-    if (!was_here || peek_sealed(context_.store, id)) return;
+    if (!was_here || peek_sealed(parts_.store, id)) return;
     if (is_replaced && keep_replaced(member)) return;
     const Call& call = *member.call;
     const bool is_single_get = call.kind == Call::Kind::kGet && call.members.size() == 1;
@@ -520,10 +520,10 @@ void GetService::on_deleted(const ObjectId& id, bool is_replaced) {
 }
 
 void GetService::on_lost(const ObjectId& id, const std::string& why) {
-  if (context_.store.look_up(id)) return;  // a client of this node is putting it again
+  if (parts_.store.look_up(id)) return;  // a client of this node is putting it again
   calls_.for_each_member(id, [&](CallMember& member) {
     if (member.state != CallMember::State::kMissing || !member.call->has_client()) return;
-    context_.counters.remote_failures++;
+    parts_.counters.remote_failures++;
     loader_.fail(member, Outcome::kLost, why);
   });
   settle();
@@ -544,7 +544,7 @@ void GetService::on_restore_failed(const ObjectId& id, const Error& error, const
   calls_.for_each_member(id, [&](CallMember& member) {
     // A pull that reads shared storage tries again, which only a client does not wait for.
     if (!is_absent(member) || (member.is_linked() && !member.call->has_client())) return;
-    if (member.call->has_client()) context_.counters.restore_failures++;
+    if (member.call->has_client()) parts_.counters.restore_failures++;
     loader_.fail(member, outcome_of_restore(error), why);
   });
   settle();
@@ -558,10 +558,11 @@ void GetService::on_record_dropped(const ObjectId& id) {
 
 // The record kept these gets from failing, so they ask again. Only a node of a cluster withholds.
 void GetService::on_withheld_gone(const ObjectId& id) {
-  if (context_.locator == nullptr) return;
+  if (parts_.cluster == nullptr) return;
   calls_.for_each_member(id, [&](const CallMember& member) {
     if (!member.hints.if_exists || !is_absent(member)) return;
-    context_.locator->follow(id, {.if_exists = true}, member.call->deadline_ns, context_.now_ns);
+    parts_.cluster->locator().follow(id, {.if_exists = true}, member.call->deadline_ns,
+                                     parts_.now_ns);
   });
 }
 
@@ -572,7 +573,7 @@ void GetService::on_record_found(const ObjectId& id) {
 }
 
 void GetService::on_located_batch(uint64_t now_ns) {
-  context_.now_ns = now_ns;
+  parts_.now_ns = now_ns;
   admit();
 }
 

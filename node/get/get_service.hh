@@ -14,7 +14,7 @@
 
 #include "base/loop/timer_queue.hh"
 #include "directory/limits.hh"
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/call_admission.hh"
 #include "node/get/call_loader.hh"
 #include "node/get/call_table.hh"
@@ -30,14 +30,14 @@ namespace obj {
 // replicas are calls too.
 //
 // Threads: the reactor thread.
-class GetService : public CallListener, public RestoreListener {
+class GetService : public RestoreListener {
  public:
   // Of prefetches and left-over transfers. Each takes a directory subscription, which gets need
   // too.
   static constexpr size_t kUnawaitedMax = directory::kSubscriptionsMax / 2;
 
-  explicit GetService(ServiceContext& context)
-      : context_(context), misses_(context), room_(context), loader_(context), admission_(room_) {}
+  explicit GetService(NodeParts& parts)
+      : parts_(parts), misses_(parts), room_(parts), loader_(parts), admission_(room_) {}
 
   void get(RequestId request, const op::Get& get);
   void wait(RequestId request, const op::Wait& wait);
@@ -70,21 +70,31 @@ class GetService : public CallListener, public RestoreListener {
   // `is_replaced`: another put of the id takes its place, here or on another node.
   void on_deleted(const ObjectId& id, bool is_replaced);
 
-  // CallListener.
-  WantListener& wants() override { return loader_; }
-  void on_located_batch(uint64_t now_ns) override;
-  void on_pulled(const Placement& placement) override { on_sealed(placement); }
-  bool takes_replaced(const Want& want) const override {
+  // What the cluster tells and asks.
+  WantListener& wants() { return loader_; }
+  // The batch of WantListener::on_located() calls is over, so calls may be admitted.
+  void on_located_batch(uint64_t now_ns);
+  // Whether the want's call would finish with a put that is replaced while it is pulled.
+  bool takes_replaced(const Want& want) const {
     return static_cast<const CallMember&>(want).call->takes_replaced();
   }
-  void on_replaced_pulled(const Placement& placement) override;
-  void on_pulled_batch() override { context_.answers.flush(); }
-  void on_lost(const ObjectId& id, const std::string& why) override;
-  void on_nowhere(const ObjectId& id, uint64_t last_get) override;
-  bool has_waiting_calls() const override { return admission_.waiting() + admission_.behind() > 0; }
-  std::optional<BlockedCall> blocked_call() const override { return admission_.blocked(); }
-  void fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose) override;
-  void cancel_replica(const ObjectId& id) override;
+  // Such a put has arrived, as a withdrawn object. It is for the wants that may_take_replaced().
+  void on_replaced_pulled(const Placement& placement);
+  // The batch of pulled copies is over. Clients need not wait for the bookkeeping that follows.
+  void on_pulled_batch() { parts_.answers.flush(); }
+  // The last copy of a kept object is gone, and nobody is going to put it again.
+  void on_lost(const ObjectId& id, const std::string& why);
+  // No node has the requested object. This holds for the gets whose number from
+  // ClusterLocator::follow() is at most `last_get`. Never called from inside a call to the cluster.
+  void on_nowhere(const ObjectId& id, uint64_t last_get);
+  // Some call waits for room, or for its turn.
+  bool has_waiting_calls() const { return admission_.waiting() + admission_.behind() > 0; }
+  // Nothing: no get waits for room.
+  std::optional<BlockedCall> blocked_call() const { return admission_.blocked(); }
+  // Starts a call that brings the object to this node. ReplicaKeeper::on_fetched() follows,
+  // never from inside this call, unless cancel_replica() comes first.
+  void fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose);
+  void cancel_replica(const ObjectId& id);
 
   // Primary copies that were evicted without a record.
   uint64_t evicted_primaries() const { return misses_.evicted_primaries(); }
@@ -142,14 +152,14 @@ class GetService : public CallListener, public RestoreListener {
   void discard(Call& call);
   LongGets::iterator discard(LongGets::iterator long_get);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   PrefetchEnded on_prefetch_ended_;
   MissReasons misses_;
   NodeRoom room_;
   CallTable calls_;
   CallLoader loader_;
   CallAdmission admission_;
-  Timer alarm_{context_.timers};
+  Timer alarm_{parts_.timers};
   Call* arriving_ = nullptr;              // a multi-get whose last request has not come
   LongGets long_gets_;                    // by session and the client's number
   std::map<SessionId, size_t> long_ids_;  // the members of each session's long gets

@@ -15,7 +15,7 @@ namespace obj {
 // the completion waits here, because the client reads the bytes as soon as it has that.
 //
 // Lifetime: both must outlive it.  Threads: the reactor thread.
-class HeldAnswers : public Answers {
+class HeldAnswers final : public Answers {
  public:
   HeldAnswers(Answers& answers, const ObjectStore& store) : answers_(answers), store_(store) {}
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "directory/client/directory_client.hh"
-#include "node/storage/cold_storage.hh"
+#include "node/storage/storage.hh"
 #include "store/extent_allocator.hh"
 #include "store/shared/slot.hh"
 
@@ -57,7 +57,7 @@ bool fill_record(const directory::ObjectShape& shape, std::span<const directory:
 }
 
 std::span<const directory::Location> find_shared(std::span<const directory::Location> copies,
-                                                 SourceNode self, const ColdStorage* storage) {
+                                                 SourceNode self, const Storage* storage) {
   const auto is_reached = [&](const directory::Location& each) {
     return each.copy.state == directory::CopyState::kShared && each.node.node != self.node &&
            storage != nullptr && storage->reaches(place_of(each.copy, each.node.node));

@@ -13,7 +13,7 @@
 
 namespace obj {
 
-class ColdStorage;
+class Storage;
 namespace directory {
 class DirectoryClient;
 }  // namespace directory
@@ -26,7 +26,7 @@ bool fill_record(const directory::ObjectShape& shape, std::span<const directory:
 // `copies` from the first record on that another node wrote to storage which this one reaches.
 // `storage` may be null.
 std::span<const directory::Location> find_shared(std::span<const directory::Location> copies,
-                                                 SourceNode self, const ColdStorage* storage);
+                                                 SourceNode self, const Storage* storage);
 
 // A record on shared storage, as the directory keeps it. REQUIRES: copy.state is kShared.
 directory::Copy copy_of(const SharedPlace& place);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/size_text.hh"
+#include "node/network/remote_objects.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -12,9 +13,9 @@ namespace obj {
 using session::Outcome;
 
 Miss MissReasons::here(const ObjectId& id) {
-  if (const SpillCopy* const copy = context_.find_cold(id)) return stored(*copy, false);
-  if (context_.store.look_up(id)) return {Outcome::kTimeout, {}};  // it is not sealed yet
-  if (context_.is_withheld(id)) {
+  if (const SpillCopy* const copy = parts_.find_cold(id)) return stored(*copy, false);
+  if (parts_.store.look_up(id)) return {Outcome::kTimeout, {}};  // it is not sealed yet
+  if (parts_.is_withheld(id)) {
     return {Outcome::kTimeout,
             "this node withholds it, since it may have been deleted while it was away: start the "
             "directory and the other nodes, or set unconfirmed_objects = serve and reload objd"};
@@ -23,18 +24,18 @@ Miss MissReasons::here(const ObjectId& id) {
 }
 
 Miss MissReasons::at_deadline(const ObjectId& id, bool lacks_room) {
-  if (const SpillCopy* const copy = context_.find_cold(id)) return stored(*copy, lacks_room);
-  if (context_.cluster == nullptr || context_.store.look_up(id) || context_.is_withheld(id)) {
+  if (const SpillCopy* const copy = parts_.find_cold(id)) return stored(*copy, lacks_room);
+  if (parts_.cluster == nullptr || parts_.store.look_up(id) || parts_.is_withheld(id)) {
     return here(id);
   }
   return remote(id, lacks_room);
 }
 
 std::optional<Miss> MissReasons::nowhere(const ObjectId& id) {
-  if (context_.is_withheld(id)) return std::nullopt;
-  ClusterClient* const cluster = context_.cluster;
+  if (parts_.is_withheld(id)) return std::nullopt;
+  RemoteObjects* const cluster = parts_.cluster;
   if (cluster != nullptr && cluster->availability(id) == Availability::kSilent) return std::nullopt;
-  std::string why = cluster != nullptr ? cluster->explain_loss(id) : "";
+  std::string why = cluster != nullptr ? cluster->losses().explain(id) : "";
   if (why.empty()) why = evictions_.explain(id);
   return Miss{Outcome::kNotFound, why.empty() ? "no node has it" : std::move(why)};
 }
@@ -42,10 +43,10 @@ std::optional<Miss> MissReasons::nowhere(const ObjectId& id) {
 // While nothing can be spilled, only the reserve and the fallback file are certain to have room.
 Miss MissReasons::stored(const SpillCopy& copy, bool lacks_room) {
   std::string why = "it is in storage, and was not back in memory in time";
-  const std::string storage_error = context_.storage->why_no_room();
+  const std::string storage_error = parts_.storage->spiller().why_no_room();
   const uint64_t bytes = transfer_bytes(copy.data_bytes, copy.metadata_bytes);
-  if (!storage_error.empty() && !context_.store.could_fit_in_reserve(bytes)) {
-    const Ledger& ledger = context_.store.ledger();
+  if (!storage_error.empty() && !parts_.store.could_fit_in_reserve(bytes)) {
+    const Ledger& ledger = parts_.store.ledger();
     why += "; " + storage_error + ", and it is larger than the " +
            size_text(ledger.reserve_capacity_bytes) +
            " that memory keeps for such times: make room in spill_directory, or " +
@@ -56,10 +57,10 @@ Miss MissReasons::stored(const SpillCopy& copy, bool lacks_room) {
 }
 
 Miss MissReasons::remote(const ObjectId& id, bool lacks_room) {
-  if (std::string why = context_.cluster->explain_loss(id); !why.empty()) {
+  if (std::string why = parts_.cluster->losses().explain(id); !why.empty()) {
     return {Outcome::kTimeout, std::move(why)};
   }
-  switch (context_.cluster->availability(id)) {
+  switch (parts_.cluster->availability(id)) {
     case Availability::kNowhere: return here(id);
     case Availability::kInMemory:
       return {Outcome::kTimeout, "another node holds it, and it did not arrive in time" +
@@ -75,11 +76,11 @@ Miss MissReasons::remote(const ObjectId& id, bool lacks_room) {
 }
 
 std::string MissReasons::holders_if_short(bool lacks_room) {
-  return lacks_room || context_.admission.waiting() > 0 ? "; " + context_.memory_holders() : "";
+  return lacks_room || parts_.admission.waiting() > 0 ? "; " + parts_.memory_holders() : "";
 }
 
 std::optional<Miss> MissReasons::too_large(const Call& call) const {
-  const Space capacity = context_.admission.budget().capacity();
+  const Space capacity = parts_.admission.budget().capacity();
   if (call.slots > capacity.slots) {
     return Miss{Outcome::kTooLarge, "this call has at least " + std::to_string(call.slots) +
                                         " objects, and the object table holds " +

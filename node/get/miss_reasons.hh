@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/call.hh"
 #include "node/get/eviction_log.hh"
 
@@ -19,7 +19,7 @@ struct Miss {
 // Threads: the reactor thread.
 class MissReasons {
  public:
-  explicit MissReasons(ServiceContext& context) : context_(context), evictions_(context) {}
+  explicit MissReasons(NodeParts& parts) : parts_(parts), evictions_(parts) {}
 
   // For a request that asks only this node.
   Miss here(const ObjectId& id);
@@ -39,7 +39,7 @@ class MissReasons {
   Miss remote(const ObjectId& id, bool lacks_room);
   std::string holders_if_short(bool lacks_room);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   EvictionLog evictions_;
 };
 

@@ -5,18 +5,19 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/call.hh"
 #include "node/get/call_room.hh"
+#include "node/network/remote_objects.hh"
 #include "store/object_extent.hh"
 
 namespace obj {
 
-// Lifetime: `context` must outlive it.  Threads: the reactor thread.
+// Lifetime: `parts` must outlive it.  Threads: the reactor thread.
 class NodeRoom final : public CallRoom {
  public:
-  explicit NodeRoom(const ServiceContext& context)
-      : context_(context), store_(context.store), queue_(context.admission) {}
+  explicit NodeRoom(const NodeParts& parts)
+      : parts_(parts), store_(parts.store), queue_(parts.admission) {}
 
   Space room() const override { return queue_.budget().room(); }
   uint64_t count_views(uint64_t now_ns) override {
@@ -27,7 +28,7 @@ class NodeRoom final : public CallRoom {
     if (const auto object = store_.look_up(member.id)) {
       return queue_.budget().is_outside_room(*object) ? 0 : extent_bytes(object->placement);
     }
-    const SpillCopy* const copy = context_.find_cold(member.id);
+    const SpillCopy* const copy = parts_.find_cold(member.id);
     return copy == nullptr ? 0 : extent_bytes(copy->data_bytes, copy->metadata_bytes);
   }
   uint64_t overflow_bytes() const override {
@@ -59,15 +60,14 @@ class NodeRoom final : public CallRoom {
   }
 
   bool is_unresponsive(const ObjectId& id) const override {
-    return context_.storage->is_unresponsive(id);
+    return parts_.storage->is_unresponsive(id);
   }
   bool is_being_located(const ObjectId& id) const override {
-    return context_.cluster != nullptr &&
-           context_.cluster->availability(id) == Availability::kUnknown;
+    return parts_.cluster != nullptr && parts_.cluster->availability(id) == Availability::kUnknown;
   }
 
  private:
-  const ServiceContext& context_;
+  const NodeParts& parts_;
   const ObjectStore& store_;
   Admission& queue_;
 };

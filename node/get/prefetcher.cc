@@ -7,31 +7,31 @@ namespace obj {
 
 using session::Outcome;
 
-Prefetcher::Prefetcher(ServiceContext& context, GetService& gets)
-    : context_(context),
+Prefetcher::Prefetcher(NodeParts& parts, GetService& gets)
+    : parts_(parts),
       gets_(gets),
-      unread_(context.store),
-      timer_(context.timers, [this](uint64_t now_ns) { step(now_ns); }) {
+      unread_(parts.store),
+      timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }) {
   gets_.set_prefetch_listener([this](const Placement* copy) { on_ended(copy); });
 }
 
 void Prefetcher::prefetch(RequestId request, const op::Prefetch& prefetch) {
-  context_.counters.prefetches++;
+  parts_.counters.prefetches++;
   const ObjectId& id = prefetch.id;
   const bool can_come =
-      context_.cluster != nullptr || context_.is_cold(id) || context_.store.look_up(id).has_value();
-  const uint64_t deadline_ns = deadline_after_ms(context_.now_ns, prefetch.timeout_ms);
+      parts_.cluster != nullptr || parts_.is_cold(id) || parts_.store.look_up(id).has_value();
+  const uint64_t deadline_ns = deadline_after_ms(parts_.now_ns, prefetch.timeout_ms);
   const bool is_queued = can_come && queue_.add(request.session, id, deadline_ns);
   timer_.wake();
   if (!prefetch.more) queue_.end_call(request.session);
-  if (!can_come) return context_.answer(request, Outcome::kNotFound, kNoClusterText);
-  context_.answer(request, is_queued ? Outcome::kOk : Outcome::kLimit);
+  if (!can_come) return parts_.answer(request, Outcome::kNotFound, kNoClusterText);
+  parts_.answer(request, is_queued ? Outcome::kOk : Outcome::kLimit);
 }
 
 // The pushes of all other nodes share one lane of the queue, as if they were one client.
 bool Prefetcher::on_push(const ObjectId& id, uint64_t now_ns) {
   constexpr uint64_t kPushTimeoutNs = 60'000'000'000;
-  context_.now_ns = now_ns;
+  parts_.now_ns = now_ns;
   if (!queue_.add(kPullSession, id, now_ns + kPushTimeoutNs)) return false;
   queue_.end_call(kPullSession);
   timer_.wake();
@@ -39,8 +39,8 @@ bool Prefetcher::on_push(const ObjectId& id, uint64_t now_ns) {
 }
 
 void Prefetcher::on_ended(const Placement* copy) {
-  progress_at_ns_ = context_.now_ns;
-  if (copy != nullptr) unread_.add(copy->ref, context_.now_ns);
+  progress_at_ns_ = parts_.now_ns;
+  if (copy != nullptr) unread_.add(copy->ref, parts_.now_ns);
   timer_.fire_by(!queue_.is_empty() && has_room_for_calls() ? 0 : unread_.next_deadline_ns());
 }
 
@@ -54,15 +54,15 @@ bool Prefetcher::has_room_for_calls() const {
 void Prefetcher::step(uint64_t now_ns) {
   constexpr size_t kSliceIds = 512;  // in one turn of the loop
   constexpr uint64_t kPollNs = 10'000'000;
-  context_.now_ns = now_ns;
-  const uint64_t unread_bytes = context_.store.unread_bytes();
+  parts_.now_ns = now_ns;
+  const uint64_t unread_bytes = parts_.store.unread_bytes();
   if (unread_.look(now_ns)) queue_.forget_ended();
-  if (context_.store.unread_bytes() < unread_bytes) context_.admission.wake();
+  if (parts_.store.unread_bytes() < unread_bytes) parts_.admission.wake();
   timer_.fire_by(unread_.next_deadline_ns());
   if (queue_.is_empty()) return;
   // A prefetch of an id that never appears holds its subscription. When such calls have used up the
   // limit for a long time, the oldest are cancelled.
-  const bool is_stuck = !has_room_for_calls() && context_.store.unread_bytes() == 0 &&
+  const bool is_stuck = !has_room_for_calls() && parts_.store.unread_bytes() == 0 &&
                         now_ns - progress_at_ns_ >= ReadAhead::kPatienceNs;
   if (is_stuck) gets_.cancel_oldest_prefetches(8 * kSliceIds);
   if (!has_room_for_calls()) return timer_.fire_by(now_ns + kPollNs);

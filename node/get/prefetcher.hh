@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "base/loop/timer_queue.hh"
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/get_service.hh"
 #include "node/get/prefetch_queue.hh"
 #include "node/get/read_ahead.hh"
@@ -18,22 +18,22 @@ namespace obj {
 // that call until a client reads it.
 //
 // Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
-class Prefetcher : public PrefetchListener {
+class Prefetcher {
  public:
-  Prefetcher(ServiceContext& context, GetService& gets);
+  Prefetcher(NodeParts& parts, GetService& gets);
 
   void prefetch(RequestId request, const op::Prefetch& prefetch);
   void end_session(SessionId session) { queue_.end_session(session); }
 
-  // PrefetchListener.
-  bool on_push(const ObjectId& id, uint64_t now_ns) override;
+  // Another node asks this one to prefetch the object. False: the prefetch queue is full.
+  bool on_push(const ObjectId& id, uint64_t now_ns);
 
  private:
   void step(uint64_t now_ns);
   bool has_room_for_calls() const;
   void on_ended(const Placement* copy);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   GetService& gets_;
   PrefetchQueue queue_;
   uint64_t progress_at_ns_ = 0;  // when a call last began or ended

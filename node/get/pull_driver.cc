@@ -7,8 +7,10 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "node/get/get_service.hh"
 #include "node/get/locations.hh"
-#include "node/lookup/locator.hh"
+#include "node/get/use_notices.hh"
+#include "node/scope/lifetimes.hh"
 #include "store/object_extent.hh"
 #include "store/shared/slot.hh"
 
@@ -26,7 +28,7 @@ bool is_whole(const directory::Location& location) {
 
 }  // namespace
 
-PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
+PullDriver::PullDriver(NodeParts& parts, directory::DirectoryClient& directory,
                        DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses,
                        UseNotices& uses, WarmUp warm_up, const PullOptions& options, uint64_t seed)
     : self_(parts.self),
@@ -38,8 +40,8 @@ PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& di
       restores_(restores),
       losses_(losses),
       uses_(uses),
-      calls_(parts.listeners.pulls),
-      scopes_(*parts.scopes),
+      calls_(*parts.gets),
+      scopes_(*parts.lifetimes),
       manager_(options, calls_.wants(), seed),
       peers_(
           queries, parts.timers, *this, manager_.failed_paths(),
@@ -388,7 +390,7 @@ void PullDriver::handle(const pull_action::Seal& action) {
     timeline_ = action.timeline;
     timeline_count_++;
   }
-  calls_.on_pulled(*sealed);
+  calls_.on_sealed(*sealed);
   has_pulled_ = true;
 }
 

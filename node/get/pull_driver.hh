@@ -21,7 +21,7 @@
 #include "directory/client/directory_client.hh"
 #include "fabric/pull/pull_manager.hh"
 #include "fabric/read_transport.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/claim_sender.hh"
 #include "node/get/loss_watch.hh"
 #include "node/get/peer_table.hh"
@@ -33,10 +33,10 @@ namespace obj {
 
 class PullDriver : private ReadCompletions, private AdmissionListener, private StoreListener {
  public:
-  // The listeners in `parts` are called from a timer.
-  PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
-             DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses,
-             UseNotices& uses, WarmUp warm_up, const PullOptions& options, uint64_t seed);
+  // It calls the GetService from a timer.
+  PullDriver(NodeParts& parts, directory::DirectoryClient& directory, DirectoryQueries& queries,
+             RemoteRestores& restores, LossWatch& losses, UseNotices& uses, WarmUp warm_up,
+             const PullOptions& options, uint64_t seed);
   ~PullDriver() override { store_.remove_listener(*this); }
 
   // For a change. The driver acts on it in this iteration or the next.
@@ -45,11 +45,15 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
     return manager_;
   }
   const PullManager& pulls() const { return manager_; }
+  const ClaimSender& claims() const { return claims_; }
   PeerTable& peers() { return peers_; }
   const PeerTable& peers() const { return peers_; }
 
-  // ---- what is wanted: see ClusterClient -------------------------------------------------------
+  // ---- what is wanted --------------------------------------------------------------------------
+  // See PullManager. kDisconnected: the node is shutting down.
   Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns);
+  // The object of a linked want is late, so its holder should keep it. False: its single read is
+  // posted, and nothing was done; that read may still fail.
   bool claim_copy(const Want& want, uint64_t now_ns);
 
   // While set, the pull of the id drops objects for its room instead of waiting for them to move.
@@ -144,8 +148,8 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
   RemoteRestores& restores_;
   LossWatch& losses_;
   UseNotices& uses_;
-  CallListener& calls_;
-  const EndedScopes& scopes_;
+  GetService& calls_;
+  const Lifetimes& scopes_;
 
   PullManager manager_;
   PeerTable peers_;

@@ -17,7 +17,7 @@ bool has_other_holder(const directory::Located& located, SourceNode self, CopySt
 
 }  // namespace
 
-RemoteRestores::RemoteRestores(const ClusterParts& parts, directory::DirectoryClient& directory,
+RemoteRestores::RemoteRestores(NodeParts& parts, directory::DirectoryClient& directory,
                                DirectoryQueries& queries, const uint64_t& now_ns,
                                OnChanged on_changed)
     : parts_(parts),

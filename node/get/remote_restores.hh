@@ -7,7 +7,7 @@
 #include <functional>
 #include <map>
 
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/locations.hh"
 #include "node/lookup/directory_queries.hh"
 
@@ -19,8 +19,8 @@ class RemoteRestores : private RecordRecovery {
  public:
   // `on_changed`: is_shared() has another answer for the same locations.
   using OnChanged = std::function<void(const ObjectId&, const directory::Located&)>;
-  RemoteRestores(const ClusterParts& parts, directory::DirectoryClient& directory,
-                 DirectoryQueries& queries, const uint64_t& now_ns, OnChanged on_changed);
+  RemoteRestores(NodeParts& parts, directory::DirectoryClient& directory, DirectoryQueries& queries,
+                 const uint64_t& now_ns, OnChanged on_changed);
   ~RemoteRestores() override;
 
   // Whether this node reads the object from shared storage, and not from its writer's records.
@@ -37,7 +37,7 @@ class RemoteRestores : private RecordRecovery {
                       std::function<void(bool)> done) override;
   bool on_unreadable(const ObjectId& id) override;
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   directory::DirectoryClient& directory_;
   DirectoryQueries& queries_;
   const uint64_t& now_ns_;

@@ -13,11 +13,17 @@
 #include "base/object_id.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/lookup/directory_queries.hh"
 #include "node/network/peer_wire.hh"
 
 namespace obj {
+
+// Names a client's batch among those of all sessions. 0: its call has one object.
+constexpr uint64_t batch_of(uint32_t session, uint32_t number) {
+  constexpr unsigned kNumberBits = 32;
+  return number == 0 ? 0 : uint64_t{session} << kNumberBits | number;
+}
 
 // A notice has no answer, and is dropped if it cannot be sent. That changes only the order of
 // eviction.
@@ -29,7 +35,7 @@ class UseNotices {
   // A use waits this long for others that can share its message.
   static constexpr uint64_t kDelayNs = 1'000'000;
 
-  UseNotices(const ClusterParts& parts, MessageTransport& transport,
+  UseNotices(NodeParts& parts, MessageTransport& transport,
              const directory::DirectoryClient& directory, DirectoryQueries& queries)
       : store_(parts.store),
         transport_(transport),

@@ -5,21 +5,25 @@
 #include <optional>
 #include <utility>
 
+#include "node/get/get_service.hh"
+#include "node/network/remote_objects.hh"
+
 namespace obj {
 
-static_assert(Locator::kIdsMax <= directory::wire::kLookupIdsMax);
+static_assert(ClusterLocator::kIdsMax <= directory::wire::kLookupIdsMax);
 
 ClusterLocator::ClusterLocator(
-    const HolderQueries::Parts& parts, UseNotices& uses,
+    NodeParts& parts, RemoteObjects& cluster, MessageTransport& to_nodes,
     std::function<void(const ObjectId&, const directory::Located&)> on_held)
-    : self_(parts.node.self.node),
-      gets_(parts.node.listeners.pulls),
-      directory_(parts.directory),
-      queries_(parts.queries),
-      floors_(parts.node.store.floors()),
-      uses_(uses),
-      holders_(parts, {.on_held = std::move(on_held),
-                       .on_not_held = [this](const ObjectId& id) { tell_if_nowhere(id); }}) {}
+    : self_(parts.self.node),
+      gets_(*parts.gets),
+      directory_(cluster.directory()),
+      queries_(cluster.queries()),
+      floors_(parts.store.floors()),
+      uses_(cluster.uses()),
+      holders_(parts, cluster, to_nodes,
+               {.on_held = std::move(on_held),
+                .on_not_held = [this](const ObjectId& id) { tell_if_nowhere(id); }}) {}
 
 // ---- gets ---------------------------------------------------------------------------------------
 

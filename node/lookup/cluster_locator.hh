@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/lookup/cluster_locator.hh -- the Locator of a node in a cluster.
+// node/lookup/cluster_locator.hh -- finds objects of other nodes without pulling them.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <span>
@@ -9,30 +10,42 @@
 
 #include "base/containers/flat_map.hh"
 #include "base/containers/seeded_id_hash.hh"
+#include "base/get_hints.hh"
+#include "client/session/layout.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/use_notices.hh"
 #include "node/lookup/holder_queries.hh"
-#include "node/lookup/locator.hh"
 
 namespace obj {
 
 // It calls an object absent only if the directory has said so after the get began, and the holder
 // of the get's ticket does not have it either.
 //
-// Lifetime: all of `parts` must outlive it.  Threads: the reactor thread.
-class ClusterLocator : public Locator {
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+class ClusterLocator {
  public:
+  static constexpr size_t kIdsMax = 128;
+  // One entry for each id, in order. Place::kUnknown: the directory is rebuilding, or the holder is
+  // silent.
+  using Found = std::function<void(std::span<const session::VersionedPresence>)>;
+
   // `on_held`: the holder of a ticket has named its copy.
-  ClusterLocator(const HolderQueries::Parts& parts, UseNotices& uses,
+  ClusterLocator(NodeParts& parts, RemoteObjects& cluster, MessageTransport& to_nodes,
                  std::function<void(const ObjectId&, const directory::Located&)> on_held);
 
   HolderQueries& holders() { return holders_; }
   // A subscription shows no copies of the object.
   void on_no_copies(const ObjectId& id);
 
-  uint64_t follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
-                  uint64_t now_ns) override;
-  uint64_t look_up(std::span<const ObjectId> ids, uint64_t batch, Found found) override;
-  void cancel_lookup(uint64_t number) override { directory_.cancel_batch(number); }
+  // A get is about to request the object from PullDriver. The holder of its ticket is asked in
+  // place of the directory, and GetService::on_nowhere() follows if no node has the object.
+  // Returns the number of the get. Later gets have higher numbers.
+  uint64_t follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns, uint64_t now_ns);
+  // Asks the directory about 1 to kIdsMax ids in one message, and returns a number above 0 for
+  // cancel_lookup(). It has no deadline. `found` is called at most once, and must not call this
+  // class. The holders count the objects as used, in the `batch` of batch_of().
+  uint64_t look_up(std::span<const ObjectId> ids, uint64_t batch, Found found);
+  void cancel_lookup(uint64_t number) { directory_.cancel_batch(number); }
 
  private:
   void confirm(const ObjectId& id, uint64_t deadline_ns);
@@ -44,7 +57,7 @@ class ClusterLocator : public Locator {
   session::Presence presence_of(const ObjectId& id, const directory::Answer& answer) const;
 
   const uint32_t self_;
-  CallListener& gets_;
+  GetService& gets_;
   directory::DirectoryClient& directory_;
   DirectoryQueries& queries_;
   VersionFloors& floors_;

@@ -6,16 +6,24 @@
 
 #include "base/log.hh"
 #include "directory/limits.hh"
+#include "node/network/remote_objects.hh"
 
 namespace obj {
 
-HolderQueries::HolderQueries(const Parts& parts, Events events)
-    : parts_(parts), events_(std::move(events)) {}
+HolderQueries::HolderQueries(NodeParts& parts, RemoteObjects& cluster, MessageTransport& transport,
+                             Events events)
+    : parts_(parts),
+      transport_(transport),
+      directory_(cluster.directory()),
+      directory_queries_(cluster.queries()),
+      deletes_(cluster.deletes()),
+      copies_(cluster.reporter()),
+      events_(std::move(events)) {}
 
 // ---- queries ------------------------------------------------------------------------------------
 
 void HolderQueries::ask(const ObjectId& id, uint32_t holder) {
-  parts_.directory.set_gate(this);
+  directory_.set_gate(this);
   Query& query = queries_[id];
   query.holder = holder;
   if (!query.is_deferred) query.defer_until_ns = now_ns() + kWithoutDirectoryNs;
@@ -67,7 +75,7 @@ void HolderQueries::on_timer(const ObjectId& id) {
   Query* const query = find(id);
   if (query == nullptr || now_ns() < query->defer_until_ns) return;
   subscribe(id, *query);
-  if (!parts_.directory.is_subscribed(id)) return erase(id);  // nobody wants it any more
+  if (!directory_.is_subscribed(id)) return erase(id);  // nobody wants it any more
   if (query->stage == Stage::kPutOff && now_ns() >= query->next_ask_ns) enqueue(id, *query);
 }
 
@@ -82,7 +90,7 @@ void HolderQueries::end(const ObjectId& id) {
 void HolderQueries::erase(const ObjectId& id) {
   queries_.erase(id);
   if (!queries_.empty()) return;
-  parts_.directory.set_gate(nullptr);
+  directory_.set_gate(nullptr);
   deadlines_.clear();
   if (sendable_.empty()) timer_.cancel();
 }
@@ -111,7 +119,7 @@ void HolderQueries::subscribe(const ObjectId& id, Query& query) {
   query.defer_until_ns = 0;
   if (!std::exchange(query.is_deferred, false)) return;
   is_subscribing_ = true;
-  parts_.directory.subscribe(id);
+  directory_.subscribe(id);
   is_subscribing_ = false;
 }
 
@@ -132,12 +140,12 @@ void HolderQueries::send(uint32_t node) {
   Holder& holder = found->second;
   if (!holder.peer && !connect(node, holder)) return give_up(node);
   if (!holder.peer) return;
-  peer_wire::HolderQuery query{.tag = last_number_, .reader = parts_.node.self.node};
+  peer_wire::HolderQuery query{.tag = last_number_, .reader = parts_.self.node};
   for (const ObjectId& id : holder.unsent) {
     query.ids.push_back(id);
     if (query.ids.size() < peer_wire::kQueryIdsMax && &id != &holder.unsent.back()) continue;
-    if (!parts_.transport.send(*holder.peer, peer_wire::encode(query).bytes())) {
-      parts_.transport.hang_up(*holder.peer);
+    if (!transport_.send(*holder.peer, peer_wire::encode(query).bytes())) {
+      transport_.hang_up(*holder.peer);
       return give_up(node);
     }
     query.ids.clear();
@@ -147,19 +155,19 @@ void HolderQueries::send(uint32_t node) {
 
 // Dials the node, or asks the directory for its address. False: neither is possible.
 bool HolderQueries::connect(uint32_t node, Holder& holder) {
-  if (const auto* const address = parts_.queries.address_of(node)) {
-    const auto dialled = parts_.transport.dial(address->text);
+  if (const auto* const address = directory_queries_.address_of(node)) {
+    const auto dialled = transport_.dial(address->text);
     if (dialled) holder.peer = *dialled;
     return dialled.has_value();
   }
-  const auto asked = parts_.queries.find_node(node, now_ns() + DirectoryQueries::kTimeoutNs,
-                                              [this, node](const auto&) { on_found(node); });
+  const auto asked = directory_queries_.find_node(node, now_ns() + DirectoryQueries::kTimeoutNs,
+                                                  [this, node](const auto&) { on_found(node); });
   holder.is_being_found = asked.has_value();
   return holder.is_being_found;
 }
 
 void HolderQueries::on_found(uint32_t node) {
-  if (parts_.queries.address_of(node) == nullptr) return give_up(node);
+  if (directory_queries_.address_of(node) == nullptr) return give_up(node);
   holders_[node].is_being_found = false;
   sendable_.push_back(node);
   timer_.wake();
@@ -186,35 +194,34 @@ void HolderQueries::on_peer_down(PeerId peer) {
   const uint32_t node = holder->first;
   give_up(node);
   // It may have died, or restarted at another address. DirectoryQueries notes the answer.
-  const auto asked =
-      parts_.queries.find_node(node, now_ns() + DirectoryQueries::kTimeoutNs, [](const auto&) {});
+  const auto asked = directory_queries_.find_node(node, now_ns() + DirectoryQueries::kTimeoutNs,
+                                                  [](const auto&) {});
   if (!asked) log::debug("node_question", {{"node", node}, {"", asked.error()}});
 }
 
 // ---- messages -----------------------------------------------------------------------------------
 
 void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
-  peer_wire::HolderAnswer answer{query.tag, parts_.node.self, parts_.node.store.clock().now()};
+  peer_wire::HolderAnswer answer{query.tag, parts_.self, parts_.store.clock().now()};
   for (const ObjectId& id : query.ids) {
     auto& entry = answer.entries.emplace_back();
     entry.id = id;
-    auto held = parts_.copies.find_copy(id);
+    auto held = copies_.find_copy(id);
     if (!held) continue;
     entry.held = {std::move(held->shape), held->copy};
-    parts_.deletes.on_ticket_read(query.reader, id);
+    deletes_.on_ticket_read(query.reader, id);
   }
-  if (!parts_.transport.send(peer, peer_wire::encode(std::move(answer)).bytes())) {
-    parts_.transport.hang_up(peer);
+  if (!transport_.send(peer, peer_wire::encode(std::move(answer)).bytes())) {
+    transport_.hang_up(peer);
   }
 }
 
 void HolderQueries::take(PeerId peer, const peer_wire::HolderAnswer& answer) {
   const auto holder = holders_.find(answer.holder.node);
   // Another node has taken over the holder's address.
-  if (holder == holders_.end() || holder->second.peer != peer)
-    return parts_.transport.hang_up(peer);
-  parts_.node.store.clock().observe(answer.clock);
-  parts_.queries.on_restarted(answer.holder);
+  if (holder == holders_.end() || holder->second.peer != peer) return transport_.hang_up(peer);
+  parts_.store.clock().observe(answer.clock);
+  directory_queries_.on_restarted(answer.holder);
   for (const auto& entry : answer.entries) take(answer, entry);
 }
 
@@ -231,7 +238,7 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
     return events_.on_not_held(id);
   }
   query->last_denied = 0;
-  directory::DirectoryClient& directory = parts_.directory;
+  directory::DirectoryClient& directory = directory_;
   const bool is_behind = directory.is_absent(answer.holder.node) || directory.is_deleting(id);
   // Other nodes may want it too, and only the directory can place this one in their tree.
   const bool may_be_broadcast =

@@ -17,7 +17,7 @@
 #include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/delete/delete_agent.hh"
 #include "node/lookup/directory_queries.hh"
 #include "node/network/peer_wire.hh"
@@ -28,28 +28,22 @@ namespace obj {
 // A ticket supplies only the number of a node. The address comes from the directory, and all facts
 // about the object come from that node.
 //
-// Lifetime: all of `Parts` must outlive it.  Threads: the reactor thread.
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
 class HolderQueries : private directory::SubscriptionGate {
  public:
   // For so long, a query keeps its object's subscription back.
   static constexpr uint64_t kWithoutDirectoryNs = 20'000'000;
 
-  struct Parts {
-    const ClusterParts& node;
-    MessageTransport& transport;  // to other nodes
-    directory::DirectoryClient& directory;
-    DirectoryQueries& queries;
-    DeleteAgent& deletes;
-    const LocationReporter& copies;
-  };
   struct Events {
     std::function<void(const ObjectId&, const directory::Located&)> on_held;
     // The holder lacks the object or is out of reach, so last_denied() has grown.
     std::function<void(const ObjectId&)> on_not_held;
   };
 
-  HolderQueries(const Parts& parts, Events events);
-  ~HolderQueries() override { parts_.directory.set_gate(nullptr); }
+  // `transport` leads to other nodes.
+  HolderQueries(NodeParts& parts, RemoteObjects& cluster, MessageTransport& transport,
+                Events events);
+  ~HolderQueries() override { directory_.set_gate(nullptr); }
 
   void ask(const ObjectId& id, uint32_t holder);
   // Numbers gets and questions in one sequence, which shows what began before a question was sent.
@@ -95,7 +89,7 @@ class HolderQueries : private directory::SubscriptionGate {
   void on_unsubscribed(const ObjectId& id) override;
 
   // Of the request or the step that is being handled.
-  uint64_t now_ns() const { return parts_.node.store.clock().now_ns(); }
+  uint64_t now_ns() const { return parts_.store.clock().now_ns(); }
   Query* find(const ObjectId& id);
   void enqueue(const ObjectId& id, Query& query);
   void start_timer(const ObjectId& id);
@@ -112,9 +106,14 @@ class HolderQueries : private directory::SubscriptionGate {
 
   void take(const peer_wire::HolderAnswer& answer, const peer_wire::HolderAnswer::Entry& entry);
 
-  const Parts parts_;
+  NodeParts& parts_;
+  MessageTransport& transport_;
+  directory::DirectoryClient& directory_;
+  DirectoryQueries& directory_queries_;
+  DeleteAgent& deletes_;
+  const LocationReporter& copies_;
   const Events events_;
-  Timer timer_{parts_.node.timers, [this](uint64_t) { run_due(); }};
+  Timer timer_{parts_.timers, [this](uint64_t) { run_due(); }};
   uint64_t last_number_ = 0;
   bool is_subscribing_ = false;  // the gate is open
   FlatMap<ObjectId, Query, SeededIdHash> queries_{16, SeededIdHash::random()};

@@ -6,6 +6,8 @@
 #include <iterator>
 #include <utility>
 
+#include "node/network/remote_objects.hh"
+
 namespace obj {
 namespace {
 
@@ -16,7 +18,7 @@ bool is_place_unknown(const session::VersionedPresence& found) {
 }  // namespace
 
 void LookupService::look_up(RequestId request, const op::Lookup& lookup) {
-  const uint64_t deadline_ns = deadline_after_ms(context_.now_ns, lookup.timeout_ms);
+  const uint64_t deadline_ns = deadline_after_ms(parts_.now_ns, lookup.timeout_ms);
   Batch& batch = batch_for(request.session, deadline_ns, lookup.ids.size());
   batch.requests.push_back({request.tag, lookup.ids.size(), lookup.with_versions});
   batch.call = lookup.batch;
@@ -30,7 +32,8 @@ LookupService::Batch& LookupService::batch_for(SessionId session, uint64_t deadl
   if (!batches_.empty()) {
     Batch& last = batches_.back();
     const bool is_alike = last.session == session && last.deadline_ns == deadline_ns;
-    if (is_alike && last.ask_ns == 0 && last.ids.size() + count <= Locator::kIdsMax) return last;
+    if (is_alike && last.ask_ns == 0 && last.ids.size() + count <= ClusterLocator::kIdsMax)
+      return last;
   }
   batches_.push_back({session, deadline_ns});
   return batches_.back();
@@ -56,9 +59,9 @@ void LookupService::end_session(SessionId session) {
 
 void LookupService::run_due() {
   for (auto batch = batches_.begin(); batch != batches_.end();) {
-    if (batch->ask_ns <= context_.now_ns) ask(batch);
+    if (batch->ask_ns <= parts_.now_ns) ask(batch);
     const bool is_open = batch->lookup != 0 || std::ranges::any_of(batch->found, is_place_unknown);
-    if (is_open && context_.now_ns < batch->deadline_ns) {
+    if (is_open && parts_.now_ns < batch->deadline_ns) {
       timer_.fire_by(std::min(batch->ask_ns, batch->deadline_ns));
       ++batch;
     } else {
@@ -69,7 +72,7 @@ void LookupService::run_due() {
 }
 
 void LookupService::ask(Batches::iterator batch) {
-  const bool is_alone = context_.locator == nullptr;
+  const bool is_alone = parts_.cluster == nullptr;
   unknown_.clear();
   for (size_t i = 0; i < batch->ids.size(); i++) {
     session::VersionedPresence& found = batch->found[i];
@@ -78,10 +81,10 @@ void LookupService::ask(Batches::iterator batch) {
     found = find_here(batch->ids[i], found);
     if (is_place_unknown(found)) unknown_.push_back(batch->ids[i]);
   }
-  batch->ask_ns = context_.now_ns + kAskAgainNs;
-  if (is_alone || unknown_.empty() || batch->deadline_ns <= context_.now_ns) return;
+  batch->ask_ns = parts_.now_ns + kAskAgainNs;
+  if (is_alone || unknown_.empty() || batch->deadline_ns <= parts_.now_ns) return;
   batch->ask_ns = kForeverNs;
-  batch->lookup = context_.locator->look_up(
+  batch->lookup = parts_.cluster->locator().look_up(
       unknown_, batch_of(batch->session, batch->call),
       [this, batch](std::span<const session::VersionedPresence> found) { on_found(batch, found); });
 }
@@ -102,7 +105,7 @@ void LookupService::on_found(Batches::iterator batch,
   if (std::ranges::any_of(batch->found, is_place_unknown)) {
     // The answers for objects with long names take several messages.
     const bool has_advanced = !std::ranges::all_of(found, is_place_unknown);
-    batch->ask_ns = context_.now_ns + (has_advanced ? 1 : kAskAgainNs);
+    batch->ask_ns = parts_.now_ns + (has_advanced ? 1 : kAskAgainNs);
     return timer_.fire_by(batch->ask_ns);
   }
   answer(*batch);
@@ -113,19 +116,19 @@ void LookupService::on_found(Batches::iterator batch,
 session::VersionedPresence LookupService::find_here(const ObjectId& id,
                                                     session::VersionedPresence elsewhere) const {
   using session::Place;
-  const auto sight = context_.store.look_up(id);
+  const auto sight = parts_.store.look_up(id);
   if (sight && sight->sealed) {
-    context_.store.refresh(sight->placement.ref);
+    parts_.store.refresh(sight->placement.ref);
     const Placement& here = sight->placement;
     note_shown(id, here.version, here.attributes);
     return {{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version};
   }
-  if (const SpillCopy* const copy = context_.find_cold(id)) {
+  if (const SpillCopy* const copy = parts_.find_cold(id)) {
     note_shown(id, copy->version, copy->attributes);
     return {{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version};
   }
   if (elsewhere.presence.place != Place::kNowhere) return elsewhere;
-  if (context_.is_withheld(id)) return {};
+  if (parts_.is_withheld(id)) return {};
   if (!sight) return elsewhere;
   return {{sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kCreating}};
 }
@@ -133,8 +136,8 @@ session::VersionedPresence LookupService::find_here(const ObjectId& id,
 // This node may lose its copy before the next get.
 void LookupService::note_shown(const ObjectId& id, Version version,
                                const AttributesRef& attributes) const {
-  if (attributes.is_replacing() && context_.locator != nullptr)
-    context_.store.floors().raise(id, version);
+  if (attributes.is_replacing() && parts_.cluster != nullptr)
+    parts_.store.floors().raise(id, version);
 }
 
 void LookupService::answer(const Batch& batch) {
@@ -148,13 +151,13 @@ void LookupService::answer(const Batch& batch) {
     const std::span<const std::byte> results =
         request.with_versions ? std::as_bytes(found)
                               : std::as_bytes(std::span(plain).first(found.size()));
-    context_.answers.set_results(batch.session, request.tag, results);
-    context_.answer({batch.session, request.tag}, session::Outcome::kOk);
+    parts_.answers.set_results(batch.session, request.tag, results);
+    parts_.answer({batch.session, request.tag}, session::Outcome::kOk);
   }
 }
 
 LookupService::Batches::iterator LookupService::discard(Batches::iterator batch) {
-  if (batch->lookup != 0) context_.locator->cancel_lookup(batch->lookup);
+  if (batch->lookup != 0) parts_.cluster->locator().cancel_lookup(batch->lookup);
   if (batches_.size() == 1) timer_.cancel();
   return batches_.erase(batch);
 }

@@ -10,7 +10,7 @@
 
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/session/operation.hh"
 
 namespace obj {
@@ -21,7 +21,7 @@ namespace obj {
 // Threads: the reactor thread.
 class LookupService {
  public:
-  explicit LookupService(ServiceContext& context) : context_(context) {}
+  explicit LookupService(NodeParts& parts) : parts_(parts) {}
 
   void look_up(RequestId request, const op::Lookup& lookup);
   // True: it was an open request of this service, and the caller must answer it.
@@ -46,7 +46,7 @@ class LookupService {
     std::vector<ObjectId> ids{};
     std::vector<session::VersionedPresence> found{};  // for each id
     uint64_t ask_ns = 0;  // 0: not asked yet; kForeverNs: an answer is awaited
-    uint64_t lookup = 0;  // the Locator's number for that answer
+    uint64_t lookup = 0;  // the ClusterLocator's number for that answer
     uint32_t call = 0;    // op::Lookup::batch of its last request
   };
   using Batches = std::list<Batch>;
@@ -61,9 +61,9 @@ class LookupService {
   void answer(const Batch& batch);
   Batches::iterator discard(Batches::iterator batch);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   Batches batches_;
-  Timer timer_{context_.timers, [this](uint64_t) { run_due(); }};
+  Timer timer_{parts_.timers, [this](uint64_t) { run_due(); }};
   std::vector<ObjectId> unknown_;  // scratch
 };
 

@@ -8,24 +8,25 @@
 
 #include "base/fields.hh"
 #include "base/log.hh"
+#include "node/delete/object_deleter.hh"
 
 namespace obj {
 
 namespace membership = directory::membership;
 
-Membership::Membership(const ClusterParts& parts, directory::DirectoryClient& directory,
+Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
                        UnconfirmedPolicy policy, Events events)
     : parts_(parts),
       directory_(directory),
       events_(std::move(events)),
       timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
       saved_clock_(parts.store.clock(), parts.machine_clock, parts.journal),
-      inherited_(parts.journal, parts.tombstones, parts.self.node),
+      inherited_(parts.journal, *parts.tombstones, parts.self.node),
       review_(parts, timer_, std::bind_front(&Membership::confirm, this)),
       had_records_(has_hidden_copies() || parts.store.slots_used() > 0),
       holds_inventory_(review_.is_starting()) {
   review_.set_policy(policy);
-  parts.tombstones.on_dropped([this] { want_flush(); });
+  parts.tombstones->on_dropped([this] { want_flush(); });
   directory_.listen(directory::Topic::kMembers, *this);
   directory_.set_put_observer([this](Version put) { on_acknowledged(put); });
   directory_.hold_inventory(holds_inventory_);
@@ -145,7 +146,7 @@ void Membership::take(const membership::Proceed& proceed) {
 }
 
 bool Membership::has_hidden_copies() const {
-  return review_.withheld() > 0 || parts_.tombstones.is_storage_behind();
+  return review_.withheld() > 0 || parts_.tombstones->is_storage_behind();
 }
 
 void Membership::send_ready() {
@@ -174,8 +175,8 @@ void Membership::take(const membership::Flush& flush) {
   if (stage_ < Stage::kListing || (stage_ == Stage::kListing && directory_.is_listing())) {
     return send(membership::Flushed{flush.round});
   }
-  if (!parts_.tombstones.has_pending_removals()) return send_flushed(flush.round);
-  parts_.tombstones.secure({}, [this, flush, connection = connection_](bool /*is_durable*/) {
+  if (!parts_.tombstones->has_pending_removals()) return send_flushed(flush.round);
+  parts_.tombstones->secure({}, [this, flush, connection = connection_](bool /*is_durable*/) {
     if (connection == connection_) send_flushed(flush.round);
   });
 }

@@ -8,6 +8,9 @@
 
 #include "base/fields.hh"
 #include "base/log.hh"
+#include "node/delete/object_deleter.hh"
+#include "node/get/get_service.hh"
+#include "node/scope/lifetimes.hh"
 
 namespace obj {
 namespace {
@@ -30,7 +33,7 @@ ObjectId unconfirmed_key(const directory::PutName& put) {
 
 }  // namespace
 
-ReturnReview::ReturnReview(const ClusterParts& parts, Timer& timer, Confirm confirm)
+ReturnReview::ReturnReview(NodeParts& parts, Timer& timer, Confirm confirm)
     : parts_(parts),
       timer_(timer),
       confirm_(std::move(confirm)),
@@ -38,7 +41,7 @@ ReturnReview::ReturnReview(const ClusterParts& parts, Timer& timer, Confirm conf
   load_doubts();
   if (parts_.storage == nullptr) return;
   parts_.storage->set_screen([this](const SpillCopy& copy) {
-    if (parts_.tombstones.covers(copy)) return Screening::kRemove;
+    if (parts_.tombstones->covers(copy)) return Screening::kRemove;
     if (may_release() && !is_doubted({copy.id, copy.version}) &&
         !parts_.store.floors().refuses(copy.id, copy.version)) {
       return Screening::kServe;
@@ -128,12 +131,12 @@ void ReturnReview::forget_doubts() {
   bool awaits_storage = false;
   std::erase_if(unconfirmed_, [&](const PutName& put) {
     if (!serves_all && is_withheld(put)) return false;
-    const bool may_return = !serves_all && parts_.tombstones.may_return(put.id);
+    const bool may_return = !serves_all && parts_.tombstones->may_return(put.id);
     if (!may_return) erase(unconfirmed_key(put));
     awaits_storage = awaits_storage || may_return;
     return !may_return;
   });
-  if (awaits_storage && has_seen_all) parts_.tombstones.secure({}, [](bool) {});  // it syncs
+  if (awaits_storage && has_seen_all) parts_.tombstones->secure({}, [](bool) {});  // it syncs
 }
 
 // ---- a pass -------------------------------------------------------------------------------------
@@ -247,7 +250,7 @@ void ReturnReview::judge(const PutName& put, bool is_answered, bool is_confirmed
   if (!is_withheld(put)) return;
   note_unconfirmed(put);
   if (!is_answered || policy_ != UnconfirmedPolicy::kDrop) return;
-  parts_.listeners.deletes.delete_up_to(directory::Tombstone::of_put(put.id, put.version));
+  parts_.deleter->delete_up_to(directory::Tombstone::of_put(put.id, put.version));
   dropped_++;
 }
 
@@ -265,13 +268,13 @@ void ReturnReview::release(const PutName& put) {
   const bool is_pulled = sight && sight->placement.role == CopyRole::kSecondary;
   if (sight && !is_pulled && (!sight->sealed || sight->placement.version < put.version)) return;
   if (record != nullptr && record->copy.version < put.version) return;
-  if (is_pulled) parts_.listeners.deletes.delete_here(put.id, DeleteListener::Scope::kMemoryOnly);
+  if (is_pulled) parts_.deleter->delete_here(put.id, ObjectDeleter::Scope::kMemoryOnly);
   const auto held = parts_.store.withheld(put.id);
   if (!held || held->version != put.version) return parts_.storage->release_withheld(put.id);
-  if (parts_.scopes->covers(*held, CopyArrival::kInMemory)) {
-    parts_.scopes->free_ended(put.id, put.version, held->data_bytes + held->metadata_bytes);
+  if (parts_.lifetimes->covers(*held, CopyArrival::kInMemory)) {
+    parts_.lifetimes->free_ended(put.id, put.version, held->data_bytes + held->metadata_bytes);
   } else if (const auto released = parts_.store.release_withheld(put.id)) {
-    parts_.listeners.pulls.on_pulled(*released);
+    parts_.gets->on_sealed(*released);
   } else if (record != nullptr || (sight && !is_pulled)) {
     parts_.store.remove_withheld(put.id);
   }
@@ -293,7 +296,7 @@ void ReturnReview::withhold(const PutName& put) {
   }
   // It also makes the gets look again that wait for the record.
   if (is_in_memory || !sight) {
-    parts_.listeners.deletes.delete_here(put.id, DeleteListener::Scope::kMemoryOnly);
+    parts_.deleter->delete_here(put.id, ObjectDeleter::Scope::kMemoryOnly);
   }
 }
 

@@ -12,8 +12,8 @@
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
 #include "directory/member_messages.hh"
-#include "node/base/cluster_parts.hh"
-#include "node/base/unconfirmed_policy.hh"
+#include "node/base/config.hh"
+#include "node/base/node_parts.hh"
 
 namespace obj {
 
@@ -28,7 +28,7 @@ class ReturnReview {
   using Confirm = std::function<void(std::vector<directory::PutName>, Confirmed)>;
 
   // `timer` must call step(). It also fires when is_ready() or is_starting() has changed.
-  ReturnReview(const ClusterParts& parts, Timer& timer, Confirm confirm);
+  ReturnReview(NodeParts& parts, Timer& timer, Confirm confirm);
 
   void set_policy(UnconfirmedPolicy policy);
   // The node is joining, and has applied the removals that it owed.
@@ -43,7 +43,7 @@ class ReturnReview {
   bool is_waiting() const { return !may_release() && withheld() > 0; }
   // The same, or the records are being released.
   bool is_starting() const { return is_starting_; }
-  uint64_t withheld() const { return parts_.withheld_count(); }
+  uint64_t withheld() const { return parts_.puts.withheld_count(); }
   // Unconfirmed objects that the policy has dropped since the start.
   uint64_t dropped() const { return dropped_; }
 
@@ -80,7 +80,7 @@ class ReturnReview {
   void release(const PutName& put);
   void withhold(const PutName& put);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   Timer& timer_;
   const Confirm confirm_;
   const Version started_;  // no record is newer

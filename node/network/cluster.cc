@@ -61,8 +61,8 @@ UcxFabricOptions fabric_options(const ClusterConfig& config) {
 class Cluster::Impl {
  public:
   Impl(std::unique_ptr<DirectoryThread> directory_thread, std::unique_ptr<UcxFabric> fabric,
-       const ClusterParts& parts, const OwnMemory& memory, const RemoteOptions& options,
-       bool same_host, Reactor& reactor)
+       NodeParts& parts, const OwnMemory& memory, const RemoteOptions& options, bool same_host,
+       Reactor& reactor)
       : directory_thread_(std::move(directory_thread)),
         objects_(parts, fabric->transport(Service::kDirectory), fabric->transport(Service::kNode),
                  options, monotonic_ns()),
@@ -113,7 +113,7 @@ class Cluster::Impl {
 
 std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const ClusterConfig& config,
                                                                     uint64_t incarnation,
-                                                                    const ClusterParts& parts,
+                                                                    NodeParts& parts,
                                                                     const NetworkParts& network,
                                                                     Reactor& reactor) {
   if (auto trouble = hidden_loopback(config.listen)) return std::unexpected(std::move(*trouble));

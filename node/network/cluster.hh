@@ -25,7 +25,7 @@ namespace obj {
 
 class PeerTests;
 
-// What the transports need besides ClusterParts.
+// What the transports need besides NodeParts.
 struct NetworkParts {
   const ObjectTable& table;
   OwnMemory memory;                         // for neighbours
@@ -43,7 +43,7 @@ class Cluster : public IoDriver {
   // cause and mend.
   static std::expected<std::unique_ptr<Cluster>, std::string> start(const ClusterConfig& config,
                                                                     uint64_t incarnation,
-                                                                    const ClusterParts& parts,
+                                                                    NodeParts& parts,
                                                                     const NetworkParts& network,
                                                                     Reactor& reactor);
   ~Cluster() override;

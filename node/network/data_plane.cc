@@ -10,7 +10,6 @@
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/verbs_reads.hh"
 #include "fabric/verbs/verbs_refusal.hh"
-#include "node/network/without_verbs.hh"
 #include "node/serve/readable_memory.hh"
 
 namespace obj {

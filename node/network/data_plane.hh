@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/log.hh"
 #include "base/loop/reactor.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
@@ -29,6 +30,19 @@ namespace obj {
 
 class UcxReads;
 class Workers;
+
+// A node that cannot use verbs reads over UCX, which is logged at the returned level, or it does
+// not start, and the sentence says why. `why`: the cause and the fix. `has_devices`: the node has
+// RDMA devices, or was told to use one. REQUIRES: `transport` is not kUcx.
+inline std::expected<log::Level, std::string> without_verbs(Transport transport, bool has_devices,
+                                                            const std::string& why) {
+  if (transport == Transport::kVerbs) {
+    return std::unexpected("transport = verbs: " + why +
+                           "; with transport = auto reads go over UCX where verbs cannot be used");
+  }
+  // A machine without any device is what most developers have: nothing was lost there.
+  return has_devices ? log::Level::kWarn : log::Level::kInfo;
+}
 
 // The parts that it works on.
 struct DataPlaneParts {

@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "node/get/get_service.hh"
 #include "node/get/locations.hh"
+#include "node/get/prefetcher.hh"
 
 namespace obj {
 
@@ -21,7 +23,7 @@ directory::DirectoryClientOptions with_clock(directory::DirectoryClientOptions o
 
 }  // namespace
 
-RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_directory,
+RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                              MessageTransport& to_nodes, const RemoteOptions& options,
                              uint64_t now_ns)
     : parts_(parts),
@@ -39,9 +41,8 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
                          is_restarting ? paths.expect_return(node, now_ns_)
                                        : paths.end_expecting(node);
                        }}),
-      pushes_(
-          to_nodes, parts.timers,
-          [this](const ObjectId& id) { return parts_.listeners.prefetches.on_push(id, now_ns_); }),
+      pushes_(to_nodes, parts.timers,
+              [this](const ObjectId& id) { return parts_.prefetcher->on_push(id, now_ns_); }),
       uses_(parts, to_nodes, directory_, queries_),
       restores_(parts, directory_, queries_, now_ns_,
                 [this](const ObjectId& id, const directory::Located& located) {
@@ -51,7 +52,7 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       driver_(parts, directory_, queries_, restores_, losses_, uses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
-      locator_({parts_, to_nodes, directory_, queries_, deletes_, reporter_}, uses_,
+      locator_(parts, *this, to_nodes,
                [this](const ObjectId& id, const directory::Located& located) {
                  driver_.on_locations(id, located, now_ns_);
                }),
@@ -60,9 +61,7 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       records_(parts, &claims_, &replaced_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }),
-      replication_({parts, directory_, membership_, driver_, deletes_,
-                    [this](const Placement& copy) { reporter_.report_sealed(copy); }, now_ns_},
-                   options.failure_domain, options.pool, options.seed) {}
+      replication_(parts, *this, options.failure_domain, options.pool, options.seed) {}
 
 LossWatch::Events RemoteObjects::loss_events() {
   return {.on_changed =
@@ -74,7 +73,7 @@ LossWatch::Events RemoteObjects::loss_events() {
                 if (directory_.is_nowhere(id)) locator_.on_no_copies(id);
               },
           .on_lost = [this](const ObjectId& id,
-                            const std::string& why) { parts_.listeners.pulls.on_lost(id, why); }};
+                            const std::string& why) { parts_.gets->on_lost(id, why); }};
 }
 
 void RemoteObjects::step(uint64_t now_ns) {
@@ -124,7 +123,7 @@ Result<void> RemoteObjects::push(const ObjectId& id, uint32_t node, uint64_t now
 }
 
 std::string RemoteObjects::url_of(const ObjectId& id, const directory::Location& location) const {
-  const ColdStorage* const storage = parts_.storage;
+  const Storage* const storage = parts_.storage;
   if (storage == nullptr) return "";
   if (location.copy.state == CopyState::kShared) {
     return storage->url(place_of(location.copy, location.node.node));

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/network/remote_objects.hh -- the ClusterClient of a node. It connects the classes of this
-// folder to the directory client and to the transports.
+// node/network/remote_objects.hh -- the classes of a node that work with other nodes. It owns
+// them, and connects them to the directory client and to the transports.
 //
 // No I/O of its own and no clock: it works on the seams MessageTransport and ReadTransport.
 // See docs/internals/reads.md.
@@ -11,30 +11,81 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <variant>
 
+#include "base/log.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/pull/pull_options.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/delete/delete_agent.hh"
 #include "node/get/loss_watch.hh"
 #include "node/get/pull_driver.hh"
 #include "node/get/pushes.hh"
 #include "node/get/remote_restores.hh"
+#include "node/get/use_notices.hh"
 #include "node/lookup/cluster_listing.hh"
 #include "node/lookup/cluster_locator.hh"
 #include "node/lookup/directory_queries.hh"
+#include "node/lookup/holder_queries.hh"
 #include "node/members/membership.hh"
-#include "node/network/peer_router.hh"
-#include "node/put/directory_room.hh"
+#include "node/network/peer_wire.hh"
 #include "node/put/exclusive_puts.hh"
 #include "node/put/location_reporter.hh"
+#include "node/put/memory_governor.hh"
 #include "node/replicas/replication.hh"
 #include "node/serve/held_copies.hh"
-#include "node/serve/progress_responder.hh"
 #include "node/serve/record_server.hh"
 
 namespace obj {
+
+// Decodes what other nodes send, and passes each message on.
+//
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+class PeerRouter : public MessageHandler {
+ public:
+  PeerRouter(MessageTransport& transport, Pushes& pushes, HolderQueries& holders, UseNotices& uses)
+      : transport_(transport), pushes_(pushes), holders_(holders), uses_(uses) {}
+
+  void on_peer_up(PeerId /*peer*/, bool /*is_ours*/) override {}
+  void on_message(PeerId peer, std::span<const std::byte> bytes) override {
+    const auto messages = decode_batch<peer_wire::Message>(bytes);
+    if (!messages) {
+      log::warn("peer_garbage", {{"peer", peer}});
+      return transport_.hang_up(peer);
+    }
+    const auto pass_on = [&](const auto& message) {
+      if constexpr (requires { pushes_.take(peer, message); }) {
+        pushes_.take(peer, message);
+      } else if constexpr (requires { uses_.take(peer, message); }) {
+        uses_.take(peer, message);
+      } else {
+        holders_.take(peer, message);
+      }
+    };
+    for (const peer_wire::Message& message : *messages) std::visit(pass_on, message);
+  }
+  void on_peer_down(PeerId peer, const Error& why) override {
+    pushes_.on_peer_down(peer, why);
+    holders_.on_peer_down(peer);
+    uses_.on_peer_down(peer);
+  }
+
+ private:
+  MessageTransport& transport_;
+  Pushes& pushes_;
+  HolderQueries& holders_;
+  UseNotices& uses_;
+};
+
+// What the directory has said about an object that is requested and not on this node.
+enum class Availability : uint8_t {
+  kNowhere,
+  kInMemory,
+  kUnknown,  // the directory has not answered yet, or is unreachable
+  kSpilled,  // only in storage
+  kSilent,   // its last holder is silent, and may return with it
+};
 
 struct RemoteOptions {
   PullOptions pull;
@@ -47,11 +98,11 @@ struct RemoteOptions {
 };
 
 // Threads: the reactor thread.
-class RemoteObjects : public ClusterClient, private directory::DirectoryClientOwner {
+class RemoteObjects : private directory::DirectoryClientOwner {
  public:
   // `to_directory` must call directory_handler(), and `to_nodes` node_handler().
-  RemoteObjects(const ClusterParts& parts, MessageTransport& to_directory,
-                MessageTransport& to_nodes, const RemoteOptions& options, uint64_t now_ns);
+  RemoteObjects(NodeParts& parts, MessageTransport& to_directory, MessageTransport& to_nodes,
+                const RemoteOptions& options, uint64_t now_ns);
 
   // Who the transports talk to.
   MessageHandler& directory_handler() { return directory_; }
@@ -79,52 +130,18 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
     replication_.commits().cancel_fetches();
   }
 
-  // ClusterClient.
-  Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns) override {
-    return driver_.want(want, id, now_ns);
-  }
-  void set_pulling(Want& want, bool is_pulling) override {
-    driver_.manager().set_pulling(want, is_pulling);
-  }
-  void drop(Want& want) override { driver_.manager().drop(want); }
-  bool claim_copy(const Want& want, uint64_t now_ns) override {
-    return driver_.claim_copy(want, now_ns);
-  }
-  void before_removal(const ObjectId& id, bool is_replaced) override {
-    is_replaced ? replaced_.keep(id) : replaced_.drop(id);
-  }
-  DaemonPins& pins() override { return parts_.pins; }
-  void on_replica_fetched(const ObjectId& id, session::Outcome outcome) override {
-    replication_.on_fetched(id, outcome);
-  }
-  Availability availability(const ObjectId& id) override;
-  std::string explain_loss(const ObjectId& id) const override { return losses_.explain(id); }
-  void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns,
-             ClaimCallback done) override {
-    exclusive_puts_.claim(put, deadline_ns, now_ns, std::move(done));
-  }
-  void supersede(const directory::PutName& put, uint32_t lost,
-                 const std::function<void()>& done) override {
-    exclusive_puts_.supersede(put, lost, done);
-  }
-  void hide(const directory::PutName& put) override { membership_.review().hide(put); }
-  void when_visible(std::function<void()> done) override {
-    membership_.when_confirmed(std::move(done));
-  }
-  Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
-                           DoneCallback done) override {
-    return deletes_.end_replace(ended, now_ns, std::move(done));
-  }
-  Result<void> remove(const ObjectId& id, Version called, const directory::deletes::OwnCopy& own,
-                      uint64_t now_ns, DoneCallback done) override {
-    return deletes_.remove(id, called, own, now_ns, std::move(done));
-  }
-  Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done) override;
+  Availability availability(const ObjectId& id);
+  // Asks `node` to prefetch the object. On kLimit, `done` is not called.
+  Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done);
 
-  Locator& locator() { return locator_; }
+  // The time of the last step().
+  const uint64_t& step_time_ns() const { return now_ns_; }
+  ClusterLocator& locator() { return locator_; }
+  DirectoryQueries& queries() { return queries_; }
+  ExclusivePuts& exclusive_puts() { return exclusive_puts_; }
+  LocationReporter& reporter() { return reporter_; }
+  ReplacedCopies& replaced() { return replaced_; }
   UseNotices& uses() { return uses_; }
-
-  // ---- for operators ---------------------------------------------------------------------------
   Membership& membership() { return membership_; }
   DeleteAgent& deletes() { return deletes_; }
   LossWatch& losses() { return losses_; }
@@ -134,6 +151,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   directory::DirectoryClient& directory() { return directory_; }
   ClusterListing& listing() { return listing_; }
   DirectoryRoom& directory_room() { return directory_room_; }
+
   size_t reads_in_flight() const {
     return driver_.reads_in_flight() + replication_.commits().reads_in_flight();
   }
@@ -175,7 +193,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
 
   LossWatch::Events loss_events();
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   uint64_t now_ns_;  // of the last step()
   directory::DirectoryClient directory_;
   DirectoryQueries queries_;

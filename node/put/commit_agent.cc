@@ -10,32 +10,40 @@
 
 #include "base/fields.hh"
 #include "directory/wire/layout.hh"
+#include "node/delete/object_deleter.hh"
 #include "node/get/locations.hh"
+#include "node/network/remote_objects.hh"
+#include "node/put/put_service.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 
 namespace commits = directory::commits;
 using replication::Reply;
 
-CommitAgent::CommitAgent(const Parts& parts)
+CommitAgent::CommitAgent(NodeParts& parts, RemoteObjects& cluster, Replication& replication)
     : parts_(parts),
-      fetches_(parts.node, parts.pulls, std::bind_front(&CommitAgent::on_fetched, this)) {
-  parts_.directory.listen(directory::Topic::kCommits, *this);
-  parts_.deletes.set_on_order(std::bind_front(&CommitAgent::on_removal, this));
+      directory_(cluster.directory()),
+      deletes_(cluster.deletes()),
+      review_(cluster.membership().review()),
+      replication_(replication),
+      fetches_(parts, cluster.driver(), std::bind_front(&CommitAgent::on_fetched, this)) {
+  directory_.listen(directory::Topic::kCommits, *this);
+  deletes_.set_on_order(std::bind_front(&CommitAgent::on_removal, this));
 }
 
 // Other nodes read an object in the fallback file as a record.
 void CommitAgent::begin(const Placement& staged) {
-  const directory::Copy copy = staged.offset < parts_.node.arena.size()
+  const directory::Copy copy = staged.offset < parts_.arena.size()
                                    ? copy_of(staged, directory::CopyState::kSealed)
                                    : directory::spilled_copy(staged.origin);
-  send(commits::Begin{staged.id, {shape_of(staged, parts_.node.self), {parts_.node.self, copy}}});
+  send(commits::Begin{staged.id, {shape_of(staged, parts_.self), {parts_.self, copy}}});
 }
 
 // Begin follows the end of its claim's request, and Published the report of its copy.
 [[gnu::noinline]] void CommitAgent::send_mail() {
   for (const ByteWriter& part : mail_.take()) {
-    parts_.directory.send_after_reports(directory::Topic::kCommits, part.bytes());
+    directory_.send_after_reports(directory::Topic::kCommits, part.bytes());
   }
 }
 
@@ -52,18 +60,18 @@ bool CommitAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
 
 void CommitAgent::on_directory_queried(size_t /*directory*/) {
   connection_++;
-  parts_.events.on_new_connection();
+  parts_.put_service->replacer().on_new_connection();
   cancel_fetches();
   mail_.take();
-  const std::optional<directory::Epoch> epoch = parts_.directory.epoch();
+  const std::optional<directory::Epoch> epoch = directory_.epoch();
   if (!epoch) return;
-  for (const PutName& put : parts_.node.staged.all()) unsettled_.insert(put);
-  const bool is_old = parts_.directory.leader_lacks(directory::wire::kFeatureCommits);
+  for (const PutName& put : parts_.staged.all()) unsettled_.insert(put);
+  const bool is_old = directory_.leader_lacks(directory::wire::kFeatureCommits);
   is_doubted_ = is_doubted_ || is_old || (store_ != 0 && store_ != epoch->store);
   store_ = epoch->store;
   if (is_old) return take(commits::Settled{});
   const commits::ToLeader join = commits::Join{};
-  parts_.directory.send_to_leader(directory::Topic::kCommits, encode_message(join).bytes());
+  directory_.send_to_leader(directory::Topic::kCommits, encode_message(join).bytes());
 }
 
 // In doubt, a record may be the last of a committed put. It is withheld, unless this node has the
@@ -71,18 +79,22 @@ void CommitAgent::on_directory_queried(size_t /*directory*/) {
 void CommitAgent::take(const commits::Settled& /*settled*/) {
   const bool is_doubted = std::exchange(is_doubted_, false);
   for (const PutName& put : std::exchange(unsettled_, {})) {
-    const std::vector<LocalPut> all = parts_.node.puts.list(put.id);
+    const std::vector<LocalPut> all = parts_.puts.list(put.id);
     const auto is_it = [&](const LocalPut& each) { return each.version == put.version; };
     const bool keeps_record =
         is_doubted && std::ranges::all_of(all, is_it) &&
         std::ranges::count(all, LocalPut::Place::kStorage, &LocalPut::place) > 0;
-    if (keeps_record) parts_.review.note_unconfirmed(put);
-    parts_.node.staged.drop(put, keeps_record);
+    if (keeps_record) review_.note_unconfirmed(put);
+    parts_.staged.drop(put, keeps_record);
   }
 }
 
 void CommitAgent::cancel_fetches() {
   for (const auto& [put, number] : std::exchange(fetching_, {})) fetches_.cancel(put);
+}
+
+void CommitAgent::take(const directory::commits::Refused& refused) const {
+  parts_.put_service->replacer().on_refused(refused);
 }
 
 void CommitAgent::on_removal(const directory::Tombstone& tombstone) {
@@ -102,30 +114,31 @@ void CommitAgent::take(const commits::Stage& order) {
   const directory::ObjectShape& shape = order.source.shape;
   const PutName put{order.id, shape.version};
   const auto reply = [&](Reply how) { send(commits::Staged{put, order.number, how}); };
-  const std::optional<LocalPut> current = parts_.node.puts.current(put.id);
-  const bool is_writer = order.source.location.node.node == parts_.node.self.node;
+  const std::optional<LocalPut> current = parts_.puts.current(put.id);
+  const bool is_writer = order.source.location.node.node == parts_.self.node;
   if (current && current->origin == shape.origin && current->version == put.version) {
     return reply(current->is_primary ? Reply::kDone : Reply::kOtherPut);
   }
-  if (parts_.node.puts.withheld(put.id, put.version)) return reply(Reply::kOtherPut);
-  if (shape.attributes.is_durable() && parts_.node.storage == nullptr) return reply(Reply::kFailed);
-  if (!is_writer && (parts_.is_draining || parts_.directory.is_deleting(put.id))) {
+  if (parts_.puts.withheld(put.id, put.version)) return reply(Reply::kOtherPut);
+  if (shape.attributes.is_durable() && parts_.storage == nullptr) return reply(Reply::kFailed);
+  if (!is_writer && (replication_.is_draining() || directory_.is_deleting(put.id))) {
     return reply(Reply::kNotNow);
   }
   unsettled_.erase(put);
-  if (parts_.node.staged.find(put) != nullptr) return confirm(put, order.number);
+  if (parts_.staged.find(put) != nullptr) return confirm(put, order.number);
   if (is_writer) return reply(Reply::kFailed);
-  if (parts_.host.is_closed() || !parts_.node.admission.budget().takes_objects()) {
+  if (replication_.host().is_closed() || !parts_.admission.budget().takes_objects()) {
     return reply(Reply::kNoRoom);
   }
   if (!fetching_.insert_or_assign(put, order.number).second) return;
-  if (parts_.host.guests().objects > 0) parts_.host.give_way(shape_of(shape).extent_bytes);
+  if (replication_.host().guests().objects > 0)
+    replication_.host().give_way(shape_of(shape).extent_bytes);
   fetches_.start(order);
 }
 
 void CommitAgent::take(const commits::Drop& drop) {
   if (fetching_.erase(drop.put) > 0) fetches_.cancel(drop.put);
-  parts_.node.staged.drop(drop.put);
+  parts_.staged.drop(drop.put);
 }
 
 void CommitAgent::on_fetched(const PutName& put, Reply reply) {
@@ -134,10 +147,9 @@ void CommitAgent::on_fetched(const PutName& put, Reply reply) {
 }
 
 void CommitAgent::confirm(const PutName& put, uint64_t number) {
-  if (!parts_.node.staged.find(put)->attributes.is_durable())
-    return send(commits::Staged{put, number});
-  parts_.node.staged.store(put, [this, put, number, connection = connection_](
-                                    const Result<void>& result, const std::string& /*why*/) {
+  if (!parts_.staged.find(put)->attributes.is_durable()) return send(commits::Staged{put, number});
+  parts_.staged.store(put, [this, put, number, connection = connection_](
+                               const Result<void>& result, const std::string& /*why*/) {
     if (connection != connection_) return;
     if (result) return send(commits::Staged{put, number});
     const bool is_full = result.error().code == ErrorCode::kLimit;
@@ -150,7 +162,7 @@ void CommitAgent::confirm(const PutName& put, uint64_t number) {
 // A restart may have served the put from its record. A get may have pulled it from a holder that
 // has published sooner, but that copy is no replica. A repaired put takes the place of no other.
 bool CommitAgent::is_needless(const commits::Publish& publish) const {
-  const std::optional<LocalPut> current = parts_.node.puts.current(publish.put.id);
+  const std::optional<LocalPut> current = parts_.puts.current(publish.put.id);
   if (!current) return false;
   if (publish.is_repair || current->version == publish.put.version) return current->is_primary;
   const bool was_granted = current->attributes.is_replacing() || current->attributes->is_exclusive;
@@ -160,24 +172,28 @@ bool CommitAgent::is_needless(const commits::Publish& publish) const {
 // After a crash the put is a record, which needs no publishing.
 void CommitAgent::take(const commits::Publish& publish) {
   const PutName& put = publish.put;
-  StagedPuts& staged = parts_.node.staged;
+  StagedPuts& staged = parts_.staged;
   if (is_needless(publish)) staged.drop(put);
   if (const Placement* const copy = staged.find(put)) {
     const bool is_foreign = copy->role == CopyRole::kSecondary;
     // This node can no longer name who has read the older put by ticket.
-    if (is_foreign) parts_.deletes.on_evicted(put.id);
+    if (is_foreign) deletes_.on_evicted(put.id);
     const std::optional<Placement> published = staged.publish(put);
-    if (published && is_foreign) parts_.on_copy(*published, publish.is_repair);
+    if (published && is_foreign) {
+      parts_.cluster->reporter().report_sealed(*published);
+      replication_.keeper().count_copy(publish.is_repair ? replication::Action::kKeepForRepair
+                                                         : replication::Action::kKeepForPut);
+    }
   }
   const bool is_held =
-      std::ranges::count(parts_.node.puts.list(put.id), put.version, &LocalPut::version) > 0;
+      std::ranges::count(parts_.puts.list(put.id), put.version, &LocalPut::version) > 0;
   const bool replaces = is_held && !publish.is_repair;
-  if (replaces) parts_.node.listeners.deletes.delete_older(put);
+  if (replaces) parts_.deleter->delete_older(put);
   const auto done = [this, put, is_held, connection = connection_](bool is_durable) {
     if (connection == connection_) send(commits::Published{put, is_held, is_durable});
   };
-  if (!replaces || !parts_.node.tombstones.may_return(put.id)) return done(true);
-  parts_.node.tombstones.secure({directory::Tombstone::of_older(put)}, done);
+  if (!replaces || !parts_.tombstones->may_return(put.id)) return done(true);
+  parts_.tombstones->secure({directory::Tombstone::of_older(put)}, done);
 }
 
 }  // namespace obj

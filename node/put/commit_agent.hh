@@ -13,33 +13,22 @@
 #include "directory/client/directory_client.hh"
 #include "directory/commit_messages.hh"
 #include "directory/topic_batch.hh"
+#include "node/base/node_parts.hh"
 #include "node/delete/delete_agent.hh"
 #include "node/members/return_review.hh"
 #include "node/put/staged_fetches.hh"
 #include "node/replicas/pool_host.hh"
-#include "node/replicas/replicator.hh"
 
 namespace obj {
 
+class Replication;
+
 // It decides nothing: a staged copy stays until the leader has it published or dropped.
 //
-// Lifetime: all of `Parts` must outlive it.  Threads: the reactor thread.
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
 class CommitAgent : private directory::TopicListener {
  public:
-  struct Parts {
-    const ClusterParts node;
-    directory::DirectoryClient& directory;
-    PullDriver& pulls;
-    DeleteAgent& deletes;
-    ReturnReview& review;
-    PoolHost& host;
-    const PutEvents& events;
-    const bool& is_draining;
-    // This node has published a copy of another node's put.
-    std::function<void(const Placement&, bool is_repair)> on_copy;
-  };
-
-  explicit CommitAgent(const Parts& parts);
+  CommitAgent(NodeParts& parts, RemoteObjects& cluster, Replication& replication);
 
   void begin(const Placement& staged);
   void send(const directory::commits::ToLeader& message) { mail_.add(message); }
@@ -58,7 +47,7 @@ class CommitAgent : private directory::TopicListener {
   void on_directory_queried(size_t directory) override;
 
   void take(const directory::commits::Stage& order);
-  void take(const directory::commits::Refused& refused) const { parts_.events.on_refused(refused); }
+  void take(const directory::commits::Refused& refused) const;
   void take(const directory::commits::Publish& publish);
   void take(const directory::commits::Settled& settled);
   void take(const directory::commits::Drop& drop);
@@ -69,7 +58,11 @@ class CommitAgent : private directory::TopicListener {
   [[nodiscard]] bool is_needless(const directory::commits::Publish& publish) const;
   void send_mail();
 
-  const Parts parts_;
+  NodeParts& parts_;
+  directory::DirectoryClient& directory_;
+  DeleteAgent& deletes_;
+  ReturnReview& review_;
+  Replication& replication_;
   StagedFetches fetches_;
   std::map<PutName, uint64_t> fetching_;  // with the number of the latest order
   std::set<PutName> unsettled_;           // staged on earlier connections

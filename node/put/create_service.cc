@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/size_text.hh"
+#include "node/network/remote_objects.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -17,56 +18,56 @@ namespace {
 
 // A put would replace the withheld object, which may be an earlier winner or a kept object that
 // nobody has deleted. True: the request is answered.
-bool refuse_over_withheld(const ServiceContext& context, RequestId request, const ObjectId& id,
+bool refuse_over_withheld(const NodeParts& parts, RequestId request, const ObjectId& id,
                           const AttributesRef& attributes) {
-  const std::optional<LocalPut> withheld = context.puts.withheld(id);
+  const std::optional<LocalPut> withheld = parts.puts.withheld(id);
   if (!withheld || attributes.is_replacing()) return false;
   if (!attributes->is_exclusive && !withheld->attributes.is_kept()) return false;
-  context.answer(request, Outcome::kUnavailable,
-                 "the put cannot be decided: this node withholds an object with this id until it "
-                 "knows whether that was deleted; try again, or delete the id");
+  parts.answer(request, Outcome::kUnavailable,
+               "the put cannot be decided: this node withholds an object with this id until it "
+               "knows whether that was deleted; try again, or delete the id");
   return true;
 }
 
 }  // namespace
 
 void CreateService::create(RequestId request, const op::Create& create) {
-  context_.counters.creates++;
+  parts_.counters.creates++;
   if (refuse(request, create.attributes)) return;
-  if (refuse_over_withheld(context_, request, create.id, create.attributes)) return;
+  if (refuse_over_withheld(parts_, request, create.id, create.attributes)) return;
   if (refuse_at_limit(request, create.id)) return;
-  const uint64_t now_ns = context_.now_ns;
+  const uint64_t now_ns = parts_.now_ns;
   CreateSpec spec{create.id, create.data_bytes, create.metadata_bytes, request.session};
   spec.attributes = create.attributes;
   spec.is_urgent = deadline_after_ms(now_ns, create.timeout_ms) - now_ns < 2 * kSpillPatienceNs;
-  const auto outcome = context_.admission.submit(spec, ticket_of(request), now_ns,
-                                                 deadline_after_ms(now_ns, create.timeout_ms));
+  const auto outcome = parts_.admission.submit(spec, ticket_of(request), now_ns,
+                                               deadline_after_ms(now_ns, create.timeout_ms));
   if (outcome) on_admission(*outcome, now_ns);
 }
 
 bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
-  if (context_.replicator != nullptr && context_.replicator->is_closed()) {
-    context_.answer(request, Outcome::kUnavailable,
-                    "this node is stopping and takes no puts: use another node, or try again when "
-                    "objd has started");
+  if (parts_.cluster != nullptr && parts_.cluster->replication().is_closed()) {
+    parts_.answer(request, Outcome::kUnavailable,
+                  "this node is stopping and takes no puts: use another node, or try again when "
+                  "objd has started");
     return true;
   }
-  if (context_.is_draining()) {
-    context_.answer(request, Outcome::kUnavailable,
-                    "this node is draining and takes no puts: use another node, or end the drain "
-                    "with `objctl drain --cancel`");
+  if (parts_.is_draining()) {
+    parts_.answer(request, Outcome::kUnavailable,
+                  "this node is draining and takes no puts: use another node, or end the drain "
+                  "with `objctl drain --cancel`");
     return true;
   }
   if (!attributes) return false;
   puts_.expect(attributes);
-  if (attributes->is_durable && context_.storage == nullptr) {
-    context_.answer(request, Outcome::kUnavailable,
-                    "a durable put needs storage, and this node has none: set spill_directory, or "
-                    "put it on another node");
+  if (attributes->is_durable && parts_.storage == nullptr) {
+    parts_.answer(request, Outcome::kUnavailable,
+                  "a durable put needs storage, and this node has none: set spill_directory, or "
+                  "put it on another node");
     return true;
   }
-  if (context_.replicator != nullptr || attributes->replicas == 1) return false;
-  context_.answer(
+  if (parts_.cluster != nullptr || attributes->replicas == 1) return false;
+  parts_.answer(
       request, Outcome::kUnavailable,
       std::to_string(attributes->replicas) + " replicas need as many nodes, but " + kNoClusterText);
   return true;
@@ -75,9 +76,8 @@ bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
 // It does not wait: what clients can release is not what fills the limit.
 bool CreateService::refuse_at_limit(RequestId request, const ObjectId& id) {
   if (governor_.admits(id)) return false;
-  context_.counters.out_of_memory++;
-  context_.answer(request, Outcome::kOutOfMemory, governor_.why_refused(),
-                  session::kFullMemoryLimit);
+  parts_.counters.out_of_memory++;
+  parts_.answer(request, Outcome::kOutOfMemory, governor_.why_refused(), session::kFullMemoryLimit);
   return true;
 }
 
@@ -90,26 +90,26 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
   const RequestId request{static_cast<SessionId>(key >> 32), static_cast<uint32_t>(key)};
   // A drain may have begun while the create waited.
   if (outcome.result && refuse(request, {})) {
-    (void)context_.store.abort(outcome.result->ref, request.session);
-    return context_.admission.wake();
+    (void)parts_.store.abort(outcome.result->ref, request.session);
+    return parts_.admission.wake();
   }
-  if (outcome.result) return context_.answer(request, *outcome.result);
+  if (outcome.result) return parts_.answer(request, *outcome.result);
   const Error& error = outcome.result.error();
   std::string detail;
   if (error.code == ErrorCode::kOutOfMemory) {
-    context_.counters.out_of_memory++;
-    if (context_.storage != nullptr) detail = context_.storage->why_hopeless(now_ns);
+    parts_.counters.out_of_memory++;
+    if (parts_.storage != nullptr) detail = parts_.storage->why_hopeless(now_ns);
     if (!detail.empty()) detail += "; ";
-    detail += context_.memory_holders();
+    detail += parts_.memory_holders();
     const std::string pool =
-        context_.replicator != nullptr ? context_.replicator->why_no_help() : "";
+        parts_.cluster != nullptr ? parts_.cluster->replication().giver().why_no_help() : "";
     if (!pool.empty()) detail += "; " + pool;
   } else if (error.code == ErrorCode::kTooLarge) {
-    const uint64_t capacity_bytes = context_.store.ledger().capacity_bytes;
+    const uint64_t capacity_bytes = parts_.store.ledger().capacity_bytes;
     detail = "the arena has " + size_text(capacity_bytes) + " (object_store_memory)";
   }
-  context_.answer(request, outcome_of(error), detail,
-                  context_.store.is_table_full() ? session::kFullTable : 0);
+  parts_.answer(request, outcome_of(error), detail,
+                parts_.store.is_table_full() ? session::kFullTable : 0);
 }
 
 // An inline put must not overtake waiting creates, and it cannot wait, because its bytes are in the
@@ -117,80 +117,80 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
 void CreateService::put(RequestId request, const op::PutInline& put,
                         std::span<const std::byte> staging) {
   if (refuse(request, put.attributes)) return;
-  if (refuse_over_withheld(context_, request, put.id, put.attributes)) return;
-  if (context_.admission.waiting() > 0 || context_.store.is_clearing()) {
-    return context_.answer(request, Outcome::kNoRoom);
+  if (refuse_over_withheld(parts_, request, put.id, put.attributes)) return;
+  if (parts_.admission.waiting() > 0 || parts_.store.is_clearing()) {
+    return parts_.answer(request, Outcome::kNoRoom);
   }
   if (refuse_at_limit(request, put.id)) return;
   CreateSpec spec{put.id, put.data_bytes, put.metadata_bytes, request.session};
   spec.attributes = put.attributes;
-  const auto created = context_.store.create(spec, Admission::kEvictionsMax, Search::kQuick);
+  const auto created = parts_.store.create(spec, Admission::kEvictionsMax, Search::kQuick);
   if (!created) {
     const bool no_room = created.error().code == ErrorCode::kOutOfMemory;
-    return context_.answer(request, no_room ? Outcome::kNoRoom : outcome_of(created.error()));
+    return parts_.answer(request, no_room ? Outcome::kNoRoom : outcome_of(created.error()));
   }
   const uint64_t block_start = uint64_t{put.staging_block} * session::kStagingBlockBytes;
   std::memcpy(arena_.data() + created->offset, staging.data() + block_start,
               metadata_offset(put.data_bytes) + put.metadata_bytes);
-  context_.counters.puts++;
-  puts_.add({request, created->ref, deadline_after_ms(context_.now_ns, put.timeout_ms), put.terms,
+  parts_.counters.puts++;
+  puts_.add({request, created->ref, deadline_after_ms(parts_.now_ns, put.timeout_ms), put.terms,
              put.access});
 }
 
 void CreateService::seal(RequestId request, const op::Seal& seal) {
-  context_.counters.seals++;
+  parts_.counters.seals++;
   // The object becomes evictable or, if it was deleted meanwhile, its memory comes back.
-  context_.admission.wake();
-  puts_.add({request, seal.ref, deadline_after_ms(context_.now_ns, seal.timeout_ms), seal.terms,
+  parts_.admission.wake();
+  puts_.add({request, seal.ref, deadline_after_ms(parts_.now_ns, seal.timeout_ms), seal.terms,
              seal.access});
 }
 
 void CreateService::abort(RequestId request, const op::Abort& abort) {
-  context_.counters.aborts++;
-  context_.admission.wake();
-  context_.answer(request, context_.store.abort(abort.ref, request.session));
+  parts_.counters.aborts++;
+  parts_.admission.wake();
+  parts_.answer(request, parts_.store.abort(abort.ref, request.session));
 }
 
 bool CreateService::cancel(RequestId request) {
-  if (!context_.admission.cancel(ticket_of(request))) return false;
-  context_.admission.wake();  // the creates behind it may fit
+  if (!parts_.admission.cancel(ticket_of(request))) return false;
+  parts_.admission.wake();  // the creates behind it may fit
   return true;
 }
 
 void CreateService::end_session(SessionId session) {
-  context_.admission.cancel_session(session);
-  context_.store.end_session(session);
-  context_.admission.wake();
+  parts_.admission.cancel_session(session);
+  parts_.store.end_session(session);
+  parts_.admission.wake();
 }
 
 void CreateService::advance() {
-  Admission& admission = context_.admission;
-  const uint64_t now_ns = context_.now_ns;
+  Admission& admission = parts_.admission;
+  const uint64_t now_ns = parts_.now_ns;
   update_release_doorbell();
   // A waiting ticket continues the move itself.
-  if (context_.store.moving() && !context_.store.is_copying() && !admission.needs_turn()) {
-    context_.store.advance_move(Admission::kEvictionsMax);
+  if (parts_.store.moving() && !parts_.store.is_copying() && !admission.needs_turn()) {
+    parts_.store.advance_move(Admission::kEvictionsMax);
     admission.wake();
   }
   const bool is_woken = admission.take_wake();
   const bool is_scan_due = rescan_at_ns_ != kForeverNs && (is_woken || now_ns >= rescan_at_ns_);
   if (is_scan_due || admission.next_deadline_ns() <= now_ns || admission.needs_turn()) {
-    const bool has_freed = context_.store.reap() > 0;
+    const bool has_freed = parts_.store.reap() > 0;
     admission.retry(now_ns, outcomes_);
     deliver_outcomes();
     rescan_at_ns_ = has_freed ? now_ns : now_ns + kRescanNs;  // there may be more
   }
   if (admission.waiting() > 0 && !admission.needs_turn()) handle_no_room();
   update_release_doorbell();
-  const bool has_more = admission.needs_turn() || context_.store.moving();  // to evict or to move
+  const bool has_more = admission.needs_turn() || parts_.store.moving();  // to evict or to move
   // The workers' report starts a step. Deadlines can wait for it as long as for a scan.
-  if (context_.store.is_copying()) return alarm_.fire_at(now_ns + kRescanNs);
+  if (parts_.store.is_copying()) return alarm_.fire_at(now_ns + kRescanNs);
   alarm_.fire_at(has_more ? now_ns : std::min(admission.next_deadline_ns(), rescan_at_ns_));
 }
 
 void CreateService::deliver_outcomes() {
   for (const CreateOutcome& outcome : outcomes_) {
-    outcome.ticket.listener->on_admission(outcome, context_.now_ns);
+    outcome.ticket.listener->on_admission(outcome, parts_.now_ns);
   }
   outcomes_.clear();
 }
@@ -198,36 +198,36 @@ void CreateService::deliver_outcomes() {
 // The arena has no room, so the fallback file is next. Once storage has failed for the whole grace
 // period, the creates that do not fit into the file fail.
 void CreateService::handle_no_room() {
-  const uint64_t now_ns = context_.now_ns;
+  const uint64_t now_ns = parts_.now_ns;
   const bool has_storage_failed =
-      context_.storage != nullptr && !context_.storage->why_hopeless(now_ns).empty();
+      parts_.storage != nullptr && !parts_.storage->why_hopeless(now_ns).empty();
   if (fallback_grace_ns_ != kForeverNs) {
     if (now_ns < fallback_at_ns_) return;
     fallback_at_ns_ = now_ns + kRescanNs;
     const uint64_t grace_ns = has_storage_failed ? 0 : fallback_grace_ns_;
-    if (now_ns >= grace_ns) context_.admission.use_fallback(now_ns - grace_ns, outcomes_);
+    if (now_ns >= grace_ns) parts_.admission.use_fallback(now_ns - grace_ns, outcomes_);
     deliver_outcomes();
     // The file will have more room once this range is zeroed.
-    if (context_.store.next_dirty(FileRoom::kGranuleBytes)) return;
+    if (parts_.store.next_dirty(FileRoom::kGranuleBytes)) return;
   }
   if (!has_storage_failed) return;
-  context_.admission.fail_creates(outcomes_);
+  parts_.admission.fail_creates(outcomes_);
   deliver_outcomes();
 }
 
 // Clients ring after a release only while a ticket or a call waits, because ringing makes a release
 // 30 times slower. Deleted objects that are still viewed are reaped by the timer alone.
 void CreateService::update_release_doorbell() {
-  const bool wanted = context_.admission.waiting() > 0 || gets_.admission().waiting() > 0;
+  const bool wanted = parts_.admission.waiting() > 0 || gets_.admission().waiting() > 0;
   const bool began = wanted && !releases_wanted_;
   if (wanted != releases_wanted_) readers_.want_releases(wanted);
   releases_wanted_ = wanted;
-  if (!wanted && !context_.store.has_withdrawn()) {
+  if (!wanted && !parts_.store.has_withdrawn()) {
     rescan_at_ns_ = kForeverNs;
   } else if (began || rescan_at_ns_ == kForeverNs) {
     // A client may have released a view just before it saw the flag: scan once more now.
-    context_.admission.wake();
-    rescan_at_ns_ = context_.now_ns;
+    parts_.admission.wake();
+    rescan_at_ns_ = parts_.now_ns;
   }
 }
 

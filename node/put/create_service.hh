@@ -9,7 +9,7 @@
 
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/get_service.hh"
 #include "node/put/memory_governor.hh"
 #include "node/put/put_service.hh"
@@ -24,9 +24,9 @@ namespace obj {
 // Threads: the reactor thread.
 class CreateService : private AdmissionListener {
  public:
-  CreateService(ServiceContext& context, GetService& gets, PutService& puts, Readers& readers,
+  CreateService(NodeParts& parts, GetService& gets, PutService& puts, Readers& readers,
                 std::span<std::byte> arena)
-      : context_(context), gets_(gets), puts_(puts), readers_(readers), arena_(arena) {}
+      : parts_(parts), gets_(gets), puts_(puts), readers_(readers), arena_(arena) {}
 
   // There is a fallback file, and a create goes there after it has waited so long.
   void set_fallback_grace(uint64_t grace_ns) { fallback_grace_ns_ = grace_ns; }
@@ -42,10 +42,9 @@ class CreateService : private AdmissionListener {
   // Something waits for memory or for a release, or moves. Every part that allocates or deletes can
   // cause that, so Dispatcher looks in each iteration, and then calls advance().
   bool has_pressure() const {
-    const Admission& admission = context_.admission;
+    const Admission& admission = parts_.admission;
     return rescan_at_ns_ != kForeverNs || admission.waiting() > 0 || admission.needs_turn() ||
-           gets_.admission().waiting() > 0 || context_.store.has_withdrawn() ||
-           context_.store.moving();
+           gets_.admission().waiting() > 0 || parts_.store.has_withdrawn() || parts_.store.moving();
   }
   void advance();
 
@@ -67,13 +66,13 @@ class CreateService : private AdmissionListener {
   void handle_no_room();
   void update_release_doorbell();
 
-  ServiceContext& context_;
-  MemoryGovernor governor_{context_};
+  NodeParts& parts_;
+  MemoryGovernor governor_{parts_};
   GetService& gets_;
   PutService& puts_;
   Readers& readers_;
   const std::span<std::byte> arena_;
-  Timer alarm_{context_.timers};
+  Timer alarm_{parts_.timers};
 
   bool releases_wanted_ = false;             // what clients were told last
   uint64_t rescan_at_ns_ = kForeverNs;       // kForeverNs: nothing waits for a release

@@ -7,16 +7,46 @@
 #include <cstdint>
 #include <functional>
 #include <span>
+#include <string>
 #include <utility>
 #include <optional>
 
+#include "base/access.hh"
 #include "base/loop/open_requests.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/wire/claim_message.hh"
-#include "node/base/cluster_client.hh"
+#include "node/base/node_parts.hh"
 #include "store/version_floors.hh"
 
 namespace obj {
+
+// Of an exclusive put, or else of a replacing one.
+struct PutClaim {
+  ObjectId id;
+  bool is_replacing = false;
+  std::optional<Version> if_version{};  // that the object must have; 0: there must be none
+  Access access{};                      // of the client that replaces
+  bool is_staged = false;               // it needs other nodes or storage before it is published
+  bool has_replicas = false;
+};
+
+// Why a compare-and-set has failed.
+inline std::string mismatch_text(Version found, Version wanted) {
+  if (found == 0)
+    return "it does not exist, and the put asked for version " + std::to_string(wanted);
+  return "it has version " + std::to_string(found) + ", and the put asked " +
+         (wanted == 0 ? "that it does not exist" : "for version " + std::to_string(wanted));
+}
+
+struct ClaimAnswer {
+  Result<void> grant{};
+  std::string why{};
+  uint32_t lost = 0;         // of an exclusive put: a lost node whose put it would supersede
+  Version shown = 0;         // of a comparison that has failed
+  bool is_replaced = false;  // the same: that put has replaced the version that was asked for
+};
+// Returns the version that the put has taken, or 0.
+using ClaimCallback = std::function<Version(const ClaimAnswer&)>;
 
 // The directory's side is directory/server/writes/claim_service.hh.
 //
@@ -32,9 +62,12 @@ class ExclusivePuts : private directory::TopicListener {
   }
   ~ExclusivePuts() override { floors_.set_on_refused(nullptr); }
 
-  // See ClusterClient::claim().
+  // Asks for the right to seal a put. `done` is called once, never from inside this call. kExists:
+  // another node has the id, or it has another version. kTimeout: undecided by the deadline, or
+  // after 5 s. kVersion: the leader is too old. It may also get refusal_for().
   void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
-  // See ClusterClient::supersede().
+  // The exclusive put has all its copies, so the put of that lost node gives way. `done` is called
+  // when the leader has heard of that, never from inside this call.
   void supersede(const directory::PutName& put, directory::NodeId lost,
                  const std::function<void()>& done);
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "node/put/staged_puts.hh"
-#include "node/storage/cold_storage.hh"
+#include "node/storage/storage.hh"
 #include "store/object_store.hh"
 
 namespace obj {
@@ -40,7 +40,7 @@ class LocalPuts {
  public:
   LocalPuts(const ObjectStore& store, const StagedPuts& staged) : store_(store), staged_(staged) {}
 
-  void attach(const ColdStorage& storage) { storage_ = &storage; }
+  void attach(const Storage& storage) { storage_ = &storage; }
   // Computes the origin of a client's put.
   void set_origin_of(std::function<uint32_t(const Placement&)> origin_of) {
     origin_of_ = std::move(origin_of);
@@ -71,7 +71,7 @@ class LocalPuts {
 
   const ObjectStore& store_;
   const StagedPuts& staged_;
-  const ColdStorage* storage_ = nullptr;
+  const Storage* storage_ = nullptr;
   std::function<uint32_t(const Placement&)> origin_of_;  // may be empty
 };
 

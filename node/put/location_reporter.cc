@@ -11,7 +11,7 @@ constexpr uint64_t kStorageCursor = uint64_t{1} << 32;
 
 }  // namespace
 
-LocationReporter::LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
+LocationReporter::LocationReporter(NodeParts& parts, directory::DirectoryClient& directory,
                                    UnconfirmedPuts& puts, DeleteAgent& deletes)
     : parts_(parts),
       directory_(directory),
@@ -113,7 +113,7 @@ void LocationReporter::list_storage() {
   stored_.clear();
   orphans_.forget_found();
   if (parts_.storage == nullptr) return;
-  parts_.storage->look_for_left();
+  parts_.storage->tier().look_for_left();
   for (const ObjectId& id : parts_.storage->list_cold()) stored_.push_back({id, false});
   for (const ObjectId& id : parts_.storage->list_shared()) stored_.push_back({id, true});
 }
@@ -135,7 +135,7 @@ size_t LocationReporter::next_in_storage(uint64_t& cursor, std::span<directory::
   if (count == 0) count = orphans_.take(chunk);
   // After the inventory, the directory would answer "not found" for the records of dead nodes.
   const bool must_wait =
-      count == 0 && parts_.storage != nullptr && parts_.storage->is_looking_for_left();
+      count == 0 && parts_.storage != nullptr && parts_.storage->tier().is_looking_for_left();
   return must_wait ? directory::kInventoryPending : count;
 }
 
@@ -146,7 +146,8 @@ void LocationReporter::on_promote_order(const directory::PromoteOrder& order) {
   if (const auto placement = parts_.store.promote({order.slot, order.generation})) {
     report_sealed(*placement);
     if (placement->attributes.is_durable() && parts_.storage != nullptr) {
-      parts_.storage->spill(placement->id, [](const Result<void>&, const std::string&) {});
+      parts_.storage->spiller().request(placement->id,
+                                        [](const Result<void>&, const std::string&) {});
     }
   }
 }

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "directory/client/directory_client.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/delete/delete_agent.hh"
 #include "node/put/unconfirmed_puts.hh"
 #include "node/storage/left_records.hh"
@@ -23,8 +23,8 @@ namespace obj {
 // Threads:  the reactor thread.
 class LocationReporter : private StoreListener, private RecordListener {
  public:
-  LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
-                   UnconfirmedPuts& puts, DeleteAgent& deletes);
+  LocationReporter(NodeParts& parts, directory::DirectoryClient& directory, UnconfirmedPuts& puts,
+                   DeleteAgent& deletes);
   ~LocationReporter() override;
 
   // Also for a copy whose role has changed.
@@ -68,7 +68,7 @@ class LocationReporter : private StoreListener, private RecordListener {
   void list_storage();
   size_t next_in_storage(uint64_t& cursor, std::span<directory::CopyReport> chunk);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   directory::DirectoryClient& directory_;
   UnconfirmedPuts& puts_;
   DeleteAgent& deletes_;

@@ -29,39 +29,39 @@ constexpr uint64_t kSegmentShareOfObject = 4096;
 
 }  // namespace
 
-MemoryGovernor::MemoryGovernor(ServiceContext& context)
-    : context_(context), timer_(context.timers, [this](uint64_t) { keep_house(); }) {}
+MemoryGovernor::MemoryGovernor(NodeParts& parts)
+    : parts_(parts), timer_(parts.timers, [this](uint64_t) { keep_house(); }) {}
 
 uint64_t MemoryGovernor::objects() const {
-  const ColdStorage* const storage = context_.storage;
+  const Storage* const storage = parts_.storage;
   const uint64_t stored = storage == nullptr ? 0
                                              : storage->spilled().totals().only_objects +
                                                    storage->withheld().totals().objects;
-  return context_.store.slots_taken() + stored + context_.admission.waiting_creates();
+  return parts_.store.slots_taken() + stored + parts_.admission.waiting_creates();
 }
 
 // A node at its limit must still be able to spill all that it has, and to start again with that.
 uint64_t MemoryGovernor::reserved_bytes() const {
-  if (context_.storage == nullptr) return 0;
-  const Ledger& ledger = context_.store.ledger();
+  if (parts_.storage == nullptr) return 0;
+  const Ledger& ledger = parts_.store.ledger();
   const uint64_t unspilled = ledger.sealed.objects + ledger.fallback.objects -
                              ledger.secondary.objects - ledger.spilled.objects;
-  const NameIndex& names = context_.store.names();
+  const NameIndex& names = parts_.store.names();
   const uint64_t name_bytes = names.name_bytes() / std::max<uint64_t>(names.size(), 1);
   return unspilled * kReservedForRecord + std::min(unspilled, names.size()) * name_bytes * 3 / 2 +
          std::min(unspilled, ledger.kept.objects) * kReservedForWrite +
-         (unspilled + context_.storage->spilled().totals().objects) * kReservedForStart +
+         (unspilled + parts_.storage->spilled().totals().objects) * kReservedForStart +
          std::min(objects() * kSegmentShareOfObject, kReservedForSegment);
 }
 
 void MemoryGovernor::measure_if_due(uint64_t objects) {
-  if (!headroom_.is_due(objects, context_.now_ns)) return;
+  if (!headroom_.is_due(objects, parts_.now_ns)) return;
   limit_->set_reserved(reserved_bytes());
-  headroom_.measure(objects, context_.now_ns);
+  headroom_.measure(objects, parts_.now_ns);
   const Pressure pressure = headroom_.pressure(objects);
-  context_.admission.budget().set_takes_objects(pressure != Pressure::kFull);
-  if (pressure == Pressure::kNone || context_.now_ns < log_at_ns_) return;
-  log_at_ns_ = context_.now_ns + kLimitLogEveryNs;
+  parts_.admission.budget().set_takes_objects(pressure != Pressure::kFull);
+  if (pressure == Pressure::kNone || parts_.now_ns < log_at_ns_) return;
+  log_at_ns_ = parts_.now_ns + kLimitLogEveryNs;
   log::warn("memory_limit_reached",
             {{"limit", size_text(limit_->limit_bytes())},
              {"objects", objects},
@@ -74,7 +74,7 @@ bool MemoryGovernor::admits(const ObjectId& id) {
   measure_if_due(count);
   if (!is_over(count)) return true;
   // Such a create adds no object.
-  if (context_.store.look_up(id) || context_.is_cold(id)) return true;
+  if (parts_.store.look_up(id) || parts_.is_cold(id)) return true;
   if (evict()) return true;
   const bool is_full = headroom_.pressure(count) == Pressure::kFull ||
                        (is_directory_full_ && count >= directory_allows_);
@@ -95,8 +95,8 @@ std::string MemoryGovernor::why_refused() const {
 
 // False: nothing can go. A cache record is colder than any object in memory.
 bool MemoryGovernor::evict() {
-  ObjectStore& store = context_.store;
-  ColdStorage* const storage = context_.storage;
+  ObjectStore& store = parts_.store;
+  Storage* const storage = parts_.storage;
   uint64_t evicted = storage != nullptr ? storage->evict_cold_cache(kGovernorBatch) : 0;
   // Other objects with a record would leave memory and gain nothing.
   const bool is_worth_it = storage == nullptr || storage->spilled().cache_bytes(true) > 0 ||
@@ -104,7 +104,7 @@ bool MemoryGovernor::evict() {
   if (evicted == 0 && is_worth_it) {
     if (store.moving()) return true;  // it ends within a few steps
     evicted = store.evict_coldest(kGovernorBatch);
-    context_.admission.wake();
+    parts_.admission.wake();
   }
   counters_.evicted_objects += evicted;
   return evicted > 0;
@@ -114,7 +114,7 @@ void MemoryGovernor::on_notice(size_t directory, Pressure pressure) {
   if (pressure == Pressure::kNone) {
     notices_.erase(directory);
   } else {
-    notices_.insert_or_assign(directory, Notice{pressure, context_.now_ns + kNoticeLifeNs});
+    notices_.insert_or_assign(directory, Notice{pressure, parts_.now_ns + kNoticeLifeNs});
     const uint64_t count = objects();
     directory_allows_ = count - count / kNoticeShare;
     timer_.wake();
@@ -123,8 +123,7 @@ void MemoryGovernor::on_notice(size_t directory, Pressure pressure) {
 }
 
 void MemoryGovernor::review_notices() {
-  std::erase_if(notices_,
-                [&](const auto& each) { return each.second.until_ns <= context_.now_ns; });
+  std::erase_if(notices_, [&](const auto& each) { return each.second.until_ns <= parts_.now_ns; });
   is_directory_full_ = std::ranges::any_of(
       notices_, [](const auto& each) { return each.second.pressure == Pressure::kFull; });
   if (notices_.empty()) directory_allows_ = UINT64_MAX;
@@ -135,7 +134,7 @@ void MemoryGovernor::keep_house() {
   if (!notices_.empty()) review_notices();
   const uint64_t count = objects();
   measure_if_due(count);
-  if (count > 0 && is_over(count - 1) && evict()) timer_.fire_by(context_.now_ns + kPauseNs);
+  if (count > 0 && is_over(count - 1) && evict()) timer_.fire_by(parts_.now_ns + kPauseNs);
 }
 
 }  // namespace obj

@@ -5,16 +5,53 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <span>
 #include <string>
+#include <utility>
 
+#include "base/fields.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/memory_limit.hh"
-#include "node/base/service_context.hh"
+#include "directory/client/directory_client.hh"
+#include "directory/client/topic_listener.hh"
+#include "directory/room_notice.hh"
+#include "node/base/node_parts.hh"
 
 namespace obj {
 
-// Lifetime: `context` and the limit must outlive it.  Threads: the reactor thread.
+// Hears that a directory is short of memory.
+//
+// Lifetime: `directory` must outlive it.  Threads: the reactor thread.
+class DirectoryRoom : private directory::TopicListener {
+ public:
+  using Listener = std::function<void(size_t directory, Pressure pressure)>;
+
+  explicit DirectoryRoom(directory::DirectoryClient& directory) : directory_(directory) {
+    directory_.listen(directory::Topic::kRoom, *this);
+  }
+  void set_listener(Listener listener) { listener_ = std::move(listener); }
+
+ private:
+  bool on_topic_message(size_t directory, std::span<const std::byte> message) override {
+    const auto notice = decode_record<directory::RoomNotice>(message);
+    if (!notice) return false;
+    if (listener_) listener_(directory, notice->pressure);
+    // Otherwise nobody would find the objects that it had no room for.
+    const uint64_t refused = directory_.reports_refused();
+    if (notice->pressure != Pressure::kFull && std::exchange(refused_, refused) != refused) {
+      directory_.report_all_again();
+    }
+    return true;
+  }
+
+  directory::DirectoryClient& directory_;
+  Listener listener_;
+  uint64_t refused_ = 0;  // reports, when all were last sent again
+};
+
+// Lifetime: `parts` and the limit must outlive it.  Threads: the reactor thread.
 class MemoryGovernor {
  public:
   struct Counters {
@@ -22,7 +59,7 @@ class MemoryGovernor {
     uint64_t refused_puts = 0;
   };
 
-  explicit MemoryGovernor(ServiceContext& context);
+  explicit MemoryGovernor(NodeParts& parts);
 
   // Without it, only directories limit the node.
   void set_limit(MemoryLimit& limit) {
@@ -58,7 +95,7 @@ class MemoryGovernor {
   void review_notices();
   bool evict();
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   MemoryLimit* limit_ = nullptr;
   Headroom headroom_{nullptr};
   std::map<size_t, Notice> notices_;        // by directory; none has Pressure::kNone

@@ -5,6 +5,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "node/network/remote_objects.hh"
 
 namespace obj {
 
@@ -13,10 +14,10 @@ using session::Outcome;
 // ---- the table ----------------------------------------------------------------------------------
 
 OpenPut& OpenPuts::add(const FilledPut& filled, const Placement& object, OpenPut::Stage stage) {
-  check_ns_ = std::min(check_ns_, context_.now_ns + kCheckEveryNs);
+  check_ns_ = std::min(check_ns_, parts_.now_ns + kCheckEveryNs);
   timer_.fire_by(check_ns_);
   const OpenPut::Key key(object.id, ++last_number_);
-  const uint64_t deadline_ns = std::max(filled.deadline_ns, context_.now_ns + kLeastNs);
+  const uint64_t deadline_ns = std::max(filled.deadline_ns, parts_.now_ns + kLeastNs);
   return puts_[key] = {key, filled, object, stage, deadline_ns, filled.deadline_ns};
 }
 
@@ -87,21 +88,21 @@ std::optional<PutFailure> OpenPuts::take_news(OpenPut& put, const PutNews& news)
     log::warn("put_waits_without_timeout", {{"id", to_hex(put.id())}, {"why", news.why}});
   }
   put.failure = {news.outcome, news.why};
-  put.short_at_ns = context_.now_ns;
+  put.short_at_ns = parts_.now_ns;
   return std::nullopt;
 }
 
 std::optional<PutFailure> OpenPuts::overdue(const OpenPut& put) const {
   // The reconciler repeats a shortage that lasts within this time.
   constexpr uint64_t kShortageValidNs = 5'000'000'000;
-  const uint64_t now_ns = context_.now_ns;
+  const uint64_t now_ns = parts_.now_ns;
   if (put.is_cancelled) return PutFailure{Outcome::kCancelled};
   const bool is_short = put.short_at_ns != 0 && now_ns < put.short_at_ns + kShortageValidNs;
   if (is_short && now_ns >= put.shortage_ends_ns) return put.failure;
   if (now_ns < put.deadline_ns) return std::nullopt;
   const uint32_t replicas = put.object.attributes->replicas;
   const std::string why =
-      context_.replicator != nullptr ? context_.replicator->why_no_leader() : "";
+      parts_.cluster != nullptr ? parts_.cluster->replication().why_no_leader() : "";
   if (put.stage == OpenPut::Stage::kReporting) {
     return PutFailure{Outcome::kUnavailable,
                       "other nodes cannot find it, because " +
@@ -129,18 +130,18 @@ PutFailure OpenPuts::storage_failure(const std::string& why) {
 // ---- answers ------------------------------------------------------------------------------------
 
 void OpenPuts::succeed(OpenPut& put) const {
-  if (!std::exchange(put.is_answered, true)) context_.answer(put.filled.request, put.object);
+  if (!std::exchange(put.is_answered, true)) parts_.answer(put.filled.request, put.object);
 }
 
 void OpenPuts::fail(OpenPut& put, const PutFailure& failure) const {
   if (std::exchange(put.is_answered, true)) return;
   OBJ_CHECK(failure.outcome != Outcome::kOk);
-  context_.answer(put.filled.request, failure.outcome, failure.why);
+  parts_.answer(put.filled.request, failure.outcome, failure.why);
 }
 
 void OpenPuts::doubt(OpenPut& put, const PutFailure& failure) const {
   if (std::exchange(put.is_answered, true)) return;
-  context_.answer_unknown(put.filled.request, failure.outcome, failure.why);
+  parts_.answer_unknown(put.filled.request, failure.outcome, failure.why);
 }
 
 }  // namespace obj

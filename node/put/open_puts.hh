@@ -17,9 +17,16 @@
 
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 
 namespace obj {
+
+// What the leader has said about the replicas of a put.
+struct PutNews {
+  session::Outcome outcome = session::Outcome::kOk;
+  std::string why{};
+  bool is_shortage = false;  // of nodes or room: the put would fail like this now, but may wait
+};
 
 // A put whose bytes are in place, and whose request is not answered yet.
 struct FilledPut {
@@ -91,8 +98,8 @@ class OpenPuts {
   static constexpr uint64_t kRemovalNs = 3'000'000'000;
 
   // `check` is called for each put some times a second, and may erase that put.
-  OpenPuts(ServiceContext& context, std::function<void(OpenPut&)> check)
-      : context_(context), check_(std::move(check)) {}
+  OpenPuts(NodeParts& parts, std::function<void(OpenPut&)> check)
+      : parts_(parts), check_(std::move(check)) {}
 
   OpenPut& add(const FilledPut& filled, const Placement& object, OpenPut::Stage stage);
   void erase(const OpenPut& put);
@@ -124,13 +131,13 @@ class OpenPuts {
 
   void step(uint64_t now_ns);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   const std::function<void(OpenPut&)> check_;
   std::map<OpenPut::Key, OpenPut> puts_;
   std::vector<OpenPut::Key> urgent_;
   uint64_t last_number_ = 0;
   uint64_t check_ns_ = kForeverNs;
-  Timer timer_{context_.timers, [this](uint64_t now_ns) { step(now_ns); }};
+  Timer timer_{parts_.timers, [this](uint64_t now_ns) { step(now_ns); }};
 };
 
 }  // namespace obj

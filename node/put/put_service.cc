@@ -6,24 +6,20 @@
 #include <optional>
 #include <utility>
 
+#include "node/network/remote_objects.hh"
+
 namespace obj {
 
 using session::Outcome;
 
-PutService::PutService(ServiceContext& context, GetService& gets, ObjectDeleter& deleter)
-    : context_(context), gets_(gets), deleter_(deleter) {
-  deleter_.set_observer([this](const ObjectId& id) { on_deleted(id); });
-}
+PutService::PutService(NodeParts& parts, GetService& gets, ObjectDeleter& deleter)
+    : parts_(parts), gets_(gets), deleter_(deleter) {}
 
-void PutService::attach(Replicator& replicator) {
-  const auto ask_again = [&replicator](const OpenPut& put) {
-    if (put.awaits_replicas && !put.is_replacing()) replicator.replicate(put.object, false);
-  };
-  replicator.set_put_events(
-      {.on_news = std::bind_front(&PutService::on_news, this),
-       .on_refused = std::bind_front(&Replacer::on_refused, &replacer_),
-       .on_new_connection = std::bind_front(&Replacer::on_new_connection, &replacer_),
-       .on_admitted = [this, ask_again] { puts_.for_each(ask_again); }});
+void PutService::on_admitted() {
+  puts_.for_each([this](const OpenPut& put) {
+    if (put.awaits_replicas && !put.is_replacing())
+      parts_.cluster->replication().replicate(put.object, false);
+  });
 }
 
 // ---- up to the seal -----------------------------------------------------------------------------
@@ -31,11 +27,11 @@ void PutService::attach(Replicator& replicator) {
 void PutService::add(const FilledPut& filled) {
   const SessionId session = filled.request.session;
   if (may_have_staged_) {
-    const auto staged = context_.store.staged(filled.ref, session);
+    const auto staged = parts_.store.staged(filled.ref, session);
     if (staged) return replacer_.add(filled, *staged);
   }
   const bool is_exclusive =
-      context_.cluster != nullptr && context_.store.is_exclusive(filled.ref, session);
+      parts_.cluster != nullptr && parts_.store.is_exclusive(filled.ref, session);
   if (is_exclusive || is_given_away(filled)) return claim(filled, is_exclusive);
   seal(filled);
 }
@@ -43,21 +39,22 @@ void PutService::add(const FilledPut& filled) {
 // This node has handed an earlier put of the id to another node, so the put may have to fail as it
 // would if that were still here.
 bool PutService::is_given_away(const FilledPut& filled) const {
-  if (context_.replicator == nullptr || !context_.replicator->has_given_any()) return false;
-  const auto object = context_.store.look(filled.ref);
+  if (parts_.cluster == nullptr || parts_.cluster->replication().giver().given_ids().empty())
+    return false;
+  const auto object = parts_.store.look(filled.ref);
   if (!object || object->creator != filled.request.session) return false;
   // A client waits for the seal of a plain put without a deadline, and cannot cancel it.
   const AttributesRef& attributes = object->placement.attributes;
-  return attributes && context_.replicator->has_given(object->placement.id) &&
+  return attributes && parts_.cluster->replication().has_given(object->placement.id) &&
          attributes != AttributesRef::of_owner(attributes->owner);
 }
 
 // Asks the leader whether another node has the id. Only an exclusive put fails without an answer.
 void PutService::claim(const FilledPut& filled, bool is_exclusive) {
   const OpenPut& put =
-      puts_.add(filled, context_.store.look(filled.ref).value().placement, Stage::kClaiming);
-  context_.cluster->claim(
-      {.id = put.id()}, is_exclusive ? filled.deadline_ns : context_.now_ns, context_.now_ns,
+      puts_.add(filled, parts_.store.look(filled.ref).value().placement, Stage::kClaiming);
+  parts_.cluster->exclusive_puts().claim(
+      {.id = put.id()}, is_exclusive ? filled.deadline_ns : parts_.now_ns, parts_.now_ns,
       [this, key = put.key, is_exclusive](const ClaimAnswer& answer) {
         const OpenPut* const claiming = puts_.find(key);
         return claiming != nullptr ? on_claimed(*claiming, is_exclusive, answer) : 0;
@@ -68,37 +65,37 @@ Version PutService::on_claimed(const OpenPut& put, bool is_exclusive, const Clai
   const FilledPut filled = put.filled;
   const ObjectId id = put.id();
   puts_.erase(put);
-  context_.admission.wake();
+  parts_.admission.wake();
   if (answer.grant && is_exclusive) return seal(filled, answer.lost);
   const bool exists = !answer.grant && answer.grant.error().code == ErrorCode::kExists;
   if (exists || is_exclusive) {
-    (void)context_.store.abort(filled.ref, filled.request.session);
-    context_.answer(filled.request, exists ? Outcome::kExists : Outcome::kUnavailable, answer.why);
+    (void)parts_.store.abort(filled.ref, filled.request.session);
+    parts_.answer(filled.request, exists ? Outcome::kExists : Outcome::kUnavailable, answer.why);
     return 0;
   }
-  if (answer.grant) context_.replicator->forget_given(id);
+  if (answer.grant) parts_.cluster->replication().giver().forget_given(id);
   seal(filled);
   return 0;  // a plain put supersedes nothing
 }
 
 // Returns the object's version, or 0 if the seal has failed. One durable copy needs no directory.
 Version PutService::seal(const FilledPut& filled, uint32_t lost) {
-  if (context_.replicator != nullptr) {
+  if (parts_.cluster != nullptr) {
     const bool may_wait = may_have_pending_ || filled.terms.is_visible();
-    const auto object = may_wait ? context_.store.look(filled.ref) : std::nullopt;
-    context_.replicator->set_version_apart(object &&
-                                           must_wait(object->placement.attributes, filled.terms));
+    const auto object = may_wait ? parts_.store.look(filled.ref) : std::nullopt;
+    parts_.cluster->replication().set_version_apart(
+        object && must_wait(object->placement.attributes, filled.terms));
   }
-  const auto sealed = context_.store.seal(filled.ref, filled.request.session);
+  const auto sealed = parts_.store.seal(filled.ref, filled.request.session);
   if (!sealed) {
-    context_.answer(filled.request, outcome_of(sealed.error()));
+    parts_.answer(filled.request, outcome_of(sealed.error()));
     return 0;
   }
   gets_.on_sealed(*sealed);
   if (must_wait(sealed->attributes, filled.terms)) {
     make_copies(puts_.add(filled, *sealed, Stage::kCopying), lost);
   } else {
-    context_.answer(filled.request, *sealed);
+    parts_.answer(filled.request, *sealed);
   }
   return sealed->version;
 }
@@ -107,11 +104,11 @@ Version PutService::seal(const FilledPut& filled, uint32_t lost) {
 
 [[gnu::noinline]] void PutService::make_copies(OpenPut& put, uint32_t lost) {
   put.lost = lost;
-  put.object.origin = context_.puts.origin_of(put.object);
+  put.object.origin = parts_.puts.origin_of(put.object);
   put.awaits_replicas = put.object.attributes->replicas > 1;
-  if (put.awaits_replicas) return context_.replicator->replicate(put.object, false);
+  if (put.awaits_replicas) return parts_.cluster->replication().replicate(put.object, false);
   if (!put.object.attributes.is_durable()) return on_copied(put, {});
-  context_.storage->spill(
+  parts_.storage->spiller().request(
       put.id(), [this, key = put.key](const Result<void>& result, const std::string& why) {
         OpenPut* const stored = puts_.find(key, Stage::kCopying);
         if (stored == nullptr) return;
@@ -125,7 +122,7 @@ Version PutService::seal(const FilledPut& filled, uint32_t lost) {
 }
 
 bool PutService::is_here(const OpenPut& put) const {
-  const std::optional<LocalPut> current = context_.puts.current(put.id());
+  const std::optional<LocalPut> current = parts_.puts.current(put.id());
   return current && current->version == put.object.version && current->origin == put.object.origin;
 }
 
@@ -134,7 +131,7 @@ void PutService::on_deleted(const ObjectId& id) {
   const auto is_gone = [this](const OpenPut& put) {
     const bool is_waiting = put.stage == Stage::kCopying || put.stage == Stage::kReporting;
     return is_waiting && !put.is_replacing() && !put.is_deleted && !is_here(put) &&
-           !context_.is_withheld(put.id());
+           !parts_.is_withheld(put.id());
   };
   while (OpenPut* const put = puts_.find(id, is_gone)) put->is_deleted = true;
 }
@@ -163,16 +160,16 @@ void PutService::on_copied(OpenPut& put, const PutFailure& end) {
   const bool must_confirm = attributes.replicas > 1
                                 ? attributes.is_durable
                                 : put.filled.terms.is_visible() || attributes.is_exclusive;
-  if (!must_confirm || context_.cluster == nullptr) return succeed(put);
+  if (!must_confirm || parts_.cluster == nullptr) return succeed(put);
   put.stage = Stage::kReporting;
-  context_.cluster->when_visible([this, key = put.key] {
+  parts_.cluster->membership().when_confirmed([this, key = put.key] {
     OpenPut* const reported = puts_.find(key, Stage::kReporting);
     if (reported != nullptr && !reported->is_cancelled) succeed(*reported);
   });
 }
 
 void PutService::check(OpenPut& put) {
-  const bool is_late = context_.now_ns >= put.deadline_ns;
+  const bool is_late = parts_.now_ns >= put.deadline_ns;
   if (put.stage == Stage::kCopying || put.stage == Stage::kReporting) {
     if (put.is_deleted) return succeed(put);
     if (auto failure = puts_.overdue(put)) fail(put, std::move(*failure));
@@ -190,21 +187,24 @@ void PutService::check(OpenPut& put) {
 // ---- ends ---------------------------------------------------------------------------------------
 
 void PutService::succeed(OpenPut& put) {
-  if (std::exchange(put.awaits_replicas, false)) context_.replicator->replicate(put.object, true);
+  if (std::exchange(put.awaits_replicas, false))
+    parts_.cluster->replication().replicate(put.object, true);
   put.failure = {};
   if (put.lost == 0) return finish(put.key);
   put.stage = Stage::kSuperseding;
-  put.deadline_ns = context_.now_ns + OpenPuts::kRemovalNs;
-  context_.cluster->supersede(put.name(), put.lost, [this, key = put.key] { finish(key); });
+  put.deadline_ns = parts_.now_ns + OpenPuts::kRemovalNs;
+  parts_.cluster->exclusive_puts().supersede(put.name(), put.lost,
+                                             [this, key = put.key] { finish(key); });
 }
 
 void PutService::fail(OpenPut& put, PutFailure failure) {
-  if (std::exchange(put.awaits_replicas, false)) context_.replicator->replicate(put.object, true);
+  if (std::exchange(put.awaits_replicas, false))
+    parts_.cluster->replication().replicate(put.object, true);
   put.stage = Stage::kRemoving;
   put.failure = std::move(failure);
-  put.deadline_ns = context_.now_ns + OpenPuts::kRemovalNs;
+  put.deadline_ns = parts_.now_ns + OpenPuts::kRemovalNs;
   deleter_.delete_up_to(put.tombstone());
-  context_.cluster != nullptr ? remove_elsewhere(put) : finish(put.key);
+  parts_.cluster != nullptr ? remove_elsewhere(put) : finish(put.key);
 }
 
 // It is repeated until it succeeds, or the reconciler would repair the copies of a failed put.
@@ -215,7 +215,7 @@ void PutService::remove_elsewhere(OpenPut& put) {
     if (result) finish(key);
   };
   put.is_removal_open =
-      context_.cluster->remove_put(put.tombstone(), context_.now_ns, done).has_value();
+      parts_.cluster->deletes().remove_put(put.tombstone(), parts_.now_ns, done).has_value();
 }
 
 void PutService::finish(const OpenPut::Key& key) {
@@ -229,11 +229,11 @@ void PutService::cancel(RequestId request) {
   OpenPut* const put = puts_.find(request);
   if (put == nullptr) return;
   put->is_cancelled = true;
-  put->deadline_ns = std::min(put->deadline_ns, context_.now_ns + OpenPuts::kRemovalNs);
+  put->deadline_ns = std::min(put->deadline_ns, parts_.now_ns + OpenPuts::kRemovalNs);
   if (put->is_replacing()) return replacer_.check(*put);
   if (put->stage != Stage::kClaiming) return puts_.check_soon(*put);
-  (void)context_.store.abort(put->filled.ref, request.session);
-  context_.admission.wake();
+  (void)parts_.store.abort(put->filled.ref, request.session);
+  parts_.admission.wake();
   put->failure = {Outcome::kCancelled};
   finish(put->key);
 }

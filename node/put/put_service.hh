@@ -5,9 +5,10 @@
 
 #include <string>
 
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/get/get_service.hh"
+#include "node/put/exclusive_puts.hh"
 #include "node/put/open_puts.hh"
 #include "node/put/replacer.hh"
 
@@ -18,9 +19,16 @@ namespace obj {
 // Threads: the reactor thread.
 class PutService {
  public:
-  PutService(ServiceContext& context, GetService& gets, ObjectDeleter& deleter);
+  PutService(NodeParts& parts, GetService& gets, ObjectDeleter& deleter);
 
-  void attach(Replicator& replicator);
+  Replacer& replacer() { return replacer_; }
+  // This node's copy of the id was deleted.
+  void on_deleted(const ObjectId& id);
+  // A put hears of any number of shortages, and then of the end. A failure removes nothing.
+  void on_news(const ObjectId& id, uint32_t origin, const PutNews& news);
+  // The leader has admitted this node. It forgets a node's requests with its connection.
+  void on_admitted();
+
   // An object with these attributes has been created.
   void expect(const AttributesRef& attributes) {
     may_have_pending_ |= must_wait(attributes, {});
@@ -41,7 +49,7 @@ class PutService {
 
   [[nodiscard]] bool must_wait(const AttributesRef& attributes, session::PutTerms terms) const {
     const bool is_visible = terms.is_visible() || (attributes && attributes->is_exclusive);
-    return needs_copies(attributes) || (is_visible && context_.cluster != nullptr);
+    return needs_copies(attributes) || (is_visible && parts_.cluster != nullptr);
   }
   [[nodiscard]] bool is_given_away(const FilledPut& filled) const;
   void claim(const FilledPut& filled, bool is_exclusive);
@@ -50,8 +58,6 @@ class PutService {
 
   void make_copies(OpenPut& put, uint32_t lost);
   [[nodiscard]] bool is_here(const OpenPut& put) const;
-  void on_deleted(const ObjectId& id);
-  void on_news(const ObjectId& id, uint32_t origin, const PutNews& news);
   void on_copied(OpenPut& put, const PutFailure& end);
   void check(OpenPut& put);
   void succeed(OpenPut& put);
@@ -59,12 +65,12 @@ class PutService {
   void remove_elsewhere(OpenPut& put);
   void finish(const OpenPut::Key& key);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   GetService& gets_;
   ObjectDeleter& deleter_;
-  OpenPuts puts_{context_,
+  OpenPuts puts_{parts_,
                  [this](OpenPut& put) { put.is_replacing() ? replacer_.check(put) : check(put); }};
-  Replacer replacer_{context_, gets_, deleter_, puts_};
+  Replacer replacer_{parts_, gets_, deleter_, puts_};
   // Until such a put comes, a seal saves a look at its object.
   bool may_have_pending_ = false;
   bool may_have_staged_ = false;

@@ -5,14 +5,15 @@
 #include <functional>
 #include <utility>
 
+#include "node/network/remote_objects.hh"
+
 namespace obj {
 
 using session::Outcome;
 
-Replacer::Replacer(ServiceContext& context, GetService& gets, ObjectDeleter& deleter,
-                   OpenPuts& puts)
-    : context_(context), deleter_(deleter), puts_(puts) {
-  context_.staged.set_hooks(
+Replacer::Replacer(NodeParts& parts, GetService& gets, ObjectDeleter& deleter, OpenPuts& puts)
+    : parts_(parts), deleter_(deleter), puts_(puts) {
+  parts_.staged.set_hooks(
       {.make_way = std::bind_front(&ObjectDeleter::make_way, &deleter),
        .on_published =
            [this, &gets](const Placement& object, const directory::deletes::OwnCopy& replaced) {
@@ -50,21 +51,21 @@ void Replacer::add(const FilledPut& filled, const Placement& object) {
 
 void Replacer::claim(OpenPut& put) {
   put.stage = Stage::kClaiming;
-  if (context_.cluster == nullptr) {
+  if (parts_.cluster == nullptr) {
     on_claimed(put, {});
     return;
   }
-  context_.cluster->claim({.id = put.id(),
-                           .is_replacing = true,
-                           .if_version = put.filled.terms.condition(),
-                           .access = put.filled.access,
-                           .is_staged = needs_copies(put.object.attributes),
-                           .has_replicas = put.object.attributes->replicas > 1},
-                          put.filled.deadline_ns, context_.now_ns,
-                          [this, key = put.key](const ClaimAnswer& answer) {
-                            OpenPut* const claiming = puts_.find(key, Stage::kClaiming);
-                            return claiming != nullptr ? on_claimed(*claiming, answer) : 0;
-                          });
+  parts_.cluster->exclusive_puts().claim(
+      {.id = put.id(),
+       .is_replacing = true,
+       .if_version = put.filled.terms.condition(),
+       .access = put.filled.access,
+       .is_staged = needs_copies(put.object.attributes),
+       .has_replicas = put.object.attributes->replicas > 1},
+      put.filled.deadline_ns, parts_.now_ns, [this, key = put.key](const ClaimAnswer& answer) {
+        OpenPut* const claiming = puts_.find(key, Stage::kClaiming);
+        return claiming != nullptr ? on_claimed(*claiming, answer) : 0;
+      });
 }
 
 // Returns the version that the put has taken, or 0.
@@ -72,7 +73,7 @@ Version Replacer::on_claimed(OpenPut& put, const ClaimAnswer& answer) {
   const FilledPut& filled = put.filled;
   std::optional<PutFailure> failure;
   if (!answer.grant && answer.grant.error().code == ErrorCode::kNotOwner) {
-    context_.refuse(
+    parts_.refuse(
         filled.request, filled.access,
         {"replace", "object " + to_hex(put.id()), owner_in_refusal(answer.grant.error())});
     put.is_answered = true;
@@ -81,7 +82,7 @@ Version Replacer::on_claimed(OpenPut& put, const ClaimAnswer& answer) {
     const bool exists = answer.grant.error().code == ErrorCode::kExists;
     failure = {exists ? Outcome::kExists : Outcome::kUnavailable, answer.why};
   } else {
-    put.is_answered = !context_.permits(filled.request, filled.access, "replace", put.id());
+    put.is_answered = !parts_.permits(filled.request, filled.access, "replace", put.id());
     failure = objection(put);
     if (!failure && !put.is_answered) failure = hide_later_put(put);
   }
@@ -95,7 +96,7 @@ void Replacer::correct_own_copy(const OpenPut& put, const ClaimAnswer& answer) {
   const Version own = deleter_.own_copy(put.id()).put;
   if (answer.shown == 0 || own == 0 || own != put.filled.terms.condition()) return;
   if (answer.is_replaced) return deleter_.delete_older({put.id(), answer.shown});
-  context_.cluster->hide({put.id(), own});
+  parts_.cluster->membership().review().hide({put.id(), own});
 }
 
 // This node's own put, if it is newer than the condition; or 0.
@@ -110,7 +111,7 @@ Version Replacer::later_put(const OpenPut& put) const {
 // Another comparison may have hidden that put since this one was called.
 std::optional<PutFailure> Replacer::hide_later_put(const OpenPut& put) {
   const Version visible = later_put(put);
-  if (visible != 0) context_.cluster->hide({put.id(), visible});
+  if (visible != 0) parts_.cluster->membership().review().hide({put.id(), visible});
   if (visible == 0 && put.later == 0) return std::nullopt;
   return PutFailure{Outcome::kExists, mismatch_text(std::max(visible, put.later),
                                                     put.filled.terms.condition().value_or(0))};
@@ -120,23 +121,23 @@ std::optional<PutFailure> Replacer::hide_later_put(const OpenPut& put) {
 std::optional<PutFailure> Replacer::objection(const OpenPut& put) const {
   const ObjectId& id = put.id();
   const SessionId creator = put.object.version != 0 ? kStagedSession : put.filled.request.session;
-  if (!context_.store.staged(put.object.ref, creator)) {
+  if (!parts_.store.staged(put.object.ref, creator)) {
     return PutFailure{Outcome::kNotFound};  // its scope has ended
   }
-  if (context_.replicator != nullptr && context_.replicator->is_closed()) {
+  if (parts_.cluster != nullptr && parts_.cluster->replication().is_closed()) {
     return PutFailure{Outcome::kUnavailable, "this node is stopping: use another node"};
   }
-  if (!context_.store.can_link(id)) return PutFailure{Outcome::kLimit, "its index chain is full"};
+  if (!parts_.store.can_link(id)) return PutFailure{Outcome::kLimit, "its index chain is full"};
   const std::optional<Version> wanted = put.filled.terms.condition();
   if (!wanted) return std::nullopt;
-  if (context_.is_withheld(id) && (*wanted == 0 || context_.cluster == nullptr)) {
+  if (parts_.is_withheld(id) && (*wanted == 0 || parts_.cluster == nullptr)) {
     return PutFailure{Outcome::kUnavailable,
                       "its version cannot be compared: this node withholds an object with this id "
                       "until it knows whether that was deleted; try again, or delete the id"};
   }
-  const std::optional<LocalPut> current = context_.puts.current(id);
+  const std::optional<LocalPut> current = parts_.puts.current(id);
   const Version held = current ? current->version : 0;
-  if (context_.cluster == nullptr && held != *wanted) {
+  if (parts_.cluster == nullptr && held != *wanted) {
     return PutFailure{Outcome::kExists, mismatch_text(held, *wanted)};
   }
   if (*wanted == 0 && current && current->is_primary) {
@@ -151,24 +152,24 @@ std::optional<PutFailure> Replacer::objection(const OpenPut& put) const {
 // put that needs no copies, the grant was the commit.
 Version Replacer::stage(OpenPut& put) {
   const AttributesRef attributes = put.object.attributes;
-  if (context_.replicator != nullptr) context_.replicator->set_version_apart(true);
-  const Version version = context_.store.clock().stamp();
+  if (parts_.cluster != nullptr) parts_.cluster->replication().set_version_apart(true);
+  const Version version = parts_.store.clock().stamp();
   // Storage tells records apart by their origin, so each attempt has its own.
   const auto attempt =
-      static_cast<uint32_t>(hash(put.id(), version ^ context_.puts.origin_of(put.object)));
+      static_cast<uint32_t>(hash(put.id(), version ^ parts_.puts.origin_of(put.object)));
   const uint32_t origin = needs_copies(attributes) ? std::max(attempt, 1U) : 0;
-  put.object = context_.staged.add(put.object.ref, version, origin);
+  put.object = parts_.staged.add(put.object.ref, version, origin);
   put.stage = Stage::kCopying;
   put.awaits_replicas = attributes->replicas > 1;
   put.awaits_storage = attributes->is_durable;
-  put.is_leaders = needs_copies(attributes) && context_.replicator != nullptr &&
-                   context_.replicator->has_commits();
+  put.is_leaders = needs_copies(attributes) && parts_.cluster != nullptr &&
+                   parts_.cluster->replication().has_commits();
   if (put.is_leaders) {
-    context_.replicator->begin(put.object);
+    parts_.cluster->replication().commits().begin(put.object);
   } else if (put.awaits_storage) {
-    context_.staged.store(put.name(), [](const Result<void>&, const std::string&) {});
+    parts_.staged.store(put.name(), [](const Result<void>&, const std::string&) {});
   } else {
-    context_.staged.publish(put.name());
+    parts_.staged.publish(put.name());
   }
   return version;
 }
@@ -185,19 +186,19 @@ void Replacer::commit(OpenPut& put) {
     put.stage = Stage::kCommitting;
     put.failure = {};
     put.short_at_ns = 0;
-    put.deadline_ns = std::max(put.deadline_ns, context_.now_ns + OpenPuts::kRemovalNs);
-    return context_.replicator->commit(put.name());
+    put.deadline_ns = std::max(put.deadline_ns, parts_.now_ns + OpenPuts::kRemovalNs);
+    return parts_.cluster->replication().commits().send(directory::commits::Commit{put.name()});
   }
-  if (context_.replicator != nullptr) {
-    const std::string why = context_.replicator->why_no_leader();
+  if (parts_.cluster != nullptr) {
+    const std::string why = parts_.cluster->replication().why_no_leader();
     if (!why.empty())
       return fail(put, {Outcome::kUnavailable, "the replace needs a leader, but " + why});
   }
   if (auto failure = objection(put)) return fail(put, std::move(*failure));
-  if (context_.cluster == nullptr && deleter_.own_copy(put.id()).put > put.object.version) {
+  if (parts_.cluster == nullptr && deleter_.own_copy(put.id()).put > put.object.version) {
     return begin_again(put);  // a start would prefer the record of that put
   }
-  context_.staged.publish(put.name());
+  parts_.staged.publish(put.name());
 }
 
 void Replacer::on_refused(const directory::commits::Refused& refused) {
@@ -226,7 +227,7 @@ void Replacer::on_new_connection() {
 }
 
 void Replacer::begin_again(OpenPut& put) {
-  context_.staged.take_back(put.name());
+  parts_.staged.take_back(put.name());
   put.awaits_replicas = put.awaits_storage = false;
   if (put.is_answered) return fail(put, {});
   claim(put);
@@ -259,7 +260,7 @@ void Replacer::begin_removal(OpenPut& put) {
   put.stage = Stage::kRemoving;
   put.awaits_replicas = put.awaits_storage = false;
   put.failure = {};
-  put.deadline_ns = std::max(put.deadline_ns, context_.now_ns + OpenPuts::kRemovalNs);
+  put.deadline_ns = std::max(put.deadline_ns, parts_.now_ns + OpenPuts::kRemovalNs);
   deleter_.delete_older(put.name());
   remove_older(put);
 }
@@ -278,16 +279,16 @@ void Replacer::remove_older(OpenPut& put) {
   const auto done = [this, key = put.key](const Result<void>& result, const std::string& why) {
     OpenPut& ended = *puts_.find(key);
     ended.is_removal_open = false;
-    if (!result && context_.cluster != nullptr) return;
+    if (!result && parts_.cluster != nullptr) return;
     if (may_be_superseded(ended)) {
       puts_.doubt(ended, {Outcome::kUnavailable,
                           "this node lost the leader during the replace, and another put has taken "
                           "its place: read the value to see whether that has built on it"});
     }
     // The journal may still count its record as one that the leader has not heard of.
-    if (context_.cluster != nullptr && ended.object.attributes.is_durable()) {
+    if (parts_.cluster != nullptr && ended.object.attributes.is_durable()) {
       ended.is_removal_open = true;
-      return context_.cluster->when_visible([this, key] {
+      return parts_.cluster->membership().when_confirmed([this, key] {
         puts_.succeed(*puts_.find(key));
         end(*puts_.find(key));
       });
@@ -298,7 +299,7 @@ void Replacer::remove_older(OpenPut& put) {
     end(ended);
   };
   const PutName name = put.name();
-  if (context_.cluster == nullptr) {
+  if (parts_.cluster == nullptr) {
     return deleter_.secure(directory::Tombstone::of_older(name), put.replaced.put != 0, done);
   }
   directory::deletes::ReplaceEnded ended{
@@ -306,15 +307,16 @@ void Replacer::remove_older(OpenPut& put) {
       .verdict = {.put = name},
       .has_replicas = put.object.attributes->replicas > 1};
   ended.request.own.may_return = deleter_.tombstones().may_return(name.id);
-  put.is_removal_open = context_.cluster->end_replace(ended, context_.now_ns, done).has_value();
+  put.is_removal_open =
+      parts_.cluster->deletes().end_replace(ended, parts_.now_ns, done).has_value();
 }
 
 // ---- ends ---------------------------------------------------------------------------------------
 
 void Replacer::check(OpenPut& put) {
-  const bool is_late = context_.now_ns >= put.deadline_ns;
+  const bool is_late = parts_.now_ns >= put.deadline_ns;
   if (put.stage == Stage::kCommitting || put.stage == Stage::kRemoving) {
-    if (context_.cluster == nullptr || put.failure.outcome != Outcome::kOk) return;
+    if (parts_.cluster == nullptr || put.failure.outcome != Outcome::kOk) return;
     if (put.stage == Stage::kRemoving) remove_older(put);
     if (!is_late && !put.is_answered) return;
     puts_.doubt(put, {Outcome::kUnavailable,
@@ -346,14 +348,15 @@ void Replacer::fail(OpenPut& put, PutFailure failure) {
   put.awaits_replicas = put.awaits_storage = false;
   put.failure = std::move(failure);
   give_back(put);
-  if (is_staged && put.is_leaders) context_.replicator->abort(put.name());
+  if (is_staged && put.is_leaders)
+    parts_.cluster->replication().commits().send(directory::commits::Abort{put.name()});
   if (put.is_leaders || put.object.version == 0) {
     puts_.fail(put, put.failure);
     return end(put);
   }
-  if (context_.cluster != nullptr) {  // which ends the claim
-    (void)context_.cluster->remove_put(put.tombstone(), context_.now_ns,
-                                       [](const Result<void>&, const std::string&) {});
+  if (parts_.cluster != nullptr) {  // which ends the claim
+    (void)parts_.cluster->deletes().remove_put(put.tombstone(), parts_.now_ns,
+                                               [](const Result<void>&, const std::string&) {});
   }
   deleter_.secure(directory::Tombstone::of_staged(put.name()), false,
                   [this, key = put.key](const Result<void>& result, const std::string& why) {
@@ -366,14 +369,13 @@ void Replacer::fail(OpenPut& put, PutFailure failure) {
 }
 
 void Replacer::give_back(OpenPut& put) {
-  context_.admission.wake();
+  parts_.admission.wake();
   if (put.object.version == 0) {
-    (void)context_.store.abort(put.object.ref, put.filled.request.session);
+    (void)parts_.store.abort(put.object.ref, put.filled.request.session);
     return;
   }
-  context_.staged.take_back(put.name());
-  if (context_.store.staged(put.object.ref, kStagedSession))
-    context_.store.drop_staged(put.object.ref);
+  parts_.staged.take_back(put.name());
+  if (parts_.store.staged(put.object.ref, kStagedSession)) parts_.store.drop_staged(put.object.ref);
 }
 
 void Replacer::end(OpenPut& put) {

@@ -6,9 +6,10 @@
 #include <optional>
 #include <string>
 
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/get/get_service.hh"
+#include "node/put/exclusive_puts.hh"
 #include "node/put/open_puts.hh"
 
 namespace obj {
@@ -19,7 +20,7 @@ namespace obj {
 // Threads: the reactor thread.
 class Replacer {
  public:
-  Replacer(ServiceContext& context, GetService& gets, ObjectDeleter& deleter, OpenPuts& puts);
+  Replacer(NodeParts& parts, GetService& gets, ObjectDeleter& deleter, OpenPuts& puts);
 
   // REQUIRES: ObjectStore::staged() has returned `object`.
   void add(const FilledPut& filled, const Placement& object);
@@ -55,7 +56,7 @@ class Replacer {
   void end(OpenPut& put);
   void let_next_begin(const ObjectId& id);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   ObjectDeleter& deleter_;
   OpenPuts& puts_;
 };

@@ -23,18 +23,18 @@ int32_t timeout_ms_until(uint64_t deadline_ns, uint64_t now_ns) {
 
 using session::Outcome;
 
-ScopedPuts::ScopedPuts(ServiceContext& context, CreateService& creates, Lifetimes& lifetimes,
+ScopedPuts::ScopedPuts(NodeParts& parts, CreateService& creates, Lifetimes& lifetimes,
                        uint64_t default_grace_ms)
-    : context_(context),
+    : parts_(parts),
       creates_(creates),
       lifetimes_(lifetimes),
-      members_(context, lifetimes, default_grace_ms, [this](ScopeId scope) { on_ended(scope); }) {}
+      members_(parts, lifetimes, default_grace_ms, [this](ScopeId scope) { on_ended(scope); }) {}
 
 // ---- requests -----------------------------------------------------------------------------------
 
 void ScopedPuts::create(RequestId request, const op::Create& create) {
   const ScopeId scope = create.attributes->scope;
-  const Waiting waiting{request, create, deadline_after_ms(context_.now_ns, create.timeout_ms)};
+  const Waiting waiting{request, create, deadline_after_ms(parts_.now_ns, create.timeout_ms)};
   switch (members_.join_at_once(request.session, scope)) {
     case ScopeMembers::Membership::kMember: return enqueue(waiting);
     case ScopeMembers::Membership::kEnded: return refuse_ended(request, create.scope_name);
@@ -51,7 +51,7 @@ void ScopedPuts::put(RequestId request, const op::PutInline& put,
   const bool may_pass =
       members_.join_at_once(request.session, scope) == ScopeMembers::Membership::kMember &&
       !queues_.contains(scope) && fits(scope, quota_bytes_of(put.data_bytes, put.metadata_bytes));
-  if (!may_pass) return context_.answer(request, Outcome::kNoRoom);
+  if (!may_pass) return parts_.answer(request, Outcome::kNoRoom);
   creates_.put(request, put, staging);
 }
 
@@ -78,10 +78,10 @@ void ScopedPuts::end_session(SessionId session) {
 }
 
 void ScopedPuts::refuse_ended(RequestId request, const std::string& name) const {
-  context_.answer(request, Outcome::kNotOwner,
-                  "scope " + name +
-                      " has ended while this client was a member, and its objects are freed; open "
-                      "it again to start afresh");
+  parts_.answer(request, Outcome::kNotOwner,
+                "scope " + name +
+                    " has ended while this client was a member, and its objects are freed; open "
+                    "it again to start afresh");
 }
 
 // ---- the quota ----------------------------------------------------------------------------------
@@ -121,28 +121,28 @@ bool ScopedPuts::pass_or_refuse(const Waiting& waiting, bool is_first) {
     return members_.describe(scope) + " has a quota of " + size_text(quota) + " on each node";
   };
   if (quota != 0 && bytes > quota) {
-    context_.answer(waiting.request, Outcome::kTooLarge, quota_text());
+    parts_.answer(waiting.request, Outcome::kTooLarge, quota_text());
     return true;
   }
   if (is_first && fits(scope, bytes)) {
     admitting_[{waiting.request.session, waiting.request.tag}] = {scope, bytes, create.id};
     reserved_bytes_[scope] += bytes;
     lifetimes_.uses().change(scope, [](auto& use) { use.holds++; });
-    context_.observer = this;
-    create.timeout_ms = timeout_ms_until(waiting.deadline_ns, context_.now_ns);
+    parts_.answer_observer = this;
+    create.timeout_ms = timeout_ms_until(waiting.deadline_ns, parts_.now_ns);
     creates_.create(waiting.request, create);
     return true;
   }
-  const bool exists = context_.store.look_up(create.id) || context_.is_cold(create.id);
+  const bool exists = parts_.store.look_up(create.id) || parts_.is_cold(create.id);
   if (exists && !create.attributes.is_replacing()) {
-    context_.answer(waiting.request, Outcome::kExists);
+    parts_.answer(waiting.request, Outcome::kExists);
     return true;
   }
-  if (context_.now_ns < waiting.deadline_ns) return false;
-  context_.counters.out_of_memory++;
-  context_.answer(waiting.request, Outcome::kOutOfMemory,
-                  quota_text() + ", and uses " + size_text(used_bytes(scope)) + " here" +
-                      (is_first ? "" : "; earlier puts wait for it"));
+  if (parts_.now_ns < waiting.deadline_ns) return false;
+  parts_.counters.out_of_memory++;
+  parts_.answer(waiting.request, Outcome::kOutOfMemory,
+                quota_text() + ", and uses " + size_text(used_bytes(scope)) + " here" +
+                    (is_first ? "" : "; earlier puts wait for it"));
   return true;
 }
 
@@ -153,13 +153,13 @@ void ScopedPuts::advance() {
   }
   for (const auto& [scope, queue] : queues_) {
     timer_.watch();
-    timer_.fire_by(std::min(queue.deadline_ns, context_.now_ns + kLookEveryNs));
+    timer_.fire_by(std::min(queue.deadline_ns, parts_.now_ns + kLookEveryNs));
   }
 }
 
 void ScopedPuts::advance(Queue& queue) {
   std::list<Waiting>& all = queue.waiting;
-  const bool is_any_late = context_.now_ns >= queue.deadline_ns;
+  const bool is_any_late = parts_.now_ns >= queue.deadline_ns;
   if (is_any_late) queue.deadline_ns = kForeverNs;
   for (auto waiting = all.begin(); waiting != all.end();) {
     if (pass_or_refuse(*waiting, waiting == all.begin())) {
@@ -183,7 +183,7 @@ void ScopedPuts::on_answer(RequestId request, const Placement* placement) {
     unsealed_[{request.session, placement->ref.slot}] = entry->second;
     admitting_.erase(entry);
   }
-  if (admitting_.empty()) context_.observer = nullptr;
+  if (admitting_.empty()) parts_.answer_observer = nullptr;
 }
 
 void ScopedPuts::adopt_unsealed(SessionId session, const Placement& placement) {
@@ -230,8 +230,8 @@ void ScopedPuts::on_ended(ScopeId scope) {
       continue;
     }
     const ObjectRef ref{entry->first.second, entry->second.generation};
-    if (context_.store.look(ref)) context_.store.withdraw(entry->second.id);
-    context_.store.remove_staged(ref);
+    if (parts_.store.look(ref)) parts_.store.withdraw(entry->second.id);
+    parts_.store.remove_staged(ref);
     entry = release(unsealed_, entry);
   }
 }

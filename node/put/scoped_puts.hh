@@ -22,9 +22,9 @@ namespace obj {
 
 // Lifetime: the constructor's arguments must outlive it.
 // Threads:  the reactor thread.
-class ScopedPuts : private AnswerObserver {
+class ScopedPuts {
  public:
-  ScopedPuts(ServiceContext& context, CreateService& creates, Lifetimes& lifetimes,
+  ScopedPuts(NodeParts& parts, CreateService& creates, Lifetimes& lifetimes,
              uint64_t default_grace_ms);
 
   ScopeMembers& members() { return members_; }
@@ -41,6 +41,8 @@ class ScopedPuts : private AnswerObserver {
   // Does not answer. False: `request` does not wait here.
   bool cancel(RequestId request);
   void end_session(SessionId session);
+  // Hears of answers before they are sent. `placement` is null unless the answer tells one.
+  void on_answer(RequestId request, const Placement* placement);
 
  private:
   // An eviction can make room in a quota after the timers have run.
@@ -74,12 +76,11 @@ class ScopedPuts : private AnswerObserver {
   bool fits(ScopeId scope, uint64_t bytes) const;
   void refuse_ended(RequestId request, const std::string& name) const;
 
-  void on_answer(RequestId request, const Placement* placement) override;
   void release_unsealed(SessionId session, ObjectRef ref);
   Reservations::iterator release(Reservations& all, Reservations::iterator entry);
   void on_ended(ScopeId scope);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   CreateService& creates_;
   Lifetimes& lifetimes_;
   ScopeMembers members_;
@@ -88,7 +89,7 @@ class ScopedPuts : private AnswerObserver {
   Reservations admitting_;           // by tag
   Reservations unsealed_;            // by slot
   std::map<ScopeId, uint64_t> reserved_bytes_;
-  Timer timer_{context_.timers, [this](uint64_t) { advance(); }};
+  Timer timer_{parts_.timers, [this](uint64_t) { advance(); }};
 };
 
 }  // namespace obj

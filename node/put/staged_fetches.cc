@@ -10,7 +10,7 @@ namespace obj {
 
 using replication::Reply;
 
-StagedFetches::StagedFetches(const ClusterParts& parts, PullDriver& driver, OnEnded on_ended)
+StagedFetches::StagedFetches(NodeParts& parts, PullDriver& driver, OnEnded on_ended)
     : parts_(parts), driver_(driver), on_ended_(std::move(on_ended)) {
   driver_.peers().attach_staged(*this);
 }

@@ -12,7 +12,7 @@
 #include "base/loop/timer_queue.hh"
 #include "directory/commit_messages.hh"
 #include "fabric/pull/copy_read.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/pull_driver.hh"
 
 namespace obj {
@@ -25,7 +25,7 @@ class StagedFetches : private ReadCompletions, private AdmissionListener {
   // After kDone, the put is in StagedPuts. Never called from inside a call of this class.
   using OnEnded = std::function<void(const directory::PutName&, replication::Reply)>;
 
-  StagedFetches(const ClusterParts& parts, PullDriver& driver, OnEnded on_ended);
+  StagedFetches(NodeParts& parts, PullDriver& driver, OnEnded on_ended);
 
   // REQUIRES: the put is neither staged nor being fetched.
   void start(const directory::commits::Stage& order);
@@ -82,7 +82,7 @@ class StagedFetches : private ReadCompletions, private AdmissionListener {
   void stop(uint64_t number, Fetch& fetch, replication::Reply reply);
   void finish(const Fetch& fetch);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   PullDriver& driver_;
   const OnEnded on_ended_;
   std::map<uint64_t, Fetch> fetches_;  // by a number of their own

@@ -44,14 +44,16 @@ void StagedPuts::store(const PutName& put, DoneCallback done) {
   if (has_record(put)) return done({}, "");
   entry.waiters.push_back(std::move(done));
   if (std::exchange(entry.is_writing, true)) return;
-  storage_->write_staged(entry.object, [this, put, ref = entry.object.ref](
-                                           const Result<void>& result, const std::string& why) {
-    const auto found = entries_.find(put);
-    if (found == entries_.end() || found->second.object.ref != ref) return;
-    found->second.is_writing = false;
-    for (const DoneCallback& waiter : std::exchange(found->second.waiters, {})) waiter(result, why);
-    hooks_.on_stored(put, result, why);
-  });
+  storage_->spiller().write_staged(
+      entry.object,
+      [this, put, ref = entry.object.ref](const Result<void>& result, const std::string& why) {
+        const auto found = entries_.find(put);
+        if (found == entries_.end() || found->second.object.ref != ref) return;
+        found->second.is_writing = false;
+        for (const DoneCallback& waiter : std::exchange(found->second.waiters, {}))
+          waiter(result, why);
+        hooks_.on_stored(put, result, why);
+      });
 }
 
 // ---- ends ---------------------------------------------------------------------------------------
@@ -59,7 +61,7 @@ void StagedPuts::store(const PutName& put, DoneCallback done) {
 std::optional<Placement> StagedPuts::extract(const PutName& put) {
   const auto entry = entries_.extract(put);
   if (entry.empty()) return std::nullopt;
-  if (entry.mapped().is_writing) storage_->cancel_staged(entry.mapped().object.ref);
+  if (entry.mapped().is_writing) storage_->spiller().on_removed(entry.mapped().object.ref);
   return entry.mapped().object;
 }
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "directory/delete_messages.hh"
-#include "node/storage/cold_storage.hh"
+#include "node/storage/storage.hh"
 #include "store/object_store.hh"
 #include "store/room/admission.hh"
 
@@ -40,7 +40,7 @@ class StagedPuts {
   StagedPuts(ObjectStore& store, Admission& admission) : store_(store), admission_(admission) {}
 
   void set_hooks(Hooks hooks) { hooks_ = std::move(hooks); }
-  void attach(ColdStorage& storage) { storage_ = &storage; }
+  void attach(Storage& storage) { storage_ = &storage; }
 
   // Takes a filled object over as that put. REQUIRES: ObjectStore::staged(), and !find() of the
   // put.
@@ -76,7 +76,7 @@ class StagedPuts {
 
   ObjectStore& store_;
   Admission& admission_;
-  ColdStorage* storage_ = nullptr;
+  Storage* storage_ = nullptr;
   Hooks hooks_;
   std::map<PutName, Entry> entries_;
 };

@@ -11,13 +11,13 @@
 #include "fabric/pull/source_order.hh"
 #include "node/get/locations.hh"
 #include "node/network/remote_objects.hh"
-#include "node/ranges/range_judge.hh"
+#include "node/ranges/range_task.hh"
 
 namespace obj {
 
 using session::RangeVerdict;
 
-RangeSources::RangeSources(const ClusterParts& of, const BufferTable& registered,
+RangeSources::RangeSources(NodeParts& of, const BufferTable& registered,
                            std::function<void(uint64_t)> advance, ReadCompletions& completions,
                            RemoteObjects* others)
     : parts(of),
@@ -134,7 +134,7 @@ void RangeJob::close(Entry& entry) {
 void RangeJob::look_here(uint32_t index) {
   Entry& entry = entries_[index];
   RangeTask& task = entry.task;
-  const ClusterParts& parts = sources_.parts;
+  NodeParts& parts = sources_.parts;
   const ObjectId& id = task.id();
   if (const auto sight = parts.store.look_up(id)) {
     if (sight->placement.is_moving || copied_bytes_ >= kTurnBytes) return ready_.push_back(index);
@@ -159,7 +159,7 @@ void RangeJob::look_here(uint32_t index) {
 
 void RangeJob::copy_from_memory(uint32_t index, const Placement& placement) {
   Entry& entry = entries_[index];
-  const ClusterParts& parts = sources_.parts;
+  NodeParts& parts = sources_.parts;
   RangeTask& task = entry.task;
   const ObjectShape shape = shape_of(shape_of(placement, parts.self));
   if (const auto next = pick_replaced(entry, shape)) return carry_out(index, *next);
@@ -269,7 +269,7 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
   if (!shape) return Next::kDone;
   if (const auto next = pick_replaced(entry, *shape)) return *next;
   if (!task.set_put(*shape)) return Next::kDone;
-  const ClusterParts& parts = sources_.parts;
+  NodeParts& parts = sources_.parts;
   const FailedPaths& paths = sources_.peers->failed_paths();
   std::vector<Source>& untried = entry.untried.sources;
   const directory::DirectoryClient& client = sources_.cluster->directory();

@@ -15,7 +15,7 @@
 #include "client/session/range_lane.hh"
 #include "directory/client/batch_lookups.hh"
 #include "node/base/buffer_table.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/ranges/range_task.hh"
 #include "node/ranges/record_reads.hh"
 
@@ -26,9 +26,8 @@ class ReadScheduler;
 class RemoteObjects;
 
 struct RangeSources {
-  RangeSources(const ClusterParts& of, const BufferTable& registered,
-               std::function<void(uint64_t)> advance, ReadCompletions& completions,
-               RemoteObjects* others);
+  RangeSources(NodeParts& of, const BufferTable& registered, std::function<void(uint64_t)> advance,
+               ReadCompletions& completions, RemoteObjects* others);
 
   // When a job may post its next reads from other nodes; 0 if no bandwidth limit is set.
   uint64_t next_turn_ns() const;
@@ -37,7 +36,7 @@ struct RangeSources {
   // A read has found its put gone. The next one takes its turn, or its lookup would be as stale.
   void refund(uint32_t size_bytes);
 
-  const ClusterParts parts;
+  NodeParts& parts;
   const BufferTable& buffers;
   Timer timer;  // advances the jobs
   RecordReads records;

@@ -3,24 +3,22 @@
 
 #include <algorithm>
 
-#include "node/lookup/locator.hh"
+#include "node/get/use_notices.hh"
 #include "node/network/remote_objects.hh"
 
 namespace obj {
 
 using session::kLaneRangesMax;
 
-void RangeService::attach(RemoteObjects& cluster) {
-  cluster_ = &cluster;
-  cluster.driver().peers().attach_ranges(*this);
-}
+void RangeService::attach(RemoteObjects& cluster) { cluster.driver().peers().attach_ranges(*this); }
 
 // A client reuses a lane with an open request only when it has given up on that request.
 void RangeService::read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
                         uint16_t features, uint64_t now_ns) {
   if (!sources_) {
     const auto on_due = [this](uint64_t at_ns) { advance(at_ns); };
-    sources_ = std::make_unique<RangeSources>(parts_(), buffers_, on_due, completions(), cluster_);
+    sources_ =
+        std::make_unique<RangeSources>(parts_, buffers_, on_due, completions(), parts_.cluster);
   }
   sources_->timer.wake();
   sources_->now_ns = now_ns;

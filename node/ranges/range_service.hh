@@ -5,7 +5,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -13,8 +12,9 @@
 
 #include "base/clock.hh"
 #include "node/base/answers.hh"
+#include "node/base/node_parts.hh"
 #include "node/ranges/range_job.hh"
-#include "node/ranges/range_requests.hh"
+#include "node/session/operation.hh"
 
 namespace obj {
 
@@ -24,22 +24,23 @@ namespace obj {
 //
 // Lifetime: The constructor's arguments must outlive it. The cluster and the parts must live until
 // the last call. Threads:  the reactor thread.
-class RangeService : public RangeRequests, private ReadCompletions {
+class RangeService : private ReadCompletions {
  public:
   // If nothing arrives for a request for so long, it tries its next sources.
   static constexpr uint64_t kStallNs = 10'000'000'000;
 
-  // `parts` is called at the first request.
-  RangeService(Answers& answers, const BufferTable& buffers, std::function<ClusterParts()> parts)
-      : answers_(answers), buffers_(buffers), parts_(std::move(parts)) {}
+  RangeService(Answers& answers, const BufferTable& buffers, NodeParts& parts)
+      : answers_(answers), buffers_(buffers), parts_(parts) {}
 
   // Before the first request.
   void attach(RemoteObjects& cluster);
 
+  // Answers the request once, now or later, unless its session ends first.
   void read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
-            uint16_t features, uint64_t now_ns) override;
-  void cancel(RequestId request) override;
-  void end_session(SessionId session) override;
+            uint16_t features, uint64_t now_ns);
+  // Answers the request with kCancelled, if it is an open one of this service.
+  void cancel(RequestId request);
+  void end_session(SessionId session);
 
   // Ends all requests, and those that come later, with kUnavailable.
   void stop();
@@ -87,8 +88,7 @@ class RangeService : public RangeRequests, private ReadCompletions {
 
   Answers& answers_;
   const BufferTable& buffers_;
-  const std::function<ClusterParts()> parts_;
-  RemoteObjects* cluster_ = nullptr;
+  NodeParts& parts_;
   std::unique_ptr<RangeSources> sources_;
   std::vector<std::unique_ptr<Lane>> lanes_;  // by the number in their cookies
   std::vector<Lane*> busy_;                   // with a request, or with reads in flight

@@ -74,4 +74,10 @@ class RangeTask {
   bool has_failed_ = false;
 };
 
+// The failure that an attempt reports to the client. `before`: what the range's last attempt
+// reported, as the client has sent it back; any value is harmless. A range gives up after the same
+// times as a pull.
+session::RangeFailure judge_range(const session::RangeFailure& before,
+                                  const session::RangeResult& attempt, uint64_t now_ns);
+
 }  // namespace obj

@@ -11,17 +11,12 @@ namespace {
 
 constexpr Error kRecordReadCancelled{ErrorCode::kCancelled, 0, "read of a record"};
 
-ClusterParts with_foreign_records(ClusterParts parts, const ForeignRecords& records) {
-  parts.foreign_records = &records;
-  return parts;
-}
-
 }  // namespace
 
-RecordReads::RecordReads(const ClusterParts& parts, ReadCompletions& completions)
+RecordReads::RecordReads(NodeParts& parts, ReadCompletions& completions)
     : completions_(completions),
-      parts_(with_foreign_records(parts, foreign_)),
-      server_(parts_),
+      parts_(parts),
+      server_(parts, nullptr, nullptr, &foreign_),
       timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }) {}
 
 void RecordReads::post(const ReadOrder& order, const SpilledObject* foreign) {
@@ -61,7 +56,7 @@ bool RecordReads::may_read_directly(const ReadOrder& order, uint64_t now_ns) con
   if (order.size_bytes == 0 || offset % kSpillBlock != 0 || address % kSpillBlock != 0) {
     return false;
   }
-  const SpilledObject* const record = parts_.find_record(order.copy.id);
+  const SpilledObject* const record = server_.window().find_record(order.copy.id);
   if (record == nullptr || record->copy.origin != order.copy.generation) return false;
   const uint64_t payload_bytes =
       transfer_bytes(record->copy.data_bytes, record->copy.metadata_bytes);
@@ -78,7 +73,7 @@ bool RecordReads::may_read_directly(const ReadOrder& order, uint64_t now_ns) con
 
 void RecordReads::read_directly(Posted& posted) {
   const ReadOrder& order = posted.order;
-  const SpilledObject& record = *parts_.find_record(order.copy.id);
+  const SpilledObject& record = *server_.window().find_record(order.copy.id);
   posted.store = record.place.store;
   disks_[record.place.store].reads++;
   parts_.storage->read_range(
@@ -88,7 +83,7 @@ void RecordReads::read_directly(Posted& posted) {
        .sums = &posted.sums,
        .done = [this, &posted](const Result<void>& result) { on_direct_read(posted, result); },
        .foreign_place =
-           parts_.is_foreign(order.copy.id) ? std::optional(record.place) : std::nullopt,
+           server_.window().is_foreign(order.copy.id) ? std::optional(record.place) : std::nullopt,
        .is_exposed = true});
 }
 

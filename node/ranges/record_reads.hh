@@ -11,7 +11,7 @@
 
 #include "base/loop/timer_queue.hh"
 #include "fabric/read_transport.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/serve/record_server.hh"
 
 namespace obj {
@@ -31,7 +31,7 @@ struct RecordReadCounters {
 // Threads:  the reactor thread.
 class RecordReads {
  public:
-  RecordReads(const ClusterParts& parts, ReadCompletions& completions);
+  RecordReads(NodeParts& parts, ReadCompletions& completions);
 
   // An order of no bytes is a check. `foreign`: the record, if another node wrote it to shared
   // storage. Each order completes once, from a timer; until then its destination may be written.
@@ -67,7 +67,7 @@ class RecordReads {
 
   ReadCompletions& completions_;
   ForeignRecords foreign_;
-  const ClusterParts parts_;
+  NodeParts& parts_;
   RecordServer server_;
   Timer timer_;
   std::unordered_map<ReadCookie, Posted> posted_;

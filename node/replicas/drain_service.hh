@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/loop/timer_queue.hh"
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/session/operation.hh"
 
 namespace obj {
@@ -15,7 +15,7 @@ namespace obj {
 // Threads: the reactor thread.
 class DrainService {
  public:
-  explicit DrainService(ServiceContext& context) : context_(context) {}
+  explicit DrainService(NodeParts& parts) : parts_(parts) {}
 
   void handle(RequestId request, const op::Drain& drain, const Access& access);
   void end_session(SessionId session);
@@ -32,9 +32,9 @@ class DrainService {
   void advance();
   bool answer(const Wait& wait) const;
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   std::vector<Wait> waits_;
-  Timer timer_{context_.timers, [this](uint64_t) { advance(); }};
+  Timer timer_{parts_.timers, [this](uint64_t) { advance(); }};
 };
 
 }  // namespace obj

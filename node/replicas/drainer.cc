@@ -9,6 +9,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/size_text.hh"
+#include "node/get/locations.hh"
 
 namespace obj {
 namespace {
@@ -125,7 +126,7 @@ void Drainer::ask_with_likeness(Item& item) {
     if (!is_running() || found == open_.end() || found->second.origin != item.origin ||
         !found->second.is_hashed)
       return;
-    const auto put = held_put(parts_, item.id);
+    const auto put = parts_.held_put(item.id);
     if (!digest || !put) {
       if (!is_gone(item)) skip(item, Outcome::kDamaged, "its record in storage cannot be restored");
       return close(item.id, true);
@@ -157,7 +158,7 @@ void Drainer::step(uint64_t now_ns) {
 }
 
 void Drainer::check(uint64_t now_ns) {
-  check_at_ns_ = now_ns + ReconcilerLink::kCheckEveryNs;
+  check_at_ns_ = now_ns + Replication::kCheckEveryNs;
   status_.why.clear();
   for (auto next = open_.begin(); next != open_.end();) {
     const Item item = next++->second;
@@ -229,7 +230,7 @@ void Drainer::fill_window() {
 replication::Request Drainer::request_for(const Item& item) const {
   replication::Request request{
       .id = item.id, .origin = item.origin, .purpose = item.purpose, .may_evict = may_evict_};
-  const auto put = held_put(parts_, item.id);
+  const auto put = parts_.held_put(item.id);
   if (item.purpose != Purpose::kDrain || !put) return request;
   const auto sight = parts_.store.look_up(item.id);
   request.replicas = put->attributes->replicas;
@@ -238,9 +239,7 @@ replication::Request Drainer::request_for(const Item& item) const {
   return request;
 }
 
-bool Drainer::is_gone(const Item& item) const {
-  return held_origin(parts_, item.id) != item.origin;
-}
+bool Drainer::is_gone(const Item& item) const { return parts_.held_origin(item.id) != item.origin; }
 
 void Drainer::count_done(const Item& item) {
   if (!is_running()) return;
@@ -278,7 +277,7 @@ void Drainer::finish_if_empty() {
                   (unsealed == 1 ? " object" : " objects") + " (`objctl status` names them)";
     return;
   }
-  if (parts_.withheld_count() > 0) {
+  if (parts_.puts.withheld_count() > 0) {
     status_.why = "it waits for objects that this node withholds: see unconfirmed_objects";
     return;
   }

@@ -13,26 +13,41 @@
 #include "base/containers/flat_map.hh"
 #include "base/containers/seeded_id_hash.hh"
 #include "base/loop/timer_queue.hh"
+#include "client/session/layout.hh"
+#include "node/base/node_parts.hh"
 #include "node/replicas/put_digests.hh"
-#include "node/replicas/reconciler_link.hh"
-#include "node/replicas/replicator.hh"
 
 namespace obj {
+
+class Replication;
+
+struct DrainStatus {
+  enum class Stage : uint8_t { kOff, kRunning, kDrained };
+
+  Stage stage = Stage::kOff;
+  // kOff: why. kRunning: what it waits for, if not for transfers.
+  session::Outcome outcome = session::Outcome::kCancelled;
+  std::string why{};
+  Holding total{};
+  Holding done{};
+  uint64_t short_objects = 0;    // have fewer replicas than their puts asked for
+  uint64_t skipped_objects = 0;  // are damaged, or differ from another put of their id
+  bool is_taking_back = false;   // kOff: the heirs are still releasing their copies
+};
 
 // Lifetime: the constructor's arguments must outlive it. `timer` must call step().
 // Threads:  the reactor thread.
 // Limits:   about 100 bytes for each object while it runs.
 class Drainer {
  public:
-  Drainer(const ClusterParts& parts, ReconcilerLink& link, PutDigests& digests, Timer& timer,
-          uint64_t seed)
+  Drainer(NodeParts& parts, Replication& link, PutDigests& digests, Timer& timer, uint64_t seed)
       : parts_(parts),
         link_(link),
         digests_(digests),
         timer_(timer),
         listed_(0, SeededIdHash{seed}) {}
 
-  // See Replicator.
+  // See Replication.
   void start(bool may_evict, uint64_t now_ns);
   void cancel();
   const DrainStatus& status() const { return status_; }
@@ -75,8 +90,8 @@ class Drainer {
   void withdraw(const Item& item);
   void forget_objects();
 
-  const ClusterParts parts_;
-  ReconcilerLink& link_;
+  NodeParts& parts_;
+  Replication& link_;
   PutDigests& digests_;
   Timer& timer_;
   DrainStatus status_;

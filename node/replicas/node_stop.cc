@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "node/delete/object_deleter.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 namespace {
@@ -16,17 +18,18 @@ constexpr size_t kLossesNamedMax = 1000;
 
 }  // namespace
 
-NodeStop::NodeStop(const ClusterParts& parts, RemoteObjects& objects, StoredAtStop stored,
+NodeStop::NodeStop(NodeParts& parts, RemoteObjects& objects, StoredAtStop stored,
                    uint64_t timeout_ms, uint64_t now_ns)
     : parts_(parts),
       objects_(objects),
-      is_after_drain_(objects.replication().drain_status().stage == DrainStatus::Stage::kDrained),
+      is_after_drain_(objects.replication().drainer().status().stage ==
+                      DrainStatus::Stage::kDrained),
       deadline_ns_(now_ns + std::max(timeout_ms, is_after_drain_ ? kEraseMsMin : 0) * 1'000'000) {
   Replication& replication = objects_.replication();
   replication.close();
   if (deadline_ns_ == now_ns) return;
   // The leader declines the offers of a node that drains.
-  if (replication.drain_status().stage == DrainStatus::Stage::kOff) {
+  if (replication.drainer().status().stage == DrainStatus::Stage::kOff) {
     replication.giver().hand_on(stored);
   } else {
     replication.drainer().leave([this](const ObjectId& id) { erase(id); }, now_ns);
@@ -43,7 +46,7 @@ void NodeStop::erase(const ObjectId& id) {
 }
 
 bool NodeStop::may_erased_return() const {
-  return has_erased_ && parts_.tombstones.has_pending_removals();
+  return has_erased_ && parts_.tombstones->has_pending_removals();
 }
 
 bool NodeStop::is_handing_on(uint64_t now_ns) {
@@ -53,7 +56,7 @@ bool NodeStop::is_handing_on(uint64_t now_ns) {
   // A commit may count on a staged copy.
   const bool is_needed = is_moving || parts_.puts.staged_count() > 0;
   if (is_needed && objects_.membership().is_admitted()) return true;
-  if (std::exchange(needs_sync_, false)) parts_.tombstones.secure({}, [](bool) {});  // it syncs
+  if (std::exchange(needs_sync_, false)) parts_.tombstones->secure({}, [](bool) {});  // it syncs
   return may_erased_return();
 }
 
@@ -119,10 +122,10 @@ bool NodeStop::tell_losses() const {
 
 // Objects in memory end here, so the node cannot return with them. The leader reports their loss.
 bool NodeStop::say_goodbye() {
-  const ColdStorage* const storage = parts_.storage;
+  const Storage* const storage = parts_.storage;
   const bool has_stored =
       storage != nullptr &&
-      (storage->spilled().totals().objects > 0 || parts_.withheld_count() > 0 ||
+      (storage->spilled().totals().objects > 0 || parts_.puts.withheld_count() > 0 ||
        parts_.puts.staged_count() > 0 || parts_.store.ledger().being_spilled.objects > 0 ||
        !storage->are_all_open() || may_erased_return());
   objects_.membership().say_goodbye(!has_stored);

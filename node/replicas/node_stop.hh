@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/network/remote_objects.hh"
 #include "node/replicas/pool_giver.hh"
 
@@ -20,8 +20,8 @@ namespace obj {
 class NodeStop {
  public:
   // From now on the node takes no puts and no copies.
-  NodeStop(const ClusterParts& parts, RemoteObjects& objects, StoredAtStop stored,
-           uint64_t timeout_ms, uint64_t now_ns);
+  NodeStop(NodeParts& parts, RemoteObjects& objects, StoredAtStop stored, uint64_t timeout_ms,
+           uint64_t now_ns);
   NodeStop(const NodeStop&) = delete;
   NodeStop& operator=(const NodeStop&) = delete;
 
@@ -52,7 +52,7 @@ class NodeStop {
   [[nodiscard]] bool may_erased_return() const;
   void ask_for(size_t first, size_t end);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   RemoteObjects& objects_;
   const bool is_after_drain_;
   uint64_t deadline_ns_;

@@ -5,6 +5,11 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "node/get/get_service.hh"
+#include "node/get/locations.hh"
+#include "node/network/remote_objects.hh"
+#include "node/replicas/replication.hh"
+#include "node/scope/lifetimes.hh"
 #include "store/object_extent.hh"
 #include "store/room/footprint.hh"
 
@@ -40,7 +45,7 @@ Space need_of(const CreateSpec& spec) {
 
 // The first allocation has had its try, and fails only because the holes cannot be joined well
 // enough. What is free is then of no use to it, but more room would be.
-bool lacks_hole(const ClusterParts& node) {
+bool lacks_hole(NodeParts& node) {
   const CreateSpec* const front = node.admission.front();
   if (front == nullptr || node.admission.needs_turn()) return false;
   const Fragmentation found = node.store.fragmentation();
@@ -62,20 +67,23 @@ Space part_of(Space whole, uint64_t share) { return {whole.bytes / share, whole.
 
 }  // namespace
 
-PoolGiver::PoolGiver(const PoolParts& parts, ReconcilerLink& link, const PoolHost& host, bool is_on)
+PoolGiver::PoolGiver(NodeParts& parts, Replication& link, const PoolHost& host, bool is_on,
+                     const uint64_t& now_ns)
     : parts_(parts),
+      now_ns_(now_ns),
       link_(link),
       host_(host),
       is_on_(is_on),
-      timer_(parts.node.timers, [this](uint64_t /*now_ns*/) { is_due_ = true; }) {
-  if (!is_on_ || parts_.node.storage == nullptr) return;
-  parts_.node.storage->set_diversion([this](const Placement& object) { return divert(object); });
+      timer_(parts.timers, [this](uint64_t /*now_ns*/) { is_due_ = true; }) {
+  if (!is_on_ || parts_.storage == nullptr) return;
+  parts_.storage->spiller().set_diversion(
+      [this](const Placement& object) { return divert(object); });
 }
 
 PoolGiver::~PoolGiver() {
   if (!is_on_) return;
-  parts_.node.admission.spare_primaries(false);
-  if (parts_.node.storage != nullptr) parts_.node.storage->set_diversion(nullptr);
+  parts_.admission.spare_primaries(false);
+  if (parts_.storage != nullptr) parts_.storage->spiller().set_diversion(nullptr);
 }
 
 // ---- events -------------------------------------------------------------------------------------
@@ -89,7 +97,7 @@ void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
   if (rescue_) rescue_->has_changed = true;
   counters_.given.objects++;
   counters_.given.bytes += bytes;
-  progress_ns_ = parts_.now_ns;
+  progress_ns_ = now_ns_;
   rest_until_ns_ = 0;
 }
 
@@ -99,14 +107,14 @@ void PoolGiver::on_declined(const replication::Declined& declined) {
   const bool has_room =
       found->second.is_kept && found->second.bytes <= declined.vacancy.rescue_bytes;
   close(found);
-  const auto put = held_put(parts_.node, declined.id);
+  const auto put = parts_.held_put(declined.id);
   if (!put || put->origin != declined.origin) return;
   // The nodes with room may all have a replica.
   if (rescue_ && has_room && put->attributes->replicas == 1) rescue_->has_hope = true;
   counters_.declined++;
-  if (!vacancy_) refused_since_ns_ = parts_.now_ns;
+  if (!vacancy_) refused_since_ns_ = now_ns_;
   vacancy_ = declined.vacancy;
-  vacancy_ns_ = parts_.now_ns;
+  vacancy_ns_ = now_ns_;
   refused_.insert(declined.id);
   if (declined.has_failed) rest();
 }
@@ -134,7 +142,7 @@ void PoolGiver::hand_on(StoredAtStop stored) {
 }
 
 std::string PoolGiver::why_no_help() const {
-  if (open_.empty() && parts_.now_ns >= needed_until_ns_) return "";
+  if (open_.empty() && now_ns_ >= needed_until_ns_) return "";
   if (!link_.is_connected()) return "no object can move to another node: " + link_.why_no_leader();
   if (!link_.has_pool()) return "no object can move to another node until all run this release";
   if (is_resting()) return "the node that was to take objects does not fetch them (see its log)";
@@ -145,29 +153,29 @@ std::string PoolGiver::why_no_help() const {
 // ---- the plan -----------------------------------------------------------------------------------
 
 void PoolGiver::plan(bool is_taking) {
-  ObjectStore& store = parts_.node.store;
+  ObjectStore& store = parts_.store;
   const uint64_t allocated_bytes = store.allocated_bytes();
   const bool has_allocated = std::exchange(allocated_bytes_, allocated_bytes) != allocated_bytes;
   wants_headroom_ = wants_headroom_ || (has_allocated && !is_taking && store.has_had_cache());
-  if (vacancy_ && parts_.now_ns >= refused_since_ns_ + kRefusalNs) {
+  if (vacancy_ && now_ns_ >= refused_since_ns_ + kRefusalNs) {
     vacancy_.reset();
     refused_.clear();
   }
   if (!open_.empty()) check_progress();
   if (rescue_) rescue();
 
-  const Admission::Demand demand = parts_.node.admission.demand();
-  const std::optional<BlockedCall> call = parts_.node.listeners.pulls.blocked_call();
+  const Admission::Demand demand = parts_.admission.demand();
+  const std::optional<BlockedCall> call = parts_.gets->blocked_call();
   if (is_spilling()) {
     set_waiting(false);
-  } else if (demand.all.slots > 0 || (wants_headroom_ && parts_.now_ns >= look_ahead_ns_)) {
+  } else if (demand.all.slots > 0 || (wants_headroom_ && now_ns_ >= look_ahead_ns_)) {
     set_waiting(give_droppable(demand) && !is_resting());
   } else if (!vacancy_ && !is_resting() && link_.has_pool()) {
     set_waiting(true);
   }
   if (demand.all.slots > 0 || call) {
-    give_kept(demand, first_blocked(parts_.node.admission, call, is_taking));
-    timer_.fire_by(parts_.now_ns + kGiverReplanNs);
+    give_kept(demand, first_blocked(parts_.admission, call, is_taking));
+    timer_.fire_by(now_ns_ + kGiverReplanNs);
   } else {
     blocked_.reset();
   }
@@ -178,7 +186,7 @@ void PoolGiver::plan(bool is_taking) {
 }
 
 void PoolGiver::set_waiting(bool do_allocations_wait) {
-  Admission& admission = parts_.node.admission;
+  Admission& admission = parts_.admission;
   if (admission.spares_primaries() == do_allocations_wait) return;
   admission.spare_primaries(do_allocations_wait);
   if (do_allocations_wait || admission.waiting() == 0) return;
@@ -188,13 +196,13 @@ void PoolGiver::set_waiting(bool do_allocations_wait) {
 
 void PoolGiver::check_progress() {
   if (!link_.has_pool()) return start_over();
-  timer_.fire_by(parts_.now_ns + ReconcilerLink::kCheckEveryNs);
-  if (parts_.now_ns >= progress_ns_ + kPatienceNs + leaving_.bytes * kPatienceNsEachByte) rest();
+  timer_.fire_by(now_ns_ + Replication::kCheckEveryNs);
+  if (now_ns_ >= progress_ns_ + kPatienceNs + leaving_.bytes * kPatienceNsEachByte) rest();
 }
 
 void PoolGiver::rest() {
   if (is_resting()) return;
-  rest_until_ns_ = parts_.now_ns + kRestNs;
+  rest_until_ns_ = now_ns_ + kRestNs;
   counters_.stalls++;
   log::warn("pool_stalled", {{"note", "no node fetches the objects that this full node offers"},
                              {"mend", "look for pull_failed in the other nodes' logs"}});
@@ -202,25 +210,25 @@ void PoolGiver::rest() {
 
 // The spiller then chooses what leaves memory, and calls divert().
 bool PoolGiver::is_spilling() const {
-  return parts_.node.storage != nullptr && !parts_.node.store.is_storage_failing();
+  return parts_.storage != nullptr && !parts_.store.is_storage_failing();
 }
 
 bool PoolGiver::has_file_room(uint64_t bytes) const {
-  const Ledger& ledger = parts_.node.store.ledger();
+  const Ledger& ledger = parts_.store.ledger();
   return ledger.fallback.bytes + bytes <= ledger.fallback_capacity_bytes;
 }
 
 // Offers the primaries among the objects that eviction would take next: cache objects until the
 // headroom is free, and others only for allocations that wait. False: waiting is of no use.
 bool PoolGiver::give_droppable(const Admission::Demand& demand) {
-  ObjectStore& store = parts_.node.store;
-  const Admission& admission = parts_.node.admission;
+  ObjectStore& store = parts_.store;
+  const Admission& admission = parts_.admission;
   const bool is_awaited = demand.all.slots > 0;
-  const Space headroom = part_of(parts_.node.admission.budget().capacity(), kPoolHeadroomShare);
+  const Space headroom = part_of(parts_.admission.budget().capacity(), kPoolHeadroomShare);
   const Space free = space_of(store.free_room(Footprint::kPageBytes));
   Choice choice{.for_cache = demand.all + headroom, .gained = free + leaving_};
   // With storage they are never dropped, so they move only for a put that would fail.
-  if (is_awaited && (parts_.node.storage == nullptr || !has_file_room(demand.first.bytes))) {
+  if (is_awaited && (parts_.storage == nullptr || !has_file_room(demand.first.bytes))) {
     choice.for_others = demand.all + part_of(headroom, 2);
   }
   if (open_.size() > kOffersMax / 2) return true;
@@ -228,14 +236,13 @@ bool PoolGiver::give_droppable(const Admission::Demand& demand) {
   if (is_awaited || !choice.for_cache.fits_into(choice.gained)) {
     store.visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
   }
-  if (open_.empty() && !choice.last && choice.has_victim && lacks_hole(parts_.node)) {
+  if (open_.empty() && !choice.last && choice.has_victim && lacks_hole(parts_)) {
     choice.gained.bytes = 0;
     store.visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
   }
   wants_headroom_ = wants_headroom_ && choice.last == Fate::kLater;
   if (!open_.empty()) return true;
-  if (choice.has_victim)
-    look_ahead_ns_ = parts_.now_ns + (choice.last ? kLookAheadNs : kGiverReplanNs);
+  if (choice.has_victim) look_ahead_ns_ = now_ns_ + (choice.last ? kLookAheadNs : kGiverReplanNs);
   // Allocations have had their try, so what is free or could be evicted has not been enough.
   const bool is_stuck =
       is_awaited && !admission.needs_turn() && (choice.has_victim || demand.all.fits_into(free));
@@ -257,20 +264,20 @@ bool PoolGiver::choose(const ColdObject& cold, Choice& choice) {
 
 // Only as many leave as the waiting puts need, or the first get that cannot be admitted.
 void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<BlockedCall>& call) {
-  ObjectStore& store = parts_.node.store;
+  ObjectStore& store = parts_.store;
   const Holding& kept = store.ledger().kept_in_place;
-  const CreateSpec* const create = parts_.node.admission.first_create();
+  const CreateSpec* const create = parts_.admission.first_create();
   const bool is_for_create = create != nullptr && !has_file_room(demand.first.bytes);
   const BlockedCall first =
       is_for_create ? BlockedCall{create->id, demand.first} : call.value_or(BlockedCall{});
   if (kept.objects == 0 || first.need == Space{}) return blocked_.reset();
   const Space padding{store.ledger().free_bytes - store.free_room(first.need.bytes).bytes, 0};
   Space gained = room_beside_kept(first.id) - padding;
-  if (!first.need.fits_into(parts_.node.admission.budget().room() + space_of(kept))) return;
+  if (!first.need.fits_into(parts_.admission.budget().room() + space_of(kept))) return;
   if (first.need.fits_into(gained)) {
-    const bool is_overdue = parts_.now_ns >= blocked_since_ns_ + kKeptGraceNs;
-    if (!is_overdue || !open_.empty() || !lacks_hole(parts_.node)) return;
-    blocked_since_ns_ = parts_.now_ns;
+    const bool is_overdue = now_ns_ >= blocked_since_ns_ + kKeptGraceNs;
+    if (!is_overdue || !open_.empty() || !lacks_hole(parts_)) return;
+    blocked_since_ns_ = now_ns_;
     gained.bytes = 0;
   }
   gained = gained + leaving_kept_;
@@ -292,25 +299,24 @@ void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<B
 
 // What the blocked put or get can have without a move of kept objects.
 Space PoolGiver::room_beside_kept(const ObjectId& first) {
-  const ObjectStore& store = parts_.node.store;
-  MemoryBudget& budget = parts_.node.admission.budget();
-  if (std::exchange(blocked_, first) != first) blocked_since_ns_ = parts_.now_ns;
-  const bool is_overdue = parts_.now_ns >= blocked_since_ns_ + kKeptGraceNs;
-  if (is_overdue && parts_.now_ns >= budget.counted_at_ns() + kGiverReplanNs) {
-    budget.count_views(parts_.now_ns);
-    viewed_until_ns_ = parts_.now_ns + kPatienceNs;
+  const ObjectStore& store = parts_.store;
+  MemoryBudget& budget = parts_.admission.budget();
+  if (std::exchange(blocked_, first) != first) blocked_since_ns_ = now_ns_;
+  const bool is_overdue = now_ns_ >= blocked_since_ns_ + kKeptGraceNs;
+  if (is_overdue && now_ns_ >= budget.counted_at_ns() + kGiverReplanNs) {
+    budget.count_views(now_ns_);
+    viewed_until_ns_ = now_ns_ + kPatienceNs;
   }
   if (is_overdue) return budget.room();
   const Space pinned = space_of(store.ledger().owner_pinned) - space_of(store.held());
   // Views that have outlasted one grace period are not waited for by each put.
-  const Space viewed = parts_.now_ns < viewed_until_ns_ ? budget.viewed() : Space{};
+  const Space viewed = now_ns_ < viewed_until_ns_ ? budget.viewed() : Space{};
   return budget.capacity() - space_of(store.ledger().kept_in_place) - pinned - viewed;
 }
 
 // True: the spiller must leave the object to another node's free memory.
 bool PoolGiver::divert(const Placement& object) {
-  if (!object.attributes.is_cache() || is_resting() ||
-      parts_.node.admission.is_hurried(parts_.now_ns)) {
+  if (!object.attributes.is_cache() || is_resting() || parts_.admission.is_hurried(now_ns_)) {
     return false;
   }
   replication::Guest guest = guest_of(object);
@@ -324,15 +330,15 @@ bool PoolGiver::divert(const Placement& object) {
 // Later rounds find what was sealed or promoted meanwhile, and what storage has failed to write.
 void PoolGiver::rescue() {
   if (!rescue_ || !link_.has_pool()) return rescue_.reset();
-  timer_.fire_by(parts_.now_ns + kGiverReplanNs);
+  timer_.fire_by(now_ns_ + kGiverReplanNs);
   Round& round = *rescue_;
-  if (parts_.now_ns < round.begin_ns || (round.is_of_kept && !walk(round))) return;
+  if (now_ns_ < round.begin_ns || (round.is_of_kept && !walk(round))) return;
   if (std::exchange(round.is_of_kept, false)) round.slot = 0;
-  if (!walk(round) || parts_.node.store.ledger().being_spilled.objects > 0) return;
-  if (round.has_changed) hope_until_ns_ = parts_.now_ns + kRescueHopeNs;
-  const bool may_help = round.has_changed || (round.has_hope && parts_.now_ns < hope_until_ns_);
+  if (!walk(round) || parts_.store.ledger().being_spilled.objects > 0) return;
+  if (round.has_changed) hope_until_ns_ = now_ns_ + kRescueHopeNs;
+  const bool may_help = round.has_changed || (round.has_hope && now_ns_ < hope_until_ns_);
   if (!round.has_found || !may_help) return rescue_.reset();
-  round = {.begin_ns = round.has_changed ? 0 : parts_.now_ns + kRescueRetryNs};
+  round = {.begin_ns = round.has_changed ? 0 : now_ns_ + kRescueRetryNs};
   vacancy_.reset();
   refused_.clear();
   timer_.wake();
@@ -340,7 +346,7 @@ void PoolGiver::rescue() {
 
 // True: it has seen all slots, and all offers have ended.
 bool PoolGiver::walk(Round& round) {
-  const ObjectStore& store = parts_.node.store;
+  const ObjectStore& store = parts_.store;
   for (uint32_t looks = 0; round.slot < store.slots_used(); round.slot++) {
     if (looks++ == kRescueLooksMax) {
       timer_.wake();
@@ -348,8 +354,7 @@ bool PoolGiver::walk(Round& round) {
     }
     const auto sight = store.look_at_slot(round.slot);
     if (!sight || !sight->sealed || sight->placement.role != CopyRole::kPrimary) continue;
-    if (sight->is_kept != round.is_of_kept || parts_.node.find_record(sight->placement.id))
-      continue;
+    if (sight->is_kept != round.is_of_kept || parts_.find_record(sight->placement.id)) continue;
     round.has_found = true;
     if (rescue_object(*sight, round.stored) == Fate::kLater) return false;
   }
@@ -359,12 +364,12 @@ bool PoolGiver::walk(Round& round) {
 // A guest leaves also if storage would keep it, since its users need it while this node is down.
 PoolGiver::Fate PoolGiver::rescue_object(const Sight& sight, const StoredAtStop& stored) {
   const Placement& object = sight.placement;
-  ColdStorage* const storage = parts_.node.storage;
+  Storage* const storage = parts_.storage;
   if (sight.is_being_spilled) return Fate::kUnwanted;
   const bool is_for_storage = storage != nullptr && !host_.is_guest(object.ref.slot) &&
                               (sight.is_kept ? stored.kept : stored.others);
   if (is_for_storage && !open_.contains(object.id) && storage->room_bytes() > 0) {
-    storage->spill(object.id, [](const Result<void>&, const std::string&) {});
+    storage->spiller().request(object.id, [](const Result<void>&, const std::string&) {});
     return Fate::kUnwanted;
   }
   replication::Guest guest = guest_of(object);
@@ -378,38 +383,38 @@ PoolGiver::Fate PoolGiver::rescue_object(const Sight& sight, const StoredAtStop&
 
 // A node with storage never drops a plain object, so its host must not either.
 replication::Guest PoolGiver::guest_of(const Placement& object) const {
-  const ObjectStore& store = parts_.node.store;
+  const ObjectStore& store = parts_.store;
   const auto sight = store.look(object.ref);
   const bool is_cache = object.attributes.is_cache();
-  const bool is_kept = (sight && sight->is_kept) || (parts_.node.storage != nullptr && !is_cache);
+  const bool is_kept = (sight && sight->is_kept) || (parts_.storage != nullptr && !is_cache);
   const ScopeId scope = object.attributes->scope;
   return {.bytes = memory_of(object),
           .age_ns = store.age_ns(object.ref).value_or(0),
           .is_kept = is_kept,
           .is_cache = is_cache && !is_kept,
           .scope = scope,
-          .quota_bytes = scope != kNoScope ? parts_.room_of(scope).quota_bytes : 0};
+          .quota_bytes = scope != kNoScope ? parts_.lifetimes->quota_of(scope) : 0};
 }
 
 PoolGiver::Fate PoolGiver::offer(const Placement& object, const replication::Guest& guest) {
   if (open_.contains(object.id)) return Fate::kLeaving;
-  const bool may_fit = !vacancy_ || fit_of(aged(*vacancy_, parts_.now_ns - vacancy_ns_), guest) !=
-                                        replication::Fit::kNone;
+  const bool may_fit =
+      !vacancy_ || fit_of(aged(*vacancy_, now_ns_ - vacancy_ns_), guest) != replication::Fit::kNone;
   const bool is_stored =
-      (object.attributes.is_durable() && !guest.is_rescued) || parts_.node.find_record(object.id);
-  needed_until_ns_ = parts_.now_ns + kPatienceNs;
+      (object.attributes.is_durable() && !guest.is_rescued) || parts_.find_record(object.id);
+  needed_until_ns_ = now_ns_ + kPatienceNs;
   if (!may_fit || is_stored || !link_.has_pool() || refused_.contains(object.id) ||
-      parts_.is_deleting(object.id)) {
+      parts_.cluster->directory().is_deleting(object.id)) {
     return Fate::kUnwanted;
   }
   if (!has_window(guest.bytes)) return Fate::kLater;
-  if (open_.empty()) progress_ns_ = parts_.now_ns;
-  const uint32_t origin = shape_of(object, parts_.node.self).origin;
+  if (open_.empty()) progress_ns_ = now_ns_;
+  const uint32_t origin = shape_of(object, parts_.self).origin;
   open_.emplace(object.id, OpenOffer{origin, guest.bytes, guest.is_kept, guest.is_cache});
   leaving_ = leaving_ + Space{guest.bytes, 1};
   if (guest.is_kept) leaving_kept_ = leaving_kept_ + Space{guest.bytes, 1};
   link_.send(replication::Offer{object.id, origin, guest});
-  timer_.fire_by(parts_.now_ns + ReconcilerLink::kCheckEveryNs);
+  timer_.fire_by(now_ns_ + Replication::kCheckEveryNs);
   return Fate::kLeaving;
 }
 

@@ -9,15 +9,48 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <unordered_set>
 
+#include "base/containers/seeded_id_hash.hh"
 #include "base/loop/timer_queue.hh"
+#include "base/object_id.hh"
 #include "directory/replication_messages.hh"
-#include "node/replicas/given_ids.hh"
+#include "node/base/node_parts.hh"
+#include "node/get/call_admission.hh"
 #include "node/replicas/pool_host.hh"
-#include "node/replicas/pool_parts.hh"
-#include "node/replicas/reconciler_link.hh"
 
 namespace obj {
+
+class Replication;
+
+// The ids of the objects that this node has handed to other nodes last.
+//
+// Threads: the reactor thread.  Limits: the last kIdsMin ids, and at most as many earlier ones.
+class GivenIds {
+ public:
+  // Twice as many take about 12 MB.
+  static constexpr size_t kIdsMin = 131'072;
+
+  void add(const ObjectId& id) {
+    if (newer_.size() == kIdsMin) {
+      older_.swap(newer_);
+      newer_.clear();
+    }
+    newer_.insert(id);
+  }
+  void erase(const ObjectId& id) {
+    newer_.erase(id);
+    older_.erase(id);
+  }
+  [[nodiscard]] bool contains(const ObjectId& id) const {
+    return newer_.contains(id) || older_.contains(id);
+  }
+  [[nodiscard]] bool empty() const { return newer_.empty() && older_.empty(); }
+
+ private:
+  std::unordered_set<ObjectId, SeededIdHash> newer_{0, SeededIdHash::random()};
+  std::unordered_set<ObjectId, SeededIdHash> older_{0, SeededIdHash::random()};
+};
 
 // Counted since the start.
 struct GiverCounters {
@@ -46,7 +79,8 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   // Memory that clients view or fill may be free soon, so kept objects move only after this wait.
   static constexpr uint64_t kKeptGraceNs = 100'000'000;
 
-  PoolGiver(const PoolParts& parts, ReconcilerLink& link, const PoolHost& host, bool is_on);
+  PoolGiver(NodeParts& parts, Replication& link, const PoolHost& host, bool is_on,
+            const uint64_t& now_ns);
   PoolGiver(const PoolGiver&) = delete;
   PoolGiver& operator=(const PoolGiver&) = delete;
   ~PoolGiver();
@@ -104,12 +138,12 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   };
 
   [[nodiscard]] uint64_t mark() const {
-    return parts_.node.admission.wakes() + parts_.node.store.allocated_bytes();
+    return parts_.admission.wakes() + parts_.store.allocated_bytes();
   }
   void plan(bool is_taking);
   void check_progress();
   void rest();
-  [[nodiscard]] bool is_resting() const { return parts_.now_ns < rest_until_ns_; }
+  [[nodiscard]] bool is_resting() const { return now_ns_ < rest_until_ns_; }
   [[nodiscard]] bool is_spilling() const;
   [[nodiscard]] bool has_file_room(uint64_t bytes) const;
   [[nodiscard]] bool give_droppable(const Admission::Demand& demand);
@@ -126,8 +160,9 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   void close(std::map<ObjectId, OpenOffer>::iterator offer);
   void set_waiting(bool do_allocations_wait);
 
-  const PoolParts& parts_;
-  ReconcilerLink& link_;
+  NodeParts& parts_;
+  const uint64_t& now_ns_;  // the time of the current step
+  Replication& link_;
   const PoolHost& host_;
   const bool is_on_;
   Timer timer_;

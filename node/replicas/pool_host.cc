@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "node/network/remote_objects.hh"
+#include "node/scope/lifetimes.hh"
 #include "store/object_extent.hh"
 
 namespace obj {
@@ -22,8 +24,8 @@ uint64_t plain_bytes_of(const Placement& guest) {
 }  // namespace
 
 replication::Vacancy PoolHost::vacancy() const {
-  ObjectStore& store = parts_.node.store;
-  if (!takes_guests_ || !parts_.node.admission.budget().takes_objects()) return {};
+  ObjectStore& store = parts_.store;
+  if (!takes_guests_ || !parts_.admission.budget().takes_objects()) return {};
   const Ledger& ledger = store.ledger();
   const SpareRoom spare = store.spare_room();
   const uint64_t own_bytes = ledger.capacity_bytes / kOwnClientsShare;
@@ -31,10 +33,9 @@ replication::Vacancy PoolHost::vacancy() const {
   const uint64_t free_bytes = has_slots ? spare.free.bytes + spare.new_copy_bytes : 0;
   // Guests stay below the spiller's default threshold, or they would fill this node's disk. Those
   // that a stop would lose may fill it.
-  if (parts_.node.storage != nullptr) {
+  if (parts_.storage != nullptr) {
     const uint64_t bytes = bytes_beyond(free_bytes, own_bytes);
-    const uint64_t spillable_bytes =
-        std::min(parts_.node.storage->room_bytes(), ledger.capacity_bytes);
+    const uint64_t spillable_bytes = std::min(parts_.storage->room_bytes(), ledger.capacity_bytes);
     return {.free_bytes = bytes,
             .kept_bytes = bytes,
             .rescue_bytes = std::max(free_bytes, spillable_bytes)};
@@ -57,14 +58,14 @@ replication::Fit PoolHost::fit(const replication::Guest& guest) const {
 
 bool PoolHost::is_within_quota(const replication::Guest& guest, uint64_t bytes) const {
   return guest.quota_bytes == 0 ||
-         parts_.room_of(guest.scope).used_bytes + bytes <= guest.quota_bytes;
+         parts_.lifetimes->uses().of(guest.scope).bytes + bytes <= guest.quota_bytes;
 }
 
 std::optional<Placement> PoolHost::take(const Placement& copy, const replication::Guest& guest) {
-  ObjectStore& store = parts_.node.store;
+  ObjectStore& store = parts_.store;
   // The leader has made it one, because the giver's copy has gone.
   if (copy.role == CopyRole::kPrimary) return guest.is_kept ? store.keep(copy.ref) : copy;
-  if (!takes_guests_ || parts_.is_deleting(copy.id) ||
+  if (!takes_guests_ || parts_.cluster->directory().is_deleting(copy.id) ||
       !is_within_quota(guest, copy.data_bytes + copy.metadata_bytes)) {
     return std::nullopt;
   }
@@ -78,9 +79,9 @@ std::optional<Placement> PoolHost::take(const Placement& copy, const replication
 }
 
 void PoolHost::give_way(uint64_t bytes) {
-  ObjectStore& store = parts_.node.store;
+  ObjectStore& store = parts_.store;
   uint64_t room_bytes = store.room_for_copies();
-  if (room_bytes >= bytes || plain_guest_bytes_ == 0 || parts_.node.storage != nullptr) return;
+  if (room_bytes >= bytes || plain_guest_bytes_ == 0 || parts_.storage != nullptr) return;
   std::vector<ObjectRef> victims;
   store.visit_coldest(Shelf::kEvictable, kGuestLooksMax, [&](const ColdObject& cold) {
     const Placement& each = cold.placement;
@@ -102,7 +103,7 @@ void PoolHost::add_guest(const Placement& guest) {
 }
 
 void PoolHost::add_foreign(uint32_t slot) {
-  is_foreign_.resize(std::max<size_t>(is_foreign_.size(), parts_.node.store.slots_used()));
+  is_foreign_.resize(std::max<size_t>(is_foreign_.size(), parts_.store.slots_used()));
   is_foreign_[slot] = true;
 }
 

@@ -8,22 +8,26 @@
 #include <vector>
 
 #include "directory/vacancy.hh"
-#include "node/replicas/pool_parts.hh"
+#include "node/base/node_parts.hh"
 #include "store/store_listener.hh"
 
 namespace obj {
+
+// A node that gives cache objects keeps this part of its arena and table free, so that puts need
+// not wait for a move. Guests do not count it as free.
+inline constexpr uint64_t kPoolHeadroomShare = 16;
 
 // A guest is a primary copy that came by pooling, for as long as it is in memory.
 //
 // Lifetime: `parts` must outlive it.  Threads: the reactor thread.
 class PoolHost : private ChangeListener {
  public:
-  PoolHost(const PoolParts& parts, bool takes_guests) : parts_(parts), takes_guests_(takes_guests) {
-    parts_.node.store.add_listener(*this);
+  PoolHost(NodeParts& parts, bool takes_guests) : parts_(parts), takes_guests_(takes_guests) {
+    parts_.store.add_listener(*this);
   }
   PoolHost(const PoolHost&) = delete;
   PoolHost& operator=(const PoolHost&) = delete;
-  ~PoolHost() override { parts_.node.store.remove_listener(*this); }
+  ~PoolHost() override { parts_.store.remove_listener(*this); }
 
   [[nodiscard]] bool takes_guests() const { return takes_guests_; }
   // The node stops, so it takes no guests and no other copies.
@@ -43,7 +47,7 @@ class PoolHost : private ChangeListener {
   // For replicas and drains. Plain guests give way to those, since they are here only for as long
   // as the memory is spare.
   [[nodiscard]] uint64_t room_for_copies() const {
-    return parts_.node.store.room_for_copies() + plain_guest_bytes_;
+    return parts_.store.room_for_copies() + plain_guest_bytes_;
   }
   [[nodiscard]] uint64_t plain_guest_bytes() const { return plain_guest_bytes_; }
   // Evicts the coldest plain guests until the store has this much room for copies.
@@ -69,7 +73,7 @@ class PoolHost : private ChangeListener {
   void on_gone(const Placement& placement, Departure why) override;
   [[nodiscard]] bool is_within_quota(const replication::Guest& guest, uint64_t bytes) const;
 
-  const PoolParts& parts_;
+  NodeParts& parts_;
   bool takes_guests_;
   bool is_closed_ = false;
   std::vector<bool> is_guest_;    // by slot

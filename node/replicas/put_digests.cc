@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/byte_codec.hh"
-#include "node/replicas/reconciler_link.hh"
+#include "node/base/node_parts.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -28,7 +28,7 @@ ObjectId hash_of_bytes(std::span<const std::byte> bytes) {
 
 }  // namespace
 
-PutDigests::PutDigests(const ClusterParts& parts)
+PutDigests::PutDigests(NodeParts& parts)
     : parts_(parts),
       timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
       jobs_(parts.workers.open(JobKind::kBlocking, 1)) {}
@@ -40,7 +40,7 @@ void PutDigests::compute(const ObjectId& id, uint32_t origin, Done done) {
 
 void PutDigests::step(uint64_t now_ns) {
   Task& task = tasks_.front();
-  if (task.is_unreadable || held_origin(parts_, task.id) != task.origin) {
+  if (task.is_unreadable || parts_.held_origin(task.id) != task.origin) {
     return finish(std::nullopt);
   }
   if (task.is_whole) return finish(task.digest);

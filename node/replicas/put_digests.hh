@@ -10,7 +10,7 @@
 #include <optional>
 
 #include "base/clock.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 
 namespace obj {
 
@@ -24,7 +24,7 @@ class PutDigests {
   // Nothing: the put has gone, or its record cannot be restored.
   using Done = std::function<void(const std::optional<ObjectId>& digest)>;
 
-  explicit PutDigests(const ClusterParts& parts);
+  explicit PutDigests(NodeParts& parts);
 
   // Calls `done` from a later step.
   void compute(const ObjectId& id, uint32_t origin, Done done);
@@ -47,7 +47,7 @@ class PutDigests {
   bool hash_slice(Task& task, const Placement& object) const;
   void finish(std::optional<ObjectId> digest);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   std::deque<Task> tasks_;
   Timer timer_;  // not set while a job has the first task
   const std::unique_ptr<JobQueue> jobs_;

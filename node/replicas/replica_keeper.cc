@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "node/get/get_service.hh"
+#include "node/replicas/replication.hh"
 #include "store/object_extent.hh"
 
 namespace obj {
@@ -29,7 +31,7 @@ bool lasts_as_long(const AttributesRef& own, const replication::Likeness& other)
 
 }  // namespace
 
-ReplicaKeeper::ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, ReconcilerLink& link,
+ReplicaKeeper::ReplicaKeeper(NodeParts& parts, PullDriver& driver, Replication& link,
                              PutDigests& digests, Report report, const uint64_t& now_ns)
     : parts_(parts),
       driver_(driver),
@@ -43,7 +45,7 @@ void ReplicaKeeper::on_order(const replication::Order& order, PoolHost& host) {
   stop_pull(order.id);
   if (order.action == Action::kRelease) {
     const auto sight = parts_.store.look_up(order.id);
-    const bool is_here = sight && held_origin(parts_, order.id) == order.origin;
+    const bool is_here = sight && parts_.held_origin(order.id) == order.origin;
     const Reply outcome = release(order);
     if (outcome == Reply::kDone && on_released_) {
       on_released_(order.id, is_here ? extent_bytes(sight->placement) : 0);
@@ -61,7 +63,7 @@ void ReplicaKeeper::on_order(const replication::GuestOrder& order, PoolHost& hos
   if (fit == replication::Fit::kNone) {
     return link_.send(replication::OrderEnded{fetch.order.id, fetch.order.number, Reply::kNoRoom});
   }
-  if (held_origin(parts_, fetch.order.id)) return take_guest(fetch);
+  if (parts_.held_origin(fetch.order.id)) return take_guest(fetch);
   driver_.set_displacing(fetch.order.id, fit == replication::Fit::kDisplacing);
   start_pull(fetch);
 }
@@ -70,7 +72,7 @@ void ReplicaKeeper::on_order(const replication::GuestOrder& order, PoolHost& hos
 void ReplicaKeeper::take_guest(const Fetch& fetch) {
   const replication::Order& order = fetch.order;
   const auto sight = parts_.store.look_up(order.id);
-  if (!sight || !sight->sealed || held_origin(parts_, order.id) != order.origin) {
+  if (!sight || !sight->sealed || parts_.held_origin(order.id) != order.origin) {
     return reply(order, Reply::kOtherPut);
   }
   replication::Guest guest = fetch.guest;
@@ -86,7 +88,7 @@ void ReplicaKeeper::keep(const replication::Order& order, PoolHost& host) {
   if (is_draining_) return reply(order, Reply::kNotNow);
   if (host.is_closed()) return reply(order, Reply::kNoRoom);
   if (order.terms.must_store && parts_.storage == nullptr) return reply(order, Reply::kFailed);
-  if (order.action == Action::kConfirm || held_origin(parts_, order.id)) {
+  if (order.action == Action::kConfirm || parts_.held_origin(order.id)) {
     return check_put(order, false);
   }
   if (!parts_.admission.budget().takes_objects()) return reply(order, Reply::kNoRoom);
@@ -102,9 +104,9 @@ void ReplicaKeeper::keep(const replication::Order& order, PoolHost& host) {
 
 void ReplicaKeeper::start_pull(const Fetch& fetch) {
   const replication::Order& order = fetch.order;
-  check_timer_.fire_by(now_ns_ + ReconcilerLink::kCheckEveryNs);
+  check_timer_.fire_by(now_ns_ + Replication::kCheckEveryNs);
   pulls_.emplace(order.id, fetch).first->second.is_pulled = true;
-  parts_.listeners.pulls.fetch_replica(
+  parts_.gets->fetch_replica(
       order.id, order.action == Action::kKeepForPut ? PullClass::kWait : PullClass::kPrefetch,
       order.may_drop ? Want::Purpose::kReplica : Want::Purpose::kSparingReplica);
   // The read begins at once, and the subscription travels beside it.
@@ -121,7 +123,7 @@ void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome) {
 
 // This node may have a put of its own, or the id was deleted and put again since the order.
 void ReplicaKeeper::check_put(const replication::Order& order, bool is_fetched) {
-  const auto put = held_put(parts_, order.id);
+  const auto put = parts_.held_put(order.id);
   if (!put) return reply(order, Reply::kFailed);
   const auto& likeness = order.terms.likeness;
   if (!likeness && put->origin == order.origin) return keep_here(order, is_fetched);
@@ -156,8 +158,8 @@ void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) 
 }
 
 void ReplicaKeeper::store(const replication::Order& order, bool is_unreported) {
-  parts_.storage->spill(order.id, [this, order, is_unreported, since = forgotten_](
-                                      const Result<void>& result, const std::string&) {
+  parts_.storage->spiller().request(order.id, [this, order, is_unreported, since = forgotten_](
+                                                  const Result<void>& result, const std::string&) {
     const SpilledObject* const record = parts_.storage->find(order.id);
     const bool is_stored = record != nullptr && record->copy.origin == order.origin;
     if (is_unreported) settle_promotion(order, is_stored);
@@ -171,7 +173,7 @@ void ReplicaKeeper::store(const replication::Order& order, bool is_unreported) {
 // A copy that has left memory meanwhile was reported then.
 void ReplicaKeeper::settle_promotion(const replication::Order& order, bool is_stored) {
   const auto sight = parts_.store.look_up(order.id);
-  if (!sight || !sight->sealed || held_origin(parts_, order.id) != order.origin) return;
+  if (!sight || !sight->sealed || parts_.held_origin(order.id) != order.origin) return;
   const auto copy = is_stored ? sight->placement : parts_.store.demote(sight->placement.ref);
   if (copy) report_(*copy);
 }
@@ -180,7 +182,7 @@ void ReplicaKeeper::settle_promotion(const replication::Order& order, bool is_st
 // waited in the socket of a frozen node is void, since they may have died meanwhile.
 Reply ReplicaKeeper::release(const replication::Order& order) {
   if (now_ns_ - order.stamp_ns >= replication::kReleaseValidNs) return Reply::kNotNow;
-  if (held_origin(parts_, order.id) != order.origin) return Reply::kDone;
+  if (parts_.held_origin(order.id) != order.origin) return Reply::kDone;
   if (const auto sight = parts_.store.look_up(order.id); sight && sight->sealed) {
     if (sight->is_being_spilled) return Reply::kNotNow;  // its record must go with it
     if (sight->owner_pinned || sight->is_held) return demote(sight->placement.ref);
@@ -216,7 +218,7 @@ void ReplicaKeeper::forget_orders() {
 
 void ReplicaKeeper::check_pulls() {
   if (pulls_.empty()) return;
-  check_timer_.fire_by(now_ns_ + ReconcilerLink::kCheckEveryNs);
+  check_timer_.fire_by(now_ns_ + Replication::kCheckEveryNs);
   const uint64_t pulled_bytes = driver_.peers().received_bytes().total();
   const bool has_pulled = pulled_bytes != std::exchange(pulled_bytes_, pulled_bytes);
   std::vector<replication::Order> stalled;
@@ -247,7 +249,7 @@ void ReplicaKeeper::stop_pull(const ObjectId& id) {
   const auto stopped = pulls_.extract(id);
   if (stopped.empty()) return;
   driver_.set_displacing(stopped.key(), false);
-  parts_.listeners.pulls.cancel_replica(stopped.key());
+  parts_.gets->cancel_replica(stopped.key());
 }
 
 void ReplicaKeeper::reply(const replication::Order& order, Reply reply) {

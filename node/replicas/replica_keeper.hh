@@ -10,12 +10,14 @@
 #include <utility>
 
 #include "base/loop/timer_queue.hh"
+#include "node/base/node_parts.hh"
 #include "node/get/pull_driver.hh"
 #include "node/replicas/pool_host.hh"
 #include "node/replicas/put_digests.hh"
-#include "node/replicas/reconciler_link.hh"
 
 namespace obj {
+
+class Replication;
 
 // Counted since the start.
 struct ReplicaCounters {
@@ -33,8 +35,8 @@ class ReplicaKeeper {
   // Tells the directory of a copy whose role has changed.
   using Report = std::function<void(const Placement&)>;
 
-  ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, ReconcilerLink& link,
-                PutDigests& digests, Report report, const uint64_t& now_ns);
+  ReplicaKeeper(NodeParts& parts, PullDriver& driver, Replication& link, PutDigests& digests,
+                Report report, const uint64_t& now_ns);
 
   // Hears of each release order that leaves no primary here, with the memory that the copy had.
   using Released = std::function<void(const ObjectId& id, uint64_t bytes)>;
@@ -44,7 +46,7 @@ class ReplicaKeeper {
   // `host` must outlive the order.
   void on_order(const replication::GuestOrder& order, PoolHost& host);
   bool is_fetching() const { return !pulls_.empty(); }
-  // See ClusterClient::on_replica_fetched().
+  // The call of GetService::fetch_replica() has ended. kOk: the object is on this node.
   void on_fetched(const ObjectId& id, session::Outcome outcome);
   // A draining node ends its pulls and refuses to keep anything.
   void set_draining(bool is_draining);
@@ -79,9 +81,9 @@ class ReplicaKeeper {
   void stop_pull(const ObjectId& id);
   void reply(const replication::Order& order, replication::Reply reply);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   PullDriver& driver_;
-  ReconcilerLink& link_;
+  Replication& link_;
   PutDigests& digests_;
   const Report report_;
   Released on_released_;  // may be empty

@@ -2,13 +2,58 @@
 #include "node/replicas/replication.hh"
 
 #include <algorithm>
+#include <string>
 #include <variant>
 
 #include "base/fields.hh"
-#include "node/put/put_news.hh"
+#include "directory/replication_messages.hh"
+#include "node/base/node_parts.hh"
+#include "node/network/remote_objects.hh"
+#include "node/put/put_service.hh"
 
 namespace obj {
 namespace {
+
+// Puts the reconciler's answers about a put into words.
+PutNews news_of(const replication::Answer& answer) {
+  using replication::Verdict;
+  using session::Outcome;
+  const std::string wanted = std::to_string(answer.wanted) + " replicas were asked for, but ";
+  const std::string possible =
+      std::to_string(answer.possible) + (answer.possible == 1 ? " node" : " nodes");
+  const std::string node = "node " + std::to_string(answer.node);
+  switch (answer.verdict) {
+    case Verdict::kSecured: return {};
+    case Verdict::kDamaged:
+      return {Outcome::kUnavailable, "its record in this node's storage is damaged"};
+    case Verdict::kOtherPut: return {Outcome::kExists, "another node has put this id"};
+    case Verdict::kUnknown: break;
+    case Verdict::kTooFewNodes:
+      return {Outcome::kUnavailable,
+              wanted + "the cluster has only " + possible +
+                  " that can take one: start more nodes or ask for fewer (see `objctl nodes`)",
+              true};
+    case Verdict::kTooFewWithStorage:
+      return {Outcome::kUnavailable,
+              wanted + "the cluster has only " + possible +
+                  " with storage, which a durable put needs: set "
+                  "spill_directory on more nodes, or ask for fewer",
+              true};
+    case Verdict::kNoRoom:
+      return {Outcome::kOutOfMemory, wanted + "only " + possible + " had room for one", true};
+    case Verdict::kCopyFailed:
+      return {Outcome::kUnavailable,
+              wanted + node +
+                  " could not fetch or store a copy (see its log), and no "
+                  "other node can take its place",
+              true};
+    case Verdict::kRival:
+      return {Outcome::kExists,
+              wanted + node + " has another put of this id, and no other node can take its place",
+              true};
+  }
+  return {Outcome::kUnavailable, "the directory did not record the object: its table may be full"};
+}
 
 // Null: the message is no order with this action.
 const replication::Order* order_in(const replication::ToNode& message, replication::Action action) {
@@ -18,31 +63,22 @@ const replication::Order* order_in(const replication::ToNode& message, replicati
 
 }  // namespace
 
-Replication::Replication(const Parts& parts, std::string failure_domain, PoolMode pool,
-                         uint64_t seed)
-    : parts_(parts.node),
-      directory_(parts.directory),
-      membership_(parts.membership),
-      now_ns_(parts.now_ns),
+Replication::Replication(NodeParts& parts, RemoteObjects& cluster, std::string failure_domain,
+                         PoolMode pool, uint64_t seed)
+    : parts_(parts),
+      directory_(cluster.directory()),
+      membership_(cluster.membership()),
+      now_ns_(cluster.step_time_ns()),
       failure_domain_(std::move(failure_domain)),
-      timer_(parts.node.timers, [this](uint64_t now_ns) { run(now_ns); }),
-      digests_(parts.node),
-      keeper_(parts.node, parts.pulls, *this, digests_, parts.report, parts.now_ns),
-      drainer_(parts.node, *this, digests_, timer_, seed),
-      pool_{.node = parts.node,
-            .now_ns = parts.now_ns,
-            .is_deleting = [this](const ObjectId& id) { return directory_.is_deleting(id); },
-            .room_of = [](ScopeId /*scope*/) { return ScopeRoom{}; }},
-      host_(pool_, pool == PoolMode::kOn),
-      giver_(pool_, *this, host_, pool != PoolMode::kOff),
-      commits_({parts.node, directory_, parts.pulls, parts.deletes, parts.membership.review(),
-                host_, put_events_, is_draining_,
-                [this, report = parts.report](const Placement& copy, bool is_repair) {
-                  report(copy);
-                  keeper_.count_copy(is_repair ? replication::Action::kKeepForRepair
-                                               : replication::Action::kKeepForPut);
-                }}) {
-  keeper_.set_on_released([this, &deletes = parts.deletes](const ObjectId& id, uint64_t bytes) {
+      timer_(parts.timers, [this](uint64_t now_ns) { run(now_ns); }),
+      digests_(parts),
+      keeper_(parts, cluster.driver(), *this, digests_,
+              std::bind_front(&LocationReporter::report_sealed, &cluster.reporter()), now_ns_),
+      drainer_(parts, *this, digests_, timer_, seed),
+      host_(parts, pool == PoolMode::kOn),
+      giver_(parts, *this, host_, pool != PoolMode::kOff, now_ns_),
+      commits_(parts, cluster, *this) {
+  keeper_.set_on_released([this, &deletes = cluster.deletes()](const ObjectId& id, uint64_t bytes) {
     deletes.on_evicted(id);  // this node can no longer name who has read it by ticket
     giver_.on_released(id, bytes);
   });
@@ -116,7 +152,7 @@ void Replication::start_session() {
   end_listings();
   outbox_.clear();
   must_tell_ = true;
-  put_events_.on_admitted();
+  parts_.put_service->on_admitted();
   drainer_.start_over();
   giver_.start_over();
 }
@@ -129,7 +165,7 @@ void Replication::take(replication::Order order) {
 
 void Replication::take(const replication::Answer& answer) {
   if (answer.purpose == replication::Purpose::kPut) {
-    put_events_.on_news(answer.id, answer.origin, news_of(answer));
+    parts_.put_service->on_news(answer.id, answer.origin, news_of(answer));
   } else {
     drainer_.on_answer(answer);
   }

@@ -15,7 +15,8 @@
 
 #include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
-#include "node/base/pool_mode.hh"
+#include "node/base/config.hh"
+#include "node/base/node_parts.hh"
 #include "node/delete/delete_agent.hh"
 #include "node/members/membership.hh"
 #include "node/put/commit_agent.hh"
@@ -24,73 +25,69 @@
 #include "node/replicas/pool_host.hh"
 #include "node/replicas/put_digests.hh"
 #include "node/replicas/replica_keeper.hh"
-#include "node/replicas/replicator.hh"
 
 namespace obj {
 
-// Lifetime: everything in `Parts` must outlive it.  Threads: the reactor thread.
-class Replication : public Replicator, private directory::TopicListener, private ReconcilerLink {
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+class Replication : private directory::TopicListener {
  public:
-  struct Parts {
-    const ClusterParts& node;
-    directory::DirectoryClient& directory;
-    Membership& membership;
-    PullDriver& pulls;
-    DeleteAgent& deletes;
-    ReplicaKeeper::Report report;
-    const uint64_t& now_ns;  // the time of the current step
-  };
+  // How often open requests and orders are checked for deadlines and deletes.
+  static constexpr uint64_t kCheckEveryNs = 100'000'000;
+
   using Members = std::vector<replication::MemberInfo>;
 
-  Replication(const Parts& parts, std::string failure_domain, PoolMode pool, uint64_t seed);
+  Replication(NodeParts& parts, RemoteObjects& cluster, std::string failure_domain, PoolMode pool,
+              uint64_t seed);
 
   void on_admitted() { timer_.wake(); }
   // Call it at the end of each turn.
   void flush();
 
-  // Replicator.
-  void set_version_apart(bool is_pending) override;
-  void set_put_events(PutEvents events) override { put_events_ = std::move(events); }
-  void replicate(const Placement& object, bool is_withdrawn) override {
+  // Call it right before the seal of a put. `is_pending`: it waits for other nodes or for storage.
+  void set_version_apart(bool is_pending);
+  // Asks that enough nodes keep the sealed object, or withdraws that request.
+  void replicate(const Placement& object, bool is_withdrawn) {
     send(replication::Request{object.id, object.origin, replication::Purpose::kPut, is_withdrawn});
   }
-  bool has_commits() const override {
+  // Whether the leader commits staged puts, as one of release 0.2 does not.
+  bool has_commits() const {
     return (directory_.leader_features() & directory::wire::kFeatureCommits) != 0;
   }
-  void begin(const Placement& staged) override { commits_.begin(staged); }
-  void commit(const directory::PutName& put) override {
-    commits_.send(directory::commits::Commit{put});
-  }
-  void abort(const directory::PutName& put) override {
-    commits_.send(directory::commits::Abort{put});
-  }
-  std::string why_no_leader() const override;
-  std::string why_no_help() const override { return giver_.why_no_help(); }
-  bool has_given(const ObjectId& id) const override {
+  // A sentence, or empty if this node reaches the leader.
+  std::string why_no_leader() const;
+  // The message is lost if the connection is down or ends first.
+  void send(const replication::ToDirectory& message) { outbox_.push_back(message); }
+  bool is_connected() const { return membership_.is_admitted(); }
+  // It is connected, and all members know the messages of pooled memory.
+  bool has_pool() const;
+  // The node drains or shuts down.
+  bool is_draining() const { return is_draining_; }
+  // Whether this node has handed a put of the id to another node, and a leader can say what has
+  // become of it.
+  bool has_given(const ObjectId& id) const {
     return giver_.given_ids().contains(id) && is_connected() && !directory_.is_deleting(id);
   }
-  bool has_given_any() const override { return !giver_.given_ids().empty(); }
-  void forget_given(const ObjectId& id) override { giver_.forget_given(id); }
-  void start_drain(bool may_evict, uint64_t now_ns) override;
-  void cancel_drain() override;
-  const DrainStatus& drain_status() const override { return drainer_.status(); }
+  // A drain that runs goes on, and may evict from now on if that is asked for. A drained node
+  // checks all its objects again.
+  void start_drain(bool may_evict, uint64_t now_ns);
+  void cancel_drain();
 
-  void on_fetched(const ObjectId& id, session::Outcome outcome) { keeper_.on_fetched(id, outcome); }
   // The node is shutting down, so it takes and confirms no copy any more.
   void stop() {
     is_stopping_ = true;
     follow_drain();
   }
 
-  // Before the first step.
-  void set_scopes(std::function<ScopeRoom(ScopeId)> room_of) { pool_.room_of = std::move(room_of); }
   // The node is about to stop. It takes no more puts and no more copies.
   void close() {
     host_.close();
     must_tell_ = true;
   }
-  bool is_closed() const override { return host_.is_closed(); }
+  bool is_closed() const { return host_.is_closed(); }
+
+  ReplicaKeeper& keeper() { return keeper_; }
   Drainer& drainer() { return drainer_; }
+  const Drainer& drainer() const { return drainer_; }
   PoolGiver& giver() { return giver_; }
   CommitAgent& commits() { return commits_; }
   const CommitAgent& commits() const { return commits_; }
@@ -109,9 +106,6 @@ class Replication : public Replicator, private directory::TopicListener, private
  private:
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
   void on_directory_queried(size_t directory) override;
-  void send(const replication::ToDirectory& message) override { outbox_.push_back(message); }
-  bool is_connected() const override { return membership_.is_admitted(); }
-  bool has_pool() const override;
 
   void take(replication::Order order);
   void take(const replication::GuestOrder& order) { keeper_.on_order(order, host_); }
@@ -130,7 +124,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   void send_state();
   bool has_vacancy() const { return host_.takes_guests() && has_pool(); }
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   directory::DirectoryClient& directory_;
   const Membership& membership_;
   const uint64_t& now_ns_;
@@ -138,9 +132,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   Timer timer_;
   PutDigests digests_;
   ReplicaKeeper keeper_;
-  PutEvents put_events_;
   Drainer drainer_;
-  PoolParts pool_;
   PoolHost host_;
   PoolGiver giver_;
   bool is_draining_ = false;

@@ -11,8 +11,8 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "node/session/acceptor.hh"
 #include "node/session/client_memory.hh"
-#include "node/session/peer_access.hh"
 #include "store/succession.hh"
 
 namespace obj {
@@ -55,8 +55,8 @@ bool adopt_store(const HandoverParts& parts, const Inheritance& inheritance, Sto
       return true;
     if (!adoption.add(object)) return false;
     if (is_staged)
-      parts.core.service().staged().add({object.slot, object.generation}, object.version,
-                                        object.origin);
+      parts.core.parts().staged.add({object.slot, object.generation}, object.version,
+                                    object.origin);
     if (object.state == kUnsealed && !is_staged)
       parts.core.service().adopt_unsealed(object.creator, placement_of(object));
     const bool is_owed =
@@ -72,7 +72,7 @@ bool adopt_store(const HandoverParts& parts, const Inheritance& inheritance, Sto
   if (storage == nullptr) return true;
   storage->pair_with_memory(!is_alone);
   for (const ObjectId& id : unstored)
-    storage->spill(id, [](const Result<void>&, const std::string&) {});
+    storage->spiller().request(id, [](const Result<void>&, const std::string&) {});
   return true;
 }
 

@@ -33,7 +33,7 @@ bool outlasts_handover(const Session& session) {
 }
 
 void save_long_gets(const HandoverParts& parts, Bequest& bequest) {
-  for (const auto& [key, call] : parts.core.service().long_gets()) {
+  for (const auto& [key, call] : parts.core.service().gets().long_gets()) {
     for (const CallMember& member : call->members) {
       const bool ends_call = call->queue == Call::Queue::kReady && &member == &call->members.back();
       bequest.add(manifest::CallId{key.first, key.second, member.id, member.hints.holder,

@@ -16,7 +16,7 @@
 #include "base/loop/timer_queue.hh"
 #include "node/scope/scope_table.hh"
 #include "node/scope/scope_uses.hh"
-#include "node/storage/cold_storage.hh"
+#include "node/storage/storage.hh"
 #include "store/store_listener.hh"
 
 namespace obj {

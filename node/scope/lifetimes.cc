@@ -4,38 +4,36 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/delete/object_deleter.hh"
+#include "node/network/remote_objects.hh"
+
 namespace obj {
 
-Lifetimes::Lifetimes(ObjectStore& store, const LocalPuts& puts, DeleteListener& deleter,
-                     Journal* journal, TimerQueue& timers)
-    : store_(store),
-      puts_(puts),
-      deleter_(deleter),
-      journal_(journal),
-      timer_(timers, [this](uint64_t now_ns) { step(now_ns); }),
-      table_(store.clock(), uses_, journal, timer_),
-      index_(store.clock(), uses_, table_, timer_) {
-  store_.add_listener(index_);
+Lifetimes::Lifetimes(NodeParts& parts)
+    : parts_(parts),
+      timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
+      table_(parts.store.clock(), uses_, parts.journal, timer_),
+      index_(parts.store.clock(), uses_, table_, timer_) {
+  parts_.store.add_listener(index_);
   table_.add_listener([this](const ScopeTable::Ending& ending) { index_.on_end(ending); });
   // After the index has read the clock, since the stored versions may be ahead of it.
   table_.load();
 }
 
-Lifetimes::~Lifetimes() { store_.remove_listener(index_); }
+Lifetimes::~Lifetimes() { parts_.store.remove_listener(index_); }
 
-void Lifetimes::attach(ColdStorage& storage, const SpilledObjects& found) {
+void Lifetimes::attach(Storage& storage) {
   table_.attach(storage);
   storage.add_record_listener(index_);
-  found.for_each([this](const SpilledObject& object) { index_.on_recorded(object); });
+  storage.spilled().for_each([this](const SpilledObject& object) { index_.on_recorded(object); });
 }
 
-void Lifetimes::attach(directory::DirectoryClient& client, ClusterClient& cluster) {
+void Lifetimes::attach(directory::DirectoryClient& client) {
   leader_.emplace(table_, index_, client);
-  cluster_ = &cluster;
 }
 
 void Lifetimes::keep_house() {
-  if (!leader_ && !alone_) alone_.emplace(table_, store_.clock(), journal_, timer_);
+  if (!leader_ && !alone_) alone_.emplace(table_, parts_.store.clock(), parts_.journal, timer_);
   index_.read_clock();
 }
 
@@ -56,13 +54,13 @@ void Lifetimes::step(uint64_t now_ns) {
 }
 
 void Lifetimes::free(const LifetimeIndex::Due& due) {
-  if (due.is_late_put && cluster_ != nullptr) {
+  if (due.is_late_put && parts_.cluster != nullptr) {
     // Another node's put of the id may have the same version.
-    const std::optional<LocalPut> own = puts_.current(due.id);
+    const std::optional<LocalPut> own = parts_.puts.current(due.id);
     const uint32_t origin = own && own->version == due.version ? own->origin : 0;
     late_puts_.push_back(directory::Tombstone::of_put(due.id, due.version, origin));
   }
-  deleter_.delete_up_to(directory::Tombstone::of_put(due.id, due.version));
+  parts_.deleter->delete_up_to(directory::Tombstone::of_put(due.id, due.version));
   Holding& counter = due.has_expired ? counters_.expired : counters_.freed;
   counter.objects++;
   counter.bytes += due.bytes;
@@ -76,9 +74,9 @@ void Lifetimes::remove_late_puts(uint64_t now_ns) {
       timer_.wake();
       if (result) return;
       late_puts_.push_back(put);
-      remove_at_ns_ = store_.clock().now_ns() + kRemoveAgainNs;
+      remove_at_ns_ = parts_.store.clock().now_ns() + kRemoveAgainNs;
     };
-    if (!cluster_->remove_put(put, now_ns, std::move(done))) {
+    if (!parts_.cluster->deletes().remove_put(put, now_ns, std::move(done))) {
       remove_at_ns_ = now_ns + kRemoveAgainNs;
       return;
     }

@@ -12,9 +12,8 @@
 #include <vector>
 
 #include "base/loop/timer_queue.hh"
-#include "node/base/cluster_client.hh"
+#include "node/base/node_parts.hh"
 #include "node/put/local_puts.hh"
-#include "node/scope/ended_scopes.hh"
 #include "node/scope/lifetime_index.hh"
 #include "node/scope/scope_leaders.hh"
 #include "node/scope/scope_table.hh"
@@ -32,7 +31,7 @@ struct LifetimeCounters {
 // Lifetime: the constructor's arguments must outlive it. What is attached must live until the last
 //           call, and be destroyed first.
 // Threads:  the reactor thread.
-class Lifetimes final : public EndedScopes {
+class Lifetimes {
  public:
   // Null: the leader has not answered in time.
   using ListReader = std::function<void(const std::vector<ScopeUses::Use>* totals)>;
@@ -40,14 +39,12 @@ class Lifetimes final : public EndedScopes {
   // libobj waits 10 s for an answer.
   static constexpr uint64_t kAnswerNs = 8'000'000'000;
 
-  // `journal` may be null.
-  Lifetimes(ObjectStore& store, const LocalPuts& puts, DeleteListener& deleter, Journal* journal,
-            TimerQueue& timers);
-  ~Lifetimes() override;
+  explicit Lifetimes(NodeParts& parts);
+  ~Lifetimes();
 
   // Both before the first keep_house(). Without a directory client the node is alone.
-  void attach(ColdStorage& storage, const SpilledObjects& found);
-  void attach(directory::DirectoryClient& client, ClusterClient& cluster);
+  void attach(Storage& storage);
+  void attach(directory::DirectoryClient& client);
 
   // Call it on each tick.
   void keep_house();
@@ -57,7 +54,21 @@ class Lifetimes final : public EndedScopes {
   // Why a request has had no answer, as a sentence.
   std::string why_unanswered() const;
 
-  void free_ended(const ObjectId& id, Version version, uint64_t size_bytes) override {
+  // 0: the scope has none, or this node does not know the scope.
+  uint64_t quota_of(ScopeId scope) const {
+    const ScopeTable::Record* const record = table_.find(scope);
+    return record != nullptr ? record->quota() : 0;
+  }
+
+  // Whether the scope of a copy has ended; another node or a record may have the copy still. Ask
+  // before the copy becomes visible. `copy` is a CreateSpec, a Placement or a SpillCopy.
+  template <class Copy>
+  [[nodiscard]] bool covers(const Copy& copy, CopyArrival arrival) const {
+    return copy.attributes && copy.attributes->scope != kNoScope &&
+           table_.has_ended(copy.attributes->scope, copy.version, arrival);
+  }
+  // Deletes this node's covered copy, and counts it as freed with its scope.
+  void free_ended(const ObjectId& id, Version version, uint64_t size_bytes) {
     free({.id = id,
           .version = version,
           .bytes = size_bytes,
@@ -70,7 +81,7 @@ class Lifetimes final : public EndedScopes {
   ScopeUses& uses() { return uses_; }
   const ScopeUses& uses() const { return uses_; }
   LifetimeIndex& index() { return index_; }
-  Journal* journal() const { return journal_; }
+  Journal* journal() const { return parts_.journal; }
   const LifetimeCounters& counters() const { return counters_; }
 
  private:
@@ -86,19 +97,12 @@ class Lifetimes final : public EndedScopes {
     ListReader done;
   };
 
-  [[nodiscard]] bool has_ended(ScopeId scope, Version version, CopyArrival arrival) const override {
-    return table_.has_ended(scope, version, arrival);
-  }
   void step(uint64_t now_ns);
   void free(const LifetimeIndex::Due& due);
   void remove_late_puts(uint64_t now_ns);
   void answer_lists(uint64_t now_ns);
 
-  ObjectStore& store_;
-  const LocalPuts& puts_;
-  DeleteListener& deleter_;
-  Journal* const journal_;
-  ClusterClient* cluster_ = nullptr;
+  NodeParts& parts_;
 
   Timer timer_;  // shared with all that follow
   ScopeUses uses_{timer_};

@@ -16,9 +16,9 @@ bool is_only_joining(const ScopeTable::Request& request) {
 
 using session::Outcome;
 
-ScopeMembers::ScopeMembers(ServiceContext& context, Lifetimes& lifetimes, uint64_t default_grace_ms,
+ScopeMembers::ScopeMembers(NodeParts& parts, Lifetimes& lifetimes, uint64_t default_grace_ms,
                            std::function<void(ScopeId)> on_ended)
-    : context_(context),
+    : parts_(parts),
       lifetimes_(lifetimes),
       table_(lifetimes.table()),
       default_grace_ms_(default_grace_ms),
@@ -36,7 +36,7 @@ void ScopeMembers::open(RequestId request, const op::OpenScope& open, const Acce
   const ScopeTable::Request asked = opening(open, access);
   ended_.erase({request.session, asked.id});
   if (is_only_joining(asked) && join_at_once(request.session, asked.id) == Membership::kMember) {
-    return context_.answer(request, Outcome::kOk);
+    return parts_.answer(request, Outcome::kOk);
   }
   begin({.request = request, .asked = asked});
 }
@@ -44,7 +44,7 @@ void ScopeMembers::open(RequestId request, const op::OpenScope& open, const Acce
 void ScopeMembers::close(RequestId request, ScopeId scope) {
   ended_.erase({request.session, scope});
   remove(request.session, scope);
-  context_.answer(request, Outcome::kOk);
+  parts_.answer(request, Outcome::kOk);
 }
 
 void ScopeMembers::end(RequestId request, ScopeId scope, const Access& access) {
@@ -115,7 +115,7 @@ void ScopeMembers::end_session(SessionId session) {
 // An open holds the scope from its first message on.
 void ScopeMembers::begin(Change change) {
   change.number = table_.ask(change.asked);
-  change.deadline_ns = context_.now_ns + Lifetimes::kAnswerNs;
+  change.deadline_ns = parts_.now_ns + Lifetimes::kAnswerNs;
   if (is_scope_open(change.asked)) {
     lifetimes_.uses().change(change.asked.id, [](auto& use) { use.holds++; });
   }
@@ -134,16 +134,16 @@ bool ScopeMembers::advance(Change& change) {
   const std::optional<Version> answer = table_.answer(change.number);
   const Access& access = change.asked.access;
   if (answer && table_.refused_for(change.number) != kNoUser) {
-    context_.refuse(change.request, access, deed_of(change));
+    parts_.refuse(change.request, access, deed_of(change));
     return true;
   }
   if (answer && !is_scope_open(change.asked)) {
-    context_.access_log.write(access.user(), deed_of(change), true, context_.now_ns);
-    context_.answer(change.request, Outcome::kOk);
+    parts_.access_log.write(access.user(), deed_of(change), true, parts_.now_ns);
+    parts_.answer(change.request, Outcome::kOk);
     return true;
   }
   if (answer && finish_open(change, *answer)) return true;
-  if (context_.now_ns < change.deadline_ns) return false;
+  if (parts_.now_ns < change.deadline_ns) return false;
   return fail(change,
               change.stored ? "this node's journal does not answer" : lifetimes_.why_unanswered());
 }
@@ -169,12 +169,12 @@ bool ScopeMembers::finish_open(Change& change, Version answer) {
   add(change.request.session, record->id);
   if (const Access& access = change.asked.access;
       access.is_checked() && !is_only_joining(change.asked)) {
-    context_.access_log.write(access.user(), deed_of(change), true, context_.now_ns);
+    parts_.access_log.write(access.user(), deed_of(change), true, parts_.now_ns);
   }
   if (change.then) {
     change.then();
   } else {
-    context_.answer(change.request, Outcome::kOk);
+    parts_.answer(change.request, Outcome::kOk);
   }
   return true;
 }
@@ -184,10 +184,10 @@ bool ScopeMembers::fail(const Change& change, const std::string& why) {
   const std::string what =
       is_scope_open(asked) ? "cannot open scope " + asked.name : "cannot end " + describe(asked.id);
   if (is_only_joining(asked)) {
-    context_.answer(change.request, Outcome::kUnavailable, what + ": " + why);
+    parts_.answer(change.request, Outcome::kUnavailable, what + ": " + why);
   } else {
-    context_.answer_unknown(change.request, Outcome::kUnavailable,
-                            what + ": " + why + "; the change may still take effect");
+    parts_.answer_unknown(change.request, Outcome::kUnavailable,
+                          what + ": " + why + "; the change may still take effect");
   }
   return true;
 }

@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "base/loop/timer_queue.hh"
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/scope/lifetimes.hh"
 #include "node/session/operation.hh"
 
@@ -29,7 +29,7 @@ class ScopeMembers {
   enum class Membership : uint8_t { kNone, kMember, kEnded };
 
   // `on_ended` hears of each scope that has ended.
-  ScopeMembers(ServiceContext& context, Lifetimes& lifetimes, uint64_t default_grace_ms,
+  ScopeMembers(NodeParts& parts, Lifetimes& lifetimes, uint64_t default_grace_ms,
                std::function<void(ScopeId)> on_ended);
 
   // These three answer the request.
@@ -85,7 +85,7 @@ class ScopeMembers {
 
   void end_members(ScopeId scope);
 
-  ServiceContext& context_;
+  NodeParts& parts_;
   Lifetimes& lifetimes_;
   ScopeTable& table_;
   const uint64_t default_grace_ms_;
@@ -95,7 +95,7 @@ class ScopeMembers {
   std::list<Change> changes_;  // oldest first
   std::map<ScopeId, std::set<SessionId>> members_;
   std::set<std::pair<SessionId, ScopeId>> ended_;
-  Timer timer_{context_.timers, [this](uint64_t) { advance(); }};
+  Timer timer_{parts_.timers, [this](uint64_t) { advance(); }};
 };
 
 }  // namespace obj

@@ -21,11 +21,12 @@
 #include "directory/scope_message.hh"
 #include "directory/topic_batch.hh"
 #include "node/base/journal.hh"
-#include "node/scope/ended_scopes.hh"
 #include "node/scope/scope_uses.hh"
-#include "node/storage/cold_storage.hh"
+#include "node/storage/storage.hh"
 
 namespace obj {
+
+enum class CopyArrival : uint8_t { kInMemory, kFromStorage };
 
 class ScopeLeader {
  public:
@@ -68,7 +69,7 @@ class ScopeTable {
   void adopt(const Record& record) {
     lives_.try_emplace(record.id, Life{.record = record}).first->second.was_heard = true;
   }
-  void attach(ColdStorage& storage) { storage_ = &storage; }
+  void attach(Storage& storage) { storage_ = &storage; }
   void add_listener(std::function<void(const Ending&)> listener) {
     listeners_.push_back(std::move(listener));
   }
@@ -163,7 +164,7 @@ class ScopeTable {
   ScopeUses& uses_;
   Journal* const journal_;
   Timer& timer_;
-  ColdStorage* storage_ = nullptr;
+  Storage* storage_ = nullptr;
   ScopeLeader* leader_ = nullptr;
   uint64_t store_ = 0;
   Version first_heard_ = 0;  // a scope that began later has no objects from before this process

@@ -8,7 +8,7 @@
 
 namespace obj {
 
-ClaimedCopies::ClaimedCopies(const ClusterParts& parts, ReplacedCopies& replaced)
+ClaimedCopies::ClaimedCopies(NodeParts& parts, ReplacedCopies& replaced)
     : parts_(parts), replaced_(replaced) {
   if (parts_.storage == nullptr) parts_.store.add_listener(*this);
   parts_.admission.set_last_resort(

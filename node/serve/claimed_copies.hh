@@ -12,7 +12,7 @@
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
 #include "fabric/record_source.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/serve/replaced_copies.hh"
 
 namespace obj {
@@ -30,7 +30,7 @@ class ClaimedCopies : private ChangeListener {
   static constexpr uint64_t kYieldNs = 1'000'000'000;
   static constexpr size_t kClaimsMax = 4096;
 
-  ClaimedCopies(const ClusterParts& parts, ReplacedCopies& replaced);
+  ClaimedCopies(NodeParts& parts, ReplacedCopies& replaced);
   ~ClaimedCopies() override;
 
   // False: this node has storage, and so loses nothing by evicting.
@@ -60,7 +60,7 @@ class ClaimedCopies : private ChangeListener {
   bool unpin(Entry& entry);
   Claims::iterator erase(Claims::iterator claim);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   ReplacedCopies& replaced_;
   Claims claims_;
   Level level_ = Level::kAll;

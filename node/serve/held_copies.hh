@@ -7,6 +7,8 @@
 #include <functional>
 #include <span>
 
+#include "directory/client/directory_client.hh"
+#include "directory/wire/progress_message.hh"
 #include "fabric/read_source.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/serve/read_leases.hh"
@@ -49,6 +51,35 @@ class HeldCopies : public ReadSource {
   std::span<const std::byte> arena_;
   std::function<void(ObjectRef)> on_unheld_;
   uint64_t sent_bytes_ = 0;
+};
+
+// Tells a directory that asks how much of an object is here.
+// The directory uses that to repair a broadcast (docs/internals/reads.md).
+//
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+class ProgressResponder : private directory::TopicListener {
+ public:
+  ProgressResponder(const ObjectStore& store, directory::DirectoryClient& directory)
+      : store_(store), directory_(directory) {
+    directory_.listen(directory::Topic::kProgress, *this);
+  }
+
+ private:
+  bool on_topic_message(size_t asker, std::span<const std::byte> message) override {
+    auto polls = decode_batch<directory::wire::ProgressMessage>(message);
+    if (!polls) return false;
+    for (directory::wire::ProgressMessage& poll : *polls) {
+      for (auto& [id, ready_bytes] : std::get<directory::wire::ProgressPoll>(poll).entries) {
+        const auto sight = store_.look_up(id);
+        ready_bytes = sight ? sight->ready_bytes : 0;
+      }
+      directory_.send(asker, directory::Topic::kProgress, encode_message(poll).bytes());
+    }
+    return true;
+  }
+
+  const ObjectStore& store_;
+  directory::DirectoryClient& directory_;
 };
 
 }  // namespace obj

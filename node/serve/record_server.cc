@@ -130,7 +130,7 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
   } else if (range = range_of_check(request); !range) {
     // A first check also asks whether reads would be served.
     const bool is_about_storage = request.what.pass == 0 && !object->is_in_memory;
-    if (is_about_storage && !window_.can_read(*parts_.find_record(object->copy.id))) {
+    if (is_about_storage && !window_.can_read(*window_.find_record(object->copy.id))) {
       return fail(kRecordUnreadable);
     }
     reply_to_check(request);
@@ -179,7 +179,7 @@ Result<RecordReply> RecordServer::serve_replaced(Request& request) {
 
 std::optional<RecordServer::Object> RecordServer::find(const RecordRequest& request) const {
   Object object;
-  const SpilledObject* const record = parts_.find_record(request.id);
+  const SpilledObject* const record = window_.find_record(request.id);
   object.has_record = record != nullptr && record->copy.origin == request.origin;
   const std::optional<Placement> held = parts_.find_in_memory(request.id, request.origin);
   object.is_in_memory = held && !held->is_moving;
@@ -228,7 +228,7 @@ bool RecordServer::reads_blocks(const Request& request, const Range& pieces) con
   const bool is_of_pull =
       what.offset % kPullReadBytes == 0 && what.size_bytes % kPullReadBytes == 0;
   return pieces.from == Range::From::kRecord && !is_of_pull && !request.needs_pieces &&
-         parts_.storage->has_block_sums(*parts_.find_record(what.id)) && !window_.contains(pieces);
+         parts_.storage->has_block_sums(*window_.find_record(what.id)) && !window_.contains(pieces);
 }
 
 // The reader got some chunks elsewhere, and the record's checksum needs those pieces too. Nothing:

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "fabric/record_source.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "node/serve/claimed_copies.hh"
 #include "node/serve/record_passes.hh"
 #include "node/serve/record_window.hh"
@@ -28,13 +28,13 @@ class RecordServer : public RecordSource {
   static constexpr uint64_t kShareBytes = RecordWindow::kBytes / 4;
 
   // The last two may be null if no request comes from another node.
-  explicit RecordServer(const ClusterParts& parts, ClaimedCopies* claims = nullptr,
-                        ReplacedCopies* replaced = nullptr)
+  explicit RecordServer(NodeParts& parts, ClaimedCopies* claims = nullptr,
+                        ReplacedCopies* replaced = nullptr, const ForeignRecords* foreign = nullptr)
       : parts_(parts),
         claims_(claims),
         replaced_(replaced),
         timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
-        window_(parts, timer_) {}
+        window_(parts, foreign, timer_) {}
 
   Ticket request(const RecordRequest& request, Done done) override;
   void release(Ticket ticket) override;
@@ -86,7 +86,7 @@ class RecordServer : public RecordSource {
   void reply_to_check(Request& request);
   void give_back(Request& request);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   ClaimedCopies* const claims_;
   ReplacedCopies* const replaced_;
   Timer timer_;

@@ -13,8 +13,9 @@ constexpr uint32_t kFileReadsAtOnce = 4;
 
 }  // namespace
 
-RecordWindow::RecordWindow(const ClusterParts& parts, Timer& timer)
+RecordWindow::RecordWindow(NodeParts& parts, const ForeignRecords* foreign, Timer& timer)
     : parts_(parts),
+      foreign_(foreign),
       finished_(std::make_shared<FinishedReads>(FinishedReads{&timer})),
       file_reads_(parts.workers.open(JobKind::kBlocking, kFileReadsAtOnce)) {}
 
@@ -33,7 +34,7 @@ Result<RecordWindow::BufferPtr> RecordWindow::acquire(const Range& range) {
                           ? parts_.find_in_memory(range.id, range.origin)
                           : std::nullopt;
     const bool is_in_file = held && held->offset >= parts_.arena.size();
-    const SpilledObject* const record = parts_.find_record(range.id);
+    const SpilledObject* const record = find_record(range.id);
     if (held ? is_in_file && is_late(kFileStore) : !can_read(*record)) {
       return std::unexpected(kSilentStore);
     }
@@ -60,7 +61,7 @@ void RecordWindow::release(Buffer& buffer) {
 }
 
 void RecordWindow::read_ahead(const Range& range) {
-  const SpilledObject& record = *parts_.find_record(range.id);
+  const SpilledObject& record = *find_record(range.id);
   const bool has_room = used_bytes_ - spent_bytes_ + weight_of(range) <= kBytes / 2;
   if (!has_room || buffers_.contains(range) || !can_read(record)) return;
   make_room(weight_of(range));
@@ -154,8 +155,7 @@ void RecordWindow::read(const BufferPtr& buffer, const SpilledObject& record) {
        .sums = &buffer->sums,
        .done = [finished = finished_,
                 buffer](const Result<void>& result) { finished->add(buffer, result); },
-       .foreign_place =
-           parts_.is_foreign(record.copy.id) ? std::optional(record.place) : std::nullopt});
+       .foreign_place = is_foreign(record.copy.id) ? std::optional(record.place) : std::nullopt});
 }
 
 std::vector<RecordWindow::BufferPtr> RecordWindow::step(uint64_t now_ns) {

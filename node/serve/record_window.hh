@@ -14,10 +14,17 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 #include "spill/io/aligned_buffer.hh"
 
 namespace obj {
+
+// A record that another node wrote to shared storage, while this node reads ranges of it.
+struct ForeignRecord {
+  SpilledObject record;
+  uint32_t readers = 0;
+};
+using ForeignRecords = std::map<ObjectId, ForeignRecord>;
 
 // Requests for the same range share a buffer. A buffer without users stays as a cache until its
 // room is needed or it expires, so an idle node has no window at all.
@@ -71,7 +78,16 @@ class RecordWindow {
   using BufferPtr = std::shared_ptr<Buffer>;
 
   // It wakes `timer` when a read has ended.
-  RecordWindow(const ClusterParts& parts, Timer& timer);
+  // `foreign` is null unless the readers are this node's own.
+  RecordWindow(NodeParts& parts, const ForeignRecords* foreign, Timer& timer);
+
+  bool is_foreign(const ObjectId& id) const {
+    return foreign_ != nullptr && foreign_->contains(id);
+  }
+  // The foreign record of the object, or else this node's record in storage, or null.
+  const SpilledObject* find_record(const ObjectId& id) const {
+    return is_foreign(id) ? &foreign_->at(id).record : parts_.find_record(id);
+  }
   RecordWindow(const RecordWindow&) = delete;
   RecordWindow& operator=(const RecordWindow&) = delete;
   ~RecordWindow() { finished_->timer = nullptr; }
@@ -138,7 +154,8 @@ class RecordWindow {
   void finish(const Finished& finished, std::vector<BufferPtr>& ended);
   void give_up(Store& store, std::vector<BufferPtr>& ended);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
+  const ForeignRecords* const foreign_;
   uint64_t now_ns_ = 0;  // of the last step()
   std::map<Range, BufferPtr> buffers_;
   uint64_t used_bytes_ = 0;

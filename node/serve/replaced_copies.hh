@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/loop/timer_queue.hh"
-#include "node/base/cluster_parts.hh"
+#include "node/base/node_parts.hh"
 
 namespace obj {
 
@@ -22,7 +22,7 @@ class ReplacedCopies {
   // Readers do not say when they have finished. This covers several renewals of a claim.
   static constexpr uint64_t kIdleNs = 2'000'000'000;
 
-  explicit ReplacedCopies(const ClusterParts& parts) : parts_(parts) {}
+  explicit ReplacedCopies(NodeParts& parts) : parts_(parts) {}
 
   // The object with this id is about to be replaced. It is kept if it has a lease.
   void keep(const ObjectId& id);
@@ -44,7 +44,7 @@ class ReplacedCopies {
   void step(uint64_t now_ns);
   Copies::iterator erase(Copies::iterator copy);
 
-  const ClusterParts parts_;
+  NodeParts& parts_;
   Copies copies_;
   uint64_t sweep_at_ns_ = 0;
   Timer timer_{parts_.timers, [this](uint64_t now_ns) { step(now_ns); }};

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/session/acceptor.hh"
 
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -8,12 +9,12 @@
 #include <cerrno>
 #include <cstring>
 #include <utility>
+#include <vector>
 
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/os/kernel.hh"
 #include "base/os/packet.hh"
-#include "node/session/peer_access.hh"
 
 namespace obj {
 namespace {
@@ -188,6 +189,39 @@ void Acceptor::close_silent(uint64_t now_ns) {
   closed_.clear();
   while (!pending_.empty() && pending_.front()->deadline_ns_ <= now_ns) dismiss(*pending_.front());
   if (!pending_.empty()) timer_.fire_by(pending_.front()->deadline_ns_);
+}
+
+namespace {
+
+bool has_supplementary_group(int socket, gid_t group) {
+  socklen_t size = 0;
+  gid_t none = 0;
+  ::getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, &none, &size);  // fails, and tells the size
+  if (size == 0) return false;
+  std::vector<gid_t> groups(size / sizeof(gid_t));
+  return ::getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, groups.data(), &size) == 0 &&
+         std::ranges::find(groups, group) != groups.end();
+}
+
+}  // namespace
+
+Access access_of(int socket, const AccessPolicy& policy) {
+  // If the kernel does not say, the client is the user "nobody".
+  constexpr uint32_t kNobody = 65534;
+  ucred credentials{.pid = 0, .uid = kNobody, .gid = kNobody};
+  socklen_t size = sizeof credentials;
+  ::getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &credentials, &size);
+  const auto& group = policy.admin_group;
+  return {policy, credentials.uid,
+          group && (credentials.gid == *group || has_supplementary_group(socket, *group))};
+}
+
+uint64_t Refusals::add(const std::string& reason) {
+  if (counts_.size() == kReasonsMax && !counts_.contains(reason)) counts_.clear();
+  Count& count = counts_[reason];
+  if (++count.refused < count.next_told) return 0;
+  count.next_told *= 10;
+  return count.refused;
 }
 
 }  // namespace obj

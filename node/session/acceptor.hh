@@ -4,13 +4,16 @@
 
 #include <sys/socket.h>
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <list>
 #include <memory>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
+#include "base/access.hh"
 #include "base/clock.hh"
 #include "base/loop/event_source.hh"
 #include "base/loop/reactor.hh"
@@ -18,11 +21,31 @@
 #include "base/os/spare_descriptor.hh"
 #include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
-#include "node/session/refusals.hh"
 #include "node/session/session.hh"
 #include "node/session/socket_path.hh"
 
 namespace obj {
+
+// Which refusals of clients are worth a line in the log.
+//
+// A client that tries again for ever must not fill the disk: each reason is told when it comes up
+// first, and then at ten times, a hundred times and so on.
+//
+// Limits: kReasonsMax reasons, which are then forgotten.
+class Refusals {
+ public:
+  static constexpr size_t kReasonsMax = 64;
+
+  // Counts one more. How many there were for this reason, if that is to be logged; else 0.
+  uint64_t add(const std::string& reason);
+
+ private:
+  struct Count {
+    uint64_t refused = 0;
+    uint64_t next_told = 1;
+  };
+  std::unordered_map<std::string, Count> counts_;
+};
 
 // The connection behind a session that was just admitted.
 struct Arrival {
@@ -96,5 +119,8 @@ class Acceptor : public FdHandler {
   SpareDescriptor spare_;
   Refusals refusals_;
 };
+
+// The user and groups are those that the client had when it connected.
+[[nodiscard]] Access access_of(int socket, const AccessPolicy& policy);
 
 }  // namespace obj

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <variant>
 
+#include "node/network/remote_objects.hh"
+#include "node/ranges/range_service.hh"
 #include "store/owner_pins.hh"
 #include "store/shared/slot.hh"
 
@@ -40,26 +42,30 @@ bool names_scope(const Operation& operation) {
          has_scope(std::get_if<op::PutInline>(&operation));
 }
 
-void tell_version(const ServiceContext& context, RequestId request, const op::ViewVersion& view) {
-  const Version version = context.store.version_of_pin(view.pin);
-  if (version == 0) return context.answer(request, Outcome::kNotFound);
+void tell_version(const NodeParts& parts, RequestId request, const op::ViewVersion& view) {
+  const Version version = parts.store.version_of_pin(view.pin);
+  if (version == 0) return parts.answer(request, Outcome::kNotFound);
   session::Completion completion{};
   completion.tag = request.tag;
   completion.generation = version;
-  context.answers.complete(request.session, completion, {});
+  parts.answers.complete(request.session, completion, {});
 }
 
 }  // namespace
 
-Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& readers, Answers& answers,
-                       std::span<std::byte> arena, TimerQueue& timers, Workers& workers)
-    : answers_(answers, store),
-      context_{store, admission, answers_, timers, workers},
-      gets_(context_),
-      prefetcher_(context_, gets_),
-      deleter_(context_, gets_),
-      creates_(context_, gets_, puts_, readers, arena) {
-  store.set_arena(arena);
+Dispatcher::Dispatcher(NodeParts& parts, Readers& readers)
+    : parts_(parts),
+      gets_(parts_),
+      prefetcher_(parts_, gets_),
+      deleter_(parts_, gets_),
+      creates_(parts_, gets_, puts_, readers, parts.arena) {
+  parts.store.set_arena(parts.arena);
+  parts.gets = &gets_;
+  parts.restore_listener = &gets_;
+  parts.prefetcher = &prefetcher_;
+  parts.deleter = &deleter_;
+  parts.tombstones = &deleter_.tombstones();
+  parts.put_service = &puts_;
 }
 
 void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& operation,
@@ -69,10 +75,10 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
   // Gets come by the thousand and need neither the checks below nor the closures of `route`.
   if (const auto* const get = std::get_if<op::Get>(&operation)) return gets_.get(request, *get);
   if (caller.read_only && needs_write_access(operation)) {
-    return context_.answer(request, Outcome::kReadOnly);
+    return parts_.answer(request, Outcome::kReadOnly);
   }
   if (!scoped_ && names_scope(operation)) {
-    return context_.answer(request, Outcome::kUnavailable, "this node has no scopes");
+    return parts_.answer(request, Outcome::kUnavailable, "this node has no scopes");
   }
   const ByOperation route{
       [&](const op::Create& args) {
@@ -100,7 +106,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Prefetch& args) { prefetcher_.prefetch(request, args); },
       [&](const op::Delete& args) { deleter_.delete_everywhere(request, args.id, caller.access); },
       [&](const op::Stat& args) { stats_.push_back({request, args.id}); },
-      [&](const op::ViewVersion& args) { tell_version(context_, request, args); },
+      [&](const op::ViewVersion& args) { tell_version(parts_, request, args); },
       [&](const op::Lookup& args) { lookups_.look_up(request, args); },
       [&](const op::Cancel& args) { cancel(request.session, args); },
       [&](const op::Unpin& args) { unpin(request, args, caller.access); },
@@ -108,14 +114,14 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Drain& args) { drain_.handle(request, args, caller.access); },
       [&](const op::Forget& args) { forget(request, args, caller.access); },
       [&](const op::ReadRanges& args) {
-        if (ranges_ == nullptr) return context_.answer(request, Outcome::kUnavailable);
-        ranges_->read(request, args, *caller.range_lanes, caller.features, now_ns);
+        if (parts_.ranges == nullptr) return parts_.answer(request, Outcome::kUnavailable);
+        parts_.ranges->read(request, args, *caller.range_lanes, caller.features, now_ns);
       },
       [&](const op::Spill& args) { spill(request, args); },
       [&](const op::OpenScope& args) { scoped_->members().open(request, args, caller.access); },
       [&](const op::CloseScope& args) { scoped_->members().close(request, args.scope); },
       [&](const op::EndScope& args) { scoped_->members().end(request, args.scope, caller.access); },
-      [&](const op::Unsupported&) { context_.answer(request, Outcome::kUnsupported); },
+      [&](const op::Unsupported&) { parts_.answer(request, Outcome::kUnsupported); },
   };
   std::visit(route, operation);
 }
@@ -129,32 +135,32 @@ void Dispatcher::end_session(SessionId session) {
   creates_.end_session(session);
   if (scoped_) scoped_->end_session(session);
   drain_.end_session(session);
-  if (ranges_ != nullptr) ranges_->end_session(session);
+  if (parts_.ranges != nullptr) parts_.ranges->end_session(session);
 }
 
 bool Dispatcher::permits_restart(const Access& access) {
-  context_.access_log.write(access.user(), {"restart", "this node"}, access.may_administer(),
-                            context_.now_ns);
+  parts_.access_log.write(access.user(), {"restart", "this node"}, access.may_administer(),
+                          parts_.now_ns);
   return access.may_administer();
 }
 
 void Dispatcher::advance(uint64_t now_ns) {
-  context_.now_ns = now_ns;
+  parts_.now_ns = now_ns;
   // These two read all pin cells, so they run once for all deletes and stats of the iteration.
-  context_.store.reap_withdrawn();
+  parts_.store.reap_withdrawn();
   if (!stats_.empty()) answer_stats();
   gets_.advance();
   if (creates_.has_pressure()) creates_.advance();
-  if (!answers_.is_empty()) answers_.release();
-  context_.cached_holders.clear();
+  if (!parts_.answers.is_empty()) parts_.answers.release();
+  parts_.cached_holders.clear();
 }
 
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   const RequestId target{session, cancel.target_tag};
-  if (ranges_ != nullptr) ranges_->cancel(target);
+  if (parts_.ranges != nullptr) parts_.ranges->cancel(target);
   if (gets_.cancel(target) || creates_.cancel(target) || lookups_.cancel(target) ||
       (scoped_ && scoped_->cancel(target))) {
-    return context_.answer(target, Outcome::kCancelled);
+    return parts_.answer(target, Outcome::kCancelled);
   }
   puts_.cancel(target);
 }
@@ -162,64 +168,65 @@ void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
 // A pin on another user's object carries the user in its name, so that this user can remove it and
 // no other pin.
 void Dispatcher::pin(RequestId request, op::Pin pin, const Access& access) {
-  if (!access.may_change(context_.attributes_of(pin.id)->owner)) {
+  if (!access.may_change(parts_.attributes_of(pin.id)->owner)) {
     pin.owner = OwnerPins::name_of_guest(pin.owner, access.user());
   }
   gets_.pin(request, pin);
 }
 
 void Dispatcher::unpin(RequestId request, const op::Unpin& unpin, const Access& access) {
-  context_.admission.wake();
+  parts_.admission.wake();
   if (!access.may_administer() &&
-      context_.store.unpin(unpin.id, OwnerPins::name_of_guest(unpin.owner, access.user()))) {
-    return context_.answer(request, Outcome::kOk);
+      parts_.store.unpin(unpin.id, OwnerPins::name_of_guest(unpin.owner, access.user()))) {
+    return parts_.answer(request, Outcome::kOk);
   }
-  if (!context_.permits(request, access, "unpin", unpin.id)) return;
+  if (!parts_.permits(request, access, "unpin", unpin.id)) return;
   // A pinned object stays in memory, so an object that is only in storage has no pin.
-  if (!context_.store.find_sealed(unpin.id) && context_.is_cold(unpin.id)) {
-    return context_.answer(request, Outcome::kNotOwner);
+  if (!parts_.store.find_sealed(unpin.id) && parts_.is_cold(unpin.id)) {
+    return parts_.answer(request, Outcome::kNotOwner);
   }
-  context_.answer(request, context_.store.unpin(unpin.id, unpin.owner));
+  parts_.answer(request, parts_.store.unpin(unpin.id, unpin.owner));
 }
 
 void Dispatcher::push(RequestId request, const op::Push& push) {
-  context_.counters.pushes++;
-  if (context_.cluster == nullptr) {
-    return context_.answer(request, Outcome::kUnavailable, kNoClusterText);
+  parts_.counters.pushes++;
+  if (parts_.cluster == nullptr) {
+    return parts_.answer(request, Outcome::kUnavailable, kNoClusterText);
   }
-  const auto started = context_.cluster->push(push.id, push.node, context_.now_ns,
-                                              context_.answer_when_done(request));
-  if (!started) context_.answer(request, Outcome::kLimit);
+  const auto started =
+      parts_.cluster->push(push.id, push.node, parts_.now_ns, parts_.answer_when_done(request));
+  if (!started) parts_.answer(request, Outcome::kLimit);
 }
 
 void Dispatcher::forget(RequestId request, const op::Forget& forget, const Access& access) {
-  if (!context_.permits_command(request, access, "forget", "node " + std::to_string(forget.node)))
+  if (!parts_.permits_command(request, access, "forget", "node " + std::to_string(forget.node)))
     return;
-  if (!forgetter_) return context_.answer(request, Outcome::kUnavailable, kNoClusterText);
-  forgetter_(forget.node, context_.now_ns, context_.answer_when_done(request));
+  if (parts_.cluster == nullptr)
+    return parts_.answer(request, Outcome::kUnavailable, kNoClusterText);
+  parts_.cluster->membership().forget(forget.node, parts_.now_ns, parts_.answer_when_done(request));
 }
 
 void Dispatcher::spill(RequestId request, const op::Spill& spill) {
-  context_.counters.spills++;
-  if (context_.storage == nullptr) {
-    return context_.answer(request, Outcome::kUnavailable,
-                           "this objd has no storage: it has no spill_directory");
+  parts_.counters.spills++;
+  if (parts_.storage == nullptr) {
+    return parts_.answer(request, Outcome::kUnavailable,
+                         "this objd has no storage: it has no spill_directory");
   }
   const auto done = [this, request](const Result<void>& result, const std::string& why) {
-    if (result) return context_.answer(request, Outcome::kOk);
+    if (result) return parts_.answer(request, Outcome::kOk);
     const ErrorCode code = result.error().code;
     if (code == ErrorCode::kNotFound || code == ErrorCode::kCancelled) {
-      return context_.answer(request, Outcome::kNotFound);
+      return parts_.answer(request, Outcome::kNotFound);
     }
-    context_.answer(request, Outcome::kUnavailable, why);
+    parts_.answer(request, Outcome::kUnavailable, why);
   };
-  context_.storage->spill(spill.id, done);
+  parts_.storage->spiller().request(spill.id, done);
 }
 
 void Dispatcher::answer_stats() {
   std::vector<ObjectId> ids(stats_.size());
   std::ranges::transform(stats_, ids.begin(), &PendingStat::id);
-  const auto descriptions = context_.store.describe(ids);
+  const auto descriptions = parts_.store.describe(ids);
   for (size_t i = 0; i < stats_.size(); i++) answer_stat(stats_[i], descriptions[i]);
   stats_.clear();
 }
@@ -233,15 +240,15 @@ void Dispatcher::answer_stat(const PendingStat& stat,
         static_cast<uint16_t>(description->sealed ? SlotState::kSealed : SlotState::kCreating);
     completion.owner_pins = description->owner_pins;
     completion.views = description->views;
-    completion.creator_pid = context_.answers.pid(description->creator);
-  } else if (const SpillCopy* const copy = context_.find_cold(stat.id)) {
+    completion.creator_pid = parts_.answers.pid(description->creator);
+  } else if (const SpillCopy* const copy = parts_.find_cold(stat.id)) {
     completion.state = session::kStateSpilled;
     completion.data_bytes = copy->data_bytes;
     completion.metadata_bytes = copy->metadata_bytes;
   } else {
     completion.outcome = Outcome::kNotFound;
   }
-  context_.answers.complete(stat.request.session, completion, {});
+  parts_.answers.complete(stat.request.session, completion, {});
 }
 
 }  // namespace obj

@@ -4,22 +4,18 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <span>
-#include <utility>
 #include <vector>
 
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/get/get_service.hh"
-#include "node/get/held_answers.hh"
 #include "node/get/prefetcher.hh"
 #include "node/lookup/lookup_service.hh"
 #include "node/put/create_service.hh"
 #include "node/put/put_service.hh"
 #include "node/put/scoped_puts.hh"
-#include "node/ranges/range_requests.hh"
 #include "node/replicas/drain_service.hh"
 #include "node/session/operation.hh"
 
@@ -41,41 +37,22 @@ struct Caller {
 // Threads:  the reactor thread.
 class Dispatcher {
  public:
-  Dispatcher(ObjectStore& store, Admission& admission, Readers& readers, Answers& answers,
-             std::span<std::byte> arena, TimerQueue& timers, Workers& workers);
+  Dispatcher(NodeParts& parts, Readers& readers);
 
-  // The optional parts of a node. Set them before the first request.
-  void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }
-  void set_locator(Locator& locator) { context_.locator = &locator; }
-  void set_replicator(Replicator& replicator) {
-    context_.replicator = &replicator;
-    puts_.attach(replicator);
-  }
-  // Removes a dead member from the cluster.
-  using Forgetter = std::function<void(uint32_t node, uint64_t now_ns, DoneCallback done)>;
-  void set_forgetter(Forgetter forgetter) { forgetter_ = std::move(forgetter); }
-  void set_ranges(RangeRequests& ranges) { ranges_ = &ranges; }
-  void set_storage(ColdStorage& storage) {
-    context_.storage = &storage;
-    context_.staged.attach(storage);
-    context_.puts.attach(storage);
-    deleter_.tombstones().attach(storage);
-  }
+  // Call these two before the first request.
   void set_fallback_grace(uint64_t grace_ns) { creates_.set_fallback_grace(grace_ns); }
   // Without it, every request that names a scope fails.
   void set_lifetimes(Lifetimes& lifetimes, uint64_t default_grace_ms) {
-    scoped_.emplace(context_, creates_, lifetimes, default_grace_ms);
-    context_.name_of_scope = [&lifetimes](ScopeId id) { return lifetimes.table().name_of(id); };
+    scoped_.emplace(parts_, creates_, lifetimes, default_grace_ms);
   }
-  ClusterListeners cluster_listeners() { return {gets_, prefetcher_, deleter_}; }
+
+  NodeParts& parts() const { return parts_; }
+  GetService& gets() { return gets_; }
+  const GetService& gets() const { return gets_; }
   // REQUIRES: set_lifetimes().
   ScopeMembers& scope_members() { return scoped_->members(); }
-  LocalTombstones& tombstones() { return deleter_.tombstones(); }
-  StagedPuts& staged() { return context_.staged; }
-  LocalPuts& puts() { return context_.puts; }
   MemoryGovernor& governor() { return creates_.governor(); }
   const MemoryGovernor& governor() const { return creates_.governor(); }
-  RestoreListener& restore_listener() { return gets_; }
 
   // Carries out one checked request. Every operation but Cancel gets exactly one completion, now or
   // later, unless its session ends first.
@@ -91,27 +68,17 @@ class Dispatcher {
   // It logs the answer.
   bool permits_restart(const Access& access);
   // A client rang the doorbell: it may have released a view.
-  void on_bell() { context_.admission.wake(); }
+  void on_bell() { parts_.admission.wake(); }
 
   // Call it before the timers run.
   void set_time(uint64_t now_ns) {
-    context_.now_ns = now_ns;
-    context_.store.clock().advance(now_ns);
+    parts_.now_ns = now_ns;
+    parts_.store.clock().advance(now_ns);
   }
   // Does what a batch of requests or a run of the timers has left to do. Call it after each.
   void advance(uint64_t now_ns);
   // Call it before the loop sleeps.
   void set_alarm() { gets_.set_alarm(); }
-
-  const ServiceCounters& counters() const { return context_.counters; }
-  uint64_t evicted_primaries() const { return gets_.evicted_primaries(); }
-  std::string scope_text(ScopeId scope) const { return context_.scope_text(scope); }
-  size_t waiting_creates() const { return context_.admission.waiting(); }
-  const CallAdmission& call_admission() const { return gets_.admission(); }
-  const GetService::LongGets& long_gets() const { return gets_.long_gets(); }
-  bool is_draining() const { return context_.is_draining(); }
-  size_t waiting_gets() const { return gets_.calls().requests(); }
-  size_t waiting_gets(SessionId session) const { return gets_.calls().requests(session); }
 
  private:
   struct PendingStat {
@@ -128,19 +95,16 @@ class Dispatcher {
   void answer_stats();
   void answer_stat(const PendingStat& stat, const std::optional<ObjectDescription>& description);
 
-  HeldAnswers answers_;
-  ServiceContext context_;
+  NodeParts& parts_;
   // Each service calls only those above it.
   GetService gets_;
   Prefetcher prefetcher_;
   ObjectDeleter deleter_;
-  PutService puts_{context_, gets_, deleter_};
+  PutService puts_{parts_, gets_, deleter_};
   CreateService creates_;
   std::optional<ScopedPuts> scoped_;
-  Forgetter forgetter_;  // empty: the node is alone
-  DrainService drain_{context_};
-  LookupService lookups_{context_};
-  RangeRequests* ranges_ = nullptr;
+  DrainService drain_{parts_};
+  LookupService lookups_{parts_};
   // Answered after all requests of the iteration, so that one scan of the pins serves them all and
   // counts every view that was taken before its stat was sent.
   std::vector<PendingStat> stats_;

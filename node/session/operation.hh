@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -15,9 +16,13 @@
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "client/session/layout.hh"
+#include "client/session/range_lane.hh"
 #include "store/object_ref.hh"
 
 namespace obj {
+
+// A session's array of lanes. A copy keeps the memory mapped after the session has ended.
+using SharedLanes = std::shared_ptr<session::RangeLane[]>;
 
 namespace op {
 

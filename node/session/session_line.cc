@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/session/session_line.hh"
 
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -12,9 +14,26 @@
 
 #include "base/os/memory_file.hh"
 #include "base/os/packet.hh"
-#include "node/session/text_file.hh"
 
 namespace obj {
+
+namespace {
+
+// `text` in a fresh memfd that a peer can map or read from its start. kSystem or kOutOfMemory.
+Result<UniqueFd> text_file(const char* name, const std::string& text) {
+  UniqueFd file(::memfd_create(name, MFD_CLOEXEC));
+  if (file.get() < 0) return std::unexpected(Error{ErrorCode::kSystem, errno, "memfd_create"});
+  size_t written = 0;
+  while (written < text.size()) {
+    const ssize_t size = ::pwrite(file.get(), text.data() + written, text.size() - written,
+                                  static_cast<off_t>(written));
+    if (size <= 0) return std::unexpected(Error{ErrorCode::kSystem, errno, "pwrite"});
+    written += static_cast<size_t>(size);
+  }
+  return file;
+}
+
+}  // namespace
 
 using session::StatusQuery;
 using session::StatusReply;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/status/listing_report.hh"
 
+#include <algorithm>
+#include <cstring>
 #include <optional>
 #include <string>
 #include <utility>
@@ -128,7 +130,7 @@ void report_listing(const ListingSources& sources, const ListQuery& query, uint6
     page.now = sources.store.clock().now();
     for (ListedObject& object : page.objects) {
       const ScopeId scope = object.attributes->scope;
-      object.scope_name = scope == kNoScope ? "" : sources.service.scope_text(scope);
+      object.scope_name = scope == kNoScope ? "" : sources.service.parts().scope_text(scope);
     }
     done(std::move(page));
   };
@@ -137,6 +139,48 @@ void report_listing(const ListingSources& sources, const ListQuery& query, uint6
     return complete(page_of_node(sources, query));
   if (query.id) return look_up_in_cluster(*sources.cluster, *query.id, now_ns, complete);
   sources.cluster->listing().list(query, now_ns, complete);
+}
+
+namespace {
+
+// Objects that are in memory too are passed over, and each is a cache miss.
+constexpr uint32_t kVisitsMax = 16'384;
+
+template <class T>
+void append(std::string& bytes, const T& value) {
+  bytes.append(reinterpret_cast<const char*>(&value), sizeof value);
+}
+
+session::StoredEntry entry_of(const SpillCopy& copy) {
+  session::StoredEntry entry{};
+  std::memcpy(entry.id, copy.id.bytes.data(), sizeof entry.id);
+  entry.data_bytes = copy.data_bytes;
+  entry.metadata_bytes = copy.metadata_bytes;
+  return entry;
+}
+
+}  // namespace
+
+std::string stored_page(const SpilledObjects* objects, const session::StatusQuery& query) {
+  session::StoredFrom from;
+  std::memcpy(&from, query.id, sizeof from);
+  const uint32_t entries_max = std::min(from.entries_max, session::kStoredEntriesMax);
+  std::string page(sizeof(session::StoredPageHead), '\0');
+  if (objects == nullptr || entries_max == 0) return page;
+
+  uint32_t entries = 0;
+  uint32_t visits = 0;
+  const uint64_t next = objects->walk(from.cursor, [&](const SpilledObject& object) {
+    if (entries == entries_max || visits == kVisitsMax) return false;
+    visits++;
+    if (object.in_memory) return true;
+    append(page, entry_of(object.copy));
+    entries++;
+    return true;
+  });
+  const session::StoredPageHead head{next};
+  std::memcpy(page.data(), &head, sizeof head);
+  return page;
 }
 
 }  // namespace obj

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "base/listing.hh"
+#include "client/session/stored_page.hh"
 #include "node/network/remote_objects.hh"
 #include "node/session/dispatcher.hh"
 #include "node/storage/spilled_objects.hh"
@@ -24,5 +26,9 @@ struct ListingSources {
 // unnamed one that is spilled meanwhile may be listed twice.
 void report_listing(const ListingSources& sources, const ListQuery& query, uint64_t now_ns,
                     const ClusterListing::Done& done);
+
+// The bytes of a document of StatusTopic::kStored. `objects`: null if the node has no storage.
+// Whatever the query says, it takes a bounded time.
+std::string stored_page(const SpilledObjects* objects, const session::StatusQuery& query);
 
 }  // namespace obj

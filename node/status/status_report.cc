@@ -11,7 +11,6 @@
 
 #include "node/status/cluster_report.hh"
 #include "node/status/scope_report.hh"
-#include "node/status/storage_report.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -113,7 +112,8 @@ Json blockers_json(const StatusSources& sources, std::span<const Blocker> blocke
     if (blocker.why == Blocker::Why::kOwnerPinned) {
       entry["owner"] = blocker.owner;
     } else if (blocker.why == Blocker::Why::kKept) {
-      if (blocker.scope != kNoScope) entry["scope"] = sources.service.scope_text(blocker.scope);
+      if (blocker.scope != kNoScope)
+        entry["scope"] = sources.service.parts().scope_text(blocker.scope);
     } else if (blocker.session <= kClientSessionMax) {
       entry["session"] = blocker.session;
       if (const Session* const session = sources.sessions.find(blocker.session)) {
@@ -129,7 +129,7 @@ Json blockers_json(const StatusSources& sources, std::span<const Blocker> blocke
 }
 
 Json counters_json(const StatusSources& sources) {
-  const ServiceCounters& service = sources.service.counters();
+  const ServiceCounters& service = sources.service.parts().counters;
   const StoreCounters& store = sources.store.counters();
   return {{"puts", service.puts},
           {"creates", service.creates},
@@ -140,7 +140,7 @@ Json counters_json(const StatusSources& sources) {
           {"deletes", service.deletes},
           {"evicted_objects", store.evicted.objects},
           {"evicted_bytes", store.evicted.bytes},
-          {"dropped_objects", sources.service.evicted_primaries()},
+          {"dropped_objects", sources.service.gets().evicted_primaries()},
           {"moved_objects", store.moved.objects},
           {"moved_bytes", store.moved.bytes},
           {"pin_scans", store.pin_scans},
@@ -199,7 +199,7 @@ Json sessions_json(const StatusSources& sources, std::span<const Blocker> blocke
                     {"read_only", peer.read_only},
                     {"views", views[session->id()]},
                     {"in_flight", session->open_operations()},
-                    {"waiting", sources.service.waiting_gets(session->id())},
+                    {"waiting", sources.service.gets().calls().requests(session->id())},
                     {"unsealed_objects", unsealed[session->id()].objects},
                     {"unsealed_bytes", unsealed[session->id()].bytes},
                     {"age_s", seconds_between(session->opened_ns(), now_ns)}});
@@ -220,34 +220,34 @@ Json config_json(const NodeConfig& config) {
 std::string status_report(const StatusSources& sources, const Auditor::Finding* audit,
                           uint64_t now_ns) {
   const std::vector<Blocker> blockers = sources.store.blockers(UINT32_MAX);
-  Json report{
-      {"version", OBJD_VERSION},
-      {"pid", ::getpid()},
-      {"uptime_s", seconds_between(sources.started_ns, now_ns)},
-      {"incarnation", incarnation_text(sources.control.incarnation)},
-      {"socket", sources.config.socket_path},
-      {"workers", sources.config.workers},
-      {"arena", arena_json(sources)},
-      {"table", table_json(sources)},
-      {"memory", memory_json(sources.service.governor())},
-      {"ledger", json_of(sources.store.ledger(), sources.store.held())},
-      {"blockers", blockers_json(sources, blockers)},
-      {"waiting",
-       {{"creates", sources.service.waiting_creates()}, {"gets", sources.service.waiting_gets()}}},
-      {"counters", counters_json(sources)},
-      {"buffers",
-       {{"count", sources.buffers.buffers},
-        {"bytes", sources.buffers.bytes},
-        {"bytes_max", sources.config.registered_bytes_max},
-        {"refusals", sources.buffers.refusals},
-        {"disk_direct_bytes", sources.buffers.disk_direct_bytes},
-        {"rdma_direct_bytes", sources.buffers.direct_bytes},
-        {"rdma_staged_bytes", sources.buffers.staged_bytes},
-        {"rdma_bypassed_bytes", sources.buffers.bypassed_bytes}}},
-      {"scopes", Json::parse(scope_summary(sources.lifetimes))},
-      {"get_latency", get_latency_json(sources)},
-      {"sessions", sessions_json(sources, blockers, now_ns)},
-      {"config", config_json(sources.config)}};
+  Json report{{"version", OBJD_VERSION},
+              {"pid", ::getpid()},
+              {"uptime_s", seconds_between(sources.started_ns, now_ns)},
+              {"incarnation", incarnation_text(sources.control.incarnation)},
+              {"socket", sources.config.socket_path},
+              {"workers", sources.config.workers},
+              {"arena", arena_json(sources)},
+              {"table", table_json(sources)},
+              {"memory", memory_json(sources.service.governor())},
+              {"ledger", json_of(sources.store.ledger(), sources.store.held())},
+              {"blockers", blockers_json(sources, blockers)},
+              {"waiting",
+               {{"creates", sources.service.parts().admission.waiting()},
+                {"gets", sources.service.gets().calls().requests()}}},
+              {"counters", counters_json(sources)},
+              {"buffers",
+               {{"count", sources.buffers.buffers},
+                {"bytes", sources.buffers.bytes},
+                {"bytes_max", sources.config.registered_bytes_max},
+                {"refusals", sources.buffers.refusals},
+                {"disk_direct_bytes", sources.buffers.disk_direct_bytes},
+                {"rdma_direct_bytes", sources.buffers.direct_bytes},
+                {"rdma_staged_bytes", sources.buffers.staged_bytes},
+                {"rdma_bypassed_bytes", sources.buffers.bypassed_bytes}}},
+              {"scopes", Json::parse(scope_summary(sources.lifetimes))},
+              {"get_latency", get_latency_json(sources)},
+              {"sessions", sessions_json(sources, blockers, now_ns)},
+              {"config", config_json(sources.config)}};
   if (sources.cluster != nullptr) {
     report["cluster"] = Json::parse(cluster_summary(*sources.cluster, now_ns));
   }
@@ -256,6 +256,65 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
   }
   if (audit != nullptr) report["audit"] = audit_json(sources, *audit, now_ns);
   // Names and paths may hold any bytes; a broken one must not cost the report.
+  return report.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+Json json_of(const SpillDirectoryStatus& directory) {
+  return {{"path", directory.path},
+          {"shared", directory.is_shared},
+          {"working", directory.is_working},
+          {"failure", directory.failure},
+          {"segments", directory.segments},
+          {"live_records", directory.ledger.records},
+          {"live_bytes", directory.ledger.live_bytes},
+          {"dead_bytes", directory.ledger.dead_bytes},
+          {"room_bytes", directory.room_bytes},
+          {"queued_bytes", directory.queued_bytes},
+          {"records_written", directory.counts.records_written},
+          {"bytes_written", directory.counts.bytes_written},
+          {"records_restored", directory.counts.records_restored},
+          {"bytes_restored", directory.counts.bytes_restored},
+          {"write_errors", directory.counts.write_errors},
+          {"read_errors", directory.counts.read_errors},
+          {"damaged_records", directory.counts.damaged_records}};
+}
+
+}  // namespace
+
+std::string storage_report(StorageHost& host) {
+  const Storage& storage = host.storage();
+  const SpillStatus tier = host.tier_status();
+  const SpilledTotals& totals = storage.spilled().totals();
+  const SpillCounters& spills = storage.spiller().counters();
+  const RestoreCounters& restores = storage.restorer().counters();
+  Json directories = Json::array();
+  for (const SpillDirectoryStatus& directory : tier.directories) {
+    directories.push_back(json_of(directory));
+  }
+  const Json report{{"driver", tier.driver},
+                    {"objects", totals.objects},
+                    {"bytes", totals.bytes},
+                    {"only_in_storage", totals.only_objects},
+                    {"spilling", storage.spiller().writes_in_flight()},
+                    {"spilling_bytes", storage.spiller().bytes_in_flight()},
+                    {"restoring", storage.restorer().wanted()},
+                    {"spilled_objects", spills.written.objects},
+                    {"spilled_bytes", spills.written.bytes},
+                    {"failed_spills", spills.failed_writes},
+                    {"restored_objects", restores.read.objects},
+                    {"restored_bytes", restores.read.bytes},
+                    {"damaged_records", restores.damaged},
+                    {"failed_restores", restores.failed_reads},
+                    {"evicted_objects", storage.evicted().objects},
+                    {"evicted_bytes", storage.evicted().bytes},
+                    {"withheld_objects", storage.withheld().totals().objects},
+                    {"trouble", storage.spiller().why_stuck()},
+                    {"directories", directories}};
+  // Paths may hold any bytes.
   return report.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 

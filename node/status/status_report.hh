@@ -39,4 +39,7 @@ struct StatusSources {
 std::string status_report(const StatusSources& sources, const Auditor::Finding* audit,
                           uint64_t now_ns);
 
+// {"driver": "io_uring", "objects": 7, ..., "directories": [...]}
+std::string storage_report(StorageHost& host);
+
 }  // namespace obj

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/log.hh"
-#include "node/storage/lost_object.hh"
+#include "node/storage/spiller.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {

@@ -5,15 +5,30 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
+#include <span>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
-#include "node/storage/cold_storage.hh"
 #include "node/storage/spilled_objects.hh"
 #include "spill/spill_tier.hh"
 
 namespace obj {
+
+// A read of a part of a record into the caller's memory, under the rules of RangeOrder.
+struct RangeRead {
+  SpillCopy copy;
+  uint64_t offset = 0;
+  std::span<std::byte> destination;
+  bool prefers_second = false;
+  RangeSums* sums = nullptr;
+  // Called once, later; until then `destination` and `sums` belong to storage. kStale: there is no
+  // record of that put any more. kInvalid: it is damaged or missing. Others: it cannot be read now.
+  std::function<void(const Result<void>&)> done;
+  std::optional<SpillPlace> foreign_place{};  // nothing: it is this node's record
+  bool is_exposed = false;                    // see RangeOrder
+};
 
 // All reads since the last step() go to the tier together, which merges neighbours. A read follows
 // a record that the cleaner moves, and is repeated once after an I/O error.

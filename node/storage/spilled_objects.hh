@@ -6,6 +6,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "base/containers/id_index.hh"
 #include "base/containers/name_index.hh"
@@ -126,6 +127,19 @@ class SpilledObjects : public TakenIds {
   SpilledTotals totals_;
   uint64_t largest_bytes_ = 0;
   std::array<CacheList, 2> cache_;  // the cold ones, and those in memory
+};
+
+// Hears of the records that come and go.
+class RecordListener {
+ public:
+  virtual ~RecordListener() = default;
+  // These two must not change the storage.
+  // An object in memory is durable now, or one that nobody knew was found in storage.
+  virtual void on_recorded(const SpilledObject& object) = 0;
+  // The record of an object, which was in memory too or not, is about to go.
+  virtual void on_forgotten(const SpilledObject& object) = 0;
+  virtual void on_left_removed(const LeftRecord& /*record*/) {}
+  virtual void on_left_found(const std::vector<LeftRecord>& /*records*/) {}
 };
 
 }  // namespace obj

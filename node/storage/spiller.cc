@@ -7,7 +7,6 @@
 #include "base/check.hh"
 #include "base/log.hh"
 #include "base/size_text.hh"
-#include "node/storage/lost_object.hh"
 #include "store/object_extent.hh"
 #include "store/shared/slot.hh"
 
@@ -444,6 +443,14 @@ void Spiller::on_removed(ObjectRef ref) {
   answer_all(std::exchange(write->callbacks, {}),
              std::unexpected(Error{ErrorCode::kCancelled, 0, "deleted"}));
   next_deadline_ns_ = 0;
+}
+
+void remove_lost(ObjectStore& store, ObjectRef ref) {
+  const auto sight = store.look(ref);
+  if (!sight) return;
+  log::error("object_lost", {{"id", to_hex(sight->placement.id)},
+                             {"cause", "a client has cut the fallback file short"}});
+  store.remove(sight->placement.id);
 }
 
 }  // namespace obj

@@ -74,7 +74,8 @@ class Spiller {
   // When step() has something to do though nothing happened.
   uint64_t next_deadline_ns() const { return next_deadline_ns_; }
 
-  // See ColdStorage.
+  // An object for which it returns true is leaving for another node, and is not written to make
+  // room. It is asked again each time.
   void set_diversion(std::function<bool(const Placement&)> diverts) {
     diverts_ = std::move(diverts);
   }
@@ -83,7 +84,8 @@ class Spiller {
   // earliest: Ok once it is durable; kNotFound, kCancelled (removed meanwhile), or what storage
   // said.
   void request(const ObjectId& id, const DoneCallback& done);
-  // See ColdStorage.
+  // Writes a staged put as an extra record. `done` is called later, with kCancelled after
+  // on_removed(), which keeps the memory from reuse for as long as the write needs it.
   void write_staged(const Placement& staged, const DoneCallback& done) {
     next_deadline_ns_ = 0;
     begin(staged, false).callbacks.push_back(done);
@@ -94,9 +96,9 @@ class Spiller {
     next_deadline_ns_ = 0;
   }
   // All that could still be lost and is not on its way, for a clean end. How many.
-  size_t request_all(Unsafe which);
+  size_t request_all(Unsafe which = Unsafe::kAll);
   // What would be lost, were memory and the fallback file lost. O(slots).
-  size_t count_unsafe(Unsafe which) const;
+  size_t count_unsafe(Unsafe which = Unsafe::kAll) const;
   // Part of step(): what is to be written of the fallback file comes nearer to it, and
   // writes for which storage has made room are repeated.
   void copy_from_file(uint64_t now_ns);
@@ -228,5 +230,8 @@ class Spiller {
   std::vector<Answer> answers_;     // told at the next step()
   std::vector<Placement> chosen_;   // scratch
 };
+
+// Says so, and removes it, so that it is in nobody's way for ever. Removed already: no effect.
+void remove_lost(ObjectStore& store, ObjectRef ref);
 
 }  // namespace obj

@@ -9,6 +9,8 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "node/base/node_parts.hh"
+#include "node/scope/lifetimes.hh"
 
 namespace obj {
 namespace {
@@ -19,17 +21,17 @@ bool is_damage(const Error& error) {
 
 }  // namespace
 
-Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOptions& options)
+Storage::Storage(NodeParts& parts, SpillTier& tier, const StorageOptions& options)
     : store_(parts.store),
       admission_(parts.admission),
       tier_(tier),
-      listener_(parts.listener),
-      scopes_(parts.scopes),
+      listener_(*parts.restore_listener),
+      scopes_(parts.lifetimes),
       grace_ns_(options.grace_ns),
       lacks_a_store_(options.lacks_a_store),
-      spiller_(parts.store, parts.admission, parts.pins, parts.arena, parts.fallback, parts.workers,
-               tier, spilled_, options.spiller,
-               {.origin_of = parts.origin_of,
+      spiller_(parts.store, parts.admission, parts.spill_pins, parts.arena, parts.fallback,
+               parts.workers, tier, spilled_, options.spiller,
+               {.origin_of = std::bind_front(&LocalPuts::origin_of, &parts.puts),
                 .on_safe =
                     [this](const SpilledObject& object) {
                       for (RecordListener* const watcher : watchers_) watcher->on_recorded(object);

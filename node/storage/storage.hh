@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -18,10 +19,9 @@
 #include "base/containers/seeded_id_hash.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
+#include "directory/tombstone.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/scope/ended_scopes.hh"
-#include "node/storage/cold_storage.hh"
-#include "node/storage/extra_records.hh"
+#include "node/base/done_callback.hh"
 #include "node/storage/range_reader.hh"
 #include "node/storage/removal_sync.hh"
 #include "node/storage/restorer.hh"
@@ -36,6 +36,65 @@
 
 namespace obj {
 
+class Lifetimes;
+struct NodeParts;
+
+struct ExtraRecord {
+  FoundRecord record;
+  // Otherwise a start has found it behind a newer record, which may be a staged put's. It takes
+  // that one's place if that is removed, and goes once that is served.
+  bool is_staged = false;
+};
+
+// The records that stand beside the one of their id. Pure.
+class ExtraRecords {
+ public:
+  // False: there is one of that put.
+  bool add(const FoundRecord& record, bool is_staged) {
+    const directory::PutName put{record.copy.id, record.copy.version};
+    return records_.emplace(put, ExtraRecord{record, is_staged}).second;
+  }
+  std::optional<FoundRecord> take(const directory::PutName& put) {
+    auto taken = records_.extract(put);
+    return taken.empty() ? std::nullopt : std::optional(std::move(taken.mapped().record));
+  }
+  // The oldest first.
+  [[nodiscard]] std::vector<ExtraRecord> of(const ObjectId& id) const {
+    std::vector<ExtraRecord> found;
+    for (auto each = records_.lower_bound({id, 0}); each != records_.end() && each->first.id == id;
+         ++each) {
+      found.push_back(each->second);
+    }
+    return found;
+  }
+  [[nodiscard]] std::vector<ObjectId> ids() const {
+    std::vector<ObjectId> ids;
+    for (const auto& [put, extra] : records_) ids.push_back(put.id);
+    return ids;
+  }
+
+  // False: none was at `from`.
+  bool on_moved(const ObjectId& id, const SpillPlace& from, const SpillPlace& to) {
+    for (auto each = records_.lower_bound({id, 0}); each != records_.end() && each->first.id == id;
+         ++each) {
+      if (each->second.record.place != from) continue;
+      each->second.record.place = to;
+      return true;
+    }
+    return false;
+  }
+  void on_store_lost(uint16_t store) {
+    std::erase_if(records_,
+                  [store](const auto& each) { return each.second.record.place.store == store; });
+  }
+
+ private:
+  std::map<directory::PutName, ExtraRecord> records_;
+};
+
+// For so long a create waits for a spill before costly moves make its room.
+inline constexpr uint64_t kSpillPatienceNs = 100'000'000;
+
 struct StorageOptions {
   SpillerOptions spiller;
   RestorerOptions restorer;
@@ -49,25 +108,49 @@ struct StorageOptions {
   bool lacks_a_store = false;
 };
 
-// All must outlive it. `pins` are those that Readers shows as kSpillSession's.
-struct StorageParts {
-  ObjectStore& store;
-  Admission& admission;
-  DaemonPins& pins;
-  std::span<std::byte> arena;
-  TimerQueue& timers;
-  Workers& workers;
-  RestoreListener& listener;
-  // The put that a primary in memory stems from, as other nodes know it.
-  std::function<uint32_t(const Placement&)> origin_of;
-  const FallbackFile* fallback = nullptr;  // null: there is none
-  EndedScopes* scopes = nullptr;           // null: there are none
+// Finds a replacement on other nodes for a record that cannot be read.
+class RecordRecovery {
+ public:
+  virtual ~RecordRecovery() = default;
+  // Asks who else has the object: in memory, or, unless `only_in_memory`, in storage. `done` is
+  // told once whether anybody has, never from inside. False: nobody can be asked.
+  virtual bool find_elsewhere(const ObjectId& id, bool only_in_memory,
+                              std::function<void(bool)> done) = 0;
+  // What restore_shared() should bring cannot be read here. True: it is pulled from its writer.
+  virtual bool on_unreadable(const ObjectId& id) = 0;
 };
 
-// Threads: the reactor thread.
-class Storage : public ColdStorage, public SpillCompletions, private ChangeListener {
+// What becomes of a record that turns up after the start.
+enum class Screening : uint8_t { kServe, kWithhold, kRemove };
+
+class RestoreListener {
  public:
-  Storage(const StorageParts& parts, SpillTier& tier, const StorageOptions& options);
+  virtual ~RestoreListener() = default;
+
+  // It is in memory, sealed, at least until this call returns.
+  virtual void on_restored(const Placement& placement) = 0;
+  // kInvalid: the record is damaged; kNotFound: it is gone; kSystem; kOutOfMemory: no room in time;
+  // kCancelled: deleted. `why` is a sentence.
+  virtual void on_restore_failed(const ObjectId& id, const Error& error,
+                                 const std::string& why) = 0;
+  // Its record could not be read and is gone, since another node has the object: who waits for it
+  // must get it from there.
+  virtual void on_record_dropped(const ObjectId& id) = 0;
+  // The same for a cache object whose record was evicted. It may be nowhere else.
+  virtual void on_record_evicted(const ObjectId& id) { on_record_dropped(id); }
+  // Its withheld record is gone. This must not change the storage.
+  virtual void on_withheld_gone(const ObjectId& /*id*/) {}
+  // Its record turned up late, in storage that was away: who waits for the object can have it now.
+  virtual void on_record_found(const ObjectId& id) = 0;
+};
+
+// A node without spill_directory has none.
+//
+// Lifetime: the parts and the tier must outlive it.
+// Threads: the reactor thread.
+class Storage : public SpillCompletions, private ChangeListener {
+ public:
+  Storage(NodeParts& parts, SpillTier& tier, const StorageOptions& options);
   ~Storage() override;
 
   // A record that was there when the node started. Of several of one id, the first counts: tiers
@@ -88,85 +171,103 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
     before_found_ = std::move(before_found);
   }
 
-  // Begins to write all that could be lost. How many.
-  size_t drain(Unsafe which = Unsafe::kAll) { return spiller_.request_all(which); }
-  // While they are written, and step() is called no more.
-  void go_on_draining(uint64_t now_ns) { spiller_.copy_from_file(now_ns); }
-  // Primaries that are not in storage.
-  size_t count_unsafe(Unsafe which = Unsafe::kAll) const { return spiller_.count_unsafe(which); }
+  // The record of this id, whether the object is in memory too or not. Null: there is none. Valid
+  // until the next call of anything here.
+  const SpilledObject* find(const ObjectId& id) const { return spilled_.find(id); }
+  // All records that are not withheld.
+  const SpilledObjects& spilled() const { return spilled_; }
+  // Evicts the records of the coldest cache objects that are not in memory. Returns how many.
+  uint64_t evict_cold_cache(uint64_t count_max);
 
-  // ColdStorage.
-  const SpilledObject* find(const ObjectId& id) const override { return spilled_.find(id); }
-  const SpilledObjects& spilled() const override { return spilled_; }
-  uint64_t evict_cold_cache(uint64_t count_max) override;
-  void read_range(RangeRead read) override {
+  // Takes no memory of the arena.
+  void read_range(RangeRead read) {
     spilled_.touch(read.copy.id);
     ranges_.read(std::move(read));
   }
-  bool has_block_sums(const SpilledObject& object) const override {
+  // Whether read_range() takes a range that is cut at blocks, and verifies it.
+  bool has_block_sums(const SpilledObject& object) const {
     const SpillCopy& copy = object.copy;
     return tier_.has_block_sums(object.place, transfer_bytes(copy.data_bytes, copy.metadata_bytes));
   }
-  bool is_answering(const SpilledObject& object) const override {
-    return tier_.is_answering(object.place);
-  }
-  SpillPlace local_place(const SharedPlace& place) const override {
-    return tier_.place(place).value();
-  }
-  void on_damage_found(const SpillCopy& copy) override;
-  bool is_unresponsive(const ObjectId& id) const override {
+  // False: a read of the record would only wait for its server.
+  bool is_answering(const SpilledObject& object) const { return tier_.is_answering(object.place); }
+  // What that place is called on this node. REQUIRES: reaches(place).
+  SpillPlace local_place(const SharedPlace& place) const { return tier_.place(place).value(); }
+  // The ranges of this record do not add up to its checksum.
+  void on_damage_found(const SpillCopy& copy);
+  // Whether that record is in a spill directory or bucket that does not answer.
+  bool is_unresponsive(const ObjectId& id) const {
     const SpilledObject* const object = spilled_.find(id);
     return object != nullptr && !tier_.is_answering(object->place);
   }
-  void restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) override;
+
+  // Brings the object back into memory, if there is room before the deadline.
+  // RestoreListener::on_restored() or on_restore_failed() follows, never from inside this call,
+  // unless the deadline or a remove() comes first. Asked often, it is read once.
+  // No record: no effect.
+  void restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns);
+  // The same for a record that another node wrote to storage which this one reaches as well. It
+  // becomes a secondary copy. In memory, with a record of its own, or not reached: no effect.
   void restore_shared(const SpillCopy& copy, const SharedPlace& place, uint64_t deadline_ns,
-                      uint64_t now_ns) override;
-  bool reaches(const SharedPlace& place) const override { return tier_.place(place).has_value(); }
-  std::string url(const SharedPlace& place) const override;
-  std::string url(const ObjectId& id) const override;
-  std::optional<SharedPlace> shared_place(const SpilledObject& object) const override {
+                      uint64_t now_ns);
+  bool reaches(const SharedPlace& place) const { return tier_.place(place).has_value(); }
+  // For people. Empty: this node does not reach the place.
+  std::string url(const SharedPlace& place) const;
+  // Of this node's record of that id. Empty: there is none.
+  std::string url(const ObjectId& id) const;
+  // How other nodes know a record of this one. Nothing: they do not reach it.
+  std::optional<SharedPlace> shared_place(const SpilledObject& object) const {
     return tier_.shared_place(object.place);
   }
-  void remove(const ObjectId& id) override;
-  void sync_removals(const DoneCallback& done) override { removal_sync_.request(done); }
-  void drop_record(const ObjectId& id) override;
-  uint64_t room_bytes() const override { return spiller_.is_failing() ? 0 : tier_.room_bytes(); }
-  bool are_all_open() const override { return !lacks_a_store_ && tier_.are_all_open(); }
-  const SpilledObjects& withheld() const override { return withheld_; }
-  void withhold(const ObjectId& id) override;
-  void withhold_all() override;
-  void release_withheld(const ObjectId& id) override;
-  void remove_withheld(const ObjectId& id) override;
-  void set_screen(std::function<Screening(const SpillCopy&)> screen) override {
+
+  // The object is deleted: so is its record, and what of it is on its way. Absent: no effect.
+  void remove(const ObjectId& id);
+  // Calls `done` when no record of an object that was deleted so far can return after a crash; at
+  // the next step if there is none. Callers share one sync. kTimeout: a disk or bucket has not
+  // confirmed a removal for some seconds. Spill directories and buckets that are not open do not
+  // count.
+  void sync_removals(const DoneCallback& done) { removal_sync_.request(done); }
+  // Other nodes keep the object, so its record goes, and waiting gets pull it from them.
+  void drop_record(const ObjectId& id);
+  // What storage can still take; 0 while it fails.
+  uint64_t room_bytes() const { return spiller_.is_failing() ? 0 : tier_.room_bytes(); }
+  // False: a spill directory or bucket is away, and its records are unknown.
+  bool are_all_open() const { return !lacks_a_store_ && tier_.are_all_open(); }
+
+  // Withheld records stay in storage, but no other call here sees them.
+  const SpilledObjects& withheld() const { return withheld_; }
+  // REQUIRES: there is a record. A copy in memory must be removed at once.
+  void withhold(const ObjectId& id);
+  // REQUIRES: before the first step.
+  void withhold_all();
+  // Treats it as a record that has turned up. These two have no effect if it is not withheld.
+  void release_withheld(const ObjectId& id);
+  void remove_withheld(const ObjectId& id);
+  void set_screen(std::function<Screening(const SpillCopy&)> screen) {
     screen_ = std::move(screen);
   }
-  std::vector<ExtraRecord> extras(const ObjectId& id) const override { return extras_.of(id); }
-  void offer_extra(const directory::PutName& put) override {
+
+  // Records beside the one that their id has. No other call sees them.
+  std::vector<ExtraRecord> extras(const ObjectId& id) const { return extras_.of(id); }
+  // These two have no effect without such a record. The first treats it as one that has turned up.
+  void offer_extra(const directory::PutName& put) {
     if (const auto record = extras_.take(put)) on_found(*record);
   }
-  void remove_extra(const directory::PutName& put) override {
+  void remove_extra(const directory::PutName& put) {
     if (const auto record = extras_.take(put)) tier_.remove(record->place);
   }
-  void write_staged(const Placement& staged, const DoneCallback& done) override {
-    spiller_.write_staged(staged, done);
-  }
-  void cancel_staged(ObjectRef ref) override { spiller_.on_removed(ref); }
-  void remove_left(const LeftRecord& record) override { tier_.remove_left(record); }
-  void look_for_left() override { tier_.look_for_left(); }
-  bool is_looking_for_left() const override { return tier_.is_looking_for_left(); }
-  void spill(const ObjectId& id, const DoneCallback& done) override { spiller_.request(id, done); }
-  std::string why_hopeless(uint64_t now_ns) const override;
-  std::string why_no_room() const override { return spiller_.why_no_room(); }
-  void add_record_listener(RecordListener& listener) override { watchers_.push_back(&listener); }
-  void remove_record_listener(RecordListener& listener) override {
-    std::erase(watchers_, &listener);
-  }
-  void set_diversion(const std::function<bool(const Placement&)>& diverts) override {
-    spiller_.set_diversion(diverts);
-  }
-  void set_recovery(RecordRecovery* recovery) override { recovery_ = recovery; }
-  std::vector<ObjectId> list_cold() const override;
-  std::vector<ObjectId> list_shared() const override;
+
+  // Why nothing that storage could do will make room for what waits: a sentence; empty: it may.
+  std::string why_hopeless(uint64_t now_ns) const;
+  // The listener must live until it is removed, or the storage is gone.
+  void add_record_listener(RecordListener& listener) { watchers_.push_back(&listener); }
+  void remove_record_listener(RecordListener& listener) { std::erase(watchers_, &listener); }
+  // Until another is set; null: nobody.
+  void set_recovery(RecordRecovery* recovery) { recovery_ = recovery; }
+  // The ids of all that is in storage only.
+  std::vector<ObjectId> list_cold() const;
+  // Those whose records other nodes reach, in memory or not.
+  std::vector<ObjectId> list_shared() const;
 
   // SpillCompletions.
   void on_written(SpillCookie cookie, const Result<SpillPlace>& place) override;
@@ -187,7 +288,9 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   // of it from now on; the object must be removed from the store at once.
   bool outlives(const Placement& placement);
 
-  // For people, and for whoever waits for the end.
+  // Its parts.
+  SpillTier& tier() const { return tier_; }
+  Spiller& spiller() { return spiller_; }
   const Spiller& spiller() const { return spiller_; }
   const Restorer& restorer() const { return restorer_; }
   // The records of cache objects that made room for others.
@@ -221,7 +324,7 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   Admission& admission_;
   SpillTier& tier_;
   RestoreListener& listener_;
-  EndedScopes* const scopes_;
+  Lifetimes* const scopes_;
   std::vector<RecordListener*> watchers_;
   RecordRecovery* recovery_ = nullptr;
   const uint64_t grace_ns_;

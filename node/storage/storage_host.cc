@@ -147,7 +147,7 @@ std::unique_ptr<DrivenTier> join(std::vector<TierChain::Link> links) {
 }  // namespace
 
 std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
-    const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor,
+    const SpillConfig& config, uint32_t node_id, NodeParts& parts, Reactor& reactor,
     EventSource& jobs, const WhyAway& why_away, uint64_t identity) {
   OpenedTiers opened;
   opened.workers = {&parts.workers, &jobs};
@@ -175,7 +175,7 @@ std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
   return host;
 }
 
-StorageHost::StorageHost(std::unique_ptr<DrivenTier> tier, const StorageParts& parts,
+StorageHost::StorageHost(std::unique_ptr<DrivenTier> tier, NodeParts& parts,
                          const StorageOptions& options, EventSource& jobs)
     : jobs_(jobs), tier_(std::move(tier)), storage_(parts, *tier_, options), alarm_(parts.timers) {
   tier_->set_completions(storage_);
@@ -222,15 +222,15 @@ class DrainLimit {
 uint64_t StorageHost::drain(uint64_t deadline_ns, const std::function<bool()>& may_go_on,
                             Unsafe which) {
   const uint64_t stuck_ns = which == Unsafe::kAll ? kDrainStuckNs : kKeptStuckNs;
-  uint64_t left = storage_.count_unsafe(which);
+  uint64_t left = storage_.spiller().count_unsafe(which);
   if (left > 0) log::info("drain_begins", {{"objects", left}});
   DrainLimit limit(deadline_ns, may_go_on);
   uint64_t give_up_ns = monotonic_ns() + stuck_ns;
   bool said_stuck = false;
   while (left > 0 && monotonic_ns() < give_up_ns && limit.allows()) {
-    storage_.drain(which);
+    storage_.spiller().request_all(which);
     finish_writes(limit);
-    const uint64_t before = std::exchange(left, storage_.count_unsafe(which));
+    const uint64_t before = std::exchange(left, storage_.spiller().count_unsafe(which));
     if (left < before) {
       give_up_ns = monotonic_ns() + stuck_ns;
       said_stuck = false;
@@ -249,7 +249,7 @@ uint64_t StorageHost::drain(uint64_t deadline_ns, const std::function<bool()>& m
 
 void StorageHost::finish_writes(DrainLimit& limit) {
   while (storage_.spiller().writes_in_flight() > 0 && limit.allows()) {
-    storage_.go_on_draining(monotonic_ns());
+    storage_.spiller().copy_from_file(monotonic_ns());
     tier_->step(monotonic_ns());
     for (EventSource* const source : tier_->sources()) source->progress(64);
     jobs_.progress(64);

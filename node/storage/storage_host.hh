@@ -13,6 +13,7 @@
 #include "base/loop/timer_queue.hh"
 #include "node/base/config.hh"
 #include "node/base/io_driver.hh"
+#include "node/base/node_parts.hh"
 #include "node/storage/storage.hh"
 #include "spill/driven_tier.hh"
 #include "spill/why_away.hh"
@@ -30,7 +31,7 @@ class StorageHost : public IoDriver {
   // this daemon from another with that id. `jobs` reports the jobs of the parts' workers while the
   // node stops.
   static std::expected<std::unique_ptr<StorageHost>, std::string> start(
-      const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor,
+      const SpillConfig& config, uint32_t node_id, NodeParts& parts, Reactor& reactor,
       EventSource& jobs, const WhyAway& why_away = never_away, uint64_t identity = 0);
   // Waits for what the disks have still to do.
   ~StorageHost() override;
@@ -50,8 +51,8 @@ class StorageHost : public IoDriver {
                  Unsafe which = Unsafe::kAll);
 
  private:
-  StorageHost(std::unique_ptr<DrivenTier> tier, const StorageParts& parts,
-              const StorageOptions& options, EventSource& jobs);
+  StorageHost(std::unique_ptr<DrivenTier> tier, NodeParts& parts, const StorageOptions& options,
+              EventSource& jobs);
   void finish_writes(DrainLimit& limit);
 
   EventSource& jobs_;

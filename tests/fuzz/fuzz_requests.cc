@@ -3,14 +3,15 @@
 //
 // The store, its table and the service are real, over an arena of 64 KiB and a clock of the
 // input's. The sessions are fakes, which check what is promised of answers: each operation gets
-// one, and only while its session lives. Other nodes are a fake too, which ends what is wanted of
-// it in any way, at any time. Storage is real, on a fake disk. After the last session has ended
-// nothing may be left, and the ledger must equal its recount.
+// one, and only while its session lives. The cluster reaches nobody, and the input ends what is
+// wanted of it in any way, at any time. Storage is real, on a fake disk. After the last session has
+// ended nothing may be left, and the ledger must equal its recount.
 #include <gtest/gtest.h>
 
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -25,8 +26,8 @@
 #include "store/shared/pin_cell.hh"
 #include "tests/base/fake_workers.hh"
 #include "tests/fuzz/fuzz_request_input.hh"
-#include "tests/node/fake_cluster_client.hh"
 #include "tests/node/fake_tier.hh"
+#include "tests/node/idle_cluster.hh"
 
 namespace {
 
@@ -50,7 +51,7 @@ class FakeSessions : public Readers, public Answers {
         if ((word & 0xffffffff) != 0) pins.push_back({word, id});
       }
     }
-    spills.collect(pins);
+    if (spills != nullptr) spills->collect(pins);
   }
   void collect_touches(std::vector<uint32_t>& slots) override {
     slots.insert(slots.end(), touches.begin(), touches.end());
@@ -76,38 +77,8 @@ class FakeSessions : public Readers, public Answers {
 
   std::map<SessionId, FakeSession> sessions;
   std::vector<uint32_t> touches;
-  DaemonPins spills{kSpillSession};
+  const DaemonPins* spills = nullptr;
   bool may_be_gone = false;  // storage and the cluster also answer sessions that have ended
-};
-
-// Wants, deletes and pushes that are under way.
-class FuzzCluster : public FakeClusterClient {
- public:
-  using FakeClusterClient::FakeClusterClient;
-
-  Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns) override {
-    is_full = wanted().size() >= kWantedMax;
-    return FakeClusterClient::want(want, id, now_ns);
-  }
-  // The objects that are wanted now, the oldest first.
-  const std::vector<ObjectId>& wanted() {
-    std::erase_if(requested, [this](const ObjectId& id) { return !is_wanted(id); });
-    return requested;
-  }
-  Availability availability(const ObjectId& id) override {
-    return static_cast<Availability>(id.bytes[0] % 4);
-  }
-  Result<void> remove(const ObjectId&, Version, const directory::deletes::OwnCopy&, uint64_t,
-                      DoneCallback done) override {
-    pending.push_back(std::move(done));
-    return {};
-  }
-  Result<void> push(const ObjectId& id, uint32_t, uint64_t now_ns, DoneCallback done) override {
-    return remove(id, 0, {}, now_ns, std::move(done));
-  }
-
-  static constexpr size_t kWantedMax = 32;
-  std::vector<DoneCallback> pending;  // deletes and pushes
 };
 
 class Play {
@@ -122,9 +93,11 @@ class Play {
         options_(kLayout.requests_max * session::kOptionsBlockBytes),
         store_(table_, kArenaBytes, sessions_),
         admission_(store_),
-        service_(store_, admission_, sessions_, sessions_, arena_, timers_, workers_) {
-    service_.set_ranges(ranges_);
-    if (input_.below(2) == 1) service_.set_cluster(cluster_);
+        parts_(store_, admission_, sessions_, arena_, timers_, workers_),
+        service_(parts_, sessions_) {
+    parts_.ranges = &ranges_;
+    sessions_.spills = &parts_.spill_pins;
+    if (input_.below(2) == 1) start_cluster();
     if (input_.below(2) == 1) start_storage();
   }
 
@@ -136,7 +109,12 @@ class Play {
     for (const SessionId id : ids_) end(id);
     advance(1'000);
     // What was prefetched is wanted until its time is over, perhaps for ever; nothing else is.
-    while (!cluster_.wanted().empty()) end_want();
+    while (next_wanted()) end_want();
+    // The reads of those pulls end when the directory has failed to name their holder.
+    run_cluster();
+    advance(DirectoryQueries::kTimeoutNs / 1'000'000);
+    run_cluster();
+    advance(0);
     while (storage_ && storage_->in_flight() > 0) {
       tier_.complete();
       advance(1'000);
@@ -150,35 +128,17 @@ class Play {
     std::byte bytes[64];
   };
 
-  void start_storage() {
-    storage_.emplace(StorageParts{.store = store_,
-                                  .admission = admission_,
-                                  .pins = sessions_.spills,
-                                  .arena = arena_,
-                                  .timers = timers_,
-                                  .workers = workers_,
-                                  .listener = service_.restore_listener(),
-                                  .origin_of = [](const Placement&) { return 1; }},
-                     tier_, StorageOptions{});
-    tier_.attach(*storage_);
-    service_.set_storage(*storage_);
+  void start_cluster() {
+    cluster_.emplace(parts_, now_ns_);
     sessions_.may_be_gone = true;
   }
 
-  ClusterParts range_parts() {
-    return {.self = {},
-            .store = store_,
-            .admission = admission_,
-            .pins = sessions_.spills,
-            .leases = leases_,
-            .arena = arena_,
-            .timers = timers_,
-            .workers = workers_,
-            .listeners = service_.cluster_listeners(),
-            .storage = storage_ ? &*storage_ : nullptr,
-            .journal = nullptr,
-            .tombstones = service_.tombstones(),
-            .machine_clock = store_.clock()};
+  void start_storage() {
+    parts_.puts.set_origin_of([](const Placement&) { return 1; });
+    storage_.emplace(parts_, tier_, StorageOptions{});
+    tier_.attach(*storage_);
+    parts_.attach(*storage_);
+    sessions_.may_be_gone = true;
   }
 
   // All sessions and inputs share them, because they are large.
@@ -202,7 +162,7 @@ class Play {
         sessions_.touches.push_back(static_cast<uint32_t>(input_.pick({0, 1, 2, 31, 32})));
         return;
       case 12: return end_want();
-      case 13: return answer_questions();
+      case 13: return run_cluster();
       case 14:
         if (storage_) tier_.complete(input_.below(4));
         return;
@@ -210,25 +170,28 @@ class Play {
     }
   }
 
-  void end_want() {
-    if (cluster_.wanted().empty()) return;
-    const ObjectId id = cluster_.wanted().front();
-    if (!input_.is_empty() && input_.below(2) == 0) {
-      return cluster_.locate(id, input_.pick({0, 64, kArenaBytes / 2, 2 * kArenaBytes}), now_ns_);
+  std::optional<ObjectId> next_wanted() const {
+    for (const ObjectId& id : named_) {
+      if (cluster_ && cluster_->is_wanted(id)) return id;
     }
-    if (!input_.is_empty() && input_.below(2) == 0) return cluster_.arrive(id);
-    cluster_.fail(id, input_.below(2) == 0 ? ErrorCode::kTooLarge : ErrorCode::kDisconnected);
+    return std::nullopt;
+  }
+
+  void end_want() {
+    const std::optional<ObjectId> wanted = next_wanted();
+    if (!wanted) return;
+    const ObjectId id = *wanted;
+    if (!input_.is_empty() && input_.below(2) == 0) {
+      return cluster_->locate(id, input_.pick({0, 64, kArenaBytes / 2, 2 * kArenaBytes}), now_ns_);
+    }
+    if (!input_.is_empty() && input_.below(2) == 0) return cluster_->arrive(id);
+    cluster_->fail(id, input_.below(2) == 0 ? ErrorCode::kTooLarge : ErrorCode::kDisconnected);
     service_.advance(now_ns_);
   }
 
-  // Of sessions that may be gone by now.
-  void answer_questions() {
-    const bool may_be_gone = std::exchange(sessions_.may_be_gone, true);
-    const Result<void> failure = std::unexpected(Error{ErrorCode::kTimeout});
-    for (const DoneCallback& done : std::exchange(cluster_.pending, {})) {
-      done(input_.below(2) == 0 ? Result<void>() : failure, "why");
-    }
-    sessions_.may_be_gone = may_be_gone;
+  // Pulls begin, and deletes, pushes and claims time out.
+  void run_cluster() {
+    if (cluster_) cluster_->run(now_ns_);
   }
 
   // As Session and RequestPump do it: a breach ends the session.
@@ -243,6 +206,11 @@ class Play {
       std::ranges::fill(lanes()[read->lane].requests, session::RangeRequest{});
       take_ranges_from(input_, lanes()[read->lane]);
     }
+    std::visit(
+        [this](const auto& each) {
+          if constexpr (requires { named_.insert(each.id); }) named_.insert(each.id);
+        },
+        *operation);
     service_.handle({id, is_read_only, staging_, &lanes()}, request.tag, *operation, now_ns_);
     if (input_.below(2) == 0) advance(0);
   }
@@ -269,8 +237,8 @@ class Play {
     const Ledger& ledger = store_.ledger();
     OBJ_CHECK(ledger.unsealed.objects == 0);
     OBJ_CHECK(ledger.withdrawn.objects == 0);
-    OBJ_CHECK(service_.waiting_creates() == 0);
-    OBJ_CHECK(service_.waiting_gets() == 0);
+    OBJ_CHECK(service_.parts().admission.waiting() == 0);
+    OBJ_CHECK(service_.gets().calls().requests() == 0);
     OBJ_CHECK(store_.recount() == ledger);
     store_.check_invariants();
   }
@@ -286,14 +254,15 @@ class Play {
   FakeWorkers workers_;
   ObjectStore store_;
   Admission admission_;
+  NodeParts parts_;
   Dispatcher service_;
-  ReadLeases leases_;
   BufferTable buffers_;
-  RangeService ranges_{sessions_, buffers_, [this] { return range_parts(); }};
-  FuzzCluster cluster_{service_.cluster_listeners().pulls};
+  RangeService ranges_{sessions_, buffers_, parts_};
   FakeTierDisk disk_;
   FakeTier tier_{disk_};
   std::optional<Storage> storage_;
+  std::optional<IdleCluster> cluster_;
+  std::set<ObjectId> named_;  // by the requests so far
   uint64_t now_ns_ = 1'000'000'000;
   SessionId ids_[kSessions] = {};
   SessionId last_id_ = 0;

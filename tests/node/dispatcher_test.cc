@@ -13,6 +13,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -21,8 +22,8 @@
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/base/fake_workers.hh"
-#include "tests/node/fake_cluster_client.hh"
-#include "tests/node/fake_storage.hh"
+#include "tests/node/fake_tier.hh"
+#include "tests/node/idle_cluster.hh"
 
 namespace obj::dispatcher_test {
 namespace {
@@ -80,11 +81,15 @@ class DispatcherTest : public ::testing::Test {
         staging_(session::kStagingBlockBytes),
         store_(table_, arena_bytes, sessions_),
         admission_(store_),
-        service_(store_, admission_, sessions_, sessions_, arena_, timers_, workers_) {}
+        parts_(store_, admission_, sessions_, arena_, timers_, workers_),
+        service_(parts_, sessions_) {}
 
   void step() {
     service_.set_time(now_ns_);
     timers_.run(now_ns_);
+    service_.advance(now_ns_);
+    if (!storage_) return;
+    storage_->step(now_ns_);
     service_.advance(now_ns_);
   }
   uint64_t next_deadline_ns() {
@@ -113,7 +118,6 @@ class DispatcherTest : public ::testing::Test {
   Outcome outcome(SessionId session, uint32_t tag) {
     return answer(session, tag).completion.outcome;
   }
-  CallListener& pulls() { return service_.cluster_listeners().pulls; }
   bool silent() const { return sessions_.answers.empty(); }
 
   static ObjectId id_of(uint8_t n) {
@@ -132,6 +136,25 @@ class DispatcherTest : public ::testing::Test {
     ASSERT_EQ(outcome(8, id), Outcome::kOk);
   }
 
+  void start_storage() {
+    tier_.attach(storage_.emplace(parts_, tier_, StorageOptions{}));
+    parts_.attach(*storage_);
+  }
+  // A record of an object that is not in memory turns up.
+  void add_record(const ObjectId& id, uint64_t data_bytes) {
+    const uint64_t offset = disk_.next_offset++;
+    FakeTierDisk::Record& record = disk_.records[offset];
+    record.copy = {.id = id, .origin = 1, .data_bytes = data_bytes, .version = 1};
+    record.payload.resize(transfer_bytes(data_bytes, 0));
+    storage_->on_found({record.copy, {0, 0, offset, record.payload.size()}});
+  }
+  bool is_restoring(const ObjectId& id) const { return storage_->restorer().is_wanted(id); }
+  void finish_restores() {
+    do {
+      step();
+    } while (tier_.complete() > 0);
+  }
+
   FakeSessions sessions_;
   ObjectTable table_;
   std::vector<std::byte> arena_;
@@ -140,7 +163,11 @@ class DispatcherTest : public ::testing::Test {
   Admission admission_;
   TimerQueue timers_;
   FakeWorkers workers_;
+  NodeParts parts_;
   Dispatcher service_;
+  FakeTierDisk disk_;
+  FakeTier tier_{disk_};
+  std::optional<Storage> storage_;
   uint64_t now_ns_ = 1'000 * kMs;
 };
 
@@ -246,8 +273,8 @@ TEST_F(DispatcherTest, ends_what_a_session_waited_for_when_it_goes) {
   ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, -1});
   ask(1, 2, op::Get{id_of(5), -1, 0});
   service_.end_session(1);
-  EXPECT_EQ(service_.waiting_creates(), 0u);
-  EXPECT_EQ(service_.waiting_gets(), 0u);
+  EXPECT_EQ(service_.parts().admission.waiting(), 0u);
+  EXPECT_EQ(service_.gets().calls().requests(), 0u);
   sessions_.pins.clear();
   service_.on_bell();
   pass(100 * kMs);
@@ -325,19 +352,15 @@ TEST_F(DispatcherTest, describes_an_object_with_its_pins) {
 }
 
 TEST_F(DispatcherTest, pins_what_is_in_storage_in_the_turn_in_which_it_arrives) {
-  FakeColdStorage storage;
-  service_.set_storage(storage);
-  storage.add(id_of(1), 100);
+  start_storage();
+  add_record(id_of(1), 100);
   ask(1, 1, op::Unpin{id_of(1), "job-7"});
   EXPECT_EQ(outcome(1, 1), Outcome::kNotOwner);
   ask(1, 2, op::Pin{id_of(1), "job-7", 1000});
   EXPECT_TRUE(silent());
-  EXPECT_EQ(storage.restored.at(id_of(1)), now_ns_ + 1000 * kMs);
+  EXPECT_TRUE(is_restoring(id_of(1)));
 
-  const auto created = store_.create({id_of(1), 100, 0, kSpillSession});
-  ASSERT_TRUE(created.has_value());
-  storage.objects[id_of(1)].in_memory = true;
-  service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
+  finish_restores();
   EXPECT_EQ(outcome(1, 2), Outcome::kOk);
   EXPECT_EQ(store_.ledger().owner_pinned.objects, 1u);
   ask(1, 3, op::Unpin{id_of(1), "job-7"});
@@ -345,34 +368,30 @@ TEST_F(DispatcherTest, pins_what_is_in_storage_in_the_turn_in_which_it_arrives) 
 }
 
 TEST_F(DispatcherTest, a_get_that_waits_has_what_turns_up_in_storage) {
-  FakeColdStorage storage;
-  service_.set_storage(storage);
+  start_storage();
   ask(1, 1, op::Get{id_of(1), 1000, 0});
-  EXPECT_TRUE(storage.restored.empty());
-  storage.add(id_of(1), 100);
-  service_.restore_listener().on_record_found(id_of(1));
+  EXPECT_FALSE(is_restoring(id_of(1)));
+  add_record(id_of(1), 100);
   pass(0);
-  EXPECT_TRUE(storage.restored.contains(id_of(1)));
+  EXPECT_TRUE(is_restoring(id_of(1)));
 }
 
 TEST_F(DispatcherTest, a_call_that_needs_unresponsive_storage_gives_way_to_others) {
-  FakeColdStorage storage;
-  service_.set_storage(storage);
-  storage.add(id_of(1), kArenaBytes);
-  storage.add(id_of(2), kArenaBytes);
+  start_storage();
+  add_record(id_of(1), kArenaBytes);
+  add_record(id_of(2), kArenaBytes);
   ask(1, 1, op::Get{id_of(1), -1, 0});
   ask(2, 1, op::Get{id_of(2), -1, 0});
   pass(200 * kMs);
-  EXPECT_FALSE(storage.restored.contains(id_of(2)));
-  storage.unresponsive = id_of(1);
+  EXPECT_FALSE(is_restoring(id_of(2)));
+  tier_.silent_offset = storage_->find(id_of(1))->place.offset;
   pass(200 * kMs);
-  EXPECT_TRUE(storage.restored.contains(id_of(2)));
+  EXPECT_TRUE(is_restoring(id_of(2)));
 }
 
 TEST_F(DispatcherTest, pins_nothing_that_storage_does_not_bring_in_time) {
-  FakeColdStorage storage;
-  service_.set_storage(storage);
-  storage.add(id_of(1), 100);
+  start_storage();
+  add_record(id_of(1), 100);
   ask(1, 1, op::Pin{id_of(1), "late", 20});
   ask(1, 2, op::Pin{id_of(1), "cancelled", -1});
   ask(2, 3, op::Pin{id_of(1), "gone", -1});
@@ -382,9 +401,7 @@ TEST_F(DispatcherTest, pins_nothing_that_storage_does_not_bring_in_time) {
   EXPECT_EQ(outcome(1, 2), Outcome::kCancelled);
   service_.end_session(2);
 
-  const auto created = store_.create({id_of(1), 100, 0, kSpillSession});
-  ASSERT_TRUE(created.has_value());
-  service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
+  finish_restores();
   EXPECT_TRUE(silent());
   EXPECT_EQ(store_.ledger().owner_pinned.objects, 0u);
 }
@@ -517,10 +534,8 @@ TEST_F(EvictedTest, only_the_last_evictions_are_remembered) {
 // Calls for objects of other nodes. A get's tag is also its object's number.
 class RemoteCalls : public DispatcherTest {
  protected:
-  using Ids = std::vector<ObjectId>;
+  using Numbers = std::vector<uint8_t>;
   using Tags = std::vector<uint32_t>;
-
-  RemoteCalls() { service_.set_cluster(cluster_); }
 
   void multi_get(SessionId session, const std::vector<uint8_t>& ids) {
     for (const uint8_t id : ids) {
@@ -536,7 +551,21 @@ class RemoteCalls : public DispatcherTest {
   void pull(uint8_t id) {
     put(id, 128);
     cluster_.arrive(id_of(id));
-    pulls().on_pulled(store_.look_up(id_of(id))->placement);
+    service_.gets().on_sealed(store_.look_up(id_of(id))->placement);
+  }
+  template <class Predicate>
+  static Numbers objects_for_which(Predicate holds) {
+    Numbers numbers;
+    for (uint8_t id = 1; id <= 20; id++) {
+      if (holds(id_of(id))) numbers.push_back(id);
+    }
+    return numbers;
+  }
+  Numbers wanted() {
+    return objects_for_which([this](const ObjectId& id) { return cluster_.is_wanted(id); });
+  }
+  Numbers claimed() {
+    return objects_for_which([this](const ObjectId& id) { return cluster_.is_claimed(id); });
   }
   // Fails the object, and returns the requests that this answers.
   Tags fail(uint8_t id) {
@@ -550,17 +579,17 @@ class RemoteCalls : public DispatcherTest {
     return tags;
   }
 
-  FakeClusterClient cluster_{pulls()};
+  IdleCluster cluster_{parts_, now_ns_};
 };
 
 TEST_F(RemoteCalls, an_object_is_wanted_until_its_last_request_leaves) {
   multi_get(1, {10, 11});
   multi_get(2, {10});
   cancel(1, 10);
-  EXPECT_EQ(cluster_.abandoned, Ids{});
+  EXPECT_EQ(wanted(), (Numbers{10, 11}));
   cancel(1, 11);
   cancel(2, 10);
-  EXPECT_EQ(cluster_.abandoned, (Ids{id_of(11), id_of(10)}));
+  EXPECT_EQ(wanted(), Numbers{});
 }
 
 TEST_F(RemoteCalls, a_session_that_ends_cancels_only_its_own) {
@@ -568,7 +597,7 @@ TEST_F(RemoteCalls, a_session_that_ends_cancels_only_its_own) {
   multi_get(2, {10});
   multi_get(1, {12});
   service_.end_session(1);
-  EXPECT_EQ(cluster_.abandoned, (Ids{id_of(11), id_of(12)}));
+  EXPECT_EQ(wanted(), Numbers{10});
   EXPECT_EQ(fail(10), Tags{10});
 }
 
@@ -594,7 +623,7 @@ TEST_F(RemoteCalls, an_arrival_that_only_the_cluster_saw_is_looked_for_and_wante
   cluster_.arrive(id_of(11));
   pass(0);
   EXPECT_TRUE(silent());
-  EXPECT_EQ(cluster_.requested, (Ids{id_of(10), id_of(11), id_of(11)}));
+  EXPECT_EQ(wanted(), Numbers{11});
   pull(11);
   EXPECT_EQ(outcome(1, 10), Outcome::kOk);
   EXPECT_EQ(outcome(1, 11), Outcome::kOk);
@@ -611,7 +640,7 @@ TEST_F(RemoteCalls, pulls_once_all_sizes_are_known_and_fit_beside_admitted_calls
   pass(kMs);
   EXPECT_TRUE(cluster_.is_pulling(id_of(10)));
   EXPECT_FALSE(cluster_.is_pulling(id_of(12)));
-  EXPECT_EQ(service_.call_admission().waiting(), 1U) << "a shared object counts once";
+  EXPECT_EQ(service_.gets().admission().waiting(), 1U) << "a shared object counts once";
   service_.end_session(1);
   pass(kMs);
   EXPECT_TRUE(cluster_.is_pulling(id_of(12)));
@@ -638,13 +667,12 @@ TEST_F(RemoteCalls, prefetches_of_two_clients_keep_their_own_deadlines) {
   service_.handle({1, false, staging_}, 1, op::Prefetch{id_of(1), 20, true}, now_ns_);
   ask(2, 1, op::Prefetch{id_of(2), -1, false});
   pass(0);
-  EXPECT_EQ(cluster_.requested, (Ids{id_of(1), id_of(2)}));
+  EXPECT_EQ(wanted(), (Numbers{1, 2}));
   pass(20 * kMs);
-  EXPECT_EQ(cluster_.abandoned, Ids{id_of(1)});
+  EXPECT_EQ(wanted(), Numbers{2});
 }
 
 TEST_F(RemoteCalls, a_transfer_goes_on_for_a_second_after_its_get_timed_out) {
-  cluster_.where = Availability::kInMemory;
   ask(1, 1, op::Get{id_of(1), 20, 0, false});
   locate(1);
   pass(20 * kMs);
@@ -653,9 +681,9 @@ TEST_F(RemoteCalls, a_transfer_goes_on_for_a_second_after_its_get_timed_out) {
   ask(1, 2, op::Get{id_of(1), 20, 0, false});
   pass(1000 * kMs);
   EXPECT_TRUE(cluster_.is_pulling(id_of(1)));
-  EXPECT_EQ(cluster_.abandoned, Ids{});
+  EXPECT_EQ(wanted(), Numbers{1});
   pass(1000 * kMs);
-  EXPECT_EQ(cluster_.abandoned, Ids{id_of(1)});
+  EXPECT_EQ(wanted(), Numbers{});
 }
 
 TEST_F(RemoteCalls, a_transfer_goes_on_after_a_cancelled_wait_but_not_after_a_cancelled_get) {
@@ -666,9 +694,9 @@ TEST_F(RemoteCalls, a_transfer_goes_on_after_a_cancelled_wait_but_not_after_a_ca
   cancel(1, 1);
   cancel(1, 2);
   EXPECT_TRUE(cluster_.is_pulling(id_of(1)));
-  EXPECT_EQ(cluster_.abandoned, Ids{id_of(2)});
+  EXPECT_EQ(wanted(), Numbers{1});
   pass(300 * kMs);
-  EXPECT_EQ(cluster_.abandoned, (Ids{id_of(2), id_of(1)}));
+  EXPECT_EQ(wanted(), Numbers{});
 }
 
 TEST_F(RemoteCalls, only_the_object_that_exceeds_the_arena_fails_of_waits_prefetches_and_replicas) {
@@ -676,13 +704,16 @@ TEST_F(RemoteCalls, only_the_object_that_exceeds_the_arena_fails_of_waits_prefet
   ask(1, 1, op::Prefetch{id_of(2), -1, false});
   sessions_.answers.clear();
   ask(1, 2, op::Wait{id_of(1), -1});
-  pulls().fetch_replica(id_of(1), PullClass::kWait, Want::Purpose::kReplica);
+  Replication& replication = cluster_.objects().replication();
+  replication.keeper().on_order(
+      replication::Order{id_of(1), 1, 1, replication::Action::kKeepForPut}, replication.host());
+  EXPECT_TRUE(replication.keeper().is_fetching());
   pass(0);
   locate(1, 2 * kArenaBytes);
   locate(2);
   EXPECT_EQ(outcome(1, 2), Outcome::kTooLarge);
-  EXPECT_EQ(cluster_.replicas, (std::vector{std::pair(id_of(1), Outcome::kTooLarge)}));
-  EXPECT_EQ(cluster_.abandoned, Ids{id_of(1)});
+  EXPECT_FALSE(replication.keeper().is_fetching());
+  EXPECT_EQ(wanted(), Numbers{2});
   EXPECT_TRUE(cluster_.is_pulling(id_of(2)));
 }
 
@@ -692,12 +723,12 @@ TEST_F(RemoteCalls, what_waits_for_its_admission_is_claimed_and_a_prefetch_is_no
   locate(1);
   locate(3);
   pass(kMs);
-  EXPECT_TRUE(cluster_.claimed.empty());
+  EXPECT_TRUE(claimed().empty());
   pass(2 * kMs);
-  EXPECT_EQ(cluster_.claimed, std::set{id_of(1)});
+  EXPECT_EQ(claimed(), Numbers{1});
   locate(2);
   pass(3 * kMs);
-  EXPECT_EQ(cluster_.claimed, (std::set{id_of(1), id_of(2)}));
+  EXPECT_EQ(claimed(), (Numbers{1, 2}));
 }
 
 TEST_F(RemoteCalls, small_objects_are_claimed_only_once_they_stop_arriving) {
@@ -709,20 +740,22 @@ TEST_F(RemoteCalls, small_objects_are_claimed_only_once_they_stop_arriving) {
     pull(id);
     pass(kMs);
   }
-  EXPECT_TRUE(cluster_.claimed.empty());
+  EXPECT_TRUE(claimed().empty());
   for (int ms = 0; ms < 6; ms++) pass(kMs);
-  EXPECT_EQ(cluster_.claimed.size(), 10U);
+  EXPECT_EQ(claimed().size(), 10U);
 }
 
 TEST_F(RemoteCalls, a_single_read_is_claimed_only_after_it_has_failed) {
   multi_get(1, {1});
-  cluster_.single_reads = {id_of(1)};
   locate(1);
+  cluster_.run(now_ns_);
   pass(10 * kMs);
-  EXPECT_TRUE(cluster_.claimed.empty());
-  cluster_.single_reads.clear();
+  EXPECT_TRUE(claimed().empty());
+  // The read fails, since the directory does not say where its holder is.
+  now_ns_ += DirectoryQueries::kTimeoutNs;
+  cluster_.run(now_ns_);
   pass(3 * kMs);
-  EXPECT_EQ(cluster_.claimed, std::set{id_of(1)});
+  EXPECT_EQ(claimed(), Numbers{1});
 }
 
 TEST_F(DispatcherTest, a_long_get_holds_its_objects_until_it_ends) {
@@ -772,7 +805,12 @@ class PrefetchTest : public DispatcherTest {
   void run_turns() {
     for (int turn = 0; turn < 1000 && next_deadline_ns() <= now_ns_ + 1; turn++) pass(1);
   }
-  size_t wanted() const { return cluster_.requested.size(); }
+  // How many of these objects are wanted.
+  size_t wanted(uint32_t first, uint32_t count) const {
+    size_t found = 0;
+    for (uint32_t i = 0; i < count; i++) found += cluster_.is_wanted(numbered(first + i)) ? 1 : 0;
+    return found;
+  }
   ObjectRef bring(uint32_t number, uint64_t bytes) {
     const auto created = store_.create({.id = numbered(number),
                                         .data_bytes = bytes,
@@ -781,7 +819,7 @@ class PrefetchTest : public DispatcherTest {
                                         .role = CopyRole::kSecondary});
     const Placement copy = store_.seal(created.value().ref, kPullSession).value();
     cluster_.arrive(copy.id);
-    pulls().on_pulled(copy);
+    service_.gets().on_sealed(copy);
     return copy.ref;
   }
   // Prefetches object 0, which nobody reads and which leaves later prefetches no turn.
@@ -795,34 +833,29 @@ class PrefetchTest : public DispatcherTest {
     pass(10 * kMs);
   }
 
-  FakeClusterClient cluster_{pulls()};
+  IdleCluster cluster_{parts_, now_ns_};
 };
 
 TEST_F(PrefetchTest, wants_a_long_epoch_little_by_little_and_in_its_order) {
-  service_.set_cluster(cluster_);
   prefetch(1, 0, 2 * kWantedMax);
-  EXPECT_EQ(wanted(), kWantedMax);
-  for (uint32_t number = 0; number < kWantedMax; number++) cluster_.fail(numbered(number));
+  EXPECT_EQ(wanted(0, kWantedMax), kWantedMax);
+  EXPECT_EQ(wanted(kWantedMax, kWantedMax), 0U);
+  for (uint32_t number = 0; number < kWantedMax / 2; number++) cluster_.fail(numbered(number));
   run_turns();
-  ASSERT_EQ(wanted(), 2 * kWantedMax);
-  uint32_t next = 0;
-  for (const ObjectId& id : cluster_.requested) ASSERT_EQ(id, numbered(next++));
-  EXPECT_TRUE(cluster_.abandoned.empty());
+  EXPECT_EQ(wanted(kWantedMax / 2, kWantedMax), kWantedMax);
+  EXPECT_EQ(wanted(0, 2 * kWantedMax), kWantedMax);
 }
 
 TEST_F(PrefetchTest, clients_have_turns) {
-  service_.set_cluster(cluster_);
   prefetch(1, 0, 2 * kWantedMax);
   prefetch(2, 1'000'000, 10);
   cluster_.fail(numbered(0));
   run_turns();
-  ASSERT_GT(wanted(), kWantedMax);
-  EXPECT_EQ(cluster_.requested[kWantedMax], numbered(1'000'000));
+  EXPECT_TRUE(cluster_.is_wanted(numbered(1'000'000)));
 }
 
 // A get overtook the prefetch and was answered: nobody will read the object again.
 TEST_F(PrefetchTest, what_a_get_brought_is_not_prefetched_again) {
-  service_.set_cluster(cluster_);
   const ObjectRef unread = fill_window();
   prefetch(1, 1, 2);
   for (const uint32_t number : {1U, 2U}) cluster_.locate(numbered(number), 4096, now_ns_);
@@ -837,7 +870,6 @@ TEST_F(PrefetchTest, what_a_get_brought_is_not_prefetched_again) {
 
 // What the last epoch left behind is not what this one has read.
 TEST_F(PrefetchTest, what_is_here_when_it_is_named_has_its_turn_and_is_fetched_if_it_has_left) {
-  service_.set_cluster(cluster_);
   const ObjectRef unread = fill_window();
   const ObjectRef staying = bring(1, 4096);
   bring(2, 4096);
@@ -851,22 +883,20 @@ TEST_F(PrefetchTest, what_is_here_when_it_is_named_has_its_turn_and_is_fetched_i
 
 // They take all that the directory lets this node ask for.
 TEST_F(PrefetchTest, objects_that_never_come_make_way_for_others_in_the_end) {
-  service_.set_cluster(cluster_);
   prefetch(1, 0, kWantedMax);
   prefetch(1, 1'000'000, 10);
   pass(ReadAhead::kPatienceNs - 20 * kMs);
-  EXPECT_EQ(wanted(), kWantedMax);
+  EXPECT_EQ(wanted(0, kWantedMax), kWantedMax);
+  EXPECT_EQ(wanted(1'000'000, 10), 0U);
   EXPECT_LE(next_deadline_ns(), now_ns_ + 10 * kMs);
   pass(20 * kMs);
-  ASSERT_FALSE(cluster_.abandoned.empty());
-  EXPECT_EQ(cluster_.abandoned.front(), numbered(0));
-  EXPECT_LE(cluster_.abandoned.size(), 4096U);
+  EXPECT_FALSE(cluster_.is_wanted(numbered(0)));
+  EXPECT_GE(wanted(0, kWantedMax), kWantedMax - 4096);
   EXPECT_TRUE(cluster_.is_wanted(numbered(1'000'000)));
 }
 
 // A training run was killed; another one pauses.
 TEST_F(PrefetchTest, what_is_left_of_a_client_that_ended_goes_when_nobody_reads_what_came) {
-  service_.set_cluster(cluster_);
   fill_window();
   prefetch(1, 1, kWantedMax + 100);
   prefetch(2, 1'000'000, 50);
@@ -874,35 +904,23 @@ TEST_F(PrefetchTest, what_is_left_of_a_client_that_ended_goes_when_nobody_reads_
   pass(ReadAhead::kPatienceNs);
   EXPECT_EQ(store_.unread_bytes(), 0u);
   run_turns();
-  EXPECT_EQ(wanted(), 1 + kWantedMax + 50);
-  EXPECT_EQ(cluster_.requested.back(), numbered(1'000'049));
+  EXPECT_EQ(wanted(1 + kWantedMax, 100), 0U);
+  EXPECT_EQ(wanted(1'000'000, 50), 50U);
 }
 
 TEST_F(PrefetchTest, what_storage_has_comes_as_fast_as_others_are_read) {
+  parts_.cluster = nullptr;
   constexpr uint32_t kObjects = 64;
   constexpr uint64_t kBytes = 4096;
-  FakeColdStorage storage;
-  service_.set_storage(storage);
-  for (uint32_t i = 0; i < kObjects; i++) storage.add(numbered(i), kBytes);
+  start_storage();
+  for (uint32_t i = 0; i < kObjects; i++) add_record(numbered(i), kBytes);
   prefetch(1, 0, kObjects);
   std::vector<uint32_t> read;
   for (uint32_t next = 0; next < kObjects; next++) {
-    // Storage brings all that it was asked for.
-    for (uint32_t i = 0; i < kObjects; i++) {
-      SpilledObject& object = storage.objects[numbered(i)];
-      if (!storage.restored.contains(numbered(i)) || object.in_memory) continue;
-      const auto created = store_.create({.id = numbered(i),
-                                          .data_bytes = kBytes,
-                                          .metadata_bytes = 0,
-                                          .creator = kSpillSession,
-                                          .safety = Safety::kSpilled});
-      ASSERT_TRUE(created.has_value());
-      object.in_memory = true;
-      service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
-      pass(0);
-    }
-    EXPECT_LE(storage.restored.size(), next + kArenaBytes / kBytes * 3 / 4);
-    EXPECT_GT(storage.restored.size(), next) << "its reader waits";
+    finish_restores();
+    const auto reads = static_cast<uint64_t>(tier_.reads);
+    EXPECT_LE(reads, next + kArenaBytes / kBytes * 3 / 4);
+    EXPECT_GT(reads, next) << "its reader waits";
     const auto sight = store_.look_up(numbered(next));
     ASSERT_TRUE(sight.has_value()) << next << " was pushed out unread";
     sessions_.touches = {sight->placement.ref.slot};
@@ -912,17 +930,12 @@ TEST_F(PrefetchTest, what_storage_has_comes_as_fast_as_others_are_read) {
 }
 
 TEST_F(PrefetchTest, what_a_get_waits_for_in_storage_has_had_its_reader) {
-  FakeColdStorage storage;
-  service_.set_storage(storage);
-  storage.add(numbered(1), 4096);
+  parts_.cluster = nullptr;
+  start_storage();
+  add_record(numbered(1), 4096);
   prefetch(1, 1, 1);
   ask(1, 7, op::Get{numbered(1), -1, 0});
-  const auto created = store_.create({.id = numbered(1),
-                                      .data_bytes = 4096,
-                                      .metadata_bytes = 0,
-                                      .creator = kSpillSession,
-                                      .safety = Safety::kSpilled});
-  service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
+  finish_restores();
   EXPECT_EQ(outcome(1, 7), Outcome::kOk);
   EXPECT_EQ(store_.unread_bytes(), 0u);
 }

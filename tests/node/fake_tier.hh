@@ -81,6 +81,10 @@ class FakeTier : public SpillTier {
   }
   bool are_all_open() const override { return !disk_.is_away; }
 
+  bool is_answering(const SpillPlace& place) const override {
+    return place.offset != silent_offset;
+  }
+
   void attach(SpillCompletions& completions) { completions_ = &completions; }
 
   void write(std::span<const WriteOrder> orders) override {
@@ -194,6 +198,7 @@ class FakeTier : public SpillTier {
     return done;
   }
 
+  std::optional<uint64_t> silent_offset;  // the server of this record does not answer
   std::optional<Error> write_error;
   std::optional<Error> restore_error;
   std::mt19937_64* random = nullptr;

@@ -13,6 +13,7 @@
 #include "spill/disk/local_spill.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "tests/base/fake_workers.hh"
+#include "tests/node/storage_parts.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/store/test_store.hh"
 
@@ -42,7 +43,7 @@ class HungStorage : public testing::Test {
     tier_->set_completions(storage_);
     // Each directory gets a segment, which it could not make when it hangs.
     for (int i = 0; i < 4; i++) EXPECT_TRUE(put(kObjectBytes));
-    storage_.drain();
+    storage_.spiller().request_all();
     go_on(100);
   }
   ~HungStorage() override {
@@ -106,7 +107,6 @@ class HungStorage : public testing::Test {
   AlignedBuffer arena_{kArenaBytes};
   TestStore memory_{1024, kArenaBytes};
   Admission admission_{memory_.store};
-  DaemonPins pins_{kSpillSession};
   FakeWorkers workers_;
   FakeDisk* disk_ = nullptr;
   std::unique_ptr<LocalSpill> tier_ = open();
@@ -114,16 +114,15 @@ class HungStorage : public testing::Test {
  protected:
   TimerQueue timers_;
 
-  Storage storage_{{.store = memory_.store,
-                    .admission = admission_,
-                    .pins = pins_,
-                    .arena = arena_.bytes(),
-                    .timers = timers_,
-                    .workers = workers_,
-                    .listener = news_,
-                    .origin_of = [](const Placement& each) { return each.ref.slot + 1; }},
-                   *tier_,
-                   {.spiller = {}, .restorer = {.in_flight_bytes_max = 4 * kObjectBytes}}};
+  StorageParts parts_{memory_.store,
+                      admission_,
+                      arena_.bytes(),
+                      timers_,
+                      workers_,
+                      news_,
+                      [](const Placement& each) { return each.ref.slot + 1; }};
+  Storage storage_{
+      parts_, *tier_, {.spiller = {}, .restorer = {.in_flight_bytes_max = 4 * kObjectBytes}}};
 
  private:
   std::optional<Placement> created_;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The number of a node tells it from all others that write where it writes, or it does not start.
-#include "node/members/node_id.hh"
 
 #include <gtest/gtest.h>
+
+#include "node/members/node_id_files.hh"
 
 namespace obj {
 namespace {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: however often clients are refused, the log gets a few lines, and the first of each reason.
-#include "node/session/refusals.hh"
 
 #include <gtest/gtest.h>
 
 #include <vector>
+
+#include "node/session/acceptor.hh"
 
 namespace obj {
 namespace {

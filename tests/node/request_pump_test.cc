@@ -2,6 +2,7 @@
 // tests/node/request_pump_test.cc -- how many requests a client gets served in a turn.
 //
 // Real sessions and the real service; the test is the client, and the rest of the cluster.
+#include "base/clock.hh"
 #include "tests/base/fake_workers.hh"
 #include "node/session/request_pump.hh"
 
@@ -11,7 +12,7 @@
 #include <vector>
 
 #include "store/object_table.hh"
-#include "tests/node/fake_cluster_client.hh"
+#include "tests/node/idle_cluster.hh"
 
 namespace obj {
 namespace {
@@ -25,8 +26,6 @@ class RequestPumpTest : public ::testing::Test {
   static constexpr uint64_t kArenaBytes = 64 * 1024;
   static constexpr uint32_t kEventsMax = 64;
   static constexpr Layout kLayout = Layout::of(8192, 8192);
-
-  RequestPumpTest() { service_.set_cluster(cluster_); }
 
   // A client asks for `count` objects in one call.
   void get_many(uint32_t count) {
@@ -63,8 +62,9 @@ class RequestPumpTest : public ::testing::Test {
   FakeWorkers workers_;
   ObjectStore store_{table_, kArenaBytes, sessions_};
   Admission admission_{store_};
-  Dispatcher service_{store_, admission_, sessions_, sessions_, arena_, timers_, workers_};
-  FakeClusterClient cluster_{service_.cluster_listeners().pulls};
+  NodeParts parts_{store_, admission_, sessions_, arena_, timers_, workers_};
+  Dispatcher service_{parts_, sessions_};
+  IdleCluster cluster_{parts_, monotonic_ns()};
   RequestPump pump_{table_.header(), sessions_, service_, [](SessionId) {}};
   Session& session_ = sessions_.admit(std::make_unique<Session>(
       Session::create(sessions_.next_id(), Peer{1, 2, false, "test"}, kLayout).value()));
@@ -76,7 +76,7 @@ class RequestPumpTest : public ::testing::Test {
 TEST_F(RequestPumpTest, takes_a_multi_get_as_a_whole) {
   get_many(1000);
   pump_.progress(kEventsMax);
-  ASSERT_EQ(cluster_.requested.size(), 1000u);
+  ASSERT_EQ(service_.gets().calls().requests(), 1000u);
   EXPECT_EQ(calls(), 1u);
 }
 
@@ -91,7 +91,7 @@ TEST_F(RequestPumpTest, does_not_let_one_call_take_the_turn_for_ever) {
   get_many(8192);
   EXPECT_EQ(pump_.progress(kEventsMax), RequestPump::kCallMax);
   pump_.progress(kEventsMax);
-  ASSERT_EQ(cluster_.requested.size(), kLayout.requests_max);
+  ASSERT_EQ(service_.gets().calls().requests(), kLayout.requests_max);
   EXPECT_EQ(calls(), 2u);
 }
 

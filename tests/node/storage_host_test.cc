@@ -10,6 +10,7 @@
 #include "base/clock.hh"
 #include "base/loop/worker_pool.hh"
 #include "spill/io/aligned_buffer.hh"
+#include "tests/node/storage_parts.hh"
 #include "tests/store/test_store.hh"
 #include "tests/temp_dir.hh"
 
@@ -36,17 +37,7 @@ class StorageHostTest : public ::testing::Test {
     SpillConfig config;
     config.directories = directories;
     config.s3_credentials_file = one.file("missing");
-    auto started = StorageHost::start(config, 1,
-                                      {.store = memory.store,
-                                       .admission = admission,
-                                       .pins = pins,
-                                       .arena = arena.bytes(),
-                                       .timers = timers,
-                                       .workers = *workers,
-                                       .listener = news,
-                                       .origin_of = [](const Placement&) { return 1; },
-                                       .fallback = &fallback},
-                                      reactor, *workers);
+    auto started = StorageHost::start(config, 1, parts, reactor, *workers);
     ASSERT_TRUE(started.has_value()) << started.error();
     host = std::move(*started);
   }
@@ -64,10 +55,17 @@ class StorageHostTest : public ::testing::Test {
   FallbackFile fallback = FallbackFile::create(file_folder.path(), 2 * kMiB).value();
   TestStore memory{1024, 16 * kMiB};
   Admission admission{memory.store};
-  DaemonPins pins{kSpillSession};
   NoNews news;
   TimerQueue timers;
   std::unique_ptr<WorkerPool> workers = WorkerPool::create(2).value();
+  StorageParts parts{memory.store,
+                     admission,
+                     arena.bytes(),
+                     timers,
+                     *workers,
+                     news,
+                     [](const Placement&) { return 1U; },
+                     &fallback};
   Reactor reactor = std::move(*Reactor::create());
   std::unique_ptr<StorageHost> host;
 };

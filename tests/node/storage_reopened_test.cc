@@ -12,6 +12,7 @@
 #include "spill/disk/local_spill.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "tests/base/fake_workers.hh"
+#include "tests/node/storage_parts.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/store/test_store.hh"
 
@@ -53,11 +54,11 @@ class Life {
     storage_.remove(numbered_id(id));
   }
   void spill_all() {
-    storage_.drain();
+    storage_.spiller().request_all();
     settle();
   }
   bool has_record(uint64_t id) const { return storage_.find(numbered_id(id)) != nullptr; }
-  size_t count_unsafe() const { return storage_.count_unsafe(); }
+  size_t count_unsafe() const { return storage_.spiller().count_unsafe(); }
 
   void let_pass(uint64_t ns) { now_ns_ += ns; }
   // Until nothing is in flight, removals are durable, and what was worth it is cleaned. A directory
@@ -93,22 +94,19 @@ class Life {
   AlignedBuffer arena_{4 * kMiB};
   TestStore memory_{1024, 4 * kMiB};
   Admission admission_{memory_.store};
-  DaemonPins pins_{kSpillSession};
   NoNews news_;
   TimerQueue timers_;
   FakeWorkers workers_;
   FakeDisk* disk_ = nullptr;
   std::unique_ptr<LocalSpill> tier_;
-  Storage storage_{{.store = memory_.store,
-                    .admission = admission_,
-                    .pins = pins_,
-                    .arena = arena_.bytes(),
-                    .timers = timers_,
-                    .workers = workers_,
-                    .listener = news_,
-                    .origin_of = [this](const Placement& each) { return origin_of(each); }},
-                   *tier_,
-                   {}};
+  StorageParts parts_{memory_.store,
+                      admission_,
+                      arena_.bytes(),
+                      timers_,
+                      workers_,
+                      news_,
+                      [this](const Placement& each) { return origin_of(each); }};
+  Storage storage_{parts_, *tier_, {}};
   uint64_t now_ns_ = kMs;
 };
 

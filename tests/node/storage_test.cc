@@ -15,6 +15,7 @@
 
 #include "tests/base/fake_workers.hh"
 #include "tests/node/fake_tier.hh"
+#include "tests/node/storage_parts.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 #include "tests/temp_dir.hh"
@@ -75,23 +76,16 @@ struct SpillingStore {
       : disk(on),
         segment(slots),
         table(ObjectTable::over(segment.bytes(), {.slot_count = slots}, 4711)),
-        pins(kSpillSession),
-        readers(pins),
         arena(arena_bytes),
+        parts(
+            store, admission, arena, timers, workers, news,
+            [this](const Placement& placement) { return origin(placement); }, file),
+        readers(pins),
         store(table, arena_bytes, readers, reserve_bytes),
         admission(store),
         tier(disk),
         fallback(file),
-        storage({.store = store,
-                 .admission = admission,
-                 .pins = pins,
-                 .arena = arena,
-                 .timers = timers,
-                 .workers = workers,
-                 .listener = news,
-                 .origin_of = [this](const Placement& placement) { return origin(placement); },
-                 .fallback = file},
-                tier, with) {
+        storage(parts, tier, with) {
     store.set_arena(arena);
     store.set_origin_of([this](const Placement& placement) { return origin(placement); });
     if (fallback != nullptr) store.set_fallback(fallback->size_bytes());
@@ -167,7 +161,7 @@ struct SpillingStore {
   // Object 1 has a record, and those from 2 on have driven it out of memory.
   void leave_first_in_storage() {
     ASSERT_FALSE(put(1, kKiB));
-    storage.spill(numbered_id(1), news.answer(1));
+    storage.spiller().request(numbered_id(1), news.answer(1));
     settle();
     for (uint64_t number = 2; in_memory(1); number++) (void)put(number, kKiB);
   }
@@ -202,16 +196,17 @@ struct SpillingStore {
   FakeTierDisk& disk;
   TestSegment segment;
   ObjectTable table;
-  DaemonPins pins;
-  SpillReaders readers;
   std::vector<std::byte> arena;
+  News news;
+  TimerQueue timers;
+  FakeWorkers workers;
+  StorageParts parts;
+  DaemonPins& pins = parts.spill_pins;
+  SpillReaders readers;
   ObjectStore store;
   Admission admission;
   FakeTier tier;
   const FallbackFile* fallback;
-  News news;
-  TimerQueue timers;
-  FakeWorkers workers;
   Storage storage;
   std::vector<CreateOutcome> created;
   uint64_t now_ns = kSecond;
@@ -333,16 +328,16 @@ TEST(Storage, a_spill_by_name_is_told_when_it_is_durable_and_done_once) {
   FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(1, kKiB));
-  test.storage.spill(numbered_id(1), test.news.answer(1));
-  test.storage.spill(numbered_id(1), test.news.answer(2));
-  test.storage.spill(numbered_id(9), test.news.answer(3));
+  test.storage.spiller().request(numbered_id(1), test.news.answer(1));
+  test.storage.spiller().request(numbered_id(1), test.news.answer(2));
+  test.storage.spiller().request(numbered_id(9), test.news.answer(3));
   test.step(1);
   test.step(1);
   EXPECT_EQ(test.news.answers.size(), 1u);
   EXPECT_EQ(test.news.answers.at(3), ErrorCode::kNotFound);
   EXPECT_EQ(test.store.ledger().being_spilled.objects, 1u);
   test.settle();
-  test.storage.spill(numbered_id(1), test.news.answer(4));
+  test.storage.spiller().request(numbered_id(1), test.news.answer(4));
   test.settle();
   for (const uint64_t tag : {1u, 2u, 4u}) EXPECT_EQ(test.news.answers.at(tag), std::nullopt);
   EXPECT_EQ(test.tier.writes, 1);
@@ -386,7 +381,7 @@ TEST(Storage, a_failed_write_leaves_the_object_and_is_tried_again_later) {
   SpillingStore test(disk, 4 * kKiB);
   for (uint64_t number = 1; number <= 4; number++) ASSERT_FALSE(test.put(number, kKiB));
   test.tier.write_error = Error{ErrorCode::kSystem, 5, "fake"};
-  test.storage.spill(numbered_id(1), test.news.answer(1));
+  test.storage.spiller().request(numbered_id(1), test.news.answer(1));
   test.settle();
   EXPECT_EQ(test.news.answers.at(1), ErrorCode::kSystem);
   EXPECT_EQ(test.store.ledger().being_spilled.objects, 0u);
@@ -459,7 +454,7 @@ TEST(Storage, an_object_deleted_while_it_is_spilled_leaves_nothing_behind) {
   FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(1, kKiB, 1));
-  test.storage.spill(numbered_id(1), test.news.answer(1));
+  test.storage.spiller().request(numbered_id(1), test.news.answer(1));
   test.step(1);
   EXPECT_EQ(test.pins.size(), 0u);  // every eviction reads them all
   const Blocker spilling{Blocker::Why::kSpilling, kSpillSession, "", {1, kKiB}};
@@ -468,7 +463,7 @@ TEST(Storage, an_object_deleted_while_it_is_spilled_leaves_nothing_behind) {
   EXPECT_EQ(test.store.ledger().withdrawn.objects, 1u);  // its memory is the tier's
   EXPECT_EQ(test.store.blockers(10), std::vector{spilling});
   ASSERT_FALSE(test.put(1, 2 * kKiB, 2));  // the id is free
-  test.storage.spill(numbered_id(1), test.news.answer(2));
+  test.storage.spiller().request(numbered_id(1), test.news.answer(2));
   test.settle();
   EXPECT_EQ(test.news.answers.at(1), ErrorCode::kCancelled);
   EXPECT_EQ(test.news.answers.at(2), std::nullopt);
@@ -524,7 +519,7 @@ TEST(Storage, records_found_at_the_start_are_taken_ids_that_come_back) {
     SpillingStore before(disk);
     for (uint64_t number = 1; number <= 3; number++) {
       ASSERT_FALSE(before.put(number, kKiB));
-      before.storage.spill(numbered_id(number), before.news.answer(number));
+      before.storage.spiller().request(numbered_id(number), before.news.answer(number));
     }
     before.settle();
     ASSERT_FALSE(before.put(4, kKiB));  // was never spilled
@@ -610,16 +605,16 @@ TEST(Storage, what_was_in_a_lost_store_is_spilled_anew_or_gone) {
   disk.next_offset = 2;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(2, kKiB));
-  test.storage.spill(numbered_id(2), test.news.answer(1));
+  test.storage.spiller().request(numbered_id(2), test.news.answer(1));
   test.settle();
-  EXPECT_EQ(test.storage.count_unsafe(), 0U);
+  EXPECT_EQ(test.storage.spiller().count_unsafe(), 0U);
 
   disk.records.clear();
   test.storage.on_store_lost(0);
   EXPECT_EQ(test.storage.find(numbered_id(1)), nullptr);
   EXPECT_FALSE(test.put(1, kKiB, 5)) << "its id is free";
-  EXPECT_EQ(test.storage.count_unsafe(), 2U);
-  EXPECT_EQ(test.storage.drain(), 2U);
+  EXPECT_EQ(test.storage.spiller().count_unsafe(), 2U);
+  EXPECT_EQ(test.storage.spiller().request_all(), 2U);
   test.settle();
   EXPECT_EQ(disk.records.size(), 2U);
   test.check();
@@ -647,12 +642,12 @@ TEST(Storage, a_record_that_is_found_again_makes_what_memory_has_of_that_put_saf
   FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(1, kKiB, 3));
-  test.storage.spill(numbered_id(1), test.news.answer(1));
+  test.storage.spiller().request(numbered_id(1), test.news.answer(1));
   test.settle();
   test.storage.on_store_lost(0);
-  EXPECT_EQ(test.storage.count_unsafe(), 1U);
+  EXPECT_EQ(test.storage.spiller().count_unsafe(), 1U);
   for (const FoundRecord& each : disk.found()) test.storage.on_found(each);
-  EXPECT_EQ(test.storage.count_unsafe(), 0U);
+  EXPECT_EQ(test.storage.spiller().count_unsafe(), 0U);
   EXPECT_EQ(test.tier.writes, 1);
   test.check();
   test.remove(1);
@@ -888,10 +883,10 @@ TEST(Storage, a_clean_end_writes_all_that_could_be_lost) {
   for (uint64_t number = 1; number <= 30; number++) ASSERT_FALSE(test.put(number, kKiB));
   test.readers.clients.pin(1, test.store.find_sealed(numbered_id(3))->ref);
   ASSERT_TRUE(test.store.pin(numbered_id(4), "job").has_value());
-  EXPECT_EQ(test.storage.drain(), 30u);
+  EXPECT_EQ(test.storage.spiller().request_all(), 30u);
   test.settle();
   EXPECT_EQ(disk.records.size(), 30u);
-  EXPECT_EQ(test.storage.drain(), 0u);
+  EXPECT_EQ(test.storage.spiller().request_all(), 0u);
   test.check();
 }
 
@@ -930,7 +925,7 @@ TEST(Storage, random_operations_keep_every_byte_and_every_book) {
           }
           break;
         }
-        case 3: test->storage.spill(id, test->news.answer(next_tag++)); break;
+        case 3: test->storage.spiller().request(id, test->news.answer(next_tag++)); break;
         case 4:
         case 5: {
           if (test->in_memory(number)) {
@@ -1009,7 +1004,7 @@ TEST(StorageRemovalSync, waits_for_the_write_of_a_deleted_object_and_serves_many
   disk.has_lazy_removals = true;
   SpillingStore node(disk);
   ASSERT_FALSE(node.put(1, kKiB));
-  node.storage.spill(numbered_id(1), node.news.answer(0));
+  node.storage.spiller().request(numbered_id(1), node.news.answer(0));
   node.step();
   node.remove(1);
   for (uint64_t tag = 1; tag <= 10; tag++) node.storage.sync_removals(node.news.answer(tag));
@@ -1127,7 +1122,7 @@ class CacheOnDisk : public testing::Test {
   // The error of its spill.
   std::optional<ErrorCode> store(uint64_t number, Retention retention, uint64_t bytes = kBytes) {
     EXPECT_FALSE(node_.put(number, bytes, 0, retention));
-    node_.storage.spill(numbered_id(number), node_.news.answer(number));
+    node_.storage.spiller().request(numbered_id(number), node_.news.answer(number));
     node_.settle();
     node_.check();
     return node_.news.answers.at(number);
@@ -1185,7 +1180,7 @@ TEST_F(CacheOnDisk, makes_room_for_a_write_that_is_deleted_while_it_waits) {
   for (uint64_t number = 1; number <= 6; number++) ASSERT_FALSE(store(number, Retention::kCache));
   node_.tier.refuses_removals = true;
   ASSERT_FALSE(node_.put(7, kBytes));
-  node_.storage.spill(numbered_id(7), node_.news.answer(7));
+  node_.storage.spiller().request(numbered_id(7), node_.news.answer(7));
   node_.step();
   node_.tier.complete();
   node_.step();
@@ -1269,7 +1264,7 @@ TEST_F(Scrubbing, keeps_and_reports_a_damaged_record_that_no_other_node_has) {
 TEST_F(Scrubbing, writes_a_damaged_record_again_from_memory) {
   start();
   ASSERT_FALSE(node->put(1, kKiB));
-  node->storage.spill(numbered_id(1), node->news.answer(1));
+  node->storage.spiller().request(numbered_id(1), node->news.answer(1));
   node->settle();
   disk.records.begin()->second.is_damaged = true;
   run_for(2 * kPeriodNs);

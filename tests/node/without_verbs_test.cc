@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "node/network/without_verbs.hh"
 
 #include <gtest/gtest.h>
 
 #include "fabric/verbs/device/locked_memory.hh"
+#include "node/network/data_plane.hh"
 
 namespace obj {
 namespace {

@@ -46,7 +46,7 @@ class HotRestart {
     };
     Membership& membership = node.objects.membership();
     if (stage_ == Stage::kSettling) {
-      if (node.service.is_draining() || (is_busy && is_late)) return Event::kRefused;
+      if (node.service.parts().is_draining() || (is_busy && is_late)) return Event::kRefused;
       if (is_busy) return Event::kNone;
       node.serves_clients = false;
       membership.announce_restart();

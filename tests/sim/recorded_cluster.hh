@@ -298,7 +298,7 @@ class RecordedCluster {
   void finish_stop(uint32_t number, Node& node) {
     const bool has_stored = shape_.has_storage(number) && !node.has_stalled_in_stop &&
                             !cluster.node(number).stop->is_after_drain() &&
-                            cluster.node(number).service.staged().size() == 0;
+                            cluster.node(number).service.parts().staged.size() == 0;
     note("node " + std::to_string(number) + " has stopped");
     observe();
     node.has_left = cluster.node(number).objects.membership().has_left();
@@ -405,8 +405,8 @@ class RecordedCluster {
     for (const Placement& each : node.store.list_withheld(node.store.withheld_count())) {
       visit(node.bytes(each), each.version, true);
     }
-    for (const directory::PutName& put : node.service.staged().all()) {
-      const Placement& each = *node.service.staged().find(put);
+    for (const directory::PutName& put : node.service.parts().staged.all()) {
+      const Placement& each = *node.service.parts().staged.find(put);
       visit(node.bytes(each), put.version, each.attributes.is_replacing());
     }
     for (uint32_t slot = 0; slot < node.store.slots_used(); slot++) {
@@ -452,7 +452,7 @@ class RecordedCluster {
     const std::vector<uint32_t> gone = nodes_in(last.nodes & ~holders.nodes);
     const auto is_leaving = [this](uint32_t node) {
       return cluster.has(node) && cluster.node(node).stop &&
-             cluster.node(node).objects.replication().drain_status().stage !=
+             cluster.node(node).objects.replication().drainer().status().stage !=
                  DrainStatus::Stage::kOff;
     };
     if (holders.nodes != 0 && !gone.empty() && std::ranges::all_of(gone, is_leaving)) {

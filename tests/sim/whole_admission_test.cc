@@ -276,8 +276,8 @@ class RandomShuffle {
   }
 
   void expect_at_rest(WholeNode& node) {
-    has_paused = has_paused || node.service.call_admission().pauses() > 0;
-    EXPECT_EQ(node.service.waiting_gets(), 0u);
+    has_paused = has_paused || node.service.gets().admission().pauses() > 0;
+    EXPECT_EQ(node.service.gets().calls().requests(), 0u);
     EXPECT_EQ(node.store.held(), Holding{});
     EXPECT_EQ(node.store.ledger(), node.store.recount());
     node.store.check_invariants();
@@ -372,7 +372,7 @@ TEST_F(Calls, one_that_waits_for_a_future_object_gives_up_its_padding_too) {
   cluster.run_ms(150);
   put(1, 99, 64);
   expect_all_to_finish({waiting, also_waiting}, 50);
-  EXPECT_EQ(node().service.call_admission().pauses(), 0u);
+  EXPECT_EQ(node().service.gets().admission().pauses(), 0u);
 }
 
 TEST_F(Calls, at_its_deadline_a_call_returns_what_exists_wherever_it_was) {
@@ -487,7 +487,7 @@ TEST_F(Calls, the_slots_of_the_table_are_admitted_like_bytes) {
     sets[id % 3].push_back(id);
   }
   expect_all_to_finish({get(sets[0]), get(sets[1]), get(sets[2])}, 500);
-  EXPECT_EQ(node().service.call_admission().pauses(), 0u);
+  EXPECT_EQ(node().service.gets().admission().pauses(), 0u);
   sets[0].insert(sets[0].end(), sets[1].begin(), sets[1].end());
   MultiGet too_many = get(sets[0]);
   ASSERT_TRUE(ends(too_many, 1));

@@ -681,8 +681,8 @@ TEST_F(Deletes, are_not_repeated_when_a_spill_directory_returns) {
   disks[2].is_away = true;
   start_and_settle({1, 2});
   ASSERT_TRUE(put(2, 1, 11));
-  LocalTombstones& tombstones = node(2).service.tombstones();
-  const Version later = node(2).cluster_parts().store.clock().now() + kHourNs;
+  LocalTombstones& tombstones = *node(2).parts().tombstones;
+  const Version later = node(2).parts().store.clock().now() + kHourNs;
   tombstones.secure({directory::Tombstone::of_put(whole_id(1), later)}, [](bool) {});
   cluster.run_ms(5000);
   ASSERT_EQ(tombstones.size(), 1U);
@@ -693,12 +693,12 @@ TEST_F(Deletes, are_not_repeated_when_a_spill_directory_returns) {
 TEST_F(Deletes, leave_such_a_put_if_a_crash_brings_the_deleted_record_back) {
   start_and_settle({1, 2});
   put_and_spill(2, 1, 11);
-  const Version later = node(2).cluster_parts().store.clock().now() + kHourNs;
+  const Version later = node(2).parts().store.clock().now() + kHourNs;
   FakeTierDisk::Record deleted = disks[2].records.begin()->second;
   deleted.copy.version = later;
   disks[2].unsynced.emplace(disks[2].next_offset++, deleted);
   node(2).tier->refuses_removals = true;
-  LocalTombstones& tombstones = node(2).service.tombstones();
+  LocalTombstones& tombstones = *node(2).parts().tombstones;
   tombstones.note_removal(whole_id(1));
   tombstones.secure({directory::Tombstone::of_put(whole_id(1), later)}, [](bool) {});
   cluster.run_ms(5000);

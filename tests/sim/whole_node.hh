@@ -136,7 +136,7 @@ class WholeNode {
 
   SourceNode self() const { return self_; }
   void load_returned_journal() { core_.load_returned_journal(); }
-  ClusterParts cluster_parts() { return core_.cluster_parts(); }
+  NodeParts& parts() { return core_.parts(); }
   ObjectTable& table() { return table_; }
   NodeCore& core() { return core_; }
   std::span<const std::byte> arena() const { return arena_; }
@@ -182,7 +182,7 @@ class WholeNode {
   // As SIGTERM. The process would end when has_stopped(), so the test must kill the node then.
   void begin_stop(uint64_t timeout_ms = 20'000, StoredAtStop stored = {}) {
     stored_at_stop_ = stored;
-    stop.emplace(core_.cluster_parts(), objects, stored, timeout_ms, now_ns_);
+    stop.emplace(core_.parts(), objects, stored, timeout_ms, now_ns_);
     has_request_ = true;
   }
   bool has_ended_connections() const { return stop && stop_stage_ != StopStage::kHandingOn; }
@@ -212,7 +212,7 @@ class WholeNode {
     if (!created) return false;
     std::ranges::copy(data, arena_.begin() + static_cast<ptrdiff_t>(created->offset));
     const auto sealed = store.seal(created->ref, 1);
-    service.cluster_listeners().pulls.on_pulled(*sealed);
+    service.gets().on_sealed(*sealed);
     return true;
   }
   // Sealed in memory, or in storage.
@@ -259,7 +259,7 @@ class WholeNode {
       objects.replication().stop();
       const bool writes_all = stored_at_stop_.others && !stop->is_after_drain();
       if (storage && stored_at_stop_.kept)
-        storage->drain(writes_all ? Unsafe::kAll : Unsafe::kKept);
+        storage->spiller().request_all(writes_all ? Unsafe::kAll : Unsafe::kKept);
       enter(StopStage::kStoring);
     } else if (stop_stage_ == StopStage::kStoring &&
                (is_late || store.ledger().being_spilled.objects == 0)) {
@@ -278,15 +278,15 @@ class WholeNode {
 
   std::unique_ptr<Storage> start_storage(const StorageOptions& options) {
     if (!tier) return nullptr;
-    auto started = std::make_unique<Storage>(core_.storage_parts(), *tier, options);
+    auto started = std::make_unique<Storage>(core_.parts(), *tier, options);
     tier->attach(*started);
     for (const FoundRecord& record : tier->found()) started->found(record);
     core_.attach(*started, disks_);
     return started;
   }
-  ClusterParts adopt(const WholeNodeOptions& options) {
+  NodeParts& adopt(const WholeNodeOptions& options) {
     if (options.adopt) options.adopt(table_, core_, arena_, storage.get());
-    return core_.cluster_parts();
+    return core_.parts();
   }
   static RemoteOptions remote_options(SourceNode self, const WholeNodeOptions& options,
                                       uint64_t seed) {

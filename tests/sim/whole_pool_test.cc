@@ -163,7 +163,7 @@ TEST_F(Pool, plain_guests_give_way_to_a_drain_and_the_heirs_own_objects_do_not) 
   EXPECT_EQ(present(kOwn, 8), 8U);
   const uint64_t dropped = 2 * kRoom + 16 - on_node(2, 2 * kRoom + 16);
   EXPECT_GT(dropped, 0U);
-  EXPECT_EQ(node(2).service.evicted_primaries(), dropped);
+  EXPECT_EQ(node(2).service.gets().evicted_primaries(), dropped);
   node(2).store.check_invariants();
 }
 
@@ -361,7 +361,7 @@ TEST_F(Pool, a_create_is_not_hurried_by_a_time_before_its_own) {
   start({pooled(1)});
   ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
   begin_create(1, 1, kKept);
-  const Admission& admission = node(1).cluster_parts().admission;
+  const Admission& admission = node(1).parts().admission;
   EXPECT_FALSE(admission.is_hurried(cluster.now_ns() - kMs));
   EXPECT_TRUE(admission.is_hurried(cluster.now_ns() + 2500 * kMs));
 }

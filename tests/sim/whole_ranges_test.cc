@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "client/calls/range_batch.hh"
-#include "node/ranges/range_judge.hh"
+#include "node/ranges/range_task.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "store/shared/slot.hh"
 #include "tests/seed.hh"

@@ -37,7 +37,7 @@ class OwnRecords : public testing::Test, private ReadCompletions {
   void start() {
     node_ = &cluster_.start_node(1, {.arena_bytes = kArenaBytes, .slots = 64, .disk = &disk_});
     ASSERT_TRUE(cluster_.settle());
-    ClusterParts parts = node_->cluster_parts();
+    NodeParts& parts = node_->parts();
     parts.fallback = &file_;
     reads_.emplace(parts, static_cast<ReadCompletions&>(*this));
   }
@@ -68,8 +68,7 @@ class OwnRecords : public testing::Test, private ReadCompletions {
     node_->store.set_fallback(file_.size_bytes());
     const auto created = node_->store.create_in_file({whole_id(1), kBytes, 0, 1});
     ASSERT_TRUE(created && file_.write(created->offset - kArenaBytes, content_));
-    origin_ =
-        shape_of(node_->store.seal(created->ref, 1).value(), node_->cluster_parts().self).origin;
+    origin_ = shape_of(node_->store.seal(created->ref, 1).value(), node_->parts().self).origin;
   }
 
   const std::vector<std::byte> content_ = whole_content(1, kBytes, 0);

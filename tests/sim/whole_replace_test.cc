@@ -132,9 +132,10 @@ class Site {
   }
 
   bool has_staged(uint32_t at, LocalPut::Place place = LocalPut::Place::kMemory) {
-    return std::ranges::any_of(node(at).service.puts().list(whole_id(1)), [&](const LocalPut& put) {
-      return put.hidden == LocalPut::Hidden::kStaged && put.place == place;
-    });
+    return std::ranges::any_of(
+        node(at).service.parts().puts.list(whole_id(1)), [&](const LocalPut& put) {
+          return put.hidden == LocalPut::Hidden::kStaged && put.place == place;
+        });
   }
 
   std::array<FakeTierDisk, kNodes + 1> disks;
@@ -407,8 +408,8 @@ TEST_F(Staged, such_a_holder_keeps_its_replica_if_a_client_has_pulled_the_put_me
   cluster.network.set_dropping("directory:1", address_of(3), false);
   ASSERT_TRUE(cluster.run_until([&] { return !has_staged(3); }));
   EXPECT_TRUE(node(3)
-                  .service.puts()
-                  .current(whole_id(1))
+                  .service.parts()
+                  .puts.current(whole_id(1))
                   .value_or(LocalPut{.is_primary = false})
                   .is_primary);
   expect_for_good(2);
@@ -463,8 +464,8 @@ TEST_F(Staged, it_gets_a_new_copy_if_a_holder_restarts) {
 }
 
 TEST_F(Staged, its_condition_is_compared_at_the_commit) {
-  node(2).service.cluster_listeners().deletes.delete_here(whole_id(1),
-                                                          DeleteListener::Scope::kMemoryAndStorage);
+  node(2).service.parts().deleter->delete_here(whole_id(1),
+                                               ObjectDeleter::Scope::kMemoryAndStorage);
   cluster.run_ms(12'000);
   let_it_finish();
   EXPECT_EQ(await(1, tag_), Outcome::kExists);
@@ -491,10 +492,10 @@ TEST_F(Staged, a_stop_waits_for_it) {
 TEST_F(Staged, a_drain_waits_for_it) {
   node(2).objects.replication().start_drain(false, cluster.now_ns());
   cluster.run_ms(3000);
-  EXPECT_EQ(node(2).objects.replication().drain_status().stage, DrainStatus::Stage::kRunning);
+  EXPECT_EQ(node(2).objects.replication().drainer().status().stage, DrainStatus::Stage::kRunning);
   cancel();
   EXPECT_TRUE(cluster.run_until([&] {
-    return node(2).objects.replication().drain_status().stage == DrainStatus::Stage::kDrained;
+    return node(2).objects.replication().drainer().status().stage == DrainStatus::Stage::kDrained;
   }));
 }
 
@@ -553,7 +554,7 @@ TEST_F(Replace, a_comparison_that_fails_on_a_hidden_put_hides_it_until_it_is_the
   EXPECT_EQ(put(2, 3, replacing(), only_version(version(2))), Outcome::kExists);
   cluster.run_ms(1000);
   EXPECT_EQ(version(2), version(1));
-  EXPECT_TRUE(node(2).service.puts().withheld(whole_id(1)));
+  EXPECT_TRUE(node(2).service.parts().puts.withheld(whole_id(1)));
   cluster.kill_node(1);
   cluster.run_ms(15'000);
   EXPECT_EQ(read(2), 2U) << why;
@@ -614,8 +615,8 @@ TEST_F(Replace, a_repair_that_ends_leaves_the_replicas_that_were_made_in_the_usu
   cluster.run_ms(12'000);
   start(3);
   ASSERT_TRUE(cluster.run_until([&] { return has_staged(3); }, 20'000));
-  node(1).service.cluster_listeners().deletes.delete_here(whole_id(1),
-                                                          DeleteListener::Scope::kMemoryAndStorage);
+  node(1).service.parts().deleter->delete_here(whole_id(1),
+                                               ObjectDeleter::Scope::kMemoryAndStorage);
   const auto is_whole = [&] { return node(1).holds(whole_id(1)) && node(3).holds(whole_id(1)); };
   ASSERT_TRUE(cluster.run_until(is_whole, 20'000));
   EXPECT_FALSE(cluster.run_until([&] { return !is_whole(); }, 5000));

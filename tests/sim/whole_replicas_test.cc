@@ -419,19 +419,15 @@ TEST_F(Replicas, an_object_that_expires_during_its_repair_leaves_no_copy) {
 }
 
 TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
-  struct Link : ReconcilerLink {
-    void send(const replication::ToDirectory&) override {}
-    bool is_connected() const override { return true; }
-    std::string why_no_leader() const override { return ""; }
-  } link;
   start(1);
   ASSERT_EQ(put(1, 1, kept(1)), Outcome::kOk);
-  const ClusterParts parts = node(1).cluster_parts();
+  NodeParts& parts = node(1).parts();
   const uint64_t now_ns = 10 * replication::kReleaseValidNs;
   PutDigests digests(parts);
   ReplicaKeeper keeper(
-      parts, node(1).objects.driver(), link, digests, [](const Placement&) {}, now_ns);
-  const uint32_t origin = held_origin(parts, whole_id(1)).value();
+      parts, node(1).objects.driver(), node(1).objects.replication(), digests,
+      [](const Placement&) {}, now_ns);
+  const uint32_t origin = parts.held_origin(whole_id(1)).value();
   const auto survives = [&](uint64_t stamp_ns) {
     keeper.on_order(
         replication::Order{whole_id(1), origin, 1, replication::Action::kRelease, false, stamp_ns},
@@ -771,7 +767,7 @@ TEST_F(Drain, two_nodes_do_not_rely_on_each_other) {
   const uint32_t second = begin_drain(2);
   ASSERT_EQ(outcome(1, first), Outcome::kOk);
   ASSERT_EQ(outcome(2, second), Outcome::kOk);
-  EXPECT_EQ(node(1).objects.replication().drain_status().short_objects, 1u);
+  EXPECT_EQ(node(1).objects.replication().drainer().status().short_objects, 1u);
   EXPECT_EQ(drain(3), Outcome::kUnavailable);
   cluster.kill_node(1);
   cluster.kill_node(2);

@@ -199,9 +199,9 @@ TEST_F(Returns, a_clean_stop_writes_what_storage_had_refused) {
   node(2).tier->write_error = Error{ErrorCode::kSystem, EIO, "write"};
   cut_off_and_forget();
   rejoin();
-  ASSERT_EQ(node(2).storage->count_unsafe(), 1U);
+  ASSERT_EQ(node(2).storage->spiller().count_unsafe(), 1U);
   node(2).tier->write_error.reset();
-  EXPECT_EQ(node(2).storage->drain(), 1U);
+  EXPECT_EQ(node(2).storage->spiller().request_all(), 1U);
   node(2).tier->complete(SIZE_MAX);
   start();
   EXPECT_EQ(review().withheld(), 1U);

@@ -223,7 +223,7 @@ class RandomRun {
       const uint32_t node = clients_.any_node();
       // The directory that could say whether the put was committed has lost its disk.
       const bool is_withheld =
-          site_.cluster.node(node).service.puts().withheld(whole_id(name)).has_value();
+          site_.cluster.node(node).service.parts().puts.withheld(whole_id(name)).has_value();
       if (is_withheld && !site_.history.wipes.empty()) continue;
       const auto steps = [&] {
         clients_.begin_step(node, name);

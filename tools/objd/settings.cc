@@ -19,7 +19,7 @@
 #include "base/parse.hh"
 #include "base/scope_name.hh"
 #include "base/size_text.hh"
-#include "node/default_workers.hh"
+#include "node/base/config.hh"
 #include "node/storage/spill_entries.hh"
 #include "tools/daemon/etcd_settings.hh"
 #include "tools/daemon/log_settings.hh"

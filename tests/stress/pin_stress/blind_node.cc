@@ -44,7 +44,8 @@ class BlindNode : private HelloHandler, private LineEvents {
         readers_(sessions_),
         store_(table_, arena_.bytes().size(), readers_),
         admission_(store_),
-        service_(store_, admission_, readers_, sessions_, arena_.bytes(), timers_, workers_),
+        parts_(store_, admission_, sessions_, arena_.bytes(), timers_, workers_),
+        service_(parts_, readers_),
         pump_(table_.header(), sessions_, service_, [this](SessionId id) { lines_.erase(id); }),
         acceptor_(std::move(socket), reactor_, timers_, *this) {}
 
@@ -118,6 +119,7 @@ class BlindNode : private HelloHandler, private LineEvents {
   Admission admission_;
   TimerQueue timers_;
   FakeWorkers workers_;
+  NodeParts parts_;
   Dispatcher service_;
   RequestPump pump_;
   Acceptor acceptor_;

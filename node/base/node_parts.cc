@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "node/base/service_context.hh"
+#include "node/base/node_parts.hh"
 
 #include "base/check.hh"
 #include "base/scope_name.hh"
 #include "base/size_text.hh"
 #include "directory/delete_messages.hh"
+#include "node/get/locations.hh"
+#include "node/network/remote_objects.hh"
+#include "node/put/scoped_puts.hh"
+#include "node/scope/lifetimes.hh"
 
 namespace obj {
 namespace {
 
 using session::Outcome;
 
-std::string blocker_text(const Blocker& blocker, const ServiceContext& context) {
-  const Answers& answers = context.answers;
+std::string blocker_text(const Blocker& blocker, const NodeParts& parts) {
+  const Answers& answers = parts.answers;
   switch (blocker.why) {
     case Blocker::Why::kUnsealed:
       if (blocker.session == kStagedSession) return "staged by replaces that wait for their copies";
@@ -23,7 +27,7 @@ std::string blocker_text(const Blocker& blocker, const ServiceContext& context) 
     case Blocker::Why::kOwnerPinned: return "pinned by owner " + blocker.owner;
     case Blocker::Why::kKept:
       if (blocker.scope == kNoScope) return "kept objects (`objctl ls` lists them)";
-      return "kept objects of scope " + context.scope_text(blocker.scope);
+      return "kept objects of scope " + parts.scope_text(blocker.scope);
     case Blocker::Why::kWithheld:
       return "withheld objects, which may have been deleted while this node was away (set "
              "unconfirmed_objects to serve or drop, and reload objd)";
@@ -70,9 +74,25 @@ session::Completion completion_of(uint32_t tag, const Placement& placement) {
   return completion;
 }
 
-void ServiceContext::answer(RequestId request, Outcome outcome, const std::string& detail,
-                            uint16_t what_is_full) const {
-  if (observer != nullptr) observer->on_answer(request, nullptr);
+NodeParts::NodeParts(ObjectStore& objects, Admission& room, Answers& to_clients,
+                     std::span<std::byte> memory, TimerQueue& queue, Workers& threads)
+    : store(objects),
+      admission(room),
+      answers(to_clients, objects),
+      arena(memory),
+      timers(queue),
+      workers(threads) {}
+
+void NodeParts::attach(Storage& attached) {
+  storage = &attached;
+  staged.attach(attached);
+  puts.attach(attached);
+  tombstones->attach(attached);
+}
+
+void NodeParts::answer(RequestId request, Outcome outcome, const std::string& detail,
+                       uint16_t what_is_full) const {
+  if (answer_observer != nullptr) answer_observer->on_answer(request, nullptr);
   session::Completion completion{};
   completion.tag = request.tag;
   completion.outcome = outcome;
@@ -86,18 +106,18 @@ void ServiceContext::answer(RequestId request, Outcome outcome, const std::strin
   answers.complete(request.session, completion, detail);
 }
 
-void ServiceContext::answer(RequestId request, const Result<void>& store_result) const {
+void NodeParts::answer(RequestId request, const Result<void>& store_result) const {
   answer(request, store_result ? Outcome::kOk : outcome_of(store_result.error()));
 }
 
-void ServiceContext::answer(RequestId request, const Placement& placement) const {
-  if (observer != nullptr) observer->on_answer(request, &placement);
+void NodeParts::answer(RequestId request, const Placement& placement) const {
+  if (answer_observer != nullptr) answer_observer->on_answer(request, &placement);
   answers.complete(request.session, completion_of(request.tag, placement), {});
 }
 
-void ServiceContext::answer_unknown(RequestId request, Outcome outcome,
-                                    const std::string& detail) const {
-  if (observer != nullptr) observer->on_answer(request, nullptr);
+void NodeParts::answer_unknown(RequestId request, Outcome outcome,
+                               const std::string& detail) const {
+  if (answer_observer != nullptr) answer_observer->on_answer(request, nullptr);
   session::Completion completion{};
   completion.tag = request.tag;
   completion.outcome = outcome;
@@ -105,7 +125,7 @@ void ServiceContext::answer_unknown(RequestId request, Outcome outcome,
   answers.complete(request.session, completion, detail);
 }
 
-DoneCallback ServiceContext::answer_when_done(RequestId request) const {
+DoneCallback NodeParts::answer_when_done(RequestId request) const {
   return [this, request](const Result<void>& result, const std::string& why) {
     if (result) return answer(request, Outcome::kOk, why);
     const ErrorCode code = result.error().code;
@@ -116,7 +136,7 @@ DoneCallback ServiceContext::answer_when_done(RequestId request) const {
   };
 }
 
-bool ServiceContext::permits(RequestId request, const Access& access, const Deed& deed) {
+bool NodeParts::permits(RequestId request, const Access& access, const Deed& deed) {
   const bool is_allowed = access.may_change(deed.owner);
   if (!is_allowed) {
     refuse(request, access, deed);
@@ -126,16 +146,16 @@ bool ServiceContext::permits(RequestId request, const Access& access, const Deed
   return is_allowed;
 }
 
-bool ServiceContext::permits(RequestId request, const Access& access, const char* verb,
-                             const ObjectId& id) {
+bool NodeParts::permits(RequestId request, const Access& access, const char* verb,
+                        const ObjectId& id) {
   if (!access.is_checked()) return true;
   const AttributesRef attributes = attributes_of(id);
   const std::string name = attributes->name.empty() ? to_hex(id) : attributes->name;
   return permits(request, access, {verb, "object " + name, attributes->owner});
 }
 
-bool ServiceContext::permits_command(RequestId request, const Access& access, const char* verb,
-                                     const std::string& target) {
+bool NodeParts::permits_command(RequestId request, const Access& access, const char* verb,
+                                const std::string& target) {
   const Deed deed{verb, target};
   if (!access.may_administer()) {
     refuse(request, access, deed);
@@ -145,7 +165,7 @@ bool ServiceContext::permits_command(RequestId request, const Access& access, co
   return true;
 }
 
-void ServiceContext::refuse(RequestId request, const Access& access, const Deed& deed) {
+void NodeParts::refuse(RequestId request, const Access& access, const Deed& deed) {
   constexpr size_t kTargetBytesMax = 512;  // so that the reason fits into a detail slot
   access_log.write(access.user(), deed, false, now_ns);
   std::string who =
@@ -159,7 +179,7 @@ void ServiceContext::refuse(RequestId request, const Access& access, const Deed&
              "an administrator may");
 }
 
-AttributesRef ServiceContext::attributes_of(const ObjectId& id) const {
+AttributesRef NodeParts::attributes_of(const ObjectId& id) const {
   if (const auto sight = store.look_up(id)) return sight->placement.attributes;
   if (const auto held = store.withheld(id)) return held->attributes;
   if (storage == nullptr) return {};
@@ -168,16 +188,43 @@ AttributesRef ServiceContext::attributes_of(const ObjectId& id) const {
   return record != nullptr ? record->copy.attributes : AttributesRef{};
 }
 
-const SpillCopy* ServiceContext::find_cold(const ObjectId& id) const {
+std::optional<Placement> NodeParts::find_in_memory(const ObjectId& id, uint64_t origin) const {
+  const auto info = store.look_up(id);
+  if (info && info->sealed && puts.origin_of(info->placement) == origin) return info->placement;
+  for (const Placement& each : staged.of(id)) {
+    if (each.origin == origin) return each;
+  }
+  return std::nullopt;
+}
+
+std::optional<directory::ObjectShape> NodeParts::held_put(const ObjectId& id) const {
+  if (const auto info = store.look_up(id); info && info->sealed) {
+    return shape_of(info->placement, self);
+  }
+  const SpilledObject* const record = find_record(id);
+  return record != nullptr ? std::optional(shape_of(record->copy)) : std::nullopt;
+}
+
+std::optional<uint32_t> NodeParts::held_origin(const ObjectId& id) const {
+  const auto put = held_put(id);
+  return put ? std::optional(put->origin) : std::nullopt;
+}
+
+bool NodeParts::is_draining() const {
+  return cluster != nullptr &&
+         cluster->replication().drainer().status().stage != DrainStatus::Stage::kOff;
+}
+
+const SpillCopy* NodeParts::find_cold(const ObjectId& id) const {
   const SpilledObject* const object = storage != nullptr ? storage->find(id) : nullptr;
   return object != nullptr && !object->in_memory ? &object->copy : nullptr;
 }
 
-std::string ServiceContext::scope_text(ScopeId scope) const {
-  return name_of_scope ? name_of_scope(scope) : scope_id_text(scope);
+std::string NodeParts::scope_text(ScopeId scope) const {
+  return lifetimes != nullptr ? lifetimes->table().name_of(scope) : scope_id_text(scope);
 }
 
-const std::string& ServiceContext::memory_holders() {
+const std::string& NodeParts::memory_holders() {
   constexpr uint32_t kNamedMax = 6;
   std::string& text = cached_holders;
   if (!text.empty()) return text;

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/base/node_parts.hh -- what all classes of a node share: its parts, and the ways to answer
+// a client.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/loop/timer_queue.hh"
+#include "base/loop/workers.hh"
+#include "directory/replication_messages.hh"
+#include "fabric/source_node.hh"
+#include "node/base/answers.hh"
+#include "node/base/daemon_pins.hh"
+#include "node/base/done_callback.hh"
+#include "node/base/journal.hh"
+#include "node/delete/local_tombstones.hh"
+#include "node/get/held_answers.hh"
+#include "node/put/local_puts.hh"
+#include "node/serve/read_leases.hh"
+#include "node/session/access_log.hh"
+#include "node/storage/storage.hh"
+#include "store/file/fallback_file.hh"
+#include "store/object_store.hh"
+#include "store/readers.hh"
+#include "store/room/admission.hh"
+
+namespace obj {
+
+class GetService;
+class Lifetimes;
+class ObjectDeleter;
+class Prefetcher;
+class PutService;
+class RangeService;
+class RemoteObjects;
+class ScopedPuts;
+
+struct RequestId {
+  SessionId session;
+  uint32_t tag;
+};
+
+struct ServiceCounters {
+  uint64_t puts = 0;  // inline
+  uint64_t creates = 0;
+  uint64_t seals = 0;
+  uint64_t aborts = 0;
+  uint64_t slow_gets = 0;  // those that came as a message
+  uint64_t waits = 0;
+  uint64_t deletes = 0;
+  uint64_t out_of_memory = 0;
+  uint64_t prefetches = 0;
+  uint64_t pushes = 0;
+  uint64_t remote_failures = 0;  // gets and waits that ended because a pull failed
+  uint64_t spills = 0;           // asked for by name
+  uint64_t restores = 0;         // gets and restores of objects that were only in storage
+  uint64_t restore_failures = 0;
+};
+
+inline constexpr const char* kNoClusterText = "this objd is alone: it has no `listen` address";
+
+// The outcome for an error of the store.
+session::Outcome outcome_of(const Error& error);
+// A successful completion that tells where the object is.
+session::Completion completion_of(uint32_t tag, const Placement& placement);
+
+// A class of the node is built from it, and reaches its neighbours through it.
+//
+// Lifetime: the constructor's arguments must outlive it, and it must outlive those classes.
+// Threads:  the reactor thread.
+struct NodeParts {
+  // It only keeps the references, so the store and the admission may be constructed later.
+  NodeParts(ObjectStore& objects, Admission& room, Answers& to_clients, std::span<std::byte> memory,
+            TimerQueue& queue, Workers& threads);
+  NodeParts(const NodeParts&) = delete;
+  NodeParts& operator=(const NodeParts&) = delete;
+
+  // Call it before the first request.
+  void attach(Storage& attached);
+
+  void answer(RequestId request, session::Outcome outcome, const std::string& detail = {},
+              uint16_t what_is_full = 0) const;
+  void answer(RequestId request, const Result<void>& store_result) const;
+  void answer(RequestId request, const Placement& placement) const;
+  // For a request that has failed, but may have taken effect or may yet. A failure of answer()
+  // promises that it has changed nothing.
+  void answer_unknown(RequestId request, session::Outcome outcome, const std::string& detail) const;
+  // A callback that answers the request with kOk or kUnavailable. The outcome of a failure is
+  // unknown, unless it is a refusal with kNotFound or kExists.
+  DoneCallback answer_when_done(RequestId request) const;
+
+  // These three apply the rule, and log. False: they have answered the request with a refusal.
+  bool permits(RequestId request, const Access& access, const Deed& deed);
+  // For this node's copy of the object, in any state. Other nodes' copies are the leader's matter.
+  bool permits(RequestId request, const Access& access, const char* verb, const ObjectId& id);
+  // For what only an administrator may do.
+  bool permits_command(RequestId request, const Access& access, const char* verb,
+                       const std::string& target = "this node");
+  // Logs and answers what the rule, here or at the leader, has forbidden.
+  void refuse(RequestId request, const Access& access, const Deed& deed);
+  // Of this node's copy; empty if there is none.
+  AttributesRef attributes_of(const ObjectId& id) const;
+
+  // A whole copy of that put in the arena or the fallback file, which may be staged.
+  std::optional<Placement> find_in_memory(const ObjectId& id, uint64_t origin) const;
+  // This node's record of the object in storage, or null.
+  const SpilledObject* find_record(const ObjectId& id) const {
+    return storage != nullptr ? storage->find(id) : nullptr;
+  }
+  // The put that this node has sealed in memory, or in storage.
+  std::optional<directory::ObjectShape> held_put(const ObjectId& id) const;
+  std::optional<uint32_t> held_origin(const ObjectId& id) const;
+  // The record of an object that is in storage and not (yet) sealed in memory. Null otherwise.
+  const SpillCopy* find_cold(const ObjectId& id) const;
+  // This node has the object, but does not know yet whether it was deleted.
+  bool is_withheld(const ObjectId& id) const { return puts.withheld(id).has_value(); }
+  bool is_cold(const ObjectId& id) const { return find_cold(id) != nullptr; }
+
+  // The name of a scope, or "id:" and its id in hex if this node does not know the name.
+  std::string scope_text(ScopeId scope) const;
+
+  bool is_draining() const;
+
+  // A message that names who holds the memory. Making it reads all pins, and many requests can time
+  // out at once, so it is cached for the iteration.
+  const std::string& memory_holders();
+
+  ObjectStore& store;
+  Admission& admission;
+  mutable HeldAnswers answers;  // an answer changes no part of the node
+  const std::span<std::byte> arena;
+  TimerQueue& timers;
+  Workers& workers;
+  SourceNode self{};             // node 0: not in a cluster
+  VersionClock machine_clock{};  // as the node started, before it observed anything
+  uint64_t now_ns = 0;           // of the request or event being handled
+
+  DaemonPins pins;  // for pulls, for other nodes, and for calls that have read a replaced put
+  DaemonPins spill_pins{kSpillSession};
+  ReadLeases leases;  // that other nodes are given
+  StagedPuts staged{store, admission};
+  LocalPuts puts{store, staged};
+
+  // The Dispatcher owns these, and sets them.
+  GetService* gets = nullptr;
+  RestoreListener* restore_listener = nullptr;
+  Prefetcher* prefetcher = nullptr;
+  ObjectDeleter* deleter = nullptr;
+  LocalTombstones* tombstones = nullptr;
+  PutService* put_service = nullptr;
+  ScopedPuts* answer_observer = nullptr;  // null unless a create in a scope is unanswered
+
+  // NodeCore sets these. Null: the node has none. A node without a cluster is alone.
+  RangeService* ranges = nullptr;
+  Lifetimes* lifetimes = nullptr;
+  Journal* journal = nullptr;
+  const FallbackFile* fallback = nullptr;
+  Storage* storage = nullptr;
+  RemoteObjects* cluster = nullptr;
+
+  ServiceCounters counters{};
+  AccessLog access_log{};
+  std::string cached_holders{};
+  Fragmentation cached_fragmentation{};  // made with cached_holders
+};
+
+// The readers whose pins keep objects in memory: the clients, the daemon itself, and other nodes.
+class AllReaders : public Readers {
+ public:
+  // All must outlive it.
+  AllReaders(Readers& clients, const DaemonPins& daemon, const DaemonPins& spills,
+             const ReadLeases& leases)
+      : clients_(clients), daemon_(daemon), spills_(spills), leases_(leases) {}
+
+  void collect_pins(std::vector<HeldPin>& pins) override {
+    clients_.collect_pins(pins);
+    daemon_.collect(pins);
+    spills_.collect(pins);
+  }
+  void collect_touches(std::vector<uint32_t>& slots) override { clients_.collect_touches(slots); }
+  void collect_leases(std::vector<uint64_t>& words) override { leases_.collect(words); }
+  void want_releases(bool wanted) override { clients_.want_releases(wanted); }
+
+ private:
+  Readers& clients_;
+  const DaemonPins& daemon_;
+  const DaemonPins& spills_;
+  const ReadLeases& leases_;
+};
+
+}  // namespace obj
