@@ -30,7 +30,7 @@
 #include "store/ledger.hh"
 #include "store/object_ref.hh"
 #include "store/readers.hh"
-#include "store/room/cold_objects.hh"
+#include "store/room/arena_room.hh"
 #include "store/store_listener.hh"
 #include "store/version_floors.hh"
 
@@ -313,7 +313,7 @@ class ObjectStore {
   // ---- pooled memory: docs/internals/replicas.md ------------------------------------------------
   // While set, a create that is not urgent fails rather than drop a primary, also a cache object.
   void spare_primaries(bool are_spared);
-  // These two learn the uses first. See store/room/cold_objects.hh.
+  // These two learn the uses first. See store/room/arena_room.hh.
   void visit_coldest(Shelf shelf, uint64_t count_max, const ColdVisitor& visit);
   SpareRoom spare_room();
   // Evicts those that nobody reads. REQUIRES: visit_coldest() has just shown them as evictable.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// store/room/cold_objects.hh -- what would leave memory next, for those who decide where it goes.
+// store/room/arena_room.hh -- what would leave memory next, for those who decide where it goes.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "store/room/cold_objects.hh"
+#include "store/room/arena_room.hh"
 
 #include <algorithm>
 #include <vector>
