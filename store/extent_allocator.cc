@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "store/extent_allocator.hh"
 
-#include <algorithm>
-
 #include "base/check.hh"
 
 namespace obj {

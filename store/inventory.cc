@@ -15,16 +15,10 @@ constexpr size_t kLookAhead = 16;
 // Of the table's slots: what fills the table with small objects must not keep restores out either.
 constexpr uint32_t kReserveSlotsShare = 64;
 
-inline void add_to(Holding& holding, uint64_t bytes) {
-  holding.objects++;
-  holding.bytes += bytes;
-}
-
 [[gnu::always_inline]] inline void take_from(Holding& holding, uint64_t bytes) {
   OBJ_CHECK(holding.objects > 0);
   OBJ_CHECK(holding.bytes >= bytes);
-  holding.objects--;
-  holding.bytes -= bytes;
+  holding.remove(bytes);
 }
 
 // The lines of `ledger` in which the object is counted: change(Holding&) for each.
@@ -72,7 +66,7 @@ Inventory::Inventory(ObjectTable& table, uint64_t arena_bytes, uint64_t reserve_
 }
 
 Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
-  if (has_storage_ || entry.role == CopyRole::kSecondary) return Safety::kOnlyCopy;
+  if (has_storage() || entry.role == CopyRole::kSecondary) return Safety::kOnlyCopy;
   if (entry.retention == Retention::kKeep) return Safety::kKept;
   return entry.retention == Retention::kCache ? Safety::kExpendable : Safety::kOnlyCopy;
 }
@@ -81,7 +75,7 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
 [[gnu::noinline]] void Inventory::enter_kept(ObjectEntry& entry) {
   entry.used_at = recency_.next_stamp();
   lists_.kept.push_back(entry);
-  add_to(lists_.kept_by_scope[puts_[slot_of(entry)].attributes->scope], entry.size_bytes);
+  lists_.kept_by_scope[puts_[slot_of(entry)].attributes->scope].add(entry.size_bytes);
 }
 
 [[gnu::noinline]] void Inventory::leave_kept(ObjectEntry& entry) {
@@ -93,7 +87,7 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
 
 [[gnu::always_inline]] inline void Inventory::count(const ObjectEntry& entry) {
   const uint64_t bytes = entry.size_bytes;
-  for_each_account(ledger_, entry, [bytes](Holding& account) { add_to(account, bytes); });
+  for_each_account(ledger_, entry, [bytes](Holding& account) { account.add(bytes); });
   if (recounted_slots_ > 0) [[unlikely]]
     correct_recount(entry, true);
 }
@@ -127,7 +121,8 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
     case Place::kWithdrawn: lists_.withdrawn.push_back(entry); return;
     case Place::kWithheld:
       lists_.withheld.insert(
-          has_storage_ || entry.is_kept() ? lists_.withheld.end() : lists_.withheld.begin(), entry);
+          has_storage() || entry.is_kept() ? lists_.withheld.end() : lists_.withheld.begin(),
+          entry);
       return;
     case Place::kInFile: lists_.in_file.push_back(entry); return;
     case Place::kInReserve: lists_.in_reserve.push_back(entry); return;
@@ -312,7 +307,7 @@ void Inventory::keep_for_owner(uint32_t slot) {
     recency_.remove(entry);
   }
   entry.place = Place::kOwnerPinned;
-  add_to(ledger_.owner_pinned, entry.size_bytes);
+  ledger_.owner_pinned.add(entry.size_bytes);
   lists_.owner_pinned.push_back(entry);
 }
 
@@ -321,12 +316,11 @@ void Inventory::release_from_owner(uint32_t slot) {
   OBJ_CHECK(entry.place == Place::kOwnerPinned);
   if (recounted_slots_ > 0) [[unlikely]]
     return change_place(entry, entry.sealed_place());
-  ledger_.owner_pinned.objects--;
-  ledger_.owner_pinned.bytes -= entry.size_bytes;
+  ledger_.owner_pinned.remove(entry.size_bytes);
   lists_.owner_pinned.erase(lists_.owner_pinned.iterator_to(entry));
   if (entry.safety == Safety::kKept) {
     entry.place = Place::kKept;
-    add_to(ledger_.kept_in_place, entry.size_bytes);
+    ledger_.kept_in_place.add(entry.size_bytes);
     enter_kept(entry);
   } else {
     entry.place = Place::kEvictable;
@@ -409,7 +403,7 @@ void Inventory::refresh(ObjectEntry& entry) {
 // ---- the ranks of copies: "The order of eviction" in docs/internals/memory.md -------------------
 
 [[gnu::noinline]] void Inventory::rank_new_copy(const CreateSpec& spec, ObjectEntry& entry) const {
-  if (has_storage_ || entry.is_apart()) return;
+  if (has_storage() || entry.is_apart()) return;
   const uint64_t since = allocated_bytes_ - std::min(allocated_bytes_, ledger_.capacity_bytes);
   if (!evicted_copies_.has_since(spec.id, since)) {
     if (has_had_cache_) entry.safety = Safety::kNewCopy;
@@ -420,7 +414,7 @@ void Inventory::refresh(ObjectEntry& entry) {
 
 // Among copies alone the order is plain LRU, and nothing needs to be remembered.
 void Inventory::remember_copy(uint32_t slot) {
-  if (has_storage_ || (!has_had_cache_ && recency_.entries(Tier::kOnlyCopy).empty())) return;
+  if (has_storage() || (!has_had_cache_ && recency_.entries(Tier::kOnlyCopy).empty())) return;
   evicted_copies_.add(table_.placement(slot).id, allocated_bytes_);
   ranks_copies_ = true;
 }
@@ -536,7 +530,7 @@ void Inventory::recount_slots(uint32_t first, uint32_t end, Ledger& ledger) cons
   for (uint32_t slot = first; slot < end; slot++) {
     if (table_.state(slot) == SlotState::kFree) continue;
     const ObjectEntry& entry = entries_[slot];
-    for_each_account(ledger, entry, [&](Holding& account) { add_to(account, entry.size_bytes); });
+    for_each_account(ledger, entry, [&](Holding& account) { account.add(entry.size_bytes); });
   }
 }
 
@@ -544,9 +538,7 @@ void Inventory::recount_slots(uint32_t first, uint32_t end, Ledger& ledger) cons
 [[gnu::noinline]] void Inventory::correct_recount(const ObjectEntry& entry, bool is_added) {
   if (slot_of(entry) >= recounted_slots_) return;
   for_each_account(recounted_, entry, [&](Holding& account) {
-    if (is_added) return add_to(account, entry.size_bytes);
-    account.objects--;
-    account.bytes -= entry.size_bytes;
+    is_added ? account.add(entry.size_bytes) : account.remove(entry.size_bytes);
   });
 }
 
@@ -568,7 +560,7 @@ void Inventory::check_invariants() const {
   for (uint32_t slot = 0; slot < table_.first_unused(); slot++) {
     if (table_.state(slot) == SlotState::kFree) continue;
     check_entry(slot);
-    if (puts_.is_held(slot) && !entries_[slot].is_apart()) add_to(held, entries_[slot].size_bytes);
+    if (puts_.is_held(slot) && !entries_[slot].is_apart()) held.add(entries_[slot].size_bytes);
   }
   OBJ_CHECK(held == puts_.held());
   check_lists();
@@ -652,11 +644,9 @@ void Inventory::check_lists() const {
     Holding held;
     for (const ObjectEntry& entry : creator.entries) {
       OBJ_CHECK(entry.creator == session);
-      held.objects++;
-      held.bytes += entry.size_bytes;
+      held.add(entry.size_bytes);
       if (entry.is_apart()) continue;
-      unsealed.objects++;
-      unsealed.bytes += entry.size_bytes;
+      unsealed.add(entry.size_bytes);
     }
     OBJ_CHECK(held == creator.held);
   }

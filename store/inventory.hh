@@ -20,6 +20,13 @@
 
 namespace obj {
 
+// Ids that are taken though nothing in memory has them.
+class TakenIds {
+ public:
+  virtual ~TakenIds() = default;
+  virtual bool is_taken(const ObjectId& id) const = 0;
+};
+
 // Each function moves one object (or a batch) from one consistent state to the next. None of them
 // decides anything: who may do what, and whether a reader is in the way, is asked before.
 //
@@ -31,7 +38,8 @@ class Inventory {
   Inventory(ObjectTable& table, uint64_t arena_bytes, uint64_t reserve_bytes);
 
   // Others may stop and allow pins in it, and end a move. What changes an entry too is done here.
-  ObjectTable& table() const { return table_; }
+  ObjectTable& table() { return table_; }
+  const ObjectTable& table() const { return table_; }
   ExtentAllocator& extents() { return extents_; }
   const ExtentAllocator& extents() const { return extents_; }
   // Of what is kept for restores.
@@ -43,15 +51,14 @@ class Inventory {
   PutRecords& puts() { return puts_; }
   const PutRecords& puts() const { return puts_; }
   FileRoom& file_room() { return file_room_; }
-  // REQUIRES: the object is in the fallback file.
-  FileRange file_range(uint32_t slot) const { return range_of(entries_[slot]); }
   const Ledger& ledger() const { return ledger_; }
   StoreListeners& listeners() { return listeners_; }
 
   // From now on kept and cache objects are ordinary only copies, which storage takes, and an only
   // copy stays until it is safe elsewhere. REQUIRES: there are no kept or cache objects yet.
-  void expect_storage() { has_storage_ = true; }
-  bool has_storage() const { return has_storage_; }
+  void expect_storage(const TakenIds& taken) { taken_ = &taken; }
+  bool is_taken(const ObjectId& id) const { return taken_ != nullptr && taken_->is_taken(id); }
+  bool has_storage() const { return taken_ != nullptr; }
   // Whether it has had a cache object that storage would not take.
   bool has_had_cache() const { return has_had_cache_; }
   // Whether an evictable cache object waits for storage.
@@ -220,9 +227,9 @@ class Inventory {
   uint32_t recounted_slots_ = 0;  // 0: recount_slice() is not under way
   Ledger recounted_;              // of these slots
   StoreListeners listeners_;
-  bool has_storage_ = false;
-  bool has_had_cache_ = false;  // a cache primary, without storage
-  bool ranks_copies_ = false;   // that, or evicted_copies_ is in use
+  const TakenIds* taken_ = nullptr;  // by storage; null: there is no storage
+  bool has_had_cache_ = false;       // a cache primary, without storage
+  bool ranks_copies_ = false;        // that, or evicted_copies_ is in use
   EvictedCopies evicted_copies_;
   uint64_t unspilled_cache_ = 0;
   uint64_t allocated_bytes_ = 0;

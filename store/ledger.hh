@@ -14,6 +14,14 @@ struct Holding {
   uint64_t objects = 0;
   uint64_t bytes = 0;
 
+  void add(uint64_t extent_bytes) {
+    objects++;
+    bytes += extent_bytes;
+  }
+  void remove(uint64_t extent_bytes) {
+    objects--;
+    bytes -= extent_bytes;
+  }
   friend bool operator==(const Holding&, const Holding&) = default;
 };
 
@@ -30,7 +38,7 @@ struct Ledger {
   Holding being_spilled;  // the part of `sealed` that is on its way to storage
   Holding spilled;        // the part of `sealed` that is safe in a spill record too
   Holding withdrawn;      // removed, but still read by somebody
-  Holding withheld;       // see ObjectStore::withhold()
+  Holding withheld;       // see WithheldObjects::add()
   Holding withheld_kept;  // the part of `withheld` that is kept, and has no storage to go to
 
   // The end of the arena, and in none of the above: the reserve, which only restores may take, and
@@ -43,6 +51,15 @@ struct Ledger {
   Holding fallback;
 
   friend bool operator==(const Ledger&, const Ledger&) = default;
+};
+
+// Counted since the start.
+struct StoreCounters {
+  Holding evicted;
+  Holding moved;           // within the arena
+  uint64_t work = 0;       // what create() spent on making room: see store/room/work_budget.hh
+  uint64_t looks = 0;      // of all searches: see there too
+  uint64_t pin_scans = 0;  // batches for which all pin cells were read
 };
 
 // A new object fails although `unheld_bytes` suffice if it is larger than the largest gap.

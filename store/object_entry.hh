@@ -12,6 +12,7 @@
 #include "store/intrusive.hh"
 #include "store/ledger.hh"
 #include "store/object_ref.hh"
+#include "store/shared/slot.hh"
 
 namespace obj {
 
@@ -129,14 +130,12 @@ class Unsealed {
   void add(ObjectEntry& entry) {
     Creator& creator = of(entry.creator);
     creator.entries.push_back(entry);
-    creator.held.objects++;
-    creator.held.bytes += entry.size_bytes;
+    creator.held.add(entry.size_bytes);
   }
   void remove(ObjectEntry& entry) {
     Creator& creator = of(entry.creator);
     creator.entries.erase(creator.entries.iterator_to(entry));
-    creator.held.objects--;
-    creator.held.bytes -= entry.size_bytes;
+    creator.held.remove(entry.size_bytes);
   }
 
   // Any one of the session's, or null if it has none.
@@ -178,5 +177,13 @@ struct PlaceLists {
   PlaceList in_file;     // the oldest first
   PlaceList in_reserve;  // the oldest first
 };
+
+// How much of the arena an object takes.
+inline uint64_t extent_bytes(uint64_t data_bytes, uint32_t metadata_bytes) {
+  return ExtentAllocator::extent_bytes(transfer_bytes(data_bytes, metadata_bytes));
+}
+inline uint64_t extent_bytes(const Placement& placement) {
+  return extent_bytes(placement.data_bytes, placement.metadata_bytes);
+}
 
 }  // namespace obj

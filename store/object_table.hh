@@ -196,6 +196,13 @@ class ObjectTable {
     return ref.slot < first_unused() && state(ref.slot) != SlotState::kFree &&
            generation(ref.slot) == ref.generation;
   }
+  // As find(), but only if the object is sealed.
+  [[gnu::always_inline]] std::optional<uint32_t> find_sealed(const ObjectId& id) const {
+    const auto slot = find(id);
+    if (!slot || state(*slot) != SlotState::kSealed) return std::nullopt;
+    return slot;
+  }
+  uint32_t slots_taken() const { return slot_count() - free_slots(); }
   // Whether `word` is a pin of what is in `slot` now. Any word, any slot.
   bool is_pin_of(uint64_t word, uint32_t slot) const {
     return slot < first_unused() && state(slot) != SlotState::kFree &&

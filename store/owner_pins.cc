@@ -35,8 +35,7 @@ Result<void> OwnerPins::add(uint32_t slot, uint64_t bytes, std::string_view owne
   }
   const Owner entry =
       known != holdings_.end() ? known : holdings_.emplace(std::string(owner), Holding{}).first;
-  entry->second.objects++;
-  entry->second.bytes += bytes;
+  entry->second.add(bytes);
   by_slot_[slot].push_back(entry);
   return {};
 }

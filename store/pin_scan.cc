@@ -76,6 +76,16 @@ const std::vector<PinScan::View>& PinScan::views() {
   return views_;
 }
 
+void evict_unpinned(Inventory& inventory, PinScan& pins, std::vector<uint32_t>& slots,
+                    Holding& evicted) {
+  if (slots.empty()) return;
+  std::vector<uint32_t> pinned;
+  pins.split(slots, pinned);
+  for (const uint32_t slot : pinned) inventory.give_back(slot);
+  for (const uint32_t slot : slots) evicted.add(inventory.entry(slot).size_bytes);
+  inventory.discard(slots);
+}
+
 void KnownPins::forget() {
   for (const uint32_t slot : slots_) is_known_[slot] = false;
   slots_.clear();

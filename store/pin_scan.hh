@@ -87,6 +87,11 @@ class PinScan {
   uint64_t scans_ = 0;
 };
 
+// Discards the objects in `slots` and counts them in `evicted`, except those that a reader holds,
+// which are given back. REQUIRES: Inventory::begin_eviction() was called for each.
+void evict_unpinned(Inventory& inventory, PinScan& pins, std::vector<uint32_t>& slots,
+                    Holding& evicted);
+
 // Which objects a search may take, unless somebody holds them: clean ones, or only copies too.
 enum class Going : uint8_t { kClean, kAll };
 

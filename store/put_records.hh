@@ -43,7 +43,7 @@ class PutRecords {
     put.moves = 0;
     if (spec.attributes) {
       put.attributes = spec.attributes;
-      spec.creator > kClientSessionMax ? defer(slot) : index(spec.attributes);
+      spec.creator > kClientSessionMax ? defer(slot) : names_.insert(spec.attributes);
     }
     clock_.observe(spec.version);
   }
@@ -61,15 +61,10 @@ class PutRecords {
   }
   // REQUIRES: is_held(slot).
   void remove_hold(uint32_t slot, const ObjectEntry& entry) {
-    if (--puts_[slot].holds > 0 || entry.is_apart()) return;
-    held_.objects--;
-    held_.bytes -= entry.size_bytes;
+    if (--puts_[slot].holds == 0 && !entry.is_apart()) held_.remove(entry.size_bytes);
   }
-  // Also for a held object that has just moved into the arena.
-  void count_held(const ObjectEntry& entry) {
-    held_.objects++;
-    held_.bytes += entry.size_bytes;
-  }
+  // Counts a held object that has just moved into the arena.
+  void count_held(const ObjectEntry& entry) { held_.add(entry.size_bytes); }
   [[nodiscard]] bool is_held(uint32_t slot) const { return puts_[slot].holds > 0; }
   // The held objects in the arena.
   [[nodiscard]] const Holding& held() const { return held_; }
@@ -80,7 +75,7 @@ class PutRecords {
     constexpr uint32_t kNamesMax = 2048;
     for (uint32_t added = 0; deferred_ > 0 && added < kNamesMax; first_deferred_++) {
       if (!take_deferred(first_deferred_)) continue;
-      index(puts_[first_deferred_].attributes);
+      names_.insert(puts_[first_deferred_].attributes);
       added++;
     }
     if (deferred_ == 0) first_deferred_ = UINT32_MAX;
@@ -88,7 +83,6 @@ class PutRecords {
   }
 
  private:
-  void index(const AttributesRef& attributes) { names_.insert(attributes); }
   void defer(uint32_t slot) {
     is_deferred_[slot] = true;
     deferred_++;

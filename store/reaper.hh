@@ -15,14 +15,20 @@ namespace obj {
 // Lifetime: both must outlive it.  Threads: the reactor thread.
 class Reaper {
  public:
-  // Of one call. A step of the core may make several.
+  // One call frees at most so many objects. A step of the core may make several calls.
   static constexpr size_t kFreedMax = 2048;
 
   Reaper(Inventory& inventory, PinScan& pins) : inventory_(inventory), pins_(pins) {}
 
   // Frees withdrawn objects that nobody reads, and what end_session() has left. Returns how many.
+  // Call it when a client rang after a release, when a session ended, and now and then while
+  // has_work().
   uint32_t reap();
+  void reap_if_due() {
+    if (is_due_) reap();
+  }
   // Aborts what the session has not sealed, now or in the next calls of reap(). Returns how many.
+  // REQUIRES: Readers no longer shows the session's pin cells.
   uint32_t end_session(SessionId session);
   bool has_ended(SessionId session) const {
     return std::ranges::find(ended_, session) != ended_.end();

@@ -70,8 +70,8 @@ SavedStore save_objects(Inventory& inventory, const OwnerPins& owner_pins,
   return saved;
 }
 
-Adoption::Adoption(Inventory& inventory, OwnerPins& owner_pins,
-                   std::map<ObjectId, uint32_t>& withheld, const SavedStore& saved)
+Adoption::Adoption(Inventory& inventory, OwnerPins& owner_pins, WithheldObjects& withheld,
+                   const SavedStore& saved)
     : inventory_(inventory), owner_pins_(owner_pins), withheld_(withheld), saved_(saved) {
   // Clearing the entries' pages is a large part of the work, and another CPU can do it.
   try {
@@ -114,10 +114,7 @@ bool Adoption::add(const SavedObject& object) {
     if (entry.is_indexed) inventory_.unlink(slot);
   }
   if (object.state == kDeleted) inventory_.withdraw_unsealed(slot);
-  if (object.state != kWithheld) return true;
-  inventory_.seal(slot);
-  inventory_.withhold(slot);
-  return withheld_.emplace(object.id, slot).second;
+  return object.state != kWithheld || withheld_.adopt(object.id, slot);
 }
 
 void Adoption::finish(uint64_t saved_ns) {

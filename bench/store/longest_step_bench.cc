@@ -44,8 +44,8 @@ class Core {
  public:
   Core(benchmark::State& state, size_t views, uint32_t workers)
       : state_(state), pool_(WorkerPool::create(workers).value()), readers_(views) {
-    store.set_arena(arena_);
-    store.set_workers(*pool_, [] {});
+    store.mover().set_arena(arena_);
+    store.mover().set_workers(*pool_, [] {});
   }
 
   ObjectRef put(uint64_t number, uint64_t bytes, CopyRole role = CopyRole::kPrimary) {
@@ -75,7 +75,7 @@ class Core {
       if (outcome) outcomes.push_back(*outcome);
     });
     for (uint64_t now_ns = 2; outcomes.empty(); now_ns++) {
-      while (store.is_copying()) {
+      while (store.mover().is_copying()) {
         if (pool_->progress(16) == 0) std::this_thread::yield();
       }
       step([&] { admission.retry(now_ns, outcomes); });
@@ -147,7 +147,7 @@ void audit_and_free(benchmark::State& state) {
       core.step([&] { ledger = core.store.recount_slice(); });
     }
     for (uint32_t number = 0; number < kObjects; number++) core.store.withdraw(id_of(number));
-    while (core.store.has_withdrawn()) core.step([&] { core.store.reap(); });
+    while (core.store.reaper().has_work()) core.step([&] { core.store.reaper().reap(); });
   }
 }
 BENCHMARK(audit_and_free)->Iterations(1);

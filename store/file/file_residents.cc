@@ -27,6 +27,14 @@ void FileResidents::keep_oldest(uint64_t size_bytes) {
   slots_.resize(kept);
 }
 
+void FileResidents::keep_room(uint64_t size_bytes) {
+  const uint64_t half_bytes =
+      inventory_.file_room().capacity_bytes() / 2 & ~(FileRoom::kGranuleBytes - 1);
+  kept_bytes_ = arena_.could_fit_in_reserve(size_bytes)
+                    ? 0
+                    : std::min(FileRoom::range_bytes(size_bytes), half_bytes);
+}
+
 void FileResidents::make_room(uint64_t size_bytes, uint64_t end) {
   if (inventory_.file_room().dirty_bytes() > 0) return;
   list_unheld([this](const ObjectEntry& entry) {
@@ -40,10 +48,10 @@ void FileResidents::make_room(uint64_t size_bytes, uint64_t end) {
 // there is none, whoever goes.
 void FileResidents::keep_between(uint64_t size_bytes, uint64_t end) {
   std::vector<FileRange> ranges;
-  for (const uint32_t slot : slots_) ranges.push_back(inventory_.file_range(slot));
+  for (const uint32_t slot : slots_) ranges.push_back(range_of(slot));
   const auto room = inventory_.file_room().allocatable_with(size_bytes, ranges, end);
   std::erase_if(slots_, [&](uint32_t slot) {
-    const uint64_t offset = inventory_.file_range(slot).offset;
+    const uint64_t offset = range_of(slot).offset;
     return !room || offset < room->offset || offset >= room->offset + room->size_bytes;
   });
 }
@@ -51,14 +59,7 @@ void FileResidents::keep_between(uint64_t size_bytes, uint64_t end) {
 // But for those that a reader came to hold.
 void FileResidents::evict_listed() {
   for (const uint32_t slot : slots_) inventory_.begin_eviction(inventory_.entry(slot));
-  held_.clear();
-  if (!slots_.empty()) pins_.split(slots_, held_);
-  for (const uint32_t slot : held_) inventory_.give_back(slot);
-  for (const uint32_t slot : slots_) {
-    evicted_.objects++;
-    evicted_.bytes += inventory_.entry(slot).size_bytes;
-  }
-  inventory_.discard(slots_);
+  evict_unpinned(inventory_, pins_, slots_, evicted_);
 }
 
 void FileResidents::choose_unsafe(uint64_t size_bytes, size_t count_max,
@@ -91,6 +92,7 @@ bool FileResidents::is_movable(ObjectRef ref) const {
 }
 
 Result<Placement> FileResidents::begin_move(ObjectRef from) {
+  arena_.begin_request();
   const Error stale{ErrorCode::kStale, 0, "move"};
   const bool is_safe = inventory_.table().holds(from) &&
                        inventory_.entry(from.slot).place == Place::kInFile &&
@@ -101,14 +103,8 @@ Result<Placement> FileResidents::begin_move(ObjectRef from) {
   if (!inventory_.table().has_room_for(placement.id)) {
     return std::unexpected(Error{ErrorCode::kLimit, 0, "index chain"});
   }
-  if (!inventory_.has_room(size_bytes)) {
-    // The arena drops no only copy for an object that is safe where it is.
-    WorkBudget budget(kEvictionsMax);
-    const Room room = arena_.make_room(
-        {.extent_bytes = ExtentAllocator::extent_bytes(size_bytes), .search = Search::kQuick},
-        budget);
-    const ErrorCode why = room == Room::kUnfinished ? ErrorCode::kTimeout : ErrorCode::kOutOfMemory;
-    if (room != Room::kThere) return std::unexpected(Error{why, 0, "move"});
+  if (!inventory_.has_room(size_bytes) && !arena_.make_for_move(size_bytes, kEvictionsMax)) {
+    return std::unexpected(Error{ErrorCode::kOutOfMemory, 0, "move"});
   }
   if (is_safe) {
     slots_.assign(1, from.slot);
@@ -124,7 +120,7 @@ Result<Placement> FileResidents::begin_move(ObjectRef from) {
   return inventory_.placement(slot);
 }
 
-bool FileResidents::end_move(ObjectRef from, ObjectRef copy, const ArenaMover& mover) {
+bool FileResidents::end_move(ObjectRef from, ObjectRef copy) {
   if (!is_movable(from)) {
     inventory_.discard(copy.slot);
     return false;
@@ -138,10 +134,10 @@ bool FileResidents::end_move(ObjectRef from, ObjectRef copy, const ArenaMover& m
   }
   const Placement in_file = inventory_.placement(from.slot);
   const uint64_t file_bytes = old.size_bytes;
-  inventory_.move_to_arena(from.slot, copy.slot, mover.origin_of(in_file));
+  inventory_.move_to_arena(from.slot, copy.slot, mover_.origin_of(in_file));
   owner_pins_.resize(from.slot, file_bytes, old.size_bytes);
   if (must_stay(from.slot)) inventory_.keep_for_owner(from.slot);
-  mover.announce(in_file);
+  mover_.announce(in_file);
   return true;
 }
 

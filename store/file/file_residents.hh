@@ -4,12 +4,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "store/inventory.hh"
 #include "store/owner_pins.hh"
 #include "store/pin_scan.hh"
-#include "store/room/room_maker.hh"
+#include "store/room/arena_mover.hh"
+#include "store/room/arena_room.hh"
 
 namespace obj {
 
@@ -18,25 +20,52 @@ namespace obj {
 // Lifetime: all must outlive it.  Threads: the reactor thread.
 class FileResidents {
  public:
-  FileResidents(Inventory& inventory, PinScan& pins, OwnerPins& owner_pins, RoomMaker& arena)
-      : inventory_(inventory), pins_(pins), owner_pins_(owner_pins), arena_(arena) {}
+  FileResidents(Inventory& inventory, PinScan& pins, OwnerPins& owner_pins, ArenaRoom& arena,
+                const ArenaMover& mover)
+      : inventory_(inventory), pins_(pins), owner_pins_(owner_pins), arena_(arena), mover_(mover) {}
+
+  // From now on there is a file of so many bytes. REQUIRES: there was none.
+  void set_capacity(uint64_t capacity_bytes) { inventory_.set_file_capacity(capacity_bytes); }
+  // From now on the end of the file is for kSpillSession only: as much as an object of so many
+  // bytes takes, at most half of the file, and nothing if it fits into the reserve.
+  void keep_room(uint64_t size_bytes);
+  // The offset in the file up to which this session may create objects.
+  uint64_t end_for(SessionId creator) const {
+    return inventory_.file_room().capacity_bytes() - (creator == kSpillSession ? 0 : kept_bytes_);
+  }
+  // What must be zeroed before it is room again: see FileRoom.
+  std::optional<FileRange> next_dirty(uint64_t bytes_max) const {
+    return inventory_.file_room().next_dirty(bytes_max);
+  }
+  void cleaned(const FileRange& range) { inventory_.file_room().cleaned(range); }
 
   // Evicts what may go and nobody holds until so much is dirty before `end`, an offset in the file;
   // nothing while anything is dirty.
   void make_room(uint64_t size_bytes, uint64_t end);
 
-  // See ObjectStore. begin_move() says kTimeout where the arena is still being cleared for it, and
-  // kStale too where storage has the object: then it has left the file, and can be restored.
+  // See ObjectStore::choose_unsafe().
   void choose_unsafe(uint64_t size_bytes, size_t count_max, std::vector<Placement>& out);
+
+  // The objects that could move into the arena now if it had room: the oldest `count_max`.
   std::vector<Placement> list_movable(size_t count_max);
+  // Makes room in the arena for a copy of `from`, which kSpillSession fills. Loses nothing.
+  // kOutOfMemory: see ArenaRoom::is_clearing(). kStale: it is gone, or was evicted because storage
+  // has it.
   Result<Placement> begin_move(ObjectRef from);
-  bool end_move(ObjectRef from, ObjectRef copy, const ArenaMover& mover);
+  // Moves the object to the filled `copy`, as within the arena. Fails if somebody reads, spilled or
+  // removed `from` meanwhile. Either way `copy` is gone. REQUIRES: no object is moving.
+  bool end_move(ObjectRef from, ObjectRef copy);
 
   const Holding& evicted() const { return evicted_; }
 
  private:
   bool must_stay(uint32_t slot) const {
     return inventory_.puts().is_held(slot) || owner_pins_.count(slot) > 0;
+  }
+  FileRange range_of(uint32_t slot) const {
+    const Ledger& ledger = inventory_.ledger();
+    const ObjectEntry& entry = inventory_.entry(slot);
+    return {entry.offset - ledger.capacity_bytes - ledger.reserve_capacity_bytes, entry.size_bytes};
   }
   static constexpr uint32_t kEvictionsMax = 4096;  // as Admission's
   static constexpr size_t kLookedAtMax = 4096;     // of one call
@@ -51,7 +80,9 @@ class FileResidents {
   Inventory& inventory_;
   PinScan& pins_;
   OwnerPins& owner_pins_;
-  RoomMaker& arena_;
+  ArenaRoom& arena_;
+  const ArenaMover& mover_;
+  uint64_t kept_bytes_ = 0;  // at the end of the file, for kSpillSession
   Holding evicted_;
   std::vector<uint32_t> slots_;  // scratch: the answer of list_unheld()
   std::vector<uint32_t> held_;   // scratch

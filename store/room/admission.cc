@@ -31,7 +31,7 @@ std::optional<CreateOutcome> Admission::submit(const CreateSpec& spec, CreateTic
     Result<Placement> result = is_tried ? create_first(spec, evictions_max, now_ns)
                                         : store_.create(spec, evictions_max, Search::kQuick);
     if (!lacks_memory(result)) return std::make_optional<CreateOutcome>(ticket, std::move(result));
-    if (store_.is_clearing()) {
+    if (store_.room().is_clearing()) {
       too_large_bytes_ = UINT64_MAX;
       note_clearing(append(spec, ticket, now_ns, deadline_ns),
                     !is_tried && &queue_of(spec) == &creates_);
@@ -58,7 +58,8 @@ std::optional<CreateOutcome> Admission::submit(const CreateSpec& spec, CreateTic
 void Admission::note_clearing(Queue::iterator waiting, bool is_passing) {
   needs_turn_ = true;
   const bool is_behind_loads = !restores_.empty() && waiting != restores_.begin();
-  if (is_passing || is_behind_loads || store_.is_searching()) resumed_ = {waiting, is_passing};
+  if (is_passing || is_behind_loads || store_.room().is_searching())
+    resumed_ = {waiting, is_passing};
 }
 
 // To find that out reads all clients' pins: once a turn, not for each create that a client asks for
@@ -70,7 +71,7 @@ bool Admission::has_just_failed(const CreateSpec& spec, uint64_t now_ns) const {
 
 // Many creates may come in one turn: the time of others is theirs together.
 uint32_t Admission::evictions_left(uint64_t now_ns) {
-  const uint64_t evicted = store_.work_spent();
+  const uint64_t evicted = store_.room().work_spent();
   if (now_ns != turn_ns_) evicted_before_ = evicted;
   turn_ns_ = now_ns;
   return kEvictionsMax -
@@ -84,31 +85,31 @@ Result<Placement> Admission::create_first(const CreateSpec& spec, uint32_t evict
   const Search search = is_thorough_ ? Search::kThorough : Search::kQuick;
   Result<Placement> result = store_.create(spec, evictions_max, search);
   if (result) return result;
-  if (lacks_memory(result) && !store_.is_clearing() && !is_thorough_ &&
+  if (lacks_memory(result) && !store_.room().is_clearing() && !is_thorough_ &&
       now_ns >= search_again_ns_) {
     is_thorough_ = true;
     result = store_.create(spec, evictions_max, Search::kThorough);
   }
   if (is_thorough_) search_again_ns_ = now_ns + kLookEveryNs;
-  is_thorough_ = is_thorough_ && store_.is_clearing();
+  is_thorough_ = is_thorough_ && store_.room().is_clearing();
   return result;
 }
 
 void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
   // No create fails that would have succeeded by dropping objects.
   const bool drops = spares_primaries_ && is_hurried(now_ns);
-  if (drops) store_.spare_primaries(false);
+  if (drops) store_.room().spare_primaries(false);
   if (!drops) fail_late(now_ns, outcomes);
   needs_turn_ = false;
   is_looking_at_restore_ = is_looking_at_create_ = false;
-  work_before_ = store_.work_spent();
+  work_before_ = store_.room().work_spent();
   if (resumed_ && resumed_->is_passing) {
     pass_first(std::exchange(resumed_, std::nullopt)->waiting, now_ns, outcomes);
   } else {
     serve_in_order(now_ns, outcomes);
   }
   fail_late(now_ns, outcomes);
-  if (drops) store_.spare_primaries(true);
+  if (drops) store_.room().spare_primaries(true);
 }
 
 bool Admission::is_hurried(uint64_t now_ns) const {
@@ -137,7 +138,7 @@ Admission::Demand Admission::demand() const {
 }
 
 uint32_t Admission::work_left() const {
-  const uint64_t spent = store_.work_spent() - work_before_;
+  const uint64_t spent = store_.room().work_spent() - work_before_;
   return kEvictionsMax - static_cast<uint32_t>(std::min<uint64_t>(spent, kEvictionsMax));
 }
 
@@ -153,7 +154,7 @@ void Admission::serve_in_order(uint64_t now_ns, std::vector<CreateOutcome>& outc
       if (resumed) is_restore_stuck_ = false;  // it was not tried in this turn
       continue;
     }
-    if (store_.is_clearing()) return note_clearing(next, false);
+    if (store_.room().is_clearing()) return note_clearing(next, false);
     if (&queue_of(next->spec) == &restores_) {
       if (use_reserve(outcomes)) continue;
       look_at_first_restore(now_ns);
@@ -235,7 +236,7 @@ bool Admission::is_time_to_pass(uint64_t waited_ns) {
 void Admission::look_at_first_create(uint64_t now_ns) {
   if (now_ns < look_again_ns_) return;
   const std::optional<bool> could_fit =
-      can_spill_ ? store_.could_fit(creates_.front().spec, kEvictionsMax) : false;
+      can_spill_ ? store_.room().could_fit(creates_.front().spec, kEvictionsMax) : false;
   is_looking_at_create_ = !could_fit.has_value();
   if (is_looking_at_create_) return;
   look_again_ns_ = now_ns + kLookEveryNs;
@@ -256,7 +257,7 @@ void Admission::pass_first(Queue::iterator next, uint64_t now_ns,
     const uint64_t bytes = bytes_of(waiting->spec);
     if (bytes >= too_large_bytes_) continue;
     Result<Placement> result = store_.create(waiting->spec, work_left(), Search::kQuick);
-    if (store_.is_clearing()) return note_clearing(waiting, true);
+    if (store_.room().is_clearing()) return note_clearing(waiting, true);
     if (lacks_memory(result)) {
       too_large_bytes_ = bytes;
       failed++;
@@ -271,13 +272,13 @@ void Admission::pass_first(Queue::iterator next, uint64_t now_ns,
 // Each create and each retry() asks for this.
 void Admission::look_at_first_restore(uint64_t now_ns) {
   const CreateSpec& first = restores_.front().spec;
-  const bool fits_now = store_.largest_free_bytes() >= bytes_of(first);
+  const bool fits_now = store_.room().largest_free_bytes() >= bytes_of(first);
   if (can_spill_ && !fits_now && now_ns >= look_at_restore_ns_) {
-    const std::optional<bool> could_fit = store_.could_fit(first, kEvictionsMax);
+    const std::optional<bool> could_fit = store_.room().could_fit(first, kEvictionsMax);
     is_looking_at_restore_ = !could_fit.has_value();
     if (could_fit) {
       is_restore_hopeless_ = !*could_fit;
-      look_at_restore_ns_ = store_.is_search_slow() ? now_ns + kLookEveryNs : now_ns;
+      look_at_restore_ns_ = store_.room().is_search_slow() ? now_ns + kLookEveryNs : now_ns;
     }
   }
   is_restore_stuck_ = !fits_now && (!can_spill_ || is_restore_hopeless_);
@@ -305,7 +306,7 @@ void Admission::restore_to_file(uint64_t since_ns, std::vector<CreateOutcome>& o
     if (waiting->since_ns > since_ns && !is_hopeless) continue;
     const CreateSpec& spec = waiting->spec;
     if (spec.creator != kSpillSession || spec.role != CopyRole::kPrimary ||
-        store_.could_fit_in_reserve(bytes_of(spec)))
+        store_.room().could_fit_in_reserve(bytes_of(spec)))
       continue;
     Result<Placement> result = store_.create_in_file(spec);
     if (lacks_memory(result)) return;
@@ -370,7 +371,7 @@ Admission::Queue::iterator Admission::erase(Queue::iterator waiting) {
   is_thorough_ = false;
   // A plan of the front's is not the next one's.
   if (is_served(waiting)) {
-    if (store_.is_searching()) store_.stop_clearing();
+    if (store_.room().is_searching()) store_.room().stop_clearing();
     resumed_.reset();
     needs_turn_ = this->waiting() > 1;
   }

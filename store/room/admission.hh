@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <functional>
 #include <list>
-#include <map>
 #include <optional>
 #include <unordered_map>
 #include <utility>
@@ -87,10 +86,10 @@ class Admission {
   // Called before a create that cannot wait is refused. True: it has freed memory, so try again.
   void set_last_resort(std::function<bool()> last_resort) { last_resort_ = std::move(last_resort); }
 
-  // See ObjectStore::spare_primaries(). It does not hold while is_hurried().
+  // See ArenaRoom::spare_primaries(). It does not hold while is_hurried().
   void spare_primaries(bool are_spared) {
     spares_primaries_ = are_spared;
-    store_.spare_primaries(are_spared);
+    store_.room().spare_primaries(are_spared);
   }
   bool spares_primaries() const { return spares_primaries_; }
   // Whether the create with the earliest deadline has spent half of its time.
@@ -213,7 +212,7 @@ class Admission {
   uint64_t too_large_bytes_ = 0;  // the smallest that found no room since begin_passing()
   uint64_t work_before_ = 0;      // when this retry() began
   bool is_thorough_ = false;      // the search for the first one is
-  // ObjectStore::could_fit() has not answered yet.
+  // ArenaRoom::could_fit() has not answered yet.
   bool is_looking_at_restore_ = false;
   bool is_looking_at_create_ = false;
   bool is_woken_ = false;

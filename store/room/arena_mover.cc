@@ -34,8 +34,7 @@ void ArenaMover::start(const ObjectEntry& entry, WorkBudget& budget) {
   const uint32_t slot = inventory_.slot_of(entry);
   const Placement from = inventory_.placement(slot);
   from_offset_ = from.offset;
-  moved_.objects++;
-  moved_.bytes += entry.size_bytes;
+  moved_.add(entry.size_bytes);
   inventory_.begin_move(slot, origin_of(from));
   const uint64_t size_bytes = inventory_.table().transfer_bytes(slot);
   if (jobs_ && size_bytes > kUnpostedBytesMax && !arena_.empty() && !budget.is_unlimited()) {

@@ -72,6 +72,8 @@ class MoveJobs {
 
 // The object keeps its slot and gets a new generation. Its old extent is free at once, although it
 // may hold bytes that are not copied yet, so Inventory allocates nothing until the move has ended.
+// Meanwhile the object, ObjectTable::moving(), is sealed and can be pinned at its new place, but
+// only its ready bytes may be read.
 // See "Moves" in docs/internals/pin_protocol.md.
 //
 // Lifetime: `inventory` and the arena must outlive it.  Threads: the reactor thread.
@@ -81,23 +83,32 @@ class ArenaMover {
 
   explicit ArenaMover(Inventory& inventory) : inventory_(inventory) {}
 
+  // The bytes that moves copy. Without them, only offsets change.
   void set_arena(std::span<std::byte> arena) { arena_ = arena; }
-  // See ObjectStore::set_workers().
+  // From now on workers copy large moves. `on_copied` is called between two steps, when
+  // is_copying() has become false. `workers` must outlive the store.
   void set_workers(Workers& workers, std::function<void()> on_copied);
+  // Computes the origin of a put, which its object keeps when a move changes its generation.
   void set_origin_of(OriginOf origin_of) { origin_of_ = std::move(origin_of); }
   // The origin that the object keeps when its generation changes.
   uint32_t origin_of(const Placement& placement) const {
     return origin_of_ ? origin_of_(placement) : placement.origin;
   }
 
-  // Start a move, and copy as much as the budget allows. False: there is no such place, and nothing
-  // has changed. REQUIRES: no move is running; the slot is Evicting, and a scan has found no pin.
+  // Both start a move and copy as much as the budget allows. If there is no such place, they fail
+  // and change nothing.
+  // REQUIRES: no move is running; the slot is Evicting, and a scan has found no pin.
   bool move_to_other_hole(ObjectEntry& entry, WorkBudget& budget);
   bool slide_down(ObjectEntry& entry, WorkBudget& budget);
 
   // Copies the next slice of the running move, if there is one, or ends the move that workers have
   // copied. With an unlimited budget it takes the move back from them, and finishes it.
   void advance(WorkBudget& budget);
+  void advance(uint32_t work_max = UINT32_MAX) {
+    WorkBudget budget(work_max);
+    advance(budget);
+  }
+  // Whether the move waits for workers, so that a call with a limit achieves nothing.
   bool is_copying() const { return jobs_ && jobs_->is_running(); }
   // Tells the listeners where the object of `from` is now.
   void announce(const Placement& from) const;
@@ -121,7 +132,7 @@ class ArenaMover {
   uint64_t from_offset_ = 0;  // of the running move
   Holding moved_;
   uint64_t posted_units_ = 0;
-  std::optional<MoveJobs> jobs_;  // nothing: the core copies
+  std::optional<MoveJobs> jobs_;  // empty if the core copies
 };
 
 // Limits how often an object moves while another node reads it.

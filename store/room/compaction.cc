@@ -132,8 +132,7 @@ ObjectEntry* Compaction::make_way(ObjectEntry& entry, WorkBudget& budget) {
   ObjectEntry* const next = object_after(entry);
   budget.spend(1);
   if (is_evicted(entry)) {
-    evicted_.objects++;
-    evicted_.bytes += entry.size_bytes;
+    evicted_.add(entry.size_bytes);
     inventory_.discard(slot);
   } else if ((pass_.uses_other_holes && mover_.move_to_other_hole(entry, budget)) ||
              mover_.slide_down(entry, budget)) {

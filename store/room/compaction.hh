@@ -68,7 +68,7 @@ class Compaction {
   Holding evicted_;
 
   Pass pass_;
-  std::optional<ObjectRef> next_;  // nothing: the pass is over
+  std::optional<ObjectRef> next_;  // empty once the pass is over
   size_t batch_max_ = kFirstBatch;
   bool spares_cache_ = false;
   bool was_blocked_ = false;

@@ -73,7 +73,7 @@ class Eviction {
   // Evicts clean objects until the table has a free slot and the arena a hole of this size.
   //
   // kNone: no range around the coldest clean objects can be cleared; then little or nothing was
-  // evicted in vain. kUnfinished: the next call with this size goes on with the same search or
+  // evicted. kUnfinished: the next call with this size goes on with the same search or
   // range, unless somebody came to hold a part of it; then another is chosen.
   Room clear_range(uint64_t size_bytes, WorkBudget& budget);
 

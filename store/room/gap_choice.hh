@@ -26,7 +26,7 @@ namespace obj {
 class GapChoice {
  public:
   struct Choice {
-    std::optional<Gaps::Gap> gap;  // nothing: none can be emptied far enough
+    std::optional<Gaps::Gap> gap;  // empty if none can be emptied far enough
     uint64_t room_bytes;           // the most that a gap can offer
   };
 

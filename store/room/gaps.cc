@@ -146,10 +146,7 @@ bool Gaps::order(WorkBudget& budget) {
     const Object object = heap_.back();
     heap_.pop_back();
     if (object.end <= next_gap_.start) continue;  // it has several pins
-    const auto count_in = [&object](Holding& holding) {
-      holding.objects++;
-      holding.bytes += object.end - object.start;
-    };
+    const auto count_in = [&object](Holding& holding) { holding.add(object.end - object.start); };
     fixed_objects_++;
     if (object.is_clean) count_in(fixed_clean_);
     if (object.is_evictable) count_in(fixed_evictable_);

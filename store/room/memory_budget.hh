@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "store/object_entry.hh"
 #include "store/object_store.hh"
 
 namespace obj {
@@ -36,9 +37,9 @@ class MemoryBudget {
       : store_(store),
         ledger_(store.ledger()),
         held_(store.held()),
-        pulled_(store.being_pulled()),
-        restored_(store.being_restored()),
-        capacity_{ledger_.capacity_bytes, store.arena_slot_count()} {}
+        pulled_(store.room().being_pulled()),
+        restored_(store.room().being_restored()),
+        capacity_{ledger_.capacity_bytes, store.room().arena_slot_count()} {}
 
   Space capacity() const { return capacity_; }
   // With the views of the last count_views().
@@ -47,14 +48,28 @@ class MemoryBudget {
             room_of(&Holding::objects, capacity_.slots, viewed_.slots)};
   }
   // Whether the object takes none of the room: it is fixed, or in the reserve or the fallback file.
-  bool is_outside_room(const Sight& object) const;
+  bool is_outside_room(const ObjectInfo& object) const {
+    if (!object.sealed) return object.creator <= kClientSessionMax;
+    return object.owner_pinned || object.is_kept_in_place ||
+           object.placement.offset >= capacity_.bytes ||
+           std::ranges::binary_search(viewed_slots_, object.placement.ref.slot);
+  }
 
-  // False: the node is at its memory limit, and keeps no further object for other nodes.
+  // False while the node is at its memory limit, and keeps no further object for other nodes.
   bool takes_objects() const { return takes_objects_; }
   void set_takes_objects(bool takes) { takes_objects_ = takes; }
 
   // Reads all pin cells, since clients take and release views without a message.
-  void count_views(uint64_t now_ns);
+  void count_views(uint64_t now_ns) {
+    counted_at_ns_ = now_ns;
+    store_.reaper().reap();
+    viewed_ = {};
+    viewed_slots_.clear();
+    for (const Placement& placement : store_.room().viewed()) {
+      viewed_ = viewed_ + Space{extent_bytes(placement), 1};
+      viewed_slots_.push_back(placement.ref.slot);
+    }
+  }
   uint64_t counted_at_ns() const { return counted_at_ns_; }
   const Space& viewed() const { return viewed_; }
 

@@ -15,7 +15,7 @@ void ReserveResidents::make_room(uint64_t size_bytes) {
   while (left > 0 && !has_room(size_bytes)) {
     if (evicted_.objects >= evictions_max) return;
     left -= take_oldest(batch_bytes, std::min(left, kEvictionsMax));
-    evict_taken();
+    evict_unpinned(inventory_, pins_, slots_, evicted_);
   }
 }
 
@@ -46,19 +46,6 @@ size_t ReserveResidents::take_oldest(uint64_t size_bytes, size_t count_max) {
     bytes += entry.size_bytes;
   }
   return count;
-}
-
-// But for those that a reader holds.
-void ReserveResidents::evict_taken() {
-  if (slots_.empty()) return;
-  held_.clear();
-  pins_.split(slots_, held_);
-  for (const uint32_t slot : held_) inventory_.give_back(slot);
-  for (const uint32_t slot : slots_) {
-    evicted_.objects++;
-    evicted_.bytes += inventory_.entry(slot).size_bytes;
-  }
-  inventory_.discard(slots_);
 }
 
 }  // namespace obj

@@ -41,15 +41,13 @@ class ReserveResidents {
   void learn_staying();
   bool may_go(const ObjectEntry& entry) const;
   size_t take_oldest(uint64_t size_bytes, size_t count_max);
-  void evict_taken();
 
   Inventory& inventory_;
   PinScan& pins_;
   const OwnerPins& owner_pins_;
   Holding evicted_;
   std::vector<uint32_t> staying_;  // ascending: known to be held, in this make_room()
-  std::vector<uint32_t> slots_;    // Evicting, between take_oldest() and evict_taken()
-  std::vector<uint32_t> held_;     // scratch
+  std::vector<uint32_t> slots_;    // Evicting, between take_oldest() and their eviction
 };
 
 }  // namespace obj

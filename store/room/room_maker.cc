@@ -17,7 +17,7 @@ struct Window {
   uint64_t used_bytes;
 };
 
-// Grows from `hole` to the side that has cost fewer used bytes. Nothing: there is none nearby.
+// Grows from `hole` to the side that has cost fewer used bytes. Fails if there is none nearby.
 std::optional<Window> window_around(ExtentAllocator& extents, Extent& hole, const Gaps::Gap& gap,
                                     uint64_t extent_bytes) {
   struct Side {
@@ -278,7 +278,7 @@ void RoomMaker::evict(WorkBudget& budget) {
   if (was_everywhere && !has_gained) attempt.last_extra_bytes = UINT64_MAX;  // the last round
 }
 
-// Clean objects if there are any, else only copies. Nothing: the search has paused.
+// Clean objects if there are any, else only copies. Returns nothing if the search has paused.
 std::optional<uint64_t> RoomMaker::evict_batch(const Eviction::Coldest& wanted,
                                                WorkBudget& budget) {
   Attempt& attempt = *attempt_;

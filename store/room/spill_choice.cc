@@ -136,7 +136,7 @@ Room SpillChoice::take_stretch(Batch& batch, WorkBudget& budget) {
   return is_over ? Room::kThere : Room::kUnfinished;
 }
 
-// False: the batch is full.
+// Returns false if the batch is full.
 bool SpillChoice::take(const ObjectEntry& entry, Batch& batch) {
   const bool is_full = batch.bytes > 0 && entry.size_bytes > batch.bytes_max - batch.bytes;
   if (batch.count_max == 0 || is_full) return false;

@@ -25,7 +25,7 @@ class SpillOutlook {
   SpillOutlook(Inventory& inventory, PinScan& pins, LeasedMoves& leases)
       : gaps_(inventory, pins, leases), choice_(inventory, gaps_) {}
 
-  // Nothing: the next call with this size goes on.
+  // Returns nothing if the search has paused. The next call with this size continues it.
   std::optional<bool> could_fit(uint64_t extent_bytes, WorkBudget& budget);
   void stop() { extent_bytes_ = 0; }
   // Whether the last search was too long for one call with a limit.

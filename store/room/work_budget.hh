@@ -31,7 +31,7 @@ class WorkBudget {
   uint32_t left() const { return static_cast<uint32_t>(units_ - std::min(spent_, units_)); }
   uint64_t left_bytes() const { return left() * kUnitBytes; }
 
-  // False: the search must pause until the next call.
+  // Returns false if the search must pause until the next call.
   bool look(uint64_t looks = 1) {
     is_cut_ = looks_ >= kLooksMax && !is_unlimited();
     if (!is_cut_) looks_ += looks;

@@ -82,7 +82,7 @@ TEST(Admission, creates_without_time_search_a_full_arena_once_a_turn) {
   // What comes back in the same turn is found.
   test.store.remove(numbered_id(1));
   test.readers.pins.clear();
-  test.store.reap();
+  test.store.reaper().reap();
   EXPECT_TRUE(test.submit(300, kKiB, 20, 0)->result.has_value());
 }
 

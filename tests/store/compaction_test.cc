@@ -29,7 +29,7 @@ class NoIdsTaken : public TakenIds {
 struct FilledStore : TestStore, StoreListener {
   FilledStore(uint32_t slot_count, uint64_t arena_bytes)
       : TestStore(slot_count, arena_bytes), arena(store, arena_bytes) {
-    store.add_listener(*this);
+    store.listeners().add(*this);
   }
 
   void on_sealed(const Placement&) override {}
@@ -66,7 +66,7 @@ struct FilledStore : TestStore, StoreListener {
 TEST(Compaction, moves_a_small_object_out_of_the_way) {
   for (const bool is_pinned : {false, true}) {
     FilledStore test(8, kMiB);
-    test.store.set_origin_of(
+    test.store.mover().set_origin_of(
         [](const Placement& placement) { return placement.origin != 0 ? placement.origin : 77; });
     const ObjectRef before = test.put_in_the_middle(100);
     if (is_pinned) test.store.pin(numbered_id(1), "job").value();
@@ -103,7 +103,7 @@ TEST(Compaction, slides_an_object_over_its_own_place_in_slices) {
   const ObjectRef before = test.put_in_the_middle(3 * kMiB + 5);
   int calls = 1;
   for (; !test.create_slice(2, 4 * kMiB + 900 * kKiB); calls++) {
-    ASSERT_TRUE(test.store.is_clearing());
+    ASSERT_TRUE(test.store.room().is_clearing());
     ASSERT_TRUE(test.is_consistent());
     // The daemon finds it, and clients that look for themselves do not.
     ASSERT_TRUE(test.store.find_sealed(numbered_id(1)).value().is_moving);
@@ -135,11 +135,11 @@ TEST(Compaction, finishes_the_move_of_a_deleted_object_for_who_has_pinned_it) {
   test.remove(1);
   EXPECT_FALSE(test.has(1));
   EXPECT_TRUE(test.is_consistent());
-  test.store.advance_move();
+  test.store.mover().advance();
   EXPECT_TRUE(test.arena.is_intact(moving));
   EXPECT_EQ(test.moves.size(), 1u);  // nobody hears of it after the delete
   test.readers.release_all(1);
-  EXPECT_EQ(test.store.reap(), 1u);
+  EXPECT_EQ(test.store.reaper().reap(), 1u);
   EXPECT_TRUE(test.is_consistent());
 }
 
@@ -165,10 +165,10 @@ TEST(Compaction, leaves_views_unsealed_objects_and_writes_where_they_are) {
       test.remove(0);
     }
     EXPECT_FALSE(test.create(2, 600 * kKiB));
-    EXPECT_FALSE(test.store.is_clearing());
-    EXPECT_EQ(test.store.could_fit({numbered_id(2), 600 * kKiB, 0, 1}), kind == 1);
-    EXPECT_EQ(test.store.fragmentation().largest_gap_bytes, 512 * kKiB);
-    EXPECT_EQ(test.store.fragmentation().unheld_bytes, 1020 * kKiB);
+    EXPECT_FALSE(test.store.room().is_clearing());
+    EXPECT_EQ(test.store.room().could_fit({numbered_id(2), 600 * kKiB, 0, 1}), kind == 1);
+    EXPECT_EQ(test.store.room().fragmentation().largest_gap_bytes, 512 * kKiB);
+    EXPECT_EQ(test.store.room().fragmentation().unheld_bytes, 1020 * kKiB);
     EXPECT_TRUE(test.moves.empty());
   }
 }
@@ -220,9 +220,9 @@ TEST(Compaction, moves_thousands_of_objects_with_bounded_work_and_a_full_table) 
     const bool is_created = test.create_slice(9000, 1800 * kKiB).has_value();
     ASSERT_LE(test.store.counters().moved.objects - moved, 256u);
     if (is_created) break;
-    ASSERT_TRUE(test.store.is_clearing());
+    ASSERT_TRUE(test.store.room().is_clearing());
   }
-  EXPECT_TRUE(test.store.is_table_full());
+  EXPECT_TRUE(test.store.room().is_table_full());
   for (uint64_t number = 0; number < kObjects - 2; number++) ASSERT_TRUE(test.is_intact(number));
   EXPECT_LT(test.readers.scans, 2200);  // 2000 of them are the deletes'
   EXPECT_TRUE(test.is_consistent());
@@ -272,7 +272,7 @@ TEST(Compaction, evicts_scattered_clean_copies_before_any_only_copy) {
 TEST(Compaction, waits_for_storage_where_moves_are_costly) {
   FilledStore test(256, 128 * 4 * kKiB);
   test.store.keep_only_copies(test.none_taken);
-  test.store.expect_spills(true);
+  test.store.room().expect_spills(true);
   for (uint64_t number = 0; number < 128; number++) test.fill(number, 4 * kKiB);
   for (const uint64_t number : {0u, 127u}) test.remove(number);
   CreateSpec spec{numbered_id(200), 8 * kKiB, 0, 1};

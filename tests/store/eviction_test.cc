@@ -74,9 +74,9 @@ TEST(Eviction, takes_what_was_brought_for_a_reader_once_he_came_and_not_before) 
   std::vector<ObjectRef> refs;
   for (uint64_t number = 0; number < 8; number++) {
     refs.push_back(test.put(number, kKiB, CopyRole::kSecondary));
-    test.store.expect_reader(refs.back());
+    test.store.uses().expect_reader(refs.back());
   }
-  EXPECT_EQ(test.store.unread_bytes(), 8 * kKiB);
+  EXPECT_EQ(test.store.uses().unread_bytes(), 8 * kKiB);
   // The last one is still at it when room is made.
   for (const size_t number : {3u, 5u, 6u}) test.readers.touches.push_back(refs[number].slot);
   test.readers.pin(1, refs[6]);
@@ -86,14 +86,14 @@ TEST(Eviction, takes_what_was_brought_for_a_reader_once_he_came_and_not_before) 
   test.put(101, kKiB);
   test.put(102, kKiB);
   EXPECT_FALSE(test.has(3) || test.has(6));
-  EXPECT_EQ(test.store.unread_bytes(), 5 * kKiB);
+  EXPECT_EQ(test.store.uses().unread_bytes(), 5 * kKiB);
   EXPECT_TRUE(test.is_consistent());
 
   // What is removed counts no more. Where nothing else is left, they go as well.
   test.store.remove(numbered_id(0));
-  EXPECT_EQ(test.store.unread_bytes(), 4 * kKiB);
+  EXPECT_EQ(test.store.uses().unread_bytes(), 4 * kKiB);
   for (uint64_t number = 200; number < 203; number++) test.put(number, kKiB, CopyRole::kPrimary);
-  EXPECT_EQ(test.store.unread_bytes(), 2 * kKiB);
+  EXPECT_EQ(test.store.uses().unread_bytes(), 2 * kKiB);
   EXPECT_TRUE(test.is_consistent());
 }
 
@@ -147,8 +147,8 @@ int create_in_parts(FullStore& test, uint64_t number, uint64_t size_bytes, uint3
     const auto created = test.store.create({numbered_id(number), size_bytes, 0, 1}, evictions_max);
     EXPECT_LE(test.store.counters().evicted.objects - evicted, evictions_max);
     EXPECT_TRUE(test.is_consistent());
-    EXPECT_FALSE(created && test.store.is_clearing());
-    if (created || !test.store.is_clearing()) return created ? calls : -calls;
+    EXPECT_FALSE(created && test.store.room().is_clearing());
+    if (created || !test.store.room().is_clearing()) return created ? calls : -calls;
     if (between) between(calls);
   }
 }

@@ -28,10 +28,10 @@ class NothingTaken : public TakenIds {
 struct FallbackStore : TestStore {
   explicit FallbackStore(uint64_t file_bytes = 4 * kGranule, uint64_t arena_bytes = kArena)
       : TestStore(64, arena_bytes) {
-    store.set_fallback(file_bytes);
+    store.file().set_capacity(file_bytes);
   }
   void clean() {
-    while (const auto range = store.next_dirty(kGranule)) store.cleaned(*range);
+    while (const auto range = store.file().next_dirty(kGranule)) store.file().cleaned(*range);
   }
   // Sealed, in the file.
   ObjectRef put_in_file(uint64_t number, uint64_t data_bytes) {
@@ -42,8 +42,8 @@ struct FallbackStore : TestStore {
     return store.find_sealed(numbered_id(number)).value().offset;
   }
   bool move(ObjectRef from) {
-    const auto copy = store.begin_move(from);
-    return copy && store.end_move(from, copy->ref);
+    const auto copy = store.file().begin_move(from);
+    return copy && store.file().end_move(from, copy->ref);
   }
   Holding in_file() const { return store.ledger().fallback; }
 };
@@ -68,9 +68,9 @@ TEST(Fallback, objects_lie_beyond_the_arena_and_are_counted_apart) {
   EXPECT_EQ(test.in_file(), (Holding{1, kGranule}));
   EXPECT_TRUE(test.is_consistent());
   test.readers.release_all(5);
-  EXPECT_EQ(test.store.reap(), 1u);
+  EXPECT_EQ(test.store.reaper().reap(), 1u);
   EXPECT_EQ(test.in_file(), Holding{});
-  EXPECT_EQ(test.store.next_dirty(UINT64_MAX & ~(kGranule - 1)), (FileRange{0, kGranule}));
+  EXPECT_EQ(test.store.file().next_dirty(UINT64_MAX & ~(kGranule - 1)), (FileRange{0, kGranule}));
   EXPECT_TRUE(test.is_consistent());
 }
 
@@ -142,14 +142,14 @@ TEST(Fallback, nothing_leaves_the_file_for_what_cannot_fit_beside_an_owners_obje
 TEST(Fallback, a_moved_object_is_found_at_every_moment_and_has_a_new_generation) {
   FallbackStore test;
   const ObjectRef from = test.put_in_file(1, kKiB);
-  test.store.set_origin_of([](const Placement&) { return 77; });
+  test.store.mover().set_origin_of([](const Placement&) { return 77; });
   ASSERT_TRUE(test.store.pin(numbered_id(1), "owner"));
-  const auto copy = test.store.begin_move(from);
+  const auto copy = test.store.file().begin_move(from);
   ASSERT_TRUE(copy);
   EXPECT_LT(copy->offset, kArena);
   EXPECT_EQ(test.store.find_sealed(numbered_id(1))->ref, from);
   EXPECT_TRUE(test.is_consistent());
-  ASSERT_TRUE(test.store.end_move(from, copy->ref));
+  ASSERT_TRUE(test.store.file().end_move(from, copy->ref));
   const auto now = test.store.find_sealed(numbered_id(1));
   EXPECT_EQ(now->ref, (ObjectRef{from.slot, from.generation + 1}));
   EXPECT_EQ(now->offset, copy->offset);
@@ -165,11 +165,11 @@ TEST(Fallback, a_moved_object_is_found_at_every_moment_and_has_a_new_generation)
 TEST(Fallback, an_object_stays_in_the_file_while_somebody_reads_it) {
   FallbackStore test;
   const ObjectRef from = test.put_in_file(1, kKiB);
-  const auto copy = test.store.begin_move(from);
+  const auto copy = test.store.file().begin_move(from);
   test.readers.pin(5, from);
-  EXPECT_FALSE(test.store.end_move(from, copy->ref));
+  EXPECT_FALSE(test.store.file().end_move(from, copy->ref));
   EXPECT_EQ(test.store.find_sealed(numbered_id(1))->ref, from);
-  EXPECT_TRUE(test.store.list_movable(10).empty());
+  EXPECT_TRUE(test.store.file().list_movable(10).empty());
   EXPECT_EQ(test.store.ledger().free_bytes, kArena);
   EXPECT_TRUE(test.is_consistent());
   test.readers.release_all(5);
@@ -179,10 +179,10 @@ TEST(Fallback, an_object_stays_in_the_file_while_somebody_reads_it) {
 TEST(Fallback, a_copy_of_what_was_removed_meanwhile_is_dropped) {
   FallbackStore test;
   const ObjectRef from = test.put_in_file(1, kKiB);
-  const auto copy = test.store.begin_move(from);
+  const auto copy = test.store.file().begin_move(from);
   test.store.remove(numbered_id(1));
   const ObjectRef other = test.put(1, kKiB);  // the id is free at once
-  EXPECT_FALSE(test.store.end_move(from, copy->ref));
+  EXPECT_FALSE(test.store.file().end_move(from, copy->ref));
   EXPECT_EQ(test.store.find_sealed(numbered_id(1))->ref, other);
   EXPECT_TRUE(test.is_consistent());
 }
@@ -257,7 +257,7 @@ TEST(Fallback, creates_go_there_in_order_once_they_have_waited_for_long_enough) 
 
 TEST(Fallback, a_create_that_is_larger_than_the_file_does_not_hold_up_the_others) {
   TestStore test(64, 4 * kGranule);
-  test.store.set_fallback(kGranule);
+  test.store.file().set_capacity(kGranule);
   Admission admission(test.store);
   const auto submit = [&](uint32_t tag, uint64_t bytes) {
     return admission.submit({numbered_id(tag), bytes, 0, 1}, {nullptr, tag}, 0, kForeverNs)
@@ -326,7 +326,7 @@ TEST(Fallback, creates_leave_room_for_the_largest_object_that_may_have_to_come_b
   };
   const NothingTaken taken;
   test.store.keep_only_copies(taken);
-  test.store.keep_room_in_file(3 * kGranule);
+  test.store.file().keep_room(3 * kGranule);
   EXPECT_EQ(create(1, 6 * kGranule, 1), ErrorCode::kTooLarge);
   EXPECT_EQ(create(2, 5 * kGranule, 1), ErrorCode{});
   EXPECT_EQ(create(3, kGranule, 1), ErrorCode::kOutOfMemory);
@@ -342,7 +342,7 @@ TEST(Fallback, creates_leave_room_for_the_largest_object_that_may_have_to_come_b
   test.store.remove(numbered_id(2));
   test.store.remove(numbered_id(5));
   test.clean();
-  test.store.keep_room_in_file(7 * kGranule);
+  test.store.file().keep_room(7 * kGranule);
   EXPECT_EQ(create(6, 4 * kGranule, 1), ErrorCode{});
   EXPECT_EQ(create(7, kGranule, 1), ErrorCode::kOutOfMemory);
   EXPECT_TRUE(test.is_consistent());
@@ -369,16 +369,16 @@ TEST(Fallback, the_ledger_equals_a_recount_after_any_mix) {
       case 6:
         if (known && known->sealed) test.readers.pin(5, known->placement.ref);
         if (random() % 4 == 0) test.readers.release_all(5);
-        test.store.reap();
+        test.store.reaper().reap();
         break;
       case 7: test.clean(); break;
       case 8: {
-        const auto movable = test.store.list_movable(3);
+        const auto movable = test.store.file().list_movable(3);
         if (movable.empty()) break;
-        const auto copy = test.store.begin_move(movable.back().ref);
+        const auto copy = test.store.file().begin_move(movable.back().ref);
         if (!copy) break;
         if (random() % 3 == 0) test.store.remove(movable.back().id);
-        (void)test.store.end_move(movable.back().ref, copy->ref);
+        (void)test.store.file().end_move(movable.back().ref, copy->ref);
         break;
       }
     }
@@ -386,10 +386,10 @@ TEST(Fallback, the_ledger_equals_a_recount_after_any_mix) {
       ASSERT_TRUE(test.is_consistent()) << step;
     }
   }
-  test.store.end_session(1);
+  test.store.reaper().end_session(1);
   test.readers.release_all(5);
   for (uint64_t number = 0; number < kNumbers; number++) test.store.remove(numbered_id(number));
-  test.store.reap();
+  test.store.reaper().reap();
   test.clean();
   EXPECT_EQ(test.in_file(), Holding{});
   EXPECT_EQ(test.store.ledger().free_bytes, kArena);

@@ -28,7 +28,7 @@ constexpr uint64_t kBytes = 13 * kMiB + 5;
 struct Sliding : TestStore {
   Sliding(Workers& workers, uint64_t below_bytes)
       : TestStore(8, 16 * kMiB + below_bytes), arena(store, 16 * kMiB + below_bytes) {
-    store.set_workers(workers, [this] { reports++; });
+    store.mover().set_workers(workers, [this] { reports++; });
     put(0, below_bytes);
     const Placement object = create(1, kBytes).value();
     arena.fill(object);
@@ -39,10 +39,10 @@ struct Sliding : TestStore {
   }
   Sliding(const Sliding&) = delete;
   Sliding& operator=(const Sliding&) = delete;
-  ~Sliding() { store.advance_move(); }  // the bytes go before the store does
+  ~Sliding() { store.mover().advance(); }  // the bytes go before the store does
 
   bool step() { return store.create(wanted, Admission::kEvictionsMax).has_value(); }
-  Sight sight() { return store.look_up(numbered_id(1)).value(); }
+  ObjectInfo sight() { return store.look_up(numbered_id(1)).value(); }
   bool is_ready_part_intact() {
     Placement part = sight().placement;
     part.data_bytes = std::min(sight().ready_bytes, kBytes);
@@ -61,7 +61,7 @@ TEST(MoveJobs, keep_the_bytes_whatever_the_overlap_and_the_order_of_jobs) {
       FakeWorkers workers(seed++, 3);
       Sliding test(workers, below_bytes);
       ASSERT_FALSE(test.step());
-      while (test.store.is_copying()) {
+      while (test.store.mover().is_copying()) {
         ASSERT_FALSE(test.step());
         ASSERT_EQ(test.reports, 0);
         workers.step();
@@ -71,7 +71,7 @@ TEST(MoveJobs, keep_the_bytes_whatever_the_overlap_and_the_order_of_jobs) {
       EXPECT_EQ(test.reports, 1);
       ASSERT_TRUE(test.step());
       EXPECT_TRUE(test.arena.is_intact(test.sight().placement));
-      EXPECT_LT(test.store.work_spent(), 10U) << "the core has copied";
+      EXPECT_LT(test.store.room().work_spent(), 10U) << "the core has copied";
       EXPECT_TRUE(test.is_consistent());
     }
   }
@@ -93,7 +93,7 @@ TEST(MoveJobs, are_not_used_without_workers) {
   Sliding test(workers, kMiB);
   ASSERT_FALSE(test.step());
   EXPECT_GT(test.sight().ready_bytes, 0U);
-  while (!test.step()) ASSERT_TRUE(test.store.is_clearing());
+  while (!test.step()) ASSERT_TRUE(test.store.room().is_clearing());
   EXPECT_EQ(workers.posted(), 0U);
   EXPECT_TRUE(test.arena.is_intact(test.sight().placement));
 }
@@ -103,12 +103,12 @@ TEST(MoveJobs, keep_the_memory_of_an_object_that_is_deleted_meanwhile) {
   Sliding test(workers, kMiB);
   ASSERT_FALSE(test.step());
   test.store.remove(numbered_id(1));
-  test.store.end_session(1);
-  EXPECT_EQ(test.store.reap(), 0U);
+  test.store.reaper().end_session(1);
+  EXPECT_EQ(test.store.reaper().reap(), 0U);
   EXPECT_FALSE(test.store.create({numbered_id(3), 64, 0, 2}, Admission::kEvictionsMax));
   workers.finish();
-  test.store.advance_move(Admission::kEvictionsMax);
-  EXPECT_EQ(test.store.reap(), 1U);
+  test.store.mover().advance(Admission::kEvictionsMax);
+  EXPECT_EQ(test.store.reaper().reap(), 1U);
   EXPECT_TRUE(test.is_consistent());
 }
 
@@ -121,7 +121,7 @@ TEST(MoveJobs, hand_the_move_back_to_the_core_at_any_moment) {
     for (uint64_t step = 0; step < steps / 3; step++) workers.step();
     ASSERT_TRUE(test.store.set_safety(test.sight().placement.ref, Safety::kBeingSpilled));
     EXPECT_TRUE(workers.is_idle());
-    EXPECT_FALSE(test.store.moving());
+    EXPECT_FALSE(test.store.table().moving());
     ASSERT_TRUE(test.arena.is_intact(test.sight().placement)) << steps;
   }
 }
@@ -131,11 +131,11 @@ TEST(MoveJobs, work_on_real_threads_also_when_the_core_takes_over) {
   for (const uint64_t taken_over_at : {UINT64_MAX, uint64_t{0}, 4 * kMiB}) {
     Sliding test(*pool, 7 * kMiB);
     ASSERT_FALSE(test.step());
-    while (test.store.is_copying() && test.sight().ready_bytes < taken_over_at) {
+    while (test.store.mover().is_copying() && test.sight().ready_bytes < taken_over_at) {
       if (pool->progress(16) == 0) std::this_thread::yield();
     }
     ASSERT_TRUE(test.is_ready_part_intact());
-    test.store.advance_move();
+    test.store.mover().advance();
     EXPECT_TRUE(test.arena.is_intact(test.sight().placement));
     EXPECT_TRUE(test.step());
   }

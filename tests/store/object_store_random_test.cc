@@ -45,7 +45,7 @@ class RandomWalk : private StoreListener {
  public:
   explicit RandomWalk(uint64_t seed)
       : random_(seed), test_(kSlots, kArena), arena_(test_.store, kArena) {
-    test_.store.add_listener(*this);
+    test_.store.listeners().add(*this);
   }
 
   void step() {
@@ -72,7 +72,7 @@ class RandomWalk : private StoreListener {
 
   void check() {
     test_.store.check_invariants();
-    ASSERT_EQ(test_.store.ledger(), test_.store.recount());
+    ASSERT_EQ(test_.store.ledger(), test_.store.inventory().recount());
     Ledger expected;
     expected.capacity_bytes = kArena;
     expected.free_bytes = kArena;
@@ -103,7 +103,7 @@ class RandomWalk : private StoreListener {
       check_object(known);
     }
     ASSERT_EQ(test_.store.ledger(), expected);
-    ASSERT_EQ(test_.store.has_withdrawn(), expected.withdrawn.objects > 0);
+    ASSERT_EQ(test_.store.reaper().has_work(), expected.withdrawn.objects > 0);
   }
 
  private:
@@ -226,7 +226,7 @@ class RandomWalk : private StoreListener {
       ASSERT_GT(wanted, kArena);
     } else {
       ASSERT_EQ(created.error().code, ErrorCode::kOutOfMemory);
-      if (test_.store.is_clearing()) {
+      if (test_.store.room().is_clearing()) {
         ASSERT_TRUE(is_bounded);
         return;
       }
@@ -375,7 +375,7 @@ class RandomWalk : private StoreListener {
       forget(known);
       unsealed++;
     }
-    ASSERT_EQ(test_.store.end_session(session), unsealed);
+    ASSERT_EQ(test_.store.reaper().end_session(session), unsealed);
   }
 
   void touch() {
@@ -402,7 +402,7 @@ class RandomWalk : private StoreListener {
       forget(known);
       expected++;
     }
-    ASSERT_EQ(test_.store.reap(), expected);
+    ASSERT_EQ(test_.store.reaper().reap(), expected);
   }
 
   // Replaces the nonsense in session 99's cells.

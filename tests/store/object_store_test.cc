@@ -51,7 +51,7 @@ TEST(ObjectStore, counts_memory_by_what_happens_to_it) {
   EXPECT_EQ(test.store.ledger().sealed, Holding{});
   EXPECT_EQ(test.store.ledger().withdrawn, (Holding{1, 1024}));
   test.readers.release_all(1);
-  EXPECT_EQ(test.store.reap(), 1u);
+  EXPECT_EQ(test.store.reaper().reap(), 1u);
   EXPECT_EQ(test.store.ledger().withdrawn, Holding{});
   EXPECT_EQ(test.store.ledger().free_bytes, kMiB);
   EXPECT_TRUE(test.is_consistent());
@@ -93,7 +93,7 @@ TEST(ObjectStore, takes_an_object_as_large_as_the_arena) {
   TestStore test(10, kMiB);
   const ObjectRef ref = test.put(1, kMiB);
   EXPECT_EQ(test.store.ledger().free_bytes, 0u);
-  EXPECT_EQ(test.store.largest_free_bytes(), 0u);
+  EXPECT_EQ(test.store.room().largest_free_bytes(), 0u);
   // And one after the other.
   EXPECT_NE(test.put(2, kMiB), ref);
   EXPECT_FALSE(test.has(1));
@@ -198,7 +198,7 @@ TEST(ObjectStore, removes_an_object_that_nobody_reads_at_once) {
   const ObjectRef ref = test.put(1, 1000);
   test.store.remove(numbered_id(1));
   EXPECT_FALSE(test.has(1));
-  EXPECT_FALSE(test.store.has_withdrawn());
+  EXPECT_FALSE(test.store.reaper().has_work());
   EXPECT_EQ(test.store.ledger().free_bytes, kMiB);
   const ObjectRef again = test.put(1, 1000);
   EXPECT_EQ(again.slot, ref.slot);
@@ -221,19 +221,19 @@ TEST(ObjectStore, keeps_the_memory_of_a_removed_object_until_its_last_reader_is_
   test.readers.pin(6, ref);
   test.store.remove(numbered_id(1));
   EXPECT_FALSE(test.has(1));
-  EXPECT_TRUE(test.store.has_withdrawn());
+  EXPECT_TRUE(test.store.reaper().has_work());
   EXPECT_EQ(test.table.state(ref.slot), SlotState::kEvicting);
   EXPECT_EQ(test.table.generation(ref.slot), ref.generation);
   EXPECT_EQ(test.store.ledger().free_bytes, kMiB - 1024);
 
-  EXPECT_EQ(test.store.reap(), 0u);
+  EXPECT_EQ(test.store.reaper().reap(), 0u);
   test.readers.release(5, ref);
-  EXPECT_EQ(test.store.reap(), 0u);
+  EXPECT_EQ(test.store.reaper().reap(), 0u);
   test.readers.release(6, ref);
-  EXPECT_TRUE(test.store.has_withdrawn());
-  EXPECT_EQ(test.store.reap(), 1u);
-  EXPECT_EQ(test.store.reap(), 0u);
-  EXPECT_FALSE(test.store.has_withdrawn());
+  EXPECT_TRUE(test.store.reaper().has_work());
+  EXPECT_EQ(test.store.reaper().reap(), 1u);
+  EXPECT_EQ(test.store.reaper().reap(), 0u);
+  EXPECT_FALSE(test.store.reaper().has_work());
   EXPECT_EQ(test.store.ledger().free_bytes, kMiB);
   EXPECT_GT(test.table.generation(ref.slot), ref.generation);
 }
@@ -247,7 +247,7 @@ TEST(ObjectStore, creates_anew_beside_a_removed_object_that_is_still_read) {
   EXPECT_NE(new_ref.slot, old_ref.slot);
   EXPECT_EQ(test.store.find_sealed(numbered_id(1))->ref, new_ref);
   test.readers.release_all(5);
-  EXPECT_EQ(test.store.reap(), 1u);
+  EXPECT_EQ(test.store.reaper().reap(), 1u);
   EXPECT_EQ(test.store.find_sealed(numbered_id(1))->ref, new_ref);
   EXPECT_TRUE(test.is_consistent());
 }
@@ -262,7 +262,7 @@ TEST(ObjectStore, reaps_all_that_are_free_in_one_scan) {
   }
   for (SessionId session : {0u, 2u, 4u}) test.readers.release_all(session);
   test.readers.scans = 0;
-  EXPECT_EQ(test.store.reap(), 3u);
+  EXPECT_EQ(test.store.reaper().reap(), 3u);
   EXPECT_EQ(test.readers.scans, 1);
   EXPECT_EQ(test.store.ledger().withdrawn.objects, 2u);
   EXPECT_TRUE(test.is_consistent());
@@ -283,15 +283,15 @@ TEST(ObjectStore, looks_once_who_reads_all_that_were_withdrawn) {
 
   // It saw the object sealed, and its cell only now.
   test.readers.on_scan = [&] { test.readers.pin(6, late); };
-  test.store.reap_withdrawn();
+  test.store.reaper().reap_if_due();
   test.readers.on_scan = nullptr;
-  test.store.reap_withdrawn();
+  test.store.reaper().reap_if_due();
   EXPECT_EQ(test.readers.scans, 1);
   EXPECT_EQ(test.store.ledger().withdrawn.objects, 2u);
   EXPECT_EQ(test.table.generation(read.slot), read.generation);
   EXPECT_EQ(test.table.generation(late.slot), late.generation);
   test.readers.pins.clear();
-  EXPECT_EQ(test.store.reap(), 2u);
+  EXPECT_EQ(test.store.reaper().reap(), 2u);
   EXPECT_EQ(test.store.ledger().free_bytes, kMiB);
   EXPECT_TRUE(test.is_consistent());
 }
@@ -302,7 +302,7 @@ TEST(ObjectStore, forgets_an_unsealed_object_that_was_removed_when_its_creator_s
     const ObjectRef ref = test.create(1, 1000).value().ref;
     test.store.remove(numbered_id(1));
     EXPECT_FALSE(test.has(1));
-    EXPECT_FALSE(test.store.has_withdrawn());
+    EXPECT_FALSE(test.store.reaper().has_work());
     EXPECT_EQ(test.store.ledger().unsealed, (Holding{1, 1024}));  // the creator may be writing
     EXPECT_TRUE(test.create(1, 10, 2).has_value());
     EXPECT_EQ(test.store.seal(ref, 2).error().code, ErrorCode::kNotOwner);
@@ -326,9 +326,9 @@ TEST(ObjectStore, aborts_what_an_ended_session_left_unsealed) {
   ASSERT_TRUE(test.create(3, 100, 7).has_value());
   test.store.remove(numbered_id(3));
   ASSERT_TRUE(test.create(4, 100, 8).has_value());
-  EXPECT_EQ(test.store.end_session(7), 2u);
-  EXPECT_EQ(test.store.end_session(7), 0u);
-  EXPECT_EQ(test.store.end_session(99), 0u);
+  EXPECT_EQ(test.store.reaper().end_session(7), 2u);
+  EXPECT_EQ(test.store.reaper().end_session(7), 0u);
+  EXPECT_EQ(test.store.reaper().end_session(99), 0u);
   EXPECT_TRUE(test.has(1));
   EXPECT_FALSE(test.has(2));
   EXPECT_TRUE(test.has(4));
@@ -363,7 +363,7 @@ TEST(ObjectStore, forgets_owner_pins_with_their_object) {
   test.store.remove(numbered_id(1));
   test.put(1, 100);
   EXPECT_EQ(test.store.describe(numbered_id(1))->owner_pins, 0u);
-  EXPECT_TRUE(test.store.blockers(10).empty());
+  EXPECT_TRUE(test.store.room().blockers(10).empty());
   EXPECT_TRUE(test.is_consistent());
 }
 
@@ -426,15 +426,15 @@ TEST(ObjectStore, ignores_cells_that_do_not_name_what_is_there) {
   }
   test.readers.pin(9, creating);
   EXPECT_EQ(test.store.describe(numbered_id(1))->views, 0u);
-  const auto blockers = test.store.blockers(10);
+  const auto blockers = test.store.room().blockers(10);
   ASSERT_EQ(blockers.size(), 1u);
   EXPECT_EQ(blockers[0], (Blocker{Why::kUnsealed, 1, "", {1, 128}}));
   test.store.remove(numbered_id(1));
-  EXPECT_FALSE(test.store.has_withdrawn());
-  EXPECT_EQ(test.store.reap(), 0u);
+  EXPECT_FALSE(test.store.reaper().has_work());
+  EXPECT_EQ(test.store.reaper().reap(), 0u);
   // A guess at the generation that a free slot has now.
   test.readers.pin(9, {first.slot, test.table.generation(first.slot)});
-  EXPECT_EQ(test.store.blockers(10).size(), 1u);
+  EXPECT_EQ(test.store.room().blockers(10).size(), 1u);
   EXPECT_TRUE(test.is_consistent());
 }
 
@@ -490,7 +490,7 @@ TEST(ObjectStore, removes_all_but_the_memory_that_is_read) {
   EXPECT_EQ(test.store.ledger().unsealed, (Holding{1, 1024}));
   EXPECT_TRUE(test.is_consistent());
   uint64_t free_bytes = 0;
-  test.store.visit_free([&](uint64_t, uint64_t size_bytes) { free_bytes += size_bytes; });
+  test.store.room().visit_free([&](uint64_t, uint64_t size_bytes) { free_bytes += size_bytes; });
   EXPECT_EQ(free_bytes, 8192u - 2 * 1024);
 }
 
@@ -515,10 +515,10 @@ TEST(ObjectStore, names_those_who_hold_memory_largest_first) {
                                       {Why::kViewed, 11, "", {2, 5120}},
                                       {Why::kOwnerPinned, 0, "job", {1, 4096}},
                                       {Why::kViewed, 10, "", {1, 1024}}};
-  EXPECT_EQ(test.store.blockers(10), expected);
+  EXPECT_EQ(test.store.room().blockers(10), expected);
   const std::vector<Blocker> first_two(expected.begin(), expected.begin() + 2);
-  EXPECT_EQ(test.store.blockers(2), first_two);
-  EXPECT_TRUE(test.store.blockers(0).empty());
+  EXPECT_EQ(test.store.room().blockers(2), first_two);
+  EXPECT_TRUE(test.store.room().blockers(0).empty());
 }
 
 TEST(ObjectStore, names_the_daemon_apart_from_clients) {
@@ -535,7 +535,7 @@ TEST(ObjectStore, names_the_daemon_apart_from_clients) {
                                       {Why::kUnsealed, kClientSessionMax, "", {1, 4096}},
                                       {Why::kRemote, kDaemonSession, "", {2, 3072}},
                                       {Why::kViewed, kClientSessionMax, "", {1, 1024}}};
-  EXPECT_EQ(test.store.blockers(10), expected);
+  EXPECT_EQ(test.store.room().blockers(10), expected);
 }
 
 TEST(ObjectStore, counts_its_pin_scans) {

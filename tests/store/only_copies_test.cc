@@ -193,12 +193,12 @@ class CrowdedStore : public KeepingStore {
     std::iota(numbers.begin(), numbers.end(), 0u);
     std::ranges::shuffle(numbers, std::mt19937_64(test_seed()));
     for (const uint32_t number : numbers) store.find_sealed(numbered_id(number));
-    store.expect_spills(true);
+    store.room().expect_spills(true);
   }
   // Views leave gaps that are long enough for a large object. Each has an object that fits into
   // no other gap, which only a walk over all objects shows.
   void split_by_views() {
-    store.expect_spills(false);
+    store.room().expect_spills(false);
     for (uint32_t number = 1; number < kObjects; number += 1100) {
       readers.pin(1, store.look_up(numbered_id(number))->placement.ref);
       if (number + 200 > kObjects) break;
@@ -248,12 +248,12 @@ TEST(OnlyCopies, what_was_spilled_for_a_create_is_found_without_a_long_search) {
 TEST(OnlyCopies, objects_of_the_file_that_find_no_room_leave_time_for_others) {
   CrowdedStore test;
   test.split_by_views();
-  test.store.set_fallback(64 * test.kLargeBytes);
+  test.store.file().set_capacity(64 * test.kLargeBytes);
   const CreateSpec large{numbered_id(1'000'000), test.kLargeBytes, 0, 1};
   const ObjectRef in_file = test.store.create_in_file(large).value().ref;
   test.store.seal(in_file, 1).value();
   const uint64_t start_ns = thread_cpu_ns();
-  for (int i = 0; i < 1000; i++) EXPECT_FALSE(test.store.begin_move(in_file));
+  for (int i = 0; i < 1000; i++) EXPECT_FALSE(test.store.file().begin_move(in_file));
   EXPECT_LT(thread_cpu_ns() - start_ns, 1'000'000'000u);
 }
 

@@ -27,7 +27,7 @@ struct Node : TestStore {
   explicit Node(uint32_t room) : TestStore(2 * room, room * kBytes) {}
 
   ObjectRef add(uint64_t number, CopyRole role, Retention retention) {
-    store.set_time(now_ns += kMs);
+    store.uses().set_time(now_ns += kMs);
     const SessionId creator = role == CopyRole::kPrimary ? 1 : kPullSession;
     const auto created = store.create({.id = numbered_id(number),
                                        .data_bytes = kBytes,
@@ -72,12 +72,12 @@ struct Node : TestStore {
 TEST(Recency, tells_the_time_since_the_last_use) {
   Node node(8);
   const ObjectRef ref = node.own(0);
-  node.store.set_time(node.now_ns + 50 * kMs);
-  EXPECT_EQ((node.store.age_ns(ref).value() + 100) / kMs, 50U);
-  node.store.refresh(ref);
-  EXPECT_EQ(node.store.age_ns(ref), 0U);
+  node.store.uses().set_time(node.now_ns + 50 * kMs);
+  EXPECT_EQ((node.store.uses().age_ns(ref).value() + 100) / kMs, 50U);
+  node.store.uses().refresh(ref);
+  EXPECT_EQ(node.store.uses().age_ns(ref), 0U);
   node.store.remove(numbered_id(0));
-  EXPECT_FALSE(node.store.age_ns(ref));
+  EXPECT_FALSE(node.store.uses().age_ns(ref));
 }
 
 TEST(Recency, evicts_by_the_ages_that_objects_were_given) {
@@ -90,7 +90,7 @@ TEST(Recency, evicts_by_the_ages_that_objects_were_given) {
   for (uint64_t number = 0; number < kCount; number++) {
     const auto place = std::ranges::find(oldest_first, number) - oldest_first.begin();
     // Most are older than the store.
-    node.store.set_age(refs[number], (kCount - static_cast<uint64_t>(place)) * 10 * kMs);
+    node.store.uses().set_age(refs[number], (kCount - static_cast<uint64_t>(place)) * 10 * kMs);
   }
   ASSERT_TRUE(node.is_consistent());
   for (uint64_t i = 0; i < kCount / 2; i++) node.own(node.fresh++);
@@ -146,7 +146,7 @@ TEST(Recency, does_not_count_the_touches_of_a_put_batch_as_later_than_other_uses
     }
   };
   end_put_batch();
-  node.store.refresh(refs[3]);  // another node reads it
+  node.store.uses().refresh(refs[3]);  // another node reads it
   node.own(node.fresh++);
   EXPECT_FALSE(node.has(2));
   node.readers.touches.push_back(refs[3].slot);  // of a session whose log is read first
@@ -160,11 +160,11 @@ TEST(Recency, does_not_take_a_lookup_for_the_read_of_a_prefetched_object) {
   Node node(3);
   node.get(kRemote);
   const ObjectRef prefetched = node.get(kRemote + 1);
-  node.store.expect_reader(prefetched);
+  node.store.uses().expect_reader(prefetched);
   node.get(kRemote + 2);
   node.readers.touches.push_back(prefetched.slot | kTouchIsRefresh);
   node.get(kRemote + 3);
-  EXPECT_TRUE(node.store.is_unread(prefetched));
+  EXPECT_TRUE(node.store.uses().is_unread(prefetched));
 }
 
 TEST(NewCopies, displace_each_other_and_not_the_cache_objects_of_the_node) {

@@ -63,7 +63,7 @@ TEST(Retention, kept_objects_that_fill_the_table_are_named_by_scope) {
   EXPECT_FALSE(test.has_room());
   const std::vector<Blocker> expected = {{Blocker::Why::kKept, 0, "", {2, 2 * kKiB}, 7},
                                          {Blocker::Why::kKept, 0, "", {1, kKiB}, kNoScope}};
-  EXPECT_EQ(test.store.blockers(10), expected);
+  EXPECT_EQ(test.store.room().blockers(10), expected);
 }
 
 TEST(Retention, only_a_primary_is_kept) {
@@ -81,13 +81,14 @@ TEST(Retention, only_a_primary_is_kept) {
 
 TEST(Retention, a_plain_object_that_was_made_kept_stays_so_when_it_leaves_the_fallback_file) {
   Store test(64, kKiB);
-  test.store.set_fallback(FileRoom::kGranuleBytes);
+  test.store.file().set_capacity(FileRoom::kGranuleBytes);
   const ObjectRef in_file = test.store.create_in_file(Store::spec(1, kDefault)).value().ref;
   ASSERT_TRUE(test.store.seal(in_file, 1));
   ASSERT_TRUE(test.store.keep(in_file));
   EXPECT_FALSE(test.store.create_in_file(Store::spec(2, kDefault)));
-  ASSERT_EQ(test.store.list_movable(10).size(), 1u);
-  ASSERT_TRUE(test.store.end_move(in_file, test.store.begin_move(in_file).value().ref));
+  ASSERT_EQ(test.store.file().list_movable(10).size(), 1u);
+  ASSERT_TRUE(
+      test.store.file().end_move(in_file, test.store.file().begin_move(in_file).value().ref));
   EXPECT_FALSE(test.has_room());
   EXPECT_TRUE(test.is_consistent());
 }
@@ -112,7 +113,7 @@ TEST(Retention, cache_objects_wait_for_storage_unless_it_fails) {
   test.add(2, kCache);
   test.add(3, kCache);
   EXPECT_FALSE(test.has_room());
-  test.store.set_storage_failing(true);
+  test.store.room().set_storage_failing(true);
   test.add(4, kKeep);
   EXPECT_FALSE(test.has(2));
   EXPECT_TRUE(test.has(3));

@@ -54,7 +54,7 @@ struct LargeStore : TestStore {
       put(kNew / 2 + number, 128 * kKiB);
     }
     for (uint32_t number = 0; number < kObjects; number += 20) store.withdraw(numbered_id(number));
-    store.reap();
+    store.reaper().reap();
     store.keep_only_copies(none);
   }
   // Calls `slice` until it returns true, and returns how often.
@@ -77,7 +77,7 @@ struct LargeStore : TestStore {
     bool is_created = false;
     const int calls = in_slices([&] {
       is_created = store.create({numbered_id(kNew), bytes, 0, 1}, kWork).has_value();
-      return !store.is_clearing();
+      return !store.room().is_clearing();
     });
     return is_created ? calls : -calls;
   }
@@ -123,25 +123,25 @@ TEST(Slices, a_hopeless_create_disturbs_nothing_and_is_explained) {
   const uint64_t disturbed = test.disturbed();
   EXPECT_LT(test.create_in_slices(1024 * kKiB), -2);
   EXPECT_EQ(test.disturbed(), disturbed);
-  EXPECT_EQ(test.store.fragmentation().largest_gap_bytes, 1099 * kKiB);
+  EXPECT_EQ(test.store.room().fragmentation().largest_gap_bytes, 1099 * kKiB);
 }
 
 TEST(Slices, many_views_are_sorted_in_slices_and_not_again_while_nothing_changes) {
   LargeStore test;
   for (uint32_t number = 0; number < kObjects; number += 4) test.readers.pin(1, test.refs[number]);
   EXPECT_LT(test.create_in_slices(8 * kKiB), -4);
-  const Fragmentation found = test.store.fragmentation();
+  const Fragmentation found = test.store.room().fragmentation();
   EXPECT_EQ(found.largest_gap_bytes, 3 * kKiB);
   EXPECT_EQ(found.unheld_bytes, kObjects / 4 * 3 * kKiB);
   const CreateSpec spec{numbered_id(kNew), 8 * kKiB, 0, 1};
   EXPECT_FALSE(test.store.create(spec, kWork, Search::kQuick));
-  EXPECT_FALSE(test.store.is_clearing());
+  EXPECT_FALSE(test.store.room().is_clearing());
   // The ledger does not show a release.
   for (const uint32_t number : {30'000U, 30'004U}) test.readers.release(1, test.refs[number]);
   bool is_created = false;
   test.in_slices([&] {
     is_created = test.store.create(spec, kWork, Search::kQuick).has_value();
-    return !test.store.is_clearing();
+    return !test.store.room().is_clearing();
   });
   EXPECT_TRUE(is_created);
 }
@@ -158,7 +158,7 @@ TEST(Slices, a_create_that_lost_a_race_with_a_view_does_not_fail_the_next) {
       for (uint32_t number = 0; number < 16; number++) {
         if (number % 4 != 3) test.store.withdraw(numbered_id(number));
       }
-      test.store.reap();
+      test.store.reaper().reap();
       uint32_t bits = pattern;
       test.readers.on_scan = [&] {
         test.readers.release_all(1);
@@ -186,9 +186,9 @@ TEST(Slices, many_unsealed_objects_divide_the_arena_too) {
   do {
     ASSERT_FALSE(test.store.create({numbered_id(kNew), 8 * kKiB, 0, 1}, kWork));
     calls++;
-  } while (test.store.is_clearing());
+  } while (test.store.room().is_clearing());
   EXPECT_GT(calls, 2);
-  EXPECT_EQ(test.store.fragmentation().largest_gap_bytes, 7 * kKiB);
+  EXPECT_EQ(test.store.room().fragmentation().largest_gap_bytes, 7 * kKiB);
   EXPECT_EQ(test.store.counters().evicted.objects, 0U);
 }
 
@@ -353,10 +353,10 @@ TEST(Slices, what_a_dead_client_left_unsealed_goes_in_slices_and_blocks_no_id) {
   constexpr uint32_t kUnsealed = 3 * Reaper::kFreedMax;
   TestStore test(2 * kUnsealed, 2 * kUnsealed * kKiB);
   for (uint32_t number = 0; number < kUnsealed; number++) ASSERT_TRUE(test.create(number, kKiB, 7));
-  EXPECT_EQ(test.store.end_session(7), kUnsealed);
+  EXPECT_EQ(test.store.reaper().end_session(7), kUnsealed);
   EXPECT_EQ(test.store.ledger().unsealed.objects, kUnsealed - Reaper::kFreedMax);
   test.put(kUnsealed - 1, kKiB);
-  while (test.store.has_withdrawn()) ASSERT_EQ(test.store.reap(), Reaper::kFreedMax);
+  while (test.store.reaper().has_work()) ASSERT_EQ(test.store.reaper().reap(), Reaper::kFreedMax);
   EXPECT_EQ(test.store.ledger().unsealed.objects, 0U);
   EXPECT_TRUE(test.has(kUnsealed - 1));
   EXPECT_TRUE(test.is_consistent());
@@ -364,7 +364,8 @@ TEST(Slices, what_a_dead_client_left_unsealed_goes_in_slices_and_blocks_no_id) {
 
 TEST(Slices, withheld_objects_are_dropped_in_slices) {
   LargeStore test;
-  for (uint32_t number = 0; number < 20'000; number++) test.store.withhold(numbered_id(number));
+  for (uint32_t number = 0; number < 20'000; number++)
+    test.store.withheld().add(numbered_id(number));
   EXPECT_GT(test.create_in_slices(20'000 * kKiB), 4);
   EXPECT_EQ(test.disturbed(), 0U);
 }
@@ -373,7 +374,7 @@ TEST(Slices, cache_objects_are_given_up_behind_many_others) {
   TestStore test(kObjects + 1, kObjects * kKiB);
   const NoneTaken none;
   test.store.keep_only_copies(none);
-  test.store.set_storage_failing(true);
+  test.store.room().set_storage_failing(true);
   Attributes cache;
   cache.retention = Retention::kCache;
   for (uint32_t number = 0; number < kObjects; number++) {
@@ -383,7 +384,7 @@ TEST(Slices, cache_objects_are_given_up_behind_many_others) {
   }
   int calls = 1;
   for (; !test.store.create({numbered_id(kNew), kKiB, 0, 1}, kWork); calls++) {
-    ASSERT_TRUE(test.store.is_clearing());
+    ASSERT_TRUE(test.store.room().is_clearing());
     ASSERT_LT(calls, 20);
   }
   EXPECT_GT(calls, 7);
@@ -409,7 +410,7 @@ TEST(Slices, a_recount_follows_what_happens_between_its_slices) {
       }
       if (i % 50 == 0 && test.store.hold(test.refs[i])) test.store.release_hold(test.refs[i]);
     }
-    EXPECT_EQ(test.store.recount_slice(), test.store.recount());
+    EXPECT_EQ(test.store.recount_slice(), test.store.inventory().recount());
   }
   EXPECT_TRUE(test.is_consistent());
 }

@@ -61,7 +61,7 @@ class Watcher : public StoreListener {
 struct WatchedStore : TestStore {
   WatchedStore(uint32_t slot_count, uint64_t arena_bytes)
       : TestStore(slot_count, arena_bytes), watcher(table) {
-    store.add_listener(watcher);
+    store.listeners().add(watcher);
   }
   // Creates, and shows a part.
   ObjectRef show(uint64_t number, SessionId session = 1) {
@@ -107,9 +107,9 @@ TEST(StoreListener, hears_once_of_what_is_removed_while_it_is_read) {
   test.readers.pin(1, ref);
   test.store.remove(numbered_id(1));
   EXPECT_EQ(test.watcher.gone, 1);
-  EXPECT_TRUE(test.store.has_withdrawn());
+  EXPECT_TRUE(test.store.reaper().has_work());
   test.readers.release(1, ref);
-  EXPECT_EQ(test.store.reap(), 1u);
+  EXPECT_EQ(test.store.reaper().reap(), 1u);
   EXPECT_EQ(test.watcher.gone, 1);
 }
 
@@ -120,7 +120,7 @@ TEST(StoreListener, hears_nothing_of_what_was_never_shown) {
   ASSERT_TRUE(test.create(2, 100).has_value());
   test.store.remove(numbered_id(2));
   ASSERT_TRUE(test.create(3, 100, 7).has_value());
-  EXPECT_EQ(test.store.end_session(7), 1u);
+  EXPECT_EQ(test.store.reaper().end_session(7), 1u);
   EXPECT_EQ(test.watcher.gone, 0);
 }
 
@@ -135,7 +135,7 @@ TEST(StoreListener, hears_once_of_what_was_shown_in_part) {
   EXPECT_FALSE(test.store.seal(removed, 1).has_value());
   EXPECT_EQ(test.watcher.gone, 2);
   test.show(3, 7);
-  EXPECT_EQ(test.store.end_session(7), 1u);
+  EXPECT_EQ(test.store.reaper().end_session(7), 1u);
   EXPECT_EQ(test.watcher.gone, 3);
   ASSERT_TRUE(test.store.seal(test.show(4), 1).has_value());
   EXPECT_EQ(test.watcher.gone, 3);
@@ -145,7 +145,7 @@ TEST(StoreListener, hears_once_of_what_was_shown_in_part) {
 TEST(StoreListener, can_be_taken_away) {
   WatchedStore test(8, 64 * kKiB);
   test.put(1, 100);
-  test.store.remove_listener(test.watcher);
+  test.store.listeners().remove(test.watcher);
   test.store.remove(numbered_id(1));
   test.put(2, 100);
   EXPECT_EQ(test.watcher.gone, 0);

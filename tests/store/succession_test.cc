@@ -44,7 +44,7 @@ TEST_F(Succession, keeps_place_version_role_and_state) {
   old_.put(4, kBytes);
   ASSERT_TRUE(old_.store.pin(numbered_id(4), "owner"));
   old_.put(5, kBytes);
-  old_.store.withhold(numbered_id(5));
+  old_.store.withheld().add(numbered_id(5));
   old_.put(6, kBytes);
   old_.store.withdraw(numbered_id(6));
   const ObjectRef unsealed = old_.create(7, kBytes, 9).value().ref;
@@ -58,7 +58,7 @@ TEST_F(Succession, keeps_place_version_role_and_state) {
   EXPECT_EQ(again.offset, first.offset);
   EXPECT_EQ(again.version, first.version);
   EXPECT_TRUE(new_.store.unpin(numbered_id(4), "owner"));
-  EXPECT_TRUE(new_.store.release_withheld(numbered_id(5)));
+  EXPECT_TRUE(new_.store.withheld().release(numbered_id(5)));
   EXPECT_FALSE(new_.has(6));
   EXPECT_GT(new_.store.seal(unsealed, 9).value().version, first.version);
 }

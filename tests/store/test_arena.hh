@@ -17,7 +17,7 @@ class TestArena {
  public:
   TestArena(ObjectStore& store, uint64_t arena_bytes)
       : bytes_(arena_bytes), noise_((arena_bytes + kStarts) / sizeof(uint64_t) + 1) {
-    store.set_arena(bytes_);
+    store.mover().set_arena(bytes_);
     for (size_t i = 0; i < noise_.size(); i++) noise_[i] = (i + 1) * 0x9e3779b97f4a7c15;
   }
 

@@ -33,7 +33,7 @@ struct TestStore {
   // Whether the books agree with the objects.
   bool is_consistent() {
     store.check_invariants();
-    return store.ledger() == store.recount();
+    return store.ledger() == store.inventory().recount();
   }
 
   TestSegment segment;
