@@ -35,7 +35,7 @@
 #include "node/status/status_report.hh"
 #include "spill/disk/local_spill.hh"
 #include "store/host/shared_memory.hh"
-#include "store/object_extent.hh"
+#include "store/object_entry.hh"
 
 namespace obj {
 namespace {
@@ -176,7 +176,7 @@ uint64_t manifest_bytes_of(const ObjectStore& store) {
   constexpr uint64_t kManifestEntryBytes = 128;
   const uint64_t name_bytes =
       store.names().name_bytes() / std::max<uint64_t>(store.names().size(), 1);
-  return store.slots_taken() * (kManifestEntryBytes + name_bytes);
+  return store.table().slots_taken() * (kManifestEntryBytes + name_bytes);
 }
 
 // A handover holds a manifest and two tables. Empty: they fit.
@@ -417,7 +417,7 @@ Node::~Node() {
 void Node::give_back_memory() {
   if (sessions_.size() == 0 || !knows_all_views_) return;
   core_.store().remove_all();
-  core_.store().visit_free(
+  core_.store().room().visit_free(
       [this](uint64_t offset, uint64_t size_bytes) { arena_.give_back(offset, size_bytes); });
 }
 
@@ -575,7 +575,7 @@ void Node::close_for_handover(Bequest& bequest) {
   journal_.sync([is_synced](const Result<void>&, const std::string&) { *is_synced = true; });
   turn_cluster(0);
   turn_cluster_until([&] { return *is_synced; });
-  core_.store().advance_move();  // while those who follow a move are there
+  core_.store().mover().advance();  // while those who follow a move are there
   if (cluster_) save_guests(cluster_->objects().replication().host(), core_.store(), bequest);
   buffers_.set_cards(nullptr);
   cluster_.reset();
@@ -717,7 +717,7 @@ Node::Unstored Node::held_by_memory_alone() const {
       if (sight && sight->is_kept && !sight->is_being_spilled) kept++;
     }
   }
-  for (const Placement& each : core_.store().list_withheld(SIZE_MAX)) {
+  for (const Placement& each : core_.store().withheld().list(SIZE_MAX)) {
     held.objects++;
     held.bytes += extent_bytes(each);
     if (each.attributes.is_kept()) kept++;

@@ -18,9 +18,9 @@ NodeCore::NodeCore(const Setup& setup)
   parts_.self = setup.self;
   parts_.machine_clock = setup.clock;
   parts_.journal = setup.journal;
-  store_.set_origin_of([this](const Placement& placement) { return origin_of(placement); });
+  store_.mover().set_origin_of([this](const Placement& placement) { return origin_of(placement); });
   parts_.puts.set_origin_of(std::bind_front(&NodeCore::origin_of, this));
-  store_.set_workers(parts_.workers, [this] { admission_.wake(); });
+  store_.mover().set_workers(parts_.workers, [this] { admission_.wake(); });
   store_.clock() = setup.clock;
   parts_.ranges = &ranges_;
   parts_.lifetimes = &lifetimes_.emplace(parts_);
@@ -31,7 +31,7 @@ NodeCore::NodeCore(const Setup& setup)
 
 void NodeCore::attach(FallbackFile& file, uint64_t grace_ns) {
   parts_.fallback = &file;
-  store_.set_fallback(file.size_bytes());
+  store_.file().set_capacity(file.size_bytes());
   service_.set_fallback_grace(grace_ns);
   const auto is_stored = [this](const Placement& placement) {
     return parts_.storage != nullptr && parts_.storage->outlives(placement);
@@ -85,7 +85,7 @@ void NodeCore::step_cluster(uint64_t now_ns) {
 // The directory client goes first, so that no timer trusts a lease that has ended.
 inline void NodeCore::run_timers(uint64_t now_ns) {
   service_.set_time(now_ns);
-  store_.set_time(now_ns);
+  store_.uses().set_time(now_ns);
   if (parts_.cluster != nullptr) {
     network_->step(now_ns);
     parts_.cluster->step(now_ns);

@@ -181,7 +181,7 @@ void NodeParts::refuse(RequestId request, const Access& access, const Deed& deed
 
 AttributesRef NodeParts::attributes_of(const ObjectId& id) const {
   if (const auto sight = store.look_up(id)) return sight->placement.attributes;
-  if (const auto held = store.withheld(id)) return held->attributes;
+  if (const auto held = store.withheld().find(id)) return held->attributes;
   if (storage == nullptr) return {};
   const SpilledObject* record = storage->find(id);
   if (record == nullptr) record = storage->withheld().find(id);
@@ -229,11 +229,11 @@ const std::string& NodeParts::memory_holders() {
   std::string& text = cached_holders;
   if (!text.empty()) return text;
   const Ledger& ledger = store.ledger();
-  if (store.is_table_full()) {
+  if (store.room().is_table_full()) {
     text = "the table is full of objects (raise objects_max); ";
   }
   text += size_text(ledger.free_bytes) + " of " + size_text(ledger.capacity_bytes) + " free";
-  cached_fragmentation = store.fragmentation();
+  cached_fragmentation = store.room().fragmentation();
   if (cached_fragmentation.largest_gap_bytes < cached_fragmentation.unheld_bytes) {
     text += "; objects in use split the arena, and the largest gap between them has " +
             size_text(cached_fragmentation.largest_gap_bytes);
@@ -242,7 +242,7 @@ const std::string& NodeParts::memory_holders() {
     text += "; " + size_text(ledger.fallback.bytes) + " of " +
             size_text(ledger.fallback_capacity_bytes) + " in use in the fallback file";
   }
-  for (const Blocker& blocker : store.blockers(kNamedMax)) {
+  for (const Blocker& blocker : store.room().blockers(kNamedMax)) {
     text += "; " + size_text(blocker.held.bytes) + " in " + std::to_string(blocker.held.objects) +
             " " + blocker_text(blocker, *this);
   }

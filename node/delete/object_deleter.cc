@@ -69,7 +69,7 @@ void ObjectDeleter::remove(const ObjectId& id, const LocalPut& put) {
   if (put.hidden == LocalPut::Hidden::kSuperseded) {
     parts_.storage->remove_extra({id, put.version});
   } else if (is_in_memory) {
-    parts_.store.remove_withheld(id);
+    parts_.store.withheld().remove(id);
     gets_.on_withheld_gone(id);
     parts_.admission.wake();
   } else {

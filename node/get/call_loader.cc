@@ -8,7 +8,7 @@
 
 #include "fabric/pull/pull_options.hh"
 #include "node/network/remote_objects.hh"
-#include "store/object_extent.hh"
+#include "store/object_entry.hh"
 
 namespace obj {
 namespace {

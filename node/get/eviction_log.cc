@@ -18,7 +18,7 @@ constexpr const char* kCacheEvictionHint =
 }  // namespace
 
 EvictionLog::EvictionLog(const NodeParts& parts) : parts_(parts) {
-  parts_.store.add_listener(*this);
+  parts_.store.listeners().add(*this);
 }
 
 // With storage, a primary is evicted only after it was spilled, unless it is a cache object.

@@ -23,7 +23,7 @@ class EvictionLog : private ChangeListener {
   static constexpr size_t kEntriesMax = 65'536;
 
   explicit EvictionLog(const NodeParts& parts);
-  ~EvictionLog() override { parts_.store.remove_listener(*this); }
+  ~EvictionLog() override { parts_.store.listeners().remove(*this); }
 
   // For evictions from storage. The store reports those from memory.
   void add(const ObjectId& id);

@@ -378,7 +378,7 @@ bool GetService::find_all(Call& call) {
   bool are_all_there = true;
   for (CallMember& member : call.members) {
     if (member.state != CallMember::State::kInMemory) continue;
-    if (parts_.store.is_sealed(member.ref) || member.is_replaced) continue;
+    if (parts_.store.inventory().has_sealed(member.ref) || member.is_replaced) continue;
     loader_.look_again(member);
     are_all_there = false;
   }

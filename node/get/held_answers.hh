@@ -21,7 +21,7 @@ class HeldAnswers final : public Answers {
 
   void complete(SessionId session, const session::Completion& completion,
                 const std::string& detail) override {
-    if (store_.moving()) return complete_or_hold(session, completion, detail);
+    if (store_.table().moving()) return complete_or_hold(session, completion, detail);
     answers_.complete(session, completion, detail);
   }
 
@@ -61,7 +61,7 @@ class HeldAnswers final : public Answers {
     }
   }
   bool is_moving(const session::Completion& completion) const {
-    return store_.moving() == ObjectRef{completion.slot, completion.generation};
+    return store_.table().moving() == ObjectRef{completion.slot, completion.generation};
   }
 
   Answers& answers_;

@@ -45,7 +45,7 @@ Miss MissReasons::stored(const SpillCopy& copy, bool lacks_room) {
   std::string why = "it is in storage, and was not back in memory in time";
   const std::string storage_error = parts_.storage->spiller().why_no_room();
   const uint64_t bytes = transfer_bytes(copy.data_bytes, copy.metadata_bytes);
-  if (!storage_error.empty() && !parts_.store.could_fit_in_reserve(bytes)) {
+  if (!storage_error.empty() && !parts_.store.room().could_fit_in_reserve(bytes)) {
     const Ledger& ledger = parts_.store.ledger();
     why += "; " + storage_error + ", and it is larger than the " +
            size_text(ledger.reserve_capacity_bytes) +

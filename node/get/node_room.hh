@@ -9,7 +9,7 @@
 #include "node/get/call.hh"
 #include "node/get/call_room.hh"
 #include "node/network/remote_objects.hh"
-#include "store/object_extent.hh"
+#include "store/object_entry.hh"
 
 namespace obj {
 
@@ -34,9 +34,10 @@ class NodeRoom final : public CallRoom {
   uint64_t overflow_bytes() const override {
     return store_.ledger().reserve_capacity_bytes + store_.ledger().fallback_capacity_bytes;
   }
-  uint64_t unread_bytes() const override { return store_.unread_bytes(); }
+  uint64_t unread_bytes() const override { return store_.uses().unread_bytes(); }
   uint64_t room_for_copies() const override {
-    return store_.room_for_copies() + store_.being_pulled().bytes + store_.being_restored().bytes;
+    return store_.room().room_for_copies() + store_.room().being_pulled().bytes +
+           store_.room().being_restored().bytes;
   }
   // Gets queue behind these reads.
   uint64_t restoring_bytes_max() const override {
@@ -52,7 +53,8 @@ class NodeRoom final : public CallRoom {
   }
   bool is_stalled() const override {
     if (!queue_.is_load_stuck() && !queue_.is_create_stuck()) return false;
-    const uint64_t loading = store_.being_pulled().objects + store_.being_restored().objects;
+    const uint64_t loading =
+        store_.room().being_pulled().objects + store_.room().being_restored().objects;
     return loading == 0 && !queue_.needs_turn();
   }
   bool has_holds() const override {

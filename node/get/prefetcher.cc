@@ -55,14 +55,14 @@ void Prefetcher::step(uint64_t now_ns) {
   constexpr size_t kSliceIds = 512;  // in one turn of the loop
   constexpr uint64_t kPollNs = 10'000'000;
   parts_.now_ns = now_ns;
-  const uint64_t unread_bytes = parts_.store.unread_bytes();
+  const uint64_t unread_bytes = parts_.store.uses().unread_bytes();
   if (unread_.look(now_ns)) queue_.forget_ended();
-  if (parts_.store.unread_bytes() < unread_bytes) parts_.admission.wake();
+  if (parts_.store.uses().unread_bytes() < unread_bytes) parts_.admission.wake();
   timer_.fire_by(unread_.next_deadline_ns());
   if (queue_.is_empty()) return;
   // A prefetch of an id that never appears holds its subscription. When such calls have used up the
   // limit for a long time, the oldest are cancelled.
-  const bool is_stuck = !has_room_for_calls() && parts_.store.unread_bytes() == 0 &&
+  const bool is_stuck = !has_room_for_calls() && parts_.store.uses().unread_bytes() == 0 &&
                         now_ns - progress_at_ns_ >= ReadAhead::kPatienceNs;
   if (is_stuck) gets_.cancel_oldest_prefetches(8 * kSliceIds);
   if (!has_room_for_calls()) return timer_.fire_by(now_ns + kPollNs);

@@ -11,7 +11,7 @@
 #include "node/get/locations.hh"
 #include "node/get/use_notices.hh"
 #include "node/scope/lifetimes.hh"
-#include "store/object_extent.hh"
+#include "store/object_entry.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -53,7 +53,7 @@ PullDriver::PullDriver(NodeParts& parts, directory::DirectoryClient& directory,
       news_timer_(parts.timers, [this](uint64_t now_ns) { work(false, now_ns); }),
       deadline_timer_(parts.timers, [this](uint64_t now_ns) { work(true, now_ns); }),
       stalls_timer_(parts.timers, [this](uint64_t now_ns) { park_stalled(now_ns); }) {
-  store_.add_listener(*this);
+  store_.listeners().add(*this);
 }
 
 // ---- what is wanted -----------------------------------------------------------------------------
@@ -323,7 +323,7 @@ void PullDriver::handle(const pull_action::Reserve& action) {
   if (shape.attributes.is_cache()) has_pulled_cache_ = true;
   copy.ref.reset();
   copy.is_shown = false;
-  const bool would_drop = !has_storage_ && store_.room_for_copies() < shape.extent_bytes;
+  const bool would_drop = !has_storage_ && store_.room().room_for_copies() < shape.extent_bytes;
   const WantedObject* const object = would_drop ? manager_.find_wanted(action.id) : nullptr;
   const auto go_on = [this, pull = action.pull] {
     now_ns_ = news_timer_.now_ns();

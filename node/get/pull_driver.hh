@@ -37,7 +37,7 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
   PullDriver(NodeParts& parts, directory::DirectoryClient& directory, DirectoryQueries& queries,
              RemoteRestores& restores, LossWatch& losses, UseNotices& uses, WarmUp warm_up,
              const PullOptions& options, uint64_t seed);
-  ~PullDriver() override { store_.remove_listener(*this); }
+  ~PullDriver() override { store_.listeners().remove(*this); }
 
   // For a change. The driver acts on it in this iteration or the next.
   PullManager& manager() {

@@ -17,8 +17,8 @@ class ReadAhead : private ChangeListener {
   // since a training run may take a minute to warm up.
   static constexpr uint64_t kPatienceNs = 120'000'000'000;
 
-  explicit ReadAhead(ObjectStore& store) : store_(store) { store_.add_listener(*this); }
-  ~ReadAhead() override { store_.remove_listener(*this); }
+  explicit ReadAhead(ObjectStore& store) : store_(store) { store_.listeners().add(*this); }
+  ~ReadAhead() override { store_.listeners().remove(*this); }
 
   // A copy that is here has a reader who has yet to come. Told already: no effect.
   void add(ObjectRef copy, uint64_t now_ns);

@@ -68,8 +68,8 @@ void UseNotices::dial(uint32_t node, Holder& holder) {
 void UseNotices::take(PeerId peer, const peer_wire::UseNotice& notice) {
   uint64_t& stamp = stamps_[peer];
   for (const peer_wire::UseNotice::Use& use : notice.uses) {
-    stamp = use.follows && stamp != 0 ? stamp - 1 : store_.begin_batch();
-    store_.refresh(use.id, stamp);
+    stamp = use.follows && stamp != 0 ? stamp - 1 : store_.uses().begin_batch();
+    store_.uses().refresh(use.id, stamp);
   }
 }
 

@@ -118,7 +118,7 @@ session::VersionedPresence LookupService::find_here(const ObjectId& id,
   using session::Place;
   const auto sight = parts_.store.look_up(id);
   if (sight && sight->sealed) {
-    parts_.store.refresh(sight->placement.ref);
+    parts_.store.uses().refresh(sight->placement.ref);
     const Placement& here = sight->placement;
     note_shown(id, here.version, here.attributes);
     return {{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version};

@@ -23,7 +23,7 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
       saved_clock_(parts.store.clock(), parts.machine_clock, parts.journal),
       inherited_(parts.journal, *parts.tombstones, parts.self.node),
       review_(parts, timer_, std::bind_front(&Membership::confirm, this)),
-      had_records_(has_hidden_copies() || parts.store.slots_used() > 0),
+      had_records_(has_hidden_copies() || parts.store.table().first_unused() > 0),
       holds_inventory_(review_.is_starting()) {
   review_.set_policy(policy);
   parts.tombstones->on_dropped([this] { want_flush(); });

@@ -143,7 +143,7 @@ void ReturnReview::forget_doubts() {
 
 // They are served until the answer comes, one round trip later. Pulls under way count too.
 void ReturnReview::list_served(bool with_doubted) {
-  for (uint32_t slot = 0; slot < parts_.store.slots_used(); slot++) {
+  for (uint32_t slot = 0; slot < parts_.store.table().first_unused(); slot++) {
     const auto sight = parts_.store.look_at_slot(slot);
     if (!sight) continue;
     const PutName put{sight->placement.id, sight->placement.version};
@@ -269,14 +269,14 @@ void ReturnReview::release(const PutName& put) {
   if (sight && !is_pulled && (!sight->sealed || sight->placement.version < put.version)) return;
   if (record != nullptr && record->copy.version < put.version) return;
   if (is_pulled) parts_.deleter->delete_here(put.id, ObjectDeleter::Scope::kMemoryOnly);
-  const auto held = parts_.store.withheld(put.id);
+  const auto held = parts_.store.withheld().find(put.id);
   if (!held || held->version != put.version) return parts_.storage->release_withheld(put.id);
   if (parts_.lifetimes->covers(*held, CopyArrival::kInMemory)) {
     parts_.lifetimes->free_ended(put.id, put.version, held->data_bytes + held->metadata_bytes);
-  } else if (const auto released = parts_.store.release_withheld(put.id)) {
+  } else if (const auto released = parts_.store.withheld().release(put.id)) {
     parts_.gets->on_sealed(*released);
   } else if (record != nullptr || (sight && !is_pulled)) {
-    parts_.store.remove_withheld(put.id);
+    parts_.store.withheld().remove(put.id);
   }
   parts_.admission.wake();
 }
@@ -292,7 +292,7 @@ void ReturnReview::withhold(const PutName& put) {
   } else if (!is_in_memory) {
     return;
   } else if (sight->sealed && sight->placement.role == CopyRole::kPrimary) {
-    parts_.store.withhold(put.id);
+    parts_.store.withheld().add(put.id);
   }
   // It also makes the gets look again that wait for the record.
   if (is_in_memory || !sight) {

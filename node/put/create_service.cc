@@ -109,7 +109,7 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
     detail = "the arena has " + size_text(capacity_bytes) + " (object_store_memory)";
   }
   parts_.answer(request, outcome_of(error), detail,
-                parts_.store.is_table_full() ? session::kFullTable : 0);
+                parts_.store.room().is_table_full() ? session::kFullTable : 0);
 }
 
 // An inline put must not overtake waiting creates, and it cannot wait, because its bytes are in the
@@ -118,7 +118,7 @@ void CreateService::put(RequestId request, const op::PutInline& put,
                         std::span<const std::byte> staging) {
   if (refuse(request, put.attributes)) return;
   if (refuse_over_withheld(parts_, request, put.id, put.attributes)) return;
-  if (parts_.admission.waiting() > 0 || parts_.store.is_clearing()) {
+  if (parts_.admission.waiting() > 0 || parts_.store.room().is_clearing()) {
     return parts_.answer(request, Outcome::kNoRoom);
   }
   if (refuse_at_limit(request, put.id)) return;
@@ -159,7 +159,7 @@ bool CreateService::cancel(RequestId request) {
 
 void CreateService::end_session(SessionId session) {
   parts_.admission.cancel_session(session);
-  parts_.store.end_session(session);
+  parts_.store.reaper().end_session(session);
   parts_.admission.wake();
 }
 
@@ -168,23 +168,25 @@ void CreateService::advance() {
   const uint64_t now_ns = parts_.now_ns;
   update_release_doorbell();
   // A waiting ticket continues the move itself.
-  if (parts_.store.moving() && !parts_.store.is_copying() && !admission.needs_turn()) {
-    parts_.store.advance_move(Admission::kEvictionsMax);
+  if (parts_.store.table().moving() && !parts_.store.mover().is_copying() &&
+      !admission.needs_turn()) {
+    parts_.store.mover().advance(Admission::kEvictionsMax);
     admission.wake();
   }
   const bool is_woken = admission.take_wake();
   const bool is_scan_due = rescan_at_ns_ != kForeverNs && (is_woken || now_ns >= rescan_at_ns_);
   if (is_scan_due || admission.next_deadline_ns() <= now_ns || admission.needs_turn()) {
-    const bool has_freed = parts_.store.reap() > 0;
+    const bool has_freed = parts_.store.reaper().reap() > 0;
     admission.retry(now_ns, outcomes_);
     deliver_outcomes();
     rescan_at_ns_ = has_freed ? now_ns : now_ns + kRescanNs;  // there may be more
   }
   if (admission.waiting() > 0 && !admission.needs_turn()) handle_no_room();
   update_release_doorbell();
-  const bool has_more = admission.needs_turn() || parts_.store.moving();  // to evict or to move
+  const bool has_more =
+      admission.needs_turn() || parts_.store.table().moving();  // to evict or to move
   // The workers' report starts a step. Deadlines can wait for it as long as for a scan.
-  if (parts_.store.is_copying()) return alarm_.fire_at(now_ns + kRescanNs);
+  if (parts_.store.mover().is_copying()) return alarm_.fire_at(now_ns + kRescanNs);
   alarm_.fire_at(has_more ? now_ns : std::min(admission.next_deadline_ns(), rescan_at_ns_));
 }
 
@@ -208,7 +210,7 @@ void CreateService::handle_no_room() {
     if (now_ns >= grace_ns) parts_.admission.use_fallback(now_ns - grace_ns, outcomes_);
     deliver_outcomes();
     // The file will have more room once this range is zeroed.
-    if (parts_.store.next_dirty(FileRoom::kGranuleBytes)) return;
+    if (parts_.store.file().next_dirty(FileRoom::kGranuleBytes)) return;
   }
   if (!has_storage_failed) return;
   parts_.admission.fail_creates(outcomes_);
@@ -222,7 +224,7 @@ void CreateService::update_release_doorbell() {
   const bool began = wanted && !releases_wanted_;
   if (wanted != releases_wanted_) readers_.want_releases(wanted);
   releases_wanted_ = wanted;
-  if (!wanted && !parts_.store.has_withdrawn()) {
+  if (!wanted && !parts_.store.reaper().has_work()) {
     rescan_at_ns_ = kForeverNs;
   } else if (began || rescan_at_ns_ == kForeverNs) {
     // A client may have released a view just before it saw the flag: scan once more now.

@@ -44,7 +44,8 @@ class CreateService : private AdmissionListener {
   bool has_pressure() const {
     const Admission& admission = parts_.admission;
     return rescan_at_ns_ != kForeverNs || admission.waiting() > 0 || admission.needs_turn() ||
-           gets_.admission().waiting() > 0 || parts_.store.has_withdrawn() || parts_.store.moving();
+           gets_.admission().waiting() > 0 || parts_.store.reaper().has_work() ||
+           parts_.store.table().moving();
   }
   void advance();
 

@@ -38,7 +38,7 @@ std::vector<LocalPut> LocalPuts::list(const ObjectId& id) const {
       puts.push_back(in_storage(record->copy, kWithheld));
     }
   }
-  if (const auto held = store_.withheld(id)) puts.push_back(in_memory(*held, kWithheld));
+  if (const auto held = store_.withheld().find(id)) puts.push_back(in_memory(*held, kWithheld));
   if (const auto object = indexed(id)) puts.push_back(*object);
   if (const auto* const record = storage_ != nullptr ? storage_->find(id) : nullptr) {
     puts.push_back(in_storage(record->copy, kNo));
@@ -64,7 +64,7 @@ std::optional<LocalPut> LocalPuts::withheld(const ObjectId& id, Version version)
 
 std::vector<directory::PutName> LocalPuts::all_withheld() const {
   std::vector<directory::PutName> puts;
-  for (const Placement& each : store_.list_withheld(SIZE_MAX))
+  for (const Placement& each : store_.withheld().list(SIZE_MAX))
     puts.push_back({each.id, each.version});
   if (storage_ == nullptr) return puts;
   storage_->withheld().for_each(

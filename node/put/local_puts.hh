@@ -59,7 +59,7 @@ class LocalPuts {
 
   // The puts of all ids that are hidden for this reason.
   [[nodiscard]] uint64_t withheld_count() const {
-    return store_.withheld_count() +
+    return store_.withheld().size() +
            (storage_ != nullptr ? storage_->withheld().totals().objects : 0);
   }
   [[nodiscard]] uint64_t staged_count() const { return staged_.size(); }

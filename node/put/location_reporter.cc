@@ -18,12 +18,12 @@ LocationReporter::LocationReporter(NodeParts& parts, directory::DirectoryClient&
       puts_(puts),
       deletes_(deletes),
       orphans_(directory, parts.timers) {
-  parts_.store.add_listener(*this);
+  parts_.store.listeners().add(*this);
   if (parts_.storage != nullptr) parts_.storage->add_record_listener(*this);
 }
 
 LocationReporter::~LocationReporter() {
-  parts_.store.remove_listener(*this);
+  parts_.store.listeners().remove(*this);
   if (parts_.storage != nullptr) parts_.storage->remove_record_listener(*this);
 }
 

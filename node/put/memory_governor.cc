@@ -37,7 +37,7 @@ uint64_t MemoryGovernor::objects() const {
   const uint64_t stored = storage == nullptr ? 0
                                              : storage->spilled().totals().only_objects +
                                                    storage->withheld().totals().objects;
-  return parts_.store.slots_taken() + stored + parts_.admission.waiting_creates();
+  return parts_.store.table().slots_taken() + stored + parts_.admission.waiting_creates();
 }
 
 // A node at its limit must still be able to spill all that it has, and to start again with that.
@@ -100,10 +100,10 @@ bool MemoryGovernor::evict() {
   uint64_t evicted = storage != nullptr ? storage->evict_cold_cache(kGovernorBatch) : 0;
   // Other objects with a record would leave memory and gain nothing.
   const bool is_worth_it = storage == nullptr || storage->spilled().cache_bytes(true) > 0 ||
-                           store.has_unrecorded_droppable();
+                           store.room().has_unrecorded_droppable();
   if (evicted == 0 && is_worth_it) {
-    if (store.moving()) return true;  // it ends within a few steps
-    evicted = store.evict_coldest(kGovernorBatch);
+    if (store.table().moving()) return true;  // it ends within a few steps
+    evicted = store.room().evict_coldest(kGovernorBatch);
     parts_.admission.wake();
   }
   counters_.evicted_objects += evicted;

@@ -27,7 +27,7 @@ void PutService::on_admitted() {
 void PutService::add(const FilledPut& filled) {
   const SessionId session = filled.request.session;
   if (may_have_staged_) {
-    const auto staged = parts_.store.staged(filled.ref, session);
+    const auto staged = parts_.store.staged().find(filled.ref, session);
     if (staged) return replacer_.add(filled, *staged);
   }
   const bool is_exclusive =

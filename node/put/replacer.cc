@@ -121,13 +121,14 @@ std::optional<PutFailure> Replacer::hide_later_put(const OpenPut& put) {
 std::optional<PutFailure> Replacer::objection(const OpenPut& put) const {
   const ObjectId& id = put.id();
   const SessionId creator = put.object.version != 0 ? kStagedSession : put.filled.request.session;
-  if (!parts_.store.staged(put.object.ref, creator)) {
+  if (!parts_.store.staged().find(put.object.ref, creator)) {
     return PutFailure{Outcome::kNotFound};  // its scope has ended
   }
   if (parts_.cluster != nullptr && parts_.cluster->replication().is_closed()) {
     return PutFailure{Outcome::kUnavailable, "this node is stopping: use another node"};
   }
-  if (!parts_.store.can_link(id)) return PutFailure{Outcome::kLimit, "its index chain is full"};
+  if (!parts_.store.staged().can_link(id))
+    return PutFailure{Outcome::kLimit, "its index chain is full"};
   const std::optional<Version> wanted = put.filled.terms.condition();
   if (!wanted) return std::nullopt;
   if (parts_.is_withheld(id) && (*wanted == 0 || parts_.cluster == nullptr)) {
@@ -375,7 +376,8 @@ void Replacer::give_back(OpenPut& put) {
     return;
   }
   parts_.staged.take_back(put.name());
-  if (parts_.store.staged(put.object.ref, kStagedSession)) parts_.store.drop_staged(put.object.ref);
+  if (parts_.store.staged().find(put.object.ref, kStagedSession))
+    parts_.store.staged().drop(put.object.ref);
 }
 
 void Replacer::end(OpenPut& put) {

@@ -22,7 +22,7 @@ class Replacer {
  public:
   Replacer(NodeParts& parts, GetService& gets, ObjectDeleter& deleter, OpenPuts& puts);
 
-  // REQUIRES: ObjectStore::staged() has returned `object`.
+  // REQUIRES: StagedObjects::find() has returned `object`.
   void add(const FilledPut& filled, const Placement& object);
   // Its replicas, or else its record, are complete or have failed.
   void on_copied(OpenPut& put, const PutFailure& end);

@@ -231,7 +231,7 @@ void ScopedPuts::on_ended(ScopeId scope) {
     }
     const ObjectRef ref{entry->first.second, entry->second.generation};
     if (parts_.store.look(ref)) parts_.store.withdraw(entry->second.id);
-    parts_.store.remove_staged(ref);
+    parts_.store.staged().remove(ref);
     entry = release(unsealed_, entry);
   }
 }

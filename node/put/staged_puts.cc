@@ -6,7 +6,7 @@
 namespace obj {
 
 Placement StagedPuts::add(ObjectRef ref, Version version, uint32_t origin) {
-  Placement object = store_.complete_staged(ref, version, origin);
+  Placement object = store_.staged().complete(ref, version, origin);
   entries_.emplace(PutName{object.id, version}, Entry{object});
   return object;
 }
@@ -68,11 +68,11 @@ std::optional<Placement> StagedPuts::extract(const PutName& put) {
 // No get runs between the removal and the seal, and a client that misses the object in the table
 // asks. The reports of the two changes merge into one.
 std::optional<Placement> StagedPuts::publish(const PutName& put) {
-  if (!store_.can_link(put.id)) drop(put);
+  if (!store_.staged().can_link(put.id)) drop(put);
   const std::optional<Placement> staged = extract(put);
   if (!staged) return std::nullopt;
   const directory::deletes::OwnCopy replaced = hooks_.make_way(put.id);
-  store_.link_staged(staged->ref);
+  store_.staged().link(staged->ref);
   Placement object = store_.seal(staged->ref, kStagedSession).value();
   if (object.role == CopyRole::kSecondary) object = store_.promote(object.ref).value();
   if (object.attributes.is_durable() && storage_ != nullptr) storage_->offer_extra(put);
@@ -94,7 +94,7 @@ void StagedPuts::drop(const PutName& put, bool keeps_record) {
   const std::optional<Placement> staged = extract(put);
   if (!staged) return;
   keeps_record ? storage_->offer_extra(put) : remove_record(*staged);
-  store_.drop_staged(staged->ref);
+  store_.staged().drop(staged->ref);
   admission_.wake();
   hooks_.on_dropped(put);
 }

@@ -42,7 +42,7 @@ class StagedPuts {
   void set_hooks(Hooks hooks) { hooks_ = std::move(hooks); }
   void attach(Storage& storage) { storage_ = &storage; }
 
-  // Takes a filled object over as that put. REQUIRES: ObjectStore::staged(), and !find() of the
+  // Takes a filled object over as that put. REQUIRES: StagedObjects::find(), and !find() of the
   // put.
   Placement add(ObjectRef ref, Version version, uint32_t origin);
   // Null: there is none.

@@ -269,7 +269,7 @@ void Drainer::finish_if_empty() {
     return;
   }
   uint64_t unsealed = 0;
-  for (const Blocker& blocker : parts_.store.blockers(UINT32_MAX)) {
+  for (const Blocker& blocker : parts_.store.room().blockers(UINT32_MAX)) {
     if (blocker.why == Blocker::Why::kUnsealed) unsealed += blocker.held.objects;
   }
   if (unsealed > 0) {

@@ -64,7 +64,7 @@ bool NodeStop::is_handing_on(uint64_t now_ns) {
 // holders.
 void NodeStop::find_losses() {
   const Replication& replication = objects_.replication();
-  for (uint32_t slot = 0; slot < parts_.store.slots_used(); slot++) {
+  for (uint32_t slot = 0; slot < parts_.store.table().first_unused(); slot++) {
     if (!replication.host().is_foreign(slot)) continue;
     const auto sight = parts_.store.look_at_slot(slot);
     if (!sight || !sight->is_kept || parts_.find_record(sight->placement.id) != nullptr) continue;

@@ -10,8 +10,8 @@
 #include "node/network/remote_objects.hh"
 #include "node/replicas/replication.hh"
 #include "node/scope/lifetimes.hh"
-#include "store/object_extent.hh"
-#include "store/room/footprint.hh"
+#include "store/object_entry.hh"
+#include "store/extent_allocator.hh"
 
 namespace obj {
 namespace {
@@ -48,7 +48,7 @@ Space need_of(const CreateSpec& spec) {
 bool lacks_hole(NodeParts& node) {
   const CreateSpec* const front = node.admission.front();
   if (front == nullptr || node.admission.needs_turn()) return false;
-  const Fragmentation found = node.store.fragmentation();
+  const Fragmentation found = node.store.room().fragmentation();
   return extent_bytes(front->data_bytes, front->metadata_bytes) <=
          std::min(found.unheld_bytes, found.largest_gap_bytes);
 }
@@ -154,9 +154,10 @@ std::string PoolGiver::why_no_help() const {
 
 void PoolGiver::plan(bool is_taking) {
   ObjectStore& store = parts_.store;
-  const uint64_t allocated_bytes = store.allocated_bytes();
+  const uint64_t allocated_bytes = store.inventory().allocated_bytes();
   const bool has_allocated = std::exchange(allocated_bytes_, allocated_bytes) != allocated_bytes;
-  wants_headroom_ = wants_headroom_ || (has_allocated && !is_taking && store.has_had_cache());
+  wants_headroom_ =
+      wants_headroom_ || (has_allocated && !is_taking && store.inventory().has_had_cache());
   if (vacancy_ && now_ns_ >= refused_since_ns_ + kRefusalNs) {
     vacancy_.reset();
     refused_.clear();
@@ -210,7 +211,7 @@ void PoolGiver::rest() {
 
 // The spiller then chooses what leaves memory, and calls divert().
 bool PoolGiver::is_spilling() const {
-  return parts_.storage != nullptr && !parts_.store.is_storage_failing();
+  return parts_.storage != nullptr && !parts_.store.room().is_storage_failing();
 }
 
 bool PoolGiver::has_file_room(uint64_t bytes) const {
@@ -225,7 +226,7 @@ bool PoolGiver::give_droppable(const Admission::Demand& demand) {
   const Admission& admission = parts_.admission;
   const bool is_awaited = demand.all.slots > 0;
   const Space headroom = part_of(parts_.admission.budget().capacity(), kPoolHeadroomShare);
-  const Space free = space_of(store.free_room(Footprint::kPageBytes));
+  const Space free = space_of(store.room().free_room(Footprint::kPageBytes));
   Choice choice{.for_cache = demand.all + headroom, .gained = free + leaving_};
   // With storage they are never dropped, so they move only for a put that would fail.
   if (is_awaited && (parts_.storage == nullptr || !has_file_room(demand.first.bytes))) {
@@ -234,11 +235,11 @@ bool PoolGiver::give_droppable(const Admission::Demand& demand) {
   if (open_.size() > kOffersMax / 2) return true;
   const ColdVisitor visit = [&](const ColdObject& cold) { return choose(cold, choice); };
   if (is_awaited || !choice.for_cache.fits_into(choice.gained)) {
-    store.visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
+    store.room().visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
   }
   if (open_.empty() && !choice.last && choice.has_victim && lacks_hole(parts_)) {
     choice.gained.bytes = 0;
-    store.visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
+    store.room().visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
   }
   wants_headroom_ = wants_headroom_ && choice.last == Fate::kLater;
   if (!open_.empty()) return true;
@@ -271,7 +272,8 @@ void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<B
   const BlockedCall first =
       is_for_create ? BlockedCall{create->id, demand.first} : call.value_or(BlockedCall{});
   if (kept.objects == 0 || first.need == Space{}) return blocked_.reset();
-  const Space padding{store.ledger().free_bytes - store.free_room(first.need.bytes).bytes, 0};
+  const Space padding{store.ledger().free_bytes - store.room().free_room(first.need.bytes).bytes,
+                      0};
   Space gained = room_beside_kept(first.id) - padding;
   if (!first.need.fits_into(parts_.admission.budget().room() + space_of(kept))) return;
   if (first.need.fits_into(gained)) {
@@ -285,7 +287,7 @@ void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<B
   const Space need = first.need + (is_for_create ? demand.kept_behind : Space{});
   const uint64_t ahead_bytes =
       std::min(store.ledger().capacity_bytes / kKeptAheadShare, kKeptAheadBytesMax);
-  store.visit_coldest(Shelf::kKept, kColdLooksMax, [&](const ColdObject& cold) {
+  store.room().visit_coldest(Shelf::kKept, kColdLooksMax, [&](const ColdObject& cold) {
     const Placement& object = cold.placement;
     const Space after = gained + Space{memory_of(object), 1};
     if (need.fits_into(gained) && after.bytes > need.bytes + ahead_bytes) return false;
@@ -347,7 +349,7 @@ void PoolGiver::rescue() {
 // True: it has seen all slots, and all offers have ended.
 bool PoolGiver::walk(Round& round) {
   const ObjectStore& store = parts_.store;
-  for (uint32_t looks = 0; round.slot < store.slots_used(); round.slot++) {
+  for (uint32_t looks = 0; round.slot < store.table().first_unused(); round.slot++) {
     if (looks++ == kRescueLooksMax) {
       timer_.wake();
       return false;
@@ -362,7 +364,7 @@ bool PoolGiver::walk(Round& round) {
 }
 
 // A guest leaves also if storage would keep it, since its users need it while this node is down.
-PoolGiver::Fate PoolGiver::rescue_object(const Sight& sight, const StoredAtStop& stored) {
+PoolGiver::Fate PoolGiver::rescue_object(const ObjectInfo& sight, const StoredAtStop& stored) {
   const Placement& object = sight.placement;
   Storage* const storage = parts_.storage;
   if (sight.is_being_spilled) return Fate::kUnwanted;
@@ -389,7 +391,7 @@ replication::Guest PoolGiver::guest_of(const Placement& object) const {
   const bool is_kept = (sight && sight->is_kept) || (parts_.storage != nullptr && !is_cache);
   const ScopeId scope = object.attributes->scope;
   return {.bytes = memory_of(object),
-          .age_ns = store.age_ns(object.ref).value_or(0),
+          .age_ns = store.uses().age_ns(object.ref).value_or(0),
           .is_kept = is_kept,
           .is_cache = is_cache && !is_kept,
           .scope = scope,

@@ -138,7 +138,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   };
 
   [[nodiscard]] uint64_t mark() const {
-    return parts_.admission.wakes() + parts_.store.allocated_bytes();
+    return parts_.admission.wakes() + parts_.store.inventory().allocated_bytes();
   }
   void plan(bool is_taking);
   void check_progress();
@@ -153,7 +153,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   [[nodiscard]] bool divert(const Placement& object);
   void rescue();
   [[nodiscard]] bool walk(Round& round);
-  [[nodiscard]] Fate rescue_object(const Sight& sight, const StoredAtStop& stored);
+  [[nodiscard]] Fate rescue_object(const ObjectInfo& sight, const StoredAtStop& stored);
   [[nodiscard]] replication::Guest guest_of(const Placement& object) const;
   Fate offer(const Placement& object, const replication::Guest& guest);
   [[nodiscard]] bool has_window(uint64_t bytes) const;

@@ -5,7 +5,7 @@
 
 #include "node/network/remote_objects.hh"
 #include "node/scope/lifetimes.hh"
-#include "store/object_extent.hh"
+#include "store/object_entry.hh"
 
 namespace obj {
 namespace {
@@ -27,9 +27,9 @@ replication::Vacancy PoolHost::vacancy() const {
   ObjectStore& store = parts_.store;
   if (!takes_guests_ || !parts_.admission.budget().takes_objects()) return {};
   const Ledger& ledger = store.ledger();
-  const SpareRoom spare = store.spare_room();
+  const SpareRoom spare = store.room().spare_room();
   const uint64_t own_bytes = ledger.capacity_bytes / kOwnClientsShare;
-  const bool has_slots = spare.free.objects > store.arena_slot_count() / kPoolHeadroomShare;
+  const bool has_slots = spare.free.objects > store.room().arena_slot_count() / kPoolHeadroomShare;
   const uint64_t free_bytes = has_slots ? spare.free.bytes + spare.new_copy_bytes : 0;
   // Guests stay below the spiller's default threshold, or they would fill this node's disk. Those
   // that a stop would lose may fill it.
@@ -41,10 +41,10 @@ replication::Vacancy PoolHost::vacancy() const {
             .rescue_bytes = std::max(free_bytes, spillable_bytes)};
   }
   const uint64_t fixed_objects = ledger.kept_in_place.objects + ledger.owner_pinned.objects;
-  const uint64_t own_slots = store.arena_slot_count() / kOwnClientsShare;
+  const uint64_t own_slots = store.room().arena_slot_count() / kOwnClientsShare;
   const uint64_t room_bytes =
       spare.free.bytes + spare.new_copy_bytes + spare.clean.bytes + spare.only_copies.bytes;
-  const bool has_kept_slots = fixed_objects + own_slots < store.arena_slot_count();
+  const bool has_kept_slots = fixed_objects + own_slots < store.room().arena_slot_count();
   return {.free_bytes = bytes_beyond(free_bytes, ledger.capacity_bytes / kPoolHeadroomShare),
           .kept_bytes = has_kept_slots ? bytes_beyond(room_bytes, own_bytes) : 0,
           .rescue_bytes = room_bytes,
@@ -71,7 +71,7 @@ std::optional<Placement> PoolHost::take(const Placement& copy, const replication
   }
   auto primary = guest.is_kept ? store.keep(copy.ref) : store.promote(copy.ref);
   if (!primary) return std::nullopt;
-  store.set_age(copy.ref, guest.age_ns);
+  store.uses().set_age(copy.ref, guest.age_ns);
   add_guest(copy);
   taken_.objects++;
   taken_.bytes += extent_bytes(copy);
@@ -80,17 +80,17 @@ std::optional<Placement> PoolHost::take(const Placement& copy, const replication
 
 void PoolHost::give_way(uint64_t bytes) {
   ObjectStore& store = parts_.store;
-  uint64_t room_bytes = store.room_for_copies();
+  uint64_t room_bytes = store.room().room_for_copies();
   if (room_bytes >= bytes || plain_guest_bytes_ == 0 || parts_.storage != nullptr) return;
   std::vector<ObjectRef> victims;
-  store.visit_coldest(Shelf::kEvictable, kGuestLooksMax, [&](const ColdObject& cold) {
+  store.room().visit_coldest(Shelf::kEvictable, kGuestLooksMax, [&](const ColdObject& cold) {
     const Placement& each = cold.placement;
     if (cold.is_pinned || !is_guest(each.ref.slot) || plain_bytes_of(each) == 0) return true;
     victims.push_back(each.ref);
     room_bytes += plain_bytes_of(each);
     return room_bytes < bytes;
   });
-  store.evict(victims);
+  store.room().evict(victims);
 }
 
 void PoolHost::add_guest(const Placement& guest) {
@@ -103,7 +103,7 @@ void PoolHost::add_guest(const Placement& guest) {
 }
 
 void PoolHost::add_foreign(uint32_t slot) {
-  is_foreign_.resize(std::max<size_t>(is_foreign_.size(), parts_.store.slots_used()));
+  is_foreign_.resize(std::max<size_t>(is_foreign_.size(), parts_.store.table().first_unused()));
   is_foreign_[slot] = true;
 }
 

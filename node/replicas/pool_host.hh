@@ -23,11 +23,11 @@ inline constexpr uint64_t kPoolHeadroomShare = 16;
 class PoolHost : private ChangeListener {
  public:
   PoolHost(NodeParts& parts, bool takes_guests) : parts_(parts), takes_guests_(takes_guests) {
-    parts_.store.add_listener(*this);
+    parts_.store.listeners().add(*this);
   }
   PoolHost(const PoolHost&) = delete;
   PoolHost& operator=(const PoolHost&) = delete;
-  ~PoolHost() override { parts_.store.remove_listener(*this); }
+  ~PoolHost() override { parts_.store.listeners().remove(*this); }
 
   [[nodiscard]] bool takes_guests() const { return takes_guests_; }
   // The node stops, so it takes no guests and no other copies.
@@ -47,7 +47,7 @@ class PoolHost : private ChangeListener {
   // For replicas and drains. Plain guests give way to those, since they are here only for as long
   // as the memory is spare.
   [[nodiscard]] uint64_t room_for_copies() const {
-    return parts_.store.room_for_copies() + plain_guest_bytes_;
+    return parts_.store.room().room_for_copies() + plain_guest_bytes_;
   }
   [[nodiscard]] uint64_t plain_guest_bytes() const { return plain_guest_bytes_; }
   // Evicts the coldest plain guests until the store has this much room for copies.

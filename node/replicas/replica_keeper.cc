@@ -9,7 +9,7 @@
 
 #include "node/get/get_service.hh"
 #include "node/replicas/replication.hh"
-#include "store/object_extent.hh"
+#include "store/object_entry.hh"
 
 namespace obj {
 
@@ -77,7 +77,7 @@ void ReplicaKeeper::take_guest(const Fetch& fetch) {
   }
   replication::Guest guest = fetch.guest;
   const uint64_t pulled_ns = now_ns_ - fetch.ordered_ns;
-  const uint64_t own_age_ns = parts_.store.age_ns(sight->placement.ref).value_or(0);
+  const uint64_t own_age_ns = parts_.store.uses().age_ns(sight->placement.ref).value_or(0);
   guest.age_ns = fetch.is_pulled ? guest.age_ns + pulled_ns : std::min(guest.age_ns, own_age_ns);
   const std::optional<Placement> primary = fetch.host->take(sight->placement, guest);
   if (primary) report_(*primary);

@@ -147,11 +147,12 @@ std::expected<void, std::string> adopt_node(const HandoverParts& parts, Inherita
 void adopt_guests(PoolHost& host, const ObjectStore& store, const Inheritance& inheritance) {
   for (const manifest::Guests& guests : inheritance.reader().all<manifest::Guests>()) {
     for (const uint32_t slot : guests.slots) {
-      const auto sight = slot < store.slots_used() ? store.look_at_slot(slot) : std::nullopt;
+      const auto sight =
+          slot < store.table().first_unused() ? store.look_at_slot(slot) : std::nullopt;
       if (sight && sight->sealed) host.add_guest(sight->placement);
     }
     for (const uint32_t slot : guests.foreign_slots) {
-      if (slot < store.slots_used() && store.look_at_slot(slot)) host.add_foreign(slot);
+      if (slot < store.table().first_unused() && store.look_at_slot(slot)) host.add_foreign(slot);
     }
   }
 }

@@ -18,7 +18,7 @@
 #include "base/byte_codec.hh"
 #include "base/fields.hh"
 #include "directory/scope_record.hh"
-#include "store/saved_object.hh"
+#include "store/succession.hh"
 
 namespace obj::manifest {
 

@@ -134,7 +134,7 @@ std::string why_busy(const HandoverParts& parts) {
 }
 
 void freeze_sessions(const HandoverParts& parts, Bequest& bequest) {
-  parts.core.store().learn_uses();
+  parts.core.store().uses().learn();
   parts.sessions.flush();
   save_long_gets(parts, bequest);
   const std::vector<Session*> sessions = parts.sessions.all();
@@ -155,7 +155,7 @@ void freeze_sessions(const HandoverParts& parts, Bequest& bequest) {
 void save_guests(const PoolHost& host, const ObjectStore& store, Bequest& bequest) {
   constexpr size_t kSlotsMax = 8192;  // a message has less than 64 KiB
   manifest::Guests guests;
-  for (uint32_t slot = 0; slot < store.slots_used(); slot++) {
+  for (uint32_t slot = 0; slot < store.table().first_unused(); slot++) {
     if (!host.is_foreign(slot)) continue;
     (host.is_guest(slot) ? guests.slots : guests.foreign_slots).push_back(slot);
     if (guests.slots.size() + guests.foreign_slots.size() == kSlotsMax)

@@ -14,13 +14,13 @@ Lifetimes::Lifetimes(NodeParts& parts)
       timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
       table_(parts.store.clock(), uses_, parts.journal, timer_),
       index_(parts.store.clock(), uses_, table_, timer_) {
-  parts_.store.add_listener(index_);
+  parts_.store.listeners().add(index_);
   table_.add_listener([this](const ScopeTable::Ending& ending) { index_.on_end(ending); });
   // After the index has read the clock, since the stored versions may be ahead of it.
   table_.load();
 }
 
-Lifetimes::~Lifetimes() { parts_.store.remove_listener(index_); }
+Lifetimes::~Lifetimes() { parts_.store.listeners().remove(index_); }
 
 void Lifetimes::attach(Storage& storage) {
   table_.attach(storage);

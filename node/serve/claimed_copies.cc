@@ -10,13 +10,13 @@ namespace obj {
 
 ClaimedCopies::ClaimedCopies(NodeParts& parts, ReplacedCopies& replaced)
     : parts_(parts), replaced_(replaced) {
-  if (parts_.storage == nullptr) parts_.store.add_listener(*this);
+  if (parts_.storage == nullptr) parts_.store.listeners().add(*this);
   parts_.admission.set_last_resort(
       [this] { return replaced_.drop_all() || set_level(Level::kNone); });
 }
 
 ClaimedCopies::~ClaimedCopies() {
-  if (parts_.storage == nullptr) parts_.store.remove_listener(*this);
+  if (parts_.storage == nullptr) parts_.store.listeners().remove(*this);
   parts_.admission.set_last_resort(nullptr);
 }
 

@@ -27,7 +27,7 @@ Result<ReadSource::Held> HeldCopies::hold(const ObjectId& id, uint32_t slot, uin
   const auto sighting = look(id, slot, generation);
   if (!sighting) return std::unexpected(sighting.error());
   pins_.add({slot, generation});
-  store_.refresh({slot, generation});
+  store_.uses().refresh({slot, generation});
   if (sighting->ready_bytes > kOneReadBytes) lease(slot, generation);
   return Held{arena_.subspan(sighting->offset, sighting->ready_bytes), *sighting};
 }

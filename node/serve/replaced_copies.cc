@@ -54,7 +54,7 @@ void ReplacedCopies::step(uint64_t now_ns) {
     for (auto copy = copies_.begin(); copy != copies_.end();) {
       copy = copy->second.expires_ns <= now_ns ? erase(copy) : std::next(copy);
     }
-    if (copies_.size() < count) parts_.store.reap();
+    if (copies_.size() < count) parts_.store.reaper().reap();
   }
   if (copies_.empty()) return;
   timer_.watch();  // for an allocation that gets stuck

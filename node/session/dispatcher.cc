@@ -59,7 +59,7 @@ Dispatcher::Dispatcher(NodeParts& parts, Readers& readers)
       prefetcher_(parts_, gets_),
       deleter_(parts_, gets_),
       creates_(parts_, gets_, puts_, readers, parts.arena) {
-  parts.store.set_arena(parts.arena);
+  parts.store.mover().set_arena(parts.arena);
   parts.gets = &gets_;
   parts.restore_listener = &gets_;
   parts.prefetcher = &prefetcher_;
@@ -147,7 +147,7 @@ bool Dispatcher::permits_restart(const Access& access) {
 void Dispatcher::advance(uint64_t now_ns) {
   parts_.now_ns = now_ns;
   // These two read all pin cells, so they run once for all deletes and stats of the iteration.
-  parts_.store.reap_withdrawn();
+  parts_.store.reaper().reap_if_due();
   if (!stats_.empty()) answer_stats();
   gets_.advance();
   if (creates_.has_pressure()) creates_.advance();

@@ -20,7 +20,7 @@ constexpr uint32_t kListingVisitsMax = 8192;
 // ListCursor::epoch among the unnamed objects: the slots are done, and the position is a record's.
 constexpr uint64_t kAmongRecords = 1;
 
-ListedObject listed_from(const Sight& sight) {
+ListedObject listed_from(const ObjectInfo& sight) {
   const Placement& placement = sight.placement;
   return {.id = placement.id,
           .state = sight.sealed ? ListedState::kSealed : ListedState::kCreating,
@@ -65,7 +65,7 @@ void list_names(const ListingSources& sources, const ListQuery& query, PageBuild
 // restore could put the object into a slot that was passed already.
 void list_slots(const ListingSources& sources, PageBuilder& builder) {
   ListCursor& next = builder.page.next;
-  for (uint32_t visits = 0; next.position < sources.store.slots_used(); visits++) {
+  for (uint32_t visits = 0; next.position < sources.store.table().first_unused(); visits++) {
     if (builder.room() == 0 || visits == kListingVisitsMax) return;
     const auto sight = sources.store.look_at_slot(next.position++);
     if (!sight || !sight->placement.attributes->name.empty()) continue;

@@ -45,7 +45,7 @@ Json json_of(const Ledger& ledger, const Holding& held) {
 Json arena_json(const StatusSources& sources) {
   return {{"capacity_bytes", sources.store.ledger().capacity_bytes},
           {"free_bytes", sources.store.ledger().free_bytes},
-          {"largest_free_bytes", sources.store.largest_free_bytes()},
+          {"largest_free_bytes", sources.store.room().largest_free_bytes()},
           {"pages", sources.arena.pages_text()},
           {"small_page_bytes", sources.arena.small_page_bytes()},
           {"numa", sources.numa.text},
@@ -219,7 +219,7 @@ Json config_json(const NodeConfig& config) {
 
 std::string status_report(const StatusSources& sources, const Auditor::Finding* audit,
                           uint64_t now_ns) {
-  const std::vector<Blocker> blockers = sources.store.blockers(UINT32_MAX);
+  const std::vector<Blocker> blockers = sources.store.room().blockers(UINT32_MAX);
   Json report{{"version", OBJD_VERSION},
               {"pid", ::getpid()},
               {"uptime_s", seconds_between(sources.started_ns, now_ns)},

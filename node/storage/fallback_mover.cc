@@ -36,7 +36,7 @@ uint64_t FallbackMover::advance(uint64_t now_ns) {
   is_used&& file_.whole_bytes() < file_.size_bytes() ? mend(now_ns) : clean(now_ns);
   if (now_ns < retry_at_ns_) return now_ns;
   // One move at a time, and the core may sleep while workers do that one.
-  if (store_.moving()) return now_ns + kLookEveryNs;
+  if (store_.table().moving()) return now_ns + kLookEveryNs;
   if (move_ && move_->is_read) {
     end_move(now_ns);
     return now_ns;
@@ -70,10 +70,10 @@ void FallbackMover::clean(uint64_t now_ns) {
   if (cleaning_ && !cleaning_->is_done) return;
   if (const auto ended = std::exchange(cleaning_, std::nullopt)) {
     if (!ended->zeroed) return note_error(ended->zeroed.error(), now_ns);
-    store_.cleaned(ended->range);
+    store_.file().cleaned(ended->range);
     is_failing_ = false;
   }
-  const auto range = store_.next_dirty(kCleanedBytes);
+  const auto range = store_.file().next_dirty(kCleanedBytes);
   if (!range) return;
   Cleaning& cleaning = cleaning_.emplace(Cleaning{*range});
   jobs_->post([&file = file_, &cleaning] { cleaning.zeroed = file.zero(cleaning.range); },
@@ -88,9 +88,9 @@ void FallbackMover::begin_move(uint64_t now_ns) {
   look_at_ns_ = now_ns + kLookEveryNs;
   if (admission_.waiting() > 0) return;
   if (now_ns >= unreadable_until_ns_) unreadable_.clear();
-  for (const Placement& from : store_.list_movable(kTriedMax + unreadable_.size())) {
+  for (const Placement& from : store_.file().list_movable(kTriedMax + unreadable_.size())) {
     if (is_unreadable(from.ref)) continue;
-    const auto copy = store_.begin_move(from.ref);
+    const auto copy = store_.file().begin_move(from.ref);
     if (copy) {
       // Its room stays as it is until the copy is whole, whoever removes it.
       pins_.add(from.ref);
@@ -104,7 +104,7 @@ void FallbackMover::begin_move(uint64_t now_ns) {
             alarm_.wake();
           });
     }
-    if (store_.is_clearing()) {
+    if (store_.room().is_clearing()) {
       look_at_ns_ = now_ns;  // the arena makes room for it, a part at a time
       return;
     }
@@ -121,7 +121,7 @@ void FallbackMover::end_move(uint64_t now_ns) {
   }
   const Move move = *std::exchange(move_, std::nullopt);
   pins_.remove(move.from.ref);
-  if (!store_.end_move(move.from.ref, move.copy)) {
+  if (!store_.file().end_move(move.from.ref, move.copy)) {
     counters_.vain_moves++;
     return;
   }

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/check.hh"
-#include "store/object_extent.hh"
+#include "store/object_entry.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {

@@ -7,7 +7,7 @@
 #include "base/check.hh"
 #include "base/log.hh"
 #include "base/size_text.hh"
-#include "store/object_extent.hh"
+#include "store/object_entry.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -51,7 +51,7 @@ void Spiller::step(const CreateSpec* waiting, uint64_t now_ns) {
     if (waiting != nullptr) relieve_create(*waiting, now_ns);
     relieve_watermark(now_ns);
     relieve_table(now_ns);
-    if (store_.withheld_count() > 0) write_withheld(now_ns);
+    if (store_.withheld().size() > 0) write_withheld(now_ns);
   } else if (failing_since_ns_ != kForeverNs) {
     next_deadline_ns_ = retry_at_ns_;
   }
@@ -142,9 +142,9 @@ void Spiller::relieve_watermark(uint64_t now_ns) {
 // Tiny objects fill the table long before the arena. Without this, each put into a full table would
 // wait for a write and a sync of its own.
 void Spiller::relieve_table(uint64_t now_ns) {
-  const uint64_t low_slots = share(store_.slot_count(), options_.low);
+  const uint64_t low_slots = share(store_.table().slot_count(), options_.low);
   const uint64_t unsafe = unsafe_slots();
-  if (unsafe > share(store_.slot_count(), options_.high)) is_table_above_ = true;
+  if (unsafe > share(store_.table().slot_count(), options_.high)) is_table_above_ = true;
   if (unsafe <= low_slots) is_table_above_ = false;
   if (!is_table_above_ || bytes_in_flight_ >= options_.in_flight_bytes_max) return;
   if (!may_look(now_ns, look_at_ns_)) return;
@@ -158,7 +158,7 @@ void Spiller::relieve_table(uint64_t now_ns) {
 // Nobody can read them, so they leave memory at once.
 void Spiller::write_withheld(uint64_t now_ns) {
   if (!may_look(now_ns, withheld_look_at_ns_)) return;
-  for (const Placement& placement : store_.list_withheld(options_.batch_objects_max)) {
+  for (const Placement& placement : store_.withheld().list(options_.batch_objects_max)) {
     if (bytes_in_flight_ >= options_.in_flight_bytes_max) break;
     if (find_write(placement.ref) == nullptr) begin(placement, false);
   }
@@ -183,7 +183,7 @@ void Spiller::begin_chosen(bool is_for_create) {
 // on_removed() keeps it if it is deleted.
 Spiller::Write& Spiller::begin(const Placement& placement, bool is_for_create) {
   const bool is_marked = store_.set_safety(placement.ref, Safety::kBeingSpilled);
-  OBJ_CHECK(is_marked || store_.staged(placement.ref, kStagedSession));
+  OBJ_CHECK(is_marked || store_.staged().find(placement.ref, kStagedSession));
   if (free_writes_.empty()) {
     free_writes_.push_back(static_cast<uint32_t>(writes_.size()));
     writes_.emplace_back();
@@ -310,7 +310,7 @@ void Spiller::for_each_unsafe(Unsafe which, Visit visit) const {
         visit(placement);
     }
   }
-  for (const Placement& placement : store_.list_withheld(SIZE_MAX)) visit(placement);
+  for (const Placement& placement : store_.withheld().list(SIZE_MAX)) visit(placement);
 }
 
 size_t Spiller::request_all(Unsafe which) {
@@ -367,8 +367,8 @@ void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, ui
   counters_.written.bytes += write.bytes;
   if (write.is_staged) {
     events_.on_staged({write.copy, *place});
-  } else if (store_.is_withheld(write.ref)) {
-    store_.remove_withheld(write.copy.id);
+  } else if (store_.withheld().contains(write.ref)) {
+    store_.withheld().remove(write.copy.id);
     events_.on_withheld_safe({write.copy, *place});
   } else {
     note_safe({write.copy, *place, write.ref, true});

@@ -58,10 +58,10 @@ Storage::Storage(NodeParts& parts, SpillTier& tier, const StorageOptions& option
       alarm_(parts.timers) {
   alarm_.wake();
   store_.keep_only_copies(spilled_);
-  store_.add_listener(*this);
+  store_.listeners().add(*this);
 }
 
-Storage::~Storage() { store_.remove_listener(*this); }
+Storage::~Storage() { store_.listeners().remove(*this); }
 
 void Storage::found(const FoundRecord& record) { add_found(record, spilled_); }
 
@@ -104,8 +104,8 @@ void Storage::step(uint64_t now_ns) {
     }
   }
   admission_.set_can_spill(!spiller_.is_failing());
-  store_.set_storage_failing(spiller_.is_failing());
-  store_.keep_room_in_file(spilled_.largest_bytes());
+  store_.room().set_storage_failing(spiller_.is_failing());
+  store_.file().keep_room(spilled_.largest_bytes());
   restorer_.step(now_ns);
   scrubber_.step(now_ns);
   ranges_.step();
@@ -117,7 +117,7 @@ void Storage::step(uint64_t now_ns) {
     front_since_ns_ = now_ns;
   }
   const bool is_patient = front == nullptr || now_ns - front_since_ns_ < kSpillPatienceNs;
-  store_.expect_spills(is_patient && !spiller_.is_failing());
+  store_.room().expect_spills(is_patient && !spiller_.is_failing());
   // A create for which memory is being cleared needs no help.
   spiller_.step(admission_.needs_turn() ? nullptr : front, now_ns);
   removal_sync_.step(now_ns);

@@ -105,7 +105,7 @@ class Play {
     for (uint32_t place = 0; place < kSessions; place++) open(place);
     while (!input_.is_empty()) step();
     store_.check_invariants();
-    OBJ_CHECK(store_.recount() == store_.ledger());
+    OBJ_CHECK(store_.inventory().recount() == store_.ledger());
     for (const SessionId id : ids_) end(id);
     advance(1'000);
     // What was prefetched is wanted until its time is over, perhaps for ever; nothing else is.
@@ -239,7 +239,7 @@ class Play {
     OBJ_CHECK(ledger.withdrawn.objects == 0);
     OBJ_CHECK(service_.parts().admission.waiting() == 0);
     OBJ_CHECK(service_.gets().calls().requests() == 0);
-    OBJ_CHECK(store_.recount() == ledger);
+    OBJ_CHECK(store_.inventory().recount() == ledger);
     store_.check_invariants();
   }
 

@@ -864,7 +864,7 @@ TEST_F(PrefetchTest, what_a_get_brought_is_not_prefetched_again) {
   bring(1, 4096);
   EXPECT_EQ(outcome(1, 7), Outcome::kOk);
   read(unread);
-  EXPECT_EQ(store_.unread_bytes(), 0U);
+  EXPECT_EQ(store_.uses().unread_bytes(), 0U);
   EXPECT_TRUE(cluster_.is_pulling(numbered(2)));
 }
 
@@ -874,10 +874,10 @@ TEST_F(PrefetchTest, what_is_here_when_it_is_named_has_its_turn_and_is_fetched_i
   const ObjectRef staying = bring(1, 4096);
   bring(2, 4096);
   prefetch(1, 1, 2);
-  EXPECT_FALSE(store_.is_unread(staying));
+  EXPECT_FALSE(store_.uses().is_unread(staying));
   store_.withdraw(numbered(2));
   read(unread);
-  EXPECT_TRUE(store_.is_unread(staying));
+  EXPECT_TRUE(store_.uses().is_unread(staying));
   EXPECT_TRUE(cluster_.is_wanted(numbered(2)));
 }
 
@@ -902,7 +902,7 @@ TEST_F(PrefetchTest, what_is_left_of_a_client_that_ended_goes_when_nobody_reads_
   prefetch(2, 1'000'000, 50);
   service_.end_session(1);
   pass(ReadAhead::kPatienceNs);
-  EXPECT_EQ(store_.unread_bytes(), 0u);
+  EXPECT_EQ(store_.uses().unread_bytes(), 0u);
   run_turns();
   EXPECT_EQ(wanted(1 + kWantedMax, 100), 0U);
   EXPECT_EQ(wanted(1'000'000, 50), 50U);
@@ -926,7 +926,7 @@ TEST_F(PrefetchTest, what_storage_has_comes_as_fast_as_others_are_read) {
     sessions_.touches = {sight->placement.ref.slot};
     pass(10 * kMs);
   }
-  EXPECT_EQ(store_.unread_bytes(), 0u);
+  EXPECT_EQ(store_.uses().unread_bytes(), 0u);
 }
 
 TEST_F(PrefetchTest, what_a_get_waits_for_in_storage_has_had_its_reader) {
@@ -937,7 +937,7 @@ TEST_F(PrefetchTest, what_a_get_waits_for_in_storage_has_had_its_reader) {
   ask(1, 7, op::Get{numbered(1), -1, 0});
   finish_restores();
   EXPECT_EQ(outcome(1, 7), Outcome::kOk);
-  EXPECT_EQ(store_.unread_bytes(), 0u);
+  EXPECT_EQ(store_.uses().unread_bytes(), 0u);
 }
 
 // Full of small objects, more than one turn evicts.

@@ -42,7 +42,7 @@ class UnreadableFile {
 
 class FallbackMoverTest : public ::testing::Test {
  protected:
-  FallbackMoverTest() { memory.store.set_fallback(kFileBytes); }
+  FallbackMoverTest() { memory.store.file().set_capacity(kFileBytes); }
 
   void put_in_file(uint64_t number) {
     const auto created = memory.store.create_in_file({numbered_id(number), kGranule, 0, 1});
@@ -118,7 +118,7 @@ TEST_F(FallbackMoverTest, zeroes_room_whose_neighbours_are_freed_meanwhile) {
   ASSERT_TRUE(file.write(0, ones));
   workers.is_stalled = false;
   run(5 * kSecond);
-  EXPECT_FALSE(memory.store.next_dirty(kFileBytes).has_value());
+  EXPECT_FALSE(memory.store.file().next_dirty(kFileBytes).has_value());
   std::vector<std::byte> bytes = ones;
   ASSERT_TRUE(file.read(0, bytes));
   EXPECT_EQ(bytes, std::vector<std::byte>(3 * kGranule));

@@ -56,7 +56,7 @@ class HungStorage : public testing::Test {
   void go_on(uint64_t ms) {
     for (const uint64_t until_ns = now_ns_ + ms * kMs; now_ns_ < until_ns; now_ns_ += kMs) {
       storage_.step(now_ns_);
-      memory_.store.reap();
+      memory_.store.reaper().reap();
       std::vector<CreateOutcome> outcomes;
       admission_.retry(now_ns_, outcomes);
       for (const CreateOutcome& outcome : outcomes) take(outcome);

@@ -20,7 +20,7 @@ class ReadAheadTest : public testing::Test {
     ahead_.add(refs_.back(), now_ns);
   }
   void read(size_t i) { test_.readers.touches.push_back(refs_[i].slot); }
-  uint64_t unread_bytes() const { return test_.store.unread_bytes(); }
+  uint64_t unread_bytes() const { return test_.store.uses().unread_bytes(); }
 
   TestStore test_{64, 64 * 1024};
   ReadAhead ahead_{test_.store};
@@ -53,10 +53,10 @@ TEST_F(ReadAheadTest, gives_up_what_its_reader_has_passed_by) {
   for (uint64_t number = 0; number < 40; number++) bring(number, 0);
   for (size_t i = 1; i < 32; i++) read(i);
   ahead_.look(10'000'000);
-  EXPECT_TRUE(test_.store.is_unread(refs_[0])) << "he may come back for it";
+  EXPECT_TRUE(test_.store.uses().is_unread(refs_[0])) << "he may come back for it";
   for (size_t i = 32; i < 34; i++) read(i);
   ahead_.look(20'000'000);
-  EXPECT_FALSE(test_.store.is_unread(refs_[0]));
+  EXPECT_FALSE(test_.store.uses().is_unread(refs_[0]));
   EXPECT_EQ(unread_bytes(), 6 * 1024u);
 }
 

@@ -81,7 +81,7 @@ TEST_F(StorageHostTest, a_clean_end_loses_nothing_while_one_directory_works) {
 }
 
 TEST_F(StorageHostTest, a_clean_end_writes_what_jobs_sum_and_what_they_copy_from_the_file) {
-  memory.store.set_fallback(2 * kMiB);
+  memory.store.file().set_capacity(2 * kMiB);
   memory.put(0, 5 * kMiB);
   const auto in_file = memory.store.create_in_file({numbered_id(1), kMiB, 0, 1});
   ASSERT_TRUE(in_file && memory.store.seal(in_file->ref, 1));
@@ -97,7 +97,7 @@ TEST_F(StorageHostTest, a_bucket_whose_keys_are_missing_counts_as_away) {
 }
 
 TEST_F(StorageHostTest, a_clean_end_without_any_says_how_many_are_lost) {
-  memory.store.set_fallback(2 * kMiB);
+  memory.store.file().set_capacity(2 * kMiB);
   put(0, 10);
   const auto in_file = memory.store.create_in_file({numbered_id(10), kObjectBytes, 0, 1});
   ASSERT_TRUE(in_file && memory.store.seal(in_file->ref, 1));

@@ -86,9 +86,9 @@ struct SpillingStore {
         tier(disk),
         fallback(file),
         storage(parts, tier, with) {
-    store.set_arena(arena);
-    store.set_origin_of([this](const Placement& placement) { return origin(placement); });
-    if (fallback != nullptr) store.set_fallback(fallback->size_bytes());
+    store.mover().set_arena(arena);
+    store.mover().set_origin_of([this](const Placement& placement) { return origin(placement); });
+    if (fallback != nullptr) store.file().set_capacity(fallback->size_bytes());
     tier.attach(storage);
     for (const FoundRecord& record : disk.found()) storage.found(record);
   }
@@ -129,11 +129,12 @@ struct SpillingStore {
     now_ns += by_ns;
     storage.step(now_ns);
     workers.finish();
-    store.reap();
+    store.reaper().reap();
     std::vector<CreateOutcome> outcomes;
     admission.retry(now_ns, outcomes);
     if (fallback != nullptr) {
-      while (const auto range = store.next_dirty(FileRoom::kGranuleBytes)) store.cleaned(*range);
+      while (const auto range = store.file().next_dirty(FileRoom::kGranuleBytes))
+        store.file().cleaned(*range);
       admission.use_fallback(0, outcomes);
     }
     for (const CreateOutcome& outcome : outcomes) {
@@ -189,7 +190,7 @@ struct SpillingStore {
   }
   void check() {
     store.check_invariants();
-    EXPECT_EQ(store.ledger(), store.recount());
+    EXPECT_EQ(store.ledger(), store.inventory().recount());
     EXPECT_EQ(storage.spilled().totals(), storage.spilled().recount());
   }
 
@@ -458,10 +459,10 @@ TEST(Storage, an_object_deleted_while_it_is_spilled_leaves_nothing_behind) {
   test.step(1);
   EXPECT_EQ(test.pins.size(), 0u);  // every eviction reads them all
   const Blocker spilling{Blocker::Why::kSpilling, kSpillSession, "", {1, kKiB}};
-  EXPECT_EQ(test.store.blockers(10), std::vector{spilling});
+  EXPECT_EQ(test.store.room().blockers(10), std::vector{spilling});
   test.remove(1);
   EXPECT_EQ(test.store.ledger().withdrawn.objects, 1u);  // its memory is the tier's
-  EXPECT_EQ(test.store.blockers(10), std::vector{spilling});
+  EXPECT_EQ(test.store.room().blockers(10), std::vector{spilling});
   ASSERT_FALSE(test.put(1, 2 * kKiB, 2));  // the id is free
   test.storage.spiller().request(numbered_id(1), test.news.answer(2));
   test.settle();

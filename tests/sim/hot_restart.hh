@@ -125,7 +125,7 @@ class HotRestart {
 
   static std::unique_ptr<Inheritance> save(WholeNode& node, uint64_t now_ns) {
     Bequest bequest;
-    node.store.advance_move();
+    node.store.mover().advance();
     save_guests(node.objects.replication().host(), node.store, bequest);
     while (node.tier && node.tier->complete(SIZE_MAX) > 0) {  // as a tier does before it closes
     }

@@ -402,14 +402,14 @@ class RecordedCluster {
   // Calls `visit` with the bytes and version of each copy in memory, and whether the node keeps it.
   template <class Visit>
   static void visit_memory(WholeNode& node, Visit visit) {
-    for (const Placement& each : node.store.list_withheld(node.store.withheld_count())) {
+    for (const Placement& each : node.store.withheld().list(node.store.withheld().size())) {
       visit(node.bytes(each), each.version, true);
     }
     for (const directory::PutName& put : node.service.parts().staged.all()) {
       const Placement& each = *node.service.parts().staged.find(put);
       visit(node.bytes(each), put.version, each.attributes.is_replacing());
     }
-    for (uint32_t slot = 0; slot < node.store.slots_used(); slot++) {
+    for (uint32_t slot = 0; slot < node.store.table().first_unused(); slot++) {
       const auto sight = node.store.look_at_slot(slot);
       if (!sight || !sight->sealed) continue;
       const Placement& each = sight->placement;

@@ -64,7 +64,7 @@ class SharedDisk : public ::testing::Test {
   }
   void check(uint32_t at) {
     node(at).store.check_invariants();
-    EXPECT_EQ(node(at).store.ledger(), node(at).store.recount());
+    EXPECT_EQ(node(at).store.ledger(), node(at).store.inventory().recount());
   }
 
   FakeTierDisk disk;

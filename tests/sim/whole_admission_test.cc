@@ -279,7 +279,7 @@ class RandomShuffle {
     has_paused = has_paused || node.service.gets().admission().pauses() > 0;
     EXPECT_EQ(node.service.gets().calls().requests(), 0u);
     EXPECT_EQ(node.store.held(), Holding{});
-    EXPECT_EQ(node.store.ledger(), node.store.recount());
+    EXPECT_EQ(node.store.ledger(), node.store.inventory().recount());
     node.store.check_invariants();
   }
 

@@ -319,7 +319,7 @@ TEST_F(WholeBroadcast, nobody_waits_for_a_node_that_waits_for_memory) {
   for (uint32_t reader = 3; reader <= kLast; reader++) get(reader);
   expect_all_get_it(1'000);
   EXPECT_FALSE(full.holds(id_));
-  full.store.end_session(2);
+  full.store.reaper().end_session(2);
   full.service.on_bell();
   gets_[2] = waiting.mapped();
   expect_repair();

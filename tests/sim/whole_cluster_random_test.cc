@@ -114,7 +114,7 @@ class RandomRun {
 
   void check_one_store() {
     const WholeNode& node = cluster_.node(++steps_ % kNodes + 1);
-    ASSERT_EQ(node.store.recount(), node.store.ledger()) << "step " << steps_;
+    ASSERT_EQ(node.store.inventory().recount(), node.store.ledger()) << "step " << steps_;
     node.store.check_invariants();
   }
 

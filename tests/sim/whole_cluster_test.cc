@@ -726,7 +726,7 @@ TEST_F(WholeClusterTest, what_a_call_has_pinned_can_be_deleted_and_put_again) {
   ASSERT_TRUE(cluster_.settle());
   const uint32_t deleted = cluster_.node(1).ask(op::Delete{whole_id(7)});  // waits for node 3
   ASSERT_TRUE(cluster_.run_until([&] { return !holds(2, 7); }));
-  cluster_.node(2).store.reap();
+  cluster_.node(2).store.reaper().reap();
   EXPECT_EQ(cluster_.node(2).store.ledger().withdrawn.objects, 0u);
 
   ASSERT_TRUE(cluster_.node(1).put(whole_id(7), whole_content(7, 20'000, 1)));
@@ -849,7 +849,7 @@ TEST_F(WholeClusterTest, a_deleted_object_stays_while_its_owner_sends_it) {
   fill(100);
   EXPECT_TRUE(std::ranges::equal(held->ready.first(kBytes), whole_content(7, kBytes)));
   source.let_go(ref.slot, ref.generation);
-  owner.store.reap();
+  owner.store.reaper().reap();
   fill(200);
   EXPECT_FALSE(std::ranges::equal(held->ready.first(kBytes), whole_content(7, kBytes)))
       << "then nothing was written there anyway";

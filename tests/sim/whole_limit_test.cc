@@ -36,7 +36,7 @@ class WholeLimit : public testing::Test {
   void limit(WholeNode& node) {
     gauge_.live_bytes = [&node] {
       const uint64_t stored = node.storage ? node.storage->spilled().totals().only_objects : 0;
-      return (node.store.slots_taken() + stored) * kObjectBytes;
+      return (node.store.table().slots_taken() + stored) * kObjectBytes;
     };
     node.service.governor().set_limit(limit_of(node));
   }

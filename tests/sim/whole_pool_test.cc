@@ -155,7 +155,7 @@ TEST_F(Pool, plain_guests_give_way_to_a_drain_and_the_heirs_own_objects_do_not) 
   ASSERT_EQ(fill(2, kOwn, 8, kPlain), 8U);
   ASSERT_EQ(fill(1, 0, 2 * kRoom + 16, kPlain), 2 * kRoom + 16);
   cluster.run_ms(500);
-  ASSERT_LT(node(2).store.room_for_copies(), kRoom * kBytes / 2);
+  ASSERT_LT(node(2).store.room().room_for_copies(), kRoom * kBytes / 2);
   node(1).ask(op::Drain{session::DrainAction::kStart, 0});
   const uint32_t tag = node(1).ask(op::Drain{session::DrainAction::kWait, -1});
   ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);

@@ -65,7 +65,7 @@ class OwnRecords : public testing::Test, private ReadCompletions {
   }
   // An object that only the fallback file has.
   void put_in_file() {
-    node_->store.set_fallback(file_.size_bytes());
+    node_->store.file().set_capacity(file_.size_bytes());
     const auto created = node_->store.create_in_file({whole_id(1), kBytes, 0, 1});
     ASSERT_TRUE(created && file_.write(created->offset - kArenaBytes, content_));
     origin_ = shape_of(node_->store.seal(created->ref, 1).value(), node_->parts().self).origin;

@@ -538,7 +538,7 @@ TEST_F(Replace, the_leader_removes_the_older_put_if_the_writer_dies_after_its_re
                                             .creator = 1,
                                             .attributes = AttributesRef(replacing())});
   node(1).fill(staged->offset, std::as_bytes(std::span(&number, 1)));
-  node(1).store.link_staged(staged->ref);
+  node(1).store.staged().link(staged->ref);
   ASSERT_TRUE(node(1).store.seal(staged->ref, 1));
   cluster.run_ms(500);
   expect_everywhere(2);

@@ -162,7 +162,7 @@ class ReplacedReads : public ::testing::TestWithParam<std::tuple<bool, uint32_t>
     cluster_.run_ms(3000);
     for (const uint32_t number : {kHolder, kReader, kThird}) {
       ObjectStore& store = cluster_.node(number).store;
-      store.reap();
+      store.reaper().reap();
       store.check_invariants();
       EXPECT_EQ(store.ledger().withdrawn.objects + store.ledger().unsealed.objects, 0U) << number;
     }
@@ -206,7 +206,7 @@ TEST_P(ReplacedReads, a_get_of_a_value_that_is_only_in_storage_finishes_with_its
   start();
   WholeNode& holder = cluster_.node(kHolder);
   ASSERT_EQ(await(holder, holder.ask(op::Spill{whole_id(1)})).outcome, Outcome::kOk);
-  ASSERT_EQ(holder.store.evict_coldest(1), 1U);
+  ASSERT_EQ(holder.store.room().evict_coldest(1), 1U);
   cluster_.run_ms(100);
   const uint32_t tag = get();
   await_while_replacing(tag);

@@ -81,7 +81,7 @@ class WholeStorage : public ::testing::Test {
   }
   void check() {
     node().store.check_invariants();
-    EXPECT_EQ(node().store.ledger(), node().store.recount());
+    EXPECT_EQ(node().store.ledger(), node().store.inventory().recount());
     EXPECT_EQ(node().storage->spilled().totals(), node().storage->spilled().recount());
   }
 
@@ -306,7 +306,7 @@ TEST_F(WholeStorage, what_lies_in_the_fallback_file_needs_no_room_in_memory) {
   start(16 * kKiB);
   put(1, 10 * kKiB);
   push_out(1);
-  node().store.set_fallback(64 * kKiB);
+  node().store.file().set_capacity(64 * kKiB);
   const auto created = node().store.create_in_file(
       {.id = whole_id(2), .data_bytes = 10 * kKiB, .metadata_bytes = 0, .creator = 1});
   ASSERT_TRUE(created && node().store.seal(created->ref, 1));

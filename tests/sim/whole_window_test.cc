@@ -471,7 +471,7 @@ TEST_F(StalledSource, that_is_only_slow_delivers_although_memory_is_always_wante
     reader().ask(op::Create{whole_id(2), 100 * kKiB / 2, 0, 2500});
     cluster.run_ms(2500);
     reader().ask(op::Delete{whole_id(2)});
-    reader().store.end_session(1);
+    reader().store.reaper().end_session(1);
     reader().service.on_bell();
   }
   expect_got(slow, 1);
