@@ -10,7 +10,7 @@ import pathlib
 import re
 import sys
 
-DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh", "fabric/source_use.hh"]
+DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh"]
 CLIENT = ["base", "store/shared", "client/*", "client/session"]
 NODE = ["base", "store", "client/session", "node/base"]
 # The folders of a node's requests call each other. None knows the daemon around it, or its reports.
@@ -64,7 +64,7 @@ MAY_INCLUDE = {
                                              "store/host/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
     "tools/daemon": ["base", "node"],
-    "tools/objd": ["base", "node", "fabric/verbs/device/pkey.hh", "tools/daemon",
+    "tools/objd": ["base", "node", "fabric/verbs/device/gid.hh", "tools/daemon",
                    "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.

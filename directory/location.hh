@@ -13,7 +13,6 @@
 #include "base/version_clock.hh"
 #include "directory/tombstone.hh"
 #include "fabric/source_node.hh"
-#include "fabric/source_use.hh"
 
 namespace obj::directory {
 

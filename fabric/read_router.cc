@@ -11,7 +11,7 @@ namespace obj {
 
 void ReadRouter::add(ReadRoute route) {
   OBJ_CHECK(nodes_.empty());
-  if (route.trouble) failover_route_ = routes_.size();
+  if (route.why_unreachable) failover_route_ = routes_.size();
   routes_.push_back(std::move(route));
 }
 
@@ -40,7 +40,7 @@ inline ReadTransport& ReadRouter::choose(const RemoteCopy& copy, size_t first_ro
   for (const ReadRoute* const last = &routes_.back(); route != last; route++) {
     if (copy.is_record() && !route->carries_records) continue;
     if (!route->reaches || route->reaches(copy.node)) break;
-    if (route->trouble) note_diverted(copy.node);
+    if (route->why_unreachable) note_diverted(copy.node);
   }
   if (route->is_lazy) connect_lazily(copy.node, static_cast<size_t>(route - routes_.data()));
   return *route->transport;
@@ -103,7 +103,7 @@ bool ReadRouter::note_broken(SourceNode node, const Error& why) {
 // If only a part of a path broke, the path has no error text of its own.
 void ReadRouter::note_downgrade(SourceNode node, const Error* broke) {
   if (std::exchange(nodes_.at(node).is_downgraded, true)) return;
-  std::string why = routes_[failover_route_].trouble(node);
+  std::string why = routes_[failover_route_].why_unreachable(node);
   if (why.empty() && broke != nullptr) why = log::Field("", *broke).value;
   log::warn("transport_downgrade",
             {{"node", node.node}, {"from", "verbs"}, {"to", "ucx"}, {"why", why}});

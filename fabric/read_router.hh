@@ -6,11 +6,31 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "fabric/read_transport.hh"
-#include "fabric/verbs/downgrades.hh"
+
+namespace obj::verbs {
+
+// For the status: what went over another transport although verbs was wanted, and why.
+struct Downgrade {
+  uint32_t node = 0;  // that is read from; 0: all of them
+  std::string why;
+  uint64_t at_ns = 0;
+};
+
+struct Downgrades {
+  bool is_everywhere = false;  // now: no read goes over verbs
+  uint32_t nodes = 0;          // now: that are read over the other transport
+  uint64_t count = 0;          // since the start, as are these
+  uint64_t diverted = 0;       // reads and checks that went there at once
+  uint64_t asked_again = 0;    // and after they broke with their path
+  std::optional<Downgrade> last{};
+};
+
+}  // namespace obj::verbs
 
 namespace obj {
 
@@ -20,7 +40,7 @@ struct ReadRoute {
   std::function<bool(SourceNode)> reaches{};
   // Set for the one route that fails over to the next (verbs, with `transport = auto`): why it does
   // not reach the node, if that is known. The router must be its transport's ReadFailover.
-  std::function<std::string(SourceNode)> trouble{};
+  std::function<std::string(SourceNode)> why_unreachable{};
   bool is_lazy = false;  // connected to a node only when a read needs it
   bool carries_records = false;
 };

@@ -14,9 +14,18 @@
 #include "base/result.hh"
 #include "fabric/pull/pull.hh"
 #include "fabric/pull/source.hh"
-#include "fabric/stated_sizes.hh"
 
 namespace obj {
+
+// Compares the sizes that a reader expects with those of the copy.
+// Both arguments have data_bytes and metadata_bytes. An object that can be read has at least one
+// byte, so two zeros mean that the reader states no sizes.
+template <class Stated, class Actual>
+constexpr bool has_stated_sizes(const Stated& stated, const Actual& actual) {
+  return (stated.data_bytes == actual.data_bytes &&
+          stated.metadata_bytes == actual.metadata_bytes) ||
+         (stated.data_bytes == 0 && stated.metadata_bytes == 0);
+}
 
 // The poster's name for one read or check in flight. 64 bits, so that it fits wr_id and user_data.
 using ReadCookie = uint64_t;
@@ -123,6 +132,16 @@ class ReadFailover {
   virtual bool take_over(const CheckOrder& order, const Error& why) = 0;
   // The node's device has answered a read or a check.
   virtual void on_answered(SourceNode node) = 0;
+};
+
+// Which threads have moved the bytes of reads.
+struct PayloadCounts {
+  uint64_t core_bytes = 0;
+  uint64_t worker_bytes = 0;
+
+  friend PayloadCounts operator+(const PayloadCounts& a, const PayloadCounts& b) {
+    return {a.core_bytes + b.core_bytes, a.worker_bytes + b.worker_bytes};
+  }
 };
 
 }  // namespace obj

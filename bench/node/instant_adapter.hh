@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "fabric/verbs/device/adapter.hh"
-#include "fabric/verbs/shared_table.hh"
+#include "fabric/verbs/memory_layout.hh"
 
 namespace obj {
 

@@ -15,7 +15,6 @@
 #include "base/object_id.hh"
 #include "base/version_clock.hh"
 #include "fabric/source_node.hh"
-#include "fabric/source_use.hh"
 
 namespace obj {
 

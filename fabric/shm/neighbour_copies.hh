@@ -15,7 +15,6 @@
 #include "base/loop/workers.hh"
 #include "base/result.hh"
 #include "fabric/node_book.hh"
-#include "fabric/payload_counts.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/shm/neighbour_memory.hh"
 

@@ -12,6 +12,7 @@
 // See docs/internals/same_host.md.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -34,10 +35,16 @@
 #include "fabric/shm/memory_server.hh"
 #include "fabric/shm/neighbour_copies.hh"
 #include "fabric/shm/neighbour_memory.hh"
-#include "fabric/shm/same_host_counts.hh"
 #include "fabric/shm/same_host_wire.hh"
 
 namespace obj {
+
+// What the status shows of the other daemons on this host.
+struct SameHostCounts {
+  size_t neighbours = 0;    // whose memory we read
+  size_t readers = 0;       // who read ours
+  uint64_t read_bytes = 0;  // that we copied, of reads that were good
+};
 
 struct SameHostOptions {
   bool is_on = true;  // off: neither reads so, nor lets others

@@ -23,7 +23,7 @@
 #include "base/os/unique_fd.hh"
 #include "base/result.hh"
 #include "fabric/message_transport.hh"
-#include "fabric/payload_counts.hh"
+#include "fabric/read_transport.hh"
 #include "fabric/tcp/bulk_stream.hh"
 #include "fabric/tcp/destinations.hh"
 #include "fabric/ucx/handshake_wire.hh"

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/check.hh"
-#include "fabric/stated_sizes.hh"
+#include "fabric/read_transport.hh"
 
 namespace obj::ucx {
 namespace {

@@ -11,7 +11,6 @@
 #include "base/loop/reactor.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
-#include "fabric/payload_counts.hh"
 #include "fabric/read_source.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/tcp/bulk.hh"

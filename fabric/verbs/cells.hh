@@ -9,7 +9,7 @@
 
 #include "base/os/mapping.hh"
 #include "base/result.hh"
-#include "fabric/verbs/shared_table.hh"
+#include "fabric/verbs/memory_layout.hh"
 
 namespace obj::verbs {
 

@@ -15,13 +15,13 @@
 #include "fabric/verbs/exchange_wire.hh"
 #include "fabric/verbs/link.hh"
 #include "fabric/verbs/rails.hh"
-#include "fabric/verbs/shared_table.hh"
+#include "fabric/verbs/memory_layout.hh"
 
 namespace obj::verbs {
 
 // How long a cancelled read may take before its lane is broken off: above two timeouts of its queue
 // pair, so that one lost packet does not cost a lane.
-constexpr uint64_t hurry_ns_for(uint8_t timeout_exponent) {
+constexpr uint64_t cancel_timeout_ns_for(uint8_t timeout_exponent) {
   return std::max<uint64_t>((uint64_t{4096} << timeout_exponent) * 9 / 4, 200'000'000);
 }
 
@@ -35,7 +35,7 @@ struct ReaderOptions {
   uint64_t redial_least_ns = 50'000'000;
   uint64_t redial_most_ns = 10'000'000'000;
   uint64_t redial_wanted_ns = 250'000'000;  // if a read is posted meanwhile
-  uint64_t hurry_ns = hurry_ns_for(16);
+  uint64_t cancel_timeout_ns = cancel_timeout_ns_for(16);
   // Each link holds queue pairs on both cards. All but the last used are closed when they are idle.
   uint32_t idle_links_max = 256;
   uint64_t idle_ns = 300'000'000'000;

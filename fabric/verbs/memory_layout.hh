@@ -3,11 +3,15 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <tuple>
 #include <vector>
 
 #include "base/check.hh"
+#include "base/result.hh"
+#include "fabric/pull/source.hh"
 
 namespace obj::verbs {
 
@@ -90,5 +94,29 @@ constexpr Part next_part(uint64_t local, uint64_t local_piece, uint64_t remote,
   const uint64_t size = std::min({rest, to_local_end, to_remote_end, uint64_t{part_bytes_max}});
   return {done_bytes, static_cast<uint32_t>(size)};
 }
+
+// One aligned cache line as a READ brought it: the peer's bytes, so input, and not of one instant.
+// Only its aligned 64-bit words are whole.
+using Line = std::span<const std::byte, kSlotBytes>;
+
+// Seam: the memory that others read, and what a slot of it says. The layout of a slot is the
+// store's, so node/ implements this.
+class SharedTable {
+ public:
+  virtual ~SharedTable() = default;
+
+  // Ours, for others to read. Both are registered as they are and must stay.
+  virtual std::span<std::byte> arena() const = 0;
+  virtual std::span<const std::byte> table() const = 0;
+  virtual TableShape shape() const = 0;
+
+  // This is the beginning of the control segment of that life of that node: no other process's
+  // memory.
+  virtual bool is_start_of(Line line, SourceNode node) const = 0;
+
+  // kStale: the slot is free or not a slot at all. Otherwise what its words say, each from some
+  // instant during the READ. See "The check" in docs/internals/verbs.md for why that is enough.
+  virtual Result<SlotSighting> sighting(Line line) const = 0;
+};
 
 }  // namespace obj::verbs

@@ -19,6 +19,5 @@ verbs_lib = static_library('verbs',
   'read_window.cc',
   'reader.cc',
   'verbs_reads.cc',
-  'verbs_refusal.cc',
   dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm])
 verbs_dep = declare_dependency(link_with: verbs_lib, dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm])

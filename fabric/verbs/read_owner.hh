@@ -19,7 +19,7 @@
 #include "fabric/verbs/device/adapter.hh"
 #include "fabric/verbs/exchange_wire.hh"
 #include "fabric/verbs/rails.hh"
-#include "fabric/verbs/shared_table.hh"
+#include "fabric/verbs/memory_layout.hh"
 
 namespace obj::verbs {
 

@@ -69,7 +69,7 @@ void add_line(Lane& lane, OperationIndex index, uint64_t offset) {
 Reader::Reader(const ReaderParts& parts, IdentityOf identity, const ReaderOptions& options,
                uint64_t seed)
     : parts_(parts),
-      hurry_ns_(options.hurry_ns),
+      hurry_ns_(options.cancel_timeout_ns),
       links_(parts.messages, parts.rails, parts.table, std::move(identity), options, seed, *this) {}
 
 void Reader::step(uint64_t now_ns) {

@@ -9,6 +9,7 @@
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/device/locked_memory.hh"
 #include "fabric/verbs/device/port_choice.hh"
+#include "fabric/verbs/exchange_wire.hh"
 
 namespace obj {
 namespace {
@@ -290,6 +291,18 @@ void VerbsReads::regain_rail(uint8_t index, std::unique_ptr<Adapter> adapter) {
   owner_->on_rail_back(index);
   reader_->destinations().on_rail_back(index);
   reader_->links().on_rail_back(index);
+}
+
+void VerbsRefusal::on_message(PeerId peer, std::span<const std::byte> message) {
+  const auto decoded = verbs::decode_exchange(message);
+  if (!decoded) return messages_.hang_up(peer);
+  for (const verbs::ExchangeMessage& each : decoded->messages) {
+    const auto* const offer = std::get_if<verbs::Offer>(&each);
+    if (offer == nullptr ||
+        !messages_.send(peer, verbs::encode(verbs::Refusal{offer->number, reason_}))) {
+      return messages_.hang_up(peer);
+    }
+  }
 }
 
 }  // namespace obj

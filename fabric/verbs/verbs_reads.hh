@@ -9,6 +9,7 @@
 #include <expected>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/loop/event_source.hh"
@@ -23,7 +24,7 @@
 #include "fabric/verbs/read_owner.hh"
 #include "fabric/verbs/reader.hh"
 #include "fabric/verbs/reopening.hh"
-#include "fabric/verbs/shared_table.hh"
+#include "fabric/verbs/memory_layout.hh"
 
 namespace obj {
 
@@ -144,6 +145,23 @@ class VerbsReads final : public EventSource, public MessageHandler {
   std::unique_ptr<verbs::Reader> reader_;
   std::unique_ptr<verbs::RailTester> tester_;
   std::vector<verbs::Reopening> reopenings_;  // one a rail; last, for it waits for its jobs
+};
+
+// Tells other nodes why this one cannot be read over verbs.
+// Threads: the reactor thread. Lifetime: `messages` outlives it.
+class VerbsRefusal final : public MessageHandler {
+ public:
+  // `reason`: for people on the other node.
+  VerbsRefusal(MessageTransport& messages, std::string reason)
+      : messages_(messages), reason_(std::move(reason)) {}
+
+  void on_peer_up(PeerId, bool) override {}
+  void on_message(PeerId peer, std::span<const std::byte> message) override;
+  void on_peer_down(PeerId, const Error&) override {}
+
+ private:
+  MessageTransport& messages_;
+  std::string reason_;
 };
 
 }  // namespace obj

@@ -13,7 +13,7 @@
 
 #include "base/loop/reactor.hh"
 #include "fabric/shm/memory_server.hh"
-#include "fabric/shm/same_host_counts.hh"
+#include "fabric/shm/same_host_reads.hh"
 #include "node/base/config.hh"
 #include "node/base/io_driver.hh"
 #include "node/network/data_plane.hh"

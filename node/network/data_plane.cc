@@ -9,7 +9,6 @@
 #include "fabric/ucx/ucx_reads.hh"
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/verbs_reads.hh"
-#include "fabric/verbs/verbs_refusal.hh"
 #include "node/serve/readable_memory.hh"
 
 namespace obj {
@@ -29,7 +28,7 @@ VerbsReadsOptions verbs_options(const ClusterConfig& config, const std::string& 
   options.adapter.retries = static_cast<uint8_t>(config.rdma_retries);
   options.adapter.mtu_bytes_max = config.rdma_mtu;
   options.reader.lanes = config.rdma_lanes;
-  options.reader.hurry_ns = verbs::hurry_ns_for(options.adapter.timeout_exponent);
+  options.reader.cancel_timeout_ns = verbs::cancel_timeout_ns_for(options.adapter.timeout_exponent);
   options.seed = seed;
   return options;
 }
@@ -83,7 +82,7 @@ class DataPlane::Impl {
         route.reaches = [&reader](SourceNode node) {
           return reader.path_state(node) != verbs::PathState::kDown;
         };
-        route.trouble = [&reader](SourceNode node) { return reader.trouble(node); };
+        route.why_unreachable = [&reader](SourceNode node) { return reader.trouble(node); };
       }
       router_.add(std::move(route));
     }

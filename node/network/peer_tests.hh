@@ -15,7 +15,7 @@
 #include "fabric/read_router.hh"
 #include "fabric/shm/same_host_reads.hh"
 #include "fabric/ucx/read_probe.hh"
-#include "fabric/verbs/rail_test.hh"
+#include "fabric/verbs/rail_tester.hh"
 #include "node/network/data_plane.hh"
 
 namespace obj {

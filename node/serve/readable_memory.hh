@@ -5,7 +5,7 @@
 
 #include <span>
 
-#include "fabric/verbs/shared_table.hh"
+#include "fabric/verbs/memory_layout.hh"
 #include "store/object_table.hh"
 
 namespace obj {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/stated_sizes.hh"
+#include "fabric/read_transport.hh"
 #include "node/serve/record_server.hh"
 
 #include <algorithm>

@@ -43,7 +43,7 @@ LocalSpillOptions tier_options(const SpillConfig& config, uint32_t node_id) {
     directory.path = entry.path;
     directory.is_shared = entry.is_shared;
     directory.owner = entry.is_shared ? node_id : 0;
-    if (entry.is_shared) directory.lock_patience_ns = kLockPatienceNs;
+    if (entry.is_shared) directory.lock_timeout_ns = kLockPatienceNs;
     directory.capacity_threshold = config.capacity_threshold;
     options.directories.push_back(directory);
   }

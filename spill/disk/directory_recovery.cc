@@ -74,7 +74,7 @@ class DirectoryRecovery {
   Result<DiskFile> lock() {
     const std::string name = lock_name(files_.options.owner);
     const uint64_t begin_ns = monotonic_ns();
-    const uint64_t until_ns = begin_ns + files_.options.lock_patience_ns;
+    const uint64_t until_ns = begin_ns + files_.options.lock_timeout_ns;
     bool is_told = false;
     for (;;) {
       auto locked = io_.lock(files_.directory, name);

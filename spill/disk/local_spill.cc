@@ -200,7 +200,7 @@ void LocalSpill::lose(uint16_t store) {
 void LocalSpill::reopen(uint16_t store) {
   const auto opening = std::make_shared<Opening>(
       options_, store, *io_, openings_ != nullptr ? io_->open_companion() : nullptr);
-  opening->files.options.lock_patience_ns = 0;  // the next attempt comes anyway
+  opening->files.options.lock_timeout_ns = 0;  // the next attempt comes anyway
   if (opening->companion == nullptr) {
     opening->run();
     return on_reopened(*opening);

@@ -35,7 +35,7 @@ std::unique_ptr<LocalSpill> open_store_of(const OrphanedRecords::OpenDisk& open_
                                           SpillDirectoryOptions directory, uint32_t owner) {
   directory.owner = owner;
   // Another node may be at it just now. A living owner does not let go.
-  directory.lock_patience_ns = kNsPerSecond;
+  directory.lock_timeout_ns = kNsPerSecond;
   auto disk = open_disk();
   if (!disk) return nullptr;
   auto opened = LocalSpill::open({.directories = {directory}, .writer = {}}, std::move(*disk), {});

@@ -21,7 +21,7 @@ struct SpillDirectoryOptions {
   uint32_t owner = 0;      // of the segments; 0 unless shared
   // How long a start waits for the lock. A killed daemon holds it until its last writes end, and
   // other nodes hold it while they delete a dead owner's records.
-  uint64_t lock_patience_ns = 1'000'000'000;
+  uint64_t lock_timeout_ns = 1'000'000'000;
   uint64_t segment_bytes = uint64_t{256} << 20;
   uint64_t capacity_bytes = UINT64_MAX;  // of all its segments
   double capacity_threshold = 0.95;      // of the file system, with all its users

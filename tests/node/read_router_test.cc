@@ -38,7 +38,7 @@ class ReadRouterTest : public testing::Test {
     reads.add({.transport = &shm, .reaches = [this](SourceNode) { return is_near; }});
     reads.add({.transport = &verbs,
                .reaches = [this](SourceNode) { return path != PathState::kDown; },
-               .trouble = [this](SourceNode) { return trouble; }});
+               .why_unreachable = [this](SourceNode) { return trouble; }});
     reads.add({.transport = &ucx, .is_lazy = true, .carries_records = true});
     reads.connect(kNode, "node:1");
   }

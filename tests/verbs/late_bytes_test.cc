@@ -91,7 +91,7 @@ class LateBytes : public testing::Test {
     VerbsPeer::Options options;
     options.arena_bytes = arena_bytes;
     options.verbs.devices = device;
-    options.verbs.reader.hurry_ns = hurry_ns;
+    options.verbs.reader.cancel_timeout_ns = hurry_ns;
     return options;
   }
   void connect(VerbsPeer& reader) {

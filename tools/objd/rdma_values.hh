@@ -8,7 +8,7 @@
 #include <string>
 
 #include "base/parse.hh"
-#include "fabric/verbs/device/pkey.hh"
+#include "fabric/verbs/device/gid.hh"
 #include "node/base/config.hh"
 #include "tools/daemon/setting.hh"
 

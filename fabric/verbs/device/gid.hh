@@ -78,4 +78,9 @@ uint32_t common_bits(const Gid& left, const Gid& right);
 std::vector<GidEntry> ranked(std::span<const GidEntry> gids, const std::optional<Gid>& preferred,
                              const std::optional<GidPrefix>& within = std::nullopt);
 
+// The two parts of an InfiniBand partition key.
+// 0: the key is not valid, as in an unused entry of a port's table.
+constexpr int partition_of(uint16_t pkey) { return pkey & 0x7fff; }
+constexpr bool is_full_member(uint16_t pkey) { return (pkey & 0x8000) != 0; }
+
 }  // namespace obj::verbs

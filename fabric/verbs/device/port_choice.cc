@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/parse.hh"
-#include "fabric/verbs/device/pkey.hh"
+#include "fabric/verbs/device/gid.hh"
 
 namespace obj::verbs {
 namespace {

@@ -23,7 +23,7 @@
 
 #include "fabric/message_transport.hh"
 #include "fabric/verbs/device/adapter.hh"
-#include "fabric/verbs/shared_table.hh"
+#include "fabric/verbs/memory_layout.hh"
 
 namespace obj::verbs {
 

@@ -15,7 +15,7 @@
 
 #include "base/os/mapping.hh"
 #include "base/os/memory_file.hh"
-#include "fabric/verbs/shared_table.hh"
+#include "fabric/verbs/memory_layout.hh"
 #include "store/object_table.hh"
 
 namespace obj {

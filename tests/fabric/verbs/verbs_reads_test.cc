@@ -5,7 +5,6 @@
 
 #include <gtest/gtest.h>
 
-#include "fabric/verbs/verbs_refusal.hh"
 #include "tests/fabric/verbs/fake_node.hh"
 #include "tests/seed.hh"
 

@@ -6,7 +6,7 @@
 
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/device/locked_memory.hh"
-#include "fabric/verbs/device/pkey.hh"
+#include "fabric/verbs/device/gid.hh"
 #include "fabric/verbs/device/port_choice.hh"
 #include "tools/objctl/doctor/gathering.hh"
 
