@@ -29,11 +29,12 @@ class Access {
         is_limited_(is_checked_ && user != 0 && user != policy.daemon_user && !is_in_admin_group),
         owns_plain_puts_(is_checked_ || user != policy.daemon_user) {}
 
-  // To delete, replace or unpin an object of this owner, or to change or end such a scope.
+  // Whether the client may delete, replace or unpin this owner's objects, and change or end that
+  // owner's scopes.
   [[nodiscard]] constexpr bool may_change(UserId owner) const {
     return !is_limited_ || owner == kNoUser || owner == user_;
   }
-  // To drain, forget or restart a node.
+  // Whether the client may drain, forget or restart a node.
   [[nodiscard]] constexpr bool may_administer() const { return !is_limited_; }
 
   // The owner of what the client makes.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -169,5 +170,36 @@ std::optional<AttributesRef> decode_attributes(std::span<const std::byte> bytes,
 // The same behind their length as u16, for use among other fields.
 void write_attributes(const AttributesRef& attributes, ByteWriter& out);
 AttributesRef read_attributes(ByteReader& in);
+
+// What a copy is to its node. A primary was put there, or took the place of such a copy. A
+// secondary was pulled from another node, and is evicted first.
+enum class CopyRole : uint8_t { kSecondary, kPrimary };
+
+// ---- the names and limits of scopes -------------------------------------------------------------
+
+inline constexpr size_t kScopeNameBytesMax = 255;
+// A year.
+inline constexpr uint64_t kScopeGraceMsMax = uint64_t{365} * 24 * 3600 * 1000;
+
+// The text for a scope without a name: "id:" and 16 hex digits.
+inline std::string scope_id_text(ScopeId id) {
+  std::string text = "id:";
+  for (int shift = 60; shift >= 0; shift -= 4) text += "0123456789abcdef"[id >> shift & 15];
+  return text;
+}
+
+// Returns nothing unless `text` is a result of scope_id_text().
+inline std::optional<ScopeId> parse_scope_id(std::string_view text) {
+  constexpr std::string_view kPrefix = "id:";
+  if (text.size() != kPrefix.size() + 16 || !text.starts_with(kPrefix)) return std::nullopt;
+  ScopeId id = kNoScope;
+  const char* const end = text.data() + text.size();
+  const bool is_hex = std::from_chars(text.data() + kPrefix.size(), end, id, 16).ptr == end;
+  return is_hex && id != kNoScope ? std::optional(id) : std::nullopt;
+}
+
+inline bool is_scope_name(std::string_view text) {
+  return !text.empty() && text.size() <= kScopeNameBytesMax && !parse_scope_id(text);
+}
 
 }  // namespace obj

@@ -7,13 +7,16 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <tuple>
 #include <vector>
 
 #include "base/attributes.hh"
 #include "base/byte_codec.hh"
+#include "base/containers/name_index.hh"
 #include "base/object_id.hh"
 #include "base/version_clock.hh"
 
@@ -116,5 +119,19 @@ void write_query(const ListQuery& query, ByteWriter& out);
 ListQuery read_query(ByteReader& in);
 void write_page(const ListPage& page, ByteWriter& out);
 ListPage read_page(ByteReader& in);
+
+// ---- the named part of a list, for a node and for a directory -----------------------------------
+
+// The names that one page may visit, so that making it does not hold up the loop for long.
+inline constexpr uint32_t kNameVisitsMax = 2048;
+
+// Returns nothing if the list has no object of this name.
+using FindListed = std::function<std::optional<ListedObject>(const std::string& name)>;
+
+// Adds the names of `indexes` that follow the cursor of `builder`, each once, and moves the cursor.
+// A common prefix costs one search, however many names it has.
+// REQUIRES: the cursor is in ListPart::kFirst.
+void add_named(std::span<NameIndex::Walk> indexes, const ListQuery& query, const FindListed& find,
+               PageBuilder& builder);
 
 }  // namespace obj

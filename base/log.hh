@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/error.hh"
+#include "base/result.hh"
 
 namespace obj::log {
 

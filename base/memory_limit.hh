@@ -42,9 +42,9 @@ class MemoryLimit {
   [[nodiscard]] uint64_t mark_bytes() const { return limit_bytes_ - margin_bytes_; }
   [[nodiscard]] uint64_t ceiling_bytes() const { return limit_bytes_ - margin_bytes_ / 4; }
 
-  // Measures. It includes what is reserved.
+  // Reads the gauge. The result includes the reserved bytes.
   [[nodiscard]] uint64_t used_bytes() const;
-  // Memory that the objects of today may need later.
+  // Counts memory that the present objects may need later.
   void set_reserved(uint64_t bytes) { reserved_bytes_.store(bytes, std::memory_order_relaxed); }
   void trim() const { gauge_.trim(); }
 
@@ -63,7 +63,7 @@ class MemoryLimit {
 // Lifetime: the limit must outlive it.  Threads: that of the table.
 class Headroom {
  public:
-  // Null: there is no limit.
+  // `limit` is null if the process has none.
   explicit Headroom(MemoryLimit* limit) : limit_(limit) {}
 
   [[nodiscard]] bool is_due(uint64_t objects, uint64_t now_ns) const {

@@ -51,4 +51,12 @@ struct ObjectIdHash {
   size_t operator()(const ObjectId& id) const { return hash(id, 0); }
 };
 
+// What a get says about its object beyond the id.
+struct GetHints {
+  uint32_t holder = 0;     // the node that a ticket names; 0: none
+  bool if_exists = false;  // the get fails when no node has the object, and waits for no put
+
+  bool any() const { return holder != 0 || if_exists; }
+};
+
 }  // namespace obj

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdio>
+#include <iterator>
 #include <numeric>
 #include <utility>
 
@@ -203,6 +205,20 @@ std::optional<std::string> nearest_word(std::string_view text, std::span<const s
     least = distance;
   }
   return nearest;
+}
+
+std::string size_text(uint64_t size_bytes) {
+  static constexpr const char* kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+  size_t unit = 0;
+  auto value = static_cast<double>(size_bytes);
+  while (value >= 1024 && unit + 1 < std::size(kUnits)) {
+    value /= 1024;
+    unit++;
+  }
+  char text[32];
+  const bool is_whole = value == static_cast<double>(static_cast<uint64_t>(value));
+  std::snprintf(text, sizeof text, is_whole ? "%.0f %s" : "%.1f %s", value, kUnits[unit]);
+  return text;
 }
 
 }  // namespace obj

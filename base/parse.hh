@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// base/parse.hh -- sizes, counts, booleans, choices and lists as people type them.
+// base/parse.hh -- sizes, counts, booleans, choices and lists as people type and read them.
 //
 // Every program reads its flags and configuration values with these functions. They ignore letter
 // case and the blanks around a value. An error is a predicate such as "must be true or false"; the
@@ -49,5 +49,8 @@ std::string join_list(std::span<const std::string> items);
 
 // The word that the text most likely is a misspelling or a part of. Empty if none is close.
 std::optional<std::string> nearest_word(std::string_view text, std::span<const std::string> words);
+
+// Prints a size in powers of 1024, with at most one decimal: "512 B", "1.5 KiB" or "64 MiB".
+std::string size_text(uint64_t size_bytes);
 
 }  // namespace obj

@@ -26,7 +26,7 @@ struct Protocol {
   friend bool operator==(const Protocol&, const Protocol&) = default;
 };
 
-// What both sides have; they use its newest version. Nothing: they have no version in common.
+// What both sides have; they use its newest version. It is empty if they share no version.
 constexpr std::optional<Protocol> in_common(const Protocol& ours, const Protocol& theirs) {
   const Protocol both{std::max(ours.oldest, theirs.oldest), std::min(ours.newest, theirs.newest),
                       ours.features & theirs.features};

@@ -19,9 +19,9 @@ inline constexpr UserId kUnknownOwner = kNoUser - 1;
 // A node sends no more requests before it has answers.
 inline constexpr size_t kRequestsMax = 16'384;
 
-// Names a published replacing put, so the older puts go. From the leader it precedes each order
-// that belongs to that replace, and is not acknowledged itself.
-struct Verdict {
+// Names a replacing put that is published, so that the older puts are removed. The leader sends it
+// before each order that belongs to that replace. The node does not acknowledge it.
+struct ReplaceResult {
   PutName put{};  // version 0: there is no replace
   // Only from a node of release 0.2, which publishes first. That put goes instead.
   bool has_failed = false;
@@ -86,14 +86,14 @@ struct Applied {
 // that put, or 0 if it has failed. It needs kFeatureReplace.
 struct ReplaceEnded {
   Request request{};
-  Verdict verdict{};
+  ReplaceResult replace{};
   bool has_replicas = false;  // so other nodes have removed older puts without an order
 
   bool is_valid() const {
-    return verdict.put.id == request.id &&
-           request.called == (verdict.has_failed ? 0 : verdict.put.version - 1);
+    return replace.put.id == request.id &&
+           request.called == (replace.has_failed ? 0 : replace.put.version - 1);
   }
-  static auto fields(auto& m) { return std::tie(m.request, m.verdict, m.has_replicas); }
+  static auto fields(auto& m) { return std::tie(m.request, m.replace, m.has_replicas); }
 };
 
 using ToLeader = std::variant<Request, Reader, Applied, ReplaceEnded>;
@@ -119,6 +119,6 @@ struct Answer {
   static auto fields(auto& m) { return std::tie(m.cookie, m.outcome, m.clock, m.owner); }
 };
 
-using ToNode = std::variant<FreeOrder, Answer, Verdict>;
+using ToNode = std::variant<FreeOrder, Answer, ReplaceResult>;
 
 }  // namespace obj::directory::deletes

@@ -25,7 +25,7 @@ struct StoreMark {
 };
 
 // The latest state of a decision store that a node has seen.
-struct StoreSight {
+struct SeenStoreState {
   Epoch newest{};  // of the elected leaders
   StoreMark mark{};
 

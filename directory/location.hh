@@ -4,11 +4,10 @@
 
 #include <cstdint>
 #include <string>
-#include <vector>
 #include <tuple>
+#include <vector>
 
 #include "base/attributes.hh"
-#include "base/copy_role.hh"
 #include "base/object_id.hh"
 #include "base/version_clock.hh"
 #include "directory/tombstone.hh"
@@ -187,5 +186,12 @@ inline uint32_t origin_of(const NodeRef& node, uint32_t slot, uint64_t generatio
   mixed = (mixed ^ mixed >> 32) * 0x94d049bb133111eb;
   return static_cast<uint32_t>(mixed >> 32);
 }
+
+// The subscriptions of one client. The directory hangs up on a client with more, so the client
+// holds further ones back.
+inline constexpr uint32_t kSubscriptionsMax = 1u << 17;
+
+// From this size on, the directory assigns senders to simultaneous readers.
+inline constexpr uint64_t kBroadcastBytesMin = uint64_t{4} << 20;
 
 }  // namespace obj::directory

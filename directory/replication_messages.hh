@@ -58,7 +58,7 @@ enum class Reply : uint8_t {
 };
 
 // How the reconciler answers a request.
-enum class Verdict : uint8_t {
+enum class AnswerCode : uint8_t {
   kSecured,
   kDamaged,   // its records cannot be read, and no node has it in memory
   kOtherPut,  // the directory shows another put of the id, or the heirs have one
@@ -72,7 +72,7 @@ enum class Verdict : uint8_t {
   kLast = kRival,
 };
 
-inline bool is_shortage(Verdict verdict) { return verdict >= Verdict::kTooFewNodes; }
+inline bool is_shortage(AnswerCode code) { return code >= AnswerCode::kTooFewNodes; }
 
 // What a put must be like to stand in for another put of its id.
 struct Likeness {
@@ -183,15 +183,14 @@ struct Answer {
   ObjectId id;
   uint32_t origin = 0;
   Purpose purpose = Purpose::kPut;
-  Verdict verdict = Verdict::kSecured;
+  AnswerCode code = AnswerCode::kSecured;
   uint32_t wanted = 0;     // the put's number of replicas
   uint32_t possible = 0;   // nodes that keep it, or could
   NodeId node = 0;         // kCopyFailed: one that could not fetch it. kRival: the rival
   bool is_copied = false;  // an heir had no primary copy before
 
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.purpose, m.verdict, m.wanted, m.possible, m.node,
-                    m.is_copied);
+    return std::tie(m.id, m.origin, m.purpose, m.code, m.wanted, m.possible, m.node, m.is_copied);
   }
 };
 

@@ -9,8 +9,8 @@
 #include <tuple>
 #include <variant>
 
+#include "base/attributes.hh"
 #include "base/fields.hh"
-#include "base/scope_name.hh"
 #include "directory/scope_record.hh"
 
 namespace obj::directory {
@@ -90,7 +90,7 @@ struct ScopeHello {
 };
 
 // Why the leader cannot store its decisions.
-struct ScopeTrouble {
+struct ScopeStoreError {
   std::string text{};
 
   static auto fields(auto& m) { return std::tie(m.text); }
@@ -98,6 +98,6 @@ struct ScopeTrouble {
 
 // The leader announces records and ends. A node reports those that the leader may lack.
 using ScopeMessage = std::variant<ScopeRecord, ScopeEnd, ScopeUse, ScopeRequest, ScopeAnswer,
-                                  ScopeFlush, ScopeEndAck, ScopeTrouble, ScopeHello>;
+                                  ScopeFlush, ScopeEndAck, ScopeStoreError, ScopeHello>;
 
 }  // namespace obj::directory

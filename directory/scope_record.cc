@@ -5,8 +5,8 @@
 #include <array>
 #include <bit>
 
+#include "base/attributes.hh"
 #include "base/byte_codec.hh"
-#include "base/scope_name.hh"
 
 namespace obj::directory {
 

@@ -5,6 +5,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <tuple>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/fields.hh"
+#include "base/memory_limit.hh"
 
 namespace obj::directory {
 
@@ -32,4 +39,58 @@ inline constexpr bool needs_leader(Topic topic) {
 // The greatest size of one message of a topic.
 inline constexpr size_t kTopicMessageBytesMax = size_t{63} * 1024;
 
+// Gathers small messages of one topic for one receiver.
+template <class Variant>
+class TopicBatch {
+ public:
+  // REQUIRES: the message alone takes at most kTopicMessageBytesMax.
+  void add(const Variant& message) {
+    scratch_.clear();
+    write_message(scratch_, message);
+    if (parts_.empty() || parts_.back().size() + scratch_.size() > kTopicMessageBytesMax) {
+      parts_.emplace_back();
+    }
+    parts_.back().raw(scratch_.bytes());
+  }
+  bool empty() const { return parts_.empty(); }
+  // Each part fits into one message of the topic.
+  std::vector<ByteWriter> take() { return std::exchange(parts_, {}); }
+
+ private:
+  ByteWriter scratch_;
+  std::vector<ByteWriter> parts_;
+};
+
+// ---- the topics that have a single message ------------------------------------------------------
+
+// The message of Topic::kRoom. A directory sends it to every node; one that does not know the topic
+// skips it.
+struct RoomNotice {
+  Pressure pressure = Pressure::kNone;
+
+  static auto fields(auto& m) { return std::tie(m.pressure); }
+};
+
 }  // namespace obj::directory
+
+namespace obj::directory::wire {
+
+// The message of Topic::kProgress. The directory asks how far a node's pulls have come, and the
+// node sends the message back with the numbers filled in.
+struct ProgressPoll {
+  struct Entry {
+    ObjectId id;
+    uint64_t ready_bytes = 0;
+    static auto fields(auto& m) { return std::tie(m.id, m.ready_bytes); }
+  };
+  static constexpr size_t kEntriesMax = 1024;
+
+  std::vector<Entry> entries{};
+
+  static auto fields(auto& m) { return std::tie(m.entries); }
+  bool is_valid() const { return entries.size() <= kEntriesMax; }
+};
+
+using ProgressMessage = std::variant<ProgressPoll>;
+
+}  // namespace obj::directory::wire

@@ -7,7 +7,6 @@
 #include <span>
 #include <string>
 
-#include "base/error.hh"
 #include "base/result.hh"
 
 namespace obj {

@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "base/loop/reactor.hh"
-#include "base/loop/stop_bell.hh"
 #include "base/loop/worker_pool.hh"
 #include "directory/server/decision_store.hh"
 #include "directory/server/directory_server.hh"

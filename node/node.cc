@@ -22,7 +22,7 @@
 #include "base/containers/name_index.hh"
 #include "base/log.hh"
 #include "base/os/default_socket.hh"
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "node/journal/journal_path.hh"
 #include "node/members/node_id_files.hh"
 #include "node/mount_note.hh"

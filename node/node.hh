@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "base/loop/reactor.hh"
-#include "base/loop/stop_bell.hh"
 #include "base/loop/worker_pool.hh"
 #include "base/os/mapping.hh"
 #include "node/base/config.hh"

@@ -11,7 +11,6 @@
 #include <optional>
 #include <span>
 
-#include "base/loop/tick.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
 #include "fabric/source_node.hh"

@@ -11,7 +11,7 @@
 #include <charconv>
 #include <cstring>
 
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "store/object_table.hh"
 
 // Null in a program without mimalloc, such as a sanitizer build.

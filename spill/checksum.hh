@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cpu/line_copy.hh"
+#include "base/cpu/streaming_copy.hh"
 
 namespace obj {
 

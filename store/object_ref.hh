@@ -7,7 +7,6 @@
 #include <cstdint>
 
 #include "base/attributes.hh"
-#include "base/copy_role.hh"
 #include "base/object_id.hh"
 #include "base/version_clock.hh"
 

@@ -10,7 +10,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/containers/folded_product.hh"
+#include "base/containers/seeded_id_hash.hh"
 
 namespace obj {
 

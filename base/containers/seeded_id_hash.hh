@@ -7,11 +7,20 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "base/containers/folded_product.hh"
 #include "base/loop/jitter.hh"
 #include "base/object_id.hh"
 
 namespace obj {
+
+// The mixing step of the hashes of private tables: it combines the two halves of the 128-bit
+// product. Each low bit depends on all bits of the factors.
+constexpr uint64_t folded_product(uint64_t left, uint64_t right) {
+  const __uint128_t product = static_cast<__uint128_t>(left) * right;
+  return static_cast<uint64_t>(product) ^ static_cast<uint64_t>(product >> 64U);
+}
+
+// The factor is 2^64 divided by the golden ratio.
+constexpr uint64_t spread_bits(uint64_t value) { return folded_product(value, 0x9e3779b97f4a7c15); }
 
 // Users choose ids, and may choose many that collide under a seed that they know: each look into a
 // container of them would take a walk through all.

@@ -3,8 +3,23 @@
 #pragma once
 
 #include <cstddef>
+#include <span>
 
 namespace obj {
+
+inline constexpr size_t kCacheLineBytes = 64;
+
+// Copies `lines` whole cache lines. destination: 64-byte aligned; source: any alignment; the two do
+// not overlap. Other threads may see the stores late: store_barrier() orders them.
+struct LineCopy {
+  const char* name;
+  bool supported;  // by this CPU; REQUIRED before copy() is called
+  void (*copy)(std::byte* destination, const std::byte* source, size_t lines);
+};
+
+// Every way that was compiled in. The first one has ordinary stores and is always supported; the
+// others have non-temporal ones, narrowest first.
+std::span<const LineCopy> line_copies();
 
 // Like memcpy. From kStreamingCopyMin up it uses the widest non-temporal stores of this CPU, which
 // do not read the destination into the cache first: measured 15 GB/s against 8 for memcpy at

@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "base/clock.hh"
-#include "base/cpu/cpu_relax.hh"
 
 namespace obj {
 namespace {

@@ -6,6 +6,16 @@
 
 namespace obj {
 
+// Tells the CPU that this is a spin-wait, which spares the sibling hyperthread and the memory order
+// machine-clear on exit.
+inline void cpu_relax() {
+#if defined(__x86_64__)
+  __builtin_ia32_pause();
+#elif defined(__aarch64__)
+  asm volatile("yield");
+#endif
+}
+
 // Longer than a get from another node takes while all on its way sleep. With less, they would find
 // that polling does not pay, because they do not poll: docs/internals/threads.md.
 inline constexpr uint32_t kPollUsDefault = 200;

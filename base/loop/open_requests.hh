@@ -23,9 +23,10 @@ namespace obj {
 template <class Request>
 class OpenRequests {
  public:
-  // It must take the request, or give it a later time. `is_late`: its deadline has passed.
+  // The callback must take the request, or give it a later time. `is_late`: its deadline has
+  // passed.
   using OnDue = std::function<void(uint64_t tag, bool is_late)>;
-  // So many are handled in one run of the timers.
+  // At most so many requests are handled in one run of the timers.
   static constexpr size_t kDueMax = 1024;
 
   OpenRequests(TimerQueue& timers, OnDue on_due)

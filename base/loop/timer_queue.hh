@@ -30,7 +30,7 @@ class TimerQueue {
     now_ns_ = now_ns;
     if (next_ns() <= now_ns || !watching_.empty()) fire();
   }
-  // When run() is due. 0: now. kForeverNs: no timer is set.
+  // When run() is due: 0 means at once, and kForeverNs that no timer is set.
   uint64_t next_ns() const { return heap_.empty() ? kForeverNs : heap_.front().due_ns; }
   // The time of the last run(), for a part that handles an event between two runs.
   uint64_t now_ns() const { return now_ns_; }
@@ -109,6 +109,23 @@ class Timer {
   uint64_t fired_in_run_ = 0;
   size_t place_ = kNowhere;  // in the heap
   bool is_watching_ = false;
+};
+
+// Picks the iterations of a loop in which its parts do their housekeeping. A tick is not a
+// deadline: the loop does not wake up for it. See "Timers" in docs/internals/threads.md.
+class Tick {
+ public:
+  static constexpr uint64_t kPeriodNs = 10'000'000;
+
+  // True on the first call, and then at most once in kPeriodNs.
+  bool take(uint64_t now_ns) {
+    if (now_ns < next_ns_) return false;
+    next_ns_ = now_ns + kPeriodNs;
+    return true;
+  }
+
+ private:
+  uint64_t next_ns_ = 0;
 };
 
 }  // namespace obj

@@ -34,7 +34,7 @@ class ScopeLocks {
   // Closing is not enough while a forked child has a copy of the descriptor.
   void release_all() const { apply(F_OFD_SETLK, F_UNLCK, 0, 0); }
 
-  // By another instance, in any process.
+  // Whether another instance, in any process, holds the byte.
   [[nodiscard]] bool is_held(off_t byte) const {
     return apply(F_OFD_GETLK, F_WRLCK, byte, 1) == F_RDLCK;
   }

@@ -2,6 +2,7 @@
 // base/os/unique_fd.hh -- sole owner of a file descriptor.
 #pragma once
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <utility>
@@ -26,6 +27,25 @@ class UniqueFd {
 
  private:
   int fd_;  // -1: none
+};
+
+// Keeps one descriptor for when the process has no other left. A client that connects then can
+// still be refused. Otherwise it would stay in the queue of the listener, and the reactor would
+// spin.
+class SpareDescriptor {
+ public:
+  // `use` can open one. It must be closed on return, or there is no spare one any more.
+  template <class Use>
+  void lend(Use use) {
+    spare_ = UniqueFd(-1);
+    use();
+    spare_ = open();
+  }
+
+ private:
+  static UniqueFd open() { return UniqueFd(::open("/dev/null", O_RDONLY | O_CLOEXEC)); }
+
+  UniqueFd spare_ = open();
 };
 
 }  // namespace obj

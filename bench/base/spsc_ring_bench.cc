@@ -11,7 +11,7 @@
 #include <memory>
 #include <thread>
 
-#include "base/cpu/cpu_relax.hh"
+#include "base/loop/adaptive_spin.hh"
 #include "bench/release_only.hh"
 
 namespace obj {

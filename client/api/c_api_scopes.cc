@@ -11,7 +11,6 @@
 #include <string_view>
 
 #include "base/attributes.hh"
-#include "base/scope_name.hh"
 #include "client/api/c_boundary.hh"
 #include "client/calls/answers.hh"
 #include "client/calls/blocking_run.hh"

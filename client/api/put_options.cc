@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "base/attributes.hh"
-#include "base/scope_name.hh"
 #include "client/api/client.hh"
 #include "client/options_struct.hh"
 #include "client/session/hello.hh"

@@ -10,7 +10,7 @@
 #include <cerrno>
 
 #include "base/clock.hh"
-#include "base/cpu/cpu_relax.hh"
+#include "base/loop/adaptive_spin.hh"
 #include "base/os/kernel.hh"
 #include "base/os/unique_fd.hh"
 

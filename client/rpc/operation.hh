@@ -28,7 +28,6 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/get_hints.hh"
 #include "base/object_id.hh"
 #include "client/local/extent_bounds.hh"
 #include "client/rpc/batch.hh"

@@ -22,7 +22,7 @@
 
 #include "base/containers/flat_map.hh"
 #include "base/containers/seeded_id_hash.hh"
-#include "base/loop/tick.hh"
+#include "base/loop/timer_queue.hh"
 #include "base/result.hh"
 #include "directory/client/batch_lookups.hh"
 #include "directory/client/directory_client_owner.hh"
@@ -319,7 +319,7 @@ class DirectoryClient : public MessageHandler {
   uint64_t reports_refused_ = 0;
   bool is_inventory_held_ = false;
   bool holds_reports_ = false;  // from the leader that is asked
-  StoreSight seen_;
+  SeenStoreState seen_;
   bool has_warned_of_etcd_ = false;
   std::set<NodeId> absent_;
   struct Waiting {

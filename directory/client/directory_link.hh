@@ -15,9 +15,9 @@
 #include <string>
 
 #include "base/clock.hh"
-#include "base/error.hh"
 #include "base/loop/backoff.hh"
 #include "base/loop/jitter.hh"
+#include "base/result.hh"
 #include "directory/location.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"
@@ -33,8 +33,8 @@ struct LinkOptions {
   // The node's. Each message carries its time, and it observes the directories'. Null: none.
   VersionClock* clock = nullptr;
   Protocol protocol = wire::kDirectoryProtocol;
-  bool is_first = true;              // of the node's list
-  const StoreSight* seen = nullptr;  // for each Register; null: nothing
+  bool is_first = true;                  // of the node's list
+  const SeenStoreState* seen = nullptr;  // for each Register; null: nothing
 };
 
 // Lifetime: `transport` must outlive it.  Threads: the reactor thread.

@@ -12,7 +12,7 @@
 #include "base/containers/seeded_id_hash.hh"
 #include "base/object_id.hh"
 #include "directory/client/directory_client_owner.hh"
-#include "directory/limits.hh"
+#include "directory/location.hh"
 #include "directory/location_answer.hh"
 
 namespace obj::directory {

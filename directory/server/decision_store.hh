@@ -73,7 +73,7 @@ class DecisionStore {
   // True: etcd chooses the leader. False: the first directory of the nodes' list leads.
   virtual bool is_elected() const = 0;
   // Says why writes fail, in a sentence that names the fix. It is empty while they succeed.
-  virtual std::string trouble() const = 0;
+  virtual std::string error() const = 0;
 };
 
 // For a directory without a disk. Each start has a new identity, and has forgotten everything.
@@ -89,7 +89,7 @@ class MemoryDecisionStore : public DecisionStore {
   }
   uint64_t committed() const override { return committed_; }
   bool is_elected() const override { return false; }
-  std::string trouble() const override { return {}; }
+  std::string error() const override { return {}; }
 
  private:
   const uint64_t identity_;

@@ -98,7 +98,7 @@ class Decisions {
   bool is_stored(uint64_t change) const { return store_.committed() >= change; }
   // A sole directory whose disk has failed goes on. It fails only the requests that it cannot
   // store.
-  bool is_failing() const { return !store_.is_elected() && !store_.trouble().empty(); }
+  bool is_failing() const { return !store_.is_elected() && !store_.error().empty(); }
   bool is_stored_or_failing(uint64_t change) const { return is_stored(change) || is_failing(); }
 
  private:
@@ -170,7 +170,7 @@ class StoreHistory {
     return mark.store == earlier_.front().mark.store && mark.began < earlier_.front().mark.began;
   }
   // This directory has an epoch, and a node has seen a later state of its store.
-  bool is_behind(const StoreSight& seen) const {
+  bool is_behind(const SeenStoreState& seen) const {
     if (!decisions_.epoch()) return false;
     const Epoch& epoch = *decisions_.epoch();
     return (seen.newest.store == epoch.store && seen.newest.term > epoch.term) ||

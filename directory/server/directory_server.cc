@@ -200,7 +200,7 @@ void DirectoryServer::announce_features() {
 void DirectoryServer::announce_trouble() {
   constexpr uint64_t kPauseNs = 500'000'000;
   trouble_ns_ = stepped_ns_ + kPauseNs;
-  const std::string trouble = state_.decisions().store().trouble().substr(0, kDecisionBytesMax);
+  const std::string trouble = state_.decisions().store().error().substr(0, kDecisionBytesMax);
   if (std::exchange(trouble_, trouble) == trouble) return;
   for (auto& [id, peer] : peers_) tell_features(peer);
 }

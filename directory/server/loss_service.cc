@@ -199,7 +199,7 @@ void LossService::update_health() {
   Health health{.missing_objects = missing_.kept_missing(),
                 .lost_objects = missing_.losses().size(),
                 .declared = health_.declared,
-                .store_trouble = state_.decisions().store().trouble().substr(0, kErrorBytesMax)};
+                .store_trouble = state_.decisions().store().error().substr(0, kErrorBytesMax)};
   for (const NodeId node : state_.members().irregular()) {
     if (!state_.members().is_absent(node)) continue;
     if (health.nodes_absent++ < Health::kNamedNodesMax) health.absent_nodes.push_back(node);

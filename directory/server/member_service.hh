@@ -19,7 +19,7 @@
 #include "directory/server/members.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/server/writes/order_queues.hh"
-#include "directory/topic_batch.hh"
+#include "directory/topic.hh"
 
 namespace obj::directory {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/fields.hh"
-#include "base/name_pages.hh"
+#include "base/listing.hh"
 
 namespace obj::directory {
 

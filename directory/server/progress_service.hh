@@ -9,7 +9,7 @@
 
 #include "directory/server/directory_service.hh"
 #include "directory/server/table/directory_state.hh"
-#include "directory/wire/progress_message.hh"
+#include "directory/topic.hh"
 
 namespace obj::directory {
 

@@ -9,9 +9,9 @@
 
 #include "base/fields.hh"
 #include "base/memory_limit.hh"
-#include "directory/room_notice.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/table/directory_state.hh"
+#include "directory/topic.hh"
 
 namespace obj::directory {
 

@@ -449,10 +449,10 @@ void ScopeCoordinator::announce(End& end) {
 }
 
 void ScopeCoordinator::send_store_error() {
-  const ScopeTrouble trouble{decisions_.store().trouble().substr(0, kDecisionBytesMax)};
-  if (trouble.text.empty()) return;
+  const ScopeStoreError error{decisions_.store().error().substr(0, kDecisionBytesMax)};
+  if (error.text.empty()) return;
   store_error_at_ns_ = awake_ns_ + kSecondNs;
-  for (const auto& [id, node] : nodes_) mail(id, trouble);
+  for (const auto& [id, node] : nodes_) mail(id, error);
 }
 
 // Until it has the record of a next life, the node frees every copy that arrives.

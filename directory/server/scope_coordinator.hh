@@ -20,7 +20,7 @@
 #include "directory/location.hh"
 #include "directory/scope_message.hh"
 #include "directory/server/decisions.hh"
-#include "directory/topic_batch.hh"
+#include "directory/topic.hh"
 
 namespace obj::directory {
 

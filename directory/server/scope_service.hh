@@ -10,7 +10,7 @@
 #include <span>
 #include <utility>
 
-#include "base/age_clock.hh"
+#include "base/version_clock.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/scope_coordinator.hh"
 #include "directory/server/table/directory_state.hh"

@@ -46,7 +46,7 @@ void MessageWriter::add(const NodeAnswer& answer) {
 
 std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
                                            bool is_first, const Protocol& protocol,
-                                           const StoreSight& seen) {
+                                           const SeenStoreState& seen) {
   OBJ_CHECK(!info.address.empty() && info.address.size() <= kAddressBytesMax &&
             info.node.node != kNoNode);
   return encode_fields(writer, Type::kRegister, Register{info, is_first, protocol, seen});

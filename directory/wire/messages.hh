@@ -104,7 +104,7 @@ struct Register {
   NodeInfo info;
   bool is_first = true;  // of the node's list, so it leads unless etcd elects
   Protocol protocol = kDirectoryProtocol;
-  StoreSight seen{};
+  SeenStoreState seen{};
 
   static auto fields(auto& m) { return std::tie(m.protocol, m.info, m.is_first, m.seen); }
 };

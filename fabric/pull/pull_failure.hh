@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
-#include "base/error.hh"
 #include "base/object_id.hh"
+#include "base/result.hh"
 #include "fabric/pull/source.hh"
 
 namespace obj {

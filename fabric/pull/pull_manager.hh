@@ -18,11 +18,11 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <utility>
 #include <vector>
 
 #include "base/containers/id_table.hh"
-#include "base/containers/spares.hh"
 #include "base/result.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_options.hh"
@@ -31,6 +31,26 @@
 #include "fabric/pull/wanted_object.hh"
 
 namespace obj {
+
+// Keeps objects for reuse, so that a steady stream of them allocates nothing.
+// An object comes back as it was given, with the capacity of its vectors. The caller resets it.
+template <class T, size_t kCountMax>
+class Spares {
+ public:
+  std::unique_ptr<T> take() {
+    if (spares_.empty()) return std::make_unique<T>();
+    std::unique_ptr<T> spare = std::move(spares_.back());
+    spares_.pop_back();
+    return spare;
+  }
+
+  void give(std::unique_ptr<T> spare) {
+    if (spares_.size() < kCountMax) spares_.push_back(std::move(spare));
+  }
+
+ private:
+  std::vector<std::unique_ptr<T>> spares_;
+};
 
 class PullManager final : private PullListener {
  public:

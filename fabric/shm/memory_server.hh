@@ -12,7 +12,6 @@
 #include "base/loop/event_source.hh"
 #include "base/loop/reactor.hh"
 #include "base/loop/timer_queue.hh"
-#include "base/os/spare_descriptor.hh"
 #include "base/os/unique_fd.hh"
 #include "base/result.hh"
 #include "fabric/message_transport.hh"

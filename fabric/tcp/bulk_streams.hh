@@ -19,7 +19,6 @@
 #include "base/loop/event_source.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
-#include "base/os/spare_descriptor.hh"
 #include "base/os/unique_fd.hh"
 #include "base/result.hh"
 #include "fabric/message_transport.hh"

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/error.hh"
+#include "base/result.hh"
 #include "fabric/pull/source.hh"
 #include "fabric/ucx/handshake_wire.hh"
 

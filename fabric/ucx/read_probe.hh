@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "base/error.hh"
 #include "base/os/unique_fd.hh"
+#include "base/result.hh"
 #include "fabric/read_source.hh"
 #include "fabric/source_node.hh"
 #include "fabric/tcp/bulk_streams.hh"

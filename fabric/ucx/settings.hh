@@ -11,7 +11,6 @@
 #include <memory>
 #include <optional>
 
-#include "base/error.hh"
 #include "base/result.hh"
 #include "fabric/ucx/settings_plan.hh"
 #include "fabric/ucx/socket_address.hh"

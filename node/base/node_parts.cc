@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/base/node_parts.hh"
 
+#include "base/attributes.hh"
 #include "base/check.hh"
-#include "base/scope_name.hh"
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "directory/delete_messages.hh"
 #include "node/get/locations.hh"
 #include "node/network/remote_objects.hh"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/base/numa_plan.hh"
 
-#include "base/size_text.hh"
+#include "base/parse.hh"
 
 namespace obj {
 namespace {

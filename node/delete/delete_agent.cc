@@ -43,7 +43,7 @@ Result<void> DeleteAgent::end_replace(const deletes::ReplaceEnded& ended, uint64
   if (open_.size() >= kOpenMax) return std::unexpected(Error{ErrorCode::kLimit, 0, "deletes"});
   Open open{.request = ended.request,
             .done = std::move(done),
-            .verdict = ended.verdict,
+            .replace = ended.replace,
             .has_replicas = ended.has_replicas};
   open.request.cookie = open_.next_tag();
   open_.add(std::move(open), now_ns + kTimeoutNs);
@@ -97,7 +97,7 @@ void DeleteAgent::send(uint64_t cookie) {
   } else if (directory_.leader_lacks(directory::wire::kFeatureReplace)) {
     return;  // it would skip the request
   } else {
-    mail.add(deletes::ReplaceEnded{open.request, open.verdict, open.has_replicas});
+    mail.add(deletes::ReplaceEnded{open.request, open.replace, open.has_replicas});
   }
   name_readers(directory::Tombstone::of_put(open.request.id, own.put, own.origin), mail);
   in_flight_++;
@@ -173,8 +173,8 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
   std::vector<directory::Tombstone> applied;
   for (const deletes::ToNode& each : *batch) {
     if (const auto* const answer = std::get_if<deletes::Answer>(&each)) take(*answer);
-    if (const auto* const verdict = std::get_if<deletes::Verdict>(&each)) {
-      if (!verdict->has_failed) parts_.deleter->delete_older(verdict->put);
+    if (const auto* const replace = std::get_if<deletes::ReplaceResult>(&each)) {
+      if (!replace->has_failed) parts_.deleter->delete_older(replace->put);
     }
     if (!std::holds_alternative<directory::FreeOrder>(each)) continue;
     directory::FreeOrder order = std::get<directory::FreeOrder>(each);

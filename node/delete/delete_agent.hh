@@ -18,7 +18,7 @@
 #include "base/object_id.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/delete_messages.hh"
-#include "directory/topic_batch.hh"
+#include "directory/topic.hh"
 #include "node/base/done_callback.hh"
 #include "node/base/node_parts.hh"
 #include "node/members/membership.hh"
@@ -114,12 +114,12 @@ class DeleteAgent : private directory::TopicListener {
   struct Open {
     directory::deletes::Request request;
     DoneCallback done;
-    bool is_minority = false;               // as the leader has last said
-    bool needs_owners = false;              // the leader cannot say whose the object is
-    directory::deletes::Verdict verdict{};  // these two: of a replace
+    bool is_minority = false;                     // as the leader has last said
+    bool needs_owners = false;                    // the leader cannot say whose the object is
+    directory::deletes::ReplaceResult replace{};  // these two: of a replace
     bool has_replicas = false;
 
-    [[nodiscard]] bool is_replace() const { return verdict.put.version != 0; }
+    [[nodiscard]] bool is_replace() const { return replace.put.version != 0; }
   };
 
   // TopicListener.

@@ -41,7 +41,7 @@ class EtcdDecisionStore : public directory::DecisionStore, private FdHandler {
   uint64_t committed() const override { return committed_; }
   void change_identity() override;
   bool is_elected() const override { return true; }
-  std::string trouble() const override { return trouble_; }
+  std::string error() const override { return trouble_; }
 
  private:
   class Threads;

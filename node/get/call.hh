@@ -13,7 +13,6 @@
 
 #include "base/clock.hh"
 #include "base/containers/id_table.hh"
-#include "base/get_hints.hh"
 #include "base/object_id.hh"
 #include "client/session/layout.hh"
 #include "fabric/pull/want.hh"

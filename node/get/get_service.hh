@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/loop/timer_queue.hh"
-#include "directory/limits.hh"
+#include "directory/location.hh"
 #include "node/base/node_parts.hh"
 #include "node/get/call_admission.hh"
 #include "node/get/call_loader.hh"

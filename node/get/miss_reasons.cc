@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "node/network/remote_objects.hh"
 #include "store/shared/slot.hh"
 

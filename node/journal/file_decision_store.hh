@@ -19,7 +19,7 @@
 namespace obj {
 
 // It gives no lease while the file may exist and cannot be read, since the directory would act as
-// if nothing had been decided. It then tries again every second, and trouble() says why.
+// if nothing had been decided. It then tries again every second, and error() says why.
 //
 // Lifetime: the workers must outlive it.  Threads: the reactor thread, which it blocks to open.
 class FileDecisionStore : public directory::DecisionStore {
@@ -40,7 +40,7 @@ class FileDecisionStore : public directory::DecisionStore {
   uint64_t committed() const override { return store_ ? store_->committed() : 0; }
   void change_identity() override;
   bool is_elected() const override { return false; }
-  std::string trouble() const override { return store_ ? store_->trouble() : why_closed_; }
+  std::string error() const override { return store_ ? store_->error() : why_closed_; }
 
  private:
   void try_to_open();

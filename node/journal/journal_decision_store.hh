@@ -34,7 +34,7 @@ class JournalDecisionStore : public directory::DecisionStore {
               std::vector<directory::Decision> changes) override;
   uint64_t committed() const override { return committed_; }
   bool is_elected() const override { return false; }
-  std::string trouble() const override { return trouble_; }
+  std::string error() const override { return trouble_; }
 
  private:
   // The journal's callback fills it in, perhaps after this store has gone.

@@ -10,7 +10,7 @@
 
 #include "base/containers/flat_map.hh"
 #include "base/containers/seeded_id_hash.hh"
-#include "base/get_hints.hh"
+#include "base/object_id.hh"
 #include "client/session/layout.hh"
 #include "node/base/node_parts.hh"
 #include "node/get/use_notices.hh"

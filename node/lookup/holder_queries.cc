@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/log.hh"
-#include "directory/limits.hh"
+#include "directory/location.hh"
 #include "node/network/remote_objects.hh"
 
 namespace obj {

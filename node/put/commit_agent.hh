@@ -12,7 +12,7 @@
 
 #include "directory/client/directory_client.hh"
 #include "directory/commit_messages.hh"
-#include "directory/topic_batch.hh"
+#include "directory/topic.hh"
 #include "node/base/node_parts.hh"
 #include "node/delete/delete_agent.hh"
 #include "node/members/return_review.hh"

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "node/network/remote_objects.hh"
 #include "store/shared/slot.hh"
 

@@ -61,7 +61,7 @@ void ExclusivePuts::check_floor(const ObjectId& id, Version floor) {
 
 // decide() acts on the answer, because only it knows the time.
 bool ExclusivePuts::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
-  const auto answer = ClaimMessage::decode(message);
+  const auto answer = decode_record<ClaimMessage>(message);
   if (!answer || answer->kind < ClaimMessage::Kind::kGranted) return false;
   if (pending_.find(answer->number) == nullptr) return true;
   Pending& pending = pending_.at(answer->number);
@@ -90,7 +90,7 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
       (compares || pending.put.is_staged) && directory_.is_deleting(pending.put.id);
   if (is_granted && compares && follows_delete) {
     const ClaimMessage done{.kind = ClaimMessage::Kind::kDone, .id = pending.put.id};
-    directory_.send_to_leader(directory::Topic::kClaims, done.encode().bytes());
+    directory_.send_to_leader(directory::Topic::kClaims, encode_record(done).bytes());
   }
   const char* const lacking = lacking_feature(pending.put);
   const bool must_wait = lacking != nullptr || follows_delete;
@@ -152,7 +152,7 @@ void ExclusivePuts::ask(uint64_t cookie) {
                              .version = pending.put.if_version,
                              .access = pending.put.access};
   const bool is_sent =
-      directory_.send_to_leader(directory::Topic::kClaims, request.encode().bytes());
+      directory_.send_to_leader(directory::Topic::kClaims, encode_record(request).bytes());
   pending_.set_due(cookie, pending_.now_ns() + (is_sent ? kGrantNs : kRetryLastNs));
 }
 
@@ -179,7 +179,7 @@ void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const st
     return other.put.id == pending.put.id && !other.is_second_step() && !other.floor;
   });
   if (!is_taken && !is_claimed_again) {
-    directory_.send_to_leader(directory::Topic::kClaims, done.encode().bytes());
+    directory_.send_to_leader(directory::Topic::kClaims, encode_record(done).bytes());
   }
 }
 

@@ -14,7 +14,7 @@
 #include "base/access.hh"
 #include "base/loop/open_requests.hh"
 #include "directory/client/directory_client.hh"
-#include "directory/wire/claim_message.hh"
+#include "directory/commit_messages.hh"
 #include "node/base/node_parts.hh"
 #include "store/version_floors.hh"
 

@@ -5,7 +5,7 @@
 
 #include "base/containers/name_index.hh"
 #include "base/log.hh"
-#include "base/size_text.hh"
+#include "base/parse.hh"
 
 namespace obj {
 namespace {

@@ -16,7 +16,7 @@
 #include "base/memory_limit.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/client/topic_listener.hh"
-#include "directory/room_notice.hh"
+#include "directory/topic.hh"
 #include "node/base/node_parts.hh"
 
 namespace obj {

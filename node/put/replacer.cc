@@ -305,7 +305,7 @@ void Replacer::remove_older(OpenPut& put) {
   }
   directory::deletes::ReplaceEnded ended{
       .request = {.id = name.id, .called = name.version - 1, .own = put.replaced},
-      .verdict = {.put = name},
+      .replace = {.put = name},
       .has_replicas = put.object.attributes->replicas > 1};
   ended.request.own.may_return = deleter_.tombstones().may_return(name.id);
   put.is_removal_open =

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/size_text.hh"
+#include "base/parse.hh"
 
 namespace obj {
 namespace {

@@ -8,14 +8,14 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "node/get/locations.hh"
 
 namespace obj {
 namespace {
 
+using replication::AnswerCode;
 using replication::Purpose;
-using replication::Verdict;
 using session::Outcome;
 
 // Enough to keep the network busy with small objects and with large ones.
@@ -26,28 +26,28 @@ constexpr uint64_t kDisconnectedDrainNs = 10'000'000'000;
 
 std::pair<Outcome, std::string> drain_failure(const replication::Answer& answer, uint64_t bytes) {
   const std::string object = "object " + to_hex(answer.id) + " of " + size_text(bytes);
-  switch (answer.verdict) {
-    case Verdict::kTooFewNodes:
+  switch (answer.code) {
+    case AnswerCode::kTooFewNodes:
       return {Outcome::kUnavailable,
               "no other node can take this node's objects: start one, or cancel the drain of one "
               "(see `objctl nodes`)"};
-    case Verdict::kTooFewWithStorage:
+    case AnswerCode::kTooFewWithStorage:
       return {Outcome::kUnavailable, object +
                                          " must stay in storage, and no other node has any: "
                                          "set spill_directory on one, or delete the object"};
-    case Verdict::kNoRoom:
+    case AnswerCode::kNoRoom:
       return {Outcome::kOutOfMemory, "the other nodes have no room for " + object +
                                          ": add a node or storage, delete objects, or let them "
                                          "drop those that are not kept with --evict"};
-    case Verdict::kCopyFailed:
+    case AnswerCode::kCopyFailed:
       return {Outcome::kUnavailable, "node " + std::to_string(answer.node) +
                                          " could not fetch or store " + object +
                                          " (see its log), and no other node can take it"};
-    case Verdict::kDamaged:
-    case Verdict::kOtherPut:
-    case Verdict::kRival:
-    case Verdict::kUnknown:
-    case Verdict::kSecured: break;
+    case AnswerCode::kDamaged:
+    case AnswerCode::kOtherPut:
+    case AnswerCode::kRival:
+    case AnswerCode::kUnknown:
+    case AnswerCode::kSecured: break;
   }
   return {Outcome::kUnavailable,
           "the directory has no record of " + object + ": its table may be full"};
@@ -97,19 +97,19 @@ void Drainer::on_answer(const replication::Answer& answer) {
   const Item item = found->second;
   if (item.origin != answer.origin || item.purpose != answer.purpose) return;
   if (item.purpose == Purpose::kTakeBack || is_gone(item)) return close(item.id, true);
-  if (answer.verdict == Verdict::kSecured) {
+  if (answer.code == AnswerCode::kSecured) {
     if (answer.possible < answer.wanted) status_.short_objects++;
     if (answer.is_copied && item.is_droppable) copied_++;
     if (erase_ && item.purpose == Purpose::kDrain) erase_(item.id);
-  } else if (answer.verdict == Verdict::kOtherPut && !item.is_hashed) {
+  } else if (answer.code == AnswerCode::kOtherPut && !item.is_hashed) {
     return ask_with_likeness(found->second);
-  } else if (answer.verdict == Verdict::kOtherPut) {
+  } else if (answer.code == AnswerCode::kOtherPut) {
     skip(item, Outcome::kExists,
          "another node has a put of its id with other bytes or a shorter life");
-  } else if (answer.verdict == Verdict::kDamaged) {
+  } else if (answer.code == AnswerCode::kDamaged) {
     skip(item, Outcome::kDamaged, "its record in storage is damaged");
   } else if (erase_) {
-    if (answer.verdict == Verdict::kTooFewNodes) queue_.clear();
+    if (answer.code == AnswerCode::kTooFewNodes) queue_.clear();
   } else {
     const auto [outcome, why] = drain_failure(answer, item.bytes);
     return stop(outcome, why);

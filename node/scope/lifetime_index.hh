@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/age_clock.hh"
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
+#include "base/version_clock.hh"
 #include "node/scope/scope_table.hh"
 #include "node/scope/scope_uses.hh"
 #include "node/storage/storage.hh"

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <variant>
 
+#include "base/attributes.hh"
 #include "base/log.hh"
-#include "base/scope_name.hh"
 
 namespace obj {
 

@@ -19,7 +19,7 @@
 #include "base/loop/timer_queue.hh"
 #include "base/version_clock.hh"
 #include "directory/scope_message.hh"
-#include "directory/topic_batch.hh"
+#include "directory/topic.hh"
 #include "node/base/journal.hh"
 #include "node/scope/scope_uses.hh"
 #include "node/storage/storage.hh"
@@ -151,7 +151,7 @@ class ScopeTable {
   void take(const ScopeUses::Use& total) { arriving_totals_.push_back(total); }
   void take(const directory::ScopeAnswer& answer);
   void take(const directory::ScopeFlush& flush) { flush_ = flush.number; }
-  void take(const directory::ScopeTrouble& trouble) { trouble_ = trouble.text; }
+  void take(const directory::ScopeStoreError& trouble) { trouble_ = trouble.text; }
   template <class Other>
   void take(const Other& /*message*/) {}  // it is for the leader
 

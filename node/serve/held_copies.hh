@@ -8,7 +8,7 @@
 #include <span>
 
 #include "directory/client/directory_client.hh"
-#include "directory/wire/progress_message.hh"
+#include "directory/topic.hh"
 #include "fabric/read_source.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/serve/read_leases.hh"

@@ -9,7 +9,7 @@
 #include <span>
 
 #include "base/os/packet.hh"
-#include "base/size_text.hh"
+#include "base/parse.hh"
 
 namespace obj {
 namespace {

@@ -6,7 +6,7 @@
 #include <cstring>
 #include <utility>
 
-#include "base/scope_name.hh"
+#include "base/attributes.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {

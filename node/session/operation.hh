@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "base/attributes.hh"
-#include "base/get_hints.hh"
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "client/session/layout.hh"

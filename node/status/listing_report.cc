@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/listing.hh"
 #include "base/log.hh"
-#include "base/name_pages.hh"
 #include "directory/listed.hh"
 
 namespace obj {

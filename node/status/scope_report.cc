@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
-#include "base/scope_name.hh"
+#include "base/attributes.hh"
 
 namespace obj {
 namespace {

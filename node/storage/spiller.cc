@@ -6,7 +6,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "store/object_entry.hh"
 #include "store/shared/slot.hh"
 

@@ -9,7 +9,7 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "spill/disk/local_spill.hh"
 #include "spill/io/open_disk.hh"
 #include "spill/s3/s3_spill.hh"

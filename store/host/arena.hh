@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "base/error.hh"
 #include "base/os/mapping.hh"
 #include "base/os/memory_file.hh"
 #include "base/os/unique_fd.hh"

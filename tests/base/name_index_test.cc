@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "base/name_pages.hh"
+#include "base/listing.hh"
 #include "tests/seed.hh"
 
 namespace obj::name_index_test {

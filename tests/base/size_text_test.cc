@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/base/size_text_test.cc -- bytes as people read them.
-#include "base/size_text.hh"
+#include "base/parse.hh"
 
 #include <gtest/gtest.h>
 

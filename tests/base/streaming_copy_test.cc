@@ -11,7 +11,6 @@
 #include <random>
 #include <span>
 
-#include "base/cpu/line_copy.hh"
 #include "tests/seed.hh"
 
 namespace obj {

@@ -81,7 +81,7 @@ class Probe : public FdHandler {
                            {"loaded", {loaded_, loaded_bytes_}},
                            {"is_stored", store_.committed() == commits_},
                            {"is_fenced", is_fenced},
-                           {"trouble", store_.trouble()}};
+                           {"trouble", store_.error()}};
     std::cout << state << '\n' << std::flush;
   }
 

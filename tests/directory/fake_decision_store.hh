@@ -50,7 +50,7 @@ class FakeDecisionService {
   std::unique_ptr<FakeDecisionStore> open(size_t directory = 0);
 
   uint64_t commit_delay_ns = 0;
-  std::string write_failure;  // not empty: commits fail, and trouble() says this
+  std::string write_failure;  // not empty: commits fail, and error() says this
   bool is_away = false;       // REQUIRES: elected
   void set_cut_off(size_t directory, bool is_cut_off) {
     OBJ_CHECK(is_elected_);
@@ -177,7 +177,7 @@ class FakeDecisionStore : public DecisionStore {
   }
 
   bool is_elected() const override { return service_.is_elected_; }
-  std::string trouble() const override { return trouble_; }
+  std::string error() const override { return trouble_; }
 
   size_t directory() const { return directory_; }
 

@@ -124,7 +124,7 @@ TEST_F(ReconcilerTest, a_put_is_answered_when_all_its_nodes_have_confirmed) {
   EXPECT_EQ(reconciler_.summary().under_replicated, 0u);
   end(3, 1);
   ASSERT_EQ(answers_.size(), 1u);
-  EXPECT_EQ(answers_[0].verdict, Verdict::kSecured);
+  EXPECT_EQ(answers_[0].code, AnswerCode::kSecured);
   EXPECT_EQ(reconciler_.jobs(), 0u);
 }
 
@@ -174,7 +174,7 @@ TEST_F(ReconcilerTest, too_few_nodes_are_told_after_a_rebuild_and_the_put_stays_
   EXPECT_TRUE(orders_.empty());
   run_ms(600);
   ASSERT_EQ(answers_.size(), 1u);
-  EXPECT_EQ(answers_[0].verdict, Verdict::kTooFewNodes);
+  EXPECT_EQ(answers_[0].code, AnswerCode::kTooFewNodes);
   EXPECT_EQ(answers_[0].possible, 2u);
   join(3, room(500));
   run_ms(200);
@@ -193,7 +193,7 @@ TEST_F(ReconcilerTest, a_target_that_refuses_or_dies_is_replaced) {
   end(4, 1, Reply::kFailed);
   run_ms(1600);
   ASSERT_EQ(answers_.size(), 1u);
-  EXPECT_EQ(answers_[0].verdict, Verdict::kCopyFailed);
+  EXPECT_EQ(answers_[0].code, AnswerCode::kCopyFailed);
   EXPECT_EQ(answers_[0].node, 4u);
 }
 
@@ -205,7 +205,7 @@ TEST_F(ReconcilerTest, a_put_may_drop_plain_objects_but_a_drain_may_not) {
   ask(1, 1, Purpose::kDrain);
   run_ms(1600);
   ASSERT_EQ(answers_.size(), 1u);
-  EXPECT_EQ(answers_[0].verdict, Verdict::kNoRoom);
+  EXPECT_EQ(answers_[0].code, AnswerCode::kNoRoom);
   add(2, 2, {2});
   ask(2, 2);
   EXPECT_TRUE(orders_.at({id_of(2), 3}).may_drop);
@@ -298,7 +298,7 @@ TEST_F(ReconcilerTest, a_drain_relies_on_no_draining_node_and_hears_of_a_lost_he
   EXPECT_EQ(ordered(1, Action::kKeepForDrain), Nodes{3});
   end(3, 1);
   ASSERT_EQ(answers_.size(), 1u);
-  EXPECT_EQ(answers_[0].verdict, Verdict::kSecured);
+  EXPECT_EQ(answers_[0].code, AnswerCode::kSecured);
   EXPECT_EQ(answers_[0].possible, 1u);
   die(3);
   EXPECT_EQ(told_of_heirs_, Nodes{1});

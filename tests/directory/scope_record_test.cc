@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "base/scope_name.hh"
+#include "base/attributes.hh"
 #include "directory/scope_message.hh"
 
 namespace obj::directory::scope_record_test {

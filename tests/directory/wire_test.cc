@@ -7,9 +7,9 @@
 #include <iterator>
 #include <string_view>
 
+#include "directory/commit_messages.hh"
 #include "directory/delete_messages.hh"
 #include "directory/listed.hh"
-#include "directory/wire/claim_message.hh"
 #include "directory/wire/messages.hh"
 #include "tests/directory/wire_samples.hh"
 #include "tests/hex.hh"
@@ -237,14 +237,14 @@ TEST(Wire, golden_bytes_of_a_listing_that_flushes) {
 TEST(Wire, golden_bytes_of_a_replace) {
   const std::string id(32, '0');
   const ClaimMessage claim{.number = 1, .is_replacing = true, .version = 2};
-  EXPECT_EQ(to_hex(claim.encode().bytes()),
+  EXPECT_EQ(to_hex(encode_record(claim).bytes()),
             to_hex(from_hex("3300 00" + id + "0100000000000000 00000000 01 01 0200000000000000" +
                             "0500 ffffffff 00 ffffffff 00")));
-  const deletes::Verdict verdict{.put = {{}, 5}};
+  const deletes::ReplaceResult replace{.put = {{}, 5}};
   const std::string verdict_bytes = "1b00 1800" + id + "0500000000000000 00";
-  EXPECT_EQ(to_hex(encode_message(deletes::ToNode(verdict)).bytes()),
+  EXPECT_EQ(to_hex(encode_message(deletes::ToNode(replace)).bytes()),
             to_hex(from_hex("02" + verdict_bytes)));
-  const deletes::ReplaceEnded ended{{1, {}, 4, 9, {3, true, false}}, verdict, true};
+  const deletes::ReplaceEnded ended{{1, {}, 4, 9, {3, true, false}}, replace, true};
   EXPECT_EQ(to_hex(encode_message(deletes::ToLeader(ended)).bytes()),
             to_hex(from_hex(
                 "03 6000 4000 0100000000000000" + id +

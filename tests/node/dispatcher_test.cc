@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "directory/limits.hh"
+#include "directory/location.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/base/fake_workers.hh"

@@ -42,14 +42,14 @@ class DecisionFile : public testing::Test {
         epoch, key,
         {{directory::DecisionTable::kRemovals, directory::decision_key(key), {std::byte{1}}}});
     while (store_->committed() < key && store_->lease()->epoch == epoch) {
-      ASSERT_EQ(store_->trouble(), "");
+      ASSERT_EQ(store_->error(), "");
       reactor_.run_before(store_->next_deadline_ns());
       store_->step(1);  // the time stands still, so a slow disk causes no timeout
     }
   }
   void expect_decisions(size_t count) {
     store_->step(store_->lease() ? 1 : store_->next_deadline_ns());
-    ASSERT_TRUE(store_->lease()) << store_->trouble();
+    ASSERT_TRUE(store_->lease()) << store_->error();
     EXPECT_EQ(store_->load().size(), count);
   }
 
@@ -71,7 +71,7 @@ TEST_F(DecisionFile, of_release_0_2_keeps_its_members_and_what_they_owe) {
   restart({a_});
   directory::Decisions decisions(*store_);
   while (!decisions.advance(1)) {
-    ASSERT_EQ(store_->trouble(), "");
+    ASSERT_EQ(store_->error(), "");
     reactor_.run_before(store_->next_deadline_ns());
   }
   const auto members = decisions.load<directory::MemberRecord>(directory::DecisionTable::kMembers);
@@ -90,7 +90,7 @@ TEST_F(DecisionFile, gives_no_lease_until_its_folder_is_back) {
   fs::rename(a_, away_);
   restart({a_});
   EXPECT_FALSE(store_->lease());
-  EXPECT_THAT(store_->trouble(), HasSubstr(a_));
+  EXPECT_THAT(store_->error(), HasSubstr(a_));
   fs::rename(away_, a_);
   expect_decisions(1);
   EXPECT_EQ(store_->lease()->epoch, (directory::Epoch{41, 2}));
@@ -103,7 +103,7 @@ TEST_F(DecisionFile, does_not_begin_anew_in_another_spill_directory) {
   fs::create_directory(a_);  // a mount point without its disk
   restart({b_, a_});
   EXPECT_FALSE(store_->lease());
-  EXPECT_THAT(store_->trouble(), HasSubstr(a_));
+  EXPECT_THAT(store_->error(), HasSubstr(a_));
   fs::rename(away_, a_);
   expect_decisions(1);
 }
@@ -155,7 +155,7 @@ TEST_F(DecisionFile, is_not_shared_with_another_directory) {
   restart({a_});
   const FileDecisionStore second({a_ + "/objd.decisions"}, 1, *workers_);
   EXPECT_FALSE(second.lease());
-  EXPECT_THAT(second.trouble(), HasSubstr("state_directory"));
+  EXPECT_THAT(second.error(), HasSubstr("state_directory"));
 }
 
 }  // namespace obj::file_decision_store_test

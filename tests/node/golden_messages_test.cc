@@ -22,9 +22,8 @@
 #include "directory/member_messages.hh"
 #include "directory/replication_messages.hh"
 #include "directory/scope_message.hh"
-#include "directory/wire/claim_message.hh"
+#include "directory/topic.hh"
 #include "directory/wire/loss_message.hh"
-#include "directory/wire/progress_message.hh"
 #include "fabric/shm/same_host_wire.hh"
 #include "fabric/tcp/bulk_stream.hh"
 #include "fabric/ucx/read_wire.hh"
@@ -104,7 +103,7 @@ TEST(GoldenMessages, deletes) {
                  "0000000000080000000103000000040000000500000000000000060000000000000007000000");
   to_node.expect(deletes::Answer{1, deletes::Answer::Outcome::kOvertaken, 2, 3},
                  "011500010000000000000005020000000000000003000000");
-  to_node.expect(deletes::Verdict{{kId, 5}, true},
+  to_node.expect(deletes::ReplaceResult{{kId, 5}, true},
                  "021b001800a1a20000000000000000000000000000050000000000000001");
   EXPECT_EQ(to_node.missing(), 0U);
 }
@@ -183,8 +182,8 @@ TEST(GoldenMessages, replicas_from_the_directory) {
              "001f000100011a00a1a2000000000000000000000000000007000000000000000001040000000000"
              "00000600000000000000013b00010000000000000002000000030000000500000000000000000006"
              "0000000700000000000000080000000000000009000000000000000a00000001");
-  all.expect(replication::Answer{kId, 9, replication::Purpose::kDrain, replication::Verdict::kRival,
-                                 2, 3, 4, true},
+  all.expect(replication::Answer{kId, 9, replication::Purpose::kDrain,
+                                 replication::AnswerCode::kRival, 2, 3, 4, true},
              "012300a1a2000000000000000000000000000009000000010802000000030000000400000001");
   all.expect(replication::HeirLost{}, "020000");
   all.expect(replication::Summary{2, 3, true}, "0311000200000000000000030000000000000001");
@@ -287,7 +286,7 @@ TEST(GoldenMessages, scopes) {
   all.expect(directory::ScopeAnswer{1, 2, 3}, "0414000100000000000000020000000000000003000000");
   all.expect(directory::ScopeFlush{1}, "0508000100000000000000");
   all.expect(directory::ScopeEndAck{1, 2}, "06100001000000000000000200000000000000");
-  all.expect(directory::ScopeTrouble{"why"}, "0705000300776879");
+  all.expect(directory::ScopeStoreError{"why"}, "0705000300776879");
   all.expect(directory::ScopeHello{}, "080000");
   EXPECT_EQ(all.missing(), 0U);
 }

@@ -68,11 +68,11 @@ TEST(JournalDecisionStore, reports_trouble_and_no_commit_until_the_journal_works
   started.commit(1, {entry(DecisionTable::kScopes, 1, 7)});
   started.run();
   EXPECT_EQ(started.store.committed(), 0U);
-  EXPECT_EQ(started.store.trouble(), "the journal fails");
+  EXPECT_EQ(started.store.error(), "the journal fails");
   started.journal.is_failing = false;
   started.run();
   EXPECT_EQ(started.store.committed(), 1U);
-  EXPECT_EQ(started.store.trouble(), "");
+  EXPECT_EQ(started.store.error(), "");
 }
 
 }  // namespace obj::journal_decision_store_test

@@ -8,7 +8,7 @@
 
 #include "base/fields.hh"
 #include "base/listing.hh"
-#include "directory/room_notice.hh"
+#include "directory/topic.hh"
 #include "tests/base/fake_gauge.hh"
 #include "tests/sim/whole_cluster.hh"
 

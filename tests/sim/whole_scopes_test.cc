@@ -18,7 +18,7 @@
 #include <tuple>
 #include <vector>
 
-#include "base/scope_name.hh"
+#include "base/attributes.hh"
 #include "node/journal/journal_format.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"

@@ -14,11 +14,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/attributes.hh"
 #include "base/host_port.hh"
 #include "base/os/default_socket.hh"
 #include "base/parse.hh"
-#include "base/scope_name.hh"
-#include "base/size_text.hh"
 #include "node/base/config.hh"
 #include "node/storage/spill_entries.hh"
 #include "tools/daemon/etcd_settings.hh"

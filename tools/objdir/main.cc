@@ -50,7 +50,7 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
   auto host = memory ? DirectoryHost::start(options) : std::unexpected(memory.error());
   // Without etcd, a store that gives no lease at once cannot read its file.
   if (host && !(*host)->store().is_elected() && !(*host)->store().lease()) {
-    host = std::unexpected((*host)->store().trouble());
+    host = std::unexpected((*host)->store().error());
   }
   if (!host) {
     log::error("start_failed", {{"reason", host.error()}});

@@ -16,7 +16,6 @@
 #include "base/clock.hh"
 #include "base/os/unique_fd.hh"
 #include "base/parse.hh"
-#include "base/size_text.hh"
 #include "tools/objrun/process.hh"
 
 namespace objrun {

@@ -363,7 +363,7 @@ void Reconciler::answer_strangers(Job& job, const std::optional<PutView>& put) {
   answer(job, {.id = job.id},
          [&](const Waiter& waiter) { return waiter.is_take_back() && is_stranger(waiter); });
   if (host_.is_rebuilding()) return;
-  answer(job, {.id = job.id, .verdict = put ? Verdict::kOtherPut : Verdict::kUnknown},
+  answer(job, {.id = job.id, .code = put ? AnswerCode::kOtherPut : AnswerCode::kUnknown},
          [&](const Waiter& waiter) {
            if (!put) return now_ns_ >= waiter.since_ns + kReportNs;
            if (!is_stranger(waiter) || waiter.request.purpose == Purpose::kDrain)
@@ -398,10 +398,10 @@ void Reconciler::secure(Job& job, const PutView& put, const Waiter& waiter) {
   if (waiter.is_put() && put.is_replacing) {
     log::warn("replace_refused", {{"node", waiter.node},
                                   {"mend", "upgrade that node to replace objects with replicas"}});
-    return finish(job, {.id = job.id, .verdict = Verdict::kUnknown});
+    return finish(job, {.id = job.id, .code = AnswerCode::kUnknown});
   }
   if (refuser(job, Reply::kDamaged) != kNoNode) {
-    return finish(job, {.id = job.id, .verdict = Verdict::kDamaged});
+    return finish(job, {.id = job.id, .code = AnswerCode::kDamaged});
   }
   const auto stores = [&](const SentOrder& order) { return has_storage(order.node); };
   if (job.terms.must_store && std::ranges::none_of(job.orders, stores)) drop_orders(job);
@@ -451,32 +451,32 @@ void Reconciler::tell_shortage(Job& job, const Constraints& constraints, const W
   const Answer shortage = name_shortage(job, constraints, waiter, wanted);
   if (host_.is_rebuilding() || job.blocked_since_ns == kForeverNs) job.blocked_since_ns = now_ns_;
   // The draining node comes back with a digest.
-  const bool needs_likeness = shortage.verdict == Verdict::kOtherPut && !job.terms.likeness;
+  const bool needs_likeness = shortage.code == AnswerCode::kOtherPut && !job.terms.likeness;
   if (!needs_likeness && now_ns_ < job.blocked_since_ns + kShortageDelayNs) return;
   job.blocked_since_ns = kForeverNs;
   if (!waiter.is_put()) return finish(job, shortage);
   tell(waiter, shortage);
   job.refusals.clear();
   // Two puts would wait for each other's nodes, so the hidden one gives way.
-  if (shortage.verdict != Verdict::kRival) return;
-  answer(job, {.id = job.id, .verdict = Verdict::kOtherPut},
+  if (shortage.code != AnswerCode::kRival) return;
+  answer(job, {.id = job.id, .code = AnswerCode::kOtherPut},
          [&](const Waiter& other) { return other.is_put() && !can_serve(other, constraints.put); });
 }
 
 Answer Reconciler::name_shortage(const Job& job, const Constraints& constraints,
                                  const Waiter& waiter, size_t wanted) const {
-  const auto shortage = [&](Verdict verdict, size_t possible, NodeId node = kNoNode) {
+  const auto shortage = [&](AnswerCode code, size_t possible, NodeId node = kNoNode) {
     return Answer{.id = job.id,
-                  .verdict = verdict,
+                  .code = code,
                   .wanted = static_cast<uint32_t>(wanted),
                   .possible = static_cast<uint32_t>(possible),
                   .node = node};
   };
   const size_t takers = count_takers(members_, false);
-  if (takers < wanted) return shortage(Verdict::kTooFewNodes, takers);
+  if (takers < wanted) return shortage(AnswerCode::kTooFewNodes, takers);
   const size_t with_storage = count_takers(members_, true);
   if (job.terms.must_store && with_storage < (constraints.put.is_durable ? wanted : 1)) {
-    return shortage(Verdict::kTooFewWithStorage, with_storage);
+    return shortage(AnswerCode::kTooFewWithStorage, with_storage);
   }
   NodeId rival = refuser(job, Reply::kOtherPut);
   for (const NodeId node : constraints.put.rivals) {
@@ -484,10 +484,11 @@ Answer Reconciler::name_shortage(const Job& job, const Constraints& constraints,
   }
   const size_t possible = job.orders.size();
   if (rival != kNoNode) {
-    return shortage(waiter.is_put() ? Verdict::kRival : Verdict::kOtherPut, possible, rival);
+    return shortage(waiter.is_put() ? AnswerCode::kRival : AnswerCode::kOtherPut, possible, rival);
   }
   const NodeId failed = refuser(job, Reply::kFailed);
-  return shortage(failed != kNoNode ? Verdict::kCopyFailed : Verdict::kNoRoom, possible, failed);
+  return shortage(failed != kNoNode ? AnswerCode::kCopyFailed : AnswerCode::kNoRoom, possible,
+                  failed);
 }
 
 // The heirs' copies are a surplus again. Those that are on their way must arrive first, or their

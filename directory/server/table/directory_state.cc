@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <string_view>
 
-#include "base/containers/folded_product.hh"
+#include "base/containers/seeded_id_hash.hh"
 
 namespace obj::directory {
 namespace {

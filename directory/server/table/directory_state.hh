@@ -15,7 +15,6 @@
 
 #include "base/clock.hh"
 #include "base/result.hh"
-#include "directory/limits.hh"
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
 #include "directory/server/decisions.hh"

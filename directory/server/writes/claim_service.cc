@@ -36,7 +36,7 @@ ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObj
 }
 
 bool ClaimService::on_message(NodeId from, std::span<const std::byte> message) {
-  const auto request = ClaimMessage::decode(message);
+  const auto request = decode_record<ClaimMessage>(message);
   if (!request || request->kind > ClaimMessage::Kind::kDone) return false;
   if (request->kind == ClaimMessage::Kind::kDone) {
     on_done(from, request->id, request->number, request->version.has_value());
@@ -55,7 +55,7 @@ bool ClaimService::on_message(NodeId from, std::span<const std::byte> message) {
 void ClaimService::answer(NodeId node, const ClaimMessage& request, ClaimMessage message) {
   message.id = request.id;
   message.number = request.number;
-  nodes_.send(node, Topic::kClaims, message.encode().bytes());
+  nodes_.send(node, Topic::kClaims, encode_record(message).bytes());
 }
 
 ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {

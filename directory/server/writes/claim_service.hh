@@ -16,13 +16,13 @@
 #include <vector>
 
 #include "base/containers/seeded_id_hash.hh"
+#include "directory/commit_messages.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/member_service.hh"
 #include "directory/server/missing_objects.hh"
 #include "directory/server/writes/commit_log.hh"
 #include "directory/server/writes/delete_coordinator.hh"
 #include "directory/server/writes/rival_puts.hh"
-#include "directory/wire/claim_message.hh"
 
 namespace obj::directory {
 

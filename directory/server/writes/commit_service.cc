@@ -136,7 +136,7 @@ bool CommitService::divert(NodeId node, const replication::ToNode& message) {
       order(node, put, given->number, given->may_drop);
     }
   } else if (staging_.at(put).is_repair ||
-             (replication::is_shortage(answer->verdict) && !parts_.claims.yield(put))) {
+             (replication::is_shortage(answer->code) && !parts_.claims.yield(put))) {
     deciding_.emplace(put, 0);
   } else {
     replication::Answer named = *answer;

@@ -84,14 +84,14 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Request& request) {
 bool DeleteCoordinator::take(NodeId from, const deletes::ReplaceEnded& ended) {
   if (!take(from, ended.request)) return false;
   Delete& open = open_.at(last_number_);
-  open.verdict = ended.verdict;
+  open.replace = ended.replace;
   open.has_replicas = ended.has_replicas;
   return true;
 }
 
 void DeleteCoordinator::remove_older(const PutName& put) {
   add({.request = {.id = put.id, .called = put.version - 1, .expires = VersionClock::kObservedMax},
-       .verdict = {.put = put},
+       .replace = {.put = put},
        .has_replicas = true});
 }
 
@@ -238,7 +238,7 @@ bool DeleteCoordinator::is_known(const Delete& open) {
         return holder != open.asker && copy.role == CopyRole::kPrimary;
       });
   return has_primary || request.called == 0 || request.own.is_primary ||
-         open.verdict.put.version != 0;
+         open.replace.put.version != 0;
 }
 
 bool DeleteCoordinator::is_unfinished(const ObjectId& id) const {
@@ -273,7 +273,7 @@ void DeleteCoordinator::decide(Delete& open) {
   const deletes::Request& request = open.request;
   if (state_.clock().now() >= request.expires) return answer(open, DeleteOutcome::kExpired);
   if (members_.is_minority()) return answer(open, DeleteOutcome::kMinority);
-  const bool is_delete = request.called != 0 && open.verdict.put.version == 0;
+  const bool is_delete = request.called != 0 && open.replace.put.version == 0;
   if (hooks_.holds_up(request.id, is_delete)) return held_up_.push_back(open.number);
   open.refused_for = foreign_owner(request.id, request.own.deleter);
   if (open.refused_for == kNoUser && is_delete && is_blind(request))
@@ -288,7 +288,7 @@ void DeleteCoordinator::decide(Delete& open) {
 
   // A replace follows its report, so a writer that still shows the old put has fetched it again.
   state_.holdings().for_each_put(request.id, [&](NodeId holder, Version put, const Copy& /*copy*/) {
-    if (open.verdict.put.version != 0 && holder == open.asker && put == request.own.put)
+    if (open.replace.put.version != 0 && holder == open.asker && put == request.own.put)
       open.request.own.may_return = true;
   });
   name_puts(open);
@@ -432,7 +432,7 @@ void DeleteCoordinator::give_order(Delete& open, NodeId node, const FreeOrder& o
 void DeleteCoordinator::queue_order(Delete& open, NodeId node, const FreeOrder& order) {
   const Members::Entry* const entry = state_.members().find(node);
   if (entry == nullptr || !entry->is_linked()) return;
-  queues_.add(node, {order, entry->is_awaited() ? open.number : 0, open.verdict});
+  queues_.add(node, {order, entry->is_awaited() ? open.number : 0, open.replace});
   if (entry->is_awaited()) open.awaited++;
 }
 

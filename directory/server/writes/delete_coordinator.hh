@@ -94,7 +94,7 @@ class DeleteCoordinator : public DirectoryService {
       if (all.version == 0) return !own().covers(put.version, put.origin);
       return is_bounded() ? put.version > all.version : put.version == all.spared;
     }
-    [[nodiscard]] bool is_bounded() const { return verdict.put.version != 0 || is_overtaken; }
+    [[nodiscard]] bool is_bounded() const { return replace.put.version != 0 || is_overtaken; }
     // A member may have a later put of its own, or one that built on the first try of a repeat.
     [[nodiscard]] Tombstone all_for(NodeId member) const {
       Tombstone bounded = all;
@@ -109,11 +109,11 @@ class DeleteCoordinator : public DirectoryService {
     uint64_t number = 0;
     NodeId asker = kNoNode;  // kNoNode: it has disconnected
     deletes::Request request;
-    deletes::Verdict verdict{};  // of a replace
-    bool has_replicas = false;   // the same
-    uint64_t round = 0;          // the flush that it waits for; 0: none
-    uint64_t earlier = 0;        // a delete of the same id that must end first
-    bool is_overtaken = false;   // see deletes::Answer
+    deletes::ReplaceResult replace{};  // of a replace
+    bool has_replicas = false;         // the same
+    uint64_t round = 0;                // the flush that it waits for; 0: none
+    uint64_t earlier = 0;              // a delete of the same id that must end first
+    bool is_overtaken = false;         // see deletes::Answer
     bool is_ordered = false;
     std::vector<Tombstone> puts{};
     std::vector<Holding> holdings{};  // to be stored for a holder that does not confirm

@@ -13,7 +13,7 @@
 
 #include "directory/delete_messages.hh"
 #include "directory/server/directory_service.hh"
-#include "directory/topic_batch.hh"
+#include "directory/topic.hh"
 
 namespace obj::directory {
 
@@ -23,7 +23,7 @@ class OrderQueues {
   struct Item {
     FreeOrder order;
     uint64_t waiter = 0;  // the number of the delete that waits for it; 0: none
-    deletes::Verdict verdict{};
+    deletes::ReplaceResult replace{};
     Tombstone owed{};  // the stored one that it settles, if the order may differ from that
   };
   struct Queue {
@@ -73,7 +73,7 @@ class OrderQueues {
       Queue& queue = found->second;
       for (; queue.sent < std::min(queue.items.size(), kWindow); queue.sent++) {
         const Item& item = queue.items[queue.sent];
-        if (item.verdict.put.version != 0) queue.batch.add(item.verdict);
+        if (item.replace.put.version != 0) queue.batch.add(item.replace);
         queue.batch.add(item.order);
       }
       for (const ByteWriter& part : queue.batch.take()) {

@@ -5,7 +5,6 @@
 
 #include <infiniband/verbs.h>
 
-#include "base/error.hh"
 #include "base/result.hh"
 
 namespace obj::verbs {

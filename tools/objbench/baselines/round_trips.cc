@@ -10,7 +10,7 @@
 
 #include "base/clock.hh"
 #include "base/containers/spsc_ring.hh"
-#include "base/cpu/cpu_relax.hh"
+#include "base/loop/adaptive_spin.hh"
 #include "base/os/unique_fd.hh"
 #include "tools/child_process.hh"
 #include "tools/objbench/harness/percentiles.hh"

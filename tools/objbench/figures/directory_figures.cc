@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/error.hh"
 #include "base/log.hh"
+#include "base/result.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "tools/objbench/baselines/perftest.hh"

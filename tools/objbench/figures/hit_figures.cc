@@ -15,7 +15,7 @@
 
 #include "base/check.hh"
 #include "base/clock.hh"
-#include "base/cpu/cpu_relax.hh"
+#include "base/loop/adaptive_spin.hh"
 #include "tools/child_process.hh"
 #include "tools/objbench/baselines/cache_miss.hh"
 #include "tools/objbench/baselines/round_trips.hh"

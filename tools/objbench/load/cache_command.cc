@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "tools/objbench/commands.hh"
 #include "tools/objbench/harness/command_output.hh"
 #include "tools/objbench/harness/private_cluster.hh"

@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "tools/objbench/commands.hh"
 #include "tools/objbench/harness/command_output.hh"
 #include "tools/objbench/harness/machine.hh"

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "tools/child_process.hh"
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/shared_value.hh"

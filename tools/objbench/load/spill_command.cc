@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "base/size_text.hh"
+#include "base/parse.hh"
 #include "tools/objbench/baselines/fio.hh"
 #include "tools/objbench/commands.hh"
 #include "tools/objbench/harness/command_output.hh"

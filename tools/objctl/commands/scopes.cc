@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "base/scope_name.hh"
+#include "base/attributes.hh"
 #include "tools/argument_values.hh"
 #include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
