@@ -346,9 +346,9 @@ Result<void> DirectoryClient::lookup(const ObjectId& id, RequestTag tag, uint64_
 }
 
 // Who waits here for the next put would else have this one again, from a node that has not heard
-// of its end. A pull may have a source from its order before its subscription is answered.
+// of its end. A pull may have a source that the directory has not named, from an order or a ticket.
 void DirectoryClient::begin_delete(const ObjectId& id) {
-  if (deleting_[id]++ == 0 && is_subscribed(id) && !is_nowhere(id)) tell_locations(id, {});
+  if (deleting_[id]++ == 0 && is_subscribed(id)) tell_locations(id, {});
 }
 
 void DirectoryClient::end_delete(const ObjectId& id) {

@@ -10,6 +10,7 @@
 #include "directory/wire/layout.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/get/locations.hh"
+#include "node/network/remote_objects.hh"
 
 namespace obj {
 
@@ -132,14 +133,7 @@ void DeleteAgent::take(const deletes::Answer& answer) {
 void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Open open = open_.take(cookie);
   refused_.erase(cookie);
-  if (open.request.called != 0 && !open.is_replace()) {
-    // A get may have pulled the put by ticket meanwhile, and the leader gives this node no order.
-    const ObjectId& id = open.request.id;
-    const auto copy = parts_.store.look_up(id);
-    if (copy && copy->placement.role == CopyRole::kSecondary)
-      parts_.deleter->delete_here(id, ObjectDeleter::Scope::kMemoryOnly);
-    directory_.end_delete(id);
-  }
+  if (open.request.called != 0 && !open.is_replace()) directory_.end_delete(open.request.id);
   open.done(result, why);
 }
 
@@ -198,6 +192,9 @@ void DeleteAgent::apply(const directory::FreeOrder& order) {
       directory_.is_subscribed(tombstone.id)) {
     parts_.storage->remove(tombstone.id);
   }
+  // A holder that a ticket has named may never hear of the delete, so it is asked again.
+  if (directory_.is_subscribed(tombstone.id) && directory_.known(tombstone.id) == nullptr)
+    parts_.cluster->on_locations(tombstone.id, {});
   if (order.writer == directory::kNoNode) return;
   // Standbys must not show the record either, also if this node cannot remove it.
   directory_.withdraw_stored(tombstone.id, order.writer);

@@ -130,6 +130,8 @@ class RemoteObjects : private directory::DirectoryClientOwner {
     replication_.commits().cancel_fetches();
   }
 
+  // Tells the reads of the object where its copies are.
+  void on_locations(const ObjectId& id, const directory::Located& located) override;
   Availability availability(const ObjectId& id);
   // Asks `node` to prefetch the object. On kLimit, `done` is not called.
   Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done);
@@ -188,7 +190,6 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   void on_nodes(directory::RequestTag tag, const Result<DirectoryQueries::Nodes>& nodes) override {
     queries_.on_answer(tag, nodes);
   }
-  void on_locations(const ObjectId& id, const directory::Located& located) override;
   void on_conflict(const ObjectId& id) override;
 
   LossWatch::Events loss_events();
