@@ -922,12 +922,10 @@ void Node::on_line_peer_test(SessionId session, const std::string& address) {
 }
 
 void Node::on_line_list(SessionId session, const ListQuery& query) {
-  const ListingSources sources{core_.store(), core_.service(),
-                               storage_ ? &storage_->storage().spilled() : nullptr,
-                               cluster_ ? &cluster_->objects() : nullptr};
+  const NodeParts& parts = core_.parts();
   const bool reads_extensions =
       (sessions_.find(session)->peer().features & session::kFeatureDurablePuts) != 0;
-  report_listing(sources, query, monotonic_ns(), [this, session, reads_extensions](ListPage page) {
+  report_listing(parts, query, monotonic_ns(), [this, session, reads_extensions](ListPage page) {
     for (ListedObject& object : page.objects) {
       if (!reads_extensions) object.attributes = without_extensions(object.attributes);
     }

@@ -24,7 +24,7 @@ NodeCore::NodeCore(const Setup& setup)
   store_.clock() = setup.clock;
   parts_.ranges = &ranges_;
   parts_.lifetimes = &lifetimes_.emplace(parts_);
-  service_.set_lifetimes(*lifetimes_, setup.scope_grace_ms);
+  service_.enable_scopes(setup.scope_grace_ms);
   if (parts_.journal != nullptr) parts_.tombstones->attach(*parts_.journal, store_.clock());
   if (parts_.self.node == 0) parts_.tombstones->release_all();  // no other node needs them
 }
@@ -49,8 +49,7 @@ void NodeCore::attach(Storage& storage, IoDriver& disks) {
 void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   parts_.cluster = &cluster;
   network_ = &network;
-  cluster.directory_room().set_listener(
-      std::bind_front(&MemoryGovernor::on_notice, &service_.governor()));
+  service_.governor().attach(cluster.directory());
   ranges_.attach(cluster);
   lifetimes_->attach(cluster.directory());
 }

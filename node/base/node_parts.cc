@@ -85,7 +85,6 @@ NodeParts::NodeParts(ObjectStore& objects, Admission& room, Answers& to_clients,
 
 void NodeParts::attach(Storage& attached) {
   storage = &attached;
-  staged.attach(attached);
   puts.attach(attached);
   tombstones->attach(attached);
 }
@@ -216,7 +215,7 @@ bool NodeParts::is_draining() const {
 }
 
 const SpillCopy* NodeParts::find_cold(const ObjectId& id) const {
-  const SpilledObject* const object = storage != nullptr ? storage->find(id) : nullptr;
+  const SpilledObject* const object = find_record(id);
   return object != nullptr && !object->in_memory ? &object->copy : nullptr;
 }
 

@@ -143,7 +143,7 @@ struct NodeParts {
   DaemonPins pins;  // for pulls, for other nodes, and for calls that have read a replaced put
   DaemonPins spill_pins{kSpillSession};
   ReadLeases leases;  // that other nodes are given
-  StagedPuts staged{store, admission};
+  StagedPuts staged{*this};
   LocalPuts puts{store, staged};
 
   // The Dispatcher owns these, and sets them.

@@ -183,7 +183,7 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
 // The order for a dead node's record goes to the node that asked for the delete.
 void DeleteAgent::apply(const directory::FreeOrder& order) {
   const directory::Tombstone& tombstone = order.tombstone;
-  on_order_(tombstone);
+  parts_.cluster->replication().commits().on_removal(tombstone);
   parts_.deleter->delete_up_to(tombstone);
   if (tombstone.is_staged) return;
   name_readers(tombstone, mail_);

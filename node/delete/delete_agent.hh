@@ -82,10 +82,6 @@ class DeleteAgent : private directory::TopicListener {
   // Has all nodes remove the puts that a published one replaces. On kLimit, `done` is not called.
   Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
                            DoneCallback done);
-  // `listener` hears of each order before it is carried out.
-  void set_on_order(std::function<void(const directory::Tombstone&)> listener) {
-    on_order_ = std::move(listener);
-  }
   // Open requests go to the new leader.
   void on_welcome();
 
@@ -138,7 +134,6 @@ class DeleteAgent : private directory::TopicListener {
   directory::DirectoryClient& directory_;
   Membership& membership_;
   TicketReaders readers_;
-  std::function<void(const directory::Tombstone&)> on_order_;
 
   OpenRequests<Open> open_;
   uint64_t unsent_from_ = 0;    // no cookie from this one on was sent to this leader

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/delete/object_deleter.hh"
 
+#include "node/get/get_service.hh"
 #include "node/network/remote_objects.hh"
 #include "node/put/put_service.hh"
 
@@ -34,7 +35,7 @@ void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replace
     parts_.store.withdraw(id);
   }
   if (scope != Scope::kMemoryOnly && parts_.storage != nullptr) tombstones_.remove_record(id);
-  gets_.on_deleted(id, is_replaced);
+  parts_.gets->on_deleted(id, is_replaced);
   parts_.put_service->on_deleted(id);
   parts_.admission.wake();
 }
@@ -70,7 +71,7 @@ void ObjectDeleter::remove(const ObjectId& id, const LocalPut& put) {
     parts_.storage->remove_extra({id, put.version});
   } else if (is_in_memory) {
     parts_.store.withheld().remove(id);
-    gets_.on_withheld_gone(id);
+    parts_.gets->on_withheld_gone(id);
     parts_.admission.wake();
   } else {
     parts_.storage->remove_withheld(id);

@@ -6,7 +6,6 @@
 
 #include "node/base/node_parts.hh"
 #include "node/delete/local_tombstones.hh"
-#include "node/get/get_service.hh"
 
 namespace obj {
 
@@ -15,7 +14,7 @@ class ObjectDeleter {
  public:
   enum class Scope : uint8_t { kMemoryAndStorage, kStorageOnly, kMemoryOnly };
 
-  ObjectDeleter(NodeParts& parts, GetService& gets) : parts_(parts), gets_(gets) {}
+  explicit ObjectDeleter(NodeParts& parts) : parts_(parts) {}
 
   // The id is free when this returns. The memory comes back when the last view is released.
   void delete_here(const ObjectId& id, Scope scope);
@@ -44,7 +43,6 @@ class ObjectDeleter {
   void remove_up_to(const directory::Tombstone& tombstone, bool is_replaced);
 
   NodeParts& parts_;
-  GetService& gets_;
   LocalTombstones tombstones_{parts_.timers};
 };
 

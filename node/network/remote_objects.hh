@@ -32,7 +32,6 @@
 #include "node/network/peer_wire.hh"
 #include "node/put/exclusive_puts.hh"
 #include "node/put/location_reporter.hh"
-#include "node/put/memory_governor.hh"
 #include "node/replicas/replication.hh"
 #include "node/serve/held_copies.hh"
 #include "node/serve/record_server.hh"
@@ -137,7 +136,6 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done);
 
   // The time of the last step().
-  const uint64_t& step_time_ns() const { return now_ns_; }
   ClusterLocator& locator() { return locator_; }
   DirectoryQueries& queries() { return queries_; }
   ExclusivePuts& exclusive_puts() { return exclusive_puts_; }
@@ -152,7 +150,6 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   Replication& replication() { return replication_; }
   directory::DirectoryClient& directory() { return directory_; }
   ClusterListing& listing() { return listing_; }
-  DirectoryRoom& directory_room() { return directory_room_; }
 
   size_t reads_in_flight() const {
     return driver_.reads_in_flight() + replication_.commits().reads_in_flight();
@@ -199,7 +196,6 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   directory::DirectoryClient directory_;
   DirectoryQueries queries_;
   ClusterListing listing_{directory_, parts_.timers};
-  DirectoryRoom directory_room_{directory_};
   Membership membership_;  // before all that look at the records, which it may withhold
   DeleteAgent deletes_{parts_, directory_, membership_};
   Pushes pushes_;

@@ -29,7 +29,6 @@ CommitAgent::CommitAgent(NodeParts& parts, RemoteObjects& cluster, Replication& 
       replication_(replication),
       fetches_(parts, cluster.driver(), std::bind_front(&CommitAgent::on_fetched, this)) {
   directory_.listen(directory::Topic::kCommits, *this);
-  deletes_.set_on_order(std::bind_front(&CommitAgent::on_removal, this));
 }
 
 // Other nodes read an object in the fallback file as a record.

@@ -36,6 +36,8 @@ class CommitAgent : private directory::TopicListener {
   void flush() {
     if (!mail_.empty()) send_mail();
   }
+  // Ends the fetches that a removal covers. Call it before the removal is carried out.
+  void on_removal(const directory::Tombstone& tombstone);
   // Ends all fetches without a reply.
   void cancel_fetches();
   [[nodiscard]] size_t reads_in_flight() const { return fetches_.reads_in_flight(); }
@@ -52,7 +54,6 @@ class CommitAgent : private directory::TopicListener {
   void take(const directory::commits::Settled& settled);
   void take(const directory::commits::Drop& drop);
 
-  void on_removal(const directory::Tombstone& tombstone);
   void on_fetched(const PutName& put, replication::Reply reply);
   void confirm(const PutName& put, uint64_t number);
   [[nodiscard]] bool is_needless(const directory::commits::Publish& publish) const;

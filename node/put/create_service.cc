@@ -8,6 +8,7 @@
 
 #include "base/parse.hh"
 #include "node/network/remote_objects.hh"
+#include "node/put/put_service.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -59,7 +60,7 @@ bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
     return true;
   }
   if (!attributes) return false;
-  puts_.expect(attributes);
+  parts_.put_service->expect(attributes);
   if (attributes->is_durable && parts_.storage == nullptr) {
     parts_.answer(request, Outcome::kUnavailable,
                   "a durable put needs storage, and this node has none: set spill_directory, or "
@@ -130,19 +131,19 @@ void CreateService::put(RequestId request, const op::PutInline& put,
     return parts_.answer(request, no_room ? Outcome::kNoRoom : outcome_of(created.error()));
   }
   const uint64_t block_start = uint64_t{put.staging_block} * session::kStagingBlockBytes;
-  std::memcpy(arena_.data() + created->offset, staging.data() + block_start,
+  std::memcpy(parts_.arena.data() + created->offset, staging.data() + block_start,
               metadata_offset(put.data_bytes) + put.metadata_bytes);
   parts_.counters.puts++;
-  puts_.add({request, created->ref, deadline_after_ms(parts_.now_ns, put.timeout_ms), put.terms,
-             put.access});
+  parts_.put_service->add({request, created->ref, deadline_after_ms(parts_.now_ns, put.timeout_ms),
+                           put.terms, put.access});
 }
 
 void CreateService::seal(RequestId request, const op::Seal& seal) {
   parts_.counters.seals++;
   // The object becomes evictable or, if it was deleted meanwhile, its memory comes back.
   parts_.admission.wake();
-  puts_.add({request, seal.ref, deadline_after_ms(parts_.now_ns, seal.timeout_ms), seal.terms,
-             seal.access});
+  parts_.put_service->add({request, seal.ref, deadline_after_ms(parts_.now_ns, seal.timeout_ms),
+                           seal.terms, seal.access});
 }
 
 void CreateService::abort(RequestId request, const op::Abort& abort) {
@@ -220,7 +221,7 @@ void CreateService::handle_no_room() {
 // Clients ring after a release only while a ticket or a call waits, because ringing makes a release
 // 30 times slower. Deleted objects that are still viewed are reaped by the timer alone.
 void CreateService::update_release_doorbell() {
-  const bool wanted = parts_.admission.waiting() > 0 || gets_.admission().waiting() > 0;
+  const bool wanted = parts_.admission.waiting() > 0 || parts_.gets->admission().waiting() > 0;
   const bool began = wanted && !releases_wanted_;
   if (wanted != releases_wanted_) readers_.want_releases(wanted);
   releases_wanted_ = wanted;

@@ -12,7 +12,6 @@
 #include "node/base/node_parts.hh"
 #include "node/get/get_service.hh"
 #include "node/put/memory_governor.hh"
-#include "node/put/put_service.hh"
 #include "node/session/operation.hh"
 
 namespace obj {
@@ -24,9 +23,7 @@ namespace obj {
 // Threads: the reactor thread.
 class CreateService : private AdmissionListener {
  public:
-  CreateService(NodeParts& parts, GetService& gets, PutService& puts, Readers& readers,
-                std::span<std::byte> arena)
-      : parts_(parts), gets_(gets), puts_(puts), readers_(readers), arena_(arena) {}
+  CreateService(NodeParts& parts, Readers& readers) : parts_(parts), readers_(readers) {}
 
   // There is a fallback file, and a create goes there after it has waited so long.
   void set_fallback_grace(uint64_t grace_ns) { fallback_grace_ns_ = grace_ns; }
@@ -44,12 +41,11 @@ class CreateService : private AdmissionListener {
   bool has_pressure() const {
     const Admission& admission = parts_.admission;
     return rescan_at_ns_ != kForeverNs || admission.waiting() > 0 || admission.needs_turn() ||
-           gets_.admission().waiting() > 0 || parts_.store.reaper().has_work() ||
+           parts_.gets->admission().waiting() > 0 || parts_.store.reaper().has_work() ||
            parts_.store.table().moving();
   }
   void advance();
 
-  const OpenPuts& open_puts() const { return puts_.open(); }
   MemoryGovernor& governor() { return governor_; }
   const MemoryGovernor& governor() const { return governor_; }
 
@@ -69,10 +65,7 @@ class CreateService : private AdmissionListener {
 
   NodeParts& parts_;
   MemoryGovernor governor_{parts_};
-  GetService& gets_;
-  PutService& puts_;
   Readers& readers_;
-  const std::span<std::byte> arena_;
   Timer alarm_{parts_.timers};
 
   bool releases_wanted_ = false;             // what clients were told last

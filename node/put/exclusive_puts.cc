@@ -88,10 +88,7 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   const bool compares = pending.put.if_version.value_or(0) != 0;
   const bool follows_delete =
       (compares || pending.put.is_staged) && directory_.is_deleting(pending.put.id);
-  if (is_granted && compares && follows_delete) {
-    const ClaimMessage done{.kind = ClaimMessage::Kind::kDone, .id = pending.put.id};
-    directory_.send_to_leader(directory::Topic::kClaims, encode_record(done).bytes());
-  }
+  if (is_granted && compares && follows_delete) end_claim(pending.put.id, 0, false);
   const char* const lacking = lacking_feature(pending.put);
   const bool must_wait = lacking != nullptr || follows_delete;
   if (is_granted && is_current && !must_wait) return finish(cookie, {}, "");
@@ -170,17 +167,21 @@ void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const st
       .lost = result && !pending.put.is_replacing ? last.node : directory::kNoNode,
       .shown = is_taken ? last.version.value_or(0) : 0,
       .is_replaced = last.is_replaced};
-  ClaimMessage done{
-      .kind = ClaimMessage::Kind::kDone, .id = pending.put.id, .number = pending.done(answer)};
+  const Version taken = pending.done(answer);
   if (pending.is_second_step() && last.version) return;  // it has got no claim
-  if (done.number != 0 && answer.lost != directory::kNoNode) done.version = 0;
   // A put that was deleted while it waited may have a successor, whose claim this must not end.
-  const bool is_claimed_again = done.number == 0 && pending_.any_of([&](const Pending& other) {
+  const bool is_claimed_again = taken == 0 && pending_.any_of([&](const Pending& other) {
     return other.put.id == pending.put.id && !other.is_second_step() && !other.floor;
   });
-  if (!is_taken && !is_claimed_again) {
-    directory_.send_to_leader(directory::Topic::kClaims, encode_record(done).bytes());
-  }
+  if (is_taken || is_claimed_again) return;
+  end_claim(pending.put.id, taken, taken != 0 && answer.lost != directory::kNoNode);
+}
+
+// `taken` is the version that the put has taken, or 0.
+void ExclusivePuts::end_claim(const ObjectId& id, Version taken, bool has_second_step) {
+  ClaimMessage done{.kind = ClaimMessage::Kind::kDone, .id = id, .number = taken};
+  if (has_second_step) done.version = 0;
+  directory_.send_to_leader(directory::Topic::kClaims, encode_record(done).bytes());
 }
 
 }  // namespace obj

@@ -95,6 +95,7 @@ class ExclusivePuts : private directory::TopicListener {
   void decide(uint64_t cookie, bool is_late);
   const char* lacking_feature(const PutClaim& put) const;
   void ask(uint64_t cookie);
+  void end_claim(const ObjectId& id, Version taken, bool has_second_step);
   void finish(uint64_t cookie, const Result<void>& result, const std::string& why);
 
   directory::DirectoryClient& directory_;

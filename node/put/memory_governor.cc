@@ -2,10 +2,13 @@
 #include "node/put/memory_governor.hh"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/containers/name_index.hh"
+#include "base/fields.hh"
 #include "base/log.hh"
 #include "base/parse.hh"
+#include "node/network/remote_objects.hh"
 
 namespace obj {
 namespace {
@@ -108,6 +111,18 @@ bool MemoryGovernor::evict() {
   }
   counters_.evicted_objects += evicted;
   return evicted > 0;
+}
+
+bool MemoryGovernor::on_topic_message(size_t directory, std::span<const std::byte> message) {
+  const auto notice = decode_record<directory::RoomNotice>(message);
+  if (!notice) return false;
+  on_notice(directory, notice->pressure);
+  if (notice->pressure == Pressure::kFull) return true;
+  // Without new reports, no node would find the objects that the directory had no room for.
+  directory::DirectoryClient& client = parts_.cluster->directory();
+  const uint64_t refused = client.reports_refused();
+  if (std::exchange(refused_reports_, refused) != refused) client.report_all_again();
+  return true;
 }
 
 void MemoryGovernor::on_notice(size_t directory, Pressure pressure) {

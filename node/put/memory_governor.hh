@@ -5,13 +5,10 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <span>
 #include <string>
-#include <utility>
 
-#include "base/fields.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/memory_limit.hh"
 #include "directory/client/directory_client.hh"
@@ -21,38 +18,8 @@
 
 namespace obj {
 
-// Hears that a directory is short of memory.
-//
-// Lifetime: `directory` must outlive it.  Threads: the reactor thread.
-class DirectoryRoom : private directory::TopicListener {
- public:
-  using Listener = std::function<void(size_t directory, Pressure pressure)>;
-
-  explicit DirectoryRoom(directory::DirectoryClient& directory) : directory_(directory) {
-    directory_.listen(directory::Topic::kRoom, *this);
-  }
-  void set_listener(Listener listener) { listener_ = std::move(listener); }
-
- private:
-  bool on_topic_message(size_t directory, std::span<const std::byte> message) override {
-    const auto notice = decode_record<directory::RoomNotice>(message);
-    if (!notice) return false;
-    if (listener_) listener_(directory, notice->pressure);
-    // Otherwise nobody would find the objects that it had no room for.
-    const uint64_t refused = directory_.reports_refused();
-    if (notice->pressure != Pressure::kFull && std::exchange(refused_, refused) != refused) {
-      directory_.report_all_again();
-    }
-    return true;
-  }
-
-  directory::DirectoryClient& directory_;
-  Listener listener_;
-  uint64_t refused_ = 0;  // reports, when all were last sent again
-};
-
 // Lifetime: `parts` and the limit must outlive it.  Threads: the reactor thread.
-class MemoryGovernor {
+class MemoryGovernor : private directory::TopicListener {
  public:
   struct Counters {
     uint64_t evicted_objects = 0;  // and records
@@ -66,6 +33,9 @@ class MemoryGovernor {
     limit_ = &limit;
     headroom_ = Headroom(limit_);
   }
+  // Listens for the notices of directories that are short of memory.
+  void attach(directory::DirectoryClient& client) { client.listen(directory::Topic::kRoom, *this); }
+
   // Call it before each create of a client. It evicts where it must. False: refuse the create.
   [[nodiscard]] bool admits(const ObjectId& id);
   // A sentence with the cause, after admits() has returned false.
@@ -86,6 +56,7 @@ class MemoryGovernor {
     uint64_t until_ns;
   };
 
+  bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
   [[nodiscard]] uint64_t objects() const;
   [[nodiscard]] uint64_t reserved_bytes() const;
   [[nodiscard]] bool is_over(uint64_t objects) const {
@@ -101,6 +72,7 @@ class MemoryGovernor {
   std::map<size_t, Notice> notices_;        // by directory; none has Pressure::kNone
   uint64_t directory_allows_ = UINT64_MAX;  // objects on this node
   bool is_directory_full_ = false;
+  uint64_t refused_reports_ = 0;  // when all reports were last sent again
   uint64_t log_at_ns_ = 0;
   Counters counters_;
   Timer timer_;

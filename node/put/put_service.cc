@@ -6,14 +6,13 @@
 #include <optional>
 #include <utility>
 
+#include "node/delete/object_deleter.hh"
+#include "node/get/get_service.hh"
 #include "node/network/remote_objects.hh"
 
 namespace obj {
 
 using session::Outcome;
-
-PutService::PutService(NodeParts& parts, GetService& gets, ObjectDeleter& deleter)
-    : parts_(parts), gets_(gets), deleter_(deleter) {}
 
 void PutService::on_admitted() {
   puts_.for_each([this](const OpenPut& put) {
@@ -91,7 +90,7 @@ Version PutService::seal(const FilledPut& filled, uint32_t lost) {
     parts_.answer(filled.request, outcome_of(sealed.error()));
     return 0;
   }
-  gets_.on_sealed(*sealed);
+  parts_.gets->on_sealed(*sealed);
   if (must_wait(sealed->attributes, filled.terms)) {
     make_copies(puts_.add(filled, *sealed, Stage::kCopying), lost);
   } else {
@@ -203,7 +202,7 @@ void PutService::fail(OpenPut& put, PutFailure failure) {
   put.stage = Stage::kRemoving;
   put.failure = std::move(failure);
   put.deadline_ns = parts_.now_ns + OpenPuts::kRemovalNs;
-  deleter_.delete_up_to(put.tombstone());
+  parts_.deleter->delete_up_to(put.tombstone());
   parts_.cluster != nullptr ? remove_elsewhere(put) : finish(put.key);
 }
 

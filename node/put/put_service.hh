@@ -6,8 +6,6 @@
 #include <string>
 
 #include "node/base/node_parts.hh"
-#include "node/delete/object_deleter.hh"
-#include "node/get/get_service.hh"
 #include "node/put/exclusive_puts.hh"
 #include "node/put/open_puts.hh"
 #include "node/put/replacer.hh"
@@ -19,7 +17,7 @@ namespace obj {
 // Threads: the reactor thread.
 class PutService {
  public:
-  PutService(NodeParts& parts, GetService& gets, ObjectDeleter& deleter);
+  explicit PutService(NodeParts& parts) : parts_(parts) {}
 
   Replacer& replacer() { return replacer_; }
   // This node's copy of the id was deleted.
@@ -66,11 +64,9 @@ class PutService {
   void finish(const OpenPut::Key& key);
 
   NodeParts& parts_;
-  GetService& gets_;
-  ObjectDeleter& deleter_;
   OpenPuts puts_{parts_,
                  [this](OpenPut& put) { put.is_replacing() ? replacer_.check(put) : check(put); }};
-  Replacer replacer_{parts_, gets_, deleter_, puts_};
+  Replacer replacer_{parts_, puts_};
   // Until such a put comes, a seal saves a look at its object.
   bool may_have_pending_ = false;
   bool may_have_staged_ = false;

@@ -5,29 +5,17 @@
 #include <functional>
 #include <utility>
 
+#include "node/delete/object_deleter.hh"
 #include "node/network/remote_objects.hh"
 
 namespace obj {
 
 using session::Outcome;
 
-Replacer::Replacer(NodeParts& parts, GetService& gets, ObjectDeleter& deleter, OpenPuts& puts)
-    : parts_(parts), deleter_(deleter), puts_(puts) {
-  parts_.staged.set_hooks(
-      {.make_way = std::bind_front(&ObjectDeleter::make_way, &deleter),
-       .on_published =
-           [this, &gets](const Placement& object, const directory::deletes::OwnCopy& replaced) {
-             gets.on_sealed(object);
-             on_published(object, replaced);
-           },
-       .on_dropped = std::bind_front(&Replacer::on_dropped, this),
-       .on_record_removed = std::bind_front(&LocalTombstones::note_removal, &deleter.tombstones()),
-       .on_stored =
-           [this](const PutName& name, const Result<void>& result, const std::string& why) {
-             OpenPut* const put = find_staged(name);
-             if (put == nullptr || !std::exchange(put->awaits_storage, false)) return;
-             on_copied(*put, result ? PutFailure{} : OpenPuts::storage_failure(why));
-           }});
+void Replacer::on_stored(const PutName& name, const Result<void>& result, const std::string& why) {
+  OpenPut* const put = find_staged(name);
+  if (put == nullptr || !std::exchange(put->awaits_storage, false)) return;
+  on_copied(*put, result ? PutFailure{} : OpenPuts::storage_failure(why));
 }
 
 OpenPut* Replacer::find_staged(const PutName& name) {
@@ -93,9 +81,9 @@ Version Replacer::on_claimed(OpenPut& put, const ClaimAnswer& answer) {
 
 // A lookup prefers this node's copy, so a client would compare with that one for ever.
 void Replacer::correct_own_copy(const OpenPut& put, const ClaimAnswer& answer) {
-  const Version own = deleter_.own_copy(put.id()).put;
+  const Version own = parts_.deleter->own_copy(put.id()).put;
   if (answer.shown == 0 || own == 0 || own != put.filled.terms.condition()) return;
-  if (answer.is_replaced) return deleter_.delete_older({put.id(), answer.shown});
+  if (answer.is_replaced) return parts_.deleter->delete_older({put.id(), answer.shown});
   parts_.cluster->membership().review().hide({put.id(), own});
 }
 
@@ -103,7 +91,7 @@ void Replacer::correct_own_copy(const OpenPut& put, const ClaimAnswer& answer) {
 Version Replacer::later_put(const OpenPut& put) const {
   const Version wanted = put.filled.terms.condition().value_or(0);
   const directory::deletes::OwnCopy own =
-      wanted != 0 ? deleter_.own_copy(put.id()) : directory::deletes::OwnCopy{};
+      wanted != 0 ? parts_.deleter->own_copy(put.id()) : directory::deletes::OwnCopy{};
   return own.is_primary && own.put > wanted ? own.put : 0;
 }
 
@@ -196,7 +184,7 @@ void Replacer::commit(OpenPut& put) {
       return fail(put, {Outcome::kUnavailable, "the replace needs a leader, but " + why});
   }
   if (auto failure = objection(put)) return fail(put, std::move(*failure));
-  if (parts_.cluster == nullptr && deleter_.own_copy(put.id()).put > put.object.version) {
+  if (parts_.cluster == nullptr && parts_.deleter->own_copy(put.id()).put > put.object.version) {
     return begin_again(put);  // a start would prefer the record of that put
   }
   parts_.staged.publish(put.name());
@@ -262,7 +250,7 @@ void Replacer::begin_removal(OpenPut& put) {
   put.awaits_replicas = put.awaits_storage = false;
   put.failure = {};
   put.deadline_ns = std::max(put.deadline_ns, parts_.now_ns + OpenPuts::kRemovalNs);
-  deleter_.delete_older(put.name());
+  parts_.deleter->delete_older(put.name());
   remove_older(put);
 }
 
@@ -270,7 +258,7 @@ void Replacer::begin_removal(OpenPut& put) {
 // with the same version succeed.
 bool Replacer::may_be_superseded(const OpenPut& put) const {
   return put.has_lost_leader && put.filled.terms.condition() &&
-         deleter_.own_copy(put.id()).put != put.object.version;
+         parts_.deleter->own_copy(put.id()).put != put.object.version;
 }
 
 // The leader sees to it without being asked, so the request is for the answer. It is repeated for
@@ -301,13 +289,14 @@ void Replacer::remove_older(OpenPut& put) {
   };
   const PutName name = put.name();
   if (parts_.cluster == nullptr) {
-    return deleter_.secure(directory::Tombstone::of_older(name), put.replaced.put != 0, done);
+    return parts_.deleter->secure(directory::Tombstone::of_older(name), put.replaced.put != 0,
+                                  done);
   }
   directory::deletes::ReplaceEnded ended{
       .request = {.id = name.id, .called = name.version - 1, .own = put.replaced},
       .replace = {.put = name},
       .has_replicas = put.object.attributes->replicas > 1};
-  ended.request.own.may_return = deleter_.tombstones().may_return(name.id);
+  ended.request.own.may_return = parts_.tombstones->may_return(name.id);
   put.is_removal_open =
       parts_.cluster->deletes().end_replace(ended, parts_.now_ns, done).has_value();
 }
@@ -359,14 +348,14 @@ void Replacer::fail(OpenPut& put, PutFailure failure) {
     (void)parts_.cluster->deletes().remove_put(put.tombstone(), parts_.now_ns,
                                                [](const Result<void>&, const std::string&) {});
   }
-  deleter_.secure(directory::Tombstone::of_staged(put.name()), false,
-                  [this, key = put.key](const Result<void>& result, const std::string& why) {
-                    OpenPut& failed = *puts_.find(key);
-                    result
-                        ? puts_.fail(failed, failed.failure)
-                        : puts_.doubt(failed, {failed.failure.outcome, "the new value is " + why});
-                    end(failed);
-                  });
+  parts_.deleter->secure(
+      directory::Tombstone::of_staged(put.name()), false,
+      [this, key = put.key](const Result<void>& result, const std::string& why) {
+        OpenPut& failed = *puts_.find(key);
+        result ? puts_.fail(failed, failed.failure)
+               : puts_.doubt(failed, {failed.failure.outcome, "the new value is " + why});
+        end(failed);
+      });
 }
 
 void Replacer::give_back(OpenPut& put) {

@@ -7,8 +7,6 @@
 #include <string>
 
 #include "node/base/node_parts.hh"
-#include "node/delete/object_deleter.hh"
-#include "node/get/get_service.hh"
 #include "node/put/exclusive_puts.hh"
 #include "node/put/open_puts.hh"
 
@@ -20,7 +18,9 @@ namespace obj {
 // Threads: the reactor thread.
 class Replacer {
  public:
-  Replacer(NodeParts& parts, GetService& gets, ObjectDeleter& deleter, OpenPuts& puts);
+  using PutName = directory::PutName;
+
+  Replacer(NodeParts& parts, OpenPuts& puts) : parts_(parts), puts_(puts) {}
 
   // REQUIRES: StagedObjects::find() has returned `object`.
   void add(const FilledPut& filled, const Placement& object);
@@ -28,12 +28,15 @@ class Replacer {
   void on_copied(OpenPut& put, const PutFailure& end);
   void on_refused(const directory::commits::Refused& refused);
   void on_new_connection();
+  // StagedPuts calls these three. `replaced` is what this node had of the id.
+  void on_stored(const PutName& name, const Result<void>& result, const std::string& why);
+  void on_published(const Placement& object, const directory::deletes::OwnCopy& replaced);
+  void on_dropped(const PutName& name);
   // Acts on its turn, its deadline and its cancellation.
   void check(OpenPut& put);
 
  private:
   using Stage = OpenPut::Stage;
-  using PutName = directory::PutName;
 
   OpenPut* find_staged(const PutName& name);
   OpenPut* first_in_line(const ObjectId& id);
@@ -46,8 +49,6 @@ class Replacer {
   Version stage(OpenPut& put);
   void commit(OpenPut& put);
   void begin_again(OpenPut& put);
-  void on_published(const Placement& object, const directory::deletes::OwnCopy& replaced);
-  void on_dropped(const PutName& name);
   void begin_removal(OpenPut& put);
   [[nodiscard]] bool may_be_superseded(const OpenPut& put) const;
   void remove_older(OpenPut& put);
@@ -57,7 +58,6 @@ class Replacer {
   void let_next_begin(const ObjectId& id);
 
   NodeParts& parts_;
-  ObjectDeleter& deleter_;
   OpenPuts& puts_;
 };
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/parse.hh"
+#include "node/put/put_service.hh"
 
 namespace obj {
 namespace {
@@ -23,12 +24,10 @@ int32_t timeout_ms_until(uint64_t deadline_ns, uint64_t now_ns) {
 
 using session::Outcome;
 
-ScopedPuts::ScopedPuts(NodeParts& parts, CreateService& creates, Lifetimes& lifetimes,
-                       uint64_t default_grace_ms)
+ScopedPuts::ScopedPuts(NodeParts& parts, CreateService& creates, uint64_t default_grace_ms)
     : parts_(parts),
       creates_(creates),
-      lifetimes_(lifetimes),
-      members_(parts, lifetimes, default_grace_ms, [this](ScopeId scope) { on_ended(scope); }) {}
+      members_(parts, default_grace_ms, [this](ScopeId scope) { on_ended(scope); }) {}
 
 // ---- requests -----------------------------------------------------------------------------------
 
@@ -87,13 +86,14 @@ void ScopedPuts::refuse_ended(RequestId request, const std::string& name) const 
 // ---- the quota ----------------------------------------------------------------------------------
 
 uint64_t ScopedPuts::quota_of(ScopeId scope) const {
-  const ScopeTable::Record* const record = lifetimes_.table().find(scope);
+  const ScopeTable::Record* const record = parts_.lifetimes->table().find(scope);
   return record != nullptr ? record->quota() : 0;
 }
 
 uint64_t ScopedPuts::used_bytes(ScopeId scope) const {
   const auto reserved = reserved_bytes_.find(scope);
-  return lifetimes_.uses().of(scope).bytes + creates_.open_puts().unpublished_bytes(scope) +
+  return parts_.lifetimes->uses().of(scope).bytes +
+         parts_.put_service->open().unpublished_bytes(scope) +
          (reserved != reserved_bytes_.end() ? reserved->second : 0);
 }
 
@@ -127,7 +127,7 @@ bool ScopedPuts::pass_or_refuse(const Waiting& waiting, bool is_first) {
   if (is_first && fits(scope, bytes)) {
     admitting_[{waiting.request.session, waiting.request.tag}] = {scope, bytes, create.id};
     reserved_bytes_[scope] += bytes;
-    lifetimes_.uses().change(scope, [](auto& use) { use.holds++; });
+    parts_.lifetimes->uses().change(scope, [](auto& use) { use.holds++; });
     parts_.answer_observer = this;
     create.timeout_ms = timeout_ms_until(waiting.deadline_ns, parts_.now_ns);
     creates_.create(waiting.request, create);
@@ -191,7 +191,7 @@ void ScopedPuts::adopt_unsealed(SessionId session, const Placement& placement) {
   const uint64_t bytes = quota_bytes_of(placement.data_bytes, placement.metadata_bytes);
   unsealed_[{session, placement.ref.slot}] = {scope, bytes, placement.id, placement.ref.generation};
   reserved_bytes_[scope] += bytes;
-  lifetimes_.uses().change(scope, [](auto& use) { use.holds++; });
+  parts_.lifetimes->uses().change(scope, [](auto& use) { use.holds++; });
 }
 
 void ScopedPuts::release_unsealed(SessionId session, ObjectRef ref) {
@@ -207,7 +207,7 @@ ScopedPuts::Reservations::iterator ScopedPuts::release(Reservations& all,
   uint64_t& reserved_bytes = reserved_bytes_[reservation.scope];
   reserved_bytes -= reservation.bytes;
   if (reserved_bytes == 0) reserved_bytes_.erase(reservation.scope);
-  lifetimes_.uses().change(reservation.scope, [](auto& use) { use.holds--; });
+  parts_.lifetimes->uses().change(reservation.scope, [](auto& use) { use.holds--; });
   return all.erase(entry);
 }
 
@@ -223,7 +223,8 @@ void ScopedPuts::on_ended(ScopeId scope) {
     const RequestId request{key.first, key.second};
     if (reservation.scope == scope && creates_.cancel(request)) refused.push_back(request);
   }
-  for (const RequestId request : refused) refuse_ended(request, lifetimes_.table().name_of(scope));
+  for (const RequestId request : refused)
+    refuse_ended(request, parts_.lifetimes->table().name_of(scope));
   for (auto entry = unsealed_.begin(); entry != unsealed_.end();) {
     if (entry->second.scope != scope) {
       ++entry;

@@ -24,8 +24,7 @@ namespace obj {
 // Threads:  the reactor thread.
 class ScopedPuts {
  public:
-  ScopedPuts(NodeParts& parts, CreateService& creates, Lifetimes& lifetimes,
-             uint64_t default_grace_ms);
+  ScopedPuts(NodeParts& parts, CreateService& creates, uint64_t default_grace_ms);
 
   ScopeMembers& members() { return members_; }
 
@@ -82,7 +81,6 @@ class ScopedPuts {
 
   NodeParts& parts_;
   CreateService& creates_;
-  Lifetimes& lifetimes_;
   ScopeMembers members_;
 
   std::map<ScopeId, Queue> queues_;  // none is empty after advance()

@@ -2,11 +2,18 @@
 #include "node/put/staged_puts.hh"
 
 #include <algorithm>
+#include <string>
+#include <utility>
+
+#include "node/base/node_parts.hh"
+#include "node/delete/object_deleter.hh"
+#include "node/get/get_service.hh"
+#include "node/put/put_service.hh"
 
 namespace obj {
 
 Placement StagedPuts::add(ObjectRef ref, Version version, uint32_t origin) {
-  Placement object = store_.staged().complete(ref, version, origin);
+  Placement object = parts_.store.staged().complete(ref, version, origin);
   entries_.emplace(PutName{object.id, version}, Entry{object});
   return object;
 }
@@ -34,7 +41,7 @@ std::vector<StagedPuts::PutName> StagedPuts::all() const {
 // ---- records ------------------------------------------------------------------------------------
 
 bool StagedPuts::has_record(const PutName& put) const {
-  return std::ranges::any_of(storage_->extras(put.id), [&](const ExtraRecord& each) {
+  return std::ranges::any_of(parts_.storage->extras(put.id), [&](const ExtraRecord& each) {
     return each.record.copy.version == put.version;
   });
 }
@@ -44,7 +51,7 @@ void StagedPuts::store(const PutName& put, DoneCallback done) {
   if (has_record(put)) return done({}, "");
   entry.waiters.push_back(std::move(done));
   if (std::exchange(entry.is_writing, true)) return;
-  storage_->spiller().write_staged(
+  parts_.storage->spiller().write_staged(
       entry.object,
       [this, put, ref = entry.object.ref](const Result<void>& result, const std::string& why) {
         const auto found = entries_.find(put);
@@ -52,7 +59,7 @@ void StagedPuts::store(const PutName& put, DoneCallback done) {
         found->second.is_writing = false;
         for (const DoneCallback& waiter : std::exchange(found->second.waiters, {}))
           waiter(result, why);
-        hooks_.on_stored(put, result, why);
+        parts_.put_service->replacer().on_stored(put, result, why);
       });
 }
 
@@ -61,22 +68,23 @@ void StagedPuts::store(const PutName& put, DoneCallback done) {
 std::optional<Placement> StagedPuts::extract(const PutName& put) {
   const auto entry = entries_.extract(put);
   if (entry.empty()) return std::nullopt;
-  if (entry.mapped().is_writing) storage_->spiller().on_removed(entry.mapped().object.ref);
+  if (entry.mapped().is_writing) parts_.storage->spiller().on_removed(entry.mapped().object.ref);
   return entry.mapped().object;
 }
 
 // No get runs between the removal and the seal, and a client that misses the object in the table
 // asks. The reports of the two changes merge into one.
 std::optional<Placement> StagedPuts::publish(const PutName& put) {
-  if (!store_.staged().can_link(put.id)) drop(put);
+  if (!parts_.store.staged().can_link(put.id)) drop(put);
   const std::optional<Placement> staged = extract(put);
   if (!staged) return std::nullopt;
-  const directory::deletes::OwnCopy replaced = hooks_.make_way(put.id);
-  store_.staged().link(staged->ref);
-  Placement object = store_.seal(staged->ref, kStagedSession).value();
-  if (object.role == CopyRole::kSecondary) object = store_.promote(object.ref).value();
-  if (object.attributes.is_durable() && storage_ != nullptr) storage_->offer_extra(put);
-  hooks_.on_published(object, replaced);
+  const directory::deletes::OwnCopy replaced = parts_.deleter->make_way(put.id);
+  parts_.store.staged().link(staged->ref);
+  Placement object = parts_.store.seal(staged->ref, kStagedSession).value();
+  if (object.role == CopyRole::kSecondary) object = parts_.store.promote(object.ref).value();
+  if (object.attributes.is_durable() && parts_.storage != nullptr) parts_.storage->offer_extra(put);
+  parts_.gets->on_sealed(object);
+  parts_.put_service->replacer().on_published(object, replaced);
   return object;
 }
 
@@ -85,18 +93,18 @@ void StagedPuts::take_back(const PutName& put) {
 }
 
 void StagedPuts::remove_record(const Placement& staged) {
-  if (!staged.attributes.is_durable() || storage_ == nullptr) return;
-  storage_->remove_extra({staged.id, staged.version});
-  hooks_.on_record_removed(staged.id);
+  if (!staged.attributes.is_durable() || parts_.storage == nullptr) return;
+  parts_.storage->remove_extra({staged.id, staged.version});
+  parts_.tombstones->note_removal(staged.id);
 }
 
 void StagedPuts::drop(const PutName& put, bool keeps_record) {
   const std::optional<Placement> staged = extract(put);
   if (!staged) return;
-  keeps_record ? storage_->offer_extra(put) : remove_record(*staged);
-  store_.staged().drop(staged->ref);
-  admission_.wake();
-  hooks_.on_dropped(put);
+  keeps_record ? parts_.storage->offer_extra(put) : remove_record(*staged);
+  parts_.store.staged().drop(staged->ref);
+  parts_.admission.wake();
+  parts_.put_service->replacer().on_dropped(put);
 }
 
 }  // namespace obj

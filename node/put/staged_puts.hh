@@ -5,42 +5,24 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
-#include <string>
-#include <utility>
 #include <vector>
 
 #include "directory/delete_messages.hh"
-#include "node/storage/storage.hh"
+#include "node/base/done_callback.hh"
 #include "store/object_store.hh"
-#include "store/room/admission.hh"
 
 namespace obj {
 
-// Lifetime: the constructor's arguments and the storage must outlive it.
-// Threads:  the reactor thread.
+struct NodeParts;
+
+// It is a member of NodeParts.  Threads: the reactor thread.
 class StagedPuts {
  public:
   using PutName = directory::PutName;
 
-  struct Hooks {
-    // Removes the put that has the id, and says what that was.
-    std::function<directory::deletes::OwnCopy(const ObjectId&)> make_way;
-    // `replaced`: what make_way() has returned.
-    std::function<void(const Placement&, const directory::deletes::OwnCopy& replaced)> on_published;
-    std::function<void(const PutName&)> on_dropped;
-    // Storage is removing a record of the id, or the write of one.
-    std::function<void(const ObjectId&)> on_record_removed;
-    // The write that store() has begun has ended.
-    std::function<void(const PutName&, const Result<void>&, const std::string& why)> on_stored;
-  };
-
-  StagedPuts(ObjectStore& store, Admission& admission) : store_(store), admission_(admission) {}
-
-  void set_hooks(Hooks hooks) { hooks_ = std::move(hooks); }
-  void attach(Storage& storage) { storage_ = &storage; }
+  explicit StagedPuts(NodeParts& parts) : parts_(parts) {}
 
   // Takes a filled object over as that put. REQUIRES: StagedObjects::find(), and !find() of the
   // put.
@@ -74,10 +56,7 @@ class StagedPuts {
   std::optional<Placement> extract(const PutName& put);
   void remove_record(const Placement& staged);
 
-  ObjectStore& store_;
-  Admission& admission_;
-  Storage* storage_ = nullptr;
-  Hooks hooks_;
+  NodeParts& parts_;
   std::map<PutName, Entry> entries_;
 };
 

@@ -67,10 +67,8 @@ Space part_of(Space whole, uint64_t share) { return {whole.bytes / share, whole.
 
 }  // namespace
 
-PoolGiver::PoolGiver(NodeParts& parts, Replication& link, const PoolHost& host, bool is_on,
-                     const uint64_t& now_ns)
+PoolGiver::PoolGiver(NodeParts& parts, Replication& link, const PoolHost& host, bool is_on)
     : parts_(parts),
-      now_ns_(now_ns),
       link_(link),
       host_(host),
       is_on_(is_on),
@@ -97,7 +95,7 @@ void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
   if (rescue_) rescue_->has_changed = true;
   counters_.given.objects++;
   counters_.given.bytes += bytes;
-  progress_ns_ = now_ns_;
+  progress_ns_ = now_ns();
   rest_until_ns_ = 0;
 }
 
@@ -112,9 +110,9 @@ void PoolGiver::on_declined(const replication::Declined& declined) {
   // The nodes with room may all have a replica.
   if (rescue_ && has_room && put->attributes->replicas == 1) rescue_->has_hope = true;
   counters_.declined++;
-  if (!vacancy_) refused_since_ns_ = now_ns_;
+  if (!vacancy_) refused_since_ns_ = now_ns();
   vacancy_ = declined.vacancy;
-  vacancy_ns_ = now_ns_;
+  vacancy_ns_ = now_ns();
   refused_.insert(declined.id);
   if (declined.has_failed) rest();
 }
@@ -142,7 +140,7 @@ void PoolGiver::hand_on(StoredAtStop stored) {
 }
 
 std::string PoolGiver::why_no_help() const {
-  if (open_.empty() && now_ns_ >= needed_until_ns_) return "";
+  if (open_.empty() && now_ns() >= needed_until_ns_) return "";
   if (!link_.is_connected()) return "no object can move to another node: " + link_.why_no_leader();
   if (!link_.has_pool()) return "no object can move to another node until all run this release";
   if (is_resting()) return "the node that was to take objects does not fetch them (see its log)";
@@ -158,7 +156,7 @@ void PoolGiver::plan(bool is_taking) {
   const bool has_allocated = std::exchange(allocated_bytes_, allocated_bytes) != allocated_bytes;
   wants_headroom_ =
       wants_headroom_ || (has_allocated && !is_taking && store.inventory().has_had_cache());
-  if (vacancy_ && now_ns_ >= refused_since_ns_ + kRefusalNs) {
+  if (vacancy_ && now_ns() >= refused_since_ns_ + kRefusalNs) {
     vacancy_.reset();
     refused_.clear();
   }
@@ -169,14 +167,14 @@ void PoolGiver::plan(bool is_taking) {
   const std::optional<BlockedCall> call = parts_.gets->blocked_call();
   if (is_spilling()) {
     set_waiting(false);
-  } else if (demand.all.slots > 0 || (wants_headroom_ && now_ns_ >= look_ahead_ns_)) {
+  } else if (demand.all.slots > 0 || (wants_headroom_ && now_ns() >= look_ahead_ns_)) {
     set_waiting(give_droppable(demand) && !is_resting());
   } else if (!vacancy_ && !is_resting() && link_.has_pool()) {
     set_waiting(true);
   }
   if (demand.all.slots > 0 || call) {
     give_kept(demand, first_blocked(parts_.admission, call, is_taking));
-    timer_.fire_by(now_ns_ + kGiverReplanNs);
+    timer_.fire_by(now_ns() + kGiverReplanNs);
   } else {
     blocked_.reset();
   }
@@ -197,13 +195,13 @@ void PoolGiver::set_waiting(bool do_allocations_wait) {
 
 void PoolGiver::check_progress() {
   if (!link_.has_pool()) return start_over();
-  timer_.fire_by(now_ns_ + Replication::kCheckEveryNs);
-  if (now_ns_ >= progress_ns_ + kPatienceNs + leaving_.bytes * kPatienceNsEachByte) rest();
+  timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
+  if (now_ns() >= progress_ns_ + kPatienceNs + leaving_.bytes * kPatienceNsEachByte) rest();
 }
 
 void PoolGiver::rest() {
   if (is_resting()) return;
-  rest_until_ns_ = now_ns_ + kRestNs;
+  rest_until_ns_ = now_ns() + kRestNs;
   counters_.stalls++;
   log::warn("pool_stalled", {{"note", "no node fetches the objects that this full node offers"},
                              {"mend", "look for pull_failed in the other nodes' logs"}});
@@ -243,7 +241,7 @@ bool PoolGiver::give_droppable(const Admission::Demand& demand) {
   }
   wants_headroom_ = wants_headroom_ && choice.last == Fate::kLater;
   if (!open_.empty()) return true;
-  if (choice.has_victim) look_ahead_ns_ = now_ns_ + (choice.last ? kLookAheadNs : kGiverReplanNs);
+  if (choice.has_victim) look_ahead_ns_ = now_ns() + (choice.last ? kLookAheadNs : kGiverReplanNs);
   // Allocations have had their try, so what is free or could be evicted has not been enough.
   const bool is_stuck =
       is_awaited && !admission.needs_turn() && (choice.has_victim || demand.all.fits_into(free));
@@ -277,9 +275,9 @@ void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<B
   Space gained = room_beside_kept(first.id) - padding;
   if (!first.need.fits_into(parts_.admission.budget().room() + space_of(kept))) return;
   if (first.need.fits_into(gained)) {
-    const bool is_overdue = now_ns_ >= blocked_since_ns_ + kKeptGraceNs;
+    const bool is_overdue = now_ns() >= blocked_since_ns_ + kKeptGraceNs;
     if (!is_overdue || !open_.empty() || !lacks_hole(parts_)) return;
-    blocked_since_ns_ = now_ns_;
+    blocked_since_ns_ = now_ns();
     gained.bytes = 0;
   }
   gained = gained + leaving_kept_;
@@ -303,22 +301,22 @@ void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<B
 Space PoolGiver::room_beside_kept(const ObjectId& first) {
   const ObjectStore& store = parts_.store;
   MemoryBudget& budget = parts_.admission.budget();
-  if (std::exchange(blocked_, first) != first) blocked_since_ns_ = now_ns_;
-  const bool is_overdue = now_ns_ >= blocked_since_ns_ + kKeptGraceNs;
-  if (is_overdue && now_ns_ >= budget.counted_at_ns() + kGiverReplanNs) {
-    budget.count_views(now_ns_);
-    viewed_until_ns_ = now_ns_ + kPatienceNs;
+  if (std::exchange(blocked_, first) != first) blocked_since_ns_ = now_ns();
+  const bool is_overdue = now_ns() >= blocked_since_ns_ + kKeptGraceNs;
+  if (is_overdue && now_ns() >= budget.counted_at_ns() + kGiverReplanNs) {
+    budget.count_views(now_ns());
+    viewed_until_ns_ = now_ns() + kPatienceNs;
   }
   if (is_overdue) return budget.room();
   const Space pinned = space_of(store.ledger().owner_pinned) - space_of(store.held());
   // Views that have outlasted one grace period are not waited for by each put.
-  const Space viewed = now_ns_ < viewed_until_ns_ ? budget.viewed() : Space{};
+  const Space viewed = now_ns() < viewed_until_ns_ ? budget.viewed() : Space{};
   return budget.capacity() - space_of(store.ledger().kept_in_place) - pinned - viewed;
 }
 
 // True: the spiller must leave the object to another node's free memory.
 bool PoolGiver::divert(const Placement& object) {
-  if (!object.attributes.is_cache() || is_resting() || parts_.admission.is_hurried(now_ns_)) {
+  if (!object.attributes.is_cache() || is_resting() || parts_.admission.is_hurried(now_ns())) {
     return false;
   }
   replication::Guest guest = guest_of(object);
@@ -332,15 +330,15 @@ bool PoolGiver::divert(const Placement& object) {
 // Later rounds find what was sealed or promoted meanwhile, and what storage has failed to write.
 void PoolGiver::rescue() {
   if (!rescue_ || !link_.has_pool()) return rescue_.reset();
-  timer_.fire_by(now_ns_ + kGiverReplanNs);
+  timer_.fire_by(now_ns() + kGiverReplanNs);
   Round& round = *rescue_;
-  if (now_ns_ < round.begin_ns || (round.is_of_kept && !walk(round))) return;
+  if (now_ns() < round.begin_ns || (round.is_of_kept && !walk(round))) return;
   if (std::exchange(round.is_of_kept, false)) round.slot = 0;
   if (!walk(round) || parts_.store.ledger().being_spilled.objects > 0) return;
-  if (round.has_changed) hope_until_ns_ = now_ns_ + kRescueHopeNs;
-  const bool may_help = round.has_changed || (round.has_hope && now_ns_ < hope_until_ns_);
+  if (round.has_changed) hope_until_ns_ = now_ns() + kRescueHopeNs;
+  const bool may_help = round.has_changed || (round.has_hope && now_ns() < hope_until_ns_);
   if (!round.has_found || !may_help) return rescue_.reset();
-  round = {.begin_ns = round.has_changed ? 0 : now_ns_ + kRescueRetryNs};
+  round = {.begin_ns = round.has_changed ? 0 : now_ns() + kRescueRetryNs};
   vacancy_.reset();
   refused_.clear();
   timer_.wake();
@@ -400,23 +398,23 @@ replication::Guest PoolGiver::guest_of(const Placement& object) const {
 
 PoolGiver::Fate PoolGiver::offer(const Placement& object, const replication::Guest& guest) {
   if (open_.contains(object.id)) return Fate::kLeaving;
-  const bool may_fit =
-      !vacancy_ || fit_of(aged(*vacancy_, now_ns_ - vacancy_ns_), guest) != replication::Fit::kNone;
+  const bool may_fit = !vacancy_ || fit_of(aged(*vacancy_, now_ns() - vacancy_ns_), guest) !=
+                                        replication::Fit::kNone;
   const bool is_stored =
       (object.attributes.is_durable() && !guest.is_rescued) || parts_.find_record(object.id);
-  needed_until_ns_ = now_ns_ + kPatienceNs;
+  needed_until_ns_ = now_ns() + kPatienceNs;
   if (!may_fit || is_stored || !link_.has_pool() || refused_.contains(object.id) ||
       parts_.cluster->directory().is_deleting(object.id)) {
     return Fate::kUnwanted;
   }
   if (!has_window(guest.bytes)) return Fate::kLater;
-  if (open_.empty()) progress_ns_ = now_ns_;
+  if (open_.empty()) progress_ns_ = now_ns();
   const uint32_t origin = shape_of(object, parts_.self).origin;
   open_.emplace(object.id, OpenOffer{origin, guest.bytes, guest.is_kept, guest.is_cache});
   leaving_ = leaving_ + Space{guest.bytes, 1};
   if (guest.is_kept) leaving_kept_ = leaving_kept_ + Space{guest.bytes, 1};
   link_.send(replication::Offer{object.id, origin, guest});
-  timer_.fire_by(now_ns_ + Replication::kCheckEveryNs);
+  timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
   return Fate::kLeaving;
 }
 

@@ -79,8 +79,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   // Memory that clients view or fill may be free soon, so kept objects move only after this wait.
   static constexpr uint64_t kKeptGraceNs = 100'000'000;
 
-  PoolGiver(NodeParts& parts, Replication& link, const PoolHost& host, bool is_on,
-            const uint64_t& now_ns);
+  PoolGiver(NodeParts& parts, Replication& link, const PoolHost& host, bool is_on);
   PoolGiver(const PoolGiver&) = delete;
   PoolGiver& operator=(const PoolGiver&) = delete;
   ~PoolGiver();
@@ -137,13 +136,14 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
     bool has_hope = false;     // a kept object was declined although a node has room for it
   };
 
+  [[nodiscard]] uint64_t now_ns() const { return parts_.timers.now_ns(); }
   [[nodiscard]] uint64_t mark() const {
     return parts_.admission.wakes() + parts_.store.inventory().allocated_bytes();
   }
   void plan(bool is_taking);
   void check_progress();
   void rest();
-  [[nodiscard]] bool is_resting() const { return now_ns_ < rest_until_ns_; }
+  [[nodiscard]] bool is_resting() const { return now_ns() < rest_until_ns_; }
   [[nodiscard]] bool is_spilling() const;
   [[nodiscard]] bool has_file_room(uint64_t bytes) const;
   [[nodiscard]] bool give_droppable(const Admission::Demand& demand);
@@ -161,7 +161,6 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   void set_waiting(bool do_allocations_wait);
 
   NodeParts& parts_;
-  const uint64_t& now_ns_;  // the time of the current step
   Replication& link_;
   const PoolHost& host_;
   const bool is_on_;

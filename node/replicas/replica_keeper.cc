@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "node/get/get_service.hh"
+#include "node/network/remote_objects.hh"
 #include "node/replicas/replication.hh"
 #include "store/object_entry.hh"
 
@@ -32,34 +33,35 @@ bool lasts_as_long(const AttributesRef& own, const replication::Likeness& other)
 }  // namespace
 
 ReplicaKeeper::ReplicaKeeper(NodeParts& parts, PullDriver& driver, Replication& link,
-                             PutDigests& digests, Report report, const uint64_t& now_ns)
+                             PutDigests& digests)
     : parts_(parts),
       driver_(driver),
       link_(link),
       digests_(digests),
-      report_(std::move(report)),
-      now_ns_(now_ns),
       check_timer_(parts.timers, [this](uint64_t /*now_ns*/) { check_pulls(); }) {}
 
-void ReplicaKeeper::on_order(const replication::Order& order, PoolHost& host) {
+void ReplicaKeeper::on_order(const replication::Order& order) {
   stop_pull(order.id);
   if (order.action == Action::kRelease) {
     const auto sight = parts_.store.look_up(order.id);
     const bool is_here = sight && parts_.held_origin(order.id) == order.origin;
     const Reply outcome = release(order);
-    if (outcome == Reply::kDone && on_released_) {
-      on_released_(order.id, is_here ? extent_bytes(sight->placement) : 0);
+    if (outcome == Reply::kDone) {
+      // This node can no longer name the nodes that have read the object by ticket.
+      parts_.cluster->deletes().on_evicted(order.id);
+      link_.giver().on_released(order.id, is_here ? extent_bytes(sight->placement) : 0);
     }
     reply(order, outcome);
   } else if (order.action != Action::kCancel) {
-    keep(order, host);
+    keep(order);
   }
 }
 
-void ReplicaKeeper::on_order(const replication::GuestOrder& order, PoolHost& host) {
-  const Fetch fetch{order.order, now_ns_, now_ns_, &host, order.guest, now_ns_};
+void ReplicaKeeper::on_order(const replication::GuestOrder& order) {
+  const Fetch fetch{order.order, now_ns(), now_ns(), true, order.guest, now_ns()};
   stop_pull(fetch.order.id);
-  const replication::Fit fit = is_draining_ ? replication::Fit::kNone : host.fit(order.guest);
+  const replication::Fit fit =
+      is_draining_ ? replication::Fit::kNone : link_.host().fit(order.guest);
   if (fit == replication::Fit::kNone) {
     return link_.send(replication::OrderEnded{fetch.order.id, fetch.order.number, Reply::kNoRoom});
   }
@@ -76,16 +78,17 @@ void ReplicaKeeper::take_guest(const Fetch& fetch) {
     return reply(order, Reply::kOtherPut);
   }
   replication::Guest guest = fetch.guest;
-  const uint64_t pulled_ns = now_ns_ - fetch.ordered_ns;
+  const uint64_t pulled_ns = now_ns() - fetch.ordered_ns;
   const uint64_t own_age_ns = parts_.store.uses().age_ns(sight->placement.ref).value_or(0);
   guest.age_ns = fetch.is_pulled ? guest.age_ns + pulled_ns : std::min(guest.age_ns, own_age_ns);
-  const std::optional<Placement> primary = fetch.host->take(sight->placement, guest);
-  if (primary) report_(*primary);
+  const std::optional<Placement> primary = link_.host().take(sight->placement, guest);
+  if (primary) report(*primary);
   reply(order, primary ? Reply::kDone : Reply::kNoRoom);
 }
 
-void ReplicaKeeper::keep(const replication::Order& order, PoolHost& host) {
+void ReplicaKeeper::keep(const replication::Order& order) {
   if (is_draining_) return reply(order, Reply::kNotNow);
+  PoolHost& host = link_.host();
   if (host.is_closed()) return reply(order, Reply::kNoRoom);
   if (order.terms.must_store && parts_.storage == nullptr) return reply(order, Reply::kFailed);
   if (order.action == Action::kConfirm || parts_.held_origin(order.id)) {
@@ -99,26 +102,26 @@ void ReplicaKeeper::keep(const replication::Order& order, PoolHost& host) {
     }
     host.give_way(needed_bytes);
   }
-  start_pull({order, now_ns_, now_ns_});
+  start_pull({order, now_ns(), now_ns()});
 }
 
 void ReplicaKeeper::start_pull(const Fetch& fetch) {
   const replication::Order& order = fetch.order;
-  check_timer_.fire_by(now_ns_ + Replication::kCheckEveryNs);
+  check_timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
   pulls_.emplace(order.id, fetch).first->second.is_pulled = true;
   parts_.gets->fetch_replica(
       order.id, order.action == Action::kKeepForPut ? PullClass::kWait : PullClass::kPrefetch,
       order.may_drop ? Want::Purpose::kReplica : Want::Purpose::kSparingReplica);
   // The read begins at once, and the subscription travels beside it.
   if (order.source)
-    driver_.on_locations(order.id, {order.source->shape, 1, {order.source->location}}, now_ns_);
+    driver_.on_locations(order.id, {order.source->shape, 1, {order.source->location}}, now_ns());
 }
 
 void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome) {
   const Fetch fetch = pulls_.extract(id).mapped();
   driver_.set_displacing(fetch.order.id, false);
   if (outcome != session::Outcome::kOk) return reply(fetch.order, reply_for(outcome));
-  fetch.host != nullptr ? take_guest(fetch) : check_put(fetch.order, true);
+  fetch.is_guest ? take_guest(fetch) : check_put(fetch.order, true);
 }
 
 // This node may have a put of its own, or the id was deleted and put again since the order.
@@ -151,7 +154,7 @@ void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) 
         order.terms.must_keep ? parts_.store.keep(copy.ref) : parts_.store.promote(copy.ref);
     is_promoted = primary && copy.role == CopyRole::kSecondary;
     is_unreported = is_promoted && order.terms.must_store && copy.attributes.is_durable();
-    if (is_promoted && !is_unreported) report_(*primary);
+    if (is_promoted && !is_unreported) report(*primary);
   }
   if (is_fetched || is_promoted) count_copy(order.action);
   order.terms.must_store ? store(order, is_unreported) : reply(order, Reply::kDone);
@@ -175,13 +178,13 @@ void ReplicaKeeper::settle_promotion(const replication::Order& order, bool is_st
   const auto sight = parts_.store.look_up(order.id);
   if (!sight || !sight->sealed || parts_.held_origin(order.id) != order.origin) return;
   const auto copy = is_stored ? sight->placement : parts_.store.demote(sight->placement.ref);
-  if (copy) report_(*copy);
+  if (copy) report(*copy);
 }
 
 // The other holders confirmed their copies after this node sent the order's stamp. An order that
 // waited in the socket of a frozen node is void, since they may have died meanwhile.
 Reply ReplicaKeeper::release(const replication::Order& order) {
-  if (now_ns_ - order.stamp_ns >= replication::kReleaseValidNs) return Reply::kNotNow;
+  if (now_ns() - order.stamp_ns >= replication::kReleaseValidNs) return Reply::kNotNow;
   if (parts_.held_origin(order.id) != order.origin) return Reply::kDone;
   if (const auto sight = parts_.store.look_up(order.id); sight && sight->sealed) {
     if (sight->is_being_spilled) return Reply::kNotNow;  // its record must go with it
@@ -199,9 +202,14 @@ Reply ReplicaKeeper::release(const replication::Order& order) {
 Reply ReplicaKeeper::demote(ObjectRef ref) {
   const auto secondary = parts_.store.demote(ref);
   if (!secondary) return Reply::kNotNow;
-  report_(*secondary);
+  report(*secondary);
   counters_.released++;
   return Reply::kDone;
+}
+
+// Tells the directory of a copy whose role has changed.
+void ReplicaKeeper::report(const Placement& copy) {
+  parts_.cluster->reporter().report_sealed(copy);
 }
 
 void ReplicaKeeper::set_draining(bool is_draining) {
@@ -218,7 +226,7 @@ void ReplicaKeeper::forget_orders() {
 
 void ReplicaKeeper::check_pulls() {
   if (pulls_.empty()) return;
-  check_timer_.fire_by(now_ns_ + Replication::kCheckEveryNs);
+  check_timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
   const uint64_t pulled_bytes = driver_.peers().received_bytes().total();
   const bool has_pulled = pulled_bytes != std::exchange(pulled_bytes_, pulled_bytes);
   std::vector<replication::Order> stalled;
@@ -240,9 +248,9 @@ bool ReplicaKeeper::has_stalled(Fetch& fetch, bool has_pulled) const {
   const bool has_memory = sight && sight->creator > kClientSessionMax;
   const bool is_behind_others = has_pulled && fetch.order.action != Action::kKeepForPut;
   const bool waits_for_spill = parts_.store.ledger().being_spilled.objects > 0;
-  if (has_memory) fetch.granted_ns = now_ns_;
-  if (has_memory || is_behind_others || waits_for_spill) fetch.busy_ns = now_ns_;
-  return now_ns_ >= fetch.busy_ns + kIdleNs || now_ns_ >= fetch.granted_ns + kBusyNs;
+  if (has_memory) fetch.granted_ns = now_ns();
+  if (has_memory || is_behind_others || waits_for_spill) fetch.busy_ns = now_ns();
+  return now_ns() >= fetch.busy_ns + kIdleNs || now_ns() >= fetch.granted_ns + kBusyNs;
 }
 
 void ReplicaKeeper::stop_pull(const ObjectId& id) {

@@ -4,10 +4,8 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
-#include <utility>
 
 #include "base/loop/timer_queue.hh"
 #include "node/base/node_parts.hh"
@@ -28,23 +26,14 @@ struct ReplicaCounters {
   uint64_t released = 0;
 };
 
-// Lifetime: the constructor's arguments must outlive it. `now_ns` is the time of the current step.
+// Lifetime: the constructor's arguments must outlive it.
 // Threads:  the reactor thread.
 class ReplicaKeeper {
  public:
-  // Tells the directory of a copy whose role has changed.
-  using Report = std::function<void(const Placement&)>;
+  ReplicaKeeper(NodeParts& parts, PullDriver& driver, Replication& link, PutDigests& digests);
 
-  ReplicaKeeper(NodeParts& parts, PullDriver& driver, Replication& link, PutDigests& digests,
-                Report report, const uint64_t& now_ns);
-
-  // Hears of each release order that leaves no primary here, with the memory that the copy had.
-  using Released = std::function<void(const ObjectId& id, uint64_t bytes)>;
-  void set_on_released(Released on_released) { on_released_ = std::move(on_released); }
-
-  void on_order(const replication::Order& order, PoolHost& host);
-  // `host` must outlive the order.
-  void on_order(const replication::GuestOrder& order, PoolHost& host);
+  void on_order(const replication::Order& order);
+  void on_order(const replication::GuestOrder& order);
   bool is_fetching() const { return !pulls_.empty(); }
   // The call of GetService::fetch_replica() has ended. kOk: the object is on this node.
   void on_fetched(const ObjectId& id, session::Outcome outcome);
@@ -59,15 +48,15 @@ class ReplicaKeeper {
  private:
   struct Fetch {
     replication::Order order;
-    uint64_t granted_ns;       // when it last had memory, or began
-    uint64_t busy_ns;          // when it last had memory or a reason to lack it
-    PoolHost* host = nullptr;  // null: it is no guest
+    uint64_t granted_ns;  // when it last had memory, or began
+    uint64_t busy_ns;     // when it last had memory or a reason to lack it
+    bool is_guest = false;
     replication::Guest guest{};
     uint64_t ordered_ns = 0;
     bool is_pulled = false;
   };
 
-  void keep(const replication::Order& order, PoolHost& host);
+  void keep(const replication::Order& order);
   void start_pull(const Fetch& fetch);
   void take_guest(const Fetch& fetch);
   void check_put(const replication::Order& order, bool is_fetched);
@@ -76,6 +65,8 @@ class ReplicaKeeper {
   void settle_promotion(const replication::Order& order, bool is_stored);
   replication::Reply release(const replication::Order& order);
   replication::Reply demote(ObjectRef ref);
+  void report(const Placement& copy);
+  uint64_t now_ns() const { return parts_.timers.now_ns(); }
   void check_pulls();
   bool has_stalled(Fetch& fetch, bool has_pulled) const;
   void stop_pull(const ObjectId& id);
@@ -85,9 +76,6 @@ class ReplicaKeeper {
   PullDriver& driver_;
   Replication& link_;
   PutDigests& digests_;
-  const Report report_;
-  Released on_released_;  // may be empty
-  const uint64_t& now_ns_;
   bool is_draining_ = false;
   std::map<ObjectId, Fetch> pulls_;
   Timer check_timer_;

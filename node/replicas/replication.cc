@@ -68,20 +68,14 @@ Replication::Replication(NodeParts& parts, RemoteObjects& cluster, std::string f
     : parts_(parts),
       directory_(cluster.directory()),
       membership_(cluster.membership()),
-      now_ns_(cluster.step_time_ns()),
       failure_domain_(std::move(failure_domain)),
       timer_(parts.timers, [this](uint64_t now_ns) { run(now_ns); }),
       digests_(parts),
-      keeper_(parts, cluster.driver(), *this, digests_,
-              std::bind_front(&LocationReporter::report_sealed, &cluster.reporter()), now_ns_),
+      keeper_(parts, cluster.driver(), *this, digests_),
       drainer_(parts, *this, digests_, timer_, seed),
       host_(parts, pool == PoolMode::kOn),
-      giver_(parts, *this, host_, pool != PoolMode::kOff, now_ns_),
+      giver_(parts, *this, host_, pool != PoolMode::kOff),
       commits_(parts, cluster, *this) {
-  keeper_.set_on_released([this, &deletes = cluster.deletes()](const ObjectId& id, uint64_t bytes) {
-    deletes.on_evicted(id);  // this node can no longer name who has read it by ticket
-    giver_.on_released(id, bytes);
-  });
   directory_.listen(directory::Topic::kReplicas, *this);
 }
 
@@ -160,7 +154,7 @@ void Replication::start_session() {
 // A node that is deleting an id must not find its put again.
 void Replication::take(replication::Order order) {
   if (directory_.is_deleting(order.id)) order.source.reset();
-  keeper_.on_order(order, host_);
+  keeper_.on_order(order);
 }
 
 void Replication::take(const replication::Answer& answer) {
@@ -246,8 +240,8 @@ replication::NodeState Replication::state() const {
 bool Replication::is_state_due() {
   constexpr uint64_t kCompareEveryNs = 200'000'000;
   constexpr uint64_t kLargeShare = 16;
-  if (now_ns_ >= compare_at_ns_) {
-    compare_at_ns_ = now_ns_ + kCompareEveryNs;
+  if (timer_.now_ns() >= compare_at_ns_) {
+    compare_at_ns_ = timer_.now_ns() + kCompareEveryNs;
     return state() != told_ || has_vacancy() != told_vacancy_;
   }
   if (!parts_.admission.budget().takes_objects() || is_closed()) return false;
@@ -273,7 +267,7 @@ void Replication::flush() {
     directory_.flush();
   }
   told_ = state();
-  told_.stamp_ns = now_ns_;
+  told_.stamp_ns = timer_.now_ns();
   told_vacancy_ = has_vacancy();
   auto next = outbox_.begin();
   do {

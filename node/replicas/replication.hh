@@ -57,6 +57,8 @@ class Replication : private directory::TopicListener {
   std::string why_no_leader() const;
   // The message is lost if the connection is down or ends first.
   void send(const replication::ToDirectory& message) { outbox_.push_back(message); }
+  // The messages that the next flush() sends.
+  const std::vector<replication::ToDirectory>& outbox() const { return outbox_; }
   bool is_connected() const { return membership_.is_admitted(); }
   // It is connected, and all members know the messages of pooled memory.
   bool has_pool() const;
@@ -108,7 +110,7 @@ class Replication : private directory::TopicListener {
   void on_directory_queried(size_t directory) override;
 
   void take(replication::Order order);
-  void take(const replication::GuestOrder& order) { keeper_.on_order(order, host_); }
+  void take(const replication::GuestOrder& order) { keeper_.on_order(order); }
   void take(const replication::Declined& declined) { giver_.on_declined(declined); }
   void take(const replication::Answer& answer);
   void take(const replication::HeirLost&) { drainer_.start_over(); }
@@ -127,7 +129,6 @@ class Replication : private directory::TopicListener {
   NodeParts& parts_;
   directory::DirectoryClient& directory_;
   const Membership& membership_;
-  const uint64_t& now_ns_;
   const std::string failure_domain_;
   Timer timer_;
   PutDigests digests_;

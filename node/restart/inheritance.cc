@@ -14,6 +14,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/host_port.hh"
 #include "base/log.hh"
 #include "node/restart/bequest.hh"
 
@@ -31,7 +32,7 @@ uint64_t inode_of(int fd) {
 
 // Both are HOST:PORT.
 std::string with_port_of(const std::string& address, const std::string& bound) {
-  return address.substr(0, address.rfind(':') + 1) + bound.substr(bound.rfind(':') + 1);
+  return host_part(address) + ':' + port_part(bound);
 }
 
 }  // namespace

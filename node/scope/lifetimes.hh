@@ -81,7 +81,6 @@ class Lifetimes {
   ScopeUses& uses() { return uses_; }
   const ScopeUses& uses() const { return uses_; }
   LifetimeIndex& index() { return index_; }
-  Journal* journal() const { return parts_.journal; }
   const LifetimeCounters& counters() const { return counters_; }
 
  private:

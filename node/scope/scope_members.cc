@@ -16,11 +16,10 @@ bool is_only_joining(const ScopeTable::Request& request) {
 
 using session::Outcome;
 
-ScopeMembers::ScopeMembers(NodeParts& parts, Lifetimes& lifetimes, uint64_t default_grace_ms,
+ScopeMembers::ScopeMembers(NodeParts& parts, uint64_t default_grace_ms,
                            std::function<void(ScopeId)> on_ended)
     : parts_(parts),
-      lifetimes_(lifetimes),
-      table_(lifetimes.table()),
+      table_(parts.lifetimes->table()),
       default_grace_ms_(default_grace_ms),
       on_ended_(std::move(on_ended)) {
   table_.add_listener([this](const ScopeTable::Ending& ending) {
@@ -92,7 +91,7 @@ size_t ScopeMembers::drop_changes(Predicate is_dropped) {
     if (!is_dropped(change)) return false;
     table_.drop(change.number);
     if (is_scope_open(change.asked)) {
-      lifetimes_.uses().change(change.asked.id, [](auto& use) { use.holds--; });
+      parts_.lifetimes->uses().change(change.asked.id, [](auto& use) { use.holds--; });
     }
     return true;
   });
@@ -117,7 +116,7 @@ void ScopeMembers::begin(Change change) {
   change.number = table_.ask(change.asked);
   change.deadline_ns = parts_.now_ns + Lifetimes::kAnswerNs;
   if (is_scope_open(change.asked)) {
-    lifetimes_.uses().change(change.asked.id, [](auto& use) { use.holds++; });
+    parts_.lifetimes->uses().change(change.asked.id, [](auto& use) { use.holds++; });
   }
   changes_.push_back(std::move(change));
   timer_.wake();
@@ -144,8 +143,8 @@ bool ScopeMembers::advance(Change& change) {
   }
   if (answer && finish_open(change, *answer)) return true;
   if (parts_.now_ns < change.deadline_ns) return false;
-  return fail(change,
-              change.stored ? "this node's journal does not answer" : lifetimes_.why_unanswered());
+  return fail(change, change.stored ? "this node's journal does not answer"
+                                    : parts_.lifetimes->why_unanswered());
 }
 
 bool ScopeMembers::finish_open(Change& change, Version answer) {
@@ -155,10 +154,10 @@ bool ScopeMembers::finish_open(Change& change, Version answer) {
     change.stored = nullptr;
     return false;
   }
-  if (table_.needs_sync(record->id) && lifetimes_.journal() != nullptr) {
+  if (table_.needs_sync(record->id) && parts_.journal != nullptr) {
     if (!change.stored) {
       change.stored = std::make_shared<std::optional<std::string>>();
-      lifetimes_.journal()->sync(
+      parts_.journal->sync(
           [stored = change.stored](const Result<void>& result, const std::string& why) {
             *stored = result ? "" : "this node cannot store its record: " + why;
           });
@@ -197,7 +196,7 @@ bool ScopeMembers::fail(const Change& change, const std::string& why) {
 void ScopeMembers::add(SessionId session, ScopeId scope) {
   ended_.erase({session, scope});
   if (members_[scope].insert(session).second) {
-    lifetimes_.uses().change(scope, [](auto& use) { use.members++; });
+    parts_.lifetimes->uses().change(scope, [](auto& use) { use.members++; });
     if (observer_) observer_(session, scope, true);
   }
 }
@@ -206,7 +205,7 @@ void ScopeMembers::remove(SessionId session, ScopeId scope) {
   const auto found = members_.find(scope);
   if (found == members_.end() || found->second.erase(session) == 0) return;
   if (found->second.empty()) members_.erase(found);
-  lifetimes_.uses().change(scope, [](auto& use) { use.members--; });
+  parts_.lifetimes->uses().change(scope, [](auto& use) { use.members--; });
   if (observer_) observer_(session, scope, false);
 }
 

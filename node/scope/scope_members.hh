@@ -29,8 +29,7 @@ class ScopeMembers {
   enum class Membership : uint8_t { kNone, kMember, kEnded };
 
   // `on_ended` hears of each scope that has ended.
-  ScopeMembers(NodeParts& parts, Lifetimes& lifetimes, uint64_t default_grace_ms,
-               std::function<void(ScopeId)> on_ended);
+  ScopeMembers(NodeParts& parts, uint64_t default_grace_ms, std::function<void(ScopeId)> on_ended);
 
   // These three answer the request.
   void open(RequestId request, const op::OpenScope& open, const Access& access);
@@ -86,7 +85,6 @@ class ScopeMembers {
   void end_members(ScopeId scope);
 
   NodeParts& parts_;
-  Lifetimes& lifetimes_;
   ScopeTable& table_;
   const uint64_t default_grace_ms_;
   const std::function<void(ScopeId)> on_ended_;

@@ -18,8 +18,6 @@ template <class... Handlers>
 struct ByOperation : Handlers... {
   using Handlers::operator()...;
 };
-template <class... Handlers>
-ByOperation(Handlers...) -> ByOperation<Handlers...>;
 
 template <class... Kinds>
 bool is_one_of(const Operation& operation) {
@@ -54,11 +52,7 @@ void tell_version(const NodeParts& parts, RequestId request, const op::ViewVersi
 }  // namespace
 
 Dispatcher::Dispatcher(NodeParts& parts, Readers& readers)
-    : parts_(parts),
-      gets_(parts_),
-      prefetcher_(parts_, gets_),
-      deleter_(parts_, gets_),
-      creates_(parts_, gets_, puts_, readers, parts.arena) {
+    : parts_(parts), gets_(parts_), prefetcher_(parts_, gets_), creates_(parts_, readers) {
   parts.store.mover().set_arena(parts.arena);
   parts.gets = &gets_;
   parts.restore_listener = &gets_;

@@ -33,7 +33,7 @@ struct Caller {
 // Owns the services, and itself answers the requests that need none: stat, unpin, push and spill.
 // No I/O and no clock.
 //
-// Lifetime: the arguments of the constructor and of the setters must outlive it.
+// Lifetime: the constructor's arguments must outlive it.
 // Threads:  the reactor thread.
 class Dispatcher {
  public:
@@ -41,15 +41,13 @@ class Dispatcher {
 
   // Call these two before the first request.
   void set_fallback_grace(uint64_t grace_ns) { creates_.set_fallback_grace(grace_ns); }
-  // Without it, every request that names a scope fails.
-  void set_lifetimes(Lifetimes& lifetimes, uint64_t default_grace_ms) {
-    scoped_.emplace(parts_, creates_, lifetimes, default_grace_ms);
-  }
+  // Without this call, every request that names a scope fails. REQUIRES: NodeParts::lifetimes.
+  void enable_scopes(uint64_t grace_ms) { scoped_.emplace(parts_, creates_, grace_ms); }
 
   NodeParts& parts() const { return parts_; }
   GetService& gets() { return gets_; }
   const GetService& gets() const { return gets_; }
-  // REQUIRES: set_lifetimes().
+  // REQUIRES: enable_scopes().
   ScopeMembers& scope_members() { return scoped_->members(); }
   MemoryGovernor& governor() { return creates_.governor(); }
   const MemoryGovernor& governor() const { return creates_.governor(); }
@@ -99,8 +97,8 @@ class Dispatcher {
   // Each service calls only those above it.
   GetService gets_;
   Prefetcher prefetcher_;
-  ObjectDeleter deleter_;
-  PutService puts_{parts_, gets_, deleter_};
+  ObjectDeleter deleter_{parts_};
+  PutService puts_{parts_};
   CreateService creates_;
   std::optional<ScopedPuts> scoped_;
   DrainService drain_{parts_};

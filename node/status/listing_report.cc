@@ -31,14 +31,10 @@ ListedObject listed_from(const ObjectInfo& sight) {
           .attributes = placement.attributes};
 }
 
-const SpilledObject* find_record(const ListingSources& sources, const ObjectId& id) {
-  return sources.spilled != nullptr ? sources.spilled->find(id) : nullptr;
-}
-
 // An object that is being restored counts as spilled.
-std::optional<ListedObject> find_listed(const ListingSources& sources, const ObjectId& id) {
-  const auto sight = sources.store.look_up(id);
-  const SpilledObject* const record = find_record(sources, id);
+std::optional<ListedObject> find_listed(const NodeParts& parts, const ObjectId& id) {
+  const auto sight = parts.store.look_up(id);
+  const SpilledObject* const record = parts.find_record(id);
   if (sight && (sight->sealed || record == nullptr)) return listed_from(*sight);
   if (record == nullptr) return std::nullopt;
   return ListedObject{.id = id,
@@ -49,12 +45,12 @@ std::optional<ListedObject> find_listed(const ListingSources& sources, const Obj
                       .attributes = record->copy.attributes};
 }
 
-void list_names(const ListingSources& sources, const ListQuery& query, PageBuilder& builder) {
-  if (!sources.store.complete_names()) return;  // an empty page, and the client asks again
-  std::vector<NameIndex::Walk> indexes{NameIndex::Walk(sources.store.names())};
-  if (sources.spilled != nullptr) indexes.emplace_back(sources.spilled->names());
+void list_names(const NodeParts& parts, const ListQuery& query, PageBuilder& builder) {
+  if (!parts.store.complete_names()) return;  // an empty page, and the client asks again
+  std::vector<NameIndex::Walk> indexes{NameIndex::Walk(parts.store.names())};
+  if (parts.storage != nullptr) indexes.emplace_back(parts.storage->spilled().names());
   const auto find = [&](const std::string& name) {
-    auto object = find_listed(sources, object_id_from_name(name));
+    auto object = find_listed(parts, object_id_from_name(name));
     if (object && object->attributes->name != name) object.reset();
     return object;
   };
@@ -63,28 +59,28 @@ void list_names(const ListingSources& sources, const ListQuery& query, PageBuild
 
 // An object with a record is left to list_records(): the record stays in its place, while a
 // restore could put the object into a slot that was passed already.
-void list_slots(const ListingSources& sources, PageBuilder& builder) {
+void list_slots(const NodeParts& parts, PageBuilder& builder) {
   ListCursor& next = builder.page.next;
-  for (uint32_t visits = 0; next.position < sources.store.table().first_unused(); visits++) {
+  for (uint32_t visits = 0; next.position < parts.store.table().first_unused(); visits++) {
     if (builder.room() == 0 || visits == kListingVisitsMax) return;
-    const auto sight = sources.store.look_at_slot(next.position++);
+    const auto sight = parts.store.look_at_slot(next.position++);
     if (!sight || !sight->placement.attributes->name.empty()) continue;
-    if (find_record(sources, sight->placement.id) == nullptr) builder.add(listed_from(*sight));
+    if (parts.find_record(sight->placement.id) == nullptr) builder.add(listed_from(*sight));
   }
   next.epoch = kAmongRecords;
   next.position = 0;
 }
 
-void list_records(const ListingSources& sources, PageBuilder& builder) {
+void list_records(const NodeParts& parts, PageBuilder& builder) {
   ListCursor& next = builder.page.next;
   uint32_t visits = 0;
   const auto visit = [&](const SpilledObject& record) {
     if (builder.room() == 0 || visits++ == kListingVisitsMax) return false;
-    if (record.copy.attributes->name.empty()) builder.add(*find_listed(sources, record.copy.id));
+    if (record.copy.attributes->name.empty()) builder.add(*find_listed(parts, record.copy.id));
     return true;
   };
   const uint64_t position =
-      sources.spilled != nullptr ? sources.spilled->walk(next.position, visit) : 0;
+      parts.storage != nullptr ? parts.storage->spilled().walk(next.position, visit) : 0;
   next.position = static_cast<uint32_t>(position);
   if (position == 0) next.part = ListPart::kEnd;
 }
@@ -95,16 +91,16 @@ ListPage page_of_one(std::optional<ListedObject> object) {
   return page;
 }
 
-ListPage page_of_node(const ListingSources& sources, const ListQuery& query) {
-  if (query.id) return page_of_one(find_listed(sources, *query.id));
+ListPage page_of_node(const NodeParts& parts, const ListQuery& query) {
+  if (query.id) return page_of_one(find_listed(parts, *query.id));
   // A node that is alone has no replicas, and no other node to lose.
   if (query.selection != ListSelection::kAll) return page_of_one({});
   PageBuilder builder(query);
   builder.page.is_ordered = true;
   const ListCursor& next = builder.page.next;
-  if (next.part == ListPart::kFirst) list_names(sources, query, builder);
-  if (next.part == ListPart::kSecond && next.epoch != kAmongRecords) list_slots(sources, builder);
-  if (next.part == ListPart::kSecond && next.epoch == kAmongRecords) list_records(sources, builder);
+  if (next.part == ListPart::kFirst) list_names(parts, query, builder);
+  if (next.part == ListPart::kSecond && next.epoch != kAmongRecords) list_slots(parts, builder);
+  if (next.part == ListPart::kSecond && next.epoch == kAmongRecords) list_records(parts, builder);
   return std::move(builder.page);
 }
 
@@ -124,21 +120,20 @@ void look_up_in_cluster(RemoteObjects& cluster, const ObjectId& id, uint64_t now
 
 }  // namespace
 
-void report_listing(const ListingSources& sources, const ListQuery& query, uint64_t now_ns,
+void report_listing(const NodeParts& parts, const ListQuery& query, uint64_t now_ns,
                     const ClusterListing::Done& done) {
-  const auto complete = [sources, done](ListPage page) {
-    page.now = sources.store.clock().now();
+  const auto complete = [&parts, done](ListPage page) {
+    page.now = parts.store.clock().now();
     for (ListedObject& object : page.objects) {
       const ScopeId scope = object.attributes->scope;
-      object.scope_name = scope == kNoScope ? "" : sources.service.parts().scope_text(scope);
+      object.scope_name = scope == kNoScope ? "" : parts.scope_text(scope);
     }
     done(std::move(page));
   };
-  sources.store.clock().advance(now_ns);
-  if (!query.is_cluster || sources.cluster == nullptr)
-    return complete(page_of_node(sources, query));
-  if (query.id) return look_up_in_cluster(*sources.cluster, *query.id, now_ns, complete);
-  sources.cluster->listing().list(query, now_ns, complete);
+  parts.store.clock().advance(now_ns);
+  if (!query.is_cluster || parts.cluster == nullptr) return complete(page_of_node(parts, query));
+  if (query.id) return look_up_in_cluster(*parts.cluster, *query.id, now_ns, complete);
+  parts.cluster->listing().list(query, now_ns, complete);
 }
 
 namespace {

@@ -367,6 +367,16 @@ TEST_F(DispatcherTest, pins_what_is_in_storage_in_the_turn_in_which_it_arrives) 
   EXPECT_EQ(outcome(1, 3), Outcome::kOk);
 }
 
+TEST_F(DispatcherTest, a_restore_that_waits_for_memory_has_the_deadline_of_its_pin) {
+  put(2, kArenaBytes);
+  view(2);
+  start_storage();
+  add_record(id_of(1), 100);
+  ask(1, 1, op::Pin{id_of(1), "job-7", 1000});
+  EXPECT_TRUE(is_restoring(id_of(1)));
+  EXPECT_EQ(storage_->restorer().next_deadline_ns(), now_ns_ + 1000 * kMs);
+}
+
 TEST_F(DispatcherTest, a_get_that_waits_has_what_turns_up_in_storage) {
   start_storage();
   ask(1, 1, op::Get{id_of(1), 1000, 0});
@@ -706,13 +716,17 @@ TEST_F(RemoteCalls, only_the_object_that_exceeds_the_arena_fails_of_waits_prefet
   ask(1, 2, op::Wait{id_of(1), -1});
   Replication& replication = cluster_.objects().replication();
   replication.keeper().on_order(
-      replication::Order{id_of(1), 1, 1, replication::Action::kKeepForPut}, replication.host());
+      replication::Order{id_of(1), 1, 1, replication::Action::kKeepForPut});
   EXPECT_TRUE(replication.keeper().is_fetching());
   pass(0);
   locate(1, 2 * kArenaBytes);
   locate(2);
   EXPECT_EQ(outcome(1, 2), Outcome::kTooLarge);
   EXPECT_FALSE(replication.keeper().is_fetching());
+  ASSERT_EQ(replication.outbox().size(), 1U);
+  const auto& ended = std::get<replication::OrderEnded>(replication.outbox().front());
+  EXPECT_EQ(ended.id, id_of(1));
+  EXPECT_EQ(ended.reply, replication::Reply::kNoRoom);
   EXPECT_EQ(wanted(), Numbers{2});
   EXPECT_TRUE(cluster_.is_pulling(id_of(2)));
 }

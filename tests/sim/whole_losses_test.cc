@@ -84,7 +84,7 @@ class WholeLosses : public testing::Test {
   ListPage page(const ListQuery& query) {
     WholeNode& node = cluster.node(1);
     std::optional<ListPage> answer;
-    report_listing({node.store, node.service, nullptr, &node.objects}, query, cluster.now_ns(),
+    report_listing(node.parts(), query, cluster.now_ns(),
                    [&](const ListPage& found) { answer = found; });
     EXPECT_TRUE(cluster.run_until([&] { return answer.has_value(); }));
     return answer.value();

@@ -38,9 +38,8 @@ class WholeNames : public testing::Test {
   }
   ListPage page(const ListQuery& query, uint32_t number = 1) {
     WholeNode& node = cluster_.node(number);
-    const SpilledObjects* const spilled = node.storage ? &node.storage->spilled() : nullptr;
     std::optional<ListPage> answer;
-    report_listing({node.store, node.service, spilled, &node.objects}, query, cluster_.now_ns(),
+    report_listing(node.parts(), query, cluster_.now_ns(),
                    [&](const ListPage& page) { answer = page; });
     EXPECT_TRUE(cluster_.run_until([&] { return answer.has_value(); }));
     return answer.value();

@@ -422,20 +422,15 @@ TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
   start(1);
   ASSERT_EQ(put(1, 1, kept(1)), Outcome::kOk);
   NodeParts& parts = node(1).parts();
-  const uint64_t now_ns = 10 * replication::kReleaseValidNs;
-  PutDigests digests(parts);
-  ReplicaKeeper keeper(
-      parts, node(1).objects.driver(), node(1).objects.replication(), digests,
-      [](const Placement&) {}, now_ns);
   const uint32_t origin = parts.held_origin(whole_id(1)).value();
-  const auto survives = [&](uint64_t stamp_ns) {
-    keeper.on_order(
-        replication::Order{whole_id(1), origin, 1, replication::Action::kRelease, false, stamp_ns},
-        node(1).objects.replication().host());
+  const auto survives = [&](uint64_t age_ns) {
+    const uint64_t stamp_ns = parts.timers.now_ns() - age_ns;
+    node(1).objects.replication().keeper().on_order(
+        replication::Order{whole_id(1), origin, 1, replication::Action::kRelease, false, stamp_ns});
     return !is_nowhere(1);
   };
-  EXPECT_TRUE(survives(now_ns - replication::kReleaseValidNs));
-  EXPECT_FALSE(survives(now_ns - replication::kReleaseValidNs + 1));
+  EXPECT_TRUE(survives(replication::kReleaseValidNs));
+  EXPECT_FALSE(survives(replication::kReleaseValidNs - 1));
 }
 
 // ---- durable puts -------------------------------------------------------------------------------
