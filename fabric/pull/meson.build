@@ -8,7 +8,6 @@ pull_sources = files(
   'pull_runner.cc',
   'rate_meter.cc',
   'read_scheduler.cc',
-  'running_pulls.cc',
   'token_bucket.cc',
 )
 pull_lib = static_library('pull', pull_sources, cpp_args: hot_args,

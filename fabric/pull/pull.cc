@@ -28,9 +28,10 @@ constexpr uint64_t ns(uint32_t ms) { return uint64_t{ms} * 1'000'000; }
 
 }  // namespace
 
-Pull::Pull(const ObjectId& id, const ObjectShape& shape, const PullOptions& options, uint64_t seed,
-           FailedPaths* paths)
-    : id_(id),
+Pull::Pull(PullKey key, const ObjectId& id, const ObjectShape& shape, const PullOptions& options,
+           uint64_t seed, FailedPaths* paths)
+    : key_(key),
+      id_(id),
       shape_(shape),
       options_(options),
       paths_(paths),
@@ -71,39 +72,39 @@ void Pull::ask_for_memory(uint64_t now_ns, Actions& out) {
                    now_ns >= memory_at_ns_ && has_live_source() && !is_parked_;
   if (!due) return;
   memory_ = Memory::kAsked;
-  out.push_back(Reserve{});
+  out.emplace_back(pull_action::Reserve{key_, id_, shape_});
 }
 
 // A pull whose grace period runs is about to fail anyway.
 bool Pull::is_stalled(uint64_t since_ns, bool is_blocked) const {
-  if (state_ != State::kReading || is_parked_ || forsaken_ || progress_at_ns_ > since_ns) {
+  if (state_ != State::kReading || is_parked_ || lacks_source_ || progress_at_ns_ > since_ns) {
     return false;
   }
   // A new pull would wait for its sender again, and never come to the standby copies.
   if (is_broadcast_ && standby_at_ns_ > since_ns && has_standby()) return false;
-  const bool is_in_trouble = hope_until_ns_ != kForeverNs && granted_at_ns_ <= since_ns;
-  return is_blocked || is_in_trouble || std::ranges::any_of(sources_, [&](const auto& entry) {
+  const bool is_failing = give_up_at_ns_ != kForeverNs && granted_at_ns_ <= since_ns;
+  return is_blocked || is_failing || std::ranges::any_of(sources_, [&](const auto& entry) {
            return entry.parts_in_flight > 0 && entry.quiet_since_ns <= since_ns;
          });
 }
 
 void Pull::park(uint64_t now_ns, Actions& out) {
   is_parked_ = true;
-  note_trouble(now_ns);
+  start_give_up_clock(now_ns);
   if (!last_cause_.node && !sources_.empty()) {
     last_cause_ = {.error = {ErrorCode::kTimeout, 0, "no progress"},
                    .object = id_,
                    .node = sources_.front().source.node};
   }
-  hurry_all(out);
+  cancel_all_parts(out);
   move_on(now_ns, out);
 }
 
-void Pull::hurry_all(Actions& out) {
+void Pull::cancel_all_parts(Actions& out) {
   for (uint32_t index = 0; index < sources_.size(); index++) {
     PullSource& source = sources_[index];
-    if (source.parts_in_flight == 0 || std::exchange(source.parts_hurried, true)) continue;
-    hurry_parts(index, out);
+    if (source.parts_in_flight == 0 || std::exchange(source.parts_cancelled, true)) continue;
+    cancel_parts(index, out);
   }
 }
 
@@ -116,7 +117,7 @@ void Pull::release_if_parked(Actions& out) {
     source.unverified = source.under_check = {};
     source.pass = 0;
   }
-  out.push_back(Release{});
+  out.emplace_back(pull_action::Release{key_, id_});
 }
 
 // A partial copy must have grown. The holder of a record answers only if its storage does.
@@ -131,7 +132,7 @@ void Pull::probed_at(PullSource& source, uint64_t ready_bytes, uint64_t now_ns, 
 uint32_t Pull::next_read_bytes(uint32_t source, uint64_t now_ns) {
   const PullSource& from = sources_[source];
   const bool may_read = state_ == State::kReading && from.state == PullSource::State::kLive &&
-                        !from.parts_hurried && now_ns >= from.retry_at_ns && !is_parked_;
+                        !from.parts_cancelled && now_ns >= from.retry_at_ns && !is_parked_;
   if (!may_read || !may_use(from, now_ns)) return 0;
   if (from.needs_pass(shape_) && (from.pass == 0 || from.check_in_flight())) return 0;
   const std::optional<uint32_t> chunk = chunks_.first_missing();
@@ -163,7 +164,7 @@ void Pull::on_read_done(uint32_t part, const Result<ReadProof>& result, uint64_t
                         Actions& out) {
   OBJ_CHECK(part < chunks_.count() && chunks_.state(part) == ChunkMap::State::kInFlight);
   PullSource& source = sources_[chunks_.source(part)];
-  const bool was_hurried = source.parts_hurried;
+  const bool was_cancelled = source.parts_cancelled;
   source.reads_in_flight--;
   part_done(source, now_ns);
   // What a source sent before it was found wrong or dead can no longer be verified.
@@ -180,7 +181,7 @@ void Pull::on_read_done(uint32_t part, const Result<ReadProof>& result, uint64_t
     note_progress(source, now_ns);
   } else {
     chunks_.lose(part);
-    if (running() && !result && !was_hurried) note_failure(source, result.error(), now_ns, out);
+    if (running() && !result && !was_cancelled) note_failure(source, result.error(), now_ns, out);
   }
   move_on(now_ns, out);
 }
@@ -195,7 +196,7 @@ void Pull::part_done(PullSource& source, uint64_t now_ns) {
   source.quiet_since_ns = now_ns;
   source.parts_in_flight--;
   parts_in_flight_--;
-  if (source.parts_in_flight == 0) source.parts_hurried = false;
+  if (source.parts_in_flight == 0) source.parts_cancelled = false;
 }
 
 void Pull::show_ready(Actions& out) {
@@ -203,7 +204,7 @@ void Pull::show_ready(Actions& out) {
   if (ready_bytes == shown_bytes_ || chunks_.all_verified()) return;
   shown_bytes_ = ready_bytes;
   is_shown_ = true;
-  out.push_back(ShowReady{ready_bytes});
+  if (!is_outdated()) out.emplace_back(pull_action::ShowReady{key_, id_, ready_bytes});
 }
 
 // ---- the generation check -----------------------------------------------------------------------
@@ -211,7 +212,7 @@ void Pull::show_ready(Actions& out) {
 bool Pull::wants_check(const PullSource& source) {
   const bool can_answer =
       source.state == PullSource::State::kLive || source.state == PullSource::State::kWithdrawn;
-  const bool may_ask = can_answer && !source.check_in_flight() && !source.parts_hurried &&
+  const bool may_ask = can_answer && !source.check_in_flight() && !source.parts_cancelled &&
                        seen_ns_ >= source.retry_at_ns;
   if (!may_ask) return false;
   if (is_parked_) return source.state == PullSource::State::kLive && seen_ns_ >= source.probe_at_ns;
@@ -239,7 +240,7 @@ void Pull::post_checks(uint64_t now_ns, Actions& out) {
     if (!wants_check(source)) continue;
     chunks_.move(source.unverified, source.under_check);
     part_posted(source, now_ns);
-    out.push_back(CheckSource{index});
+    out.emplace_back(pull_action::PostCheck{{key_, kCheckPart + index}, id_, source.address()});
   }
 }
 
@@ -248,13 +249,13 @@ void Pull::on_check_done(uint32_t part, const Result<SlotSighting>& result, uint
   OBJ_CHECK(part >= kCheckPart && part - kCheckPart < sources_.size());
   PullSource& source = sources_[part - kCheckPart];
   OBJ_CHECK(source.check_in_flight());
-  const bool was_hurried = source.parts_hurried;
+  const bool was_cancelled = source.parts_cancelled;
   part_done(source, now_ns);
   const bool matters = running() && (source.state == PullSource::State::kLive ||
                                      source.state == PullSource::State::kWithdrawn);
   if (matters && !result) {
     const Error& error = result.error();
-    check_failed_at(source, was_hurried ? Error{ErrorCode::kTimeout, 0, "check"} : error, now_ns,
+    check_failed_at(source, was_cancelled ? Error{ErrorCode::kTimeout, 0, "check"} : error, now_ns,
                     out);
   } else if (matters) {
     checked_at(source, *result, now_ns, out);
@@ -266,7 +267,7 @@ void Pull::checked_at(PullSource& source, const SlotSighting& seen, uint64_t now
   const Result<CopyRead::Check> check = source.on_check(seen, id_, shape_);
   if (!check) {
     distrust(source, check.error(), out);
-    note_trouble(now_ns);
+    start_give_up_clock(now_ns);
   } else if (state_ == State::kWaiting) {
     probed_at(source, seen.ready_bytes, now_ns, out);
   } else if (*check == CopyRead::Check::kNewPass) {
@@ -304,7 +305,7 @@ void Pull::check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t no
     show_ready(out);
   } else {
     source.probe_at_ns = now_ns + probe_delay_ns(source, now_ns);
-    if (!waits_for_sender(source, now_ns)) note_trouble(now_ns);
+    if (!waits_for_sender(source, now_ns)) start_give_up_clock(now_ns);
   }
 }
 
@@ -313,7 +314,8 @@ void Pull::check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t no
 // The directory assigns a sender when it learns of the copy, so only nodes with memory get
 // children.
 void Pull::join_broadcast(Actions& out) {
-  if (state_ == State::kReading && !std::exchange(is_shown_, true)) out.push_back(ShowReady{0});
+  if (state_ != State::kReading || std::exchange(is_shown_, true) || is_outdated()) return;
+  out.emplace_back(pull_action::ShowReady{key_, id_, 0});
 }
 
 // A sender is new, or has delivered.
@@ -328,13 +330,13 @@ void Pull::expect_sender(uint64_t now_ns) {
 // may share its link among many objects, or read a record, which is verified only at its end.
 bool Pull::waits_for_sender(const PullSource& source, uint64_t now_ns) {
   const bool is_sender = source.state == PullSource::State::kLive && !source.source.is_standby();
-  if (!is_sender || forsaken_ || !has_standby()) return false;
+  if (!is_sender || lacks_source_ || !has_standby()) return false;
   if (now_ns >= sender_until_ns_) {
     if (paths_ != nullptr) paths_->on_idle_sender(source.source.node, now_ns);
     return false;
   }
   standby_at_ns_ = now_ns + ns(options_.standby_after_ms);
-  hope_until_ns_ = kForeverNs;
+  give_up_at_ns_ = kForeverNs;
   return true;
 }
 
@@ -395,7 +397,7 @@ bool Pull::may_use(const PullSource& source, uint64_t now_ns) const {
   };
   const PullSource* best = nullptr;
   for (const PullSource& entry : sources_) {
-    const bool works = entry.state == PullSource::State::kLive && !entry.parts_hurried &&
+    const bool works = entry.state == PullSource::State::kLive && !entry.parts_cancelled &&
                        now_ns >= entry.retry_at_ns;
     if (!works) continue;
     if (entry.source.is_record()) {
@@ -446,12 +448,12 @@ void Pull::move_on(uint64_t now_ns, Actions& out) {
   if (state_ == State::kDraining) end_drained(out);
   if (!running()) return;
   review_paths(now_ns);
-  lose_hope(now_ns, out);
+  give_up_if_due(now_ns, out);
   if (!running()) return;
   ask_for_memory(now_ns, out);
   ask_to_restore(now_ns, out);
   if (is_broadcast_) join_broadcast(out);
-  finish(out);
+  finish();
   release_if_parked(out);
   post_checks(now_ns, out);
 }
@@ -463,9 +465,9 @@ void Pull::ask_to_restore(uint64_t now_ns, Actions& out) {
   } else if (now_ns >= restore_at_ns_) {
     last_cause_ = {
         .error = {ErrorCode::kTimeout, 0, "restore"}, .object = id_, .node = spilled_at_};
-    note_trouble(now_ns);
+    start_give_up_clock(now_ns);
     restore_at_ns_ = now_ns + restore_backoff_.next(jitter_);
-    out.push_back(AskRestore{*spilled_at_});
+    out.emplace_back(pull_action::AskRestore{id_, *spilled_at_});
   }
 }
 
@@ -474,13 +476,13 @@ void Pull::note_progress(PullSource& source, uint64_t now_ns) {
   if (!source.source.is_standby()) expect_sender(now_ns);
   source.retry.reset();
   source.unreachable = false;
-  hope_until_ns_ = kForeverNs;
-  forsaken_ = false;
+  give_up_at_ns_ = kForeverNs;
+  lacks_source_ = false;
 }
 
-// Only trouble starts the clock: a pull that waits for its turn or for memory is not hopeless.
-void Pull::note_trouble(uint64_t now_ns) {
-  hope_until_ns_ = std::min(hope_until_ns_, now_ns + ns(options_.give_up_ms));
+// Only a failure starts the clock. A pull may wait for its turn or for memory without limit.
+void Pull::start_give_up_clock(uint64_t now_ns) {
+  give_up_at_ns_ = std::min(give_up_at_ns_, now_ns + ns(options_.give_up_ms));
 }
 
 // Only nodes that read it themselves are left, and none of them has a byte that we lack. If they
@@ -496,42 +498,41 @@ bool Pull::starves() {
          });
 }
 
-void Pull::lose_hope(uint64_t now_ns, Actions& out) {
+void Pull::give_up_if_due(uint64_t now_ns, Actions& out) {
   had_whole_ |= has_whole_source();
   const bool is_lost = !sources_.empty() && !has_live_source();
-  const bool forsaken = (is_lost || (had_whole_ && starves())) && !spilled_at_;
-  if (forsaken && !forsaken_) {
+  const bool lacks_source = (is_lost || (had_whole_ && starves())) && !spilled_at_;
+  if (lacks_source && !lacks_source_) {
     if (!last_cause_.node) last_cause_.error.where = "no node has all of it";
-    hope_until_ns_ = std::min(hope_until_ns_, now_ns + ns(options_.no_source_grace_ms));
-  } else if (!forsaken && forsaken_) {
-    hope_until_ns_ = now_ns + ns(options_.give_up_ms);
+    give_up_at_ns_ = std::min(give_up_at_ns_, now_ns + ns(options_.no_source_grace_ms));
+  } else if (!lacks_source && lacks_source_) {
+    give_up_at_ns_ = now_ns + ns(options_.give_up_ms);
   }
-  forsaken_ = forsaken;
+  lacks_source_ = lacks_source;
   const auto is_expected = [&](const PullSource& entry) {
     return paths_->is_expected(entry.source.node.node, now_ns);
   };
-  if (forsaken && paths_ != nullptr && std::ranges::any_of(sources_, is_expected)) {
-    hope_until_ns_ = now_ns + ns(options_.no_source_grace_ms);
+  if (lacks_source && paths_ != nullptr && std::ranges::any_of(sources_, is_expected)) {
+    give_up_at_ns_ = now_ns + ns(options_.no_source_grace_ms);
   }
-  const bool are_all_damaged =
-      forsaken && last_cause_.is_damaged && std::ranges::none_of(sources_, [](const auto& entry) {
-        return entry.state == PullSource::State::kLive;
-      });
-  if (are_all_damaged || now_ns >= hope_until_ns_) fail(last_cause_, out);
+  const bool are_all_damaged = lacks_source && last_cause_.is_damaged &&
+                               std::ranges::none_of(sources_, [](const auto& entry) {
+                                 return entry.state == PullSource::State::kLive;
+                               });
+  if (are_all_damaged || now_ns >= give_up_at_ns_) fail(last_cause_, out);
 }
 
 // The only way to Sealed, so no path can forget the check.
-void Pull::finish(Actions& out) {
+void Pull::finish() {
   // Of an object without bytes, that it exists is all there is to verify.
   const bool verified = chunks_.all_verified() && (chunks_.count() > 0 || presence_checked_);
   if (state_ != State::kReading || !verified) return;
   OBJ_CHECK(chunks_.in_flight() == 0);
   state_ = State::kSealed;
-  out.push_back(Seal{});
 }
 
 void Pull::fail(const PullFailure& failure, Actions& out) {
-  out.push_back(TellFailure{failure});
+  failure_ = failure;
   stop(State::kFailed, out);
 }
 
@@ -548,7 +549,7 @@ void Pull::stop(State end, Actions& out) {
 void Pull::end_drained(Actions& out) {
   if (chunks_.in_flight() > 0) return;
   state_ = end_;
-  if (memory_ != Memory::kNotAsked) out.push_back(Release{});
+  if (memory_ != Memory::kNotAsked) out.emplace_back(pull_action::Release{key_, id_});
 }
 
 uint64_t Pull::next_deadline_ns() const {
@@ -558,13 +559,13 @@ uint64_t Pull::next_deadline_ns() const {
     if (at_ns > seen_ns_) include(at_ns);
   };
   for (const PullSource& source : sources_) {
-    const bool may_stall = source.parts_in_flight > 0 && !source.parts_hurried;
+    const bool may_stall = source.parts_in_flight > 0 && !source.parts_cancelled;
     if (may_stall) include(stalls_at_ns(source));
     if (running()) include_future(source.retry_at_ns);
     if (running()) include_future(source.probe_at_ns);
   }
   if (!running()) return deadline_ns;
-  include(hope_until_ns_);
+  include(give_up_at_ns_);
   if (is_broadcast_) include_future(standby_at_ns_);
   if (memory_ == Memory::kNotAsked) include_future(memory_at_ns_);
   if (spilled_at_) include_future(restore_at_ns_);
@@ -657,7 +658,7 @@ void Pull::review_paths(uint64_t now_ns) {
 // Some source may deliver all of it, and has failed neither this pull nor an earlier one.
 bool Pull::has_sound_source(uint64_t now_ns) const {
   return std::ranges::any_of(sources_, [&](const PullSource& entry) {
-    return entry.state == PullSource::State::kLive && !entry.is_avoided && !entry.parts_hurried &&
+    return entry.state == PullSource::State::kLive && !entry.is_avoided && !entry.parts_cancelled &&
            entry.retry.failures() == 0 && entry.source.ready_bytes == shape_.transfer_bytes &&
            (!entry.source.is_standby() || needs_standby(now_ns));
   });
@@ -707,11 +708,11 @@ void Pull::distrust(PullSource& source, const Error& error, Actions& out) {
   chunks_.lose(source.unverified);
   chunks_.lose(source.under_check);
   last_cause_ = {.error = error, .object = id_, .node = source.source.node};
-  out.push_back(ReportStale{source.source});
+  out.emplace_back(pull_action::ReportStale{id_, source.source});
 }
 
 void Pull::note_failure(PullSource& source, const Error& error, uint64_t now_ns, Actions& out) {
-  note_trouble(now_ns);
+  start_give_up_clock(now_ns);
   const ReadFault fault = fault_of(error, source.source.is_record());
   if (fault == ReadFault::kDamaged || fault == ReadFault::kMoved) {
     if (source.state == PullSource::State::kWrong) return;
@@ -726,14 +727,14 @@ void Pull::note_failure(PullSource& source, const Error& error, uint64_t now_ns,
 }
 
 // Nothing came for too long. The reads still own their destination, so the chunks can go to another
-// source only when their completions are in: the driver is told to hurry those.
+// source only when their completions are in: the driver is told to cancel those.
 void Pull::check_stalled(uint32_t index, uint64_t now_ns, Actions& out) {
   PullSource& source = sources_[index];
   const bool stalled =
-      source.parts_in_flight > 0 && !source.parts_hurried && now_ns >= stalls_at_ns(source);
+      source.parts_in_flight > 0 && !source.parts_cancelled && now_ns >= stalls_at_ns(source);
   if (!stalled) return;
-  source.parts_hurried = true;
-  hurry_parts(index, out);
+  source.parts_cancelled = true;
+  cancel_parts(index, out);
   // A replaced sender may only be slow, and the holder of a record may be waiting for its storage.
   const bool is_silent =
       !is_replaced(source) || now_ns >= source.quiet_since_ns + ns(options_.stall_ms);
@@ -749,13 +750,15 @@ void Pull::check_stalled(uint32_t index, uint64_t now_ns, Actions& out) {
   }
 }
 
-void Pull::hurry_parts(uint32_t index, Actions& out) {
+void Pull::cancel_parts(uint32_t index, Actions& out) {
   const SourceNode node = sources_[index].source.node;
-  if (sources_[index].check_in_flight()) out.push_back(HurryPart{kCheckPart + index, node});
+  if (sources_[index].check_in_flight()) {
+    out.emplace_back(pull_action::CancelPart{{key_, kCheckPart + index}, node});
+  }
   for (uint32_t chunk = 0; chunk < chunks_.count(); chunk++) {
     const bool posted_there =
         chunks_.state(chunk) == ChunkMap::State::kInFlight && chunks_.source(chunk) == index;
-    if (posted_there) out.push_back(HurryPart{chunk, node});
+    if (posted_there) out.emplace_back(pull_action::CancelPart{{key_, chunk}, node});
   }
 }
 

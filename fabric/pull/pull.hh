@@ -21,7 +21,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
-#include <variant>
+#include <utility>
 #include <vector>
 
 #include "base/clock.hh"
@@ -31,6 +31,7 @@
 #include "base/result.hh"
 #include "fabric/pull/chunk_map.hh"
 #include "fabric/pull/failed_paths.hh"
+#include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_failure.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/pull/pull_source.hh"
@@ -42,42 +43,9 @@ class Pull {
  public:
   enum class State : uint8_t { kWaiting, kReading, kDraining, kSealed, kFailed, kCancelled };
 
-  // ---- what the driver must do now, each exactly once, in this order ---------------------------
-  // Get memory for the object; answer with on_granted() or on_refused(), now or later.
-  struct Reserve {};
-  // Look at the source's slot; answer with on_check_done().
-  struct CheckSource {
-    uint32_t source;
-  };
-  // See to it that the completion of this read or check comes soon, in error if need be. It still
-  // must come.
-  struct HurryPart {
-    uint32_t part;
-    SourceNode node;
-  };
-  // Have this node, the pull's own, read the object from shared storage.
-  struct AskRestore {
-    SourceNode node;
-  };
-  // The directory's word about this source is out of date.
-  struct ReportStale {
-    Source source;
-  };
-  // Others may read this much of our copy, from its start. In a broadcast, the first one says 0.
-  struct ShowReady {
-    uint64_t ready_bytes;
-  };
-  // The pull has failed. The memory stays ours until Release.
-  struct TellFailure {
-    PullFailure failure;
-  };
-  // Every byte is the object's: make it visible. The last action about the memory.
-  struct Seal {};
-  // Give the memory back, or stop waiting for it. The last action about the memory.
-  struct Release {};
-  using Action = std::variant<Reserve, CheckSource, HurryPart, AskRestore, ReportStale, ShowReady,
-                              TellFailure, Seal, Release>;
-  using Actions = std::vector<Action>;
+  // What the driver must do now, each exactly once, in this order. PullRunner adds the reads, and
+  // the Seal of a pull that has reached kSealed.
+  using Actions = std::vector<PullAction>;
 
   // A read to post. `part` names it until its completion.
   struct Read {
@@ -89,8 +57,8 @@ class Pull {
   static constexpr uint32_t kCheckPart = 1u << 31;
 
   // `options` and `paths`, which may be null, must outlive the pull. `seed`: for jitter.
-  Pull(const ObjectId& id, const ObjectShape& shape, const PullOptions& options, uint64_t seed,
-       FailedPaths* paths = nullptr);
+  Pull(PullKey key, const ObjectId& id, const ObjectShape& shape, const PullOptions& options,
+       uint64_t seed, FailedPaths* paths = nullptr);
 
   // ---- events; each appends to `out` what follows from it --------------------------------------
   // All present holders, also partial ones, and who could restore it. New holders are tried at
@@ -111,7 +79,7 @@ class Pull {
   // Gives its memory and its chunks up, once its reads have completed. REQUIRES: is_stalled().
   void park(uint64_t now_ns, Actions& out);
   // Cancels the posted reads and checks.
-  void hurry_all(Actions& out);
+  void cancel_all_parts(Actions& out);
   // Fails with the last cause. REQUIRES: Waiting or Reading.
   void give_up(Actions& out) { fail(last_cause_, out); }
   // Its put was replaced. It posts no further read until turn_to_keepers().
@@ -133,6 +101,8 @@ class Pull {
   // ---- looking at it ---------------------------------------------------------------------------
   State state() const { return state_; }
   bool ended() const { return state_ >= State::kSealed; }
+  // Returns the failure once, as soon as the pull has failed. Its Release may come later.
+  std::optional<PullFailure> take_failure() { return std::exchange(failure_, std::nullopt); }
   // Ended, and no completion is due any more: it can be destroyed.
   bool idle() const { return ended() && parts_in_flight_ == 0; }
   const ObjectId& id() const { return id_; }
@@ -147,7 +117,7 @@ class Pull {
   // It has memory, but its sources have only failed: no byte has come, and none is on its way.
   bool has_nothing_to_lose() const {
     return state_ == State::kReading && progress_at_ns_ == 0 && chunks_.in_flight() == 0 &&
-           hope_until_ns_ != kForeverNs;
+           give_up_at_ns_ != kForeverNs;
   }
   bool is_parked() const { return is_parked_; }
   bool is_outdated() const { return put_ != Put::kCurrent; }
@@ -175,7 +145,7 @@ class Pull {
   void distrust(PullSource& source, const Error& error, Actions& out);
   void note_failure(PullSource& source, const Error& error, uint64_t now_ns, Actions& out);
   void check_stalled(uint32_t source, uint64_t now_ns, Actions& out);
-  void hurry_parts(uint32_t source, Actions& out);
+  void cancel_parts(uint32_t source, Actions& out);
   void review_paths(uint64_t now_ns);
   bool has_sound_source(uint64_t now_ns) const;
 
@@ -214,15 +184,16 @@ class Pull {
   void post_checks(uint64_t now_ns, Actions& out);
   void ask_to_restore(uint64_t now_ns, Actions& out);
   void note_progress(PullSource& source, uint64_t now_ns);
-  void note_trouble(uint64_t now_ns);
+  void start_give_up_clock(uint64_t now_ns);
   bool starves();
-  void lose_hope(uint64_t now_ns, Actions& out);
-  void finish(Actions& out);
+  void give_up_if_due(uint64_t now_ns, Actions& out);
+  void finish();
   void fail(const PullFailure& failure, Actions& out);
   void stop(State end, Actions& out);
   void end_drained(Actions& out);
 
   // Fixed after construction.
+  PullKey key_;
   ObjectId id_;
   ObjectShape shape_;
   const PullOptions& options_;
@@ -253,11 +224,12 @@ class Pull {
   Backoff memory_backoff_;
   uint64_t memory_at_ns_ = 0;
 
-  // It fails at hope_until_ns_ with the last cause, unless there is progress before.
-  uint64_t hope_until_ns_ = kForeverNs;
-  bool forsaken_ = false;   // it had sources and none can help: the grace period runs
-  bool had_whole_ = false;  // some source had all of it
+  // It fails at give_up_at_ns_ with the last cause, unless there is progress before.
+  uint64_t give_up_at_ns_ = kForeverNs;
+  bool lacks_source_ = false;  // it had sources and none can help: the grace period runs
+  bool had_whole_ = false;     // some source had all of it
   PullFailure last_cause_;
+  std::optional<PullFailure> failure_;
   uint64_t seen_ns_ = 0;  // the time of the last event
 };
 

@@ -86,8 +86,8 @@ struct PostCheck {
   ObjectId id;
   Source source;
 };
-// The source is too slow: see to it that this completion comes soon, in error if need be.
-struct HurryPart {
+// The source is too slow: cancel this read or check. Its completion must still be reported.
+struct CancelPart {
   ReadTicket ticket;
   SourceNode node;
 };
@@ -114,7 +114,7 @@ struct Failed {
 using PullAction =
     std::variant<pull_action::Subscribe, pull_action::Unsubscribe, pull_action::Reserve,
                  pull_action::Seal, pull_action::Release, pull_action::ShowReady,
-                 pull_action::PostRead, pull_action::PostCheck, pull_action::HurryPart,
+                 pull_action::PostRead, pull_action::PostCheck, pull_action::CancelPart,
                  pull_action::AskRestore, pull_action::ReportStale, pull_action::Failed>;
 
 }  // namespace obj

@@ -138,7 +138,7 @@ void PullManager::stop(uint64_t now_ns) {
     while (object.wants != nullptr) drop(*object.wants);
   });
   settle_marked(now_ns);
-  runner_.hurry_all(now_ns);
+  runner_.cancel_all_parts(now_ns);
   has_news_ = true;
 }
 
@@ -198,7 +198,7 @@ void PullManager::follow_record(WantedObject& object, uint64_t now_ns) {
   if (!sources.empty() || object.record.being_made) {
     object.fails_at_ns = kForeverNs;
   } else {
-    expire_if_bereft(object, now_ns);
+    expire_if_orphaned(object, now_ns);
   }
   has_news_ = true;
   if (object.pull != kNoPull || object.active_class()) mark(object);
@@ -306,7 +306,7 @@ uint64_t PullManager::next_slice_ns() const {
     if (object == nullptr || object->fails_at_ns != due.at_ns) continue;
     if (failed_paths().is_expected(object->last_holder.node, now_ns)) {
       object->fails_at_ns = kForeverNs;
-      expire_if_bereft(*object, now_ns);
+      expire_if_orphaned(*object, now_ns);
       continue;
     }
     const PullFailure why{.error = {ErrorCode::kDisconnected, 0, "the last holder died"},
@@ -342,17 +342,17 @@ void PullManager::forget_node(WantedObject& object, const Death& death, uint64_t
       object.held_until_ns != kForeverNs && death.at_ns > object.held_until_ns + kDeathIsToldNs;
   if (object.last_holder == node && !holds_all && !was_deleted) object.holder_died = true;
   if (object.pull != kNoPull) runner_.on_node_down(object.pull, node, now_ns);
-  expire_if_bereft(object, now_ns);
+  expire_if_orphaned(object, now_ns);
   mark(object);
   update_located(object);
 }
 
 // The last node that held all of it died, and what it left behind in part is gone as well.
-void PullManager::expire_if_bereft(WantedObject& object, uint64_t now_ns) {
+void PullManager::expire_if_orphaned(WantedObject& object, uint64_t now_ns) {
   const ObjectRecord& record = object.record;
-  const bool is_bereft =
+  const bool is_orphaned =
       object.holder_died && record.sources.empty() && !record.spilled_at && !record.being_made;
-  if (!is_bereft || object.wants == nullptr || object.fails_at_ns != kForeverNs) return;
+  if (!is_orphaned || object.wants == nullptr || object.fails_at_ns != kForeverNs) return;
   object.fails_at_ns = now_ns + uint64_t{options_.no_source_grace_ms} * 1'000'000;
   expiries_.push_back({object.fails_at_ns, object.id});
 }

@@ -14,11 +14,13 @@
 // Limits:   kObjectsMax wanted at once; three quarters of it for waits, half for prefetches.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -27,7 +29,6 @@
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/pull/pull_runner.hh"
-#include "fabric/pull/start_queue.hh"
 #include "fabric/pull/wanted_object.hh"
 
 namespace obj {
@@ -50,6 +51,66 @@ class Spares {
 
  private:
   std::vector<std::unique_ptr<T>> spares_;
+};
+
+// Limits how many pulls begin in one turn of the loop. If all pulls of a large call began at once,
+// the node would do nothing else, and the source would idle until the last one had its memory.
+// Calls with the same time belong to the same turn.
+class StartQueue {
+ public:
+  // REQUIRES: at_once > 0.
+  explicit StartQueue(uint32_t at_once) : at_once_(at_once) {}
+
+  // True: its pull may begin, before those that wait. Else it waits. What was taken out in this
+  // turn does not count against it: a newcomer may be known only after that.
+  bool admit(const ObjectId& id, PullClass pull_class, uint64_t now_ns) {
+    note_time(now_ns);
+    if (begun_ >= at_once_ + std::min(taken_, at_once_)) {
+      add(id, pull_class);
+      return false;
+    }
+    begun_++;
+    return true;
+  }
+
+  void add(const ObjectId& id, PullClass pull_class) {
+    waiting_[pull_class].push_back(id);
+    size_++;
+  }
+
+  // Takes out the oldest of the most urgent class, if the turn has room: admit() will let it begin.
+  // It may be unwanted by now, or have begun.
+  std::optional<ObjectId> take_due(uint64_t now_ns) {
+    note_time(now_ns);
+    if (begun_ >= at_once_) return std::nullopt;
+    for (Line& line : waiting_.values) {
+      if (line.empty()) continue;
+      const ObjectId id = line.front();
+      line.pop_front();
+      size_--;
+      taken_++;
+      return id;
+    }
+    return std::nullopt;
+  }
+
+  bool empty() const { return size_ == 0; }
+  uint64_t next_deadline_ns() const { return size_ == 0 ? kForeverNs : turn_ns_ + 1; }
+
+ private:
+  using Line = std::deque<ObjectId>;
+
+  void note_time(uint64_t now_ns) {
+    if (now_ns != turn_ns_) begun_ = taken_ = 0;
+    turn_ns_ = now_ns;
+  }
+
+  const uint32_t at_once_;
+  uint64_t turn_ns_ = 0;
+  uint32_t begun_ = 0;  // in that turn
+  uint32_t taken_ = 0;  // likewise
+  PerClass<Line> waiting_;
+  size_t size_ = 0;
 };
 
 class PullManager final : private PullListener {
@@ -211,7 +272,7 @@ class PullManager final : private PullListener {
   void run_slice(uint64_t now_ns);
   void apply_deaths(WantedObject& object, uint64_t now_ns);
   void forget_node(WantedObject& object, const Death& death, uint64_t now_ns);
-  void expire_if_bereft(WantedObject& object, uint64_t now_ns);
+  void expire_if_orphaned(WantedObject& object, uint64_t now_ns);
 
   // Whether an object has a pull follows from its wants and its record.
   void mark(WantedObject& object) {

@@ -2,7 +2,7 @@
 #include "fabric/pull/pull_runner.hh"
 
 #include <algorithm>
-#include <variant>
+#include <memory>
 
 #include "base/check.hh"
 #include "base/containers/seeded_id_hash.hh"
@@ -11,11 +11,6 @@
 namespace obj {
 
 namespace {
-
-template <class... Handlers>
-struct Overloaded : Handlers... {
-  using Handlers::operator()...;
-};
 
 const char* what_it_waits_for(const Pull& pull) {
   switch (pull.state()) {
@@ -37,6 +32,34 @@ PullOptions for_prefetches(PullOptions options) {
 }
 
 }  // namespace
+
+RunningPull& RunningPulls::add(WantedObject& object) {
+  if (free_.empty()) {
+    OBJ_CHECK(slots_.size() < kPullsMax);  // the last slots name reads without a pull
+    free_.push_back(static_cast<uint32_t>(slots_.size()));
+    slots_.push_back({0, std::make_unique<RunningPull>(timers_, on_due_)});
+  }
+  const uint32_t slot = free_.back();
+  free_.pop_back();
+  RunningPull& running = *slots_[slot].running;
+  running.key = slots_[slot].generation << kPullSlotBits | slot;
+  running.object = &object;
+  running.shape = *object.record.shape;
+  running.posted_ns = kForeverNs;
+  return running;
+}
+
+void RunningPulls::remove(RunningPull& running) {
+  const uint32_t slot = slot_of_pull(running.key);
+  if (running.pull != nullptr) {
+    running.pull.reset();
+    running.flows.clear();
+    running.timer.cancel();
+  }
+  running.key = kNoPull;
+  slots_[slot].generation++;
+  free_.push_back(slot);
+}
 
 PullRunner::PullRunner(const PullOptions& options, PullListener& listener,
                        std::vector<PullAction>& actions, uint64_t seed)
@@ -72,7 +95,7 @@ bool PullRunner::on_granted(PullKey key, uint64_t destination_offset, uint64_t n
   granted->destination_offset = destination_offset;
   granted->object->timeline.first_read_ns = kForeverNs;
   if (granted->pull == nullptr && post_single(*granted, now_ns)) return true;
-  expand(*granted, now_ns).on_granted(now_ns, pull_actions_);
+  expand(*granted, now_ns).on_granted(now_ns, actions_);
   after_event(*granted, now_ns);
   return false;
 }
@@ -80,7 +103,7 @@ bool PullRunner::on_granted(PullKey key, uint64_t destination_offset, uint64_t n
 void PullRunner::on_refused(PullKey key, const Error& error, uint64_t now_ns) {
   RunningPull* const refused = waiting(key);
   if (refused == nullptr) return;
-  expand(*refused, now_ns).on_refused(error, now_ns, pull_actions_);
+  expand(*refused, now_ns).on_refused(error, now_ns, actions_);
   after_event(*refused, now_ns);
 }
 
@@ -107,7 +130,7 @@ CompletedPart PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof
   ReadScheduler::Flow& flow = *reader.flows[pull.source_of(ticket.part)];
   const CompletedPart part{scheduler_.node_of(flow), pull.size_bytes_of(ticket.part)};
   scheduler_.on_completed(flow, part.size_bytes, result.has_value(), now_ns);
-  pull.on_read_done(ticket.part, result, now_ns, pull_actions_);
+  pull.on_read_done(ticket.part, result, now_ns, actions_);
   after_event(reader, now_ns);
   return part;
 }
@@ -116,7 +139,7 @@ CompletedPart PullRunner::on_check_done(ReadTicket ticket, const Result<SlotSigh
                                         uint64_t now_ns) {
   RunningPull& reader = running(ticket.pull);
   const SourceNode node = reader.pull->sources()[ticket.part - Pull::kCheckPart].source.node;
-  reader.pull->on_check_done(ticket.part, result, now_ns, pull_actions_);
+  reader.pull->on_check_done(ticket.part, result, now_ns, actions_);
   after_event(reader, now_ns);
   return {node, 0};
 }
@@ -163,22 +186,22 @@ void PullRunner::end_single() {
 [[gnu::noinline]] Pull& PullRunner::expand(RunningPull& changed, uint64_t now_ns) {
   if (changed.pull != nullptr) return *changed.pull;
   const WantedObject& object = *changed.object;
-  changed.pull =
-      std::make_unique<Pull>(object.id, changed.shape, options_, jitter_.next(), &failed_paths_);
+  changed.pull = std::make_unique<Pull>(changed.key, object.id, changed.shape, options_,
+                                        jitter_.next(), &failed_paths_);
   Pull& pull = *changed.pull;
   const uint64_t then_ns = std::min(changed.posted_ns, now_ns);
-  pull.on_sources({&changed.copy.source, 1}, std::nullopt, then_ns, pull_actions_);
+  Pull::Actions done;  // the single read has done these
+  pull.on_sources({&changed.copy.source, 1}, std::nullopt, then_ns, done);
   if (changed.posted_ns != kForeverNs) {
-    pull.on_granted(then_ns, pull_actions_);
+    pull.on_granted(then_ns, done);
     pull.take_read(0, then_ns);
     auto& flow = *changed.flows.emplace_back(std::make_unique<ReadScheduler::Flow>(changed.key, 0));
     scheduler_.attach(flow, changed.copy.source.node);
     scheduler_.hand_over(changed.read, flow, then_ns);
     end_single();
   }
-  pull_actions_.clear();  // the single read has done these
   if (object.record.shape == changed.shape) {
-    pull.on_sources(object.record.sources, object.record.spilled_at, now_ns, pull_actions_);
+    pull.on_sources(object.record.sources, object.record.spilled_at, now_ns, actions_);
   }
   return pull;
 }
@@ -194,9 +217,9 @@ void PullRunner::start(WantedObject& object, PullClass pull_class, uint64_t now_
     actions_.emplace_back(pull_action::Reserve{started.key, object.id, started.shape});
     return;
   }
-  started.pull =
-      std::make_unique<Pull>(object.id, started.shape, is_waited_for ? options_ : prefetch_options_,
-                             jitter_.next(), &failed_paths_);
+  started.pull = std::make_unique<Pull>(started.key, object.id, started.shape,
+                                        is_waited_for ? options_ : prefetch_options_,
+                                        jitter_.next(), &failed_paths_);
   on_record_changed(object.pull, now_ns);
 }
 
@@ -213,19 +236,19 @@ void PullRunner::refresh(PullKey key, uint64_t now_ns) {
 void PullRunner::on_node_down(PullKey key, SourceNode node, uint64_t now_ns) {
   RunningPull& told = running(key);
   if (told.pull == nullptr && told.copy.source.node != node) return;
-  expand(told, now_ns).on_node_down(node, now_ns, pull_actions_);
+  expand(told, now_ns).on_node_down(node, now_ns, actions_);
   after_event(told, now_ns);
 }
 
 void PullRunner::cancel(PullKey key, uint64_t now_ns) {
   RunningPull& cancelled = running(key);
-  expand(cancelled, now_ns).cancel(pull_actions_);
+  expand(cancelled, now_ns).cancel(actions_);
   after_event(cancelled, now_ns);
 }
 
 void PullRunner::outdate(PullKey key, uint64_t now_ns) {
   RunningPull& outdated = running(key);
-  expand(outdated, now_ns).outdate(now_ns, pull_actions_);
+  expand(outdated, now_ns).outdate(now_ns, actions_);
   after_event(outdated, now_ns);
 }
 
@@ -246,13 +269,13 @@ void PullRunner::review_outdated(Pull& pull, const WantedObject& object, uint64_
     }
     has_reader = has_reader || want->may_take_replaced();
   }
-  if (turns && has_reader) pull.turn_to_keepers(now_ns, pull_actions_);
-  if (!has_reader || pull.is_parked() || pull.has_lost_keepers()) pull.cancel(pull_actions_);
+  if (turns && has_reader) pull.turn_to_keepers(now_ns, actions_);
+  if (!has_reader || pull.is_parked() || pull.has_lost_keepers()) pull.cancel(actions_);
 }
 
-void PullRunner::hurry_all(uint64_t now_ns) {
+void PullRunner::cancel_all_parts(uint64_t now_ns) {
   running_.for_each([&](RunningPull& running) {
-    expand(running, now_ns).hurry_all(pull_actions_);
+    expand(running, now_ns).cancel_all_parts(actions_);
     after_event(running, now_ns);
   });
 }
@@ -270,16 +293,16 @@ void PullRunner::hurry_all(uint64_t now_ns) {
 void PullRunner::on_due(RunningPull& due, uint64_t now_ns) {
   const uint64_t deadline_ns = due.pull->next_deadline_ns();
   if (deadline_ns > now_ns) return due.timer.fire_by(deadline_ns);
-  due.pull->tick(now_ns, pull_actions_);
+  due.pull->tick(now_ns, actions_);
   after_event(due, now_ns);
 }
 
 // Parking loses chunks and reads, so a slow source gets twice the time after each loss.
 bool PullRunner::is_stalled(const RunningPull& running, uint64_t now_ns) const {
   const uint32_t losses = running.object == nullptr ? 0 : running.object->slow_stalls;
-  const uint64_t patience_ns = uint64_t{options_.stall_ms} * 1'000'000 << std::min(losses, 16U);
-  if (now_ns < patience_ns) return false;
-  const uint64_t since_ns = now_ns - patience_ns;
+  const uint64_t timeout_ns = uint64_t{options_.stall_ms} * 1'000'000 << std::min(losses, 16U);
+  if (now_ns < timeout_ns) return false;
+  const uint64_t since_ns = now_ns - timeout_ns;
   const auto is_silent = [&](const auto& flow) {
     return ReadScheduler::is_silent(*flow, since_ns);
   };
@@ -300,7 +323,7 @@ std::vector<WantedObject*> PullRunner::park_stalled(bool is_memory_wanted, uint6
   std::vector<WantedObject*> parked;
   for (RunningPull* const running : stalled) {
     if (running->pull->state() == Pull::State::kDraining) {
-      running->pull->hurry_all(pull_actions_);
+      running->pull->cancel_all_parts(actions_);
     } else {
       parked.push_back(running->object);
       park(*running->pull, *running->object, now_ns);
@@ -315,11 +338,11 @@ void PullRunner::park(Pull& pull, WantedObject& object, uint64_t now_ns) {
   object.is_stalled = true;
   object.slow_stalls += is_refused ? 0U : 1U;
   object.refused_since_ns = is_refused ? std::min(object.refused_since_ns, now_ns) : kForeverNs;
-  pull.park(now_ns, pull_actions_);
+  pull.park(now_ns, actions_);
   // A source that answers checks and fails reads would otherwise be tried for ever.
-  const bool is_hopeless =
+  const bool gives_up =
       is_refused && now_ns - object.refused_since_ns >= uint64_t{options_.give_up_ms} * 1'000'000;
-  if (is_hopeless && pull.state() == Pull::State::kWaiting) pull.give_up(pull_actions_);
+  if (gives_up && pull.state() == Pull::State::kWaiting) pull.give_up(actions_);
 }
 
 void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
@@ -335,7 +358,7 @@ void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
     return cancel(key, now_ns);
   }
   if (told.pull != nullptr) {
-    told.pull->on_sources(record.sources, record.spilled_at, now_ns, pull_actions_);
+    told.pull->on_sources(record.sources, record.spilled_at, now_ns, actions_);
   } else if (std::ranges::find(record.sources, told.copy.source) != record.sources.end()) {
     return;
   }
@@ -353,15 +376,17 @@ inline void PullRunner::seal(RunningPull& sealed, bool is_outdated) {
       pull_action::Seal{sealed.key, object.id, is_awaited, object.timeline, is_outdated});
 }
 
-// Carries out what the pull decided and brings flows, timers and the tables in step with it.
+// Brings the object, the flows, the timer and the table in step with the pull's state.
 // `changed` may be gone afterwards.
 [[gnu::noinline]] void PullRunner::after_event(RunningPull& changed, uint64_t now_ns) {
   if (changed.is_outdated() && changed.object != nullptr) {
     review_outdated(*changed.pull, *changed.object, now_ns);
   }
-  for (const Pull::Action& action : pull_actions_) carry_out(changed, action);
-  pull_actions_.clear();
+  if (const auto failure = changed.pull->take_failure(); failure && !changed.is_outdated()) {
+    listener_.on_pull_failed(*changed.object, *failure);
+  }
   if (changed.pull->ended() && changed.object != nullptr) {
+    if (changed.pull->state() == Pull::State::kSealed) seal(changed, changed.is_outdated());
     changed.object->pull = kNoPull;
     listener_.on_pull_ended(*changed.object);
     changed.object = nullptr;
@@ -373,39 +398,6 @@ inline void PullRunner::seal(RunningPull& sealed, bool is_outdated) {
   }
   fit_flows(changed, now_ns);
   changed.timer.fire_by(changed.pull->next_deadline_ns());
-}
-
-void PullRunner::carry_out(RunningPull& from, const Pull::Action& action) {
-  using namespace pull_action;
-  const ObjectId& id = from.pull->id();
-  const auto sources = from.pull->sources();
-  std::visit(
-      Overloaded{
-          [&](const Pull::Reserve&) {
-            actions_.emplace_back(Reserve{from.key, id, from.pull->shape()});
-          },
-          [&](const Pull::CheckSource& check) {
-            actions_.emplace_back(PostCheck{
-                {from.key, Pull::kCheckPart + check.source}, id, sources[check.source].address()});
-          },
-          [&](const Pull::HurryPart& hurry) {
-            actions_.emplace_back(HurryPart{{from.key, hurry.part}, hurry.node});
-          },
-          [&](const Pull::AskRestore& ask) { actions_.emplace_back(AskRestore{id, ask.node}); },
-          [&](const Pull::ReportStale& stale) {
-            actions_.emplace_back(ReportStale{id, stale.source});
-          },
-          [&](const Pull::ShowReady& show) {
-            if (from.is_outdated()) return;
-            actions_.emplace_back(ShowReady{from.key, id, show.ready_bytes});
-          },
-          [&](const Pull::TellFailure& told) {
-            if (!from.is_outdated()) listener_.on_pull_failed(*from.object, told.failure);
-          },
-          [&](const Pull::Seal&) { seal(from, from.is_outdated()); },
-          [&](const Pull::Release&) { actions_.emplace_back(Release{from.key, id}); },
-      },
-      action);
 }
 
 // One flow for each source; in line if there is something to read from it.

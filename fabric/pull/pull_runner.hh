@@ -7,19 +7,90 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <utility>
 #include <vector>
 
+#include "base/loop/timer_queue.hh"
 #include "base/result.hh"
-#include "fabric/pull/wanted_object.hh"
+#include "fabric/pull/pull.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/pull/read_scheduler.hh"
-#include "fabric/pull/running_pulls.hh"
+#include "fabric/pull/wanted_object.hh"
 
 namespace obj {
 
-// One transfer, for people.
+// The pull of a small object begins as a *single read*: it asks for memory, reads the object at
+// once, and seals it. PullRunner builds its Pull only if anything else happens.
+struct RunningPull {
+  using OnDue = std::function<void(RunningPull&, uint64_t now_ns)>;
+  RunningPull(TimerQueue& timers, const OnDue& on_due)
+      : timer(timers, [this, &on_due](uint64_t now_ns) { on_due(*this, now_ns); }) {}
+
+  bool is_outdated() const { return pull != nullptr && pull->is_outdated(); }
+
+  PullKey key = kNoPull;
+  WantedObject* object = nullptr;  // null once the pull has ended and only checks are still due
+  ObjectShape shape;
+  uint64_t destination_offset = 0;  // valid once granted
+
+  // While it is a single read.
+  CopyRead copy;
+  uint64_t posted_ns = kForeverNs;  // forever: it waits for memory
+  ReadScheduler::SmallRead read;
+
+  // Null while it is a single read.
+  std::unique_ptr<Pull> pull;
+  // Progress moves a deadline away and leaves this as it is, so a chunk costs nothing here.
+  Timer timer;
+  // One for each of pull->sources(), by its index.
+  std::vector<std::unique_ptr<ReadScheduler::Flow>> flows;
+};
+
+// Keys are {slot, generation}, so that a ticket that outlived its pull is noticed.
+//
+// Limits: kPullsMax at once, those included that only wait for a check to complete.
+class RunningPulls {
+ public:
+  static constexpr uint32_t kPullsMax = (1u << kPullSlotBits) - 3;
+
+  // `timers` must outlive it.
+  RunningPulls(TimerQueue& timers, RunningPull::OnDue on_due)
+      : timers_(timers), on_due_(std::move(on_due)) {}
+
+  // It has no Pull yet. REQUIRES: the object's shape is known.
+  RunningPull& add(WantedObject& object);
+  void remove(RunningPull& running);
+  // Null if the pull is gone.
+  RunningPull* find(PullKey key) const {
+    const uint32_t slot = slot_of_pull(key);
+    if (slot >= slots_.size()) return nullptr;
+    RunningPull* const running = slots_[slot].running.get();
+    return running->key == key ? running : nullptr;
+  }
+  template <class Visit>
+  void for_each(Visit visit) {
+    for (Slot& slot : slots_) {
+      if (slot.running->key != kNoPull) visit(*slot.running);
+    }
+  }
+  size_t size() const { return slots_.size() - free_.size(); }
+
+ private:
+  struct Slot {
+    uint32_t generation = 0;
+    // It stays for the slot's next pull, with the key kNoPull.
+    std::unique_ptr<RunningPull> running;
+  };
+
+  TimerQueue& timers_;
+  const RunningPull::OnDue on_due_;
+  std::vector<Slot> slots_;
+  std::vector<uint32_t> free_;
+};
+
+// One transfer, as the status shows it.
 struct TransferDescription {
   ObjectId id;
   PullClass pull_class;
@@ -45,9 +116,9 @@ class PullListener {
   virtual void on_pull_failed(const WantedObject& object, const PullFailure& failure) = 0;
 };
 
-// Feeds events to each Pull, turns its decisions into PullActions, and gives the ReadScheduler one
-// flow for each source of each pull. Of a WantedObject it writes only `pull`, `sealing`, the
-// stalls and the time of the first read, and of its wants `joined_at_bytes`.
+// Feeds events to each Pull, and gives the ReadScheduler one flow for each source of each pull. Of
+// a WantedObject it writes only `pull`, `sealing`, the stalls and the time of the first read, and
+// of its wants `joined_at_bytes`.
 //
 // Lifetime: the constructor's arguments must outlive it; an object must outlive its pull.
 // Threads:  the reactor thread.
@@ -84,7 +155,7 @@ class PullRunner {
   // See PullManager::park_stalled(). Returns the objects of the pulls that it parked.
   std::vector<WantedObject*> park_stalled(bool is_memory_wanted, uint64_t now_ns);
   // Asks for the completion of every posted read and check.
-  void hurry_all(uint64_t now_ns);
+  void cancel_all_parts(uint64_t now_ns);
   void run_timers(uint64_t now_ns) {
     if (now_ns >= expand_at_ns_) expand_late(now_ns);
     timers_.run(now_ns);
@@ -100,7 +171,7 @@ class PullRunner {
   ReadScheduler& scheduler() { return scheduler_; }
   FailedPaths& failed_paths() { return failed_paths_; }
   bool has(PullKey key) const { return running_.find(key) != nullptr; }
-  // Its only read is posted, and nothing has gone wrong so far. Any key.
+  // Its only read is posted, and nothing has gone wrong so far. The key may be stale.
   bool is_single_read(PullKey key) const {
     const RunningPull* const found = running_.find(key);
     return found != nullptr && found->pull == nullptr && found->posted_ns != kForeverNs;
@@ -131,7 +202,6 @@ class PullRunner {
   void seal(RunningPull& sealed, bool is_outdated);
   void review_outdated(Pull& pull, const WantedObject& object, uint64_t now_ns);
   void after_event(RunningPull& changed, uint64_t now_ns);
-  void carry_out(RunningPull& from, const Pull::Action& action);
   void fit_flows(RunningPull& fitted, uint64_t now_ns);
   bool is_worth_it(RunningPull& reader, uint32_t source, uint32_t size_bytes, uint64_t now_ns);
   bool is_stalled(const RunningPull& running, uint64_t now_ns) const;
@@ -153,7 +223,6 @@ class PullRunner {
   const uint64_t single_ns_;
   size_t posted_singles_ = 0;
   uint64_t expand_at_ns_ = kForeverNs;
-  Pull::Actions pull_actions_;  // scratch
 };
 
 }  // namespace obj

@@ -39,7 +39,7 @@ struct PullSource : CopyRead {
   bool unreachable = false;      // its last read failed because the connection did
   bool is_avoided = false;       // by FailedPaths, as of the pull's last event
   bool failed_earlier = false;   // avoided or an idle sender, ever since the pull has known it
-  bool parts_hurried = false;    // it stalled; completions are still due
+  bool parts_cancelled = false;  // it stalled; completions are still due
   uint32_t parts_in_flight = 0;  // reads, and at most one check
   uint32_t reads_in_flight = 0;
   uint32_t checks_failed = 0;   // in a row

@@ -36,17 +36,17 @@ bool ClaimSender::claim_first(const ObjectId& id, const ObjectRecord& record,
   return true;
 }
 
-void ClaimSender::review(const ObjectId& id, const ObjectRecord& record) {
+void ClaimSender::on_located(const ObjectId& id, const ObjectRecord& record) {
   const auto known = entries_.find(id);
   if (known == entries_.end()) return;
   const Source* const only = only_copy_of(record);
   const Entry& entry = known->second;
   if (only == nullptr || entry.holder != only->node || entry.origin != record.shape->origin) {
-    end_claim(id);
+    end(id);
   }
 }
 
-void ClaimSender::end_claim(const ObjectId& id) {
+void ClaimSender::end(const ObjectId& id) {
   const auto ended = extract(entries_, id);
   if (!ended) return;
   if (!with_storage_.contains(ended->holder)) send(id, *ended, ClaimKind::kEnd);
@@ -76,7 +76,7 @@ void ClaimSender::step(uint64_t now_ns) {
     if (is_awaited_(due.id) && !with_storage_.contains(found->second.holder)) {
       renew(due.id, found.value(), now_ns);
     } else {
-      end_claim(due.id);
+      end(due.id);
     }
   }
   if (!renewals_.empty()) timer_.fire_by(renewals_.front().at_ns);

@@ -46,14 +46,11 @@ class ClaimSender {
   bool claim_first(const ObjectId& id, const ObjectRecord& record, std::function<void()> then,
                    uint64_t now_ns);
   // Ends the claim unless the same copy is still the only one.
-  void on_located(const ObjectId& id, const ObjectRecord& record) {
-    if (!entries_.empty()) review(id, record);
-  }
+  void on_located(const ObjectId& id, const ObjectRecord& record);
   // The object has arrived, or nobody wants it.
-  void end(const ObjectId& id) {
-    if (!entries_.empty()) end_claim(id);
-  }
+  void end(const ObjectId& id);
 
+  bool empty() const { return entries_.empty(); }
   bool is_claimed(const ObjectId& id) const { return entries_.contains(id); }
 
   void on_reply(ReadCookie cookie, const Result<SlotSighting>& reply);
@@ -80,8 +77,6 @@ class ClaimSender {
   };
 
   void step(uint64_t now_ns);
-  void review(const ObjectId& id, const ObjectRecord& record);
-  void end_claim(const ObjectId& id);
   void renew(const ObjectId& id, Entry& entry, uint64_t now_ns);
   void send(const ObjectId& id, const Entry& entry, ClaimKind claim);
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -19,7 +20,6 @@
 #include "node/get/call_loader.hh"
 #include "node/get/call_table.hh"
 #include "node/get/miss_reasons.hh"
-#include "node/get/node_room.hh"
 #include "node/session/operation.hh"
 
 namespace obj {
@@ -37,7 +37,11 @@ class GetService : public RestoreListener {
   static constexpr size_t kUnawaitedMax = directory::kSubscriptionsMax / 2;
 
   explicit GetService(NodeParts& parts)
-      : parts_(parts), misses_(parts), room_(parts), loader_(parts), admission_(room_) {}
+      : parts_(parts),
+        misses_(parts),
+        room_(make_call_room(parts)),
+        loader_(parts),
+        admission_(*room_) {}
 
   void get(RequestId request, const op::Get& get);
   void wait(RequestId request, const op::Wait& wait);
@@ -155,7 +159,7 @@ class GetService : public RestoreListener {
   NodeParts& parts_;
   PrefetchEnded on_prefetch_ended_;
   MissReasons misses_;
-  NodeRoom room_;
+  const std::unique_ptr<CallRoom> room_;
   CallTable calls_;
   CallLoader loader_;
   CallAdmission admission_;

@@ -86,11 +86,7 @@ void LossWatch::take(const directory::wire::ObjectState& object) {
 }
 
 void LossWatch::on_requested(const ObjectId& id, uint64_t now_ns) {
-  if (!states_.empty() && is_lost(id)) confirm_later(id, now_ns);
-}
-
-void LossWatch::forget(const ObjectId& id) {
-  if (!states_.empty()) states_.erase(id);
+  if (is_lost(id)) confirm_later(id, now_ns);
 }
 
 LossState LossWatch::state_of(const ObjectId& id) const {

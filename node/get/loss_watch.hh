@@ -43,19 +43,21 @@ class LossWatch : private directory::TopicListener {
   uint32_t subscribe(ScopeId scope, Subscriber subscriber);
   void unsubscribe(uint32_t number);
 
-  // The node has a new request for the object; it has no more use for its locations.
+  // False: no object that this node waits for is missing or lost.
+  bool has_states() const { return !states_.empty(); }
+  // The node has a new request for the object.
   void on_requested(const ObjectId& id, uint64_t now_ns);
-  void forget(const ObjectId& id);
+  // The node no longer waits for the object.
+  void forget(const ObjectId& id) { states_.erase(id); }
   // The object is kept and missing or lost, so its pull waits for the directory's verdict.
   bool is_expected(const ObjectId& id) const {
-    return !states_.empty() && states_.contains(id) &&
-           state_of(id) != directory::LossState::kSilent;
+    return states_.contains(id) && state_of(id) != directory::LossState::kSilent;
   }
   // Its last holder is silent, and not lost.
   bool may_return(const ObjectId& id) const {
     return !states_.empty() && directory::may_return(status_of(state_of(id)));
   }
-  // A sentence for a request that waited in vain. Empty if the object is not missing.
+  // A sentence for a request that timed out. Empty if the object is not missing.
   std::string explain(const ObjectId& id) const;
   bool is_lost(const ObjectId& id) const { return state_of(id) == directory::LossState::kLost; }
   ClusterHealth& health() { return health_; }

@@ -62,7 +62,7 @@ Result<uint64_t> PullDriver::want(Want& want, const ObjectId& id, uint64_t now_n
   if (is_stopped_) {
     return std::unexpected(Error{ErrorCode::kDisconnected, 0, "this node is ending"});
   }
-  losses_.on_requested(id, now_ns);
+  if (losses_.has_states()) losses_.on_requested(id, now_ns);
   has_sparing_wants_ |= want.purpose == Want::Purpose::kSparingReplica;
   return manager().want(want, id, now_ns);
 }
@@ -110,7 +110,7 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
     record.spilled_at = self_;
     std::erase_if(record.sources, [](const Source& source) { return source.is_record(); });
   }
-  record.being_made = losses_.is_expected(id) && !record.spilled_at &&
+  record.being_made = losses_.has_states() && losses_.is_expected(id) && !record.spilled_at &&
                       std::ranges::none_of(located.copies, is_whole);
   // The last copy was withdrawn, or its holder died: that is a difference. The last sources may
   // have been partial copies, whose nodes live.
@@ -120,7 +120,9 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   if (const auto& absent = object->record.absent_holder) peers_.suspect(*absent, now_ns);
   if (!is_first && manager_.is_newly_replaced(*object, record)) finish_replaced(*object, now_ns);
   // The claim of a replaced put keeps it at its holder.
-  if (is_first || !manager_.is_finishing(*object)) claims_.on_located(id, record);
+  if (!claims_.empty() && (is_first || !manager_.is_finishing(*object))) {
+    claims_.on_located(id, record);
+  }
   manager_.on_located(*object, record, now_ns);
 }
 
@@ -140,7 +142,7 @@ void PullDriver::retry_refused(const ObjectId& id, Version shown) {
 
 void PullDriver::on_sealed(const Placement& placement) {
   if (manager_.wanted_objects() == 0) return;
-  claims_.end(placement.id);
+  if (!claims_.empty()) claims_.end(placement.id);
   manager_.on_local(placement.id);
   if (!is_awake_ && has_news()) wake();
 }
@@ -268,7 +270,7 @@ void PullDriver::tell_completions() {
 
 void PullDriver::end_use_batch() {
   use_batch_++;
-  if (std::exchange(batch_uses_, 0) > 1) uses_.hurry();
+  if (std::exchange(batch_uses_, 0) > 1) uses_.flush();
 }
 
 CompletedPart PullDriver::tell_detail(ReadTicket ticket, const Result<SlotSighting>& detail) {
@@ -286,8 +288,8 @@ void PullDriver::handle(const pull_action::Subscribe& action) { directory_.subsc
 
 void PullDriver::handle(const pull_action::Unsubscribe& action) {
   directory_.unsubscribe(action.id);
-  losses_.forget(action.id);
-  claims_.end(action.id);
+  if (losses_.has_states()) losses_.forget(action.id);
+  if (!claims_.empty()) claims_.end(action.id);
 }
 
 void PullDriver::handle(const pull_action::ReportStale& action) {
@@ -482,7 +484,7 @@ void PullDriver::handle(const pull_action::PostCheck& action) {
                          .copy = remote_copy(action.id, action.source)});
 }
 
-void PullDriver::handle(const pull_action::HurryPart& action) {
+void PullDriver::handle(const pull_action::CancelPart& action) {
   peers_.cancel(action.node, cookie_of(action.ticket));
 }
 

@@ -126,7 +126,7 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
   void handle(const pull_action::ShowReady& action);
   void handle(const pull_action::PostRead& action);
   void handle(const pull_action::PostCheck& action);
-  void handle(const pull_action::HurryPart& action);
+  void handle(const pull_action::CancelPart& action);
   void handle(const pull_action::AskRestore& action);
   void handle(const pull_action::ReportStale& action);
   static void handle(const pull_action::Failed& action);

@@ -22,7 +22,7 @@ void UseNotices::note(uint32_t holder, const ObjectId& id, uint64_t batch) {
   to.unsent.push_back({.id = id, .follows = follows});
 }
 
-void UseNotices::hurry() {
+void UseNotices::flush() {
   if (!sendable_.empty()) timer_.wake();
 }
 

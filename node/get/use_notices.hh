@@ -46,7 +46,7 @@ class UseNotices {
   // Each use of a batch counts as earlier than the one noted before it. Batch 0: a use of its own.
   void note(uint32_t holder, const ObjectId& id, uint64_t batch);
   // Sends what was noted in this step.
-  void hurry();
+  void flush();
 
   void take(PeerId peer, const peer_wire::UseNotice& notice);
   void on_peer_down(PeerId peer);

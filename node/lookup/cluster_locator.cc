@@ -90,7 +90,7 @@ uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, 
       if (exists && answer.shape.attributes.is_replacing()) floors_.raise(id, answer.shape.version);
       if (presence.place == session::Place::kRemoteMemory) note_use(id, answer, batch);
     }
-    uses_.hurry();
+    uses_.flush();
     found(found_);
   };
   return directory_.lookup_batch(ids, std::move(on_answers));

@@ -455,7 +455,7 @@ void RangeJob::note_uses(uint64_t batch) {
     const Source& copy = entry.task.source();
     if (is_news && !copy.is_record()) uses.note(copy.node.node, entry.task.id(), batch);
   }
-  if (batch != 0) uses.hurry();
+  if (batch != 0) uses.flush();
 }
 
 void RangeJob::write_results() {

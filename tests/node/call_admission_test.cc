@@ -110,6 +110,16 @@ TEST_F(Background, one_runs_without_room_unless_a_get_is_admitted) {
   EXPECT_TRUE(wait.may_load);
 }
 
+TEST_F(Background, a_get_waits_for_the_room_of_an_admitted_get) {
+  Call& first = add(Kind::kGet, 600);
+  const Call& second = add(Kind::kGet, 600);
+  EXPECT_TRUE(first.may_load);
+  EXPECT_FALSE(second.may_load);
+  end(first);
+  pass(10 * kMs);
+  EXPECT_TRUE(second.may_load);
+}
+
 TEST_F(Background, the_most_urgent_stays_when_the_room_shrinks) {
   const Call& prefetch = add(Kind::kPrefetch, 400);
   const Call& wait = add(Kind::kWait, 400);

@@ -1,30 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The cluster in one thread: see "Promises under faults" in HACKING.md.
-sim_lib = static_library('sim',
-  'random_run.cc',
-  'sim_calls.cc',
-  'sim_cluster.cc',
-  'sim_directory.cc',
-  'sim_fabric.cc',
-  'sim_node.cc',
-  'sim_store.cc',
-  dependencies: node_dep)
-sim_dep = declare_dependency(link_with: sim_lib, dependencies: node_dep)
-
 sim_size_dep = declare_dependency(compile_args: is_sanitized ? '-DSIM_SANITIZED' : [])
 
-# Not a test by itself: sim_seed_run FIRST LAST goes through seeds for as long as one likes.
-executable('sim_seed_run', 'seed_run_main.cc', dependencies: sim_dep)
-
-gtest_programs += {
-  'folder': 'sim',
-  'tests': ['broadcast', 'pulls', 'scale', 'seeds'],
-  'dependencies': [sim_size_dep, sim_dep],
-  'optimised': true,
-  'options': {'suite': 'sim', 'timeout': 300},
-}
-
-# Whole nodes rather than the pull manager alone.
 gtest_programs += {
   'folder': 'sim',
   'name': 'sim_whole',

@@ -33,7 +33,7 @@ class WholeBroadcast : public ::testing::Test {
   }
 
   void start(FakeTierDisk* holders_disk = nullptr) {
-    for (uint32_t number = kHolder; number <= kLast; number++) {
+    for (uint32_t number = kHolder; number <= last_; number++) {
       WholeNodeOptions options{.arena_bytes = bytes_ * objects_ + bytes_ / 2};
       options.pull.object_chunk_size = kChunkBytes;
       options.pull.first_window_bytes = 4 * kChunkBytes;
@@ -63,7 +63,7 @@ class WholeBroadcast : public ::testing::Test {
     gets_[reader] = cluster_.node(reader).ask(op::Get{id_, kPatienceMs, 0});
   }
   void get_all() {
-    for (uint32_t reader = kHolder + 1; reader <= kLast; reader++) get(reader);
+    for (uint32_t reader = kHolder + 1; reader <= last_; reader++) get(reader);
   }
   // The readers form a chain in the order of their numbers, and the middle has a few chunks.
   void start_chain() {
@@ -103,7 +103,7 @@ class WholeBroadcast : public ::testing::Test {
   // To the nodes that still run.
   uint64_t sent_by(uint32_t holder) {
     uint64_t bytes = 0;
-    for (uint32_t reader = kHolder; reader <= kLast; reader++) {
+    for (uint32_t reader = kHolder; reader <= last_; reader++) {
       if (cluster_.has(reader)) bytes += received(reader, holder);
     }
     return bytes;
@@ -114,6 +114,7 @@ class WholeBroadcast : public ::testing::Test {
   }
 
   ObjectId id_ = whole_id(1);
+  uint32_t last_ = kLast;
   size_t bytes_ = kBytes;
   size_t objects_ = 1;  // that an arena holds
   FakeTierDisk disk_;
@@ -126,6 +127,28 @@ TEST_F(WholeBroadcast, the_holder_sends_the_object_once) {
   put();
   get_all();
   expect_repair();
+}
+
+TEST_F(WholeBroadcast, no_node_sends_much_to_a_hundred_readers) {
+  last_ = kHolder + 100;
+  start();
+  put();
+  get_all();
+  expect_repair();
+  for (uint32_t node = kHolder; node <= last_; node++) EXPECT_LE(sent_by(node), 3 * bytes_) << node;
+}
+
+TEST_F(WholeBroadcast, a_hundred_readers_finish_while_some_of_them_die) {
+  last_ = kHolder + 100;
+  start();
+  put();
+  get_all();
+  ASSERT_TRUE(cluster_.run_until([&] { return sent_by(kHolder) >= bytes_ / 2; }));
+  for (uint32_t reader = 10; reader < last_; reader += 10) {
+    cluster_.kill_node(reader);
+    gets_.erase(reader);
+  }
+  expect_all_get_it(30'000);
 }
 
 TEST_F(WholeBroadcast, readers_that_wait_for_the_put_form_a_tree) {

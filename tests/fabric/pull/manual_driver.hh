@@ -178,7 +178,7 @@ class ManualDriver : private WantListener {
   uint64_t reads_posted = 0;
   uint64_t restores_asked = 0;
   uint64_t releases = 0;
-  std::vector<pull_action::HurryPart> hurried;
+  std::vector<pull_action::CancelPart> cancelled_parts;
 
  private:
   struct Member : Want {
@@ -244,7 +244,7 @@ class ManualDriver : private WantListener {
     reads_posted++;
   }
   void handle(const pull_action::PostCheck& action) { checks.push_back(action); }
-  void handle(const pull_action::HurryPart& action) { hurried.push_back(action); }
+  void handle(const pull_action::CancelPart& action) { cancelled_parts.push_back(action); }
   void handle(const pull_action::AskRestore&) { restores_asked++; }
   void handle(const pull_action::ReportStale&) {}
   void handle(const pull_action::Failed&) {}

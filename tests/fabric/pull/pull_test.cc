@@ -46,14 +46,14 @@ const Error kReadError{ErrorCode::kSystem, 5, "read"};
 // A pull and the actions that it gave, with the answers of well-behaved sources.
 struct Driven {
   explicit Driven(uint64_t bytes, PullOptions options_ = small_options())
-      : options(options_), shape(shape_of(bytes)), pull(ObjectId{}, shape, options, 1) {}
+      : options(options_), shape(shape_of(bytes)), pull(0, ObjectId{}, shape, options, 1) {}
 
   void give_sources(std::vector<Source> sources, std::optional<SourceNode> spilled_at = {}) {
     pull.on_sources(sources, spilled_at, now_ns, actions);
   }
   void start(std::vector<Source> sources) {
     give_sources(std::move(sources));
-    ASSERT_TRUE(took<Pull::Reserve>());
+    ASSERT_TRUE(took<pull_action::Reserve>());
     pull.on_granted(now_ns, actions);
   }
   // Whether an action of this kind was given; forgets it.
@@ -67,6 +67,7 @@ struct Driven {
     }
     return std::nullopt;
   }
+  bool is_sealed() const { return pull.state() == Pull::State::kSealed; }
   Pull::Read read(uint32_t source) { return pull.take_read(source, now_ns); }
   bool can_read(uint32_t source) { return pull.next_read_bytes(source, now_ns) > 0; }
   void read_done(uint32_t part, Result<ReadProof> result = ReadProof::kNone) {
@@ -113,13 +114,12 @@ TEST(Pull, is_sealed_only_after_every_chunk_and_then_the_check) {
   EXPECT_FALSE(driven.can_read(0));
   driven.read_done(1);
   driven.read_done(0);
-  EXPECT_FALSE(driven.took<Pull::CheckSource>());
+  EXPECT_FALSE(driven.took<pull_action::PostCheck>());
   driven.read_done(2);
-  EXPECT_TRUE(driven.took<Pull::CheckSource>());
-  EXPECT_FALSE(driven.took<Pull::Seal>());
+  EXPECT_TRUE(driven.took<pull_action::PostCheck>());
+  EXPECT_FALSE(driven.is_sealed());
   driven.check_done(0);
-  EXPECT_TRUE(driven.took<Pull::Seal>());
-  EXPECT_EQ(driven.pull.state(), Pull::State::kSealed);
+  EXPECT_TRUE(driven.is_sealed());
   EXPECT_TRUE(driven.pull.idle());
   EXPECT_TRUE(driven.actions.empty());
 }
@@ -128,10 +128,10 @@ TEST(Pull, an_object_without_bytes_is_pulled_by_the_check_alone) {
   Driven driven(0);
   driven.start({source_at(1, 0)});
   EXPECT_FALSE(driven.can_read(0));
-  ASSERT_TRUE(driven.took<Pull::CheckSource>());
-  EXPECT_FALSE(driven.took<Pull::Seal>());
+  ASSERT_TRUE(driven.took<pull_action::PostCheck>());
+  EXPECT_FALSE(driven.is_sealed());
   driven.check_done(0);
-  EXPECT_TRUE(driven.took<Pull::Seal>());
+  EXPECT_TRUE(driven.is_sealed());
 }
 
 TEST(Pull, metadata_without_data_is_one_chunk) {
@@ -144,8 +144,8 @@ TEST(Pull, a_read_that_the_source_itself_vouches_for_needs_no_check) {
   Driven driven(250);
   driven.start({source_at(1, 250)});
   for (int i = 0; i < 3; i++) driven.read_done(driven.read(0).part, ReadProof::kSameGeneration);
-  EXPECT_FALSE(driven.took<Pull::CheckSource>());
-  EXPECT_TRUE(driven.took<Pull::Seal>());
+  EXPECT_FALSE(driven.took<pull_action::PostCheck>());
+  EXPECT_TRUE(driven.is_sealed());
 }
 
 TEST(Pull, asks_for_memory_only_when_somebody_has_the_object) {
@@ -153,31 +153,31 @@ TEST(Pull, asks_for_memory_only_when_somebody_has_the_object) {
   driven.give_sources({});
   EXPECT_TRUE(driven.actions.empty());
   driven.give_sources({source_at(1, 250)});
-  EXPECT_TRUE(driven.took<Pull::Reserve>());
+  EXPECT_TRUE(driven.took<pull_action::Reserve>());
   driven.give_sources({source_at(1, 250), source_at(2, 250)});
-  EXPECT_FALSE(driven.took<Pull::Reserve>());
+  EXPECT_FALSE(driven.took<pull_action::Reserve>());
 }
 
 TEST(Pull, asks_again_for_memory_that_was_refused_for_now) {
   Driven driven(250);
   driven.give_sources({source_at(1, 250)});
-  ASSERT_TRUE(driven.took<Pull::Reserve>());
+  ASSERT_TRUE(driven.took<pull_action::Reserve>());
   driven.pull.on_refused({ErrorCode::kExists, 0, "create"}, driven.now_ns, driven.actions);
-  EXPECT_FALSE(driven.took<Pull::Reserve>());
+  EXPECT_FALSE(driven.took<pull_action::Reserve>());
   driven.tick_at(driven.pull.next_deadline_ns());
-  EXPECT_TRUE(driven.took<Pull::Reserve>());
+  EXPECT_TRUE(driven.took<pull_action::Reserve>());
 }
 
 TEST(Pull, fails_when_memory_is_refused_for_good) {
   Driven driven(250);
   driven.give_sources({source_at(1, 250)});
-  ASSERT_TRUE(driven.took<Pull::Reserve>());
+  ASSERT_TRUE(driven.took<pull_action::Reserve>());
   driven.pull.on_refused({ErrorCode::kTooLarge, 0, "create"}, driven.now_ns, driven.actions);
-  const auto told = driven.took<Pull::TellFailure>();
+  const auto told = driven.pull.take_failure();
   ASSERT_TRUE(told);
-  EXPECT_EQ(told->failure.error.code, ErrorCode::kTooLarge);
+  EXPECT_EQ(told->error.code, ErrorCode::kTooLarge);
   EXPECT_EQ(driven.pull.state(), Pull::State::kFailed);
-  EXPECT_FALSE(driven.took<Pull::Release>());
+  EXPECT_FALSE(driven.took<pull_action::Release>());
 }
 
 // ---- the generation check -----------------------------------------------------------------------
@@ -193,9 +193,9 @@ TEST(Pull, bytes_of_a_source_whose_generation_moved_on_are_missing_again) {
   SlotSighting moved = driven.sighting(0);
   moved.generation++;
   driven.check_done(0, moved);
-  EXPECT_TRUE(driven.took<Pull::ReportStale>());
+  EXPECT_TRUE(driven.took<pull_action::ReportStale>());
   driven.check_done(1);
-  EXPECT_FALSE(driven.took<Pull::Seal>());
+  EXPECT_FALSE(driven.is_sealed());
   EXPECT_FALSE(driven.can_read(0));
   ASSERT_TRUE(driven.can_read(1));
   const std::set<uint32_t> again{driven.read(1).part, driven.read(1).part};
@@ -203,7 +203,7 @@ TEST(Pull, bytes_of_a_source_whose_generation_moved_on_are_missing_again) {
   EXPECT_FALSE(driven.can_read(1));
   for (const uint32_t part : again) driven.read_done(part);
   driven.check_done(1);
-  EXPECT_TRUE(driven.took<Pull::Seal>());
+  EXPECT_TRUE(driven.is_sealed());
 }
 
 TEST(Pull, a_location_that_lies_about_anything_is_found_out) {
@@ -214,13 +214,13 @@ TEST(Pull, a_location_that_lies_about_anything_is_found_out) {
     SlotSighting seen = driven.sighting(0);
     change(seen);
     driven.check_done(0, seen);
-    EXPECT_FALSE(driven.took<Pull::Seal>());
+    EXPECT_FALSE(driven.is_sealed());
     EXPECT_FALSE(driven.can_read(0));
     driven.tick_at(driven.now_ns + 500 * kMs);
-    const auto told = driven.took<Pull::TellFailure>();
+    const auto told = driven.pull.take_failure();
     ASSERT_TRUE(told);
-    EXPECT_EQ(told->failure.node, (SourceNode{1, 1}));
-    EXPECT_EQ(told->failure.error.code, ErrorCode::kInvalid);
+    EXPECT_EQ(told->node, (SourceNode{1, 1}));
+    EXPECT_EQ(told->error.code, ErrorCode::kInvalid);
   };
   lies([](SlotSighting& seen) { seen.id.bytes[3] ^= 1; });
   lies([](SlotSighting& seen) { seen.offset += 64; });
@@ -237,11 +237,11 @@ TEST(Pull, chunks_are_verified_on_the_way_and_then_shown_to_others) {
   for (int i = 0; i < 4; i++) driven.read(0);
   driven.read_done(0);
   driven.read_done(1);
-  EXPECT_TRUE(driven.took<Pull::CheckSource>());
-  EXPECT_FALSE(driven.took<Pull::ShowReady>());
+  EXPECT_TRUE(driven.took<pull_action::PostCheck>());
+  EXPECT_FALSE(driven.took<pull_action::ShowReady>());
   driven.read_done(2);
   driven.check_done(0);
-  const auto shown = driven.took<Pull::ShowReady>();
+  const auto shown = driven.took<pull_action::ShowReady>();
   ASSERT_TRUE(shown);
   // Chunk 2 came after the check was posted, so the check says nothing about it.
   EXPECT_EQ(shown->ready_bytes, 200u);
@@ -251,14 +251,14 @@ TEST(Pull, a_check_that_fails_is_repeated_without_reading_the_bytes_again) {
   Driven driven(100);
   driven.start({source_at(1, 100)});
   driven.read_done(driven.read(0).part);
-  ASSERT_TRUE(driven.took<Pull::CheckSource>());
+  ASSERT_TRUE(driven.took<pull_action::PostCheck>());
   driven.check_done(0, std::unexpected(kReadError));
-  EXPECT_FALSE(driven.took<Pull::CheckSource>());
+  EXPECT_FALSE(driven.took<pull_action::PostCheck>());
   driven.tick_at(driven.pull.next_deadline_ns());
-  EXPECT_TRUE(driven.took<Pull::CheckSource>());
+  EXPECT_TRUE(driven.took<pull_action::PostCheck>());
   EXPECT_FALSE(driven.can_read(0));
   driven.check_done(0);
-  EXPECT_TRUE(driven.took<Pull::Seal>());
+  EXPECT_TRUE(driven.is_sealed());
 }
 
 TEST(Pull, bytes_that_cannot_be_checked_are_had_from_another_source) {
@@ -266,7 +266,7 @@ TEST(Pull, bytes_that_cannot_be_checked_are_had_from_another_source) {
   driven.start({source_at(1, 100), source_at(2, 100)});
   driven.read_done(driven.read(0).part);
   for (int attempt = 0; attempt < 3; attempt++) {
-    ASSERT_TRUE(driven.took<Pull::CheckSource>());
+    ASSERT_TRUE(driven.took<pull_action::PostCheck>());
     driven.check_done(0, std::unexpected(kReadError));
     driven.tick_at(driven.pull.next_deadline_ns());
   }
@@ -290,10 +290,10 @@ TEST(Pull, asks_a_partial_copy_how_far_it_has_come_less_and_less_often) {
   driven.start({source_at(1, 0)});
   std::vector<uint64_t> asked;
   for (int i = 0; i < 6; i++) {
-    ASSERT_TRUE(driven.took<Pull::CheckSource>());
+    ASSERT_TRUE(driven.took<pull_action::PostCheck>());
     asked.push_back(driven.now_ns);
     driven.check_done(0);
-    EXPECT_FALSE(driven.took<Pull::CheckSource>());
+    EXPECT_FALSE(driven.took<pull_action::PostCheck>());
     driven.tick_at(driven.pull.next_deadline_ns());
   }
   EXPECT_GT(asked[5] - asked[4], 3 * (asked[1] - asked[0]));
@@ -405,7 +405,7 @@ TEST(Pull, a_stale_source_is_not_used_again_until_its_location_changes) {
   Driven driven(100);
   driven.start({source_at(1, 100)});
   driven.read_failed(driven.read(0).part, {ErrorCode::kStale, 0, "read"});
-  EXPECT_TRUE(driven.took<Pull::ReportStale>());
+  EXPECT_TRUE(driven.took<pull_action::ReportStale>());
   driven.give_sources({source_at(1, 100)});
   driven.tick_at(driven.now_ns + 100 * kMs);
   EXPECT_FALSE(driven.can_read(0));
@@ -413,20 +413,21 @@ TEST(Pull, a_stale_source_is_not_used_again_until_its_location_changes) {
   EXPECT_TRUE(driven.can_read(0) || driven.can_read(1));
 }
 
-TEST(Pull, a_stalled_source_is_hurried_and_its_chunk_moves_only_after_the_completion) {
+TEST(Pull, a_stalled_source_is_cancelled_and_its_chunk_moves_only_after_the_completion) {
   Driven driven(200);
   driven.start({source_at(1, 200)});
   const Pull::Read a = driven.read(0);
   const Pull::Read b = driven.read(0);
   driven.give_sources({source_at(1, 200), source_at(2, 200)});
   driven.tick_at(driven.now_ns + 1000 * kMs);
-  const auto first = driven.took<Pull::HurryPart>();
-  const auto second = driven.took<Pull::HurryPart>();
+  const auto first = driven.took<pull_action::CancelPart>();
+  const auto second = driven.took<pull_action::CancelPart>();
   ASSERT_TRUE(first && second);
-  EXPECT_EQ((std::set<uint32_t>{first->part, second->part}), (std::set<uint32_t>{a.part, b.part}));
+  EXPECT_EQ((std::set<uint32_t>{first->ticket.part, second->ticket.part}),
+            (std::set<uint32_t>{a.part, b.part}));
   EXPECT_EQ(first->node, (SourceNode{1, 1}));
   driven.tick_at(driven.now_ns + 1000 * kMs);
-  EXPECT_FALSE(driven.took<Pull::HurryPart>());
+  EXPECT_FALSE(driven.took<pull_action::CancelPart>());
   EXPECT_FALSE(driven.can_read(1));
   driven.read_failed(a.part, {ErrorCode::kCancelled, 0, "read"});
   ASSERT_TRUE(driven.can_read(1));
@@ -440,7 +441,7 @@ TEST(Pull, a_source_that_makes_progress_does_not_stall) {
   for (uint32_t chunk = 0; chunk < 9; chunk++) {
     driven.tick_at(driven.now_ns + 900 * kMs);
     driven.read_done(chunk);
-    EXPECT_FALSE(driven.took<Pull::HurryPart>());
+    EXPECT_FALSE(driven.took<pull_action::CancelPart>());
   }
 }
 
@@ -452,14 +453,14 @@ TEST(Pull, fails_naming_the_node_soon_after_its_only_source_died) {
   const Pull::Read read = driven.read(0);
   driven.pull.on_node_down({9, 1}, driven.now_ns, driven.actions);
   driven.read_failed(read.part, {ErrorCode::kDisconnected, 0, "read"});
-  EXPECT_FALSE(driven.took<Pull::TellFailure>());
+  EXPECT_FALSE(driven.pull.take_failure());
   EXPECT_LE(driven.pull.next_deadline_ns(), driven.now_ns + 500 * kMs);
   driven.tick_at(driven.now_ns + 500 * kMs);
-  const auto told = driven.took<Pull::TellFailure>();
+  const auto told = driven.pull.take_failure();
   ASSERT_TRUE(told);
-  EXPECT_EQ(told->failure.node, (SourceNode{9, 1}));
-  EXPECT_EQ(told->failure.error.code, ErrorCode::kDisconnected);
-  EXPECT_TRUE(driven.took<Pull::Release>());
+  EXPECT_EQ(told->node, (SourceNode{9, 1}));
+  EXPECT_EQ(told->error.code, ErrorCode::kDisconnected);
+  EXPECT_TRUE(driven.took<pull_action::Release>());
   EXPECT_TRUE(driven.pull.idle());
 }
 
@@ -470,11 +471,11 @@ TEST(Pull, goes_on_if_another_holder_appears_in_time) {
   driven.now_ns += 400 * kMs;
   driven.give_sources({source_at(2, 100)});
   driven.tick_at(driven.now_ns + 400 * kMs);
-  EXPECT_FALSE(driven.took<Pull::TellFailure>());
+  EXPECT_FALSE(driven.pull.take_failure());
   const uint32_t source = driven.can_read(0) ? 0 : 1;
   driven.read_done(driven.read(source).part);
   driven.check_done(source);
-  EXPECT_TRUE(driven.took<Pull::Seal>());
+  EXPECT_TRUE(driven.is_sealed());
 }
 
 TEST(Pull, fails_when_its_only_source_cannot_be_reached) {
@@ -489,7 +490,7 @@ TEST(Pull, fails_when_its_only_source_cannot_be_reached) {
   }
   EXPECT_EQ(driven.pull.state(), Pull::State::kFailed);
   EXPECT_LE(driven.now_ns - start_ns, 600 * kMs);
-  EXPECT_EQ(driven.took<Pull::TellFailure>()->failure.node, (SourceNode{3, 1}));
+  EXPECT_EQ(driven.pull.take_failure()->node, (SourceNode{3, 1}));
 }
 
 TEST(Pull, fails_when_sources_answer_with_errors_for_too_long) {
@@ -502,17 +503,17 @@ TEST(Pull, fails_when_sources_answer_with_errors_for_too_long) {
   }
   EXPECT_EQ(driven.pull.state(), Pull::State::kFailed);
   EXPECT_GE(driven.now_ns - start_ns, 5000 * kMs);
-  EXPECT_EQ(driven.took<Pull::TellFailure>()->failure.error.code, ErrorCode::kSystem);
+  EXPECT_EQ(driven.pull.take_failure()->error.code, ErrorCode::kSystem);
 }
 
 TEST(Pull, waits_for_memory_and_for_its_turn_without_giving_up) {
   Driven driven(200);
   driven.give_sources({source_at(1, 200)});
   driven.tick_at(driven.now_ns + 100'000 * kMs);
-  EXPECT_FALSE(driven.took<Pull::TellFailure>());
+  EXPECT_FALSE(driven.pull.take_failure());
   driven.pull.on_granted(driven.now_ns, driven.actions);
   driven.tick_at(driven.now_ns + 100'000 * kMs);
-  EXPECT_FALSE(driven.took<Pull::TellFailure>());
+  EXPECT_FALSE(driven.pull.take_failure());
   EXPECT_TRUE(driven.can_read(0));
 }
 
@@ -529,7 +530,7 @@ TEST(Pull, a_cancel_while_waiting_for_memory_withdraws_the_request) {
   Driven driven(100);
   driven.give_sources({source_at(1, 100)});
   driven.pull.cancel(driven.actions);
-  EXPECT_TRUE(driven.took<Pull::Release>());
+  EXPECT_TRUE(driven.took<pull_action::Release>());
   EXPECT_EQ(driven.pull.state(), Pull::State::kCancelled);
 }
 
@@ -543,10 +544,10 @@ TEST(Pull, a_cancel_with_reads_in_flight_keeps_the_memory_until_the_last_complet
   EXPECT_FALSE(driven.can_read(0));
   driven.read_done(0);
   driven.tick_at(driven.now_ns + 900 * kMs);
-  EXPECT_FALSE(driven.took<Pull::Release>());
+  EXPECT_FALSE(driven.took<pull_action::Release>());
   driven.read_failed(1);
-  EXPECT_TRUE(driven.took<Pull::Release>());
-  EXPECT_FALSE(driven.took<Pull::Release>());
+  EXPECT_TRUE(driven.took<pull_action::Release>());
+  EXPECT_FALSE(driven.took<pull_action::Release>());
   EXPECT_EQ(driven.pull.state(), Pull::State::kCancelled);
 }
 
@@ -556,13 +557,13 @@ TEST(Pull, a_failure_is_told_at_once_though_the_memory_is_kept_while_reads_drain
   driven.read(0);
   driven.pull.on_node_down({1, 1}, driven.now_ns, driven.actions);
   driven.tick_at(driven.now_ns + 500 * kMs);
-  EXPECT_TRUE(driven.took<Pull::TellFailure>());
-  EXPECT_FALSE(driven.took<Pull::Release>());
+  EXPECT_TRUE(driven.pull.take_failure());
+  EXPECT_FALSE(driven.took<pull_action::Release>());
   driven.tick_at(driven.now_ns + 500 * kMs);
-  EXPECT_TRUE(driven.took<Pull::HurryPart>());
+  EXPECT_TRUE(driven.took<pull_action::CancelPart>());
   driven.read_failed(0);
-  EXPECT_TRUE(driven.took<Pull::Release>());
-  EXPECT_FALSE(driven.took<Pull::TellFailure>());
+  EXPECT_TRUE(driven.took<pull_action::Release>());
+  EXPECT_FALSE(driven.pull.take_failure());
   EXPECT_EQ(driven.pull.state(), Pull::State::kFailed);
 }
 
@@ -571,21 +572,21 @@ TEST(Pull, a_failure_is_told_at_once_though_the_memory_is_kept_while_reads_drain
 TEST(Pull, asks_the_node_that_spilled_it_once_per_backoff_interval_and_no_more_once_there) {
   Driven driven(100);
   driven.give_sources({}, SourceNode{4, 1});
-  EXPECT_TRUE(driven.took<Pull::AskRestore>());
+  EXPECT_TRUE(driven.took<pull_action::AskRestore>());
   for (int i = 0; i < 50; i++) driven.give_sources({}, SourceNode{4, 1});
-  EXPECT_FALSE(driven.took<Pull::AskRestore>());
+  EXPECT_FALSE(driven.took<pull_action::AskRestore>());
   driven.tick_at(driven.pull.next_deadline_ns());
-  EXPECT_TRUE(driven.took<Pull::AskRestore>());
+  EXPECT_TRUE(driven.took<pull_action::AskRestore>());
   driven.give_sources({source_at(4, 100)}, SourceNode{4, 1});
   driven.tick_at(driven.now_ns + 200 * kMs);
-  EXPECT_FALSE(driven.took<Pull::AskRestore>());
+  EXPECT_FALSE(driven.took<pull_action::AskRestore>());
 }
 
 TEST(Pull, a_holder_in_memory_is_preferred_over_asking_anyone_to_restore) {
   Driven driven(100);
   driven.give_sources({source_at(1, 100)}, SourceNode{4, 1});
-  EXPECT_FALSE(driven.took<Pull::AskRestore>());
-  EXPECT_TRUE(driven.took<Pull::Reserve>());
+  EXPECT_FALSE(driven.took<pull_action::AskRestore>());
+  EXPECT_TRUE(driven.took<pull_action::Reserve>());
 }
 
 // ---- misuse -------------------------------------------------------------------------------------
@@ -700,22 +701,22 @@ class Walk {
 
   void carry_out() {
     for (size_t i = 0; i < driven_.actions.size(); i++) {
-      const Pull::Action action = driven_.actions[i];
-      if (std::holds_alternative<Pull::Reserve>(action)) {
+      const PullAction action = driven_.actions[i];
+      if (std::holds_alternative<pull_action::Reserve>(action)) {
         granted_ = true;
         driven_.pull.on_granted(driven_.now_ns, driven_.actions);
-      } else if (const auto* check = std::get_if<Pull::CheckSource>(&action)) {
-        EXPECT_TRUE(checks_.insert(check->source).second);
-      } else if (std::holds_alternative<Pull::Release>(action)) {
+      } else if (const auto* check = std::get_if<pull_action::PostCheck>(&action)) {
+        EXPECT_TRUE(checks_.insert(check->ticket.part - Pull::kCheckPart).second);
+      } else if (std::holds_alternative<pull_action::Release>(action)) {
         released_++;
         EXPECT_TRUE(posted_.empty());
-      } else if (std::holds_alternative<Pull::Seal>(action)) {
-        sealed_++;
-        EXPECT_TRUE(posted_.empty());
-        for (const auto& [part, good] : contents_good_) EXPECT_TRUE(good) << "chunk " << part;
       }
     }
     driven_.actions.clear();
+    if (!driven_.is_sealed()) return;
+    sealed_ = 1;
+    EXPECT_TRUE(posted_.empty());
+    for (const auto& [part, good] : contents_good_) EXPECT_TRUE(good) << "chunk " << part;
   }
 
   void check() const {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/fabric/pull/running_pulls_test.cc -- keys name one pull and no later one; timers come due.
-#include "fabric/pull/running_pulls.hh"
+#include "fabric/pull/pull_runner.hh"
 
 #include <gtest/gtest.h>
 
@@ -43,7 +43,7 @@ TEST(RunningPulls, gives_a_pull_when_its_deadline_comes_and_not_before) {
   std::vector<RunningPull*> due;
   RunningPulls pulls(timers, [&](RunningPull& each, uint64_t) { due.push_back(&each); });
   RunningPull& running = pulls.add(object);
-  running.pull = std::make_unique<Pull>(object.id, running.shape, options, 1);
+  running.pull = std::make_unique<Pull>(running.key, object.id, running.shape, options, 1);
   Pull::Actions actions;
   // It asks for a restore again after a backoff of 50 to 100 ms.
   running.pull->on_sources({}, SourceNode{1, 1}, 0, actions);

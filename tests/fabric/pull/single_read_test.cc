@@ -70,18 +70,18 @@ TEST(SingleRead, a_silent_holder_times_out_counted_from_the_post) {
   ManualDriver driver;
   get_held(driver, {1}, held_by({5}, 100));
   driver.pass(990 * kMs);
-  EXPECT_TRUE(driver.hurried.empty());
+  EXPECT_TRUE(driver.cancelled_parts.empty());
   driver.pass(20 * kMs);
-  ASSERT_EQ(driver.hurried.size(), 1U);
-  EXPECT_EQ(driver.hurried[0].ticket, driver.reads.at(0).ticket);
+  ASSERT_EQ(driver.cancelled_parts.size(), 1U);
+  EXPECT_EQ(driver.cancelled_parts[0].ticket, driver.reads.at(0).ticket);
 }
 
-TEST(SingleRead, a_stop_hurries_the_read_and_keeps_its_memory_until_it_completes) {
+TEST(SingleRead, a_stop_cancels_the_read_and_keeps_its_memory_until_it_completes) {
   ManualDriver driver;
   get_held(driver, {1}, held_by({5}, 100));
   driver.manager.stop(driver.now_ns);
   driver.advance();
-  EXPECT_EQ(driver.hurried.size(), 1U);
+  EXPECT_EQ(driver.cancelled_parts.size(), 1U);
   EXPECT_EQ(driver.releases, 0U);
   driver.complete(PostRead(driver.reads.at(0)), ReadProof::kSameGeneration);
   driver.advance();

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Would the simulator find the bugs that it is for? Plants each of mutants.toml, and runs its test.
+"""Would the tests find the bugs that they are for? Plants each of mutants.toml, and runs its test.
 
 A mutant costs one compilation and one link: its object file comes first, and the linker keeps the
 first definition of each function. BUILD must not be optimised, or callers have inlined the
@@ -24,7 +24,6 @@ import tomllib
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 WORK = ROOT / "build" / "mutants"
-PULL_PROGRAM, WHOLE_PROGRAM = "tests/sim/sim_seed_run", "tests/sim_whole_test"
 RUN_LIMIT_S = 600
 
 
@@ -34,33 +33,34 @@ class Mutant:
     source: str
     before: str
     after: str
-    test: str = ""
-    cases: str = ""
+    test: str
+    cases: str
     says: str = ""
 
     @property
+    def file(self):
+        """Its test as --file names it."""
+        return self.test if "/" in self.test else f"sim/{self.test}"
+
+    @property
     def program(self):
-        return WHOLE_PROGRAM if self.test else PULL_PROGRAM
+        folder = self.file.rpartition("/")[0]
+        return "tests/sim_whole_test" if folder == "sim" else f"tests/{folder.replace('/', '_')}_test"
 
     def misfit(self):
         """Why it does not fit today's sources, or None."""
-        source, test = ROOT / self.source, HERE.parent / f"{self.test}_test.cc"
+        source, test = ROOT / self.source, ROOT / "tests" / f"{self.file}_test.cc"
         if not source.exists():
             return f"there is no {self.source}"
         if (count := source.read_text().count(self.before)) != 1:
             return f"{self.source} has this {count} times, not once: {self.before!r}"
-        if not self.test:
-            return None if self.says else "it needs `test` or `says`"
         if not test.exists():
             return f"there is no {test.relative_to(ROOT)}"
         missing = [word for word in re.findall(r"\w+", self.cases) if word not in test.read_text()]
         return f"{test.name} has no case with {missing[0]}" if missing else None
 
     def arguments(self):
-        if self.test:
-            return [f"--file=sim/{self.test}", f"--gtest_filter={self.cases}", "--gtest_fail_fast"]
-        normal_run = (HERE.parent / "normal_run.hh").read_text()
-        return ["1", re.findall(r"kNormalRunSeeds = (\d+)", normal_run)[-1]]
+        return [f"--file={self.file}", f"--gtest_filter={self.cases}", "--gtest_fail_fast"]
 
 
 def with_output(command, output):
