@@ -37,14 +37,12 @@ UcxFabricOptions fabric_options(NodeId node, const std::string& listen) {
 class CountingOwner : public DirectoryClientOwner {
  public:
   size_t next_of_inventory(uint64_t&, std::span<CopyReport>) override { return 0; }
-  void on_located(RequestTag, const Result<Located>& located) override {
-    (located ? found : missed)++;
-  }
   void on_locations(const ObjectId&, const Located&) override {}
-  void on_node(RequestTag, const Result<NodeAnswer>&) override {}
-  void on_nodes(RequestTag, const Result<std::vector<NodeAnswer>>&) override {}
   void on_promote_order(const PromoteOrder&) override {}
   void on_conflict(const ObjectId&) override {}
+  OnAnswer<Located> counter() {
+    return [this](const Result<Located>& located) { (located ? found : missed)++; };
+  }
 
   uint64_t found = 0;
   uint64_t missed = 0;
@@ -128,7 +126,7 @@ void directory_lookups(benchmark::State& state) {
   for (auto _ : state) {
     for (size_t i = 0; i < kLookupsAtOnce; i++, asked++) {
       next = (next + 7919) % kObjects;
-      OBJ_CHECK(s.client->lookup(id_of(next), 1, kForeverNs).has_value());
+      OBJ_CHECK(s.client->lookup(id_of(next), kForeverNs, s.owner.counter()).has_value());
     }
     s.turn_until([&] { return s.owner.found + s.owner.missed == asked; });
   }
@@ -143,7 +141,7 @@ void directory_round_trip(benchmark::State& state) {
   for (auto _ : state) {
     const uint64_t found = s.owner.found;
     next = (next + 7919) % kObjects;
-    OBJ_CHECK(s.client->lookup(id_of(next), 1, kForeverNs).has_value());
+    OBJ_CHECK(s.client->lookup(id_of(next), kForeverNs, s.owner.counter()).has_value());
     s.turn_until([&] { return s.owner.found > found; });
   }
 }

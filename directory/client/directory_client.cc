@@ -296,7 +296,7 @@ void DirectoryClient::report(const ObjectId& id, const ObjectShape& shape, const
 
 void DirectoryClient::withdraw(const ObjectId& id, uint32_t slot, uint64_t generation) {
   put_report(removed(id, slot, generation));
-  report_timer_.add(kShortPatience, now_ns_);
+  report_timer_.add(kShortDelay, now_ns_);
 }
 
 void DirectoryClient::report_stored(const ObjectId& id, const ObjectShape& shape,
@@ -307,7 +307,7 @@ void DirectoryClient::report_stored(const ObjectId& id, const ObjectShape& shape
 
 void DirectoryClient::withdraw_stored(const ObjectId& id, NodeId writer) {
   put_report(unstored(id, writer));
-  report_timer_.add(kShortPatience, now_ns_);
+  report_timer_.add(kShortDelay, now_ns_);
 }
 
 void DirectoryClient::unsubscribe(const ObjectId& id) {
@@ -328,21 +328,22 @@ void DirectoryClient::unsubscribe(const ObjectId& id) {
 // A put is reported between two steps, when now_ns_ may be old, so flush() sets its timer.
 void DirectoryClient::time_new_put() {
   has_new_put_ = false;
-  report_timer_.add(kPutPatience, now_ns_);
+  report_timer_.add(kPutDelay, now_ns_);
   if (now_ns_ >= stream_until_ns_) report_timer_.expire();
 }
 
 void DirectoryClient::hurry_reports() {
-  if (holds_put()) stream_until_ns_ = now_ns_ + kPutPatience.most_ns;
+  if (holds_put()) stream_until_ns_ = now_ns_ + kPutDelay.most_ns;
   report_timer_.reset();
   has_new_put_ = false;
   for (const auto& replica : replicas_) replica->hurry();
   wake();
 }
 
-Result<void> DirectoryClient::lookup(const ObjectId& id, RequestTag tag, uint64_t deadline_ns) {
+Result<void> DirectoryClient::lookup(const ObjectId& id, uint64_t deadline_ns,
+                                     OnAnswer<Located> done) {
   hurry_reports();  // the answer shows what this node holds
-  return lookups_.add(id, tag, deadline_ns);
+  return lookups_.add(id, std::move(done), deadline_ns);
 }
 
 // Who waits here for the next put would else have this one again, from a node that has not heard
@@ -385,14 +386,35 @@ void DirectoryClient::tell_locations(const ObjectId& id, const Located& located)
   wake();
 }
 
-Result<void> DirectoryClient::find_node(NodeId node, RequestTag tag, uint64_t deadline_ns) {
+Result<void> DirectoryClient::find_node(NodeId node, uint64_t deadline_ns,
+                                        OnAnswer<NodeAnswer> done) {
   wake();
-  return node_queries_.add(node, tag, deadline_ns);
+  auto on_answer = [this, done = std::move(done)](const Result<NodeAnswer>& answer) {
+    if (answer) addresses_.note(*answer);
+    done(answer);
+  };
+  return node_queries_.add(node, std::move(on_answer), deadline_ns);
 }
 
-Result<void> DirectoryClient::list_nodes(NodeId after, RequestTag tag, uint64_t deadline_ns) {
+// Asks for the page that follows `nodes`. An empty page ends the list.
+Result<void> DirectoryClient::list_rest(NodeList nodes, uint64_t deadline_ns,
+                                        OnAnswer<NodeList> done) {
   wake();
-  return node_lists_.add(after, tag, deadline_ns);
+  const NodeId last = nodes.empty() ? kNoNode : nodes.back().info.node.node;
+  auto on_page = [this, last, deadline_ns, nodes = std::move(nodes),
+                  done = std::move(done)](const Result<NodeList>& page) mutable {
+    if (!page) return done(page);
+    for (const NodeAnswer& node : *page) addresses_.note(node);
+    if (page->empty()) return done(std::move(nodes));
+    if (!nodes.empty() && page->front().info.node.node <= last) {
+      return done(
+          std::unexpected(Error{ErrorCode::kInvalid, 0, "the directory lists nodes twice"}));
+    }
+    nodes.insert(nodes.end(), page->begin(), page->end());
+    const auto sent = list_rest(std::move(nodes), deadline_ns, done);
+    if (!sent) done(std::unexpected(sent.error()));
+  };
+  return node_lists_.add(last, std::move(on_page), deadline_ns);
 }
 
 const Located* DirectoryClient::known(const ObjectId& id) {
@@ -490,17 +512,18 @@ void DirectoryClient::send_questions() {
 void DirectoryClient::expire() {
   const std::unexpected why(connected() ? Error{ErrorCode::kTimeout, 0, "directory: answer"}
                                         : Error{ErrorCode::kDisconnected, 0, "directory"});
-  const auto collect = [&](auto& questions, auto tell) {
-    if (questions.is_empty()) return;
-    tags_.clear();
-    questions.expire(now_ns_, tags_);
-    for (const RequestTag tag : tags_) {
-      news_.push_back([tell, tag, why](DirectoryClientOwner& owner) { (owner.*tell)(tag, why); });
-    }
-  };
-  collect(lookups_, &DirectoryClientOwner::on_located);
-  collect(node_queries_, &DirectoryClientOwner::on_node);
-  collect(node_lists_, &DirectoryClientOwner::on_nodes);
+  const auto collect =
+      [&]<class Key, class Hash, class Done>(PendingAnswers<Key, Hash, Done>& questions) {
+        if (questions.is_empty()) return;
+        std::vector<Done> late;
+        questions.expire(now_ns_, late);
+        for (Done& each : late) {
+          news_.push_back([done = std::move(each), why](DirectoryClientOwner&) { done(why); });
+        }
+      };
+  collect(lookups_);
+  collect(node_queries_);
+  collect(node_lists_);
 }
 
 void DirectoryClient::tell_owner() {
@@ -511,15 +534,13 @@ void DirectoryClient::tell_owner() {
 
 // ---- answers ------------------------------------------------------------------------------------
 
-template <class Questions, class Key, class Tell, class Answered>
-void DirectoryClient::finish(Questions& questions, const Key& key, Tell tell, Answered result) {
-  tags_.clear();
-  questions.finish(key, tags_);
-  for (const RequestTag& tag : tags_) {
-    const bool is_last = &tag == &tags_.back();
-    news_.push_back([tell, tag, result = is_last ? std::move(result) : Answered(result)](
-                        DirectoryClientOwner& owner) { (owner.*tell)(tag, result); });
-  }
+template <class Questions, class Key, class Answered>
+void DirectoryClient::finish(Questions& questions, const Key& key, Result<Answered> result) {
+  std::vector<OnAnswer<Answered>> callbacks;
+  questions.finish(key, callbacks);
+  news_.push_back([all = std::move(callbacks), answer = std::move(result)](DirectoryClientOwner&) {
+    for (const OnAnswer<Answered>& done : all) done(answer);
+  });
 }
 
 void DirectoryClient::on_message(PeerId peer, std::span<const std::byte> bytes) {
@@ -603,7 +624,7 @@ void DirectoryClient::take_answer(const ObjectId& id, const Answer& answer) {
   if (answer.status > LookupStatus::kRetry) {
     result = Located{{}, 0, {}, answer.status, answer.last_holder};
   }
-  finish(lookups_, id, &DirectoryClientOwner::on_located, std::move(result));
+  finish(lookups_, id, std::move(result));
 }
 
 bool DirectoryClient::take(const wire::Subscribed& message) {
@@ -653,7 +674,7 @@ bool DirectoryClient::take(const wire::Nodes& message) {
       node_queries_.ask_later(node, now_ns_);
       continue;
     }
-    finish(node_queries_, node, &DirectoryClientOwner::on_node, Result<NodeAnswer>(answer));
+    finish(node_queries_, node, Result<NodeAnswer>(answer));
   }
   return fits;
 }
@@ -665,8 +686,7 @@ bool DirectoryClient::take_node_page(uint64_t cookie, wire::NodeAnswers answers)
   for (NodeAnswer& node : nodes) {
     if (!answers.next(node)) return false;
   }
-  finish(node_lists_, after->front(), &DirectoryClientOwner::on_nodes,
-         Result<std::vector<NodeAnswer>>(nodes));
+  finish(node_lists_, after->front(), Result<NodeList>(std::move(nodes)));
   return true;
 }
 

@@ -12,6 +12,7 @@
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -30,9 +31,7 @@
 #include "directory/client/pending_answers.hh"
 #include "directory/client/replica.hh"
 #include "directory/client/send_timer.hh"
-#include "directory/client/subscription_gate.hh"
 #include "directory/client/subscription_set.hh"
-#include "directory/client/topic_listener.hh"
 #include "directory/epoch.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"
@@ -55,6 +54,42 @@ struct ReplicaStatus {
   bool is_asked = false;
   bool is_leader = false;
   std::optional<Error> trouble;  // why it is not connected, as far as is known
+};
+
+// How long the directory, or another node, may take to answer.
+inline constexpr uint64_t kQueryTimeoutNs = 5'000'000'000;
+
+template <class Answer>
+using OnAnswer = std::function<void(const Result<Answer>&)>;
+using NodeList = std::vector<NodeAnswer>;
+
+struct NodeAddress {
+  uint64_t incarnation;
+  std::string text;
+};
+
+// Where the directory last said that each node lives.
+class NodeAddresses {
+ public:
+  // Null if the directory has not named the node, or has called it dead.
+  const NodeAddress* find(NodeId node) const {
+    const auto found = addresses_.find(node);
+    return found == addresses_.end() ? nullptr : &found->second;
+  }
+  void note(const NodeAnswer& answer) {
+    const NodeRef node = answer.info.node;
+    if (answer.status == NodeStatus::kDead) addresses_.erase(node.node);
+    if (answer.status != NodeStatus::kAlive) return;
+    addresses_[node.node] = {node.incarnation, answer.info.address};
+  }
+  // The node has restarted at its address.
+  void on_restarted(NodeRef node) {
+    const auto found = addresses_.find(node.node);
+    if (found != addresses_.end()) found->second.incarnation = node.incarnation;
+  }
+
+ private:
+  std::map<NodeId, NodeAddress> addresses_;
 };
 
 // Lifetime: `transport` and `owner` must outlive it.
@@ -126,12 +161,16 @@ class DirectoryClient : public MessageHandler {
     put_observer_ = std::move(observer);
   }
   // The report of a put waits for further puts, until next_step_ns().
-  bool holds_put() const { return report_timer_.has(kPutPatience); }
+  bool holds_put() const { return report_timer_.has(kPutDelay); }
   void set_load(const NodeLoad& load) { load_ = load; }
 
   // ---- questions --------------------------------------------------------------------------------
-  // Each is answered once under its tag, never from inside the call. kLimit.
-  Result<void> lookup(const ObjectId& id, RequestTag tag, uint64_t deadline_ns);
+  // lookup(), find_node() and list_nodes() call `done` once, as the owner is called, and never from
+  // inside the call. Its errors: kTimeout, no answer came or nobody could say yet; kDisconnected,
+  // the directory could not be reached. If the call itself fails (kLimit), `done` is dropped.
+  //
+  // `done` gets kNotFound if no node holds the object.
+  Result<void> lookup(const ObjectId& id, uint64_t deadline_ns, OnAnswer<Located> done);
   // Looks up 1 to wire::kLookupIdsMax ids in one message. `done` must not call
   // this class, and the caller handles LookupStatus::kRetry and its own deadline.
   BatchLookups::Ticket lookup_batch(std::span<const ObjectId> ids, BatchLookups::Done done) {
@@ -139,9 +178,13 @@ class DirectoryClient : public MessageHandler {
     return batches_.add(ids, std::move(done));
   }
   void cancel_batch(BatchLookups::Ticket ticket) { batches_.cancel(ticket); }
-  Result<void> find_node(NodeId node, RequestTag tag, uint64_t deadline_ns);
-  // Up to wire::kNodesMax nodes with larger ids than `after`; none: there are no more.
-  Result<void> list_nodes(NodeId after, RequestTag tag, uint64_t deadline_ns);
+  Result<void> find_node(NodeId node, uint64_t deadline_ns, OnAnswer<NodeAnswer> done);
+  // All nodes, asked for page by page. The deadline is for the whole list.
+  Result<void> list_nodes(uint64_t deadline_ns, OnAnswer<NodeList> done) {
+    return list_rest({}, deadline_ns, std::move(done));
+  }
+  // The answers of these two keep it up to date.
+  NodeAddresses& addresses() { return addresses_; }
 
   // What is known by subscription. Null: nothing, or we are
   // having it deleted. Valid until the next call of anything here.
@@ -156,8 +199,7 @@ class DirectoryClient : public MessageHandler {
   }
 
   // An absent member may hold deleted objects, so it is no source. The leader says who is absent.
-  bool is_absent(NodeId node) const { return absent_.contains(node); }
-  bool has_absent() const { return !absent_.empty(); }
+  bool is_absent(NodeId node) const { return !absent_.empty() && absent_.contains(node); }
   void set_absent(NodeId node, bool is_absent);
   void forget_absences();
 
@@ -211,8 +253,6 @@ class DirectoryClient : public MessageHandler {
   std::string why_no_leader() const;
   // The directory that this node queries. Nothing: none is connected.
   std::optional<size_t> queried() const;
-  bool is_connected(size_t directory) const { return replicas_.at(directory)->link().ready(); }
-  size_t directory_count() const { return replicas_.size(); }
 
   // Each directory that is connected knows all that was reported (but for what it refused).
   bool caught_up() const;
@@ -233,9 +273,6 @@ class DirectoryClient : public MessageHandler {
   static constexpr size_t kQuestionBatchesMax = 8;
 
  private:
-  using ObjectQuestions = PendingAnswers<ObjectId, SeededIdHash>;
-  using NodeQuestions = PendingAnswers<NodeId, NumberHash>;
-
   // Told to the owner when our own state is in order.
   using News = std::function<void(DirectoryClientOwner&)>;
 
@@ -273,6 +310,7 @@ class DirectoryClient : public MessageHandler {
   void send_questions();
   template <class Questions, class Encode>
   void send_each(Questions& questions, size_t count_max, Encode&& encode);
+  Result<void> list_rest(NodeList nodes, uint64_t deadline_ns, OnAnswer<NodeList> done);
   void expire();
   void tell_owner();
 
@@ -300,9 +338,9 @@ class DirectoryClient : public MessageHandler {
     return false;
   }  // not for a node
   void take_answer(const ObjectId& id, const Answer& answer);
-  // Ends the questions under `key`: each tag is told `result` by `tell`, a function of the owner.
-  template <class Questions, class Key, class Tell, class Answered>
-  void finish(Questions& questions, const Key& key, Tell tell, Answered result);
+  // Ends the questions under `key`: each callback gets `result`.
+  template <class Questions, class Key, class Answered>
+  void finish(Questions& questions, const Key& key, Result<Answered> result);
   bool take_node_page(uint64_t cookie, wire::NodeAnswers answers);
 
   // Fixed after construction.
@@ -346,10 +384,12 @@ class DirectoryClient : public MessageHandler {
   // Questions.
   wire::MessageWriter writer_{options_.link.clock};
   uint64_t last_cookie_ = 0;
-  ObjectQuestions lookups_;
+  PendingAnswers<ObjectId, SeededIdHash, OnAnswer<Located>> lookups_;
   BatchLookups batches_;
-  NodeQuestions node_queries_;
-  NodeQuestions node_lists_;                            // by the id after which the page begins
+  PendingAnswers<NodeId, NumberHash, OnAnswer<NodeAnswer>> node_queries_;
+  // By the id after which the page begins.
+  PendingAnswers<NodeId, NumberHash, OnAnswer<NodeList>> node_lists_;
+  NodeAddresses addresses_;
   FlatMap<ObjectId, uint32_t, SeededIdHash> deleting_;  // how often
 
   SubscriptionSet subscriptions_;
@@ -360,7 +400,6 @@ class DirectoryClient : public MessageHandler {
 
   std::array<TopicListener*, kTopics> listeners_{};
   std::vector<News> news_;
-  std::vector<RequestTag> tags_;  // scratch
 };
 
 }  // namespace obj::directory

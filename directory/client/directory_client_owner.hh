@@ -3,18 +3,16 @@
 // node and tells it.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <span>
-#include <vector>
 
+#include "base/object_id.hh"
 #include "base/result.hh"
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
 
 namespace obj::directory {
-
-// The caller's name for one request; it may be any number, also one that is in use.
-using RequestTag = uint64_t;
 
 // From next_of_inventory(): nothing now, but the inventory must not end yet. It is called again.
 inline constexpr size_t kInventoryPending = SIZE_MAX;
@@ -31,22 +29,46 @@ class DirectoryClientOwner {
   // must not call the client.
   virtual size_t next_of_inventory(uint64_t& cursor, std::span<CopyReport> chunk) = 0;
 
-  // The end of a lookup(). kNotFound: no node holds it. kTimeout: no answer, or nobody could say
-  // yet. kDisconnected: the directory could not be reached.
-  virtual void on_located(RequestTag tag, const Result<Located>& located) = 0;
   // A subscribed id: once with what is known at first, then once for each real change. All copies,
   // but perhaps this node's own secondary one; none, said twice perhaps, while this node is having
   // the object deleted. `located` is valid until the owner subscribes after unsubscribing from
   // `id`.
   virtual void on_locations(const ObjectId& id, const Located& located) = 0;
-  // The end of a find_node() or list_nodes().
-  virtual void on_node(RequestTag tag, const Result<NodeAnswer>& node) = 0;
-  virtual void on_nodes(RequestTag tag, const Result<std::vector<NodeAnswer>>& nodes) = 0;
 
   // Keep this generation as a primary, if it is still there, and report() it as one.
   virtual void on_promote_order(const PromoteOrder& order) = 0;
   // We hold `id`, but another node's put of the same id is what others see.
   virtual void on_conflict(const ObjectId& id) = 0;
+};
+
+// Lets a node hold back the subscriptions of objects that it locates in another way.
+class SubscriptionGate {
+ public:
+  virtual ~SubscriptionGate() = default;
+
+  // Called for each subscribe(). True: the gate subscribes later, if that is still needed.
+  virtual bool defers(const ObjectId& id) = 0;
+  virtual void on_unsubscribed(const ObjectId& id) = 0;
+};
+
+// A node's side of a directory service.
+// `directory` is a position in the node's list of directories.
+//
+// Threads: the reactor thread. DirectoryClient calls it when it calls its owner, under the same
+//          rules.
+class TopicListener {
+ public:
+  virtual ~TopicListener() = default;
+
+  // The bytes are untrusted. False: they are malformed, and the client reconnects.
+  virtual bool on_topic_message(size_t directory, std::span<const std::byte> message) = 0;
+  // A new connection is registered. Earlier messages may have been lost, and the directory may have
+  // restarted. What is sent from here arrives before the end of an inventory, so the directory has
+  // it before it stops rebuilding.
+  virtual void on_directory_connected(size_t /*directory*/) {}
+  // The node queries this directory from now on: repeat the requests that are open. If it leads,
+  // DirectoryClient::has_leader() holds until the connection ends.
+  virtual void on_directory_queried(size_t /*directory*/) {}
 };
 
 }  // namespace obj::directory

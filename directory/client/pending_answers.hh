@@ -21,11 +21,12 @@ namespace obj::directory {
 // key is in flight waits for the next. Questions survive the connection: requeue() has those in
 // flight sent again.
 //
+// DirectoryClient's tags are the callbacks.
+//
 // Threads: the reactor thread.  Limits: waiting_max questions.
-template <class Key, class Hash>
+template <class Key, class Hash, class Tag = uint64_t>
 class PendingAnswers {
  public:
-  using Tag = uint64_t;
   using Cookie = uint64_t;
 
   PendingAnswers(size_t waiting_max, Hash hash) : waiting_max_(waiting_max), keys_(16, hash) {}
@@ -39,7 +40,7 @@ class PendingAnswers {
     if (is_new) unsent_.push_back(key);
     Asked& asked = place.value();
     asked.waiters.push_back(
-        deadlines_.emplace_hint(deadlines_.end(), deadline_ns, Waiter{key, tag}));
+        deadlines_.emplace_hint(deadlines_.end(), deadline_ns, Waiter{key, std::move(tag)}));
     return {};
   }
 
@@ -87,7 +88,7 @@ class PendingAnswers {
     if (asked == keys_.end()) return;
     std::erase_if(asked.value().waiters, [&](const auto& waiter) {
       if (!waiter->second.is_sent) return false;
-      tags.push_back(waiter->second.tag);
+      tags.push_back(std::move(waiter->second.tag));
       deadlines_.erase(waiter);
       return true;
     });
@@ -118,7 +119,7 @@ class PendingAnswers {
   void expire(uint64_t now_ns, std::vector<Tag>& tags) {
     while (!deadlines_.empty() && deadlines_.begin()->first <= now_ns) {
       const auto waiter = deadlines_.begin();
-      tags.push_back(waiter->second.tag);
+      tags.push_back(std::move(waiter->second.tag));
       Asked& asked = keys_.at(waiter->second.key);
       std::erase(asked.waiters, waiter);
       // One in flight stays, so that its answer finds it.

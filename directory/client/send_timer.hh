@@ -12,36 +12,36 @@
 namespace obj::directory {
 
 // How long an item may wait for others.
-struct Patience {
+struct SendDelay {
   uint64_t quiet_ns;  // after the batch's last item
   uint64_t most_ns;   // in all
 };
 
 // A put in a stream of puts. A reader may be waiting for it.
-inline constexpr Patience kPutPatience{10'000, 250'000};
+inline constexpr SendDelay kPutDelay{10'000, 250'000};
 // What nobody waits for.
-inline constexpr Patience kShortPatience{1'000'000, 1'000'000};
+inline constexpr SendDelay kShortDelay{1'000'000, 1'000'000};
 // What is left to say after the get of a small object. Its messages would cost as much as the get.
-inline constexpr Patience kLongPatience{5'000'000, 50'000'000};
+inline constexpr SendDelay kLongDelay{5'000'000, 50'000'000};
 // The same in a stream of small gets, where a short pause should not cost messages either.
-inline constexpr Patience kStreamPatience{50'000'000, 500'000'000};
+inline constexpr SendDelay kStreamDelay{50'000'000, 500'000'000};
 inline constexpr uint32_t kStreamGets = 16;
 
-// The least patient item decides for the whole batch.
+// The item with the shortest delay decides for the whole batch.
 class SendTimer {
  public:
-  void add(Patience patience, uint64_t now_ns) {
-    quiet_ns_ = std::min(quiet_ns_, patience.quiet_ns);
-    latest_ns_ = std::min(latest_ns_, now_ns + patience.most_ns);
+  void add(SendDelay delay, uint64_t now_ns) {
+    quiet_ns_ = std::min(quiet_ns_, delay.quiet_ns);
+    latest_ns_ = std::min(latest_ns_, now_ns + delay.most_ns);
     due_ns_ = std::min(latest_ns_, now_ns + quiet_ns_);
   }
   // The end of a get. A batch of kStreamGets small gets and nothing else is a stream.
   void add_get(const ObjectShape& shape, uint64_t now_ns) {
-    if (shape.data_bytes > kSmallBytes) return add(kShortPatience, now_ns);
-    if (++small_gets_ < kStreamGets) return add(kLongPatience, now_ns);
-    if (quiet_ns_ == kLongPatience.quiet_ns) {
-      quiet_ns_ = kStreamPatience.quiet_ns;
-      latest_ns_ += kStreamPatience.most_ns - kLongPatience.most_ns;
+    if (shape.data_bytes > kSmallBytes) return add(kShortDelay, now_ns);
+    if (++small_gets_ < kStreamGets) return add(kLongDelay, now_ns);
+    if (quiet_ns_ == kLongDelay.quiet_ns) {
+      quiet_ns_ = kStreamDelay.quiet_ns;
+      latest_ns_ += kStreamDelay.most_ns - kLongDelay.most_ns;
     }
     due_ns_ = std::min(latest_ns_, now_ns + quiet_ns_);
   }
@@ -50,8 +50,8 @@ class SendTimer {
 
   // kForeverNs: nothing was added since the last reset().
   uint64_t due_ns() const { return due_ns_; }
-  // The batch has an item that is at most this patient.
-  bool has(Patience patience) const { return quiet_ns_ <= patience.quiet_ns; }
+  // The batch has an item whose delay is at most this one.
+  bool has(SendDelay delay) const { return quiet_ns_ <= delay.quiet_ns; }
 
  private:
   static constexpr uint64_t kSmallBytes = uint64_t{64} << 10;

@@ -36,7 +36,7 @@ class FailedPaths {
   void on_answered(SourceNode node) {
     if (is_avoided(node)) paths_.at(node.node).is_avoided = false;
   }
-  // A pull has waited in vain for this sender of a broadcast.
+  // This sender of a broadcast delivered nothing while a pull waited for it.
   void on_idle_sender(SourceNode node, uint64_t now_ns) {
     path_to(node).idle_until_ns = now_ns + kIdleSenderNs;
   }

@@ -3,12 +3,10 @@ pull_sources = files(
   'chunk_map.cc',
   'copy_read.cc',
   'pull.cc',
-  'pull_failure.cc',
   'pull_manager.cc',
   'pull_runner.cc',
   'rate_meter.cc',
   'read_scheduler.cc',
-  'token_bucket.cc',
 )
 pull_lib = static_library('pull', pull_sources, cpp_args: hot_args,
   dependencies: base_dep)

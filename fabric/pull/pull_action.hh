@@ -2,17 +2,47 @@
 // fabric/pull/pull_action.hh -- what the pull manager asks its driver to do.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <variant>
 
+#include "base/clock.hh"
 #include "base/object_id.hh"
+#include "base/result.hh"
 #include "fabric/pull/pull_class.hh"
-#include "fabric/pull/pull_failure.hh"
-#include "fabric/pull/pull_timeline.hh"
 #include "fabric/pull/source.hh"
 
 namespace obj {
+
+// Why an object could not be pulled.
+struct PullFailure {
+  Error error{ErrorCode::kNotFound};
+  ObjectId object{};                 // the one that was the reason
+  std::optional<SourceNode> node{};  // the source it failed at, if it was one
+  bool is_damaged = false;           // `node` has a record of it, which is damaged
+};
+
+// "stale, at read from node 4 (incarnation 7)". For people, who know the object.
+std::string to_text(const PullFailure& failure);
+
+// When a requested object passed from phase to phase.
+// kForeverNs: it has not happened.
+struct PullTimeline {
+  uint64_t requested_ns = 0;
+  uint64_t located_ns = kForeverNs;     // the directory named a copy
+  uint64_t in_memory_ns = kForeverNs;   // it named one that is in a holder's memory
+  uint64_t first_read_ns = kForeverNs;  // of the current pull
+
+  friend bool operator==(const PullTimeline&, const PullTimeline&) = default;
+
+  void on_located(bool is_in_memory, uint64_t now_ns) {
+    located_ns = std::min(located_ns, now_ns);
+    if (is_in_memory) in_memory_ns = std::min(in_memory_ns, now_ns);
+  }
+};
 
 // One running pull, {slot, generation}: a key of a pull that is gone names nothing.
 using PullKey = uint32_t;

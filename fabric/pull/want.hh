@@ -4,8 +4,8 @@
 
 #include <cstdint>
 
+#include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_class.hh"
-#include "fabric/pull/pull_failure.hh"
 
 namespace obj {
 

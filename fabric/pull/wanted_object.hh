@@ -10,7 +10,6 @@
 #include "base/object_id.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_class.hh"
-#include "fabric/pull/pull_timeline.hh"
 #include "fabric/pull/source.hh"
 #include "fabric/pull/want.hh"
 

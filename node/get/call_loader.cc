@@ -236,10 +236,10 @@ void CallLoader::claim_overdue() {
       wants += member.is_linked() ? 1U : 0U;
       bytes += member.is_linked() ? member.arena_bytes : 0;
     }
-    const bool is_patient = call.has_progressed && bytes <= wants * PullOptions{}.small_bytes_max;
-    bool looks_again = is_patient;
+    const bool skips_claims = call.has_progressed && bytes <= wants * PullOptions{}.small_bytes_max;
+    bool looks_again = skips_claims;
     for (const CallMember& member : call.members) {
-      if (is_patient || !member.is_linked()) continue;
+      if (skips_claims || !member.is_linked()) continue;
       looks_again |= !parts_.cluster->driver().claim_copy(member, parts_.now_ns);
     }
     if (looks_again) start_claim_timer(call);

@@ -44,7 +44,7 @@ bool fill_record(const directory::ObjectShape& shape, std::span<const directory:
     if (node.node == self.node) continue;
     if (copy.state == directory::CopyState::kShared) {
       has_shared = true;
-    } else if (directory.has_absent() && directory.is_absent(node.node)) {
+    } else if (directory.is_absent(node.node)) {
       if (!record.absent_holder) record.absent_holder = node;
     } else {
       const bool is_whole = copy.state != directory::CopyState::kPartial;

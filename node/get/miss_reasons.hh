@@ -2,14 +2,59 @@
 // node/get/miss_reasons.hh -- says why a request ends without its object.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "base/containers/flat_map.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "node/base/node_parts.hh"
 #include "node/get/call.hh"
-#include "node/get/eviction_log.hh"
 
 namespace obj {
+
+// The objects that this node evicted last without a record, so that a get can tell a lost object
+// from one that was never put.
+// An eviction only appends to a ring. The index catches up when an id is looked up, so puts that
+// evict pay for no hash table.
+//
+// Threads: the reactor thread.  Limits: the last kEntriesMax evictions of primary copies.
+class EvictionLog : private ChangeListener {
+ public:
+  static constexpr size_t kEntriesMax = 65'536;
+
+  explicit EvictionLog(const NodeParts& parts);
+  ~EvictionLog() override { parts_.store.listeners().remove(*this); }
+
+  // For evictions from storage. The store reports those from memory.
+  void add(const ObjectId& id);
+  // The message for a request that did not find the object. Empty if no eviction is known.
+  std::string explain(const ObjectId& id);
+  // The object was deleted, so its absence needs no explanation.
+  void forget(const ObjectId& id);
+  uint64_t count() const { return count_; }
+
+ private:
+  static constexpr uint64_t kLogEveryNs = 60'000'000'000;
+
+  struct Entry {
+    ObjectId id;
+    uint64_t at_ns;  // kForeverNs: the object was deleted since
+  };
+
+  void on_gone(const Placement& placement, Departure why) override;
+  Entry* find(const ObjectId& id);
+
+  const NodeParts& parts_;
+  std::vector<Entry> ring_;  // eviction number n is at n % kEntriesMax
+  uint64_t count_ = 0;
+  // The last eviction number of each id, for the numbers below `indexed_`.
+  FlatMap<ObjectId, uint64_t, SeededIdHash> index_{16, SeededIdHash::random()};
+  uint64_t indexed_ = 0;
+  uint64_t log_at_ns_ = 0;
+};
 
 struct Miss {
   session::Outcome outcome;

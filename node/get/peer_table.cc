@@ -8,9 +8,10 @@
 
 namespace obj {
 
-PeerTable::PeerTable(DirectoryQueries& queries, TimerQueue& timers, ReadCompletions& pulls,
-                     FailedPaths& paths, std::function<void(SourceNode)> on_dead, WarmUp warm_up)
-    : queries_(queries),
+PeerTable::PeerTable(directory::DirectoryClient& directory, TimerQueue& timers,
+                     ReadCompletions& pulls, FailedPaths& paths,
+                     std::function<void(SourceNode)> on_dead, WarmUp warm_up)
+    : directory_(directory),
       pulls_(pulls),
       paths_(paths),
       on_dead_(std::move(on_dead)),
@@ -33,7 +34,7 @@ void PeerTable::post(const CheckOrder& order) {
 [[gnu::noinline]] void PeerTable::post_one(SourceNode node, const ReadPost& post) {
   const NodeBook::Known known = nodes_.known(node);
   if (known == NodeBook::Known::kKnown) return send(post);
-  const auto* const address = queries_.address_of(node.node);
+  const auto* const address = directory_.addresses().find(node.node);
   if (known == NodeBook::Known::kUnknown && address != nullptr &&
       address->incarnation == node.incarnation) {
     reads_->connect(node, address->text);
@@ -93,8 +94,8 @@ void PeerTable::run_timers(uint64_t now_ns) {
     if (!sent) log::debug("node_question", {{"node", node.node}, {"", sent.error()}});
   }
   if (warm_up_.wants_nodes(now_ns)) {
-    const auto sent = queries_.list_nodes(now_ns + DirectoryQueries::kTimeoutNs,
-                                          [this](const auto& nodes) { on_listed(nodes); });
+    const auto sent = directory_.list_nodes(now_ns + directory::kQueryTimeoutNs,
+                                            [this](const auto& nodes) { on_listed(nodes); });
     if (!sent) warm_up_.on_no_answer(now_ns);
   }
   // A node whose address is being looked up is connected to when the answer comes.
@@ -107,8 +108,8 @@ void PeerTable::run_timers(uint64_t now_ns) {
 }
 
 Result<void> PeerTable::look_up(uint32_t number) {
-  return queries_.find_node(number, timer_.now_ns() + kLookupTimeoutNs,
-                            [this, number](const auto& answer) { on_looked_up(number, answer); });
+  return directory_.find_node(number, timer_.now_ns() + kLookupTimeoutNs,
+                              [this, number](const auto& answer) { on_looked_up(number, answer); });
 }
 
 void PeerTable::on_looked_up(uint32_t number, const Result<directory::NodeAnswer>& answer) {
@@ -140,7 +141,7 @@ void PeerTable::on_looked_up(uint32_t number, const Result<directory::NodeAnswer
 }
 
 // Reads in flight to a node that is disconnected here still complete. A later read reconnects.
-void PeerTable::on_listed(const Result<DirectoryQueries::Nodes>& nodes) {
+void PeerTable::on_listed(const Result<directory::NodeList>& nodes) {
   timer_.wake();
   if (!nodes) return warm_up_.on_no_answer(timer_.now_ns());
   std::vector<WarmUp::Node> alive;

@@ -3,24 +3,81 @@
 // connections, whether they are alive, and what they have delivered. Every read passes here.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
+#include "directory/client/directory_client.hh"
 #include "fabric/node_book.hh"
 #include "fabric/pull/failed_paths.hh"
 #include "fabric/pull/pull_action.hh"
+#include "fabric/pull/source.hh"
 #include "fabric/read_transport.hh"
 #include "node/get/pull_metrics.hh"
-#include "node/get/suspects.hh"
 #include "node/get/warm_up.hh"
-#include "node/lookup/directory_queries.hh"
 
 namespace obj {
+
+// The nodes that may have died, and when to ask the directory about them again. The directory
+// reports a death only when it is asked, and only after the lease has ended.
+//
+// Threads: the reactor thread.
+class Suspects {
+ public:
+  // A read of it failed, or its copies vanished.
+  void add(SourceNode node, uint64_t now_ns) {
+    const auto [found, is_new] = suspects_.try_emplace(node, Suspicion{now_ns, 0});
+    found->second.until_ns = now_ns + kWatchedNs;
+  }
+  // It is dead, or was heard of.
+  void remove(SourceNode node) {
+    if (!suspects_.empty()) suspects_.erase(node);
+  }
+
+  // Whom to ask the directory about now.
+  std::vector<SourceNode> due(uint64_t now_ns) {
+    std::erase_if(suspects_, [&](const auto& each) { return each.second.until_ns <= now_ns; });
+    std::vector<SourceNode> due;
+    for (auto& [node, suspicion] : suspects_) {
+      if (suspicion.ask_at_ns > now_ns) continue;
+      suspicion.ask_at_ns = now_ns + kAskEveryNs;
+      due.push_back(node);
+    }
+    return due;
+  }
+  uint64_t next_ns() const {
+    uint64_t next_ns = kForeverNs;
+    for (const auto& [node, suspicion] : suspects_) {
+      next_ns = std::min(next_ns, suspicion.ask_at_ns);
+    }
+    return next_ns;
+  }
+  // The lives of this node that are suspected.
+  std::vector<SourceNode> lives_of(uint32_t node) const {
+    std::vector<SourceNode> lives;
+    for (const auto& [life, suspicion] : suspects_) {
+      if (life.node == node) lives.push_back(life);
+    }
+    return lives;
+  }
+
+ private:
+  static constexpr uint64_t kAskEveryNs = 200'000'000;
+  static constexpr uint64_t kWatchedNs = 5'000'000'000;
+
+  struct Suspicion {
+    uint64_t ask_at_ns;
+    uint64_t until_ns;
+  };
+  std::unordered_map<SourceNode, Suspicion, SourceNodeHash> suspects_;
+};
 
 // Lifetime: the constructor's arguments and what is attached must outlive it.
 // Threads:  the reactor thread.
@@ -35,7 +92,7 @@ class PeerTable final : public ReadCompletions {
 
   // `pulls` gets the completions of pulls and claims. `on_dead` is called when the directory
   // confirms that an incarnation of a node has ended.
-  PeerTable(DirectoryQueries& queries, TimerQueue& timers, ReadCompletions& pulls,
+  PeerTable(directory::DirectoryClient& directory, TimerQueue& timers, ReadCompletions& pulls,
             FailedPaths& paths, std::function<void(SourceNode)> on_dead, WarmUp warm_up);
 
   // Before the first post.
@@ -73,7 +130,7 @@ class PeerTable final : public ReadCompletions {
   // A node that this one has read from, unless the directory has reported its end. `life`: the
   // lower half of its incarnation.
   std::optional<SourceNode> find(uint32_t number, uint32_t life) const {
-    const auto* const address = queries_.address_of(number);
+    const auto* const address = directory_.addresses().find(number);
     if (address == nullptr || static_cast<uint32_t>(address->incarnation) != life)
       return std::nullopt;
     return SourceNode{number, address->incarnation};
@@ -98,12 +155,12 @@ class PeerTable final : public ReadCompletions {
   void run_timers(uint64_t now_ns);
   Result<void> look_up(uint32_t number);
   void on_looked_up(uint32_t number, const Result<directory::NodeAnswer>& answer);
-  void on_listed(const Result<DirectoryQueries::Nodes>& nodes);
+  void on_listed(const Result<directory::NodeList>& nodes);
   void forget_dead(SourceNode node);
   void send(const ReadPost& post);
   void fail(const std::vector<ReadPost>& posts, const Error& why);
 
-  DirectoryQueries& queries_;
+  directory::DirectoryClient& directory_;
   ReadCompletions& pulls_;
   ReadCompletions* ranges_ = nullptr;
   ReadCompletions* staged_ = nullptr;

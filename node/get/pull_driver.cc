@@ -29,8 +29,8 @@ bool is_whole(const directory::Location& location) {
 }  // namespace
 
 PullDriver::PullDriver(NodeParts& parts, directory::DirectoryClient& directory,
-                       DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses,
-                       UseNotices& uses, WarmUp warm_up, const PullOptions& options, uint64_t seed)
+                       RemoteRestores& restores, LossWatch& losses, UseNotices& uses,
+                       WarmUp warm_up, const PullOptions& options, uint64_t seed)
     : self_(parts.self),
       store_(parts.store),
       admission_(parts.admission),
@@ -44,7 +44,7 @@ PullDriver::PullDriver(NodeParts& parts, directory::DirectoryClient& directory,
       scopes_(*parts.lifetimes),
       manager_(options, calls_.wants(), seed),
       peers_(
-          queries, parts.timers, *this, manager_.failed_paths(),
+          directory, parts.timers, *this, manager_.failed_paths(),
           [this](SourceNode node) { manager().on_node_down(node, news_timer_.now_ns()); },
           std::move(warm_up)),
       claims_(parts.self, peers_, parts.timers,

@@ -34,9 +34,9 @@ namespace obj {
 class PullDriver : private ReadCompletions, private AdmissionListener, private StoreListener {
  public:
   // It calls the GetService from a timer.
-  PullDriver(NodeParts& parts, directory::DirectoryClient& directory, DirectoryQueries& queries,
-             RemoteRestores& restores, LossWatch& losses, UseNotices& uses, WarmUp warm_up,
-             const PullOptions& options, uint64_t seed);
+  PullDriver(NodeParts& parts, directory::DirectoryClient& directory, RemoteRestores& restores,
+             LossWatch& losses, UseNotices& uses, WarmUp warm_up, const PullOptions& options,
+             uint64_t seed);
   ~PullDriver() override { store_.listeners().remove(*this); }
 
   // For a change. The driver acts on it in this iteration or the next.

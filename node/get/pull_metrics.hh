@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "base/containers/flat_map.hh"
-#include "fabric/pull/pull_timeline.hh"
+#include "fabric/pull/pull_action.hh"
 #include "fabric/read_transport.hh"
 #include "node/base/duration_histogram.hh"
 

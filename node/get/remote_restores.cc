@@ -18,13 +18,8 @@ bool has_other_holder(const directory::Located& located, SourceNode self, CopySt
 }  // namespace
 
 RemoteRestores::RemoteRestores(NodeParts& parts, directory::DirectoryClient& directory,
-                               DirectoryQueries& queries, const uint64_t& now_ns,
-                               OnChanged on_changed)
-    : parts_(parts),
-      directory_(directory),
-      queries_(queries),
-      now_ns_(now_ns),
-      on_changed_(std::move(on_changed)) {
+                               const uint64_t& now_ns, OnChanged on_changed)
+    : parts_(parts), directory_(directory), now_ns_(now_ns), on_changed_(std::move(on_changed)) {
   if (parts_.storage != nullptr) parts_.storage->set_recovery(this);
 }
 
@@ -64,7 +59,7 @@ bool RemoteRestores::find_elsewhere(const ObjectId& id, bool only_in_memory,
         has_other_holder(*located, parts_.self, CopyState::kSpilled) || is_shared(id, *located);
     done(is_in_memory || (!only_in_memory && is_in_storage));
   };
-  return queries_.locate(id, now_ns_ + DirectoryQueries::kTimeoutNs, judge).has_value();
+  return directory_.lookup(id, now_ns_ + directory::kQueryTimeoutNs, judge).has_value();
 }
 
 // The node that wrote the record may still be able to read it.

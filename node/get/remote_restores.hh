@@ -7,9 +7,9 @@
 #include <functional>
 #include <map>
 
+#include "directory/client/directory_client.hh"
 #include "node/base/node_parts.hh"
 #include "node/get/locations.hh"
-#include "node/lookup/directory_queries.hh"
 
 namespace obj {
 
@@ -19,8 +19,8 @@ class RemoteRestores : private RecordRecovery {
  public:
   // `on_changed`: is_shared() has another answer for the same locations.
   using OnChanged = std::function<void(const ObjectId&, const directory::Located&)>;
-  RemoteRestores(NodeParts& parts, directory::DirectoryClient& directory, DirectoryQueries& queries,
-                 const uint64_t& now_ns, OnChanged on_changed);
+  RemoteRestores(NodeParts& parts, directory::DirectoryClient& directory, const uint64_t& now_ns,
+                 OnChanged on_changed);
   ~RemoteRestores() override;
 
   // Whether this node reads the object from shared storage, and not from its writer's records.
@@ -39,7 +39,6 @@ class RemoteRestores : private RecordRecovery {
 
   NodeParts& parts_;
   directory::DirectoryClient& directory_;
-  DirectoryQueries& queries_;
   const uint64_t& now_ns_;
   const OnChanged on_changed_;
   // Objects whose shared record this node could not read, and until when their writers serve them.

@@ -48,7 +48,7 @@ void UseNotices::send(Holder& holder) {
 void UseNotices::connect(uint32_t node, Holder& holder, uint64_t now_ns) {
   if (holder.is_being_found) return;
   const bool is_first = std::exchange(holder.next_dial_ns, now_ns + kDialPauseNs) == 0;
-  if (is_first && queries_.address_of(node) != nullptr) return dial(node, holder);
+  if (is_first && directory_.addresses().find(node) != nullptr) return dial(node, holder);
   const auto on_found = [this, node](const Result<directory::NodeAnswer>& /*answer*/) {
     Holder& found = holders_[node];
     found.is_being_found = false;
@@ -56,11 +56,11 @@ void UseNotices::connect(uint32_t node, Holder& holder, uint64_t now_ns) {
     send(found);
   };
   holder.is_being_found =
-      queries_.find_node(node, now_ns + DirectoryQueries::kTimeoutNs, on_found).has_value();
+      directory_.find_node(node, now_ns + directory::kQueryTimeoutNs, on_found).has_value();
 }
 
 void UseNotices::dial(uint32_t node, Holder& holder) {
-  const auto* const address = queries_.address_of(node);
+  const auto* const address = directory_.addresses().find(node);
   if (address == nullptr) return;
   if (const auto dialled = transport_.dial(address->text)) holder.peer = *dialled;
 }

@@ -14,7 +14,6 @@
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "node/base/node_parts.hh"
-#include "node/lookup/directory_queries.hh"
 #include "node/network/peer_wire.hh"
 
 namespace obj {
@@ -35,12 +34,10 @@ class UseNotices {
   // A use waits this long for others that can share its message.
   static constexpr uint64_t kDelayNs = 1'000'000;
 
-  UseNotices(NodeParts& parts, MessageTransport& transport,
-             const directory::DirectoryClient& directory, DirectoryQueries& queries)
+  UseNotices(NodeParts& parts, MessageTransport& transport, directory::DirectoryClient& directory)
       : store_(parts.store),
         transport_(transport),
         directory_(directory),
-        queries_(queries),
         timer_(parts.timers, [this](uint64_t now_ns) { send_all(now_ns); }) {}
 
   // Each use of a batch counts as earlier than the one noted before it. Batch 0: a use of its own.
@@ -70,8 +67,7 @@ class UseNotices {
 
   ObjectStore& store_;
   MessageTransport& transport_;
-  const directory::DirectoryClient& directory_;
-  DirectoryQueries& queries_;
+  directory::DirectoryClient& directory_;
   Timer timer_;
   std::map<uint32_t, Holder> holders_;
   std::vector<uint32_t> sendable_;     // the holders with unsent uses

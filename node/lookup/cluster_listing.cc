@@ -35,7 +35,7 @@ void ClusterListing::on_due(uint64_t tag, bool is_late) {
 uint64_t ClusterListing::send(uint64_t tag) {
   const Pending& pending = pending_.at(tag);
   const uint64_t now_ns = pending_.now_ns();
-  if (now_ns < pending.patient_until_ns && !directory_.caught_up()) return now_ns + kReportsNs;
+  if (now_ns < pending.waits_until_ns && !directory_.caught_up()) return now_ns + kReportsNs;
   const ByteWriter out =
       encode_record(directory::ListRequest{tag, pending.query, pending.wants_flush});
   const bool is_sent = directory_.send_to_queried(directory::Topic::kNames, out.bytes());
@@ -55,7 +55,7 @@ bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std:
     return true;
   }
   if (!has_flushed && std::exchange(found->wants_flush, false)) {
-    found->patient_until_ns = pending_.now_ns() + kOwnReportsNs;
+    found->waits_until_ns = pending_.now_ns() + kOwnReportsNs;
     pending_.set_due(tag, pending_.now_ns() + kReportsNs);
     return true;
   }

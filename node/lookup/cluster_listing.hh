@@ -10,7 +10,7 @@
 #include "base/listing.hh"
 #include "base/loop/open_requests.hh"
 #include "directory/client/directory_client.hh"
-#include "directory/client/topic_listener.hh"
+#include "directory/client/directory_client_owner.hh"
 
 namespace obj {
 
@@ -41,7 +41,7 @@ class ClusterListing : private directory::TopicListener {
   struct Pending {
     ListQuery query;
     Done done;
-    uint64_t patient_until_ns;  // for this node's reports
+    uint64_t waits_until_ns;  // for this node's reports
     bool wants_flush;
     bool saw_rebuilding = false;
   };

@@ -18,7 +18,6 @@ ClusterLocator::ClusterLocator(
     : self_(parts.self.node),
       gets_(*parts.gets),
       directory_(cluster.directory()),
-      queries_(cluster.queries()),
       floors_(parts.store.floors()),
       uses_(cluster.uses()),
       holders_(parts, cluster, to_nodes,
@@ -47,10 +46,10 @@ void ClusterLocator::confirm(const ObjectId& id, uint64_t deadline_ns) {
     // An earlier get with a later deadline may still wait for the answer.
     const bool is_unanswered = !located && located.error().code != ErrorCode::kNotFound;
     if (is_unanswered && !confirming_.contains(id) && directory_.is_nowhere(id)) {
-      confirm(id, deadline_ns + DirectoryQueries::kTimeoutNs);
+      confirm(id, deadline_ns + directory::kQueryTimeoutNs);
     }
   };
-  if (queries_.locate(id, deadline_ns, on_answer)) confirming_[id] = 0;
+  if (directory_.lookup(id, deadline_ns, on_answer)) confirming_[id] = 0;
 }
 
 void ClusterLocator::on_confirmed(const ObjectId& id, uint64_t last_get,

@@ -59,7 +59,6 @@ class ClusterLocator {
   const uint32_t self_;
   GetService& gets_;
   directory::DirectoryClient& directory_;
-  DirectoryQueries& queries_;
   VersionFloors& floors_;
   UseNotices& uses_;
   HolderQueries holders_;

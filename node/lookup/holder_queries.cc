@@ -15,7 +15,6 @@ HolderQueries::HolderQueries(NodeParts& parts, RemoteObjects& cluster, MessageTr
     : parts_(parts),
       transport_(transport),
       directory_(cluster.directory()),
-      directory_queries_(cluster.queries()),
       deletes_(cluster.deletes()),
       copies_(cluster.reporter()),
       events_(std::move(events)) {}
@@ -155,19 +154,19 @@ void HolderQueries::send(uint32_t node) {
 
 // Dials the node, or asks the directory for its address. False: neither is possible.
 bool HolderQueries::connect(uint32_t node, Holder& holder) {
-  if (const auto* const address = directory_queries_.address_of(node)) {
+  if (const auto* const address = directory_.addresses().find(node)) {
     const auto dialled = transport_.dial(address->text);
     if (dialled) holder.peer = *dialled;
     return dialled.has_value();
   }
-  const auto asked = directory_queries_.find_node(node, now_ns() + DirectoryQueries::kTimeoutNs,
-                                                  [this, node](const auto&) { on_found(node); });
+  const auto asked = directory_.find_node(node, now_ns() + directory::kQueryTimeoutNs,
+                                          [this, node](const auto&) { on_found(node); });
   holder.is_being_found = asked.has_value();
   return holder.is_being_found;
 }
 
 void HolderQueries::on_found(uint32_t node) {
-  if (directory_queries_.address_of(node) == nullptr) return give_up(node);
+  if (directory_.addresses().find(node) == nullptr) return give_up(node);
   holders_[node].is_being_found = false;
   sendable_.push_back(node);
   timer_.wake();
@@ -193,9 +192,9 @@ void HolderQueries::on_peer_down(PeerId peer) {
   if (holder == holders_.end()) return;
   const uint32_t node = holder->first;
   give_up(node);
-  // It may have died, or restarted at another address. DirectoryQueries notes the answer.
-  const auto asked = directory_queries_.find_node(node, now_ns() + DirectoryQueries::kTimeoutNs,
-                                                  [](const auto&) {});
+  // It may have died, or restarted at another address. DirectoryClient notes the answer.
+  const auto asked =
+      directory_.find_node(node, now_ns() + directory::kQueryTimeoutNs, [](const auto&) {});
   if (!asked) log::debug("node_question", {{"node", node}, {"", asked.error()}});
 }
 
@@ -221,7 +220,7 @@ void HolderQueries::take(PeerId peer, const peer_wire::HolderAnswer& answer) {
   // Another node has taken over the holder's address.
   if (holder == holders_.end() || holder->second.peer != peer) return transport_.hang_up(peer);
   parts_.store.clock().observe(answer.clock);
-  directory_queries_.on_restarted(answer.holder);
+  directory_.addresses().on_restarted(answer.holder);
   for (const auto& entry : answer.entries) take(answer, entry);
 }
 

@@ -19,7 +19,6 @@
 #include "fabric/message_transport.hh"
 #include "node/base/node_parts.hh"
 #include "node/delete/delete_agent.hh"
-#include "node/lookup/directory_queries.hh"
 #include "node/network/peer_wire.hh"
 #include "node/put/location_reporter.hh"
 
@@ -109,7 +108,6 @@ class HolderQueries : private directory::SubscriptionGate {
   NodeParts& parts_;
   MessageTransport& transport_;
   directory::DirectoryClient& directory_;
-  DirectoryQueries& directory_queries_;
   DeleteAgent& deletes_;
   const LocationReporter& copies_;
   const Events events_;

@@ -116,10 +116,10 @@ void LookupService::on_found(Batches::iterator batch,
 session::VersionedPresence LookupService::find_here(const ObjectId& id,
                                                     session::VersionedPresence elsewhere) const {
   using session::Place;
-  const auto sight = parts_.store.look_up(id);
-  if (sight && sight->sealed) {
-    parts_.store.uses().refresh(sight->placement.ref);
-    const Placement& here = sight->placement;
+  const auto local = parts_.store.look_up(id);
+  if (local && local->sealed) {
+    parts_.store.uses().refresh(local->placement.ref);
+    const Placement& here = local->placement;
     note_shown(id, here.version, here.attributes);
     return {{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version};
   }
@@ -129,8 +129,8 @@ session::VersionedPresence LookupService::find_here(const ObjectId& id,
   }
   if (elsewhere.presence.place != Place::kNowhere) return elsewhere;
   if (parts_.is_withheld(id)) return {};
-  if (!sight) return elsewhere;
-  return {{sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kCreating}};
+  if (!local) return elsewhere;
+  return {{local->placement.data_bytes, local->placement.metadata_bytes, Place::kCreating}};
 }
 
 // This node may lose its copy before the next get.

@@ -100,7 +100,7 @@ void Membership::greet() {
   hello_ns_ = parts_.store.clock().now_ns();
   send(membership::Hello{.store = record_.store,
                          .has_records = had_records_ && !was_admitted_,
-                         .has_standby = directory_.directory_count() > 1,
+                         .has_standby = directory_.replicas().size() > 1,
                          .mark = directory_.mark(),
                          .has_puts = !puts_.empty() || puts_.has_new()});
 }

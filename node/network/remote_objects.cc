@@ -30,7 +30,6 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
       now_ns_(now_ns),
       directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
                  options.seed, now_ns),
-      queries_(directory_),
       membership_(parts, directory_, options.unconfirmed,
                   {.on_welcome = [this] { deletes_.on_welcome(); },
                    .on_admitted = [this] { replication_.on_admitted(); },
@@ -43,13 +42,13 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                        }}),
       pushes_(to_nodes, parts.timers,
               [this](const ObjectId& id) { return parts_.prefetcher->on_push(id, now_ns_); }),
-      uses_(parts, to_nodes, directory_, queries_),
-      restores_(parts, directory_, queries_, now_ns_,
+      uses_(parts, to_nodes, directory_),
+      restores_(parts, directory_, now_ns_,
                 [this](const ObjectId& id, const directory::Located& located) {
                   driver_.on_locations(id, located, now_ns_);
                 }),
       reporter_(parts, directory_, membership_.puts(), deletes_),
-      driver_(parts, directory_, queries_, restores_, losses_, uses_,
+      driver_(parts, directory_, restores_, losses_, uses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
       locator_(parts, *this, to_nodes,
@@ -116,10 +115,10 @@ Result<void> RemoteObjects::push(const ObjectId& id, uint32_t node, uint64_t now
                       " is alive: `objctl nodes` lists those that are");
     }
     const auto sent =
-        pushes_.push(id, found->info.address, done, now_ns_ + DirectoryQueries::kTimeoutNs);
+        pushes_.push(id, found->info.address, done, now_ns_ + directory::kQueryTimeoutNs);
     if (!sent) done(sent, "too many pushes are in flight");
   };
-  return queries_.find_node(node, now_ns + DirectoryQueries::kTimeoutNs, std::move(send));
+  return directory_.find_node(node, now_ns + directory::kQueryTimeoutNs, std::move(send));
 }
 
 std::string RemoteObjects::url_of(const ObjectId& id, const directory::Location& location) const {

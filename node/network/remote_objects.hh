@@ -26,7 +26,6 @@
 #include "node/get/use_notices.hh"
 #include "node/lookup/cluster_listing.hh"
 #include "node/lookup/cluster_locator.hh"
-#include "node/lookup/directory_queries.hh"
 #include "node/lookup/holder_queries.hh"
 #include "node/members/membership.hh"
 #include "node/network/peer_wire.hh"
@@ -137,7 +136,6 @@ class RemoteObjects : private directory::DirectoryClientOwner {
 
   // The time of the last step().
   ClusterLocator& locator() { return locator_; }
-  DirectoryQueries& queries() { return queries_; }
   ExclusivePuts& exclusive_puts() { return exclusive_puts_; }
   LocationReporter& reporter() { return reporter_; }
   ReplacedCopies& replaced() { return replaced_; }
@@ -145,8 +143,8 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   Membership& membership() { return membership_; }
   DeleteAgent& deletes() { return deletes_; }
   LossWatch& losses() { return losses_; }
-  const PullManager& pulls() const { return driver_.pulls(); }
   PullDriver& driver() { return driver_; }
+  const PullDriver& driver() const { return driver_; }
   Replication& replication() { return replication_; }
   directory::DirectoryClient& directory() { return directory_; }
   ClusterListing& listing() { return listing_; }
@@ -158,17 +156,8 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   const ReceivedBytes& received_bytes() const { return driver_.peers().received_bytes(); }
   uint64_t window_bytes() const { return records_.window().used_bytes(); }
   uint64_t sent_bytes() const { return held_.sent_bytes(); }
-  const PullLatency& pull_latency() const { return driver_.latency(); }
   // The URL of the record behind this location. Empty: there is none that this node can reach.
   std::string url_of(const ObjectId& id, const directory::Location& location) const;
-  Result<void> locate(const ObjectId& id, uint64_t now_ns,
-                      DirectoryQueries::Callback<directory::Located> done) {
-    return queries_.locate(id, now_ns + DirectoryQueries::kTimeoutNs, std::move(done));
-  }
-  Result<void> list_nodes(uint64_t now_ns,
-                          DirectoryQueries::Callback<DirectoryQueries::Nodes> done) {
-    return queries_.list_nodes(now_ns + DirectoryQueries::kTimeoutNs, std::move(done));
-  }
 
  private:
   // DirectoryClientOwner.
@@ -178,15 +167,6 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   void on_promote_order(const directory::PromoteOrder& order) override {
     reporter_.on_promote_order(order);
   }
-  void on_located(directory::RequestTag tag, const Result<directory::Located>& located) override {
-    queries_.on_answer(tag, located);
-  }
-  void on_node(directory::RequestTag tag, const Result<directory::NodeAnswer>& node) override {
-    queries_.on_answer(tag, node);
-  }
-  void on_nodes(directory::RequestTag tag, const Result<DirectoryQueries::Nodes>& nodes) override {
-    queries_.on_answer(tag, nodes);
-  }
   void on_conflict(const ObjectId& id) override;
 
   LossWatch::Events loss_events();
@@ -194,7 +174,6 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   NodeParts& parts_;
   uint64_t now_ns_;  // of the last step()
   directory::DirectoryClient directory_;
-  DirectoryQueries queries_;
   ClusterListing listing_{directory_, parts_.timers};
   Membership membership_;  // before all that look at the records, which it may withhold
   DeleteAgent deletes_{parts_, directory_, membership_};

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <string>
 
-#include "node/lookup/directory_queries.hh"
+#include "directory/client/directory_client.hh"
 
 namespace obj {
 
@@ -32,7 +32,7 @@ std::string why_undecided(const PutClaim& put, const ClaimMessage& answer,
 void ExclusivePuts::claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns,
                           ClaimCallback done) {
   pending_.add({.put = put, .done = std::move(done)},
-               std::max(deadline_ns, now_ns + DirectoryQueries::kTimeoutNs), 0);
+               std::max(deadline_ns, now_ns + directory::kQueryTimeoutNs), 0);
 }
 
 // It has no deadline, since the put stands once its client has waited long enough.
@@ -56,7 +56,7 @@ void ExclusivePuts::check_floor(const ObjectId& id, Version floor) {
   pending_.add({.put = {.id = id, .is_replacing = true, .if_version = kImpossible},
                 .done = nullptr,
                 .floor = floor},
-               pending_.now_ns() + DirectoryQueries::kTimeoutNs, 0);
+               pending_.now_ns() + directory::kQueryTimeoutNs, 0);
 }
 
 // decide() acts on the answer, because only it knows the time.

@@ -12,7 +12,7 @@
 #include "base/loop/timer_queue.hh"
 #include "base/memory_limit.hh"
 #include "directory/client/directory_client.hh"
-#include "directory/client/topic_listener.hh"
+#include "directory/client/directory_client_owner.hh"
 #include "directory/topic.hh"
 #include "node/base/node_parts.hh"
 

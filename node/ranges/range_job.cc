@@ -136,9 +136,9 @@ void RangeJob::look_here(uint32_t index) {
   RangeTask& task = entry.task;
   NodeParts& parts = sources_.parts;
   const ObjectId& id = task.id();
-  if (const auto sight = parts.store.look_up(id)) {
-    if (sight->placement.is_moving || copied_bytes_ >= kTurnBytes) return ready_.push_back(index);
-    if (sight->sealed) return copy_from_memory(index, *parts.store.find_sealed(id));
+  if (const auto local = parts.store.look_up(id)) {
+    if (local->placement.is_moving || copied_bytes_ >= kTurnBytes) return ready_.push_back(index);
+    if (local->sealed) return copy_from_memory(index, *parts.store.find_sealed(id));
     task.result().verdict = RangeVerdict::kNotReady;
   }
   const SpilledObject* const record = parts.find_record(id);

@@ -28,13 +28,13 @@ bool ClaimedCopies::on_claim(const RecordRequest& request, uint64_t now_ns) {
     if (const auto found = claims_.find(key); found != claims_.end()) erase(found);
     return true;
   }
-  const auto sight = parts_.store.look_up(request.id);
-  if (!sight || !sight->sealed ||
-      shape_of(sight->placement, parts_.self).origin != request.origin) {
+  const auto local = parts_.store.look_up(request.id);
+  if (!local || !local->sealed ||
+      shape_of(local->placement, parts_.self).origin != request.origin) {
     replaced_.renew(request.id, static_cast<uint32_t>(request.origin));
     return true;
   }
-  parts_.leases.add(sight->placement.ref);
+  parts_.leases.add(local->placement.ref);
   if (claims_.size() >= kClaimsMax && !claims_.contains(key)) return true;
   Entry& entry = claims_[key];
   entry.expires_ns = now_ns + kClaimNs;
@@ -91,9 +91,9 @@ bool ClaimedCopies::fit_pin(const ObjectId& id, Entry& entry) {
   const bool counts =
       level_ == Level::kAll || (level_ == Level::kOfLowerNodes && entry.is_of_lower_node);
   if (!counts) return unpin(entry);
-  const auto sight = parts_.store.look_up(id);
-  if (!entry.pinned && sight && sight->placement.role == CopyRole::kPrimary) {
-    entry.pinned = sight->placement.ref;
+  const auto local = parts_.store.look_up(id);
+  if (!entry.pinned && local && local->placement.role == CopyRole::kPrimary) {
+    entry.pinned = local->placement.ref;
     parts_.pins.add(*entry.pinned);
   }
   return false;

@@ -4,13 +4,13 @@
 namespace obj {
 
 Result<SlotSighting> HeldCopies::look(const ObjectId& id, uint32_t slot, uint64_t generation) {
-  auto sight = store_.look({slot, generation});
-  if (!sight) [[unlikely]]
-    sight = store_.look_staged({slot, generation});
-  if (!sight || sight->placement.id != id) {
+  auto local = store_.look({slot, generation});
+  if (!local) [[unlikely]]
+    local = store_.look_staged({slot, generation});
+  if (!local || local->placement.id != id) {
     return std::unexpected(Error{ErrorCode::kStale, 0, "look at a copy"});
   }
-  const Placement& placement = sight->placement;
+  const Placement& placement = local->placement;
   // In the fallback file, which other nodes read as a record.
   if (placement.offset >= arena_.size()) {
     return std::unexpected(Error{ErrorCode::kStale, 0, "look at a copy"});
@@ -20,7 +20,7 @@ Result<SlotSighting> HeldCopies::look(const ObjectId& id, uint32_t slot, uint64_
                       .offset = placement.offset,
                       .data_bytes = placement.data_bytes,
                       .metadata_bytes = placement.metadata_bytes,
-                      .ready_bytes = sight->ready_bytes};
+                      .ready_bytes = local->ready_bytes};
 }
 
 Result<ReadSource::Held> HeldCopies::hold(const ObjectId& id, uint32_t slot, uint64_t generation) {

@@ -70,8 +70,8 @@ class ProgressResponder : private directory::TopicListener {
     if (!polls) return false;
     for (directory::wire::ProgressMessage& poll : *polls) {
       for (auto& [id, ready_bytes] : std::get<directory::wire::ProgressPoll>(poll).entries) {
-        const auto sight = store_.look_up(id);
-        ready_bytes = sight ? sight->ready_bytes : 0;
+        const auto local = store_.look_up(id);
+        ready_bytes = local ? local->ready_bytes : 0;
       }
       directory_.send(asker, directory::Topic::kProgress, encode_message(poll).bytes());
     }

@@ -9,10 +9,10 @@
 namespace obj {
 
 std::optional<Placement> ReplacedCopies::find_indexed(const ObjectId& id) const {
-  const auto sight = parts_.store.look_up(id);
-  const bool is_readable = sight && sight->sealed && !sight->placement.is_moving &&
-                           sight->placement.offset < parts_.arena.size();
-  return is_readable ? std::optional(sight->placement) : std::nullopt;
+  const auto local = parts_.store.look_up(id);
+  const bool is_readable = local && local->sealed && !local->placement.is_moving &&
+                           local->placement.offset < parts_.arena.size();
+  return is_readable ? std::optional(local->placement) : std::nullopt;
 }
 
 void ReplacedCopies::keep(const ObjectId& id) {

@@ -248,7 +248,8 @@ void report_nodes(Cluster* cluster, uint64_t now_ns, const ReportReader& done) {
           done(text_of({{"self", self}, {"nodes", list}}));
         });
   };
-  const auto asked = cluster->objects().list_nodes(now_ns, answer);
+  const auto asked =
+      cluster->objects().directory().list_nodes(now_ns + directory::kQueryTimeoutNs, answer);
   if (!asked) done(failure(asked.error()));
 }
 
@@ -271,7 +272,8 @@ void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
                   {"copies_known", located->copies_known},
                   {"copies", copies}}));
   };
-  const auto asked = cluster->objects().locate(id, now_ns, answer);
+  const auto asked =
+      cluster->objects().directory().lookup(id, now_ns + directory::kQueryTimeoutNs, answer);
   if (!asked) done(failure(asked.error()));
 }
 
@@ -311,9 +313,9 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
        {"tombstones", objects.deletes().tombstones()},
        {"withheld_objects", objects.membership().review().withheld()},
        {"unconfirmed_dropped", objects.membership().review().dropped()},
-       {"pulls", objects.pulls().running_pulls()},
-       {"wanted_objects", objects.pulls().wanted_objects()},
-       {"in_flight_bytes", objects.pulls().in_flight_bytes()},
+       {"pulls", objects.driver().pulls().running_pulls()},
+       {"wanted_objects", objects.driver().pulls().wanted_objects()},
+       {"in_flight_bytes", objects.driver().pulls().in_flight_bytes()},
        {"reads_in_flight", objects.reads_in_flight()},
        {"pulled_bytes", objects.pulled_bytes()},
        {"traffic", traffic_json(objects)},

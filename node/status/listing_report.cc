@@ -114,7 +114,7 @@ void look_up_in_cluster(RemoteObjects& cluster, const ObjectId& id, uint64_t now
     if (located || located.error().code == ErrorCode::kNotFound) return done(page_of_one({}));
     done({.error = "the directory did not answer: " + log::Field("", located.error()).value});
   };
-  const auto asked = cluster.locate(id, now_ns, answer);
+  const auto asked = cluster.directory().lookup(id, now_ns + directory::kQueryTimeoutNs, answer);
   if (!asked) answer(std::unexpected(asked.error()));
 }
 

@@ -131,8 +131,8 @@ TEST(DirectoryClient, what_nobody_waits_for_is_gathered_for_a_while) {
   report(session.client, gone(2));
   session.client.step(session.now_ns);
   EXPECT_TRUE(session.transport.take_sent().empty());
-  EXPECT_EQ(session.client.next_step_ns(), session.now_ns + kShortPatience.most_ns);
-  session.client.step(session.now_ns += kShortPatience.most_ns);
+  EXPECT_EQ(session.client.next_step_ns(), session.now_ns + kShortDelay.most_ns);
+  session.client.step(session.now_ns += kShortDelay.most_ns);
   EXPECT_EQ(session.reports(3), (std::vector{pulled(1), gone(2)}));
 }
 
@@ -304,9 +304,9 @@ TEST(DirectoryClient, conflicts_and_refusals_reach_the_owner) {
 TEST(DirectoryClient, lookups_of_one_id_are_one_question_and_each_gets_the_answer) {
   Session session;
   session.settle();
-  ASSERT_TRUE(session.client.lookup(id_of(5), 1, kForeverNs));
-  ASSERT_TRUE(session.client.lookup(id_of(5), 2, kForeverNs));
-  ASSERT_TRUE(session.client.lookup(id_of(6), 3, kForeverNs));
+  ASSERT_TRUE(session.client.lookup(id_of(5), kForeverNs, session.owner.on_located(1)));
+  ASSERT_TRUE(session.client.lookup(id_of(5), kForeverNs, session.owner.on_located(2)));
+  ASSERT_TRUE(session.client.lookup(id_of(6), kForeverNs, session.owner.on_located(3)));
   session.step_ms(1);
   const SentMessage asked = session.only(Type::kLookup);
   const auto lookup = asked.as<wire::Lookup>();
@@ -324,8 +324,9 @@ TEST(DirectoryClient, lookups_of_one_id_are_one_question_and_each_gets_the_answe
 TEST(DirectoryClient, retry_is_asked_again_until_answered_or_too_late) {
   Session session;
   session.settle();
-  ASSERT_TRUE(session.client.lookup(id_of(5), 1, kForeverNs));
-  ASSERT_TRUE(session.client.lookup(id_of(6), 2, session.now_ns + 200 * kMs));
+  ASSERT_TRUE(session.client.lookup(id_of(5), kForeverNs, session.owner.on_located(1)));
+  ASSERT_TRUE(
+      session.client.lookup(id_of(6), session.now_ns + 200 * kMs, session.owner.on_located(2)));
   int asked = 0;
   for (int ms = 0; ms < 500; ms++) {
     session.step_ms(1);
@@ -350,9 +351,9 @@ TEST(DirectoryClient, retry_is_asked_again_until_answered_or_too_late) {
 
 TEST(DirectoryClient, questions_without_a_directory_end_at_their_deadline) {
   Session session;
-  ASSERT_TRUE(session.client.lookup(id_of(5), 1, 100 * kMs));
-  ASSERT_TRUE(session.client.find_node(4, 3, 100 * kMs));
-  ASSERT_TRUE(session.client.list_nodes(0, 4, 100 * kMs));
+  ASSERT_TRUE(session.client.lookup(id_of(5), 100 * kMs, session.owner.on_located(1)));
+  ASSERT_TRUE(session.client.find_node(4, 100 * kMs, session.owner.on_node(3)));
+  ASSERT_TRUE(session.client.list_nodes(100 * kMs, session.owner.on_nodes(4)));
   session.step_ms(99);
   EXPECT_TRUE(session.owner.located.empty());
   EXPECT_LE(session.client.next_step_ns(), 100 * kMs);
@@ -366,7 +367,7 @@ TEST(DirectoryClient, questions_without_a_directory_end_at_their_deadline) {
 TEST(DirectoryClient, questions_in_flight_are_asked_again_on_the_next_connection) {
   Session session;
   session.settle();
-  ASSERT_TRUE(session.client.lookup(id_of(5), 1, kForeverNs));
+  ASSERT_TRUE(session.client.lookup(id_of(5), kForeverNs, session.owner.on_located(1)));
   session.step_ms(1);
   session.only(Type::kLookup);
   session.lose();
@@ -467,7 +468,7 @@ TEST(DirectoryClient, gives_up_on_a_directory_that_never_answers) {
 
   Session silent;
   silent.settle();
-  ASSERT_TRUE(silent.client.lookup(id_of(5), 1, kForeverNs));
+  ASSERT_TRUE(silent.client.lookup(id_of(5), kForeverNs, silent.owner.on_located(1)));
   for (int ms = 0; ms < 3012; ms++) silent.step_ms(1);
   EXPECT_EQ(silent.transport.hung_up, std::vector{PeerId{1}});
 }
@@ -478,7 +479,7 @@ TEST(DirectoryClient, idle_connection_is_not_given_up) {
   for (int ms = 0; ms < 60'000; ms++) session.step_ms(1);
   EXPECT_TRUE(session.transport.hung_up.empty());
   // The first question after a long silence has its whole time.
-  ASSERT_TRUE(session.client.lookup(id_of(5), 1, kForeverNs));
+  ASSERT_TRUE(session.client.lookup(id_of(5), kForeverNs, session.owner.on_located(1)));
   for (int ms = 0; ms < 2900; ms++) session.step_ms(1);
   EXPECT_TRUE(session.transport.hung_up.empty());
 }
@@ -565,7 +566,7 @@ TEST(DirectoryClient, broken_directory_costs_the_connection_and_nothing_else) {
 TEST(DirectoryClient, answer_of_the_wrong_length_costs_the_connection_and_is_asked_again) {
   Session session;
   session.settle();
-  ASSERT_TRUE(session.client.lookup(id_of(5), 1, kForeverNs));
+  ASSERT_TRUE(session.client.lookup(id_of(5), kForeverNs, session.owner.on_located(1)));
   session.step_ms(1);
   const uint64_t cookie = session.only(Type::kLookup).as<wire::Lookup>().cookie;
   session.answer(cookie, {found({1}), found({1})});

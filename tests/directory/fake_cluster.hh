@@ -77,7 +77,15 @@ class FakeNode : public DirectoryClientOwner {
   // ---- questions -------------------------------------------------------------------------------
   void lookup(uint64_t id, uint64_t deadline_ns) {
     open[++last_tag_] = id_of(id);
-    EXPECT_TRUE(client.lookup(id_of(id), last_tag_, deadline_ns));
+    EXPECT_TRUE(client.lookup(id_of(id), deadline_ns,
+                              std::bind_front(&FakeNode::on_located, this, last_tag_)));
+  }
+  void on_located(uint64_t tag, const Result<Located>& located) {
+    const auto asked = open.find(tag);
+    ASSERT_NE(asked, open.end()) << "answered twice";
+    const ObjectId id = asked->second;
+    open.erase(asked);
+    if (when_located) when_located(id, located);
   }
   void subscribe(uint64_t id) {
     subscribed.insert(id_of(id));
@@ -98,13 +106,6 @@ class FakeNode : public DirectoryClientOwner {
     }
     return count;
   }
-  void on_located(RequestTag tag, const Result<Located>& located) override {
-    const auto asked = open.find(tag);
-    ASSERT_NE(asked, open.end()) << "answered twice";
-    const ObjectId id = asked->second;
-    open.erase(asked);
-    if (when_located) when_located(id, located);
-  }
   void on_locations(const ObjectId& id, const Located& located) override {
     ASSERT_TRUE(subscribed.contains(id));
     const auto before = told.find(id);
@@ -115,8 +116,6 @@ class FakeNode : public DirectoryClientOwner {
     }
     told[id] = located;
   }
-  void on_node(RequestTag, const Result<NodeAnswer>&) override {}
-  void on_nodes(RequestTag, const Result<std::vector<NodeAnswer>>&) override {}
   void on_promote_order(const PromoteOrder& order) override {
     const auto own = held.find(order.id);
     if (own == held.end() || own->second.copy.generation != order.generation) return;
@@ -128,7 +127,7 @@ class FakeNode : public DirectoryClientOwner {
 
   NodeRef ref;
   std::map<ObjectId, CopyReport> held;
-  std::map<RequestTag, ObjectId> open;  // questions without an answer yet
+  std::map<uint64_t, ObjectId> open;  // questions without an answer yet
   std::set<ObjectId> subscribed;
   std::map<ObjectId, Located> told;  // by on_locations(), the last
   std::function<void(const ObjectId&, const Result<Located>&)> when_located;
@@ -151,7 +150,7 @@ class FakeNode : public DirectoryClientOwner {
 
   uint32_t ids_;
   uint64_t generations_ = 0;
-  RequestTag last_tag_ = 0;
+  uint64_t last_tag_ = 0;
 };
 
 class FakeCluster {

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "directory/client/directory_client_owner.hh"
+#include "directory/client/directory_client.hh"
 
 namespace obj::directory {
 
@@ -20,27 +20,29 @@ class RecordingOwner : public DirectoryClientOwner {
     }
     return count;
   }
-  void on_located(RequestTag tag, const Result<Located>& result) override {
-    located.emplace_back(tag, result);
-  }
   void on_locations(const ObjectId& id, const Located& known) override {
     locations.emplace_back(id, known);
-  }
-  void on_node(RequestTag tag, const Result<NodeAnswer>& result) override {
-    nodes.emplace_back(tag, result);
-  }
-  void on_nodes(RequestTag tag, const Result<std::vector<NodeAnswer>>& result) override {
-    pages.emplace_back(tag, result);
   }
   void on_promote_order(const PromoteOrder& order) override { promotions.push_back(order); }
   void on_conflict(const ObjectId& id) override { conflicts.push_back(id); }
 
+  // Callbacks that record their answer under `tag`.
+  OnAnswer<Located> on_located(uint64_t tag) {
+    return [this, tag](const auto& result) { located.emplace_back(tag, result); };
+  }
+  OnAnswer<NodeAnswer> on_node(uint64_t tag) {
+    return [this, tag](const auto& result) { nodes.emplace_back(tag, result); };
+  }
+  OnAnswer<NodeList> on_nodes(uint64_t tag) {
+    return [this, tag](const auto& result) { pages.emplace_back(tag, result); };
+  }
+
   std::vector<CopyReport> held;
   size_t chunk_max = SIZE_MAX;
-  std::vector<std::pair<RequestTag, Result<Located>>> located;
+  std::vector<std::pair<uint64_t, Result<Located>>> located;
   std::vector<std::pair<ObjectId, Located>> locations;
-  std::vector<std::pair<RequestTag, Result<NodeAnswer>>> nodes;
-  std::vector<std::pair<RequestTag, Result<std::vector<NodeAnswer>>>> pages;
+  std::vector<std::pair<uint64_t, Result<NodeAnswer>>> nodes;
+  std::vector<std::pair<uint64_t, Result<std::vector<NodeAnswer>>>> pages;
   std::vector<PromoteOrder> promotions;
   std::vector<ObjectId> conflicts;
 };

@@ -52,7 +52,7 @@ TEST(SendTimer, a_stream_does_not_delay_an_urgent_item) {
   for (const uint32_t before : {0U, 1U, kStreamGets}) {
     SendTimer timer;
     add_small_gets(timer, before, kStartNs);
-    timer.add(kShortPatience, kStartNs);
+    timer.add(kShortDelay, kStartNs);
     add_small_gets(timer, kStreamGets, kStartNs + kMs / 2);
     EXPECT_EQ(timer.due_ns(), kStartNs + kMs) << before;
   }

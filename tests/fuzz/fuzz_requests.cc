@@ -112,7 +112,7 @@ class Play {
     while (next_wanted()) end_want();
     // The reads of those pulls end when the directory has failed to name their holder.
     run_cluster();
-    advance(DirectoryQueries::kTimeoutNs / 1'000'000);
+    advance(directory::kQueryTimeoutNs / 1'000'000);
     run_cluster();
     advance(0);
     while (storage_ && storage_->in_flight() > 0) {

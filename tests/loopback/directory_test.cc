@@ -58,7 +58,7 @@ struct ClientNode {
   }
   void lookup(uint64_t id, uint64_t patience_ms = kPatienceMs) {
     owner.located.clear();
-    ASSERT_TRUE(client.lookup(id_of(id), 1, monotonic_ns() + patience_ms * kMs));
+    ASSERT_TRUE(client.lookup(id_of(id), monotonic_ns() + patience_ms * kMs, owner.on_located(1)));
   }
   void turn() {
     fabric->progress(64);

@@ -766,7 +766,7 @@ TEST_F(RemoteCalls, a_single_read_is_claimed_only_after_it_has_failed) {
   pass(10 * kMs);
   EXPECT_TRUE(claimed().empty());
   // The read fails, since the directory does not say where its holder is.
-  now_ns_ += DirectoryQueries::kTimeoutNs;
+  now_ns_ += directory::kQueryTimeoutNs;
   cluster_.run(now_ns_);
   pass(3 * kMs);
   EXPECT_EQ(claimed(), Numbers{1});
@@ -899,7 +899,7 @@ TEST_F(PrefetchTest, what_is_here_when_it_is_named_has_its_turn_and_is_fetched_i
 TEST_F(PrefetchTest, objects_that_never_come_make_way_for_others_in_the_end) {
   prefetch(1, 0, kWantedMax);
   prefetch(1, 1'000'000, 10);
-  pass(ReadAhead::kPatienceNs - 20 * kMs);
+  pass(ReadAhead::kUnreadTimeoutNs - 20 * kMs);
   EXPECT_EQ(wanted(0, kWantedMax), kWantedMax);
   EXPECT_EQ(wanted(1'000'000, 10), 0U);
   EXPECT_LE(next_deadline_ns(), now_ns_ + 10 * kMs);
@@ -915,7 +915,7 @@ TEST_F(PrefetchTest, what_is_left_of_a_client_that_ended_goes_when_nobody_reads_
   prefetch(1, 1, kWantedMax + 100);
   prefetch(2, 1'000'000, 50);
   service_.end_session(1);
-  pass(ReadAhead::kPatienceNs);
+  pass(ReadAhead::kUnreadTimeoutNs);
   EXPECT_EQ(store_.uses().unread_bytes(), 0u);
   run_turns();
   EXPECT_EQ(wanted(1 + kWantedMax, 100), 0U);

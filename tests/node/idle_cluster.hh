@@ -56,12 +56,12 @@ class IdleCluster {
 
   // Null: the object is not wanted.
   const Want* wants_of(const ObjectId& id) const {
-    const WantedObject* const object = objects_.pulls().find_wanted(id);
+    const WantedObject* const object = objects_.driver().pulls().find_wanted(id);
     return object != nullptr ? object->wants : nullptr;
   }
   bool is_wanted(const ObjectId& id) const { return wants_of(id) != nullptr; }
   bool is_pulling(const ObjectId& id) const {
-    return is_wanted(id) && objects_.pulls().find_wanted(id)->active_class().has_value();
+    return is_wanted(id) && objects_.driver().pulls().find_wanted(id)->active_class().has_value();
   }
   bool is_claimed(const ObjectId& id) { return objects_.driver().claims().is_claimed(id); }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: what clients name ahead of time comes in its order, and no client waits for another's
 // epoch.
-#include "node/get/prefetch_queue.hh"
+#include "node/get/prefetcher.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: what was prefetched is kept for its reader as long as he may come.
-#include "node/get/read_ahead.hh"
+#include "node/get/prefetcher.hh"
 
 #include <gtest/gtest.h>
 
@@ -11,7 +11,7 @@
 namespace obj {
 namespace {
 
-constexpr uint64_t kLong = ReadAhead::kPatienceNs;
+constexpr uint64_t kLong = ReadAhead::kUnreadTimeoutNs;
 
 class ReadAheadTest : public testing::Test {
  protected:

@@ -177,9 +177,9 @@ TEST_F(SharedDisk, who_asked_where_it_was_does_not_read_the_record_of_what_is_de
   for (uint32_t id = 1; id <= 8; id++) put_and_spill(1, id, 12 * kKiB);
   ASSERT_FALSE(node(1).store.look_up(whole_id(1)).has_value()) << "in memory still";
   bool is_located = false;
-  const auto asked =
-      node(2).objects.locate(whole_id(1), cluster.now_ns(),
-                             [&](const auto& located) { is_located = located.has_value(); });
+  const auto asked = node(2).objects.directory().lookup(
+      whole_id(1), cluster.now_ns() + directory::kQueryTimeoutNs,
+      [&](const auto& located) { is_located = located.has_value(); });
   ASSERT_TRUE(asked.has_value());
   ASSERT_TRUE(cluster.run_until([&] { return is_located; }));
   ASSERT_EQ(ask(1, op::Delete{whole_id(1)}).completion.outcome, Outcome::kOk);

@@ -227,7 +227,7 @@ TEST_F(WholeClusterTest, many_gets_of_one_object_are_one_transfer) {
   for (int i = 0; i < 1000; i++) tags.push_back(get(2, 7));
   size_t most_pulls = 0;
   cluster_.run_until([&] {
-    most_pulls = std::max(most_pulls, cluster_.node(2).objects.pulls().running_pulls());
+    most_pulls = std::max(most_pulls, cluster_.node(2).objects.driver().pulls().running_pulls());
     return cluster_.node(2).answer(tags.back()) != nullptr;
   });
   for (const uint32_t tag : tags) EXPECT_EQ(outcome(2, tag), Outcome::kOk);
@@ -268,7 +268,7 @@ TEST_F(WholeClusterTest, what_exists_nowhere_does_not_withhold_what_is_prefetche
   cluster_.run_ms(50);
   EXPECT_TRUE(holds(2, 1));
   cluster_.run_ms(300);
-  EXPECT_EQ(cluster_.node(2).objects.pulls().wanted_objects(), 0u);
+  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 0u);
 }
 
 TEST_F(WholeClusterTest, one_lost_object_of_a_multi_get_does_not_cost_the_others) {
@@ -462,9 +462,9 @@ TEST_F(WholeClusterTest, a_prefetch_of_what_never_comes_ends) {
   start(2);
   cluster_.node(2).ask(op::Prefetch{whole_id(7), 300, false});
   cluster_.run_ms(100);
-  EXPECT_EQ(cluster_.node(2).objects.pulls().wanted_objects(), 1u);
+  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 1u);
   cluster_.run_ms(400);
-  EXPECT_EQ(cluster_.node(2).objects.pulls().wanted_objects(), 0u);
+  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 0u);
 }
 
 // The node was told where the object is, once: that is no reason to give up on a new put.
@@ -473,7 +473,8 @@ TEST_F(WholeClusterTest, a_get_waits_for_a_new_put_although_the_located_holder_d
   put(1, 7, 500);
   bool is_located = false;
   const auto note = [&](const auto& located) { is_located = located.has_value(); };
-  ASSERT_TRUE(cluster_.node(2).objects.locate(whole_id(7), cluster_.now_ns(), note));
+  ASSERT_TRUE(cluster_.node(2).objects.directory().lookup(
+      whole_id(7), cluster_.now_ns() + directory::kQueryTimeoutNs, note));
   ASSERT_TRUE(cluster_.run_until([&] { return is_located; }));
   cluster_.kill_node(1);
   cluster_.run_ms(10'000);
@@ -491,7 +492,7 @@ TEST_F(WholeClusterTest, what_is_wanted_and_not_there_costs_no_time) {
   for (uint32_t id = 0; id < kWanted; id++) {
     cluster_.node(1).ask(op::Prefetch{whole_id(id), -1, id + 1 < kWanted});
   }
-  const auto& pulls = cluster_.node(1).objects.pulls();
+  const auto& pulls = cluster_.node(1).objects.driver().pulls();
   ASSERT_TRUE(cluster_.run_until([&] { return pulls.wanted_objects() == kWanted; }));
   cluster_.step_ns = 1'000'000;
   const std::clock_t begin = std::clock();
@@ -511,7 +512,8 @@ TEST_F(WholeClusterTest, what_clients_view_is_looked_at_only_while_a_call_lacks_
     cluster_.run_ms(100);
     return reader.store.counters().pin_scans - before;
   };
-  ASSERT_TRUE(cluster_.run_until([&] { return reader.objects.pulls().running_pulls() == 1; }));
+  ASSERT_TRUE(
+      cluster_.run_until([&] { return reader.objects.driver().pulls().running_pulls() == 1; }));
   EXPECT_EQ(looks_in_a_while(), 0u);
   get(2, 8);  // nobody has it
   EXPECT_EQ(looks_in_a_while(), 0u);
@@ -664,8 +666,8 @@ TEST_F(WholeClusterTest, a_cancelled_get_ends_the_pull_and_leaks_nothing) {
   EXPECT_EQ(outcome(2, tag), Outcome::kCancelled);
   EXPECT_TRUE(cluster_.run_until([&] {
     auto& node = cluster_.node(2);
-    return node.objects.pulls().wanted_objects() == 0 && node.objects.reads_in_flight() == 0 &&
-           node.store.ledger().unsealed.objects == 0;
+    return node.objects.driver().pulls().wanted_objects() == 0 &&
+           node.objects.reads_in_flight() == 0 && node.store.ledger().unsealed.objects == 0;
   }));
 }
 
@@ -673,10 +675,10 @@ TEST_F(WholeClusterTest, a_client_that_goes_away_takes_its_wishes_along) {
   start(2);
   for (uint32_t id = 0; id < 20; id++) get(2, id, -1, id % 5 != 4);
   cluster_.run_ms(20);
-  EXPECT_EQ(cluster_.node(2).objects.pulls().wanted_objects(), 20u);
+  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 20u);
   cluster_.node(2).service.end_session(1);
   cluster_.run_ms(20);
-  EXPECT_EQ(cluster_.node(2).objects.pulls().wanted_objects(), 0u);
+  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 0u);
 }
 
 TEST_F(WholeClusterTest, a_node_that_was_stopped_past_its_lease_is_read_from_again) {
@@ -748,7 +750,7 @@ TEST_F(WholeClusterTest, a_get_cancelled_as_its_last_read_completes_leaves_nothi
   cluster_.node(2).ask(op::Cancel{tag});
   cluster_.run_ms(10);
   EXPECT_TRUE(holds(2, 7)) << "then it was cancelled too early";
-  EXPECT_EQ(cluster_.node(2).objects.pulls().wanted_objects(), 0u);
+  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 0u);
   EXPECT_EQ(cluster_.node(2).store.ledger().unsealed.objects, 0u);
 }
 
@@ -773,7 +775,7 @@ TEST_F(WholeClusterTest, a_get_cancelled_as_it_asks_for_memory_again_ends) {
   put(1, 7, 500);
   cluster_.node(2).ask(op::Create{whole_id(7), 500, 0, 0});
   const uint32_t tag = get(2, 7);
-  const PullManager& pulls = cluster_.node(2).objects.pulls();
+  const PullManager& pulls = cluster_.node(2).objects.driver().pulls();
   ASSERT_TRUE(cluster_.run_until([&] { return pulls.running_pulls() > 0; }));
   cluster_.step();
   ASSERT_TRUE(cluster_.run_until(
@@ -821,7 +823,8 @@ TEST_F(WholeClusterTest, what_is_sent_keeps_its_memory_though_deleted_while_it_i
   ASSERT_TRUE(held.has_value());
   cluster_.kill_directory();
   node.ask(op::Delete{whole_id(7)});
-  ASSERT_TRUE(cluster_.run_until([&] { return node.objects.pulls().wanted_objects() == 0; }));
+  ASSERT_TRUE(
+      cluster_.run_until([&] { return node.objects.driver().pulls().wanted_objects() == 0; }));
 
   EXPECT_FALSE(node.put(whole_id(8), whole_content(8, kBytes)));
   const auto content = whole_content(7, kBytes);

@@ -336,7 +336,7 @@ TEST_F(Replicas, an_unread_prefetch_does_not_hold_back_a_repair) {
   }
   cluster.kill_node(2);
   cluster.run_ms(500);
-  ASSERT_GT(node(3).objects.pulls().wanted_objects(), 0u);
+  ASSERT_GT(node(3).objects.driver().pulls().wanted_objects(), 0u);
   EXPECT_TRUE(settles_at(1, 2));
 }
 
@@ -374,8 +374,8 @@ TEST(ReplicaRepair, a_delete_or_a_new_put_at_any_moment_leaves_no_old_copy) {
     const uint32_t victim = *site.holders(1).rbegin();
     const uint32_t spare = 5 - victim;
     site.cluster.kill_node(victim);
-    ASSERT_TRUE(
-        site.cluster.run_until([&] { return site.node(spare).objects.pulls().wanted_objects(); }));
+    ASSERT_TRUE(site.cluster.run_until(
+        [&] { return site.node(spare).objects.driver().pulls().wanted_objects(); }));
     for (uint32_t step = 0; step < steps; step++) site.cluster.step();
     ASSERT_EQ(site.outcome(1, site.node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
     if (steps % 2 == 0) {

@@ -11,8 +11,8 @@
 namespace obj::sim::whole_reports_test {
 namespace {
 
-using directory::kLongPatience;
-using directory::kPutPatience;
+using directory::kLongDelay;
+using directory::kPutDelay;
 
 constexpr uint64_t kStepNs = 2000;
 constexpr uint64_t kTravelNs = 10 * kStepNs;  // to the directory, and from there to a subscriber
@@ -77,7 +77,7 @@ TEST_F(WholeReportsTest, the_first_put_after_a_pause_is_reported_in_its_own_turn
 
 TEST_F(WholeReportsTest, a_stream_of_puts_takes_few_messages_and_delays_no_reader_for_long) {
   constexpr uint32_t kPuts = 1000;
-  constexpr uint32_t kLag = (kPutPatience.most_ns + kTravelNs) / kStepNs;
+  constexpr uint32_t kLag = (kPutDelay.most_ns + kTravelNs) / kStepNs;
   for (uint32_t id = 0; id < kPuts; id++) client(kReader).subscribe(whole_id(id));
   cluster_.run_ms(1);
   const uint64_t before = sent(kWriter);
@@ -86,8 +86,8 @@ TEST_F(WholeReportsTest, a_stream_of_puts_takes_few_messages_and_delays_no_reade
     cluster_.step();
     ASSERT_TRUE(id < kLag || copies_seen(kReader, id - kLag) == 1) << id;
   }
-  EXPECT_LE(ns_until_seen(kReader, kPuts - 1, 1), kPutPatience.quiet_ns + kTravelNs);
-  EXPECT_LE(sent(kWriter) - before, kPuts * kStepNs / kPutPatience.most_ns + 3);
+  EXPECT_LE(ns_until_seen(kReader, kPuts - 1, 1), kPutDelay.quiet_ns + kTravelNs);
+  EXPECT_LE(sent(kWriter) - before, kPuts * kStepNs / kPutDelay.most_ns + 3);
 }
 
 TEST_F(WholeReportsTest, a_node_that_begins_to_wait_reports_its_puts_at_once) {
@@ -109,7 +109,7 @@ TEST_F(WholeReportsTest, a_small_get_costs_one_message_and_its_copy_is_reported_
   const uint64_t before = sent(kReader);
   for (uint32_t id = 1; id <= kGets; id++) get(id);
   EXPECT_LE(sent(kReader) - before, kGets + 3);
-  EXPECT_LE(ns_until_seen(kWriter, kGets, 2), kLongPatience.most_ns + kTravelNs);
+  EXPECT_LE(ns_until_seen(kWriter, kGets, 2), kLongDelay.most_ns + kTravelNs);
 }
 
 TEST_F(WholeReportsTest, a_pulled_copy_is_reported_at_once_when_its_source_goes) {

@@ -1067,7 +1067,7 @@ class RandomRun {
     const bool are_connected = world_.cluster.run_until([&] {
       for (uint32_t number = 1; number <= kAnchorNodes; number++) {
         for (size_t index = 0; index < directories_; index++) {
-          if (!world_.node(number).objects.directory().is_connected(index)) return false;
+          if (!world_.node(number).objects.directory().replicas()[index].is_connected) return false;
         }
       }
       return true;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/fabric/pull/pull_failure_test.cc -- a failure names what a person needs to know.
-#include "fabric/pull/pull_failure.hh"
+#include "fabric/pull/pull_action.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

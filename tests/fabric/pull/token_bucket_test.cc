@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/fabric/pull/token_bucket_test.cc -- the rate over time, with a clock that is given.
-#include "fabric/pull/token_bucket.hh"
+#include "fabric/pull/read_scheduler.hh"
 
 #include <gtest/gtest.h>
 

@@ -55,17 +55,9 @@ class DirectoryNode : private obj::directory::DirectoryClientOwner {
   template <class Done>
   Outcome<void> turn_until(Done&& done);
 
-  // DirectoryClientOwner: holds nothing at first, counts answers.
+  // DirectoryClientOwner: it holds nothing at first.
   size_t next_of_inventory(uint64_t&, std::span<obj::directory::CopyReport>) override { return 0; }
-  void on_located(obj::directory::RequestTag,
-                  const obj::Result<obj::directory::Located>& located) override {
-    located ? found_++ : missed_++;
-  }
   void on_locations(const obj::ObjectId&, const obj::directory::Located&) override {}
-  void on_node(obj::directory::RequestTag,
-               const obj::Result<obj::directory::NodeAnswer>&) override {}
-  void on_nodes(obj::directory::RequestTag,
-                const obj::Result<std::vector<obj::directory::NodeAnswer>>&) override {}
   void on_promote_order(const obj::directory::PromoteOrder&) override {}
   void on_conflict(const obj::ObjectId&) override {}
 
@@ -155,9 +147,11 @@ Outcome<void> DirectoryNode::report(uint64_t first, uint64_t count, uint64_t gen
 Outcome<void> DirectoryNode::look_up(uint64_t first, uint64_t count, uint64_t stride,
                                      uint64_t objects) {
   const uint64_t answered = found_ + missed_ + count;
+  const auto count_answer = [this](const auto& located) { located ? found_++ : missed_++; };
   for (uint64_t n = 0; n < count; n++) {
     const obj::ObjectId id = id_of((first + n * stride) % objects);
-    if (!client_->lookup(id, 1, obj::kForeverNs)) return std::unexpected("too many lookups");
+    if (!client_->lookup(id, obj::kForeverNs, count_answer))
+      return std::unexpected("too many lookups");
   }
   OBJ_DO(turn_until([&] { return found_ + missed_ == answered; }));
   if (missed_ > 0) return std::unexpected("the directory did not find an object that it was told");
