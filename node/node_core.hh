@@ -16,7 +16,6 @@
 #include "fabric/source_node.hh"
 #include "node/base/buffer_table.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/base/io_driver.hh"
 #include "node/base/journal.hh"
 #include "node/base/node_parts.hh"
 #include "node/network/remote_objects.hh"

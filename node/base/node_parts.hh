@@ -252,4 +252,18 @@ class AllReaders : public Readers {
   const ReadLeases& leases_;
 };
 
+// Seam: the disks or the network, as NodeCore::step() drives them. The reactor delivers their
+// completions between two steps. A driver that has a deadline owns a Timer.
+//
+// Threads: the reactor thread.
+class IoDriver {
+ public:
+  virtual ~IoDriver() = default;
+
+  // Takes up what the completions have left, and submits queued work.
+  virtual void step(uint64_t /*now_ns*/) {}
+  // Sends what this iteration posted, before the reactor sleeps.
+  virtual void flush() {}
+};
+
 }  // namespace obj

@@ -19,8 +19,7 @@
 #include "base/parse.hh"
 #include "node/etcd/election.hh"
 #include "node/etcd/fenced_log.hh"
-#include "node/etcd/http_gateway.hh"
-#include "node/etcd/log_copy.hh"
+#include "node/etcd/gateway.hh"
 #include "spill/s3/curl_transport.hh"
 
 namespace obj {

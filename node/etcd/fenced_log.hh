@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/etcd/fenced_log.hh -- writes a PackedLog to etcd, for as long as one tenure lasts.
-// See "Decisions" in docs/internals/decision_stores.md.
+// node/etcd/fenced_log.hh -- reads a PackedLog from etcd, and writes it there for as long as one
+// term lasts. See "Decisions" in docs/internals/decision_stores.md.
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -12,6 +14,34 @@
 #include "node/etcd/packed_log.hh"
 
 namespace obj::etcd {
+
+// Reads the log's values. A standby keeps its copy fresh, so that it has little to read when it
+// takes over.
+//
+// Lifetime: `gateway` must outlive it.  Threads: one.
+class LogCopy {
+ public:
+  LogCopy(Gateway& gateway, std::string prefix) : gateway_(gateway), prefix_(std::move(prefix)) {}
+
+  // Blocks. After a success during which nobody wrote, the copy is exact. An error keeps what has
+  // been read.
+  Answer<void> catch_up();
+  // Empties the copy. Nothing: it has a value that this objd does not understand.
+  std::optional<PackedLog> take();
+
+ private:
+  struct Value {
+    uint64_t revision = 0;
+    std::string bytes{};
+  };
+
+  Answer<void> drop_stale_values();
+
+  Gateway& gateway_;
+  const std::string prefix_;
+  std::string identity_;
+  std::map<std::string, Value> values_;  // by key
+};
 
 // Lifetime: `gateway` must outlive it.  Threads: one.
 class FencedLog {

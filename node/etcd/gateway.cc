@@ -1,13 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/etcd/gateway.hh"
 
+#include <poll.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <span>
+
 #include <openssl/evp.h>
 
-#include <cstddef>
-
+#include "base/clock.hh"
 #include "base/parse.hh"
 
 namespace obj::etcd {
+namespace {
+
+// How late a call may notice an interruption, or that the next member is due.
+constexpr int kGatewayTickMs = 20;
+
+// A stream, such as that of renewals, reports its errors with status 200.
+std::string refusal_in(const s3::HttpAnswer& answer, const Json& body) {
+  constexpr size_t kShownBytesMax = 200;
+  for (const char* const pointer : {"/error/message", "/error"}) {
+    const auto* const text = part_at(body, pointer).get_ptr<const std::string*>();
+    if (text != nullptr) return text->substr(0, kShownBytesMax);
+  }
+  if (answer.status == 200 && (body.contains("header") || body.contains("result"))) return {};
+  return "HTTP status " + std::to_string(answer.status) + " without an answer of etcd's v3 API";
+}
+
+}  // namespace
 
 std::string encoded(std::string_view bytes) {
   std::string text((bytes.size() + 2) / 3 * 4, '\0');
@@ -39,6 +61,70 @@ std::string bytes_at(const Json& answer, const std::string& pointer) {
 uint64_t number_at(const Json& answer, const std::string& pointer) {
   const auto* const text = part_at(answer, pointer).get_ptr<const std::string*>();
   return text == nullptr ? 0 : parse_count(*text).value_or(0);
+}
+
+HttpGateway::HttpGateway(std::vector<std::string> urls,
+                         std::unique_ptr<s3::HttpTransport> transport, Patience patience)
+    : urls_(std::move(urls)), transport_(std::move(transport)), patience_(patience) {
+  transport_->set_completions(*this);
+}
+
+Answer<Json> HttpGateway::call(std::string_view path, const Json& request) {
+  const std::string body = request.dump();
+  const size_t first = preferred_;
+  answer_.reset();
+  failures_.clear();
+  size_t asked = 0;
+  uint64_t ask_next_ns = 0;
+  while (!answer_ && failures_.size() < urls_.size() && !is_interrupted_) {
+    const uint64_t now_ns = monotonic_ns();
+    if (asked < urls_.size() && (asked == failures_.size() || now_ns >= ask_next_ns)) {
+      const size_t member = (first + asked++) % urls_.size();
+      transport_->start({.method = "POST",
+                         .url = urls_[member] + "/v3/" + std::string(path),
+                         .headers = {},
+                         .body = {std::as_bytes(std::span(body))},
+                         .into = {},
+                         .patience_ns = patience_.request_ns},
+                        member);
+      ask_next_ns = now_ns + patience_.before_next_ns;
+    }
+    pollfd readable{.fd = transport_->fd(), .events = POLLIN, .revents = 0};
+    ::poll(&readable, 1, kGatewayTickMs);
+    transport_->progress(static_cast<uint32_t>(urls_.size()) + 1);
+  }
+  for (size_t member = 0; member < urls_.size(); member++) transport_->cancel(member);
+  if (!answer_) return std::unexpected(why_all_failed());
+  return std::move(*answer_);
+}
+
+void HttpGateway::on_http_done(uint64_t cookie, const Result<s3::HttpAnswer>& answer) {
+  if (answer_) return;
+  Json body = answer ? Json::parse(answer->text, nullptr, false) : Json();
+  const std::string why = answer ? refusal_in(*answer, body) : answer.error().where;
+  if (why.empty()) {
+    answer_ = std::move(body);
+    preferred_ = cookie;
+  } else {
+    failures_.push_back(urls_[cookie] + ": " + why);
+  }
+}
+
+std::string HttpGateway::why_all_failed() const {
+  std::vector<std::string> sorted = failures_;
+  std::ranges::sort(sorted);
+  std::string causes;
+  for (const std::string& each : sorted) causes += (causes.empty() ? "" : "; ") + each;
+  const std::string what = "etcd cannot be used (" + causes + "); ";
+  if (causes.contains("space exceeded")) {
+    return what + "compact and defragment etcd, then run `etcdctl alarm disarm`";
+  }
+  if (causes.contains("user name") || causes.contains("permission denied") ||
+      causes.contains("CommonName")) {
+    return what + "objd cannot log in as a user of etcd: use client certificates without `auth`";
+  }
+  return what + "start more than half of its members, and check the setting `etcd`" +
+         (causes.contains("https://") ? ", etcd_ca_file, etcd_cert_file and etcd_key_file" : "");
 }
 
 }  // namespace obj::etcd

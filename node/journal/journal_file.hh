@@ -1,18 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/journal/journal_file.hh -- reads, appends to and rewrites the journal's file. Blocks.
+// node/journal/journal_file.hh -- the bytes of a journal, and the blocking calls that read, append
+// to and rewrite its file. See docs/internals/decision_stores.md.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/object_id.hh"
 #include "base/os/unique_fd.hh"
 #include "base/result.hh"
-#include "node/journal/journal_format.hh"
 #include "spill/why_away.hh"
 
 namespace obj {
+
+// The table's number and the key. Tables that this objd does not know are kept.
+using JournalKey = std::pair<uint8_t, ObjectId>;
+using JournalState = std::map<JournalKey, std::vector<std::byte>>;
+
+struct JournalChange {
+  JournalKey key;
+  std::optional<std::vector<std::byte>> value;  // nothing: erase
+};
+
+struct JournalContents {
+  JournalState state;
+  uint64_t damaged_bytes = 0;  // skipped between intact frames
+  uint64_t torn_bytes = 0;     // after the last intact frame
+};
+
+void apply_change(JournalChange change, JournalState& state);
+
+// A whole file.
+std::vector<std::byte> encode_journal(const JournalState& state);
+// One frame, valid only at `offset` of the file.
+std::vector<std::byte> encode_journal_frame(std::span<const JournalChange> changes,
+                                            uint64_t offset);
+// An empty file is an empty journal. kInvalid: it is no journal, or one of another version.
+Result<JournalContents> decode_journal(std::span<const std::byte> file);
 
 // Keeps the whole state in memory, so the write after a failure can rewrite the file with all
 // changes. It holds an flock on the file, and never replaces a file that it could not read.

@@ -17,7 +17,7 @@
 #include "base/object_id.hh"
 #include "base/os/small_file.hh"
 #include "base/os/unique_fd.hh"
-#include "node/journal/journal_path.hh"
+#include "node/journal/node_journal.hh"
 
 namespace obj {
 namespace {

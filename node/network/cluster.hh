@@ -15,7 +15,7 @@
 #include "fabric/shm/memory_server.hh"
 #include "fabric/shm/same_host_reads.hh"
 #include "node/base/config.hh"
-#include "node/base/io_driver.hh"
+#include "node/base/node_parts.hh"
 #include "node/network/data_plane.hh"
 #include "node/network/remote_objects.hh"
 #include "spill/why_away.hh"

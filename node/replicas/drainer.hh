@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "base/containers/flat_map.hh"
 #include "base/containers/seeded_id_hash.hh"
@@ -16,6 +17,7 @@
 #include "client/session/layout.hh"
 #include "node/base/node_parts.hh"
 #include "node/replicas/put_digests.hh"
+#include "node/session/operation.hh"
 
 namespace obj {
 
@@ -111,6 +113,33 @@ class Drainer {
   std::function<void(const ObjectId&)> erase_;  // empty: the node does not stop
   bool was_drained_ = false;                    // when it began to stop
   bool has_left_ = false;
+};
+
+// Starts and cancels the drain for clients, and answers those that wait for its end.
+//
+// Threads: the reactor thread.
+class DrainService {
+ public:
+  explicit DrainService(NodeParts& parts) : parts_(parts) {}
+
+  void handle(RequestId request, const op::Drain& drain, const Access& access);
+  void end_session(SessionId session);
+
+ private:
+  // How soon a waiting client hears that the drain has ended.
+  static constexpr uint64_t kLookEveryNs = 10'000'000;
+
+  struct Wait {
+    RequestId request;
+    uint64_t deadline_ns;
+  };
+
+  void advance();
+  bool answer(const Wait& wait) const;
+
+  NodeParts& parts_;
+  std::vector<Wait> waits_;
+  Timer timer_{parts_.timers, [this](uint64_t) { advance(); }};
 };
 
 }  // namespace obj

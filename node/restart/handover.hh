@@ -12,8 +12,8 @@
 
 #include "node/node_core.hh"
 #include "node/replicas/pool_host.hh"
-#include "node/restart/bequest.hh"
 #include "node/restart/inheritance.hh"
+#include "node/restart/successor.hh"
 #include "node/session/acceptor.hh"
 #include "node/session/buffer_service.hh"
 #include "node/session/session_line.hh"

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/restart/inheritance.hh -- the manifest and the descriptors that a daemon has from its
-// predecessor. What nobody takes is closed with it.
+// predecessor, and the way back to that program. Descriptors that are not taken are closed with it.
 #pragma once
 
 #include <expected>
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -14,13 +15,43 @@
 #include "base/os/unique_fd.hh"
 #include "node/base/config.hh"
 #include "node/restart/manifest.hh"
-#include "node/restart/way_back.hh"
+#include "node/restart/successor.hh"
 #include "node/session/socket_path.hh"
 #include "store/file/fallback_file.hh"
 #include "store/host/arena.hh"
 #include "store/object_table.hh"
 
 namespace obj {
+
+// Lets a successor that cannot start return the handover to the old program with its old settings.
+// It travels in the environment, because a successor may fail before it has read the manifest.
+// See "The way back" in docs/internals/restart.md.
+struct WayBack {
+  manifest::File program{};
+  manifest::File settings{};  // a configuration file
+  std::string installed{};    // the path of the program for the next restart
+  std::string failure{};      // why the successor has given up; empty: this is the successor
+  std::vector<std::string> arguments{};  // a wrapper may have changed the successor's
+
+  // Of the running program. The bequest keeps the descriptors.
+  static WayBack leave(Bequest& bequest, const std::string& installed,
+                       const std::vector<std::string>& arguments,
+                       std::span<const ShownSetting> shown);
+  // Removes it from the environment.
+  static std::optional<WayBack> receive();
+
+  // NAME=VALUE.
+  [[nodiscard]] std::string variable() const;
+  [[nodiscard]] std::string settings_path() const;
+  // Replaces this process by the old program. `handover` is NAME=VALUE. It returns if that fails.
+  void follow(const std::string& handover, const std::string& why) const;
+};
+
+// execve(2) with more variables. Returns its errno.
+int exec_program(const std::string& path, std::vector<std::string> arguments,
+                 std::vector<std::string> variables);
+// For execve(2). It points into `words`.
+std::vector<char*> c_array_of(std::vector<std::string>& words);
 
 // Its value is the manifest's descriptor, and then those that the first daemon had from its parent.
 inline constexpr const char* kHandoverVariable = "OBJD_HANDOVER";

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/restart/restart.hh -- a client's request for a restart, until the handover is due.
+// node/restart/restart.hh -- a client's request for a restart, until the handover is due, and the
+// settings that a restart cannot change.
 #pragma once
 
 #include <cstddef>
@@ -14,9 +15,16 @@
 #include "base/result.hh"
 #include "client/session/hello.hh"
 #include "node/base/config.hh"
+#include "node/restart/manifest.hh"
 #include "node/restart/successor.hh"
 
 namespace obj {
+
+[[nodiscard]] manifest::Settings fixed_settings_of(const NodeConfig& config);
+
+// Why a daemon with `config` cannot take over from one with these settings. Empty: it can.
+[[nodiscard]] std::string why_no_takeover(const manifest::Settings& running,
+                                          const NodeConfig& config);
 
 void send_restart_reply(const UniqueFd& socket, session::RestartStatus status,
                         const std::string& text = {});

@@ -1,18 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/restart/successor.hh -- the installed program, which a restart checks and then becomes.
+// node/restart/successor.hh -- the installed program, which a restart checks and then becomes, and
+// the manifest and descriptors that the daemon passes to it.
 #pragma once
 
 #include <sched.h>
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "base/os/unique_fd.hh"
 #include "node/base/config.hh"
+#include "node/restart/manifest.hh"
 
 namespace obj {
 
-class Bequest;
+// A write that fails leaves the manifest without its end, so the successor refuses it.
+class Bequest {
+ public:
+  Bequest();
+  Bequest(const Bequest&) = delete;
+  Bequest& operator=(const Bequest&) = delete;
+  ~Bequest() = default;
+
+  // A memfd.
+  [[nodiscard]] const UniqueFd& file() const { return file_; }
+  [[nodiscard]] bool has_failed() const { return has_failed_; }
+
+  // Allocates the file's memory ahead of the writes. Any thread may call it.
+  void reserve(uint64_t size_bytes) const;
+
+  template <class Part>
+  void add(const Part& part) {
+    writer_.add(part);
+  }
+  void finish() { writer_.finish(); }
+
+  // The descriptor stays open in an exec. REQUIRES: its owner does not close it before.
+  static manifest::File leave(int fd);
+  manifest::File leave(UniqueFd fd);
+
+ private:
+  void write(std::span<const std::byte> bytes);
+
+  UniqueFd file_;
+  bool has_failed_ = false;
+  std::vector<UniqueFd> held_;
+  manifest::Writer writer_;
+};
 
 // Follows the daemon's own arguments. The program reads a manifest with Settings on its standard
 // input, and prints kCanTakeOver, or why it cannot.

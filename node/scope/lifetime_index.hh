@@ -15,7 +15,6 @@
 #include "base/loop/timer_queue.hh"
 #include "base/version_clock.hh"
 #include "node/scope/scope_table.hh"
-#include "node/scope/scope_uses.hh"
 #include "node/storage/storage.hh"
 #include "store/store_listener.hh"
 

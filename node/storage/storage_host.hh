@@ -12,7 +12,6 @@
 #include "base/loop/reactor.hh"
 #include "base/loop/timer_queue.hh"
 #include "node/base/config.hh"
-#include "node/base/io_driver.hh"
 #include "node/base/node_parts.hh"
 #include "node/storage/storage.hh"
 #include "spill/driven_tier.hh"

@@ -24,7 +24,7 @@
 #include "directory/server/decisions.hh"
 #include "node/etcd/etcd_decision_store.hh"
 #include "node/etcd/fenced_log.hh"
-#include "node/etcd/http_gateway.hh"
+#include "node/etcd/gateway.hh"
 #include "spill/s3/curl_transport.hh"
 
 namespace obj::etcd_probe {

@@ -21,8 +21,8 @@
 #include "base/check.hh"
 #include "base/os/unique_fd.hh"
 #include "node/etcd/election.hh"
-#include "node/etcd/http_gateway.hh"
-#include "node/etcd/log_copy.hh"
+#include "node/etcd/fenced_log.hh"
+#include "node/etcd/gateway.hh"
 #include "node/etcd/packed_log.hh"
 #include "tests/fuzz/fuzz_input.hh"
 

@@ -7,7 +7,7 @@
 
 #include "base/byte_codec.hh"
 #include "base/check.hh"
-#include "node/journal/journal_format.hh"
+#include "node/journal/journal_file.hh"
 #include "spill/checksum.hh"
 
 namespace {

@@ -20,7 +20,7 @@
 #include "base/os/default_socket.hh"
 #include "node/journal/durable_journal.hh"
 #include "node/journal/journal_file.hh"
-#include "node/journal/journal_path.hh"
+#include "node/journal/node_journal.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::journal_test {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "directory/member_messages.hh"
-#include "node/restart/fixed_settings.hh"
+#include "node/restart/restart.hh"
 #include "tests/hex.hh"
 
 namespace obj::manifest_test {

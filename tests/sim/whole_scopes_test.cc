@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "base/attributes.hh"
-#include "node/journal/journal_format.hh"
+#include "node/journal/journal_file.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
