@@ -460,7 +460,7 @@ bool Node::run(const std::function<bool()>& may_drain) {
   if (!stop) return true;
   stop->find_losses();
   turn_cluster_until([&] { return !stop->is_finding_losses(); });
-  const bool has_lost_none = stop->tell_losses();
+  const bool has_lost_none = stop->log_losses();
   say_goodbye(*stop);
   return has_lost_none;
 }
@@ -484,9 +484,7 @@ void Node::hand_on(NodeStop& stop, const std::function<bool()>& may_go_on) {
 
 // ---- a restart ----------------------------------------------------------------------------------
 
-HandoverParts Node::handover_parts() {
-  return {table_, core_, sessions_, lines_, buffers_, config_.access};
-}
+Handover Node::handover() { return {table_, core_, sessions_, lines_, buffers_, config_.access}; }
 
 void Node::begin_restart(SessionId session) {
   const Peer& peer = sessions_.peek(session)->peer();
@@ -506,23 +504,23 @@ void Node::hand_over() {
   const uint64_t paused_ns = monotonic_ns();
   pump_.set_paused(true);
   std::string obstacle = settle();
-  Bequest& bequest = restart_.bequest();
-  if (bequest.has_failed()) obstacle = "objd has no memory or no descriptor left for a manifest";
+  ManifestFile& out = restart_.manifest_file();
+  if (out.has_failed()) obstacle = "objd has no memory or no descriptor left for a manifest";
   if (!obstacle.empty()) {
     pump_.set_paused(false);
     return restart_.cancel(obstacle);
   }
-  const manifest::File reply = bequest.leave(restart_.commit());
+  const manifest::File reply = out.pass_on(restart_.commit());
   log::info("handing_over", {{"sessions", sessions_.size()}});
-  close_for_handover(bequest);
-  const SavedStore store = save_node(handover_parts(), bequest);
+  close_for_handover(out);
+  const SavedStore store = handover().save_node(out);
   manifest::Daemon daemon = saved_daemon();
   daemon.paused_ns = paused_ns;
   daemon.reply = reply;
   daemon.store = store;
-  bequest.add(daemon);
-  bequest.finish();
-  restart_.successor().become(bequest, config_.shown);
+  out.add(daemon);
+  out.finish();
+  restart_.successor().become(out, config_.shown);
 }
 
 // Waits for the requests that cannot be repeated. Why there can be no handover; empty: there can.
@@ -533,7 +531,7 @@ std::string Node::settle() {
   }
   const uint64_t until_ns = monotonic_ns() + kStopPatienceNs;
   while (!stop_bell_.is_stopped()) {
-    const std::string why = why_busy(handover_parts());
+    const std::string why = handover().why_busy();
     if (why.empty()) return {};
     if (monotonic_ns() >= until_ns) return why + ": try again when that has ended";
     step_before(monotonic_ns() + kLookEveryNs);
@@ -552,21 +550,21 @@ void Node::announce_restart() {
 }
 
 // The node says no goodbye, so the cluster waits for its objects as for those of a silent node.
-void Node::close_for_handover(Bequest& bequest) {
+void Node::close_for_handover(ManifestFile& out) {
   table_.begin_handover();
   for (UniqueFd& socket : acceptor_.pause()) {
-    bequest.add(manifest::Connection{bequest.leave(std::move(socket))});
+    out.add(manifest::Connection{out.pass_on(std::move(socket))});
   }
   loss_sockets().release([&](SessionId session, ScopeId scope, UniqueFd socket) {
-    bequest.add(manifest::LossSocket{session, scope, bequest.leave(std::move(socket))});
+    out.add(manifest::LossSocket{session, scope, out.pass_on(std::move(socket))});
   });
   loss_sockets_.reset();
-  freeze_sessions(handover_parts(), bequest);
+  handover().freeze_sessions(out);
   if (cluster_) {
     announce_restart();  // it turns the reactor, so no session may be served any more
     const bool has_only_directory = config_.cluster.directories.empty();
-    bequest.add(manifest::Addresses{cluster_->address(),
-                                    has_only_directory ? cluster_->directory_address() : ""});
+    out.add(manifest::Addresses{cluster_->address(),
+                                has_only_directory ? cluster_->directory_address() : ""});
     cluster_->objects().replication().stop();
     drain_cluster();
     cluster_->objects().membership().prepare_handover();
@@ -576,7 +574,7 @@ void Node::close_for_handover(Bequest& bequest) {
   turn_cluster(0);
   turn_cluster_until([&] { return *is_synced; });
   core_.store().mover().advance();  // while those who follow a move are there
-  if (cluster_) save_guests(cluster_->objects().replication().host(), core_.store(), bequest);
+  if (cluster_) save_guests(cluster_->objects().replication().host(), core_.store(), out);
   buffers_.set_cards(nullptr);
   cluster_.reset();
   storage_.reset();
@@ -584,8 +582,8 @@ void Node::close_for_handover(Bequest& bequest) {
 
 manifest::Daemon Node::saved_daemon() {
   const auto memory_of = [](const auto& part, uint64_t size_bytes) {
-    return manifest::Memory{Bequest::leave(part.read_write_file().get()),
-                            Bequest::leave(part.read_only_file().get()), size_bytes};
+    return manifest::Memory{ManifestFile::pass_on(part.read_write_file().get()),
+                            ManifestFile::pass_on(part.read_only_file().get()), size_bytes};
   };
   return {
       .incarnation = incarnation_,
@@ -593,8 +591,8 @@ manifest::Daemon Node::saved_daemon() {
       .clock = core_.store().clock().now(),
       .saved_ns = monotonic_ns(),
       .last_session = sessions_.next_id(),
-      .listener = Bequest::leave(acceptor_.socket().fd()),
-      .lock = Bequest::leave(acceptor_.socket().lock_fd()),
+      .listener = ManifestFile::pass_on(acceptor_.socket().fd()),
+      .lock = ManifestFile::pass_on(acceptor_.socket().lock_fd()),
       .arena = memory_of(arena_, arena_.bytes().size()),
       .reserve_bytes = arena_.reserve_bytes(),
       .page_bytes = page_bytes(arena_.page_size()),
@@ -608,16 +606,16 @@ manifest::Daemon Node::saved_daemon() {
 
 std::expected<void, std::string> Node::adopt(Inheritance& inheritance) {
   knows_all_views_ = false;
-  auto adopted = adopt_node(handover_parts(), inheritance,
-                            storage_ ? &storage_->storage() : nullptr, config_.cluster.is_alone());
+  auto adopted = handover().adopt_node(inheritance, storage_ ? &storage_->storage() : nullptr,
+                                       config_.cluster.is_alone());
   knows_all_views_ = adopted.has_value();
   return adopted;
 }
 
 void Node::resume(Inheritance& inheritance) {
-  adopt_buffers(handover_parts(), inheritance);
+  handover().adopt_buffers(inheritance);
   while (buffers_.is_busy()) turn_cluster(1);
-  thaw_sessions(handover_parts(), inheritance, [this](Session& session, Arrival arrival) {
+  handover().thaw_sessions(inheritance, [this](Session& session, Arrival arrival) {
     connect(session, std::move(arrival));
   });
   for (const auto& saved : inheritance.reader().all<manifest::LossSocket>()) {

@@ -34,10 +34,9 @@
 
 namespace obj {
 
-class Bequest;
+class Handover;
 class Inheritance;
 class NodeStop;
-struct HandoverParts;
 namespace manifest {
 struct Daemon;
 }  // namespace manifest
@@ -85,12 +84,12 @@ class Node : private HelloHandler, private LineEvents {
   void step_before(uint64_t deadline_ns);
 
   // A restart: docs/internals/restart.md.
-  HandoverParts handover_parts();
+  Handover handover();
   void begin_restart(SessionId session);
   void hand_over();  // returns only if it is refused
   std::string settle();
   void announce_restart();
-  void close_for_handover(Bequest& bequest);
+  void close_for_handover(ManifestFile& out);
   manifest::Daemon saved_daemon();
   std::expected<void, std::string> adopt(Inheritance& inheritance);
   void resume(Inheritance& inheritance);

@@ -18,9 +18,9 @@ namespace obj {
 // counts anonymous memory, and adds the arena, the table and the program.
 class ProcessMemory : private MemoryGauge {
  public:
-  // Whether a limit that was set leaves room. It takes no memory.
+  // Checks that the configured limit leaves room for objects. It allocates nothing.
   static std::expected<void, std::string> check(const NodeConfig& config);
-  // On failure: a sentence with cause and mend.
+  // On failure: a sentence with cause and fix.
   static std::expected<std::unique_ptr<ProcessMemory>, std::string> open(const NodeConfig& config,
                                                                          const Arena& arena);
   // For objdir. `limit_bytes`: 0 for that of the control group or the machine.

@@ -28,8 +28,8 @@ class RegisteredBuffer {
   virtual ~RegisteredBuffer() = default;
 
   std::span<std::byte> bytes() const { return bytes_; }
-  // False, and then for good: the client has taken pages away, so it may not see what was written.
-  // It may cost a system call.
+  // Returns false once the client has removed pages, and from then on. The client may then not see
+  // what was written. It may cost a system call.
   virtual bool is_intact() const { return true; }
 
  private:
@@ -41,14 +41,14 @@ class RegisteredBuffer {
 // Threads: the core's thread.
 class BufferTable {
  public:
-  // Its number, which is never 0.
+  // Returns the buffer's number, which is never 0.
   uint32_t add(SessionId session, std::shared_ptr<RegisteredBuffer> buffer) {
     last_number_++;
     while (last_number_ == 0 || buffers_.contains({session, last_number_})) last_number_++;
     buffers_[{session, last_number_}] = std::move(buffer);
     return last_number_;
   }
-  // With the number that a predecessor has given it.
+  // Adds a buffer under the number that it had before a restart.
   void add(SessionId session, uint32_t number, std::shared_ptr<RegisteredBuffer> buffer) {
     buffers_[{session, number}] = std::move(buffer);
   }
@@ -69,7 +69,7 @@ class BufferTable {
   uint32_t last_number_ = 0;
 };
 
-// Of all sessions, from the request to register a buffer until it is unmapped.
+// The sums over all sessions. A buffer counts from the request to register it until it is unmapped.
 struct BufferTotals {
   uint64_t buffers = 0;
   uint64_t bytes = 0;

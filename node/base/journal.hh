@@ -49,7 +49,7 @@ class Journal {
   virtual void erase(JournalTable table, const ObjectId& key) = 0;
 
   // Calls `done` once, never from inside this call, when all changes so far are durable or cannot
-  // be made so. A journal that is destroyed calls nobody.
+  // be made so. A journal that is destroyed drops its callbacks.
   virtual void sync(DoneCallback done) = 0;
 };
 

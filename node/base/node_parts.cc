@@ -135,12 +135,12 @@ DoneCallback NodeParts::answer_when_done(RequestId request) const {
   };
 }
 
-bool NodeParts::permits(RequestId request, const Access& access, const Deed& deed) {
-  const bool is_allowed = access.may_change(deed.owner);
+bool NodeParts::permits(RequestId request, const Access& access, const Attempt& attempt) {
+  const bool is_allowed = access.may_change(attempt.owner);
   if (!is_allowed) {
-    refuse(request, access, deed);
+    refuse(request, access, attempt);
   } else if (access.is_checked()) {
-    access_log.write(access.user(), deed, true, now_ns);
+    access_log.write(access.user(), attempt, true, now_ns);
   }
   return is_allowed;
 }
@@ -155,31 +155,31 @@ bool NodeParts::permits(RequestId request, const Access& access, const char* ver
 
 bool NodeParts::permits_command(RequestId request, const Access& access, const char* verb,
                                 const std::string& target) {
-  const Deed deed{verb, target};
+  const Attempt attempt{verb, target};
   if (!access.may_administer()) {
-    refuse(request, access, deed);
+    refuse(request, access, attempt);
     return false;
   }
-  access_log.write(access.user(), deed, true, now_ns);
+  access_log.write(access.user(), attempt, true, now_ns);
   return true;
 }
 
-void NodeParts::refuse(RequestId request, const Access& access, const Deed& deed) {
+void NodeParts::refuse(RequestId request, const Access& access, const Attempt& attempt) {
   constexpr size_t kTargetBytesMax = 512;  // so that the reason fits into a detail slot
-  access_log.write(access.user(), deed, false, now_ns);
+  access_log.write(access.user(), attempt, false, now_ns);
   std::string who =
-      deed.owner == kNoUser ? "" : "its owner (user " + std::to_string(deed.owner) + ") or ";
-  if (deed.owner == directory::deletes::kUnknownOwner) {
+      attempt.owner == kNoUser ? "" : "its owner (user " + std::to_string(attempt.owner) + ") or ";
+  if (attempt.owner == directory::deletes::kUnknownOwner) {
     who = "its owner, who is unknown until all nodes are back or forgotten (objctl nodes), or ";
   }
   answer(request, Outcome::kNotOwner,
-         "user " + std::to_string(access.user()) + " may not " + deed.verb + " " +
-             deed.target.substr(0, kTargetBytesMax) + ": with access = owner, only " + who +
+         "user " + std::to_string(access.user()) + " may not " + attempt.verb + " " +
+             attempt.target.substr(0, kTargetBytesMax) + ": with access = owner, only " + who +
              "an administrator may");
 }
 
 AttributesRef NodeParts::attributes_of(const ObjectId& id) const {
-  if (const auto sight = store.look_up(id)) return sight->placement.attributes;
+  if (const auto info = store.look_up(id)) return info->placement.attributes;
   if (const auto held = store.withheld().find(id)) return held->attributes;
   if (storage == nullptr) return {};
   const SpilledObject* record = storage->find(id);

@@ -128,7 +128,7 @@ class HeldAnswers final : public Answers {
   std::vector<Held> held_;
 };
 
-// A class of the node is built from it, and reaches its neighbours through it.
+// Each class of the node is built from this struct, and reaches its neighbours through it.
 //
 // Lifetime: the constructor's arguments must outlive it, and it must outlive those classes.
 // Threads:  the reactor thread.
@@ -146,23 +146,25 @@ struct NodeParts {
               uint16_t what_is_full = 0) const;
   void answer(RequestId request, const Result<void>& store_result) const;
   void answer(RequestId request, const Placement& placement) const;
-  // For a request that has failed, but may have taken effect or may yet. A failure of answer()
-  // promises that it has changed nothing.
+  // Answers a request that has failed, but may have taken effect or may still do so. In contrast, a
+  // failure that answer() sends promises that the request has changed nothing.
   void answer_unknown(RequestId request, session::Outcome outcome, const std::string& detail) const;
   // A callback that answers the request with kOk or kUnavailable. The outcome of a failure is
   // unknown, unless it is a refusal with kNotFound or kExists.
   DoneCallback answer_when_done(RequestId request) const;
 
-  // These three apply the rule, and log. False: they have answered the request with a refusal.
-  bool permits(RequestId request, const Access& access, const Deed& deed);
-  // For this node's copy of the object, in any state. Other nodes' copies are the leader's matter.
+  // These three check the client's access, and log the decision. When they return false, they have
+  // answered the request with a refusal.
+  bool permits(RequestId request, const Access& access, const Attempt& attempt);
+  // For this node's copy of the object, in any state. The leader checks access to other nodes'
+  // copies.
   bool permits(RequestId request, const Access& access, const char* verb, const ObjectId& id);
   // For what only an administrator may do.
   bool permits_command(RequestId request, const Access& access, const char* verb,
                        const std::string& target = "this node");
-  // Logs and answers what the rule, here or at the leader, has forbidden.
-  void refuse(RequestId request, const Access& access, const Deed& deed);
-  // Of this node's copy; empty if there is none.
+  // Logs and answers a request that this node or the leader has refused access.
+  void refuse(RequestId request, const Access& access, const Attempt& attempt);
+  // The attributes of this node's copy. They are empty if there is no copy.
   AttributesRef attributes_of(const ObjectId& id) const;
 
   // A whole copy of that put in the arena or the fallback file, which may be staged.
@@ -214,7 +216,8 @@ struct NodeParts {
   PutService* put_service = nullptr;
   ScopedPuts* answer_observer = nullptr;  // null unless a create in a scope is unanswered
 
-  // NodeCore sets these. Null: the node has none. A node without a cluster is alone.
+  // NodeCore sets these. Each is null if the node lacks that part. A node without a cluster is
+  // called alone.
   RangeService* ranges = nullptr;
   Lifetimes* lifetimes = nullptr;
   Journal* journal = nullptr;
@@ -260,7 +263,7 @@ class IoDriver {
  public:
   virtual ~IoDriver() = default;
 
-  // Takes up what the completions have left, and submits queued work.
+  // Processes the results of completions, and submits queued work.
   virtual void step(uint64_t /*now_ns*/) {}
   // Sends what this iteration posted, before the reactor sleeps.
   virtual void flush() {}

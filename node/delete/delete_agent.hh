@@ -82,7 +82,7 @@ class DeleteAgent : private directory::TopicListener {
   // Has all nodes remove the puts that a published one replaces. On kLimit, `done` is not called.
   Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
                            DoneCallback done);
-  // Open requests go to the new leader.
+  // Sends the open requests to the new leader.
   void on_welcome();
 
   void on_ticket_read(directory::NodeId reader, const ObjectId& id) { readers_.add(reader, id); }
@@ -97,7 +97,7 @@ class DeleteAgent : private directory::TopicListener {
     if (has_mail_) send();
   }
 
-  // In this node's journal, and in the leader's store.
+  // Counts the tombstones in this node's journal and in the leader's store.
   size_t tombstones() const { return parts_.tombstones->size() + membership_.owed_removals(); }
 
  private:

@@ -186,7 +186,7 @@ void LocalTombstones::sync_storage() {
     is_storage_late_ = !result;
     timer_.wake();
     if (!result) {
-      storage_retry_ns_ = timer_.now_ns() + kStoragePatienceNs;
+      storage_retry_ns_ = timer_.now_ns() + kStorageTimeoutNs;
       released_.insert(released_.end(), released.begin(), released.end());
       return;
     }
@@ -198,9 +198,9 @@ void LocalTombstones::sync_storage() {
 uint64_t LocalTombstones::due_ns(const Waiter& waiter) const {
   if (waiter.since_ns == 0) return 0;
   if (waiter.removal > synced_removal_ && !is_storage_late_ && waiter.write == 0) {
-    return waiter.since_ns + kStoragePatienceNs;
+    return waiter.since_ns + kStorageTimeoutNs;
   }
-  return waiter.write > answered_write_ ? waiter.since_ns + kJournalPatienceNs : 0;
+  return waiter.write > answered_write_ ? waiter.since_ns + kJournalTimeoutNs : 0;
 }
 
 void LocalTombstones::step(uint64_t now_ns) {
@@ -211,7 +211,7 @@ void LocalTombstones::step(uint64_t now_ns) {
   while (!waiters_.empty() && waiters_.front().since_ns != 0) {
     const Waiter& first = waiters_.front();
     const bool is_synced = first.removal <= synced_removal_;
-    if (!is_synced && now_ns >= first.since_ns + kStoragePatienceNs) is_storage_late_ = true;
+    if (!is_synced && now_ns >= first.since_ns + kStorageTimeoutNs) is_storage_late_ = true;
     if (is_storage_behind()) keep_waiting();
     if (due_ns(first) > now_ns) break;
     const bool is_durable = first.tombstones.empty() || (is_synced && are_all_stores_open()) ||
@@ -223,7 +223,7 @@ void LocalTombstones::step(uint64_t now_ns) {
   if (wants_storage_sync()) timer_.fire_by(storage_retry_ns_);
   if (waiters_.empty() && released_.empty()) return;
   timer_.watch();  // for a store that goes away or returns
-  timer_.fire_by(waiters_.empty() ? now_ns + kStoragePatienceNs : due_ns(waiters_.front()));
+  timer_.fire_by(waiters_.empty() ? now_ns + kStorageTimeoutNs : due_ns(waiters_.front()));
 }
 
 }  // namespace obj

@@ -32,13 +32,14 @@ class LocalTombstones : private RecordListener {
 
   // Loads the journal's tombstones, has `clock` observe them, and returns those that it has loaded.
   std::vector<directory::Tombstone> attach(Journal& journal, VersionClock& clock);
-  // Removes the records that they cover, also those that are found later.
+  // Removes the records that the tombstones cover, including records that are found later.
   void attach(Storage& storage);
 
-  // Calls `done` from its timer, in the order of the calls. True: no record that they cover
-  // can return, since storage has confirmed all removals so far or the journal has the tombstones.
+  // Calls `done` from its timer, in the order of the calls. Its argument is true if no record that
+  // the tombstones cover can return, since storage has confirmed all removals so far or the journal
+  // has the tombstones.
   void secure(std::vector<directory::Tombstone> tombstones, std::function<void(bool)> done);
-  // Those from the journal stay until they are released.
+  // A tombstone from the journal stays until one of these releases it.
   void release(const directory::Tombstone& tombstone);
   void release_all();
   bool covers(const SpillCopy& copy) const { return covering_key(copy).has_value(); }
@@ -62,10 +63,10 @@ class LocalTombstones : private RecordListener {
   bool may_return(const ObjectId& id) const;
 
  private:
-  // Of the tombstones that wait for storage.
+  // The limit on released tombstones that wait for storage.
   static constexpr size_t kReleasedMax = 1'000'000;
-  static constexpr uint64_t kStoragePatienceNs = 1'000'000'000;
-  static constexpr uint64_t kJournalPatienceNs = 3'000'000'000;
+  static constexpr uint64_t kStorageTimeoutNs = 1'000'000'000;
+  static constexpr uint64_t kJournalTimeoutNs = 3'000'000'000;
 
   struct Kept {
     directory::Tombstone tombstone;

@@ -25,8 +25,8 @@ directory::deletes::OwnCopy ObjectDeleter::make_way(const ObjectId& id) {
 
 void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replaced) {
   if (scope != Scope::kStorageOnly) {
-    const auto sight = parts_.storage != nullptr ? parts_.store.look_up(id) : std::nullopt;
-    if (sight && sight->is_being_spilled) tombstones_.note_removal(id);
+    const auto info = parts_.storage != nullptr ? parts_.store.look_up(id) : std::nullopt;
+    if (info && info->is_being_spilled) tombstones_.note_removal(id);
     if (parts_.cluster != nullptr) {
       // Other nodes may finish reading a copy that is replaced.
       ReplacedCopies& replaced = parts_.cluster->replaced();

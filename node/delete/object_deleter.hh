@@ -23,7 +23,7 @@ class ObjectDeleter {
   // The same for the puts that this one has replaced. Gets that wait go on with the new one.
   void delete_older(const directory::PutName& put);
 
-  // Frees the id for a replacing put, and returns what had it.
+  // Frees the id for a replacing put, and returns the put that had the id.
   directory::deletes::OwnCopy make_way(const ObjectId& id);
   directory::deletes::OwnCopy own_copy(const ObjectId& id) const;
   // For a node alone: calls `done`, perhaps at once, when no record that the tombstone covers can

@@ -49,16 +49,16 @@ std::string fingerprint_of(std::string_view secret) {
   return to_hex(digest);
 }
 
-Answer<void> Election::turn(uint64_t now_ns) { return tenure_ ? renew(now_ns) : campaign(); }
+Answer<void> Election::turn(uint64_t now_ns) { return leadership_ ? renew(now_ns) : campaign(); }
 
 void Election::resign() {
-  tenure_.reset();
+  leadership_.reset();
   if (lease_id_ != 0 && revoke()) lease_id_ = 0;
 }
 
 // If this fails, the next leader finds the store behind again.
 void Election::drop_identity() {
-  if (!tenure_) return;
+  if (!leadership_) return;
   const Json leads{{"key", encoded(prefix_ + kLeaderKey)},
                    {"target", "LEASE"},
                    {"lease", std::to_string(lease_id_)}};
@@ -91,7 +91,7 @@ Answer<Json> Election::look() {
 Answer<void> Election::campaign() {
   OBJ_TRY(const Json seen, look());
   if (!part_at(seen, "/kvs/0").is_null()) {
-    // The key may be ours from a tenure that has ended, or from a campaign whose answer was lost.
+    // The key may be ours from a term that has ended, or from a campaign whose answer was lost.
     if (lease_id_ == 0 || number_at(seen, "/kvs/0/lease") != lease_id_) return {};
     if (!revoke()) return {};
   }
@@ -123,7 +123,8 @@ Answer<void> Election::campaign() {
     return std::unexpected("etcd's key " + prefix_ + kIdentityKey +
                            " is not objd's; choose another etcd_prefix");
   }
-  tenure_ = {lease_id_, {.epoch = {*store, number_at(leader, "/create_revision")}, .until_ns = 0}};
+  leadership_ = {lease_id_,
+                 {.epoch = {*store, number_at(leader, "/create_revision")}, .until_ns = 0}};
   return {};
 }
 
@@ -134,12 +135,12 @@ Answer<void> Election::renew(uint64_t now_ns) {
           gateway_.call("lease/keepalive", {{"ID", std::to_string(lease_id_)}}));
   OBJ_TRY(const Json seen, read_leader());
   if (number_at(seen, "/kvs/0/lease") != lease_id_ ||
-      number_at(seen, "/kvs/0/create_revision") != tenure_->lease.epoch.term) {
-    tenure_.reset();
+      number_at(seen, "/kvs/0/create_revision") != leadership_->lease.epoch.term) {
+    leadership_.reset();
   } else if (number_at(renewed, "/result/header/raft_term") ==
              number_at(seen, "/header/raft_term")) {
     const uint64_t granted_s = std::min(number_at(renewed, "/result/TTL"), kLeaseSMax);
-    uint64_t& until_ns = tenure_->lease.until_ns;
+    uint64_t& until_ns = leadership_->lease.until_ns;
     until_ns = std::max(until_ns, now_ns + granted_s * kLeaseSecondNs);
   }
   return {};

@@ -15,8 +15,8 @@
 namespace obj::etcd {
 
 // One period in which the leader's key is this directory's.
-struct Tenure {
-  uint64_t lease_id = 0;     // etcd's; each tenure has another one
+struct Leadership {
+  uint64_t lease_id = 0;     // etcd's; each term has another one
   directory::Lease lease{};  // `until_ns` is 0 before the first renewal
 };
 
@@ -35,14 +35,14 @@ class Election {
         name_(std::move(name)),
         random_(random) {}
 
-  // Renews the tenure, or campaigns if nobody has one. It fails while the keys have another
+  // Renews the term, or campaigns if nobody has one. It fails while the keys have another
   // fingerprint. `now_ns` is read before the call.
   Answer<void> turn(uint64_t now_ns);
-  const std::optional<Tenure>& tenure() const { return tenure_; }
-  // Ends the tenure and lets a successor begin at once. If etcd cannot be told, a later turn tells
+  const std::optional<Leadership>& leadership() const { return leadership_; }
+  // Ends the term and lets a successor begin at once. If etcd cannot be told, a later turn tells
   // it, or the lease expires. REQUIRES: this directory has stopped leading.
   void resign();
-  // The next winner then gives the store a new identity. It does nothing once the tenure is over.
+  // The next winner then gives the store a new identity. It does nothing once the term is over.
   void drop_identity();
 
  private:
@@ -58,7 +58,7 @@ class Election {
   const std::string name_;
   uint64_t random_;
   uint64_t lease_id_ = 0;  // the last one that may hold the key
-  std::optional<Tenure> tenure_;
+  std::optional<Leadership> leadership_;
   bool is_foreign_ = false;  // at the last look
 };
 

@@ -27,8 +27,8 @@ namespace {
 
 // A lease lasts 2 s, so it survives several renewals that fail, and two members that hang.
 constexpr std::chrono::milliseconds kEtcdRenewalPause{250};
-constexpr etcd::HttpGateway::Patience kEtcdLeasePatience{200'000'000, 1'000'000'000};
-constexpr etcd::HttpGateway::Patience kEtcdLogPatience{500'000'000, 5'000'000'000};
+constexpr etcd::HttpGateway::Timeouts kEtcdLeaseTimeouts{200'000'000, 1'000'000'000};
+constexpr etcd::HttpGateway::Timeouts kEtcdLogTimeouts{500'000'000, 5'000'000'000};
 // Between a standby's looks at the leader's key, and after a failure.
 constexpr std::chrono::milliseconds kEtcdPollPause{100};
 // Between the updates of a standby's copy of the decisions.
@@ -50,14 +50,14 @@ std::expected<void, std::string> check_tls_files(const EtcdOptions& options) {
 }
 
 std::expected<std::unique_ptr<etcd::HttpGateway>, std::string> open_etcd_gateway(
-    const EtcdOptions& options, etcd::HttpGateway::Patience patience) {
+    const EtcdOptions& options, etcd::HttpGateway::Timeouts timeouts) {
   auto transport = s3::CurlTransport::create(
       options.ca_file,
       {.cert_file = options.cert_file, .key_file = options.key_file, .ignores_proxies = true});
   if (!transport) {
     return std::unexpected("etcd: no HTTP client: " + log::Field("", transport.error()).value);
   }
-  return std::make_unique<etcd::HttpGateway>(options.urls, std::move(*transport), patience);
+  return std::make_unique<etcd::HttpGateway>(options.urls, std::move(*transport), timeouts);
 }
 
 }  // namespace
@@ -69,16 +69,16 @@ class EtcdDecisionStore::Threads {
     uint64_t number = 0;
     std::vector<directory::Decision> changes{};
   };
-  // What belongs to one tenure.
-  struct Office {
-    etcd::Tenure tenure{};
-    bool is_over = false;    // the directory does not lead, and never will in this tenure
+  // What belongs to one term.
+  struct LeaderState {
+    etcd::Leadership leadership{};
+    bool is_over = false;    // the directory does not lead, and never will in this term
     bool is_behind = false;  // so the store needs a new identity
     bool is_loaded = false;
     std::vector<directory::Decision> loaded{};
     std::vector<Commit> commits{};
     uint64_t committed = 0;
-    std::string trouble{};
+    std::string error{};
   };
 
   Threads(std::unique_ptr<etcd::HttpGateway> lease_gateway,
@@ -98,9 +98,9 @@ class EtcdDecisionStore::Threads {
   // Under the mutex, which is never held during I/O.
   std::mutex mutex;
   std::condition_variable has_changed;
-  std::shared_ptr<Office> office;  // null: a standby
-  std::string lease_trouble;
-  std::string format_trouble;  // of the last load
+  std::shared_ptr<LeaderState> leading;  // null: a standby
+  std::string lease_error;
+  std::string format_error;  // of the last load
 
  private:
   using Lock = std::unique_lock<std::mutex>;
@@ -108,8 +108,8 @@ class EtcdDecisionStore::Threads {
 
   void hold_lease();
   void keep_logs();
-  void serve(Office& served, etcd::LogCopy& copy);
-  void write_commits(Office& served, etcd::FencedLog& log);
+  void serve(LeaderState& served, etcd::LogCopy& copy);
+  void write_commits(LeaderState& served, etcd::FencedLog& log);
   void announce();
 
   bool is_stopping_ = false;  // under the mutex
@@ -144,13 +144,13 @@ void EtcdDecisionStore::Threads::announce() {
 void EtcdDecisionStore::Threads::hold_lease() {
   Lock lock(mutex);
   while (!is_stopping_) {
-    if (office && office->is_over) {
-      const bool is_behind = std::exchange(office, nullptr)->is_behind;
+    if (leading && leading->is_over) {
+      const bool is_behind = std::exchange(leading, nullptr)->is_behind;
       lock.unlock();
       if (is_behind) election_.drop_identity();
       election_.resign();
       lock.lock();
-      if (!format_trouble.empty()) {
+      if (!format_error.empty()) {
         has_changed.wait_for(lock, kEtcdAbstention, [this] { return is_stopping_; });
       }
       continue;
@@ -158,26 +158,26 @@ void EtcdDecisionStore::Threads::hold_lease() {
     lock.unlock();
     const etcd::Answer<void> turned = election_.turn(monotonic_ns());
     lock.lock();
-    const std::optional<etcd::Tenure>& tenure = election_.tenure();
-    const bool has_won = tenure && !office;
-    if (has_won) office = std::make_shared<Office>();
-    if (tenure) office->tenure = *tenure;
-    if (office && !tenure) office->is_over = true;
-    const std::string trouble = turned ? "" : turned.error();
-    if (std::exchange(lease_trouble, trouble) != trouble || office) announce();
+    const std::optional<etcd::Leadership>& leadership = election_.leadership();
+    const bool has_won = leadership && !leading;
+    if (has_won) leading = std::make_shared<LeaderState>();
+    if (leadership) leading->leadership = *leadership;
+    if (leading && !leadership) leading->is_over = true;
+    const std::string cause = turned ? "" : turned.error();
+    if (std::exchange(lease_error, cause) != cause || leading) announce();
     if (has_won) continue;
-    has_changed.wait_for(lock, tenure && turned ? kEtcdRenewalPause : kEtcdPollPause,
-                         [this] { return is_stopping_ || (office && office->is_over); });
+    has_changed.wait_for(lock, leadership && turned ? kEtcdRenewalPause : kEtcdPollPause,
+                         [this] { return is_stopping_ || (leading && leading->is_over); });
   }
 }
 
 void EtcdDecisionStore::Threads::keep_logs() {
   etcd::LogCopy copy(*log_gateway_, prefix_);
-  const auto is_called = [this] { return is_stopping_ || (office && !office->is_over); };
+  const auto is_called = [this] { return is_stopping_ || (leading && !leading->is_over); };
   Lock lock(mutex);
   while (!is_stopping_) {
-    // Only a copy that was brought up to date during the tenure is complete.
-    const std::shared_ptr<Office> served = is_called() ? office : nullptr;
+    // Only a copy that was brought up to date during the term is complete.
+    const std::shared_ptr<LeaderState> served = is_called() ? leading : nullptr;
     lock.unlock();
     const etcd::Answer<void> copied = copy.catch_up();
     if (served && copied) serve(*served, copy);
@@ -185,35 +185,35 @@ void EtcdDecisionStore::Threads::keep_logs() {
     if (!served) {
       has_changed.wait_for(lock, kEtcdCopyPause, is_called);
     } else if (!copied) {
-      served->trouble = copied.error();
+      served->error = copied.error();
       announce();
       has_changed.wait_for(lock, kEtcdPollPause, [this] { return is_stopping_; });
     }
   }
 }
 
-void EtcdDecisionStore::Threads::serve(Office& served, etcd::LogCopy& copy) {
+void EtcdDecisionStore::Threads::serve(LeaderState& served, etcd::LogCopy& copy) {
   std::optional<etcd::PackedLog> packed = copy.take();
   std::vector<directory::Decision> entries;
   if (packed) entries = packed->entries();
   Lock lock(mutex);
-  served.trouble.clear();
+  served.error.clear();
   announce();
   if (!packed) {
-    format_trouble = "etcd has a value under " + prefix_ +
-                     " that this objd cannot read; upgrade objd, or choose another etcd_prefix";
+    format_error = "etcd has a value under " + prefix_ +
+                   " that this objd cannot read; upgrade objd, or choose another etcd_prefix";
     served.is_over = true;
     return;
   }
-  format_trouble.clear();
+  format_error.clear();
   served.loaded = std::move(entries);
   served.is_loaded = true;
-  etcd::FencedLog log(*log_gateway_, prefix_, served.tenure, std::move(*packed));
+  etcd::FencedLog log(*log_gateway_, prefix_, served.leadership, std::move(*packed));
   lock.unlock();
   write_commits(served, log);
 }
 
-void EtcdDecisionStore::Threads::write_commits(Office& served, etcd::FencedLog& log) {
+void EtcdDecisionStore::Threads::write_commits(LeaderState& served, etcd::FencedLog& log) {
   const auto has_ended = [&] { return is_stopping_ || served.is_over; };
   Lock lock(mutex);
   while (!has_ended()) {
@@ -225,7 +225,7 @@ void EtcdDecisionStore::Threads::write_commits(Office& served, etcd::FencedLog& 
     lock.lock();
     if (progress == Progress::kDeposed) served.is_over = true;
     served.committed = log.packed().committed();
-    served.trouble = progress ? "" : progress.error();
+    served.error = progress ? "" : progress.error();
     announce();
     if (!progress) {
       has_changed.wait_for(lock, kEtcdPollPause, has_ended);
@@ -241,8 +241,8 @@ std::expected<std::unique_ptr<EtcdDecisionStore>, std::string> EtcdDecisionStore
     const EtcdOptions& options, const std::string& secret, const std::string& name, uint64_t random,
     Reactor& reactor) {
   if (auto checked = check_tls_files(options); !checked) return std::unexpected(checked.error());
-  OBJ_TRY(auto for_lease, open_etcd_gateway(options, kEtcdLeasePatience));
-  OBJ_TRY(auto for_log, open_etcd_gateway(options, kEtcdLogPatience));
+  OBJ_TRY(auto for_lease, open_etcd_gateway(options, kEtcdLeaseTimeouts));
+  OBJ_TRY(auto for_log, open_etcd_gateway(options, kEtcdLogTimeouts));
   log::info("etcd_in_use", {{"etcd", join_list(options.urls)}, {"etcd_prefix", options.prefix}});
   std::unique_ptr<EtcdDecisionStore> store(
       new EtcdDecisionStore(std::make_unique<Threads>(std::move(for_lease), std::move(for_log),
@@ -265,50 +265,50 @@ void EtcdDecisionStore::step(uint64_t now_ns) {
   if (!threads_->has_news && now_ns < next_deadline_ns()) return;
   std::unique_lock lock(threads_->mutex);
   threads_->has_news = false;
-  Threads::Office* const office = threads_->office.get();
-  const bool may_lead = office != nullptr && office->is_loaded && !office->is_over;
-  const bool has_led = may_lead && lease_ && lease_->epoch == office->tenure.lease.epoch;
+  Threads::LeaderState* const leading = threads_->leading.get();
+  const bool may_lead = leading != nullptr && leading->is_loaded && !leading->is_over;
+  const bool has_led = may_lead && lease_ && lease_->epoch == leading->leadership.lease.epoch;
   lease_.reset();
-  if (may_lead && now_ns < office->tenure.lease.until_ns) {
-    lease_ = office->tenure.lease;
-    if (!has_led) loaded_ = std::move(office->loaded);
-    committed_ = std::max(committed_, office->committed);
+  if (may_lead && now_ns < leading->leadership.lease.until_ns) {
+    lease_ = leading->leadership.lease;
+    if (!has_led) loaded_ = std::move(leading->loaded);
+    committed_ = std::max(committed_, leading->committed);
   } else if (has_led) {
     // A late renewal must not revive the epoch.
-    office->is_over = true;
+    leading->is_over = true;
     threads_->has_changed.notify_all();
   }
-  std::string trouble = threads_->lease_trouble;
-  if (trouble.empty() && office != nullptr) trouble = office->trouble;
-  if (trouble.empty()) trouble = threads_->format_trouble;
+  std::string cause = threads_->lease_error;
+  if (cause.empty() && leading != nullptr) cause = leading->error;
+  if (cause.empty()) cause = threads_->format_error;
   lock.unlock();
-  set_trouble(trouble);
+  set_error(cause);
 }
 
 void EtcdDecisionStore::commit(const directory::Epoch& epoch, uint64_t number,
                                std::vector<directory::Decision> changes) {
   const std::lock_guard lock(threads_->mutex);
-  Threads::Office* const office = threads_->office.get();
-  if (office == nullptr || office->tenure.lease.epoch != epoch) return;
-  office->commits.push_back({number, std::move(changes)});
+  Threads::LeaderState* const leading = threads_->leading.get();
+  if (leading == nullptr || leading->leadership.lease.epoch != epoch) return;
+  leading->commits.push_back({number, std::move(changes)});
   threads_->has_changed.notify_all();
 }
 
 void EtcdDecisionStore::change_identity() {
   const std::optional<directory::Lease> ended = std::exchange(lease_, std::nullopt);
   const std::lock_guard lock(threads_->mutex);
-  Threads::Office* const office = threads_->office.get();
-  if (!ended || office == nullptr || office->tenure.lease.epoch != ended->epoch) return;
-  office->is_over = office->is_behind = true;
+  Threads::LeaderState* const leading = threads_->leading.get();
+  if (!ended || leading == nullptr || leading->leadership.lease.epoch != ended->epoch) return;
+  leading->is_over = leading->is_behind = true;
   threads_->has_changed.notify_all();
 }
 
-void EtcdDecisionStore::set_trouble(const std::string& trouble) {
-  if (std::exchange(trouble_, trouble).empty() == trouble.empty()) return;
-  if (trouble.empty()) {
+void EtcdDecisionStore::set_error(const std::string& cause) {
+  if (std::exchange(error_, cause).empty() == cause.empty()) return;
+  if (cause.empty()) {
     log::info("etcd_works_again");
   } else {
-    log::error("etcd_failed", {{"cause", trouble}, {"then", "the directory keeps trying"}});
+    log::error("etcd_failed", {{"cause", cause}, {"then", "the directory keeps trying"}});
   }
 }
 

@@ -41,14 +41,14 @@ class EtcdDecisionStore : public directory::DecisionStore, private FdHandler {
   uint64_t committed() const override { return committed_; }
   void change_identity() override;
   bool is_elected() const override { return true; }
-  std::string error() const override { return trouble_; }
+  std::string error() const override { return error_; }
 
  private:
   class Threads;
 
   EtcdDecisionStore(std::unique_ptr<Threads> threads, Reactor& reactor);
   void on_ready() override {}  // step() follows
-  void set_trouble(const std::string& trouble);
+  void set_error(const std::string& cause);
 
   const std::unique_ptr<Threads> threads_;
   Reactor& reactor_;
@@ -57,7 +57,7 @@ class EtcdDecisionStore : public directory::DecisionStore, private FdHandler {
   std::optional<directory::Lease> lease_;
   std::vector<directory::Decision> loaded_;
   uint64_t committed_ = 0;
-  std::string trouble_;
+  std::string error_;
 };
 
 }  // namespace obj

@@ -136,10 +136,10 @@ std::string FencedLog::key_of(uint64_t number) const {
 // The revision alone could match again in an etcd that has lost its data.
 Json FencedLog::fence() const {
   const std::string key = encoded(prefix_ + kLeaderKey);
-  const std::string term = std::to_string(tenure_.lease.epoch.term);
+  const std::string term = std::to_string(leadership_.lease.epoch.term);
   return Json::array(
       {{{"key", key}, {"target", "CREATE"}, {"create_revision", term}},
-       {{"key", key}, {"target", "LEASE"}, {"lease", std::to_string(tenure_.lease_id)}}});
+       {{"key", key}, {"target", "LEASE"}, {"lease", std::to_string(leadership_.lease_id)}}});
 }
 
 }  // namespace obj::etcd

@@ -26,7 +26,8 @@ class LogCopy {
   // Blocks. After a success during which nobody wrote, the copy is exact. An error keeps what has
   // been read.
   Answer<void> catch_up();
-  // Empties the copy. Nothing: it has a value that this objd does not understand.
+  // Returns the log and empties the copy. It returns nothing if the log has a value that this objd
+  // does not understand.
   std::optional<PackedLog> take();
 
  private:
@@ -49,14 +50,14 @@ class FencedLog {
   enum class Progress : uint8_t {
     kMore,     // call again
     kDone,     // all is written
-    kDeposed,  // the tenure is over
+    kDeposed,  // the term is over
   };
 
-  // REQUIRES: `packed` was read during the tenure.
-  FencedLog(Gateway& gateway, std::string prefix, const Tenure& tenure, PackedLog packed)
+  // REQUIRES: `packed` was read during the term.
+  FencedLog(Gateway& gateway, std::string prefix, const Leadership& leadership, PackedLog packed)
       : gateway_(gateway),
         prefix_(std::move(prefix)),
-        tenure_(tenure),
+        leadership_(leadership),
         packed_(std::move(packed)) {}
 
   // Blocks for one transaction. After an error, the next call repeats it.
@@ -73,9 +74,9 @@ class FencedLog {
 
   Gateway& gateway_;
   const std::string prefix_;
-  const Tenure tenure_;
+  const Leadership leadership_;
   PackedLog packed_;
-  uint64_t history_bytes_ = 0;  // written in this tenure, roughly
+  uint64_t history_bytes_ = 0;  // written in this term, roughly
   uint64_t compact_at_bytes_ = 1;
   bool has_told_of_sharing_ = false;
 };

@@ -64,8 +64,8 @@ uint64_t number_at(const Json& answer, const std::string& pointer) {
 }
 
 HttpGateway::HttpGateway(std::vector<std::string> urls,
-                         std::unique_ptr<s3::HttpTransport> transport, Patience patience)
-    : urls_(std::move(urls)), transport_(std::move(transport)), patience_(patience) {
+                         std::unique_ptr<s3::HttpTransport> transport, Timeouts timeouts)
+    : urls_(std::move(urls)), transport_(std::move(transport)), timeouts_(timeouts) {
   transport_->set_completions(*this);
 }
 
@@ -85,9 +85,9 @@ Answer<Json> HttpGateway::call(std::string_view path, const Json& request) {
                          .headers = {},
                          .body = {std::as_bytes(std::span(body))},
                          .into = {},
-                         .patience_ns = patience_.request_ns},
+                         .patience_ns = timeouts_.request_ns},
                         member);
-      ask_next_ns = now_ns + patience_.before_next_ns;
+      ask_next_ns = now_ns + timeouts_.before_next_ns;
     }
     pollfd readable{.fd = transport_->fd(), .events = POLLIN, .revents = 0};
     ::poll(&readable, 1, kGatewayTickMs);

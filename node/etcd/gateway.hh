@@ -63,14 +63,14 @@ inline std::string value_key(uint64_t number) {
 // Threads: call() on one at a time; set_interrupted() from any.
 class HttpGateway : public Gateway, private s3::HttpCompletions {
  public:
-  struct Patience {
+  struct Timeouts {
     uint64_t before_next_ns = 0;  // until the next member is asked as well
     uint64_t request_ns = 0;      // for each member
   };
 
   // REQUIRES: `urls` is not empty.
   HttpGateway(std::vector<std::string> urls, std::unique_ptr<s3::HttpTransport> transport,
-              Patience patience);
+              Timeouts timeouts);
 
   Answer<Json> call(std::string_view path, const Json& request) override;
   // While this is set, calls fail at once, the running one too.
@@ -82,7 +82,7 @@ class HttpGateway : public Gateway, private s3::HttpCompletions {
 
   const std::vector<std::string> urls_;
   const std::unique_ptr<s3::HttpTransport> transport_;
-  const Patience patience_;
+  const Timeouts timeouts_;
   std::atomic<bool> is_interrupted_ = false;
   size_t preferred_ = 0;
 

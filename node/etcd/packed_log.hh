@@ -41,7 +41,7 @@ class PackedLog {
   std::vector<directory::Decision> entries() const;
 
   void add(uint64_t commit, std::span<const directory::Decision> changes);
-  // The same until on_written(). Null: there is nothing to write.
+  // Returns the same write until on_written() is called, or null if there is nothing to write.
   const Write* next_write();
   void on_written();
   uint64_t committed() const { return committed_; }

@@ -38,13 +38,13 @@ DurableJournal::Outcome DurableJournal::Writer::write(uint64_t batch,
 }
 
 DurableJournal::DurableJournal(const std::string& path, TimerQueue& timers, Workers& workers,
-                               uint64_t lock_patience_ns, const WhyAway& why_away)
+                               uint64_t lock_timeout_ns, const WhyAway& why_away)
     : path_(path),
       writer_(std::make_shared<Writer>(JournalFile(path, why_away))),
       writes_(workers.open(JobKind::kMayHang, 1)),
       timer_(timers, [this](uint64_t now_ns) { step(now_ns); }) {
   JournalFile& file = writer_->file;
-  const uint64_t until_ns = monotonic_ns() + lock_patience_ns;
+  const uint64_t until_ns = monotonic_ns() + lock_timeout_ns;
   Result<void> loaded = file.load();
   const auto is_locked = [&] { return !loaded && loaded.error().code == ErrorCode::kExists; };
   if (is_locked()) log::info("journal_locked", {{"file", path}});
@@ -77,13 +77,13 @@ void DurableJournal::copy_entries() {
 }
 
 DurableJournal::~DurableJournal() {
-  constexpr std::chrono::seconds kPatience{3};
+  constexpr std::chrono::seconds kLastWriteTimeout{3};
   if (!changes_.empty() || !outcome_.result) hand_over();
   if (!is_writing()) return;
   std::promise<void> written;
   const std::future<void> all_written = written.get_future();
   writes_->post([promise = std::move(written)]() mutable { promise.set_value(); }, nullptr);
-  all_written.wait_for(kPatience);
+  all_written.wait_for(kLastWriteTimeout);
 }
 
 std::vector<JournalEntry> DurableJournal::load(JournalTable table) {

@@ -30,17 +30,18 @@ class DurableJournal : public Journal {
   static constexpr uint64_t kTimeoutNs = 5'000'000'000;
 
   // Reads the file; blocks. A file that cannot be used is logged, and fails sync(). It waits up to
-  // `lock_patience_ns` for another objd, such as the one that is being restarted, to let go of it.
+  // `lock_timeout_ns` for another objd, such as the one that is being restarted, to let go of it.
   DurableJournal(const std::string& path, TimerQueue& timers, Workers& workers,
-                 uint64_t lock_patience_ns = 0, const WhyAway& why_away = never_away);
+                 uint64_t lock_timeout_ns = 0, const WhyAway& why_away = never_away);
   // Takes over a file that has been read.
   DurableJournal(JournalFile loaded, TimerQueue& timers, Workers& workers);
   // Waits up to 3 s for the last changes to be written.
   ~DurableJournal() override;
 
-  // Not empty: another objd kept the file. The node must not start, since it lacks its tombstones.
+  // It is not empty if another objd has kept the file locked. The node must then not start, since
+  // it lacks its tombstones.
   const std::string& why_refused() const { return why_refused_; }
-  // As of the last sync(): the file has got entries that load() lacked.
+  // Whether the file had entries at the last sync() that load() did not return.
   bool has_found_entries() const { return has_found_entries_; }
 
   std::vector<JournalEntry> load(JournalTable table) override;

@@ -73,8 +73,8 @@ void JournalDecisionStore::commit(const directory::Epoch& /*epoch*/, uint64_t nu
 void JournalDecisionStore::step(uint64_t now_ns) {
   if (sync_ && sync_->has_ended) {
     const std::shared_ptr<Sync> ended = std::exchange(sync_, nullptr);
-    trouble_ = ended->failure;
-    if (trouble_.empty()) {
+    error_ = ended->failure;
+    if (error_.empty()) {
       committed_ = ended->number;
       if (written_ > committed_) start_sync();
     } else {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/journal/journal_decision_store.hh -- the DecisionStore of a directory that has no rival: it
-// keeps the decisions in a Journal. See docs/internals/decision_stores.md.
+// node/journal/journal_decision_store.hh -- the DecisionStore of a directory that needs no
+// election: it keeps the decisions in a Journal. See docs/internals/decision_stores.md.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@ class JournalDecisionStore : public directory::DecisionStore {
               std::vector<directory::Decision> changes) override;
   uint64_t committed() const override { return committed_; }
   bool is_elected() const override { return false; }
-  std::string error() const override { return trouble_; }
+  std::string error() const override { return error_; }
 
  private:
   // The journal's callback fills it in, perhaps after this store has gone.
@@ -55,7 +55,7 @@ class JournalDecisionStore : public directory::DecisionStore {
   uint64_t committed_ = 0;
   std::shared_ptr<Sync> sync_;  // at most one runs
   uint64_t retry_ns_ = kForeverNs;
-  std::string trouble_;
+  std::string error_;
 };
 
 }  // namespace obj

@@ -84,7 +84,7 @@ std::string journal_outside_storage(const NodeConfig& config, const char* servic
 JournalPaths journal_paths(const NodeConfig& config, const char* service_folder,
                            const WhyAway& why_away) {
   JournalPaths paths{.own = journal_path(config, service_folder, why_away)};
-  paths.lock_patience_ns = journal_lock_patience_ns(config, paths.own);
+  paths.lock_timeout_ns = journal_lock_timeout_ns(config, paths.own);
   if (!config.state_directory.empty()) return paths;
   for (const SpillPath& each : config.spill.directories) {
     if (each.is_bucket()) continue;
@@ -106,7 +106,7 @@ std::vector<std::string> decision_paths(const NodeConfig& config, const char* se
 }
 
 // A file server keeps the locks of a machine that has crashed until their lease ends.
-uint64_t journal_lock_patience_ns(const NodeConfig& config, const std::string& path) {
+uint64_t journal_lock_timeout_ns(const NodeConfig& config, const std::string& path) {
   const bool is_shared = std::ranges::any_of(config.spill.directories, [&](const SpillPath& each) {
     return each.is_shared && path.starts_with(each.path + '/');
   });
@@ -116,8 +116,8 @@ uint64_t journal_lock_patience_ns(const NodeConfig& config, const std::string& p
 NodeJournal::NodeJournal(const JournalPaths& paths, TimerQueue& timers, Workers& workers,
                          WhyAway why_away)
     : why_away_(std::move(why_away)),
-      own_(paths.own, timers, workers, paths.lock_patience_ns, why_away_),
-      timer_(timers, [this](uint64_t now_ns) { look_after_others(now_ns); }) {
+      own_(paths.own, timers, workers, paths.lock_timeout_ns, why_away_),
+      timer_(timers, [this](uint64_t now_ns) { check_other_journals(now_ns); }) {
   if (!why_refused().empty()) return;
   if (!paths.spare.empty()) spare_.emplace(paths.spare, timers, workers);
   load_at_start(paths.others);
@@ -206,7 +206,7 @@ void NodeJournal::sync(DoneCallback done) {
 }
 
 // By the first run of the timers, the owners of the tables have written what they merged.
-void NodeJournal::look_after_others(uint64_t now_ns) {
+void NodeJournal::check_other_journals(uint64_t now_ns) {
   for (std::string& path : std::exchange(merged_, {})) {
     own_.sync([path = std::move(path)](const Result<void>& result, const std::string&) {
       std::error_code ignored;

@@ -30,7 +30,7 @@ std::string journal_outside_storage(const NodeConfig& config, const char* servic
 
 struct JournalPaths {
   std::string own{};
-  uint64_t lock_patience_ns = 0;
+  uint64_t lock_timeout_ns = 0;
   // Where a start may have written while the directory of `own` was away.
   std::vector<std::string> others{};
   std::string spare{};  // outside storage; empty if there are no others
@@ -41,7 +41,7 @@ JournalPaths journal_paths(const NodeConfig& config, const char* service_folder,
 std::vector<std::string> decision_paths(const NodeConfig& config, const char* service_folder,
                                         const WhyAway& why_away = never_away);
 // How long to wait for the lock of the journal at `path`.
-uint64_t journal_lock_patience_ns(const NodeConfig& config, const std::string& path);
+uint64_t journal_lock_timeout_ns(const NodeConfig& config, const std::string& path);
 
 // Writes to one file. It takes over the entries of the files that earlier starts have written
 // elsewhere, and copies the tables that keep deleted objects away to a spare file.
@@ -70,7 +70,7 @@ class NodeJournal : public Journal {
  private:
   std::optional<JournalState> read(const std::string& path) const;
   void load_at_start(const std::vector<std::string>& others);
-  void look_after_others(uint64_t now_ns);
+  void check_other_journals(uint64_t now_ns);
 
   const WhyAway why_away_;
   DurableJournal own_;

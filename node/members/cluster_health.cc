@@ -8,7 +8,7 @@
 
 namespace obj {
 
-bool ClusterHealth::Trouble::has_grown(uint64_t count, uint64_t now_ns) {
+bool ClusterHealth::LastingCount::has_grown(uint64_t count, uint64_t now_ns) {
   above_since_ns_ = count > logged_ ? std::min(above_since_ns_, now_ns) : kForeverNs;
   logged_ = std::min(logged_, count);
   if (count == logged_ || now_ns - above_since_ns_ < kLastingNs) return false;

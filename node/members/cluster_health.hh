@@ -17,7 +17,7 @@ class ClusterHealth {
   // The next Health is from another directory, or from a new life of it.
   void on_new_directory() { is_same_directory_ = false; }
   void on_health(directory::Health health);
-  // Logs the troubles that have lasted. Call it several times a second.
+  // Logs the problems that have lasted. Call it several times a second.
   void check(uint64_t under_replicated, uint64_t now_ns);
 
   const directory::Health& last() const { return health_; }
@@ -26,7 +26,7 @@ class ClusterHealth {
 
  private:
   // A count that is worth a line when it has been above the last logged one for a while.
-  class Trouble {
+  class LastingCount {
    public:
     bool has_grown(uint64_t count, uint64_t now_ns);
     // True once, when a count that was logged is 0 again.
@@ -44,8 +44,8 @@ class ClusterHealth {
   directory::Health health_;
   bool is_same_directory_ = false;
   uint64_t losses_ = 0;
-  Trouble absent_;
-  Trouble under_replicated_;
+  LastingCount absent_;
+  LastingCount under_replicated_;
 };
 
 }  // namespace obj

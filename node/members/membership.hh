@@ -100,12 +100,12 @@ class Membership : private directory::TopicListener {
     if (puts_.empty()) timer_.wake();
     puts_.note_time(now_ns);
   }
-  // Call it on each tick. It follows the clocks, a lost leader, and storage that falls behind.
+  // Call it on each tick. It saves the clock, and notices a lost leader or slow storage.
   void keep_house() { timer_.wake(); }
 
   bool is_welcome() const { return directory_.has_leader() && stage_ >= Stage::kOwing; }
   bool is_admitted() const { return directory_.has_leader() && stage_ == Stage::kAdmitted; }
-  // It has applied the removals that it had missed.
+  // The node has applied the removals that it had missed.
   bool is_up_to_date() const { return directory_.has_leader() && stage_ >= Stage::kReviewing; }
   // The leader's clock shows at least this.
   Version leader_clock() const { return leader_clock_.now(); }
@@ -119,9 +119,10 @@ class Membership : private directory::TopicListener {
   // See membership::FlushWanted.
   void want_flush();
 
-  // The node serves nobody any more. One that leaves is no member afterwards.
+  // Tells the leader that this node stops serving. With `is_leaving`, it also ends its membership.
   void say_goodbye(bool is_leaving);
-  // Other nodes then wait for this node's objects. It is announcing until the leader's echo.
+  // Makes other nodes wait for this node's objects. is_announcing() is true until the leader has
+  // echoed the message.
   void announce_restart();
   bool is_announcing() const { return is_announcing_ && is_welcome(); }
   // A successor takes over the objects in memory, and must know which puts are unconfirmed.

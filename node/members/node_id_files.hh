@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/members/node_id_files.hh -- keeps the id that a node of a cluster was not given, so that it
+// node/members/node_id_files.hh -- stores the id of a node that has none configured, so that the id
 // outlasts a change of address. See "Identity" in docs/internals/leader.md.
 #pragma once
 
@@ -20,8 +20,8 @@ class NodeIdFiles {
   NodeIdFiles(const NodeConfig& config, std::string machine, const char* service_folder,
               const WhyAway& why_away = never_away);
 
-  // The id that an earlier start has saved. Else `derived`, which is node_id_for(), if the node may
-  // have been known by it. Else a new one.
+  // Returns the id that an earlier start has saved. Without one, it returns `derived`, which is
+  // node_id_for(), if the node may have been known by that, and otherwise a new id.
   uint32_t choose(uint32_t derived) const;
   // Logs a file that cannot be written. REQUIRES: no other objd uses the folders.
   void save(uint32_t id) const;
@@ -37,14 +37,15 @@ class NodeIdFiles {
   bool may_have_hidden_state_ = false;  // storage is shared or away
 };
 
-// What /etc/machine-id says. Empty: nothing, as in some containers.
+// The text of /etc/machine-id. It is empty in some containers.
 std::string machine_id();
 
-// The configured one. Else drawn from the address for other nodes, or without one from the machine
-// and the socket: the same after a restart, unless the port is the system's choice. Never 0.
+// Returns the configured id. Without one, it derives the id from the node's address, or else from
+// the machine id and the socket. The id is never 0. It is the same after a restart, unless the
+// system chooses the port.
 //
-// Without an id of the machine the socket has to be enough, which it is not where others write to
-// the same storage: then a sentence with cause and mend.
+// Without a machine id, only the socket tells nodes apart. That is not enough if other nodes write
+// to the same storage, so the call then fails with a sentence that has the cause and the fix.
 std::expected<uint32_t, std::string> node_id_for(const NodeConfig& config,
                                                  const std::string& machine);
 

@@ -144,11 +144,11 @@ void ReturnReview::forget_doubts() {
 // They are served until the answer comes, one round trip later. Pulls under way count too.
 void ReturnReview::list_served(bool with_doubted) {
   for (uint32_t slot = 0; slot < parts_.store.table().first_unused(); slot++) {
-    const auto sight = parts_.store.look_at_slot(slot);
-    if (!sight) continue;
-    const PutName put{sight->placement.id, sight->placement.version};
-    const bool is_pulled = sight->placement.role == CopyRole::kSecondary;
-    if (is_pulled || (with_doubted && sight->sealed && is_doubted(put))) queue_.push_back(put);
+    const auto info = parts_.store.look_at_slot(slot);
+    if (!info) continue;
+    const PutName put{info->placement.id, info->placement.version};
+    const bool is_pulled = info->placement.role == CopyRole::kSecondary;
+    if (is_pulled || (with_doubted && info->sealed && is_doubted(put))) queue_.push_back(put);
   }
   if (!with_doubted || parts_.storage == nullptr) return;
   for (const ObjectId& id : parts_.storage->list_cold()) {
@@ -262,11 +262,11 @@ void ReturnReview::release(const PutName& put) {
     pass_ns_ = std::min(pass_ns_, timer_.now_ns() + kFloorRepeatNs);
     return;
   }
-  const auto sight = parts_.store.look_up(put.id);
+  const auto info = parts_.store.look_up(put.id);
   const SpilledObject* const record =
       parts_.storage != nullptr ? parts_.storage->find(put.id) : nullptr;
-  const bool is_pulled = sight && sight->placement.role == CopyRole::kSecondary;
-  if (sight && !is_pulled && (!sight->sealed || sight->placement.version < put.version)) return;
+  const bool is_pulled = info && info->placement.role == CopyRole::kSecondary;
+  if (info && !is_pulled && (!info->sealed || info->placement.version < put.version)) return;
   if (record != nullptr && record->copy.version < put.version) return;
   if (is_pulled) parts_.deleter->delete_here(put.id, ObjectDeleter::Scope::kMemoryOnly);
   const auto held = parts_.store.withheld().find(put.id);
@@ -275,7 +275,7 @@ void ReturnReview::release(const PutName& put) {
     parts_.lifetimes->free_ended(put.id, put.version, held->data_bytes + held->metadata_bytes);
   } else if (const auto released = parts_.store.withheld().release(put.id)) {
     parts_.gets->on_sealed(*released);
-  } else if (record != nullptr || (sight && !is_pulled)) {
+  } else if (record != nullptr || (info && !is_pulled)) {
     parts_.store.withheld().remove(put.id);
   }
   parts_.admission.wake();
@@ -283,19 +283,19 @@ void ReturnReview::release(const PutName& put) {
 
 // A pulled copy is dropped, and so is the copy in memory of a record.
 void ReturnReview::withhold(const PutName& put) {
-  const auto sight = parts_.store.look_up(put.id);
-  const bool is_in_memory = sight && sight->placement.version == put.version;
+  const auto info = parts_.store.look_up(put.id);
+  const bool is_in_memory = info && info->placement.version == put.version;
   const SpilledObject* const record =
       parts_.storage != nullptr ? parts_.storage->find(put.id) : nullptr;
   if (record != nullptr && record->copy.version == put.version) {
     parts_.storage->withhold(put.id);
   } else if (!is_in_memory) {
     return;
-  } else if (sight->sealed && sight->placement.role == CopyRole::kPrimary) {
+  } else if (info->sealed && info->placement.role == CopyRole::kPrimary) {
     parts_.store.withheld().add(put.id);
   }
   // It also makes the gets look again that wait for the record.
-  if (is_in_memory || !sight) {
+  if (is_in_memory || !info) {
     parts_.deleter->delete_here(put.id, ObjectDeleter::Scope::kMemoryOnly);
   }
 }

@@ -23,7 +23,8 @@ namespace obj {
 // Lifetime: the parts must outlive it.  Threads: the reactor thread.
 class ReturnReview {
  public:
-  // Asks whether another member has each of up to 1,024 puts, and calls back once. Null: no answer.
+  // Asks whether another member has each of up to 1,024 puts, and calls back once. The argument is
+  // null if no answer came.
   using Confirmed = std::function<void(const std::vector<uint8_t>* confirmed)>;
   using Confirm = std::function<void(std::vector<directory::PutName>, Confirmed)>;
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/put/commit_agent.hh -- the node's side of Topic::kCommits: it speaks for this node's
-// staged puts, and stages and publishes those of others. See docs/internals/replace.md.
+// node/put/commit_agent.hh -- the node's side of Topic::kCommits: it reports this node's staged
+// puts to the leader, and stages and publishes those of others. See docs/internals/replace.md.
 #pragma once
 
 #include <cstddef>

@@ -32,7 +32,7 @@ class CreateService : private AdmissionListener {
   void put(RequestId request, const op::PutInline& put, std::span<const std::byte> staging);
   void seal(RequestId request, const op::Seal& seal);
   void abort(RequestId request, const op::Abort& abort);
-  // Does not answer. False: `request` is not a waiting create.
+  // Sends no answer. It returns false if `request` is not a waiting create.
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
@@ -54,7 +54,7 @@ class CreateService : private AdmissionListener {
   // rings, because a client can misbehave. See docs/internals/pin_protocol.md.
   static constexpr uint64_t kRescanNs = 10'000'000;
 
-  // True: this node cannot take such a put, and the request is answered.
+  // These return true if this node cannot take such a put. They have then answered the request.
   bool refuse_at_limit(RequestId request, const ObjectId& id);
   bool refuse(RequestId request, const AttributesRef& attributes);
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;

@@ -20,7 +20,7 @@
 
 namespace obj {
 
-// Of an exclusive put, or else of a replacing one.
+// What an exclusive or a replacing put asks of the leader.
 struct PutClaim {
   ObjectId id;
   bool is_replacing = false;

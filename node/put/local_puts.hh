@@ -57,7 +57,7 @@ class LocalPuts {
   // The newest withheld put, or the one with this version.
   [[nodiscard]] std::optional<LocalPut> withheld(const ObjectId& id, Version version = 0) const;
 
-  // The puts of all ids that are hidden for this reason.
+  // These three cover the puts of all ids.
   [[nodiscard]] uint64_t withheld_count() const {
     return store_.withheld().size() +
            (storage_ != nullptr ? storage_->withheld().totals().objects : 0);

@@ -52,9 +52,9 @@ void LocationReporter::report_sealed(const Placement& placement) {
 }
 
 std::optional<directory::CopyReport> LocationReporter::find_copy(const ObjectId& id) const {
-  if (const auto sight = parts_.store.look_up(id); sight && sight->sealed) {
-    return directory::held(id, shape_of(sight->placement, parts_.self),
-                           sealed_copy(sight->placement));
+  if (const auto info = parts_.store.look_up(id); info && info->sealed) {
+    return directory::held(id, shape_of(info->placement, parts_.self),
+                           sealed_copy(info->placement));
   }
   const SpilledObject* const record = parts_.find_record(id);
   if (record == nullptr) return std::nullopt;

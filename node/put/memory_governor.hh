@@ -28,7 +28,7 @@ class MemoryGovernor : private directory::TopicListener {
 
   explicit MemoryGovernor(NodeParts& parts);
 
-  // Without it, only directories limit the node.
+  // Without this call, only the directories' notices limit the node.
   void set_limit(MemoryLimit& limit) {
     limit_ = &limit;
     headroom_ = Headroom(limit_);
@@ -36,17 +36,18 @@ class MemoryGovernor : private directory::TopicListener {
   // Listens for the notices of directories that are short of memory.
   void attach(directory::DirectoryClient& client) { client.listen(directory::Topic::kRoom, *this); }
 
-  // Call it before each create of a client. It evicts where it must. False: refuse the create.
+  // Call it before each create of a client. It evicts objects if necessary. If it returns false,
+  // the caller must refuse the create.
   [[nodiscard]] bool admits(const ObjectId& id);
   // A sentence with the cause, after admits() has returned false.
   [[nodiscard]] std::string why_refused() const;
 
   // A directory repeats its notice for as long as its pressure lasts.
   void on_notice(size_t directory, Pressure pressure);
-  // Pulls, spills and the directory's thread take memory too.
+  // Call it on each tick, because pulls, spills and the directory's thread take memory too.
   void keep_house();
 
-  // Null: there is none.
+  // Returns null if the node has no limit.
   [[nodiscard]] const MemoryLimit* limit() const { return limit_; }
   [[nodiscard]] const Counters& counters() const { return counters_; }
 

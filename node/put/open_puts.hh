@@ -42,7 +42,7 @@ struct PutFailure {
   std::string why{};
 };
 
-// It needs other nodes or storage after it is filled.
+// Whether a put needs other nodes or storage after it is filled.
 inline bool needs_copies(const AttributesRef& attributes) {
   return attributes && (attributes->replicas > 1 || attributes->is_durable);
 }
@@ -92,7 +92,7 @@ struct OpenPut {
 class OpenPuts {
  public:
   // Copying and writing get this long whatever the put's timeout. It covers a new directory's grace
-  // period and the reconciler's patience.
+  // period and the time for which the reconciler retries.
   static constexpr uint64_t kLeastNs = 6'000'000'000;
   // With kLeastNs this stays below the 10 s that libobj waits beyond a put's deadline.
   static constexpr uint64_t kRemovalNs = 3'000'000'000;
@@ -103,7 +103,7 @@ class OpenPuts {
 
   OpenPut& add(const FilledPut& filled, const Placement& object, OpenPut::Stage stage);
   void erase(const OpenPut& put);
-  // Null: there is none, or it is in another stage.
+  // Returns null if there is no such put, or if it is in another stage.
   OpenPut* find(const OpenPut::Key& key, std::optional<OpenPut::Stage> stage = std::nullopt);
   OpenPut* find(RequestId request);
   // The oldest put of the id that matches.
@@ -112,10 +112,11 @@ class OpenPuts {
   void for_each(const std::function<void(OpenPut&)>& visit);
   // The put is checked in this iteration or the next.
   void check_soon(const OpenPut& put);
-  // Of the replacing puts that are not published. A scope's quota counts them.
+  // The bytes of the replacing puts that are not published. A scope's quota counts them.
   [[nodiscard]] uint64_t unpublished_bytes(ScopeId scope) const;
 
-  // Takes note of a shortage. Otherwise it returns the end of the copies, which may be a success.
+  // Records a shortage and returns nothing. For other news it returns how the copying has ended,
+  // which may be a success.
   std::optional<PutFailure> take_news(OpenPut& put, const PutNews& news) const;
   // Why the put may wait for its copies no longer.
   [[nodiscard]] std::optional<PutFailure> overdue(const OpenPut& put) const;

@@ -22,7 +22,8 @@ class PutService {
   Replacer& replacer() { return replacer_; }
   // This node's copy of the id was deleted.
   void on_deleted(const ObjectId& id);
-  // A put hears of any number of shortages, and then of the end. A failure removes nothing.
+  // Delivers news about a put's replicas: any number of shortages, and then the result. A failure
+  // does not itself remove copies.
   void on_news(const ObjectId& id, uint32_t origin, const PutNews& news);
   // The leader has admitted this node. It forgets a node's requests with its connection.
   void on_admitted();
@@ -35,7 +36,7 @@ class PutService {
   // Ends every put and seal. The client of an object with attributes also accepts a later answer,
   // or a failure with a message, and may cancel meanwhile.
   void add(const FilledPut& filled);
-  // The put answers by itself, once its copies are dealt with. Unknown request: no effect.
+  // The put is answered later, when its copies have been dealt with. An unknown request is ignored.
   void cancel(RequestId request);
   // The session's puts that are sealed or committed go on, but wait for no further node or room.
   void end_session(SessionId session);

@@ -32,7 +32,7 @@ class Replacer {
   void on_stored(const PutName& name, const Result<void>& result, const std::string& why);
   void on_published(const Placement& object, const directory::deletes::OwnCopy& replaced);
   void on_dropped(const PutName& name);
-  // Acts on its turn, its deadline and its cancellation.
+  // Starts the put if it is first in line, and ends it if it is overdue or cancelled.
   void check(OpenPut& put);
 
  private:

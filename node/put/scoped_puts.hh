@@ -37,7 +37,7 @@ class ScopedPuts {
   void on_filled(SessionId session, ObjectRef ref) {
     if (!unsealed_.empty()) release_unsealed(session, ref);
   }
-  // Does not answer. False: `request` does not wait here.
+  // Sends no answer. It returns false if `request` does not wait here.
   bool cancel(RequestId request);
   void end_session(SessionId session);
   // Hears of answers before they are sent. `placement` is null unless the answer tells one.

@@ -29,7 +29,7 @@ class StagedFetches : private ReadCompletions, private AdmissionListener {
 
   // REQUIRES: the put is neither staged nor being fetched.
   void start(const directory::commits::Stage& order);
-  // OnEnded is not called. Not being fetched: no effect.
+  // Does not call OnEnded. It does nothing if the put is not being fetched.
   void cancel(const directory::PutName& put);
   [[nodiscard]] size_t reads_in_flight() const { return posts_.size(); }
 

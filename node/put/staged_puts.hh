@@ -27,7 +27,7 @@ class StagedPuts {
   // Takes a filled object over as that put. REQUIRES: StagedObjects::find(), and !find() of the
   // put.
   Placement add(ObjectRef ref, Version version, uint32_t origin);
-  // Null: there is none.
+  // Returns null if the put is not staged.
   [[nodiscard]] const Placement* find(const PutName& put) const;
   [[nodiscard]] std::vector<Placement> of(const ObjectId& id) const;
   [[nodiscard]] std::vector<PutName> all() const;
@@ -37,10 +37,11 @@ class StagedPuts {
   // REQUIRES: it is staged, and the node has storage.
   void store(const PutName& put, DoneCallback done);
 
-  // In one step, it takes the place of the put that has the id. Nothing: it is not staged, or the
-  // index has no room for it, and it was dropped.
+  // Atomically replaces the put that has the id. It returns nothing if the put is not staged, or if
+  // it was dropped because the index has no room.
   std::optional<Placement> publish(const PutName& put);
-  // Not staged: no effect. `keeps_record`: its record is treated as one that has turned up.
+  // Does nothing if the put is not staged. With `keeps_record`, storage treats the put's record as
+  // one that it has newly found.
   void drop(const PutName& put, bool keeps_record = false);
   // The same, but its memory is the caller's again, who must add() it or drop it from the store.
   void take_back(const PutName& put);

@@ -234,10 +234,10 @@ replication::Request Drainer::request_for(const Item& item) const {
       .id = item.id, .origin = item.origin, .purpose = item.purpose, .may_evict = may_evict_};
   const auto put = parts_.held_put(item.id);
   if (item.purpose != Purpose::kDrain || !put) return request;
-  const auto sight = parts_.store.look_up(item.id);
+  const auto info = parts_.store.look_up(item.id);
   request.replicas = put->attributes->replicas;
   request.terms.must_store = parts_.find_record(item.id) != nullptr;
-  request.terms.must_keep = put->attributes.is_kept() || (sight && sight->is_kept);
+  request.terms.must_keep = put->attributes.is_kept() || (info && info->is_kept);
   return request;
 }
 

@@ -49,7 +49,7 @@ class Drainer {
         timer_(timer),
         listed_(0, SeededIdHash{seed}) {}
 
-  // See Replication.
+  // Replication::start_drain() and cancel_drain() call these two.
   void start(bool may_evict, uint64_t now_ns);
   void cancel();
   const DrainStatus& status() const { return status_; }

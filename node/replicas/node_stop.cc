@@ -66,9 +66,9 @@ void NodeStop::find_losses() {
   const Replication& replication = objects_.replication();
   for (uint32_t slot = 0; slot < parts_.store.table().first_unused(); slot++) {
     if (!replication.host().is_foreign(slot)) continue;
-    const auto sight = parts_.store.look_at_slot(slot);
-    if (!sight || !sight->is_kept || parts_.find_record(sight->placement.id) != nullptr) continue;
-    const Placement& object = sight->placement;
+    const auto info = parts_.store.look_at_slot(slot);
+    if (!info || !info->is_kept || parts_.find_record(info->placement.id) != nullptr) continue;
+    const Placement& object = info->placement;
     unstored_.push_back({object, !is_after_drain_ && object.attributes->replicas == 1});
   }
   if (!objects_.membership().is_admitted()) return;
@@ -107,7 +107,7 @@ std::vector<Placement> NodeStop::losses() const {
   return lost;
 }
 
-bool NodeStop::tell_losses() const {
+bool NodeStop::log_losses() const {
   const std::vector<Placement> lost = losses();
   if (lost.empty()) return true;
   for (const Placement& each : std::span(lost).first(std::min(lost.size(), kLossesNamedMax))) {

@@ -36,10 +36,10 @@ class NodeStop {
   [[nodiscard]] bool is_finding_losses() const;
   // The kept objects of other nodes' puts that end with this node.
   [[nodiscard]] std::vector<Placement> losses() const;
-  // Names them in the log. True: there are none.
-  [[nodiscard]] bool tell_losses() const;
+  // Logs the lost objects. It returns true if there are none.
+  [[nodiscard]] bool log_losses() const;
 
-  // True: the node leaves the cluster, since it has nothing to return with.
+  // Returns true if the node leaves the cluster, since it has nothing to return with.
   bool say_goodbye();
 
  private:

@@ -25,7 +25,7 @@ constexpr uint64_t kGiverReplanNs = 10'000'000;
 // After a look that found no cache object to offer.
 constexpr uint64_t kLookAheadNs = 1'000'000;
 // A move that is slower than 100 MB/s does not count as progress.
-constexpr uint64_t kPatienceNsEachByte = 10;
+constexpr uint64_t kStallNsEachByte = 10;
 // Kept objects leave this much beyond the need, so that small puts do not each wait for a move.
 constexpr uint64_t kKeptAheadShare = 128;
 constexpr uint64_t kKeptAheadBytesMax = uint64_t{256} << 10;
@@ -33,7 +33,7 @@ constexpr uint64_t kKeptAheadBytesMax = uint64_t{256} << 10;
 constexpr uint32_t kRescueLooksMax = 1 << 16;
 // A refusal in spite of room usually has a cause that passes, such as a report that is under way.
 constexpr uint64_t kRescueRetryNs = 50'000'000;
-constexpr uint64_t kRescueHopeNs = 500'000'000;
+constexpr uint64_t kRescueRetryForNs = 500'000'000;
 
 uint64_t memory_of(const Placement& object) { return Footprint::padded(extent_bytes(object)); }
 
@@ -108,7 +108,7 @@ void PoolGiver::on_declined(const replication::Declined& declined) {
   const auto put = parts_.held_put(declined.id);
   if (!put || put->origin != declined.origin) return;
   // The nodes with room may all have a replica.
-  if (rescue_ && has_room && put->attributes->replicas == 1) rescue_->has_hope = true;
+  if (rescue_ && has_room && put->attributes->replicas == 1) rescue_->may_retry = true;
   counters_.declined++;
   if (!vacancy_) refused_since_ns_ = now_ns();
   vacancy_ = declined.vacancy;
@@ -196,7 +196,7 @@ void PoolGiver::set_waiting(bool do_allocations_wait) {
 void PoolGiver::check_progress() {
   if (!link_.has_pool()) return start_over();
   timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
-  if (now_ns() >= progress_ns_ + kPatienceNs + leaving_.bytes * kPatienceNsEachByte) rest();
+  if (now_ns() >= progress_ns_ + kStallNs + leaving_.bytes * kStallNsEachByte) rest();
 }
 
 void PoolGiver::rest() {
@@ -239,7 +239,7 @@ bool PoolGiver::give_droppable(const Admission::Demand& demand) {
     choice.gained.bytes = 0;
     store.room().visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
   }
-  wants_headroom_ = wants_headroom_ && choice.last == Fate::kLater;
+  wants_headroom_ = wants_headroom_ && choice.last == OfferState::kLater;
   if (!open_.empty()) return true;
   if (choice.has_victim) look_ahead_ns_ = now_ns() + (choice.last ? kLookAheadNs : kGiverReplanNs);
   // Allocations have had their try, so what is free or could be evicted has not been enough.
@@ -258,7 +258,7 @@ bool PoolGiver::choose(const ColdObject& cold, Choice& choice) {
   choice.gained = choice.gained + Space{memory_of(object), 1};
   if (!cold.is_only_copy) return true;
   choice.last = offer(object, guest_of(object));
-  return choice.last == Fate::kLeaving || refused_.contains(object.id);
+  return choice.last == OfferState::kLeaving || refused_.contains(object.id);
 }
 
 // Only as many leave as the waiting puts need, or the first get that cannot be admitted.
@@ -290,8 +290,8 @@ void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<B
     const Space after = gained + Space{memory_of(object), 1};
     if (need.fits_into(gained) && after.bytes > need.bytes + ahead_bytes) return false;
     if (cold.is_pinned || open_.contains(object.id)) return true;
-    const Fate fate = offer(object, guest_of(object));
-    if (fate != Fate::kLeaving) return fate == Fate::kUnwanted;
+    const OfferState fate = offer(object, guest_of(object));
+    if (fate != OfferState::kLeaving) return fate == OfferState::kUnwanted;
     gained = after;
     return true;
   });
@@ -305,7 +305,7 @@ Space PoolGiver::room_beside_kept(const ObjectId& first) {
   const bool is_overdue = now_ns() >= blocked_since_ns_ + kKeptGraceNs;
   if (is_overdue && now_ns() >= budget.counted_at_ns() + kGiverReplanNs) {
     budget.count_views(now_ns());
-    viewed_until_ns_ = now_ns() + kPatienceNs;
+    viewed_until_ns_ = now_ns() + kStallNs;
   }
   if (is_overdue) return budget.room();
   const Space pinned = space_of(store.ledger().owner_pinned) - space_of(store.held());
@@ -322,7 +322,7 @@ bool PoolGiver::divert(const Placement& object) {
   replication::Guest guest = guest_of(object);
   guest.has_disk = true;
   is_due_ = true;
-  return offer(object, guest) != Fate::kUnwanted;
+  return offer(object, guest) != OfferState::kUnwanted;
 }
 
 // ---- a stop -------------------------------------------------------------------------------------
@@ -335,8 +335,8 @@ void PoolGiver::rescue() {
   if (now_ns() < round.begin_ns || (round.is_of_kept && !walk(round))) return;
   if (std::exchange(round.is_of_kept, false)) round.slot = 0;
   if (!walk(round) || parts_.store.ledger().being_spilled.objects > 0) return;
-  if (round.has_changed) hope_until_ns_ = now_ns() + kRescueHopeNs;
-  const bool may_help = round.has_changed || (round.has_hope && now_ns() < hope_until_ns_);
+  if (round.has_changed) retry_until_ns_ = now_ns() + kRescueRetryForNs;
+  const bool may_help = round.has_changed || (round.may_retry && now_ns() < retry_until_ns_);
   if (!round.has_found || !may_help) return rescue_.reset();
   round = {.begin_ns = round.has_changed ? 0 : now_ns() + kRescueRetryNs};
   vacancy_.reset();
@@ -352,29 +352,29 @@ bool PoolGiver::walk(Round& round) {
       timer_.wake();
       return false;
     }
-    const auto sight = store.look_at_slot(round.slot);
-    if (!sight || !sight->sealed || sight->placement.role != CopyRole::kPrimary) continue;
-    if (sight->is_kept != round.is_of_kept || parts_.find_record(sight->placement.id)) continue;
+    const auto info = store.look_at_slot(round.slot);
+    if (!info || !info->sealed || info->placement.role != CopyRole::kPrimary) continue;
+    if (info->is_kept != round.is_of_kept || parts_.find_record(info->placement.id)) continue;
     round.has_found = true;
-    if (rescue_object(*sight, round.stored) == Fate::kLater) return false;
+    if (rescue_object(*info, round.stored) == OfferState::kLater) return false;
   }
   return open_.empty();
 }
 
 // A guest leaves also if storage would keep it, since its users need it while this node is down.
-PoolGiver::Fate PoolGiver::rescue_object(const ObjectInfo& sight, const StoredAtStop& stored) {
-  const Placement& object = sight.placement;
+PoolGiver::OfferState PoolGiver::rescue_object(const ObjectInfo& info, const StoredAtStop& stored) {
+  const Placement& object = info.placement;
   Storage* const storage = parts_.storage;
-  if (sight.is_being_spilled) return Fate::kUnwanted;
+  if (info.is_being_spilled) return OfferState::kUnwanted;
   const bool is_for_storage = storage != nullptr && !host_.is_guest(object.ref.slot) &&
-                              (sight.is_kept ? stored.kept : stored.others);
+                              (info.is_kept ? stored.kept : stored.others);
   if (is_for_storage && !open_.contains(object.id) && storage->room_bytes() > 0) {
     storage->spiller().request(object.id, [](const Result<void>&, const std::string&) {});
-    return Fate::kUnwanted;
+    return OfferState::kUnwanted;
   }
   replication::Guest guest = guest_of(object);
-  guest.is_kept = sight.is_kept;
-  guest.has_disk = !sight.is_kept;  // so it takes only free memory
+  guest.is_kept = info.is_kept;
+  guest.has_disk = !info.is_kept;  // so it takes only free memory
   guest.is_rescued = true;
   return offer(object, guest);
 }
@@ -384,9 +384,9 @@ PoolGiver::Fate PoolGiver::rescue_object(const ObjectInfo& sight, const StoredAt
 // A node with storage never drops a plain object, so its host must not either.
 replication::Guest PoolGiver::guest_of(const Placement& object) const {
   const ObjectStore& store = parts_.store;
-  const auto sight = store.look(object.ref);
+  const auto info = store.look(object.ref);
   const bool is_cache = object.attributes.is_cache();
-  const bool is_kept = (sight && sight->is_kept) || (parts_.storage != nullptr && !is_cache);
+  const bool is_kept = (info && info->is_kept) || (parts_.storage != nullptr && !is_cache);
   const ScopeId scope = object.attributes->scope;
   return {.bytes = memory_of(object),
           .age_ns = store.uses().age_ns(object.ref).value_or(0),
@@ -396,18 +396,18 @@ replication::Guest PoolGiver::guest_of(const Placement& object) const {
           .quota_bytes = scope != kNoScope ? parts_.lifetimes->quota_of(scope) : 0};
 }
 
-PoolGiver::Fate PoolGiver::offer(const Placement& object, const replication::Guest& guest) {
-  if (open_.contains(object.id)) return Fate::kLeaving;
+PoolGiver::OfferState PoolGiver::offer(const Placement& object, const replication::Guest& guest) {
+  if (open_.contains(object.id)) return OfferState::kLeaving;
   const bool may_fit = !vacancy_ || fit_of(aged(*vacancy_, now_ns() - vacancy_ns_), guest) !=
                                         replication::Fit::kNone;
   const bool is_stored =
       (object.attributes.is_durable() && !guest.is_rescued) || parts_.find_record(object.id);
-  needed_until_ns_ = now_ns() + kPatienceNs;
+  needed_until_ns_ = now_ns() + kStallNs;
   if (!may_fit || is_stored || !link_.has_pool() || refused_.contains(object.id) ||
       parts_.cluster->directory().is_deleting(object.id)) {
-    return Fate::kUnwanted;
+    return OfferState::kUnwanted;
   }
-  if (!has_window(guest.bytes)) return Fate::kLater;
+  if (!has_window(guest.bytes)) return OfferState::kLater;
   if (open_.empty()) progress_ns_ = now_ns();
   const uint32_t origin = shape_of(object, parts_.self).origin;
   open_.emplace(object.id, OpenOffer{origin, guest.bytes, guest.is_kept, guest.is_cache});
@@ -415,7 +415,7 @@ PoolGiver::Fate PoolGiver::offer(const Placement& object, const replication::Gue
   if (guest.is_kept) leaving_kept_ = leaving_kept_ + Space{guest.bytes, 1};
   link_.send(replication::Offer{object.id, origin, guest});
   timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
-  return Fate::kLeaving;
+  return OfferState::kLeaving;
 }
 
 bool PoolGiver::has_window(uint64_t bytes) const {

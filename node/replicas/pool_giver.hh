@@ -72,7 +72,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
  public:
   // Allocations stop waiting when no object has left for this long, plus 10 ns for each byte that
   // is on its way. They then do not wait for kRestNs, unless an object leaves.
-  static constexpr uint64_t kPatienceNs = 1'000'000'000;
+  static constexpr uint64_t kStallNs = 1'000'000'000;
   static constexpr uint64_t kRestNs = 10'000'000'000;
   // How long the vacancy in a refusal is believed.
   static constexpr uint64_t kRefusalNs = 200'000'000;
@@ -103,7 +103,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   // Why other nodes make no room for a put, as a clause. Empty: they are not the cause.
   [[nodiscard]] std::string why_no_help() const;
   [[nodiscard]] const GiverCounters& counters() const { return counters_; }
-  // Without cache objects: a put of one must expect that the last one has gone.
+  // It omits cache objects, since a put of one must expect that the previous put has gone.
   [[nodiscard]] const GivenIds& given_ids() const { return given_ids_; }
   void forget_given(const ObjectId& id) { given_ids_.erase(id); }
 
@@ -115,7 +115,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
     bool is_cache;
   };
   // What has become of an object that should leave.
-  enum class Fate : uint8_t { kLeaving, kLater, kUnwanted };
+  enum class OfferState : uint8_t { kLeaving, kLater, kUnwanted };
   // One walk from the coldest object on.
   struct Choice {
     // The memory up to which cache objects leave, and other only copies.
@@ -123,7 +123,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
     Space for_others{};
     Space gained{};  // is free, or will be
     bool has_victim = false;
-    std::optional<Fate> last{};  // of the only copies
+    std::optional<OfferState> last{};  // of the only copies
   };
   // A round walks over all slots twice: for the kept objects, and for the others.
   struct Round {
@@ -133,7 +133,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
     uint32_t slot = 0;
     bool has_found = false;    // an object that the stop would lose
     bool has_changed = false;  // something, so that the next round may end differently
-    bool has_hope = false;     // a kept object was declined although a node has room for it
+    bool may_retry = false;    // a kept object was declined although a node has room for it
   };
 
   [[nodiscard]] uint64_t now_ns() const { return parts_.timers.now_ns(); }
@@ -153,9 +153,9 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   [[nodiscard]] bool divert(const Placement& object);
   void rescue();
   [[nodiscard]] bool walk(Round& round);
-  [[nodiscard]] Fate rescue_object(const ObjectInfo& sight, const StoredAtStop& stored);
+  [[nodiscard]] OfferState rescue_object(const ObjectInfo& info, const StoredAtStop& stored);
   [[nodiscard]] replication::Guest guest_of(const Placement& object) const;
-  Fate offer(const Placement& object, const replication::Guest& guest);
+  OfferState offer(const Placement& object, const replication::Guest& guest);
   [[nodiscard]] bool has_window(uint64_t bytes) const;
   void close(std::map<ObjectId, OpenOffer>::iterator offer);
   void set_waiting(bool do_allocations_wait);
@@ -190,7 +190,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   uint64_t viewed_until_ns_ = 0;  // the last count of views is believed until then
 
   std::optional<Round> rescue_;
-  uint64_t hope_until_ns_ = 0;
+  uint64_t retry_until_ns_ = 0;
   GivenIds given_ids_;
   GiverCounters counters_;
 };

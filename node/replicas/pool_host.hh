@@ -40,7 +40,8 @@ class PoolHost : private ChangeListener {
   [[nodiscard]] replication::Vacancy vacancy() const;
   // Whether the node should pull the guest.
   [[nodiscard]] replication::Fit fit(const replication::Guest& guest) const;
-  // Makes the sealed copy a primary of the guest's age. Nothing: the node cannot take it any more.
+  // Makes the sealed copy a primary of the guest's age. It returns nothing if the node cannot take
+  // the copy any more.
   [[nodiscard]] std::optional<Placement> take(const Placement& copy,
                                               const replication::Guest& guest);
 

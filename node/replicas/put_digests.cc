@@ -19,7 +19,7 @@ constexpr uint64_t kDigestSliceBytes = uint64_t{1} << 20;
 // A create that needs the pinned memory waits for one job.
 constexpr int kDigestSlicesAJob = 16;
 // For a restore to get its memory.
-constexpr uint64_t kDigestPatienceNs = 5'000'000'000;
+constexpr uint64_t kDigestTimeoutNs = 5'000'000'000;
 constexpr uint64_t kDigestPollNs = 1'000'000;
 
 ObjectId hash_of_bytes(std::span<const std::byte> bytes) {
@@ -44,11 +44,11 @@ void PutDigests::step(uint64_t now_ns) {
     return finish(std::nullopt);
   }
   if (task.is_whole) return finish(task.digest);
-  const auto sight = parts_.store.look_up(task.id);
-  if (sight || task.give_up_ns == kForeverNs) task.give_up_ns = now_ns + kDigestPatienceNs;
-  if (sight && sight->sealed && !sight->placement.is_moving) return hash(task, sight->placement);
+  const auto info = parts_.store.look_up(task.id);
+  if (info || task.give_up_ns == kForeverNs) task.give_up_ns = now_ns + kDigestTimeoutNs;
+  if (info && info->sealed && !info->placement.is_moving) return hash(task, info->placement);
   if (now_ns >= task.give_up_ns) return finish(std::nullopt);
-  if (!sight && task.hashed_bytes != task.restored_at) {
+  if (!info && task.hashed_bytes != task.restored_at) {
     task.restored_at = task.hashed_bytes;
     parts_.storage->restore(task.id, task.give_up_ns, now_ns);
   }

@@ -21,7 +21,7 @@ namespace obj {
 // Threads:  the reactor thread.
 class PutDigests {
  public:
-  // Nothing: the put has gone, or its record cannot be restored.
+  // There is no digest if the put has gone, or if its record cannot be restored.
   using Done = std::function<void(const std::optional<ObjectId>& digest)>;
 
   explicit PutDigests(NodeParts& parts);

@@ -43,13 +43,13 @@ ReplicaKeeper::ReplicaKeeper(NodeParts& parts, PullDriver& driver, Replication& 
 void ReplicaKeeper::on_order(const replication::Order& order) {
   stop_pull(order.id);
   if (order.action == Action::kRelease) {
-    const auto sight = parts_.store.look_up(order.id);
-    const bool is_here = sight && parts_.held_origin(order.id) == order.origin;
+    const auto info = parts_.store.look_up(order.id);
+    const bool is_here = info && parts_.held_origin(order.id) == order.origin;
     const Reply outcome = release(order);
     if (outcome == Reply::kDone) {
       // This node can no longer name the nodes that have read the object by ticket.
       parts_.cluster->deletes().on_evicted(order.id);
-      link_.giver().on_released(order.id, is_here ? extent_bytes(sight->placement) : 0);
+      link_.giver().on_released(order.id, is_here ? extent_bytes(info->placement) : 0);
     }
     reply(order, outcome);
   } else if (order.action != Action::kCancel) {
@@ -73,15 +73,15 @@ void ReplicaKeeper::on_order(const replication::GuestOrder& order) {
 // A copy that was here before the order keeps its own age if that is lower.
 void ReplicaKeeper::take_guest(const Fetch& fetch) {
   const replication::Order& order = fetch.order;
-  const auto sight = parts_.store.look_up(order.id);
-  if (!sight || !sight->sealed || parts_.held_origin(order.id) != order.origin) {
+  const auto info = parts_.store.look_up(order.id);
+  if (!info || !info->sealed || parts_.held_origin(order.id) != order.origin) {
     return reply(order, Reply::kOtherPut);
   }
   replication::Guest guest = fetch.guest;
   const uint64_t pulled_ns = now_ns() - fetch.ordered_ns;
-  const uint64_t own_age_ns = parts_.store.uses().age_ns(sight->placement.ref).value_or(0);
+  const uint64_t own_age_ns = parts_.store.uses().age_ns(info->placement.ref).value_or(0);
   guest.age_ns = fetch.is_pulled ? guest.age_ns + pulled_ns : std::min(guest.age_ns, own_age_ns);
-  const std::optional<Placement> primary = link_.host().take(sight->placement, guest);
+  const std::optional<Placement> primary = link_.host().take(info->placement, guest);
   if (primary) report(*primary);
   reply(order, primary ? Reply::kDone : Reply::kNoRoom);
 }
@@ -148,8 +148,8 @@ void ReplicaKeeper::check_put(const replication::Order& order, bool is_fetched) 
 void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) {
   bool is_promoted = false;
   bool is_unreported = false;
-  if (const auto sight = parts_.store.look_up(order.id); sight && sight->sealed) {
-    const Placement& copy = sight->placement;
+  if (const auto info = parts_.store.look_up(order.id); info && info->sealed) {
+    const Placement& copy = info->placement;
     const auto primary =
         order.terms.must_keep ? parts_.store.keep(copy.ref) : parts_.store.promote(copy.ref);
     is_promoted = primary && copy.role == CopyRole::kSecondary;
@@ -175,9 +175,9 @@ void ReplicaKeeper::store(const replication::Order& order, bool is_unreported) {
 
 // A copy that has left memory meanwhile was reported then.
 void ReplicaKeeper::settle_promotion(const replication::Order& order, bool is_stored) {
-  const auto sight = parts_.store.look_up(order.id);
-  if (!sight || !sight->sealed || parts_.held_origin(order.id) != order.origin) return;
-  const auto copy = is_stored ? sight->placement : parts_.store.demote(sight->placement.ref);
+  const auto info = parts_.store.look_up(order.id);
+  if (!info || !info->sealed || parts_.held_origin(order.id) != order.origin) return;
+  const auto copy = is_stored ? info->placement : parts_.store.demote(info->placement.ref);
   if (copy) report(*copy);
 }
 
@@ -186,9 +186,9 @@ void ReplicaKeeper::settle_promotion(const replication::Order& order, bool is_st
 Reply ReplicaKeeper::release(const replication::Order& order) {
   if (now_ns() - order.stamp_ns >= replication::kReleaseValidNs) return Reply::kNotNow;
   if (parts_.held_origin(order.id) != order.origin) return Reply::kDone;
-  if (const auto sight = parts_.store.look_up(order.id); sight && sight->sealed) {
-    if (sight->is_being_spilled) return Reply::kNotNow;  // its record must go with it
-    if (sight->owner_pinned || sight->is_held) return demote(sight->placement.ref);
+  if (const auto info = parts_.store.look_up(order.id); info && info->sealed) {
+    if (info->is_being_spilled) return Reply::kNotNow;  // its record must go with it
+    if (info->owner_pinned || info->is_held) return demote(info->placement.ref);
     parts_.store.withdraw(order.id);
   }
   if (parts_.find_record(order.id) != nullptr) parts_.storage->drop_record(order.id);
@@ -244,8 +244,8 @@ bool ReplicaKeeper::has_stalled(Fetch& fetch, bool has_pulled) const {
   constexpr uint64_t kIdleNs = 3'000'000'000;
   constexpr uint64_t kBusyNs = 120'000'000'000;
   const ObjectId& id = fetch.order.id;
-  const auto sight = parts_.store.look_up(id);
-  const bool has_memory = sight && sight->creator > kClientSessionMax;
+  const auto info = parts_.store.look_up(id);
+  const bool has_memory = info && info->creator > kClientSessionMax;
   const bool is_behind_others = has_pulled && fetch.order.action != Action::kKeepForPut;
   const bool waits_for_spill = parts_.store.ledger().being_spilled.objects > 0;
   if (has_memory) fetch.granted_ns = now_ns();

@@ -35,7 +35,7 @@ class ReplicaKeeper {
   void on_order(const replication::Order& order);
   void on_order(const replication::GuestOrder& order);
   bool is_fetching() const { return !pulls_.empty(); }
-  // The call of GetService::fetch_replica() has ended. kOk: the object is on this node.
+  // GetService calls this when a fetch_replica() has ended. With kOk, the object is on this node.
   void on_fetched(const ObjectId& id, session::Outcome outcome);
   // A draining node ends its pulls and refuses to keep anything.
   void set_draining(bool is_draining);

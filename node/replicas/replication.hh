@@ -53,14 +53,14 @@ class Replication : private directory::TopicListener {
   bool has_commits() const {
     return (directory_.leader_features() & directory::wire::kFeatureCommits) != 0;
   }
-  // A sentence, or empty if this node reaches the leader.
+  // Returns a sentence with the cause, or "" if this node reaches the leader.
   std::string why_no_leader() const;
   // The message is lost if the connection is down or ends first.
   void send(const replication::ToDirectory& message) { outbox_.push_back(message); }
   // The messages that the next flush() sends.
   const std::vector<replication::ToDirectory>& outbox() const { return outbox_; }
   bool is_connected() const { return membership_.is_admitted(); }
-  // It is connected, and all members know the messages of pooled memory.
+  // The node is connected, and all members know the messages of pooled memory.
   bool has_pool() const;
   // The node drains or shuts down.
   bool is_draining() const { return is_draining_; }
@@ -99,7 +99,7 @@ class Replication : private directory::TopicListener {
 
   // ---- for operators ---------------------------------------------------------------------------
   const std::string& failure_domain() const { return failure_domain_; }
-  // Partial while this node has no word from a leader.
+  // The summary is partial until this node has heard from a leader.
   replication::Summary summary() const;
   const ReplicaCounters& counters() const { return keeper_.counters(); }
   // Calls `done` from a later step, with no members if the connection ends first.

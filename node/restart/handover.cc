@@ -37,34 +37,6 @@ bool outlasts_handover(const Session& session) {
   return (session.peer().features & session::kFeatureHandover) != 0;
 }
 
-void save_long_gets(const HandoverParts& parts, Bequest& bequest) {
-  for (const auto& [key, call] : parts.core.service().gets().long_gets()) {
-    for (const CallMember& member : call->members) {
-      const bool ends_call = call->queue == Call::Queue::kReady && &member == &call->members.back();
-      bequest.add(manifest::CallId{key.first, key.second, member.id, member.hints.holder,
-                                   member.hints.if_exists, ends_call});
-    }
-  }
-}
-
-// `creators` gets the sessions that have unsealed objects.
-SavedStore save_store(const HandoverParts& parts, Bequest& bequest, std::set<SessionId>& creators) {
-  using enum SavedObject::State;
-  return parts.core.store().save([&](SavedObject& object) {
-    const bool is_unsealed = object.state == kUnsealed || object.state == kDeletedUnsealed;
-    if (is_unsealed && object.creator != kStagedSession) {
-      const Session* const creator = parts.sessions.peek(object.creator);
-      if (creator == nullptr) return;
-      if (!outlasts_handover(*creator)) object.state = kDeletedUnsealed;
-      creators.insert(object.creator);
-    } else if (object.origin == 0) {
-      // The successor would compute another, from its own incarnation.
-      object.origin = parts.core.origin_of(placement_of(object));
-    }
-    bequest.add(object);
-  });
-}
-
 manifest::Session saved_session_of(const Session& session, const SessionLine& line) {
   const Peer& peer = session.peer();
   return {.id = session.id(),
@@ -79,92 +51,195 @@ manifest::Session saved_session_of(const Session& session, const SessionLine& li
           .requests_max = session.layout().requests_max,
           .pins_max = session.layout().pins_max,
           .details_written = session.details_written(),
-          .segment = Bequest::leave(session.segment_file().get()),
-          .bell_to_daemon = Bequest::leave(session.bell_to_daemon().get()),
-          .process = Bequest::leave(line.process().get())};
+          .segment = ManifestFile::pass_on(session.segment_file().get()),
+          .bell_to_daemon = ManifestFile::pass_on(session.bell_to_daemon().get()),
+          .process = ManifestFile::pass_on(line.process().get())};
+}
+
+Caller caller_of_adopted(const Session& session) {
+  return {session.id(),           session.peer().read_only, session.staging(),
+          &session.range_lanes(), session.peer().features,  session.peer().access};
+}
+
+// A timeout of 0 would make it a poll, which is another request.
+void shorten_timeout(Operation& operation, uint64_t waited_ns) {
+  constexpr uint64_t kNsPerMs = 1'000'000;
+  const auto waited_ms = static_cast<int32_t>(std::min<uint64_t>(waited_ns / kNsPerMs, INT32_MAX));
+  std::visit(
+      [waited_ms](auto& each) {
+        if constexpr (requires { each.timeout_ms; }) {
+          if (each.timeout_ms > 0) each.timeout_ms = std::max(each.timeout_ms - waited_ms, 1);
+        }
+      },
+      operation);
+}
+
+}  // namespace
+
+// ---- the old daemon -----------------------------------------------------------------------------
+
+void Handover::save_long_gets(ManifestFile& out) {
+  for (const auto& [key, call] : core_.service().gets().long_gets()) {
+    for (const CallMember& member : call->members) {
+      const bool ends_call = call->queue == Call::Queue::kReady && &member == &call->members.back();
+      out.add(manifest::CallId{key.first, key.second, member.id, member.hints.holder,
+                               member.hints.if_exists, ends_call});
+    }
+  }
+}
+
+// `creators` gets the sessions that have unsealed objects.
+SavedStore Handover::save_store(ManifestFile& out, std::set<SessionId>& creators) {
+  using enum SavedObject::State;
+  return core_.store().save([&](SavedObject& object) {
+    const bool is_unsealed = object.state == kUnsealed || object.state == kDeletedUnsealed;
+    if (is_unsealed && object.creator != kStagedSession) {
+      const Session* const creator = sessions_.peek(object.creator);
+      if (creator == nullptr) return;
+      if (!outlasts_handover(*creator)) object.state = kDeletedUnsealed;
+      creators.insert(object.creator);
+    } else if (object.origin == 0) {
+      // The successor would compute another, from its own incarnation.
+      object.origin = core_.origin_of(placement_of(object));
+    }
+    out.add(object);
+  });
 }
 
 // A detached session is kept while its process may read or write the arena.
-void save_session(const HandoverParts& parts, const Session& session, bool has_unsealed,
-                  Bequest& bequest) {
-  const SessionLine& line = *parts.lines.at(session.id());
+void Handover::save_session(const Session& session, bool has_unsealed, ManifestFile& out) {
+  const SessionLine& line = *lines_.at(session.id());
   if (!outlasts_handover(session)) {
     std::vector<HeldPin> pins;
-    session.collect_pins(parts.table.slot_count(), pins);
-    if (has_unsealed || !pins.empty()) bequest.add(saved_session_of(session, line));
+    session.collect_pins(table_.slot_count(), pins);
+    if (has_unsealed || !pins.empty()) out.add(saved_session_of(session, line));
     return;
   }
   manifest::Session saved = saved_session_of(session, line);
-  saved.bell_to_client = Bequest::leave(session.bell_to_client_rope().get());
-  saved.socket = Bequest::leave(line.socket().get());
+  saved.bell_to_client = ManifestFile::pass_on(session.bell_to_client_rope().get());
+  saved.socket = ManifestFile::pass_on(line.socket().get());
   saved.open_query = line.open_query();
-  bequest.add(saved);
+  out.add(saved);
 }
 
-void save_scopes(const HandoverParts& parts, Bequest& bequest) {
-  for (const auto& [id, life] : parts.core.lifetimes().table().lives()) {
-    bequest.add(manifest::Scope{life.record});
+void Handover::save_scopes(ManifestFile& out) {
+  for (const auto& [id, life] : core_.lifetimes().table().lives()) {
+    out.add(manifest::Scope{life.record});
   }
-  const ScopeMembers& members = parts.core.service().scope_members();
+  const ScopeMembers& members = core_.service().scope_members();
   for (const auto& [scope, sessions] : members.members()) {
-    for (const SessionId session : sessions) bequest.add(manifest::ScopeUse{session, scope, false});
+    for (const SessionId session : sessions) out.add(manifest::ScopeUse{session, scope, false});
   }
   for (const auto& [session, scope] : members.ended()) {
-    bequest.add(manifest::ScopeUse{session, scope, true});
+    out.add(manifest::ScopeUse{session, scope, true});
   }
 }
 
-void save_buffers(const HandoverParts& parts, Bequest& bequest) {
-  for (const auto& [key, buffer] : parts.core.buffers().all()) {
+void Handover::save_buffers(ManifestFile& out) {
+  for (const auto& [key, buffer] : core_.buffers().all()) {
     const auto& memory = static_cast<const ClientMemory&>(*buffer);
-    if (!memory.is_intact() || !outlasts_handover(*parts.sessions.peek(key.first))) continue;
-    bequest.add(manifest::Buffer{key.first, key.second, Bequest::leave(memory.file().get()),
-                                 memory.extent().offset, memory.extent().size_bytes,
-                                 memory.is_sealed()});
+    if (!memory.is_intact() || !outlasts_handover(*sessions_.peek(key.first))) continue;
+    out.add(manifest::Buffer{key.first, key.second, ManifestFile::pass_on(memory.file().get()),
+                             memory.extent().offset, memory.extent().size_bytes,
+                             memory.is_sealed()});
   }
 }
+
+std::string Handover::why_busy() {
+  for (const Session* const session : sessions_.all()) {
+    for (const Session::OpenRequest& open : session->open_requests()) {
+      if (can_repeat(open.request.op)) continue;
+      return std::string(text_of_work(open.request.op)) + " of " +
+             sessions_.describe(session->id()) + " waits for storage or for other nodes";
+    }
+  }
+  if (core_.ranges().fills_buffers()) return "a read into a registered buffer has not ended";
+  return buffers_.is_busy() ? "a client is registering a buffer" : "";
+}
+
+void Handover::freeze_sessions(ManifestFile& out) {
+  core_.store().uses().learn();
+  sessions_.flush();
+  save_long_gets(out);
+  const std::vector<Session*> sessions = sessions_.all();
+  // All at once, because a cancel may complete another session's request.
+  for (const Session* const session : sessions) sessions_.set_muted(session->id(), true);
+  for (const auto& [id, line] : lines_) line->unwatch_all();
+  for (const Session* const session : sessions) {
+    const Caller caller{session->id(), false, {}};
+    for (const Session::OpenRequest& open : session->open_requests()) {
+      out.add(manifest::Request{session->id(), open.taken_ns,
+                                std::bit_cast<decltype(manifest::Request::bytes)>(open.request)});
+      core_.service().handle(caller, 0, op::Cancel{open.request.tag}, monotonic_ns());
+    }
+  }
+}
+
+void save_guests(const PoolHost& host, const ObjectStore& store, ManifestFile& out) {
+  constexpr size_t kSlotsMax = 8192;  // a message has less than 64 KiB
+  manifest::Guests guests;
+  for (uint32_t slot = 0; slot < store.table().first_unused(); slot++) {
+    if (!host.is_foreign(slot)) continue;
+    (host.is_guest(slot) ? guests.slots : guests.foreign_slots).push_back(slot);
+    if (guests.slots.size() + guests.foreign_slots.size() == kSlotsMax)
+      out.add(std::exchange(guests, {}));
+  }
+  out.add(guests);
+}
+
+SavedStore Handover::save_node(ManifestFile& out) {
+  std::set<SessionId> creators;
+  const SavedStore saved = save_store(out, creators);
+  table_.end_handover();
+  for (const Session* const session : sessions_.living()) {
+    save_session(*session, creators.contains(session->id()), out);
+  }
+  save_scopes(out);
+  save_buffers(out);
+  return saved;
+}
+
+// ---- the new daemon -----------------------------------------------------------------------------
 
 // Without a session its pins would not count, and its client would read bytes that change.
-std::expected<void, std::string> adopt_session(const HandoverParts& parts, Inheritance& inheritance,
-                                               const manifest::Session& saved) {
+std::expected<void, std::string> Handover::adopt_session(Inheritance& inheritance,
+                                                         const manifest::Session& saved) {
   const std::string failed = "the session of pid " + std::to_string(saved.pid) + " cannot go on: ";
   if (!std::has_single_bit(saved.requests_max) || saved.requests_max > session::kRequestsMax ||
       saved.pins_max == 0 || saved.pins_max > session::kPinsMax || saved.id == 0 ||
-      parts.sessions.peek(saved.id) != nullptr) {
+      sessions_.peek(saved.id) != nullptr) {
     return std::unexpected(failed + "its numbers are impossible");
   }
   auto session =
       Session::adopt(saved.id,
                      {saved.pid, saved.uid, saved.read_only, saved.name, saved.features,
-                      access_of(saved.socket.fd, parts.access)},
+                      access_of(saved.socket.fd, access_)},
                      session::Layout::of(saved.requests_max, saved.pins_max),
                      {inheritance.take(saved.segment), inheritance.take(saved.bell_to_daemon),
                       inheritance.take(saved.bell_to_client)},
                      saved.details_written);
   if (!session) return std::unexpected(failed + log::Field("", session.error()).value);
   session->set_client_name({saved.first_incarnation, saved.first_id});
-  parts.sessions.admit(std::make_unique<Session>(std::move(*session)));
-  parts.sessions.set_muted(saved.id, true);
+  sessions_.admit(std::make_unique<Session>(std::move(*session)));
+  sessions_.set_muted(saved.id, true);
   return {};
 }
 
-bool adopt_store(const HandoverParts& parts, const Inheritance& inheritance, Storage* storage,
-                 bool is_alone) {
+bool Handover::adopt_store(const Inheritance& inheritance, Storage* storage, bool is_alone) {
   using enum SavedObject::State;
-  ObjectStore& store = parts.core.store();
+  ObjectStore& store = core_.store();
   Adoption adoption = store.adopt(inheritance.daemon().store);
   std::vector<ObjectId> unstored;  // of durable puts
   const auto take = [&](const SavedObject& object) {
     const bool is_unsealed = object.state == kUnsealed || object.state == kDeletedUnsealed;
     const bool is_staged = object.state == kUnsealed && object.creator == kStagedSession;
-    if (is_unsealed && (is_staged ? is_alone : parts.sessions.peek(object.creator) == nullptr))
+    if (is_unsealed && (is_staged ? is_alone : sessions_.peek(object.creator) == nullptr))
       return true;
     if (!adoption.add(object)) return false;
     if (is_staged)
-      parts.core.parts().staged.add({object.slot, object.generation}, object.version,
-                                    object.origin);
+      core_.parts().staged.add({object.slot, object.generation}, object.version, object.origin);
     if (object.state == kUnsealed && !is_staged)
-      parts.core.service().adopt_unsealed(object.creator, placement_of(object));
+      core_.service().adopt_unsealed(object.creator, placement_of(object));
     const bool is_owed =
         object.attributes.is_durable() && object.state == kSealed && !object.is_secondary;
     if (is_owed && storage != nullptr && storage->find(object.id) == nullptr) {
@@ -182,15 +257,9 @@ bool adopt_store(const HandoverParts& parts, const Inheritance& inheritance, Sto
   return true;
 }
 
-Caller caller_of_adopted(const Session& session) {
-  return {session.id(),           session.peer().read_only, session.staging(),
-          &session.range_lanes(), session.peer().features,  session.peer().access};
-}
-
 // The session is muted, so these requests need no tag.
-void repeat_call_id(const HandoverParts& parts, const Session& session,
-                    const manifest::CallId& saved) {
-  Dispatcher& service = parts.core.service();
+void Handover::repeat_call_id(const Session& session, const manifest::CallId& saved) {
+  Dispatcher& service = core_.service();
   const Caller caller = caller_of_adopted(session);
   const uint64_t now_ns = monotonic_ns();
   const op::CallAdd add{
@@ -202,104 +271,34 @@ void repeat_call_id(const HandoverParts& parts, const Session& session,
   service.handle(caller, 0, op::Cancel{0}, now_ns);
 }
 
-// A timeout of 0 would make it a poll, which is another request.
-void shorten_timeout(Operation& operation, uint64_t waited_ns) {
-  constexpr uint64_t kNsPerMs = 1'000'000;
-  const auto waited_ms = static_cast<int32_t>(std::min<uint64_t>(waited_ns / kNsPerMs, INT32_MAX));
-  std::visit(
-      [waited_ms](auto& each) {
-        if constexpr (requires { each.timeout_ms; }) {
-          if (each.timeout_ms > 0) each.timeout_ms = std::max(each.timeout_ms - waited_ms, 1);
-        }
-      },
-      operation);
-}
-
-void repeat_request(const HandoverParts& parts, Session& session, const manifest::Request& saved) {
+void Handover::repeat_request(Session& session, const manifest::Request& saved) {
   const auto request = std::bit_cast<session::Request>(saved.bytes);
   auto operation = decode(request, session.layout(), session.options(), session.peer().access);
   if (!operation || !session.open(request, saved.taken_ns)) {
-    return parts.sessions.end(session.id(), "bad request across a restart", true);
+    return sessions_.end(session.id(), "bad request across a restart", true);
   }
   const uint64_t now_ns = monotonic_ns();
   shorten_timeout(*operation, now_ns - std::min(now_ns, saved.taken_ns));
-  parts.core.service().handle(caller_of_adopted(session), request.tag, *operation, now_ns);
+  core_.service().handle(caller_of_adopted(session), request.tag, *operation, now_ns);
 }
 
-}  // namespace
-
-std::string why_busy(const HandoverParts& parts) {
-  for (const Session* const session : parts.sessions.all()) {
-    for (const Session::OpenRequest& open : session->open_requests()) {
-      if (can_repeat(open.request.op)) continue;
-      return std::string(text_of_work(open.request.op)) + " of " +
-             parts.sessions.describe(session->id()) + " waits for storage or for other nodes";
-    }
-  }
-  if (parts.core.ranges().fills_buffers()) return "a read into a registered buffer has not ended";
-  return parts.buffers.is_busy() ? "a client is registering a buffer" : "";
-}
-
-void freeze_sessions(const HandoverParts& parts, Bequest& bequest) {
-  parts.core.store().uses().learn();
-  parts.sessions.flush();
-  save_long_gets(parts, bequest);
-  const std::vector<Session*> sessions = parts.sessions.all();
-  // All at once, because a cancel may complete another session's request.
-  for (const Session* const session : sessions) parts.sessions.set_muted(session->id(), true);
-  for (const auto& [id, line] : parts.lines) line->unwatch_all();
-  for (const Session* const session : sessions) {
-    const Caller caller{session->id(), false, {}};
-    for (const Session::OpenRequest& open : session->open_requests()) {
-      bequest.add(
-          manifest::Request{session->id(), open.taken_ns,
-                            std::bit_cast<decltype(manifest::Request::bytes)>(open.request)});
-      parts.core.service().handle(caller, 0, op::Cancel{open.request.tag}, monotonic_ns());
-    }
-  }
-}
-
-void save_guests(const PoolHost& host, const ObjectStore& store, Bequest& bequest) {
-  constexpr size_t kSlotsMax = 8192;  // a message has less than 64 KiB
-  manifest::Guests guests;
-  for (uint32_t slot = 0; slot < store.table().first_unused(); slot++) {
-    if (!host.is_foreign(slot)) continue;
-    (host.is_guest(slot) ? guests.slots : guests.foreign_slots).push_back(slot);
-    if (guests.slots.size() + guests.foreign_slots.size() == kSlotsMax)
-      bequest.add(std::exchange(guests, {}));
-  }
-  bequest.add(guests);
-}
-
-SavedStore save_node(const HandoverParts& parts, Bequest& bequest) {
-  std::set<SessionId> creators;
-  const SavedStore saved = save_store(parts, bequest, creators);
-  parts.table.end_handover();
-  for (const Session* const session : parts.sessions.living()) {
-    save_session(parts, *session, creators.contains(session->id()), bequest);
-  }
-  save_scopes(parts, bequest);
-  save_buffers(parts, bequest);
-  return saved;
-}
-
-std::expected<void, std::string> adopt_node(const HandoverParts& parts, Inheritance& inheritance,
-                                            Storage* storage, bool is_alone) {
+std::expected<void, std::string> Handover::adopt_node(Inheritance& inheritance, Storage* storage,
+                                                      bool is_alone) {
   const manifest::Reader& reader = inheritance.reader();
-  parts.core.store().clock().observe(inheritance.daemon().clock);
-  parts.sessions.skip_ids(inheritance.daemon().last_session);
+  core_.store().clock().observe(inheritance.daemon().clock);
+  sessions_.skip_ids(inheritance.daemon().last_session);
   for (const manifest::Session& saved : reader.all<manifest::Session>()) {
-    if (auto adopted = adopt_session(parts, inheritance, saved); !adopted) return adopted;
+    if (auto adopted = adopt_session(inheritance, saved); !adopted) return adopted;
   }
   for (const manifest::Scope& saved : reader.all<manifest::Scope>()) {
-    parts.core.lifetimes().table().adopt(saved.record);
+    core_.lifetimes().table().adopt(saved.record);
   }
-  if (!adopt_store(parts, inheritance, storage, is_alone)) {
+  if (!adopt_store(inheritance, storage, is_alone)) {
     return std::unexpected("the manifest of the old objd has an object that cannot be");
   }
-  ScopeMembers& members = parts.core.service().scope_members();
+  ScopeMembers& members = core_.service().scope_members();
   for (const manifest::ScopeUse& use : reader.all<manifest::ScopeUse>()) {
-    if (parts.sessions.peek(use.session) == nullptr) continue;
+    if (sessions_.peek(use.session) == nullptr) continue;
     use.has_ended ? members.add_ended(use.session, use.scope) : members.add(use.session, use.scope);
   }
   return {};
@@ -308,9 +307,9 @@ std::expected<void, std::string> adopt_node(const HandoverParts& parts, Inherita
 void adopt_guests(PoolHost& host, const ObjectStore& store, const Inheritance& inheritance) {
   for (const manifest::Guests& guests : inheritance.reader().all<manifest::Guests>()) {
     for (const uint32_t slot : guests.slots) {
-      const auto sight =
+      const auto info =
           slot < store.table().first_unused() ? store.look_at_slot(slot) : std::nullopt;
-      if (sight && sight->sealed) host.add_guest(sight->placement);
+      if (info && info->sealed) host.add_guest(info->placement);
     }
     for (const uint32_t slot : guests.foreign_slots) {
       if (slot < store.table().first_unused() && store.look_at_slot(slot)) host.add_foreign(slot);
@@ -319,43 +318,43 @@ void adopt_guests(PoolHost& host, const ObjectStore& store, const Inheritance& i
 }
 
 // Reads into a buffer that is left out fail, as they do for a broken one.
-void adopt_buffers(const HandoverParts& parts, Inheritance& inheritance) {
+void Handover::adopt_buffers(Inheritance& inheritance) {
   for (const manifest::Buffer& saved : inheritance.reader().all<manifest::Buffer>()) {
     const session::BufferExtent extent{saved.offset, saved.size_bytes};
-    if (parts.sessions.peek(saved.session) == nullptr || !extent.is_valid()) continue;
+    if (sessions_.peek(saved.session) == nullptr || !extent.is_valid()) continue;
     auto memory = ClientMemory::map(inheritance.take(saved.file), extent, saved.is_sealed, false);
     if (memory) {
-      parts.buffers.adopt(saved.session, saved.number, std::move(*memory));
+      buffers_.adopt(saved.session, saved.number, std::move(*memory));
     } else {
       log::warn("buffer_not_adopted",
-                {{"client", parts.sessions.describe(saved.session)}, {"why", memory.error().text}});
+                {{"client", sessions_.describe(saved.session)}, {"why", memory.error().text}});
     }
   }
 }
 
-void thaw_sessions(const HandoverParts& parts, Inheritance& inheritance,
-                   const std::function<void(Session&, Arrival)>& connect) {
+void Handover::thaw_sessions(Inheritance& inheritance,
+                             const std::function<void(Session&, Arrival)>& connect) {
   const manifest::Reader& reader = inheritance.reader();
   for (const manifest::CallId& saved : reader.all<manifest::CallId>()) {
-    const Session* const session = parts.sessions.peek(saved.session);
+    const Session* const session = sessions_.peek(saved.session);
     if (session != nullptr && (session->peer().features & session::kFeatureHandover) != 0) {
-      repeat_call_id(parts, *session, saved);
+      repeat_call_id(*session, saved);
     }
   }
   const auto sessions = reader.all<manifest::Session>();
   for (const manifest::Session& saved : sessions) {
     Arrival arrival{inheritance.take(saved.socket), inheritance.take(saved.process)};
-    parts.sessions.set_muted(saved.id, arrival.socket.get() < 0);
-    connect(*parts.sessions.peek(saved.id), std::move(arrival));
+    sessions_.set_muted(saved.id, arrival.socket.get() < 0);
+    connect(*sessions_.peek(saved.id), std::move(arrival));
   }
   for (const manifest::Request& saved : reader.all<manifest::Request>()) {
-    if (Session* const session = parts.sessions.find(saved.session)) {
-      repeat_request(parts, *session, saved);
+    if (Session* const session = sessions_.find(saved.session)) {
+      repeat_request(*session, saved);
     }
   }
   for (const manifest::Session& saved : sessions) {
-    if (saved.open_query.empty() || parts.sessions.find(saved.id) == nullptr) continue;
-    parts.lines.at(saved.id)->on_query(std::as_bytes(std::span(saved.open_query)));
+    if (saved.open_query.empty() || sessions_.find(saved.id) == nullptr) continue;
+    lines_.at(saved.id)->on_query(std::as_bytes(std::span(saved.open_query)));
   }
 }
 

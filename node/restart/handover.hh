@@ -7,6 +7,7 @@
 #include <expected>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <unordered_map>
 
@@ -22,38 +23,60 @@
 
 namespace obj {
 
-struct HandoverParts {
-  ObjectTable& table;
-  NodeCore& core;
-  SessionSet& sessions;
-  std::unordered_map<SessionId, std::unique_ptr<SessionLine>>& lines;
-  BufferService& buffers;
-  const AccessPolicy& access;
+// Lifetime: the constructor's arguments must outlive it. It has no state of its own.
+class Handover {
+ public:
+  using Lines = std::unordered_map<SessionId, std::unique_ptr<SessionLine>>;
+
+  Handover(ObjectTable& table, NodeCore& core, SessionSet& sessions, Lines& lines,
+           BufferService& buffers, const AccessPolicy& access)
+      : table_(table),
+        core_(core),
+        sessions_(sessions),
+        lines_(lines),
+        buffers_(buffers),
+        access_(access) {}
+
+  // Returns a sentence about a request in progress that cannot be repeated, or "" if there is none.
+  [[nodiscard]] std::string why_busy();
+  // Saves the open requests, and cancels them without an answer. No client hears anything
+  // afterwards. REQUIRES: why_busy() is empty.
+  void freeze_sessions(ManifestFile& out);
+  // Saves objects, sessions and scopes, and closes the table.
+  // REQUIRES: no transport and no storage can write to the arena any more.
+  SavedStore save_node(ManifestFile& out);
+
+  // Restores objects, sessions and scopes. The sessions are muted. `storage` may be null.
+  std::expected<void, std::string> adopt_node(Inheritance& inheritance, Storage* storage,
+                                              bool is_alone);
+  // Call it once the network cards are open.
+  void adopt_buffers(Inheritance& inheritance);
+  // Repeats the requests that had no answer. `connect` makes the line of a session.
+  void thaw_sessions(Inheritance& inheritance,
+                     const std::function<void(Session&, Arrival)>& connect);
+
+ private:
+  void save_long_gets(ManifestFile& out);
+  SavedStore save_store(ManifestFile& out, std::set<SessionId>& creators);
+  void save_session(const Session& session, bool has_unsealed, ManifestFile& out);
+  void save_scopes(ManifestFile& out);
+  void save_buffers(ManifestFile& out);
+  std::expected<void, std::string> adopt_session(Inheritance& inheritance,
+                                                 const manifest::Session& saved);
+  bool adopt_store(const Inheritance& inheritance, Storage* storage, bool is_alone);
+  void repeat_call_id(const Session& session, const manifest::CallId& saved);
+  void repeat_request(Session& session, const manifest::Request& saved);
+
+  ObjectTable& table_;
+  NodeCore& core_;
+  SessionSet& sessions_;
+  Lines& lines_;
+  BufferService& buffers_;
+  const AccessPolicy& access_;
 };
 
-// ---- the old daemon -----------------------------------------------------------------------------
-
-// What is under way that cannot be repeated, as a sentence. Empty: nothing.
-[[nodiscard]] std::string why_busy(const HandoverParts& parts);
-// Saves the open requests, and cancels them without an answer. No client hears anything afterwards.
-// REQUIRES: why_busy() is empty.
-void freeze_sessions(const HandoverParts& parts, Bequest& bequest);
-void save_guests(const PoolHost& host, const ObjectStore& store, Bequest& bequest);
-// Saves objects, sessions and scopes, and closes the table.
-// REQUIRES: no transport and no storage can write to the arena any more.
-SavedStore save_node(const HandoverParts& parts, Bequest& bequest);
-
-// ---- the new daemon -----------------------------------------------------------------------------
-
-// Restores objects, sessions and scopes. The sessions are muted. `storage` may be null.
-std::expected<void, std::string> adopt_node(const HandoverParts& parts, Inheritance& inheritance,
-                                            Storage* storage, bool is_alone);
-// Before the first step of the cluster.
+void save_guests(const PoolHost& host, const ObjectStore& store, ManifestFile& out);
+// Call it before the first step of the cluster.
 void adopt_guests(PoolHost& host, const ObjectStore& store, const Inheritance& inheritance);
-// Once the cards are open.
-void adopt_buffers(const HandoverParts& parts, Inheritance& inheritance);
-// Repeats what had no answer. `connect` makes the line of a session.
-void thaw_sessions(const HandoverParts& parts, Inheritance& inheritance,
-                   const std::function<void(Session&, Arrival)>& connect);
 
 }  // namespace obj

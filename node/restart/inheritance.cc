@@ -63,11 +63,11 @@ std::string with_port_of(const std::string& address, const std::string& bound) {
 
 }  // namespace
 
-WayBack WayBack::leave(Bequest& bequest, const std::string& installed,
+WayBack WayBack::leave(ManifestFile& out, const std::string& installed,
                        const std::vector<std::string>& arguments,
                        std::span<const ShownSetting> shown) {
-  return {.program = bequest.leave(UniqueFd(::open("/proc/self/exe", O_PATH | O_CLOEXEC))),
-          .settings = bequest.leave(file_of_settings(shown)),
+  return {.program = out.pass_on(UniqueFd(::open("/proc/self/exe", O_PATH | O_CLOEXEC))),
+          .settings = out.pass_on(file_of_settings(shown)),
           .installed = installed,
           .arguments = arguments};
 }
@@ -178,7 +178,7 @@ std::unique_ptr<Inheritance> Inheritance::receive() {
 void Inheritance::go_back(const std::string& why) const {
   if (!way_back_ || returned() != nullptr) return;
   for (const manifest::File& file : received_) {
-    if (inode_of(file.fd) == file.inode) Bequest::leave(file.fd);
+    if (inode_of(file.fd) == file.inode) ManifestFile::pass_on(file.fd);
   }
   way_back_->follow(handover_, why);
 }

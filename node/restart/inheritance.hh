@@ -33,8 +33,8 @@ struct WayBack {
   std::string failure{};      // why the successor has given up; empty: this is the successor
   std::vector<std::string> arguments{};  // a wrapper may have changed the successor's
 
-  // Of the running program. The bequest keeps the descriptors.
-  static WayBack leave(Bequest& bequest, const std::string& installed,
+  // Builds the way back to the running program. `out` keeps the descriptors.
+  static WayBack leave(ManifestFile& out, const std::string& installed,
                        const std::vector<std::string>& arguments,
                        std::span<const ShownSetting> shown);
   // Removes it from the environment.
@@ -56,7 +56,7 @@ std::vector<char*> c_array_of(std::vector<std::string>& words);
 // Its value is the manifest's descriptor, and then those that the first daemon had from its parent.
 inline constexpr const char* kHandoverVariable = "OBJD_HANDOVER";
 
-// Those above the standard three that stay open in an exec.
+// Returns the descriptors above the standard three that stay open in an exec.
 std::vector<int> inheritable_descriptors();
 
 // A manifest in a file.
@@ -69,7 +69,8 @@ struct MappedManifest {
 
 class Inheritance {
  public:
-  // Null: this process has no predecessor. Call it before anything opens a file or starts a thread.
+  // Returns null if this process has no predecessor. Call it before anything opens a file or starts
+  // a thread.
   static std::unique_ptr<Inheritance> receive();
 
   // Null, unless this is the old program, to which its successor has returned the handover.

@@ -109,7 +109,7 @@ struct Session {
   }
 };
 
-// One that has no answer yet. Those of a session are in their order.
+// A request that has no answer yet. The requests of a session keep their order.
 struct Request {
   static constexpr size_t kBytes = 64;
 
@@ -169,7 +169,7 @@ struct LossSocket {
   static auto fields(auto& m) { return std::tie(m.session, m.scope, m.socket); }
 };
 
-// One that has not said hello.
+// A connection that has not sent its hello.
 struct Connection {
   File socket{};
 
@@ -202,7 +202,7 @@ inline constexpr uint64_t kMagic = 0x494e414d444a424f;  // "OBJDMANI"
 inline constexpr uint64_t kVersion = 1;
 enum class Frame : uint32_t { kMessages = 0, kObjects = 1, kEnd = 2 };
 
-// Pure: it gives its bytes away in pieces.
+// It does no I/O, and passes its bytes to the sink in pieces.
 class Writer {
  public:
   using Sink = std::function<void(std::span<const std::byte>)>;

@@ -25,7 +25,7 @@ constexpr auto kFixedKeys = std::to_array<std::string_view>(
      "fallback_capacity", "node_id", "listen", "directory_listen", "embedded_directory",
      "transport", "rdma_device", "state_directory"});
 
-constexpr const char* kFixedMend = ": undo that, or stop objd and start it";
+constexpr const char* kFixedAdvice = ": undo that, or stop objd and start it";
 
 // Returns the client's end.
 Result<UniqueFd> open_reply_sockets(UniqueFd& ours) {
@@ -39,7 +39,7 @@ Result<UniqueFd> open_reply_sockets(UniqueFd& ours) {
 }
 
 std::string check_successor(const Successor& successor, const manifest::Settings& settings) {
-  Bequest sample;
+  ManifestFile sample;
   sample.add(settings);
   sample.finish();
   if (sample.has_failed()) return "objd has no memory or no descriptor left for a manifest";
@@ -65,11 +65,11 @@ std::string why_no_takeover(const manifest::Settings& running, const NodeConfig&
     if (known == running.fixed.end() || known->value == next.value) continue;
     if (known->is_default && next.is_default) continue;
     return "a restart cannot change " + next.key + " from '" + known->value + "' to '" +
-           next.value + "'" + kFixedMend;
+           next.value + "'" + kFixedAdvice;
   }
   if (wanted.has_storage == running.has_storage) return {};
   return std::string("a restart cannot add the first spill_directory or remove the last") +
-         kFixedMend;
+         kFixedAdvice;
 }
 
 void send_restart_reply(const UniqueFd& socket, session::RestartStatus status,
@@ -103,12 +103,12 @@ Result<UniqueFd> Restart::begin(const NodeConfig& config, uint64_t manifest_byte
   if (reply_.get() >= 0 || is_due_) return refusal(kRefused, "another restart is under way");
   OBJ_TRY(UniqueFd clients, open_reply_sockets(reply_));
   const auto why = std::make_shared<std::string>();
-  bequest_ = std::make_shared<Bequest>();
+  file_ = std::make_shared<ManifestFile>();
   checks_->post(
-      [why, successor = successor_, settings = fixed_settings_of(config), bequest = bequest_,
+      [why, successor = successor_, settings = fixed_settings_of(config), out = file_,
        manifest_bytes] {
         *why = check_successor(*successor, settings);
-        if (why->empty()) bequest->reserve(manifest_bytes);
+        if (why->empty()) out->reserve(manifest_bytes);
       },
       [this, why] {
         if (!why->empty()) return cancel(*why);
@@ -120,7 +120,7 @@ Result<UniqueFd> Restart::begin(const NodeConfig& config, uint64_t manifest_byte
 void Restart::cancel(const std::string& why) {
   log::error("restart_refused", {{"reason", why}, {"note", "objd goes on as it was"}});
   send_restart_reply(std::exchange(reply_, UniqueFd(-1)), session::RestartStatus::kRefused, why);
-  bequest_.reset();
+  file_.reset();
   if (std::exchange(is_due_, false)) map_arena();
 }
 

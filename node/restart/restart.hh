@@ -22,7 +22,7 @@ namespace obj {
 
 [[nodiscard]] manifest::Settings fixed_settings_of(const NodeConfig& config);
 
-// Why a daemon with `config` cannot take over from one with these settings. Empty: it can.
+// Why a daemon with `config` cannot take over from one with these settings. It is empty if it can.
 [[nodiscard]] std::string why_no_takeover(const manifest::Settings& running,
                                           const NodeConfig& config);
 
@@ -37,7 +37,7 @@ class Restart {
  public:
   Restart(Workers& workers, std::span<std::byte> arena);
 
-  // Without it every request is refused. `on_leaving` is called when there is no way back.
+  // Without this call, every request is refused. `on_leaving` is called when there is no way back.
   void enable(std::shared_ptr<const Successor> successor, std::function<void()> on_leaving);
 
   // Both return the client's end of the socket for the reply. kSystem.
@@ -50,7 +50,7 @@ class Restart {
   // Returns the socket for the reply.
   UniqueFd commit();
   // REQUIRES: is_due().
-  Bequest& bequest() { return *bequest_; }
+  ManifestFile& manifest_file() { return *file_; }
   [[nodiscard]] const Successor& successor() const { return *successor_; }
 
   // Fills the arena's page tables in the background.
@@ -63,7 +63,7 @@ class Restart {
   std::shared_ptr<const Successor> successor_;
   std::function<void()> on_leaving_;
   UniqueFd reply_{-1};  // none: no restart is under way
-  std::shared_ptr<Bequest> bequest_;
+  std::shared_ptr<ManifestFile> file_;
   bool is_due_ = false;
   const std::unique_ptr<JobQueue> checks_;
   const std::unique_ptr<JobQueue> advice_;

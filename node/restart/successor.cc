@@ -25,7 +25,7 @@
 namespace obj {
 namespace {
 
-constexpr uint64_t kCheckPatienceNs = 30'000'000'000;
+constexpr uint64_t kCheckTimeoutNs = 30'000'000'000;
 constexpr size_t kCheckOutputBytesMax = 4096;
 
 // As it was named in the exec, so that a symbolic link may lead to another release by now.
@@ -62,15 +62,15 @@ std::string text_of_wait_status(int status) {
 
 }  // namespace
 
-Bequest::Bequest()
+ManifestFile::ManifestFile()
     : file_(::memfd_create("objd-manifest", MFD_CLOEXEC)),
       writer_([this](std::span<const std::byte> bytes) { write(bytes); }) {}
 
-void Bequest::reserve(uint64_t size_bytes) const {
+void ManifestFile::reserve(uint64_t size_bytes) const {
   ::fallocate(file_.get(), FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(size_bytes));
 }
 
-void Bequest::write(std::span<const std::byte> bytes) {
+void ManifestFile::write(std::span<const std::byte> bytes) {
   while (!bytes.empty() && !has_failed_) {
     const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
     has_failed_ = written <= 0;
@@ -78,15 +78,15 @@ void Bequest::write(std::span<const std::byte> bytes) {
   }
 }
 
-manifest::File Bequest::leave(int fd) {
+manifest::File ManifestFile::pass_on(int fd) {
   struct stat status{};
   if (fd < 0 || ::fstat(fd, &status) != 0) return {};
   ::fcntl(fd, F_SETFD, 0);
   return {fd, status.st_ino};
 }
 
-manifest::File Bequest::leave(UniqueFd fd) {
-  return leave(held_.emplace_back(std::move(fd)).get());
+manifest::File ManifestFile::pass_on(UniqueFd fd) {
+  return pass_on(held_.emplace_back(std::move(fd)).get());
 }
 
 Successor::Successor(std::span<char* const> arguments, const std::string& installed)
@@ -115,7 +115,7 @@ std::string Successor::check(int manifest_fd) const {
   if (error != 0) return cannot_run(program_, error);
 
   std::string text;
-  const bool has_ended = read_check_output(output, monotonic_ns() + kCheckPatienceNs, text);
+  const bool has_ended = read_check_output(output, monotonic_ns() + kCheckTimeoutNs, text);
   if (!has_ended) ::kill(child, SIGKILL);
   int status = 0;
   while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
@@ -127,11 +127,11 @@ std::string Successor::check(int manifest_fd) const {
          "): " + (text.empty() ? "it did not say why; is it objd?" : text);
 }
 
-void Successor::become(Bequest& bequest, std::span<const ShownSetting> shown) const {
+void Successor::become(ManifestFile& out, std::span<const ShownSetting> shown) const {
   std::string handover = std::string(kHandoverVariable) + '=';
-  handover += std::to_string(Bequest::leave(bequest.file().get()).fd);
+  handover += std::to_string(ManifestFile::pass_on(out.file().get()).fd);
   for (const int fd : foreign_) handover += ' ' + std::to_string(fd);
-  const WayBack way_back = WayBack::leave(bequest, program_, arguments_, shown);
+  const WayBack way_back = WayBack::leave(out, program_, arguments_, shown);
   ::sched_setaffinity(0, sizeof cpus_, &cpus_);
   const int error = exec_program(program_, arguments_, {handover, way_back.variable()});
   way_back.follow(handover, cannot_run(program_, error));

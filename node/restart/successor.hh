@@ -17,12 +17,12 @@
 namespace obj {
 
 // A write that fails leaves the manifest without its end, so the successor refuses it.
-class Bequest {
+class ManifestFile {
  public:
-  Bequest();
-  Bequest(const Bequest&) = delete;
-  Bequest& operator=(const Bequest&) = delete;
-  ~Bequest() = default;
+  ManifestFile();
+  ManifestFile(const ManifestFile&) = delete;
+  ManifestFile& operator=(const ManifestFile&) = delete;
+  ~ManifestFile() = default;
 
   // A memfd.
   [[nodiscard]] const UniqueFd& file() const { return file_; }
@@ -38,8 +38,8 @@ class Bequest {
   void finish() { writer_.finish(); }
 
   // The descriptor stays open in an exec. REQUIRES: its owner does not close it before.
-  static manifest::File leave(int fd);
-  manifest::File leave(UniqueFd fd);
+  static manifest::File pass_on(int fd);
+  manifest::File pass_on(UniqueFd fd);
 
  private:
   void write(std::span<const std::byte> bytes);
@@ -62,11 +62,12 @@ class Successor {
   // `installed` is the program's path; empty: the one by which this process was started.
   Successor(std::span<char* const> arguments, const std::string& installed);
 
-  // Runs the program's check, and blocks for up to a minute. Why it failed; empty: it passed.
+  // Runs the program's check, and blocks for up to a minute. It returns why the check failed, or ""
+  // if it passed.
   [[nodiscard]] std::string check(int manifest_fd) const;
-  // Replaces this process by the program. If that is gone by now, by the one that is running,
-  // with the settings `shown`.
-  [[noreturn]] void become(Bequest& bequest, std::span<const ShownSetting> shown) const;
+  // Replaces this process by the program. If that program is gone by now, it starts the running one
+  // again, with the settings `shown`.
+  [[noreturn]] void become(ManifestFile& out, std::span<const ShownSetting> shown) const;
 
  private:
   std::string program_;

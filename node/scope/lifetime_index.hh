@@ -45,7 +45,8 @@ class LifetimeIndex : public StoreListener, public RecordListener {
   // So do the readers' copies of scopes without a record. The node may have pulled them while it
   // had no leader, and is not owed the end of a scope that it never knew.
   void on_leader();
-  // Forgets the next copy that is due, and the caller deletes it. Nothing: none is due.
+  // Forgets the next copy that is due, and the caller deletes it. It returns nothing if no copy is
+  // due.
   std::optional<Due> take_due(uint64_t now_ns);
 
   // Copies of ended scopes may be left.

@@ -86,7 +86,7 @@ void Lifetimes::remove_late_puts(uint64_t now_ns) {
 
 std::string Lifetimes::why_unanswered() const {
   if (leader_ && !leader_->client().has_leader()) return leader_->client().why_no_leader();
-  if (!table_.trouble().empty()) return table_.trouble();
+  if (!table_.store_error().empty()) return table_.store_error();
   return leader_ ? leader_->client().why_no_leader() : "this node's journal does not answer";
 }
 

@@ -127,7 +127,7 @@ class Lifetimes {
   explicit Lifetimes(NodeParts& parts);
   ~Lifetimes();
 
-  // Both before the first keep_house(). Without a directory client the node is alone.
+  // Call these before the first keep_house(). Without a directory client the node is alone.
   void attach(Storage& storage);
   void attach(directory::DirectoryClient& client);
 
@@ -169,7 +169,7 @@ class Lifetimes {
   const LifetimeCounters& counters() const { return counters_; }
 
  private:
-  // In one step: about a millisecond.
+  // The limit for one step. So many take about a millisecond.
   static constexpr uint32_t kFreesMax = 1024;
   // Enough to hide the round trips, and few enough to leave the queue of deletes to clients.
   static constexpr uint32_t kRemovalsMax = 256;

@@ -78,7 +78,7 @@ ScopeTable::Request ScopeMembers::opening(const op::OpenScope& open, const Acces
           .access = access};
 }
 
-Deed ScopeMembers::deed_of(const Change& change) const {
+Attempt ScopeMembers::attempt_of(const Change& change) const {
   const bool is_open = is_scope_open(change.asked);
   return {is_open ? "change" : "end",
           is_open ? "scope " + change.asked.name : describe(change.asked.id),
@@ -133,11 +133,11 @@ bool ScopeMembers::advance(Change& change) {
   const std::optional<Version> answer = table_.answer(change.number);
   const Access& access = change.asked.access;
   if (answer && table_.refused_for(change.number) != kNoUser) {
-    parts_.refuse(change.request, access, deed_of(change));
+    parts_.refuse(change.request, access, attempt_of(change));
     return true;
   }
   if (answer && !is_scope_open(change.asked)) {
-    parts_.access_log.write(access.user(), deed_of(change), true, parts_.now_ns);
+    parts_.access_log.write(access.user(), attempt_of(change), true, parts_.now_ns);
     parts_.answer(change.request, Outcome::kOk);
     return true;
   }
@@ -168,7 +168,7 @@ bool ScopeMembers::finish_open(Change& change, Version answer) {
   add(change.request.session, record->id);
   if (const Access& access = change.asked.access;
       access.is_checked() && !is_only_joining(change.asked)) {
-    parts_.access_log.write(access.user(), deed_of(change), true, parts_.now_ns);
+    parts_.access_log.write(access.user(), attempt_of(change), true, parts_.now_ns);
   }
   if (change.then) {
     change.then();

@@ -42,7 +42,7 @@ class ScopeMembers {
   // Opens the scope for a put. Calls `then` on success, and answers the request on failure.
   void join(RequestId request, const std::string& name, UserId user, std::function<void()> then);
 
-  // Does not answer. False: `request` does not wait here.
+  // Sends no answer. It returns false if `request` does not wait here.
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
@@ -74,7 +74,7 @@ class ScopeMembers {
   void begin(Change change);
   void advance();
   ScopeTable::Request opening(const op::OpenScope& open, const Access& access) const;
-  Deed deed_of(const Change& change) const;
+  Attempt attempt_of(const Change& change) const;
   // These return true when the change is over.
   bool advance(Change& change);
   bool finish_open(Change& change, Version answer);

@@ -119,7 +119,7 @@ void ScopeTable::on_leader(ScopeLeader& leader, uint64_t store) {
   mail_ = {};
   mail_.add(directory::ScopeHello{});
   flush_ = 0;
-  trouble_.clear();
+  store_error_.clear();
   arriving_totals_.clear();
   wake();
   for (auto& [id, ended] : ends_) {
@@ -159,7 +159,7 @@ bool ScopeTable::on_message(std::span<const std::byte> batch) {
 
 void ScopeTable::take(const Record& record) {
   clock_.observe(record.newest_version());
-  trouble_.clear();
+  store_error_.clear();
   if (const auto ended = ends_.find(record.id); ended != ends_.end()) {
     ended->second.has_no_next_life = false;
   }
@@ -176,7 +176,7 @@ void ScopeTable::take(const Record& record) {
 
 void ScopeTable::take(const ScopeEnd& end) {
   clock_.observe(end.version);
-  trouble_.clear();
+  store_error_.clear();
   Ended& ended = ends_[end.id];
   if (ended.is_imported && end.version < ended.end.version) {
     return mail_.add(directory::ScopeEndAck{end.id, end.version});

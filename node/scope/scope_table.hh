@@ -117,7 +117,7 @@ class ScopeTable {
     listeners_.push_back(std::move(listener));
   }
 
-  // Null: there is none. Valid until the next message.
+  // Returns null if the scope has no record. The pointer is valid until the next message.
   const Record* find(ScopeId id) const;
   // Its name, or its id as text if the name is unknown.
   std::string name_of(ScopeId id) const;
@@ -138,14 +138,14 @@ class ScopeTable {
 
   // Returns the request's number. The table repeats it to each new leader, until drop().
   uint64_t ask(Request request);
-  // ScopeAnswer::version. Nothing: not yet.
+  // Returns ScopeAnswer::version, or nothing if the answer has not come.
   std::optional<Version> answer(uint64_t number) const { return asked_.at(number).answer; }
   // ScopeAnswer::refused_for.
   UserId refused_for(uint64_t number) const { return asked_.at(number).refused_for; }
   void drop(uint64_t number) { asked_.erase(number); }
-  // Why the leader has stored nothing since. Empty: it has not said.
-  const std::string& trouble() const { return trouble_; }
-  // Of the whole cluster, from the last list.
+  // The error that keeps the leader from storing decisions. It is empty if none was reported.
+  const std::string& store_error() const { return store_error_; }
+  // The uses in the whole cluster, from the last list.
   const std::vector<ScopeUses::Use>& totals() const { return totals_; }
 
   // There is a new connection to a leader of that store. It precedes the leader's messages.
@@ -194,7 +194,7 @@ class ScopeTable {
   void take(const ScopeUses::Use& total) { arriving_totals_.push_back(total); }
   void take(const directory::ScopeAnswer& answer);
   void take(const directory::ScopeFlush& flush) { flush_ = flush.number; }
-  void take(const directory::ScopeStoreError& trouble) { trouble_ = trouble.text; }
+  void take(const directory::ScopeStoreError& error) { store_error_ = error.text; }
   template <class Other>
   void take(const Other& /*message*/) {}  // it is for the leader
 
@@ -227,7 +227,7 @@ class ScopeTable {
   std::vector<ScopeUses::Use> totals_;
   directory::TopicBatch<directory::ScopeMessage> mail_;
   uint64_t flush_ = 0;  // to answer; 0: none
-  std::string trouble_;
+  std::string store_error_;
   bool has_work_ = false;
   uint64_t report_at_ns_ = 0;
 };

@@ -7,9 +7,9 @@
 
 namespace obj {
 
-bool AccessLog::write(UserId user, const Deed& deed, bool is_allowed, uint64_t now_ns) {
+bool AccessLog::write(UserId user, const Attempt& attempt, bool is_allowed, uint64_t now_ns) {
   if (user == kNoUser) return false;
-  Window& window = windows_[{user, deed.verb, is_allowed}];
+  Window& window = windows_[{user, attempt.verb, is_allowed}];
   if (now_ns >= window.ends_ns) window = {now_ns + kWindowNs, 0, window.left_out};
   if (window.lines == kLinesPerWindow) {
     window.left_out++;
@@ -19,8 +19,8 @@ bool AccessLog::write(UserId user, const Deed& deed, bool is_allowed, uint64_t n
   log::write(is_allowed ? log::Level::kInfo : log::Level::kWarn,
              is_allowed ? "command" : "command_refused",
              {{"user", user},
-              {"action", deed.verb},
-              {"target", deed.target},
+              {"action", attempt.verb},
+              {"target", attempt.target},
               {"left_out", std::exchange(window.left_out, 0)}});
   return true;
 }

@@ -13,7 +13,7 @@
 namespace obj {
 
 // What a client asks for, in words.
-struct Deed {
+struct Attempt {
   const char* verb;    // "delete"
   std::string target;  // "object model/a"
   UserId owner = kNoUser;
@@ -27,8 +27,8 @@ class AccessLog {
   static constexpr uint32_t kLinesPerWindow = 20;
   static constexpr uint64_t kWindowNs = 10'000'000'000;
 
-  // False: the line was left out. The user's next such line says how many were.
-  bool write(UserId user, const Deed& deed, bool is_allowed, uint64_t now_ns);
+  // Returns false if the line was left out. The user's next such line says how many were.
+  bool write(UserId user, const Attempt& attempt, bool is_allowed, uint64_t now_ns);
 
  private:
   struct Window {

@@ -36,7 +36,7 @@ class BufferService {
   BufferService& operator=(const BufferService&) = delete;
   ~BufferService();
 
-  // Before the first session. With null, at the end: the cards are about to go.
+  // Call it before the first session, and with null before the network cards are closed.
   void set_cards(DestinationRegistry* cards) { cards_ = cards; }
 
   // Both return the client's end of the request's socket. kSystem.
@@ -53,7 +53,7 @@ class BufferService {
   void end_session(SessionId session);
 
   BufferTotals totals() const;
-  // That requests and buffers hold.
+  // The number of descriptors that requests and buffers hold.
   size_t descriptors() const { return descriptors_; }
 
  private:

@@ -27,7 +27,7 @@ struct BufferRefusal {
 // Threads: map() and the destructor block, and may run on any thread.
 class ClientMemory final : public RegisteredBuffer {
  public:
-  // In one process. Each is a mapping, and vm.max_map_count is 65,530 by default.
+  // The limit for one process. Each buffer is a mapping, and vm.max_map_count is 65,530 by default.
   static constexpr size_t kCountMax = 16'384;
 
   // `seals`: the file is libobj's own, and nobody can shrink it afterwards. Without `populates` the

@@ -30,7 +30,7 @@ struct Caller {
   Access access{};
 };
 
-// Owns the services, and itself answers the requests that need none: stat, unpin, push and spill.
+// Owns the services, and itself answers the requests that need none, such as stat, unpin and spill.
 // No I/O and no clock.
 //
 // Lifetime: the constructor's arguments must outlive it.
@@ -63,7 +63,7 @@ class Dispatcher {
     puts_.expect(placement.attributes);
     if (placement.attributes->scope != kNoScope) scoped_->adopt_unsealed(session, placement);
   }
-  // It logs the answer.
+  // Checks whether the client may restart the node, and logs the decision.
   bool permits_restart(const Access& access);
   // A client rang the doorbell: it may have released a view.
   void on_bell() { parts_.admission.wake(); }

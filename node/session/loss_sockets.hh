@@ -29,7 +29,7 @@ class LossSockets {
   LossSockets(const LossSockets&) = delete;
   LossSockets& operator=(const LossSockets&) = delete;
 
-  // The client's end. kSystem.
+  // Returns the client's end of a new pair of sockets. It fails with kSystem.
   Result<UniqueFd> open(SessionId session, ScopeId scope);
   // The same with the daemon's end of a pair that exists.
   Result<void> add(SessionId session, ScopeId scope, UniqueFd socket);

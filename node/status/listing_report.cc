@@ -20,10 +20,10 @@ constexpr uint32_t kListingVisitsMax = 8192;
 // ListCursor::epoch among the unnamed objects: the slots are done, and the position is a record's.
 constexpr uint64_t kAmongRecords = 1;
 
-ListedObject listed_from(const ObjectInfo& sight) {
-  const Placement& placement = sight.placement;
+ListedObject listed_from(const ObjectInfo& info) {
+  const Placement& placement = info.placement;
   return {.id = placement.id,
-          .state = sight.sealed ? ListedState::kSealed : ListedState::kCreating,
+          .state = info.sealed ? ListedState::kSealed : ListedState::kCreating,
           .data_bytes = placement.data_bytes,
           .metadata_bytes = placement.metadata_bytes,
           .generation = placement.ref.generation,
@@ -33,9 +33,9 @@ ListedObject listed_from(const ObjectInfo& sight) {
 
 // An object that is being restored counts as spilled.
 std::optional<ListedObject> find_listed(const NodeParts& parts, const ObjectId& id) {
-  const auto sight = parts.store.look_up(id);
+  const auto info = parts.store.look_up(id);
   const SpilledObject* const record = parts.find_record(id);
-  if (sight && (sight->sealed || record == nullptr)) return listed_from(*sight);
+  if (info && (info->sealed || record == nullptr)) return listed_from(*info);
   if (record == nullptr) return std::nullopt;
   return ListedObject{.id = id,
                       .state = ListedState::kSpilled,
@@ -63,9 +63,9 @@ void list_slots(const NodeParts& parts, PageBuilder& builder) {
   ListCursor& next = builder.page.next;
   for (uint32_t visits = 0; next.position < parts.store.table().first_unused(); visits++) {
     if (builder.room() == 0 || visits == kListingVisitsMax) return;
-    const auto sight = parts.store.look_at_slot(next.position++);
-    if (!sight || !sight->placement.attributes->name.empty()) continue;
-    if (parts.find_record(sight->placement.id) == nullptr) builder.add(listed_from(*sight));
+    const auto info = parts.store.look_at_slot(next.position++);
+    if (!info || !info->placement.attributes->name.empty()) continue;
+    if (parts.find_record(info->placement.id) == nullptr) builder.add(listed_from(*info));
   }
   next.epoch = kAmongRecords;
   next.position = 0;

@@ -24,7 +24,7 @@ class RemovalSync {
 
   void request(const DoneCallback& done) { next_round_.push_back(done); }
   void step(uint64_t now_ns);
-  // 0: there is something to do at once.
+  // Returns 0 if step() has work to do at once.
   uint64_t next_deadline_ns() const;
 
  private:

@@ -6,7 +6,7 @@
 // of the input. The lines:
 //   state
 //   set FIRST COUNT BYTES   commits entries with these keys and of this size; 0 bytes erase them
-//   stale TERM LEASE        writes an entry as the leader of that tenure would
+//   stale TERM LEASE        writes an entry as the leader of that term would
 #include <unistd.h>
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 //
 // After the first byte, each line is the body of an HTTP answer: 'e' gives them to the election,
 // and 'l' to the log's copy. Otherwise the rest is the log's values, each behind its length as u8.
-// No answer gives a tenure without an identity or a lease without a bound, and a log that was
+// No answer gives a term without an identity or a lease without a bound, and a log that was
 // accepted can be written to without the loss of an entry.
 #include <sys/eventfd.h>
 
@@ -66,9 +66,9 @@ class LineTransport : public s3::HttpTransport {
 void elect(Gateway& gateway, const FuzzInput& input) {
   Election election(gateway, kPrefix, "f", "fuzz", 1);
   for (uint64_t now_ns = kSecondNs; !input.is_empty(); now_ns += kSecondNs) {
-    const std::optional<Tenure> before = election.tenure();
+    const std::optional<Leadership> before = election.leadership();
     const Answer<void> turned = election.turn(now_ns);
-    const std::optional<Tenure>& after = election.tenure();
+    const std::optional<Leadership>& after = election.leadership();
     if (!after) continue;
     OBJ_CHECK(after->lease_id != 0 && after->lease.epoch.store != 0);
     if (!before) {

@@ -50,7 +50,7 @@ class ScriptedElection : public testing::Test, public etcd::Gateway {
     will_look(Json::object());
     will_campaign(lease, lease);
     ASSERT_TRUE(election_.turn(0));
-    ASSERT_TRUE(election_.tenure());
+    ASSERT_TRUE(election_.leadership());
   }
   void renew(uint64_t now_ns, const char* ttl, const Json& seen) {
     const Json result{{"header", {{"raft_term", "1"}}}, {"TTL", ttl}};
@@ -58,7 +58,7 @@ class ScriptedElection : public testing::Test, public etcd::Gateway {
     script_.emplace_back("kv/range", seen);
     ASSERT_TRUE(election_.turn(now_ns));
   }
-  uint64_t until_ns() const { return election_.tenure()->lease.until_ns; }
+  uint64_t until_ns() const { return election_.leadership()->lease.until_ns; }
 
   std::deque<std::pair<std::string, etcd::Answer<Json>>> script_;
   etcd::Election election_{*this, "/objd/", "ours", "here:1", 1};
@@ -66,7 +66,7 @@ class ScriptedElection : public testing::Test, public etcd::Gateway {
 
 TEST_F(ScriptedElection, times_the_granted_lease_from_before_the_renewal) {
   win(5);
-  EXPECT_EQ(election_.tenure()->lease.epoch, (directory::Epoch{77, 40}));
+  EXPECT_EQ(election_.leadership()->lease.epoch, (directory::Epoch{77, 40}));
   EXPECT_EQ(until_ns(), 0U);
   renew(10 * kSecondNs, "3", key_of(5));
   EXPECT_GT(until_ns(), 12 * kSecondNs);
@@ -79,10 +79,10 @@ TEST_F(ScriptedElection, ignores_a_renewal_that_a_deposed_member_may_have_confir
   EXPECT_EQ(until_ns(), 0U);
 }
 
-TEST_F(ScriptedElection, ends_the_tenure_when_the_key_is_anothers) {
+TEST_F(ScriptedElection, ends_the_leadership_when_the_key_is_anothers) {
   win(5);
   renew(10 * kSecondNs, "2", key_of(6));
-  EXPECT_FALSE(election_.tenure());
+  EXPECT_FALSE(election_.leadership());
 }
 
 TEST_F(ScriptedElection, waits_after_losing_a_race) {
@@ -91,7 +91,7 @@ TEST_F(ScriptedElection, waits_after_losing_a_race) {
   will_look(key_of(6));
   ASSERT_TRUE(election_.turn(0));
   ASSERT_TRUE(election_.turn(0));
-  EXPECT_FALSE(election_.tenure());
+  EXPECT_FALSE(election_.leadership());
 }
 
 TEST_F(ScriptedElection, does_not_campaign_after_losing_the_race_for_the_fingerprint) {
@@ -101,7 +101,7 @@ TEST_F(ScriptedElection, does_not_campaign_after_losing_the_race_for_the_fingerp
   const etcd::Answer<void> turned = election_.turn(0);
   ASSERT_FALSE(turned);
   EXPECT_NE(turned.error().find("etcdctl put /objd/fingerprint ours"), std::string::npos);
-  EXPECT_FALSE(election_.tenure());
+  EXPECT_FALSE(election_.leadership());
 }
 
 TEST_F(ScriptedElection, frees_the_key_of_a_campaign_whose_answer_was_lost) {
@@ -113,8 +113,8 @@ TEST_F(ScriptedElection, frees_the_key_of_a_campaign_whose_answer_was_lost) {
   script_.emplace_back("lease/revoke", Json::object());
   will_campaign(6, 6);
   ASSERT_TRUE(election_.turn(0));
-  ASSERT_TRUE(election_.tenure());
-  EXPECT_EQ(election_.tenure()->lease_id, 6U);
+  ASSERT_TRUE(election_.leadership());
+  EXPECT_EQ(election_.leadership()->lease_id, 6U);
 }
 
 }  // namespace obj::etcd_election_test

@@ -45,8 +45,8 @@ std::string content_of(const std::string& path) {
 
 class RunningJournal {
  public:
-  explicit RunningJournal(const std::string& path, uint64_t lock_patience_ns = 0)
-      : journal_(path, timers_, *workers_, lock_patience_ns) {
+  explicit RunningJournal(const std::string& path, uint64_t lock_timeout_ns = 0)
+      : journal_(path, timers_, *workers_, lock_timeout_ns) {
     EXPECT_TRUE(reactor_.add(*workers_).has_value());
   }
   DurableJournal* operator->() { return &journal_; }
@@ -234,8 +234,8 @@ TEST(JournalPath, prefers_the_setting_then_storage_then_the_socket) {
   EXPECT_EQ(journal_path(config, "/var/lib/objd"), "/var/lib/objd/objd.journal");
   config.spill.directories.push_back({"/nfs", true});
   EXPECT_EQ(journal_path(config, nullptr), "/nfs/0000002a.journal");
-  EXPECT_EQ(journal_lock_patience_ns(config, "/nfs/0000002a.journal"), 60 * kSecondNs);
-  EXPECT_EQ(journal_lock_patience_ns(config, "/nfs2/objd.journal"), kSecondNs);
+  EXPECT_EQ(journal_lock_timeout_ns(config, "/nfs/0000002a.journal"), 60 * kSecondNs);
+  EXPECT_EQ(journal_lock_timeout_ns(config, "/nfs2/objd.journal"), kSecondNs);
   config.spill.directories.push_back({"/disk", false});
   EXPECT_EQ(journal_path(config, nullptr), "/disk/objd.journal");
   EXPECT_THAT(decision_paths(config, nullptr),

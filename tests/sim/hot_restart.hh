@@ -79,7 +79,7 @@ class HotRestart {
     options.adopt = [&](ObjectTable& table, NodeCore& core, std::span<std::byte> memory,
                         Storage* storage) {
       std::ranges::copy(arena, memory.begin());
-      const auto adopted = adopt_node(Parts(table, core).all, *inheritance, storage, false);
+      const auto adopted = Parts(table, core).handover.adopt_node(*inheritance, storage, false);
       EXPECT_TRUE(adopted) << adopted.error();
       for (const auto& [scope, sessions] : members) {
         for (const SessionId session : sessions) core.service().scope_members().add(session, scope);
@@ -102,15 +102,15 @@ class HotRestart {
     Parts(ObjectTable& table, NodeCore& core)
         : sessions(table.header()),
           buffers(core.buffers(), reactor, workers, 0),
-          all{table, core, sessions, lines, buffers, access} {}
+          handover{table, core, sessions, lines, buffers, access} {}
 
     Reactor reactor = Reactor::create(0).value();
     FakeWorkers workers{1};
     SessionSet sessions;
-    std::unordered_map<SessionId, std::unique_ptr<SessionLine>> lines;
+    Handover::Lines lines;
     BufferService buffers;
     AccessPolicy access;
-    HandoverParts all;
+    Handover handover;
   };
 
   static bool has_transfers(WholeNode& node) {
@@ -124,22 +124,22 @@ class HotRestart {
   }
 
   static std::unique_ptr<Inheritance> save(WholeNode& node, uint64_t now_ns) {
-    Bequest bequest;
+    ManifestFile out;
     node.store.mover().advance();
-    save_guests(node.objects.replication().host(), node.store, bequest);
+    save_guests(node.objects.replication().host(), node.store, out);
     while (node.tier && node.tier->complete(SIZE_MAX) > 0) {  // as a tier does before it closes
     }
-    const SavedStore store = save_node(Parts(node.table(), node.core()).all, bequest);
-    bequest.add(manifest::Daemon{.clock = node.store.clock().now(),
-                                 .saved_ns = now_ns,
-                                 .arena = {.size_bytes = node.arena().size()},
-                                 .slot_count = node.table().slot_count(),
-                                 .store = store});
-    bequest.finish();
+    const SavedStore store = Parts(node.table(), node.core()).handover.save_node(out);
+    out.add(manifest::Daemon{.clock = node.store.clock().now(),
+                             .saved_ns = now_ns,
+                             .arena = {.size_bytes = node.arena().size()},
+                             .slot_count = node.table().slot_count(),
+                             .store = store});
+    out.finish();
     // The inheritance gets the manifest, and none of the test's own descriptors.
     std::string foreign;
     for (const int fd : inheritable_descriptors()) foreign += " " + std::to_string(fd);
-    ::setenv(kHandoverVariable, (std::to_string(::dup(bequest.file().get())) + foreign).c_str(), 1);
+    ::setenv(kHandoverVariable, (std::to_string(::dup(out.file().get())) + foreign).c_str(), 1);
     std::unique_ptr<Inheritance> inheritance = Inheritance::receive();
     const auto opened = inheritance->open();
     EXPECT_TRUE(opened) << opened.error();

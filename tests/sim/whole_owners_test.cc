@@ -251,13 +251,13 @@ TEST(OwnersWire, golden_bytes_with_owners_and_from_before) {
 
 TEST(AccessLog, limits_each_users_lines_without_silencing_others) {
   AccessLog log;
-  const Deed deed{"delete", "object a"};
+  const Attempt attempt{"delete", "object a"};
   for (uint32_t i = 0; i < AccessLog::kLinesPerWindow; i++)
-    EXPECT_TRUE(log.write(kBob, deed, true, 1));
-  EXPECT_FALSE(log.write(kBob, deed, true, 2));
-  EXPECT_TRUE(log.write(kBob, deed, false, 2));
-  EXPECT_TRUE(log.write(kAlice, deed, true, 2));
-  EXPECT_TRUE(log.write(kBob, deed, true, 1 + AccessLog::kWindowNs));
+    EXPECT_TRUE(log.write(kBob, attempt, true, 1));
+  EXPECT_FALSE(log.write(kBob, attempt, true, 2));
+  EXPECT_TRUE(log.write(kBob, attempt, false, 2));
+  EXPECT_TRUE(log.write(kAlice, attempt, true, 2));
+  EXPECT_TRUE(log.write(kBob, attempt, true, 1 + AccessLog::kWindowNs));
 }
 
 }  // namespace
