@@ -434,7 +434,7 @@ bool Node::run(const std::function<bool()>& may_drain) {
   while (!stop_bell_.is_stopped()) {
     const uint64_t now_ns = reactor_.run_before(core_.next_deadline_ns());
     core_.step(now_ns);
-    if (core_.holds_reports() && !reactor_.polls_at(now_ns + directory::kPutPatience.quiet_ns)) {
+    if (core_.holds_reports() && !reactor_.polls_at(now_ns + directory::kPutDelay.quiet_ns)) {
       core_.send_held_reports();
     }
     if (loss_sockets_) loss_sockets_->reap();
