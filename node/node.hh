@@ -23,7 +23,6 @@
 #include "node/session/acceptor.hh"
 #include "node/session/buffer_service.hh"
 #include "node/session/loss_sockets.hh"
-#include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
 #include "node/status/auditor.hh"

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "node/delete/object_deleter.hh"
-#include "node/get/locations.hh"
+#include "node/put/location_reporter.hh"
 
 namespace obj {
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/pull/copy_read.hh -- the reads of one holder's copy: when their bytes count, and what a
-// failure means. Single reads, chunks and byte ranges all use it. Pure.
+// failure means. Pulls, staged fetches and byte ranges all use it. Pure.
 #pragma once
 
 #include <cstdint>

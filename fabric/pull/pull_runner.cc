@@ -110,9 +110,10 @@ void PullRunner::on_refused(PullKey key, const Error& error, uint64_t now_ns) {
 CompletedPart PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof>& result,
                                        uint64_t now_ns) {
   RunningPull& reader = running(ticket.pull);
-  if (reader.pull == nullptr && reader.copy.is_proven(result, reader.shape)) {
-    const CompletedPart part{reader.copy.source.node,
-                             static_cast<uint32_t>(reader.shape.transfer_bytes), true};
+  // A single read is never of a record, so it needs no pass.
+  if (reader.pull == nullptr && result && *result == ReadProof::kSameGeneration) {
+    const CompletedPart part{reader.source.node, static_cast<uint32_t>(reader.shape.transfer_bytes),
+                             true};
     scheduler_.on_completed(reader.read);
     end_single();
     seal(reader, false);
@@ -161,15 +162,14 @@ inline bool PullRunner::post_single(RunningPull& single, uint64_t now_ns) {
   const std::optional<PullClass> pull_class = single.object->active_class();
   const auto size_bytes = static_cast<uint32_t>(single.shape.transfer_bytes);
   if (!pull_class || *pull_class == PullClass::kPrefetch ||
-      !scheduler_.post_small(single.read, single.copy.source.node, *pull_class, size_bytes,
-                             now_ns)) {
+      !scheduler_.post_small(single.read, single.source.node, *pull_class, size_bytes, now_ns)) {
     return false;
   }
   single.posted_ns = single.object->timeline.first_read_ns = now_ns;
   if (posted_singles_++ == 0) expand_at_ns_ = now_ns + single_ns_;
   actions_.emplace_back(pull_action::PostRead{.ticket = {single.key, 0},
                                               .id = single.object->id,
-                                              .source = single.copy.source,
+                                              .source = single.source,
                                               .pull_class = *pull_class,
                                               .object_offset = 0,
                                               .destination_offset = single.destination_offset,
@@ -191,12 +191,12 @@ void PullRunner::end_single() {
   Pull& pull = *changed.pull;
   const uint64_t then_ns = std::min(changed.posted_ns, now_ns);
   Pull::Actions done;  // the single read has done these
-  pull.on_sources({&changed.copy.source, 1}, std::nullopt, then_ns, done);
+  pull.on_sources({&changed.source, 1}, std::nullopt, then_ns, done);
   if (changed.posted_ns != kForeverNs) {
     pull.on_granted(then_ns, done);
     pull.take_read(0, then_ns);
     auto& flow = *changed.flows.emplace_back(std::make_unique<ReadScheduler::Flow>(changed.key, 0));
-    scheduler_.attach(flow, changed.copy.source.node);
+    scheduler_.attach(flow, changed.source.node);
     scheduler_.hand_over(changed.read, flow, then_ns);
     end_single();
   }
@@ -213,7 +213,7 @@ void PullRunner::start(WantedObject& object, PullClass pull_class, uint64_t now_
   object.pull = started.key;
   const bool is_waited_for = pull_class != PullClass::kPrefetch;
   if (const Source* const source = is_waited_for ? single_source(object) : nullptr) {
-    started.copy.source = *source;
+    started.source = *source;
     actions_.emplace_back(pull_action::Reserve{started.key, object.id, started.shape});
     return;
   }
@@ -235,7 +235,7 @@ void PullRunner::refresh(PullKey key, uint64_t now_ns) {
 
 void PullRunner::on_node_down(PullKey key, SourceNode node, uint64_t now_ns) {
   RunningPull& told = running(key);
-  if (told.pull == nullptr && told.copy.source.node != node) return;
+  if (told.pull == nullptr && told.source.node != node) return;
   expand(told, now_ns).on_node_down(node, now_ns, actions_);
   after_event(told, now_ns);
 }
@@ -359,7 +359,7 @@ void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
   }
   if (told.pull != nullptr) {
     told.pull->on_sources(record.sources, record.spilled_at, now_ns, actions_);
-  } else if (std::ranges::find(record.sources, told.copy.source) != record.sources.end()) {
+  } else if (std::ranges::find(record.sources, told.source) != record.sources.end()) {
     return;
   }
   expand(told, now_ns);
@@ -486,7 +486,7 @@ TransferDescription PullRunner::describe(const RunningPull& shown, uint64_t now_
             .pull_class = pull_class.value_or(PullClass::kPrefetch),
             .transfer_bytes = shown.shape.transfer_bytes,
             .verified_bytes = 0,
-            .sources = {{shown.copy.source.node, 0}},
+            .sources = {{shown.source.node, 0}},
             .waits_for = shown.posted_ns == kForeverNs ? "memory" : "bytes"};
   }
   const Pull& pull = *shown.pull;

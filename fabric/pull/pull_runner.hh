@@ -36,7 +36,7 @@ struct RunningPull {
   uint64_t destination_offset = 0;  // valid once granted
 
   // While it is a single read.
-  CopyRead copy;
+  Source source;
   uint64_t posted_ns = kForeverNs;  // forever: it waits for memory
   ReadScheduler::SmallRead read;
 

@@ -5,8 +5,8 @@
 #include "base/check.hh"
 #include "base/parse.hh"
 #include "directory/delete_messages.hh"
-#include "node/get/locations.hh"
 #include "node/network/remote_objects.hh"
+#include "node/put/location_reporter.hh"
 #include "node/put/scoped_puts.hh"
 #include "node/scope/lifetimes.hh"
 

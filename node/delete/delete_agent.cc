@@ -9,8 +9,8 @@
 #include "base/fields.hh"
 #include "directory/wire/layout.hh"
 #include "node/delete/object_deleter.hh"
-#include "node/get/locations.hh"
 #include "node/network/remote_objects.hh"
+#include "node/put/location_reporter.hh"
 
 namespace obj {
 

@@ -17,8 +17,7 @@
 #include "directory/location.hh"
 #include "node/base/node_parts.hh"
 #include "node/get/call_admission.hh"
-#include "node/get/call_loader.hh"
-#include "node/get/call_table.hh"
+#include "node/get/calls.hh"
 #include "node/get/miss_reasons.hh"
 #include "node/session/operation.hh"
 

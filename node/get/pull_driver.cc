@@ -8,9 +8,11 @@
 #include "base/check.hh"
 #include "base/log.hh"
 #include "node/get/get_service.hh"
-#include "node/get/locations.hh"
 #include "node/get/use_notices.hh"
+#include "node/network/peer_wire.hh"
+#include "node/put/location_reporter.hh"
 #include "node/scope/lifetimes.hh"
+#include "store/extent_allocator.hh"
 #include "store/object_entry.hh"
 #include "store/shared/slot.hh"
 
@@ -27,6 +29,40 @@ bool is_whole(const directory::Location& location) {
 }
 
 }  // namespace
+
+ObjectShape shape_of(const directory::ObjectShape& shape) {
+  const uint64_t bytes = transfer_bytes(shape.data_bytes, shape.metadata_bytes);
+  return {.data_bytes = shape.data_bytes,
+          .metadata_bytes = shape.metadata_bytes,
+          .origin = shape.origin,
+          .transfer_bytes = bytes,
+          .extent_bytes = ExtentAllocator::extent_bytes(bytes),
+          .version = shape.version,
+          .attributes = shape.attributes};
+}
+
+bool fill_record(const directory::ObjectShape& shape, std::span<const directory::Location> copies,
+                 SourceNode self, const directory::DirectoryClient& directory,
+                 ObjectRecord& record) {
+  record.clear();
+  if (copies.empty() || shape.data_bytes > kDataBytesMax) return false;
+  const uint64_t whole_bytes = record.shape.emplace(shape_of(shape)).transfer_bytes;
+  bool has_shared = false;
+  for (const auto& [node, copy] : copies) {
+    if (node.node == self.node) continue;
+    if (copy.state == directory::CopyState::kShared) {
+      has_shared = true;
+    } else if (directory.is_absent(node.node)) {
+      if (!record.absent_holder) record.absent_holder = node;
+    } else {
+      const bool is_whole = copy.state != directory::CopyState::kPartial;
+      record.sources.push_back(
+          {node, copy.slot, copy.generation, copy.offset, is_whole ? whole_bytes : 0, copy.use});
+    }
+  }
+  if (!record.sources.empty()) record.absent_holder.reset();
+  return has_shared;
+}
 
 PullDriver::PullDriver(NodeParts& parts, directory::DirectoryClient& directory,
                        RemoteRestores& restores, LossWatch& losses, UseNotices& uses,

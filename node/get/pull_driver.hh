@@ -31,6 +31,14 @@
 
 namespace obj {
 
+// What a pull must reserve for a copy of this shape. REQUIRES: data_bytes <= kDataBytesMax.
+ObjectShape shape_of(const directory::ObjectShape& shape);
+// The copies that other nodes serve, without those of absent members. A shape that no arena could
+// hold is none. True: there are also records on shared storage.
+bool fill_record(const directory::ObjectShape& shape, std::span<const directory::Location> copies,
+                 SourceNode self, const directory::DirectoryClient& directory,
+                 ObjectRecord& record);
+
 class PullDriver : private ReadCompletions, private AdmissionListener, private StoreListener {
  public:
   // It calls the GetService from a timer.

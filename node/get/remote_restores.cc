@@ -4,6 +4,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/network/peer_wire.hh"
+#include "node/put/location_reporter.hh"
+
 namespace obj {
 namespace {
 
@@ -16,6 +19,15 @@ bool has_other_holder(const directory::Located& located, SourceNode self, CopySt
 }
 
 }  // namespace
+
+std::span<const directory::Location> find_shared(std::span<const directory::Location> copies,
+                                                 SourceNode self, const Storage* storage) {
+  const auto is_reached = [&](const directory::Location& each) {
+    return each.copy.state == directory::CopyState::kShared && each.node.node != self.node &&
+           storage != nullptr && storage->reaches(place_of(each.copy, each.node.node));
+  };
+  return {std::ranges::find_if(copies, is_reached), copies.end()};
+}
 
 RemoteRestores::RemoteRestores(NodeParts& parts, directory::DirectoryClient& directory,
                                const uint64_t& now_ns, OnChanged on_changed)

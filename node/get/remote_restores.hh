@@ -6,12 +6,17 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <span>
 
 #include "directory/client/directory_client.hh"
 #include "node/base/node_parts.hh"
-#include "node/get/locations.hh"
 
 namespace obj {
+
+// `copies` from the first record on that another node wrote to storage which this one reaches.
+// `storage` may be null.
+std::span<const directory::Location> find_shared(std::span<const directory::Location> copies,
+                                                 SourceNode self, const Storage* storage);
 
 // Lifetime: the constructor's arguments must outlive it. `now_ns` is the time of the current step.
 // Threads:  the reactor thread.

@@ -11,8 +11,15 @@
 #include <vector>
 
 #include "base/fields.hh"
+#include "base/version_clock.hh"
 #include "directory/location.hh"
-#include "node/get/locations.hh"
+
+namespace obj {
+
+// No arena holds a larger object, so a shape or an offset above this is refused.
+inline constexpr uint64_t kDataBytesMax = uint64_t{1} << 48;
+
+}  // namespace obj
 
 namespace obj::peer_wire {
 

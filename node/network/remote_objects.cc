@@ -6,7 +6,6 @@
 
 #include "base/log.hh"
 #include "node/get/get_service.hh"
-#include "node/get/locations.hh"
 #include "node/get/prefetcher.hh"
 
 namespace obj {

@@ -11,8 +11,9 @@
 #include "base/fields.hh"
 #include "directory/wire/layout.hh"
 #include "node/delete/object_deleter.hh"
-#include "node/get/locations.hh"
+#include "node/get/pull_driver.hh"
 #include "node/network/remote_objects.hh"
+#include "node/put/location_reporter.hh"
 #include "node/put/put_service.hh"
 #include "node/replicas/replication.hh"
 

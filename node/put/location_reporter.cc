@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/put/location_reporter.hh"
 
-#include "node/get/locations.hh"
-
 namespace obj {
 namespace {
 
@@ -10,6 +8,39 @@ namespace {
 constexpr uint64_t kStorageCursor = uint64_t{1} << 32;
 
 }  // namespace
+
+directory::ObjectShape shape_of(const Placement& placement, SourceNode self) {
+  const uint32_t origin = placement.origin != 0
+                              ? placement.origin
+                              : directory::origin_of({self.node, self.incarnation},
+                                                     placement.ref.slot, placement.ref.generation);
+  return {placement.data_bytes, placement.metadata_bytes, origin, placement.version,
+          placement.attributes};
+}
+
+directory::ObjectShape shape_of(const SpillCopy& copy) {
+  return {copy.data_bytes, copy.metadata_bytes, copy.origin, copy.version, copy.attributes};
+}
+
+directory::Copy copy_of(const Placement& placement, directory::CopyState state) {
+  return {.offset = placement.offset,
+          .generation = placement.ref.generation,
+          .slot = placement.ref.slot,
+          .state = state,
+          .role = placement.role};
+}
+
+directory::Copy copy_of(const SharedPlace& place) {
+  return directory::shared_copy(place.store, static_cast<uint32_t>(place.segment),
+                                place.offset_units, place.size_units);
+}
+
+SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer) {
+  return {.store = copy.slot,
+          .segment = uint64_t{writer} << 32 | copy.offset >> 32,
+          .offset_units = static_cast<uint32_t>(copy.offset),
+          .size_units = static_cast<uint32_t>(copy.generation)};
+}
 
 LocationReporter::LocationReporter(NodeParts& parts, directory::DirectoryClient& directory,
                                    UnconfirmedPuts& puts, DeleteAgent& deletes)

@@ -17,6 +17,14 @@
 
 namespace obj {
 
+// A copy of this node as it is reported. A put of this node has no origin yet: it gets one.
+directory::ObjectShape shape_of(const Placement& placement, SourceNode self);
+directory::ObjectShape shape_of(const SpillCopy& copy);
+directory::Copy copy_of(const Placement& placement, directory::CopyState state);
+// A record on shared storage, as the directory keeps it. REQUIRES: copy.state is kShared.
+directory::Copy copy_of(const SharedPlace& place);
+SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer);
+
 // REQUIRES: Storage listens to the store before this does, so that on_gone() finds its record up to
 //           date.
 // Lifetime: the constructor's arguments must outlive it.

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/get/locations.hh"
+#include "node/get/pull_driver.hh"
 
 namespace obj {
 

@@ -9,8 +9,10 @@
 #include "base/check.hh"
 #include "client/session/hello.hh"
 #include "fabric/pull/source_order.hh"
-#include "node/get/locations.hh"
+#include "node/get/pull_driver.hh"
+#include "node/get/remote_restores.hh"
 #include "node/network/remote_objects.hh"
+#include "node/put/location_reporter.hh"
 #include "node/ranges/range_task.hh"
 
 namespace obj {

@@ -10,8 +10,8 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/parse.hh"
-#include "node/get/locations.hh"
 #include "node/network/remote_objects.hh"
+#include "node/put/location_reporter.hh"
 
 namespace obj {
 namespace {

@@ -6,8 +6,8 @@
 
 #include "base/log.hh"
 #include "node/get/get_service.hh"
-#include "node/get/locations.hh"
 #include "node/network/remote_objects.hh"
+#include "node/put/location_reporter.hh"
 #include "node/replicas/replication.hh"
 #include "node/scope/lifetimes.hh"
 #include "store/object_entry.hh"

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "node/get/locations.hh"
+#include "node/put/location_reporter.hh"
 
 namespace obj {
 

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/read_transport.hh"
 #include "node/serve/record_server.hh"
 
 #include <algorithm>
 #include <utility>
 
-#include "node/get/locations.hh"
+#include "fabric/read_transport.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/storage/left_records.hh"
 
-#include "node/get/locations.hh"
+#include "node/put/location_reporter.hh"
 
 namespace obj {
 namespace {

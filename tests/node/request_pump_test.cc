@@ -3,8 +3,9 @@
 //
 // Real sessions and the real service; the test is the client, and the rest of the cluster.
 #include "base/clock.hh"
+#include "node/session/dispatcher.hh"
+#include "node/session/session_set.hh"
 #include "tests/base/fake_workers.hh"
-#include "node/session/request_pump.hh"
 
 #include <gtest/gtest.h>
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "node/get/locations.hh"
+#include "node/put/location_reporter.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 

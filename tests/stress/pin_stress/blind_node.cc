@@ -10,7 +10,6 @@
 #include "base/clock.hh"
 #include "node/session/acceptor.hh"
 #include "node/session/dispatcher.hh"
-#include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
 #include "store/host/arena.hh"
