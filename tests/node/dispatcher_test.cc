@@ -822,7 +822,7 @@ class PrefetchTest : public DispatcherTest {
   // How many of these objects are wanted.
   size_t wanted(uint32_t first, uint32_t count) const {
     size_t found = 0;
-    for (uint32_t i = 0; i < count; i++) found += cluster_.is_wanted(numbered(first + i)) ? 1 : 0;
+    for (uint32_t i = 0; i < count; i++) found += cluster_.is_wanted(numbered(first + i)) ? 1U : 0U;
     return found;
   }
   ObjectRef bring(uint32_t number, uint64_t bytes) {
