@@ -79,13 +79,17 @@ void LossService::on_subscribed(NodeId node, std::span<const ObjectId> ids) {
 }
 
 void LossService::mark_losses(std::span<const ObjectId> ids, std::span<Answer> answers) {
-  if (missing_.empty()) return;
+  if (missing_.empty() && !missing_.has_work()) return;
   for (size_t i = 0; i < ids.size(); i++) {
     Answer& answer = answers[i];
     if (answer.status != LookupStatus::kUnknown) continue;
     const wire::ObjectState object = state_of(ids[i]);
     answer.status = status_of(object.state);
     answer.last_holder = object.node;
+    if (object.state != LossState::kNone) continue;
+    // The missing put may have ended just now, and have hidden another one.
+    state_.holdings().choose_put(ids[i]);
+    if (!state_.describe(ids[i]).copies.empty()) answer.status = LookupStatus::kRetry;
   }
 }
 

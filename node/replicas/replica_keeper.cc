@@ -30,6 +30,12 @@ bool lasts_as_long(const AttributesRef& own, const replication::Likeness& other)
          (own->ttl_ms == 0 || other.has_ttl) && (!own.is_cache() || other.is_cache);
 }
 
+// A start that finds two records of an id keeps the newer one, so the older one is no replica.
+bool withholds_newer(const NodeParts& parts, const ObjectId& id, Version put) {
+  const std::optional<LocalPut> withheld = parts.puts.withheld(id);
+  return withheld && withheld->version > put;
+}
+
 }  // namespace
 
 ReplicaKeeper::ReplicaKeeper(NodeParts& parts, PullDriver& driver, Replication& link,
@@ -74,7 +80,8 @@ void ReplicaKeeper::on_order(const replication::GuestOrder& order) {
 void ReplicaKeeper::take_guest(const Fetch& fetch) {
   const replication::Order& order = fetch.order;
   const auto info = parts_.store.look_up(order.id);
-  if (!info || !info->sealed || parts_.held_origin(order.id) != order.origin) {
+  if (!info || !info->sealed || parts_.held_origin(order.id) != order.origin ||
+      withholds_newer(parts_, order.id, info->placement.version)) {
     return reply(order, Reply::kOtherPut);
   }
   replication::Guest guest = fetch.guest;
@@ -128,6 +135,7 @@ void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome) {
 void ReplicaKeeper::check_put(const replication::Order& order, bool is_fetched) {
   const auto put = parts_.held_put(order.id);
   if (!put) return reply(order, Reply::kFailed);
+  if (withholds_newer(parts_, order.id, put->version)) return reply(order, Reply::kOtherPut);
   const auto& likeness = order.terms.likeness;
   if (!likeness && put->origin == order.origin) return keep_here(order, is_fetched);
   if (!likeness || !lasts_as_long(put->attributes, *likeness))

@@ -67,10 +67,10 @@ class Exceptions {
 
   // No leader had heard of the put, and its node was cut off or the leader knew another put.
   bool exception_2(const Call& put, const Call& removal) const {
-    if (removal.kind == Call::Kind::kEndScope || put.attributes.is_replacing ||
-        put.heard_at < removal.begin) {
-      return false;
-    }
+    if (removal.kind == Call::Kind::kEndScope || put.attributes.is_replacing) return false;
+    // A reader by ticket may have reported its own copy, but not the one on the put's node.
+    if (put.heard_at < removal.begin)
+      return put.is_plain() && is_cut_off(put.node, put.begin, removal.end);
     const bool is_node_cut_off = any_absence(put.node, [&](const Absence& each) {
       return each.has_cause && each.begin < removal.end && removal.begin < each.end;
     });

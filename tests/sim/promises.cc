@@ -205,12 +205,13 @@ class Promises : private Exceptions {
     const auto may_be_gone = [&](const Call* put) {
       return put->kind == Call::Kind::kPut && put->begin < read.end &&
              (may_be_deleted(*put, read.end) || is_killed(*put, read.end) ||
+              may_give_way(*put, read.end) ||
               (!read.must_find &&
                (are_holders_lost(*put, read.begin, read.end) || is_wiped(put->begin, read.end))));
     };
     for (const Call* put : puts_of(read.name)) {
       if (!put->is_ok() || std::max(put->end, put->heard_at) > read.begin || may_be_gone(put) ||
-          std::ranges::any_of(removals_of(*put), may_be_gone) || may_give_way(*put, read.end)) {
+          std::ranges::any_of(removals_of(*put), may_be_gone)) {
         continue;
       }
       if (!read.must_find && was_hidden(*put, read.end)) continue;

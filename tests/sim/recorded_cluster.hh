@@ -145,6 +145,7 @@ class RecordedCluster {
     bool has_left = false;  // so the leader does not count it
     bool is_lost = false;   // the same
     Time disturbed_at = 0;
+    std::map<uint32_t, Time> link_disturbed_at;  // by directory, which may lead next
     Time disturbed_since = kNever;
     Time quiet_since = 0;  // it has joined, and nothing delays its messages
     Time silent_for = 0;   // while the leader heard more than half of the members
@@ -393,6 +394,11 @@ class RecordedCluster {
       node.has_joined = has_joined;
       const bool is_quiet = !is_disturbed(number, leading);
       if (!is_quiet) node.disturbed_at = now();
+      for (uint32_t host = shape_.nodes + 1; host <= shape_.hosts(); host++) {
+        if (is_disturbed(number, host)) node.link_disturbed_at[host] = last_;
+      }
+      if (leading)
+        node.disturbed_at = std::max(node.disturbed_at, node.link_disturbed_at[*leading]);
       node.disturbed_since = is_quiet ? kNever : std::min(node.disturbed_since, now());
       if (!is_quiet || !has_joined) node.quiet_since = now();
       if (!has_joined && now() < node.disturbed_at + kDetection) absences.back().has_cause = true;

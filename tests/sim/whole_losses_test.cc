@@ -474,6 +474,14 @@ TEST_P(WholeSilence, the_higher_put_is_not_absent_when_the_lower_one_expires) {
   EXPECT_EQ(await(1, start_get(1, 1, 100, kIfExists)).completion.outcome, Outcome::kTimeout);
 }
 
+TEST_P(WholeSilence, the_higher_put_is_found_as_soon_as_a_silent_holders_lower_one_expires) {
+  put(2, 1, {.retention = GetParam(), .ttl_ms = 1700}, 2);
+  put(3, 1, attributes(), 3);
+  stall(2);
+  cluster.run_ms(500);
+  EXPECT_EQ(look_up(1, 1).place, session::Place::kRemoteMemory);
+}
+
 TEST_P(WholeSilence, a_new_put_is_read_at_once_after_a_delete_or_the_holders_restart) {
   put(2, 1, attributes());
   put(2, 2, attributes());

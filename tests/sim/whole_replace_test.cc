@@ -560,6 +560,22 @@ TEST_F(Replace, a_comparison_that_fails_on_a_hidden_put_hides_it_until_it_is_the
   EXPECT_EQ(read(2), 2U) << why;
 }
 
+TEST_F(Replace, a_node_that_hides_a_newer_put_takes_no_replica_that_its_restart_would_remove) {
+  start_and_settle({1, 2});
+  ASSERT_EQ(put(1, 1, replacing(2, true)), Outcome::kOk) << why;
+  start_and_settle({3});
+  Attributes kept;
+  kept.retention = Retention::kKeep;
+  ASSERT_EQ(put(3, 2, kept), Outcome::kOk);
+  ASSERT_EQ(put(3, 3, replacing(), only_version(version(3))), Outcome::kExists);
+  cluster.kill_node(2);
+  cluster.run_ms(25'000);
+  start_and_settle({4});
+  EXPECT_TRUE(
+      cluster.run_until([&] { return node(4).storage->find(whole_id(1)) != nullptr; }, 30'000));
+  EXPECT_EQ(node(3).storage->find(whole_id(1)), nullptr);
+}
+
 TEST_F(Replace, a_failed_put_leaves_another_one_with_the_same_version) {
   start_and_settle({1, 2, 3});
   Attributes replicated;

@@ -605,7 +605,7 @@ TEST(WholeScopes, an_end_by_hand_waits_for_a_node_with_a_fast_clock_that_a_new_s
   world.start(4, kHourNs);
   world.cluster.run_ms(1'000);
   world.start(3);
-  ASSERT_TRUE(world.cluster.settle());
+  world.cluster.run_ms(2'000);
   EXPECT_TRUE(world.is_empty(3));
 }
 

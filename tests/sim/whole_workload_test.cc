@@ -204,13 +204,23 @@ class RandomRun {
     return true;
   }
 
+  // Exception 5: the directory that knew what became of a put has lost its disk, so a node keeps
+  // that put and withholds it.
+  bool is_doubted_after_a_wipe(uint32_t name) {
+    for (uint32_t node = 1; node <= shape_.nodes && !site_.history.wipes.empty(); node++) {
+      if (site_.cluster.node(node).service.parts().puts.withheld(whole_id(name))) return true;
+    }
+    return false;
+  }
+
   // A get leaves a copy, so only the last audit reads everything everywhere.
   void audit(bool is_last) {
     for (uint32_t name = 0; name < clients_.names(); name++) {
       const uint32_t chosen = clients_.any_node();
+      const bool must_find = !is_doubted_after_a_wipe(name);
       for (uint32_t node = 1; node <= shape_.nodes; node++) {
         if (!is_last && node != chosen) continue;
-        site_.calls.get({.node = node, .name = name, .must_find = true}, 10'000, true);
+        site_.calls.get({.node = node, .name = name, .must_find = must_find}, 10'000, true);
       }
     }
     expect(run_until([&] { return site_.calls.open_calls() == 0; }), "a get has no answer");
@@ -221,10 +231,7 @@ class RandomRun {
     for (uint32_t name = 0; name < clients_.names(); name++) {
       if (clients_.habit_of(name).steps == 0) continue;
       const uint32_t node = clients_.any_node();
-      // The directory that could say whether the put was committed has lost its disk.
-      const bool is_withheld =
-          site_.cluster.node(node).service.parts().puts.withheld(whole_id(name)).has_value();
-      if (is_withheld && !site_.history.wipes.empty()) continue;
+      if (is_doubted_after_a_wipe(name)) continue;
       const auto steps = [&] {
         clients_.begin_step(node, name);
         run_until([&] { return site_.calls.open_calls() == 0; });
