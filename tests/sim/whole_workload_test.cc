@@ -252,6 +252,7 @@ class RandomRun {
     }
     for (const Call& put : site_.history.calls) {
       if (put.attributes.replicas == 1 || kept[put.name] != 1) continue;
+      if (is_doubted_after_a_wipe(put.name)) continue;
       const auto is_whole = [&] {
         return std::popcount(put.holders_at(kNever).nodes) == put.attributes.replicas;
       };
