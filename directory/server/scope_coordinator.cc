@@ -264,6 +264,8 @@ void ScopeCoordinator::end_by_hand(NodeId from, const ScopeRequest& request) {
       return mail(from, ScopeAnswer{request.number, now, record.owner});
     end.version = clock_.stamp();
     if (record.is_adopted) end.kept_until = now + (record.is_lasting() ? kLastingKeptNs : kKeptNs);
+  } else if (awake_ns_ < loss_timeout_ns_) {
+    end.kept_until = now + kKeptNs;  // a node that a new store has not met may use the scope
   }
   store(end);
   const uint64_t flush = expects_member(nodes_, cluster_, awake_ns_) ? 0 : post_flush();

@@ -970,7 +970,9 @@ class RandomRun {
       EXPECT_EQ(world_.node(number).lifetimes.index().size(), 0U);
       EXPECT_TRUE(world_.scope_journal(number).empty());
     }
-    EXPECT_EQ(world_.stored_scopes(), 0U);
+    // A new leader keeps the end of a scope that it does not know for ten minutes.
+    world_.cluster.step_ns = 50'000'000;
+    EXPECT_TRUE(world_.cluster.run_until([this] { return world_.stored_scopes() == 0; }, 660'000));
   }
 
   size_t checked = 0;
