@@ -26,6 +26,17 @@ struct StoredLoss {
   uint16_t bytes() const { return static_cast<uint16_t>(encode_record(*this).size()); }
 };
 
+// An id has one entry, so that of `gone` may have taken the place of a silent node's other put.
+void recall_silent_puts(const DirectoryState& state, const Tombstone& gone, MissingPuts& missing) {
+  for (const auto& [node, held] : state.members().silent_holders(gone.id)) {
+    const auto [version, owner, origin] = held;
+    if (version == 0 || gone.covers(version, origin)) continue;
+    missing.on_retiring_hidden(
+        gone.id,
+        {.origin = origin, .version = version, .attributes = AttributesRef::of_owner(owner)}, node);
+  }
+}
+
 }  // namespace
 
 MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended, OnMissing on_missing)
@@ -37,16 +48,7 @@ MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended, OnMiss
     if (found == entries_.end() || !tombstone.covers(found->second.version, found->second.origin))
       return;
     erase(tombstone.id);
-    // That entry may have taken the place of the one for a silent node's other put.
-    if (!tombstone.names_put()) return;
-    for (const auto& [node, held] : state_.members().silent_holders(tombstone.id)) {
-      const auto [version, owner, origin] = held;
-      if (version == 0 || tombstone.covers(version, origin)) continue;
-      on_retiring_hidden(
-          tombstone.id,
-          {.origin = origin, .version = version, .attributes = AttributesRef::of_owner(owner)},
-          node);
-    }
+    if (tombstone.names_put()) recall_silent_puts(state_, tombstone, *this);
   });
 }
 
@@ -164,8 +166,10 @@ void MissingObjects::examine(const ObjectId& id) {
     return each.copy.role == CopyRole::kPrimary &&
            (entry->attributes.is_kept() || each.node.node == entry->node);
   });
-  if (is_back) return erase(id);
-  changed_.push_back(id);
+  if (!is_back) return changed_.push_back(id);
+  const Tombstone found = Tombstone::of_put(id, entry->version, entry->origin);
+  erase(id);
+  recall_silent_puts(state_, found, *this);
 }
 
 void MissingObjects::check_holders() {

@@ -59,7 +59,7 @@ class Exceptions {
     // Its lookups go to a directory that is cut off with it.
     const bool is_stale_lookup = get.kind == Call::Kind::kLookup &&
                                  (holders.nodes & only(get.node)) == 0 &&
-                                 is_cut_off(get.node, get.end, get.end);
+                                 was_absent(get.node, get.end, get.end);
     return is_stale_lookup || may_serve(get.node) ||
            (was_absent(get.node, get.begin, get.begin) &&
             std::ranges::any_of(nodes_in(holders.nodes | put.readers), may_serve));

@@ -576,6 +576,22 @@ TEST_F(Replace, a_node_that_hides_a_newer_put_takes_no_replica_that_its_restart_
   EXPECT_EQ(node(3).storage->find(whole_id(1)), nullptr);
 }
 
+TEST_F(Replace, a_failed_put_does_not_make_a_silent_nodes_other_put_absent) {
+  start_and_settle({1, 2, 3});
+  cluster.run_ms(3000);
+  Attributes kept;
+  kept.retention = Retention::kKeep;
+  Attributes demanding = kept;
+  demanding.replicas = 3;
+  const uint32_t failing = start_put(node(3), 1, 1, demanding, {}, 3000);
+  ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
+  cluster.run_ms(200);
+  node(2).freeze(true);
+  ASSERT_EQ(await(3, failing), Outcome::kUnavailable);
+  cluster.run_ms(100);
+  EXPECT_EQ(await(1, node(1).ask(get_if_exists(1))), Outcome::kTimeout) << why;
+}
+
 TEST_F(Replace, a_failed_put_leaves_another_one_with_the_same_version) {
   start_and_settle({1, 2, 3});
   Attributes replicated;
