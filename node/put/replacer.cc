@@ -87,12 +87,17 @@ void Replacer::correct_own_copy(const OpenPut& put, const ClaimAnswer& answer) {
   parts_.cluster->membership().review().hide({put.id(), own});
 }
 
-// This node's own put, if it is newer than the condition; or 0.
+// This node's own put, or a plain one that a ticket has brought, if it is newer than the condition;
+// or 0.
 Version Replacer::later_put(const OpenPut& put) const {
   const Version wanted = put.filled.terms.condition().value_or(0);
   const directory::deletes::OwnCopy own =
       wanted != 0 ? parts_.deleter->own_copy(put.id()) : directory::deletes::OwnCopy{};
-  return own.is_primary && own.put > wanted ? own.put : 0;
+  if (own.put <= wanted) return 0;
+  const auto pulled = parts_.store.look_up(put.id());
+  const bool is_plain = pulled && pulled->sealed && !pulled->placement.attributes.is_replacing() &&
+                        !pulled->placement.attributes->is_exclusive;
+  return own.is_primary || is_plain ? own.put : 0;
 }
 
 // A get that followed the client's lookup has read this node's plain put, if that came between.

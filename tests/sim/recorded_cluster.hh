@@ -444,6 +444,8 @@ class RecordedCluster {
       visit_memory(cluster.node(each.first),
                    [&](std::span<const std::byte> bytes, Version version, bool is_kept) {
                      holders_of(bytes, version).nodes |= is_kept ? node : 0;
+                     // The get that has pulled it may have timed out.
+                     if (!is_kept) history.calls.at(RecordedCalls::put_of(bytes)).readers |= node;
                    });
     }
     held_.clear();

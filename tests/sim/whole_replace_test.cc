@@ -592,6 +592,36 @@ TEST_F(Replace, a_failed_put_does_not_make_a_silent_nodes_other_put_absent) {
   EXPECT_EQ(await(1, node(1).ask(get_if_exists(1))), Outcome::kTimeout) << why;
 }
 
+TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_ticket_has_brought) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  const Version first = version(3);
+  ASSERT_EQ(put(2, 7, {}), Outcome::kOk);
+  ASSERT_EQ(read(3, 2), 7U);
+  EXPECT_EQ(put(3, 8, replacing(), only_version(first)), Outcome::kExists);
+  cluster.run_ms(500);
+  EXPECT_EQ(read(3), 1U) << why;
+}
+
+TEST_F(Replace, an_exclusive_put_whose_writer_dies_before_its_answer_supersedes_a_lost_one) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(3, 1, exclusive()), Outcome::kOk);
+  cut_off(3, true);
+  cluster.run_ms(25'000);
+  Attributes durable = exclusive();
+  durable.is_durable = true;
+  start_put(node(2), 1, 2, durable);
+  ASSERT_TRUE(cluster.run_until([&] { return !disks[2].records.empty(); }));
+  mute(2, true);
+  cluster.kill_node(2);
+  cluster.run_ms(2000);
+  mute(2, false);
+  cut_off(3, false);
+  start_and_settle({2});
+  cluster.run_ms(1000);
+  expect_everywhere(2);
+}
+
 TEST_F(Replace, a_failed_put_leaves_another_one_with_the_same_version) {
   start_and_settle({1, 2, 3});
   Attributes replicated;

@@ -31,7 +31,8 @@ bool lies_in_arena(const CopyReport& report, uint64_t arena_bytes) {
 }
 
 bool needs_watching(const ObjectShape& put) {
-  return put.attributes.is_replacing() || put.attributes->replicas > 1;
+  return put.attributes.is_replacing() || put.attributes->is_exclusive ||
+         put.attributes->replicas > 1;
 }
 
 // A replace is no conflict.

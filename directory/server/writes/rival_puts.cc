@@ -58,6 +58,16 @@ bool RivalPuts::examine(const ObjectId& id, const Repair& repair) {
       deletes_.remove_older({id, put.version});
       return true;
     }
+    // The writer of an exclusive put may have died before it told the older one to give way.
+    const ObjectShape& oldest = copies.back().shape;
+    const bool is_stored =
+        !put.attributes.is_durable() || location.copy.state == CopyState::kSpilled;
+    if (put.attributes->is_exclusive && oldest.attributes->is_exclusive && is_stored &&
+        oldest.version < put.version &&
+        count_holders(id, put, copies) >= put.attributes->replicas) {
+      deletes_.remove_put({id, oldest.version});
+      return true;
+    }
     const bool is_source = location.copy.role == CopyRole::kPrimary &&
                            location.copy.state != CopyState::kPartial &&
                            location.copy.state != CopyState::kShared &&

@@ -45,7 +45,8 @@ class Mutant:
     @property
     def program(self):
         folder = self.file.rpartition("/")[0]
-        return "tests/sim_whole_test" if folder == "sim" else f"tests/{folder.replace('/', '_')}_test"
+        name = "sim_whole" if folder == "sim" else folder.replace("/", "_")
+        return f"tests/{name}_test"
 
     def misfit(self):
         """Why it does not fit today's sources, or None."""
