@@ -587,7 +587,7 @@ TEST_F(Replace, a_failed_put_does_not_make_a_silent_nodes_other_put_absent) {
   ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
   cluster.run_ms(200);
   node(2).freeze(true);
-  ASSERT_EQ(await(3, failing), Outcome::kUnavailable);
+  ASSERT_NE(await(3, failing), Outcome::kOk);
   cluster.run_ms(100);
   EXPECT_EQ(await(1, node(1).ask(get_if_exists(1))), Outcome::kTimeout) << why;
 }

@@ -199,9 +199,10 @@ class WriteOrder {
     });
   }
 
-  // The node of a plain put reads its own bytes, and so compares with them.
+  // A node that has a plain put, its own or by ticket, reads those bytes and compares with them.
   bool comes_between(const Call& put, const Call& call) const {
-    return put.is_plain() && put.node == call.node && put.begin < call.end &&
+    const bool is_here = put.node == call.node || (put.readers & only(call.node)) != 0;
+    return put.is_plain() && is_here && put.begin < call.end &&
            calls_.at(*call.expected)->begin < put.end;
   }
 
