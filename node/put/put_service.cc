@@ -186,6 +186,10 @@ void PutService::check(OpenPut& put) {
 // ---- ends ---------------------------------------------------------------------------------------
 
 void PutService::succeed(OpenPut& put) {
+  if (parts_.cluster == nullptr) {
+    put.failure = {};
+    return finish(put.key);
+  }
   if (std::exchange(put.awaits_replicas, false))
     parts_.cluster->replication().replicate(put.object, true);
   put.failure = {};
