@@ -583,7 +583,9 @@ TEST_F(Replace, a_failed_put_does_not_make_a_silent_nodes_other_put_absent) {
   kept.retention = Retention::kKeep;
   Attributes demanding = kept;
   demanding.replicas = 3;
+  demanding.is_durable = true;
   const uint32_t failing = start_put(node(3), 1, 1, demanding, {}, 3000);
+  cluster.step();  // so it has the lower version, and hides the other put
   ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
   cluster.run_ms(200);
   node(2).freeze(true);
