@@ -605,6 +605,27 @@ TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_ticket_has_brought) 
   EXPECT_EQ(read(3), 1U) << why;
 }
 
+TEST_F(Replace, a_removal_waits_for_a_put_that_only_a_promoted_copy_shows) {
+  start_and_settle({1, 2, 3});
+  const std::array<std::pair<uint32_t, bool>, 3> removals{{{3, true}, {2, true}, {3, false}}};
+  for (const auto& [at, is_delete] : removals) {
+    mute(1, true);
+    ASSERT_EQ(put(1, 7, {}), Outcome::kOk);
+    ASSERT_EQ(read(2, 1), 7U);
+    ASSERT_TRUE(cluster.run_until(
+        [&] { return node(2).store.look_up(whole_id(1))->placement.role == CopyRole::kPrimary; }));
+    cluster.run_ms(50);
+    const uint32_t tag =
+        is_delete ? node(at).ask(op::Delete{whole_id(1)}) : start_put(node(at), 1, 8, replacing());
+    cluster.run_ms(200);
+    EXPECT_EQ(node(at).answer(tag), nullptr) << "node " << at << ", delete: " << is_delete;
+    mute(1, false);
+    ASSERT_EQ(await(at, tag), Outcome::kOk) << why;
+    EXPECT_EQ(read(1), is_delete ? 0U : 8U);
+    ASSERT_TRUE(cluster.settle());
+  }
+}
+
 TEST_F(Replace, an_exclusive_put_whose_writer_dies_before_its_answer_supersedes_a_lost_one) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(3, 1, exclusive()), Outcome::kOk);

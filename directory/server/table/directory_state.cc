@@ -250,6 +250,22 @@ bool DirectoryState::is_querying(NodeId id) const {
   return node != nullptr && node->is_querying;
 }
 
+// A node that has not delivered a report within two leases is absent.
+bool DirectoryState::proves_report(const ObjectShape& put, const Location& location) const {
+  const Copy& copy = location.copy;
+  if (copy.role != CopyRole::kPrimary) return false;
+  return put.origin == origin_of(location.node, copy.slot, copy.generation) ||
+         put.version + 2 * to_ns(options_.lease_ms) < clock_.now();
+}
+
+bool DirectoryState::has_reported_put(const ObjectId& id, NodeId except) {
+  bool is_found = false;
+  holdings_.for_each_copy(id, [&](const ObjectShape& put, const Location& each) {
+    is_found = is_found || (each.node.node != except && proves_report(put, each));
+  });
+  return is_found;
+}
+
 std::vector<NodeId> DirectoryState::subscribers_of(const ObjectId& id) {
   std::vector<NodeId> subscribers;
   holdings_.for_each_subscriber(id, [&](PeerId peer) {

@@ -154,6 +154,11 @@ class DirectoryState {
     const NodeEntry* const node = nodes_.find(id);
     return node != nullptr && node->stage == NodeStage::kComplete;
   }
+  // Whether the copy shows that the node of its put has reported that put. Another node's primary
+  // does not while the put is young: a copy that is read by ticket and reported first is promoted.
+  bool proves_report(const ObjectShape& put, const Location& location) const;
+  // Whether a copy of the id does so, other than that of the node `except`.
+  bool has_reported_put(const ObjectId& id, NodeId except = kNoNode);
   // The nodes that subscribe to the id's locations.
   std::vector<NodeId> subscribers_of(const ObjectId& id);
   NodeAnswer node(NodeId id) const;

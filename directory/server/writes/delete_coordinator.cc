@@ -76,8 +76,15 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Request& request) {
   if (open_of_[from] >= deletes::kRequestsMax) return false;
   open_of_[from]++;
   add({.asker = from, .request = request});
-  // Its withdrawal follows, and is no loss.
-  if (request.own.put != 0) state_.tell_of_delete(open_.at(last_number_).own());
+  if (request.own.put == 0) return true;
+  Delete& open = open_.at(last_number_);
+  // The asker's primary may be a promoted copy. The table has it until its withdrawal.
+  state_.holdings().for_each_copy(request.id, [&](const ObjectShape& put, const Location& each) {
+    const bool is_own = each.node.node == from && put.version == request.own.put;
+    if (is_own && each.copy.state == CopyState::kSealed && !state_.proves_report(put, each))
+      open.request.own.is_primary = false;
+  });
+  state_.tell_of_delete(open.own());  // that withdrawal is no loss
   return true;
 }
 
@@ -233,12 +240,8 @@ void DeleteCoordinator::start(Delete& open) {
 // A pulled copy may be reported before the put itself. A replace has had its flush with its claim.
 bool DeleteCoordinator::is_known(const Delete& open) {
   const deletes::Request& request = open.request;
-  const bool has_primary =
-      state_.holdings().has_put(request.id, [&](NodeId holder, Version, const Copy& copy) {
-        return holder != open.asker && copy.role == CopyRole::kPrimary;
-      });
-  return has_primary || request.called == 0 || request.own.is_primary ||
-         open.replace.put.version != 0;
+  return request.called == 0 || request.own.is_primary || open.replace.put.version != 0 ||
+         state_.has_reported_put(request.id, open.asker);
 }
 
 bool DeleteCoordinator::is_unfinished(const ObjectId& id) const {
