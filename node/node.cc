@@ -345,19 +345,25 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
 // it does not know who is absent, and its records are withheld.
 void Node::hear_of_deletes(bool has_taken_over) {
   constexpr uint64_t kGreetingNs = 1'000'000'000;
+  constexpr uint64_t kShortInventoryMax = 20'000;  // objects; they take some milliseconds
   directory::DirectoryClient& directory = cluster_->objects().directory();
-  const ReturnReview& review = cluster_->objects().membership().review();
+  Membership& membership = cluster_->objects().membership();
+  const ReturnReview& review = membership.review();
   const bool has_records =
       review.is_starting() || (storage_ && storage_->storage().spilled().totals().objects > 0);
+  const bool has_long_inventory = core_.store().ledger().sealed.objects > kShortInventoryMax;
   const uint64_t greeted_ns = monotonic_ns() + kGreetingNs;
   turn_cluster_until([&] {
     const bool is_away = !directory.connected() && directory.trouble();
-    // Clients are waiting, so the inventory follows later.
+    // Deletes wait for this node only once the leader has its inventory. The clients of a successor
+    // are waiting, so a long inventory follows later.
     if (has_taken_over) {
-      return is_away || (cluster_->objects().membership().is_up_to_date() && !review.is_starting());
+      const bool has_joined =
+          has_long_inventory ? membership.is_up_to_date() : membership.is_admitted();
+      return is_away || (has_joined && !review.is_starting());
     }
     if (has_records) return directory.caught_up() && !review.is_starting();
-    return cluster_->objects().membership().is_welcome() || is_away || monotonic_ns() >= greeted_ns;
+    return membership.is_welcome() || is_away || monotonic_ns() >= greeted_ns;
   });
   if (!review.is_waiting()) return;
   log::warn(
