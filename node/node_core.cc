@@ -10,7 +10,6 @@ namespace obj {
 
 NodeCore::NodeCore(const Setup& setup)
     : parts_(store_, admission_, setup.answers, setup.arena, setup.timers, setup.workers),
-      answers_(setup.answers),
       readers_(setup.clients, parts_.pins, parts_.spill_pins, parts_.leases),
       store_(setup.table, setup.arena.size(), readers_, setup.reserve_bytes),
       admission_(store_),
@@ -67,7 +66,7 @@ void NodeCore::step(uint64_t now_ns) {
   run_timers(now_ns);
   service_.advance(now_ns);
   if (parts_.storage != nullptr || fallback_mover_) step_storage(now_ns);
-  answers_.flush();
+  parts_.answers.flush();
   if (parts_.cluster != nullptr) {
     parts_.cluster->flush();
     network_->flush();

@@ -99,13 +99,12 @@ class NodeCore {
   void keep_house(uint64_t now_ns);
 
   NodeParts parts_;
-  Answers& answers_;
   BufferTable buffers_;
   AllReaders readers_;
   ObjectStore store_;
   Admission admission_;
   Dispatcher service_;
-  RangeService ranges_{answers_, buffers_, parts_};
+  RangeService ranges_{parts_.answers, buffers_, parts_};
   std::optional<Lifetimes> lifetimes_;  // made once the version clock is set
 
   Tick tick_;

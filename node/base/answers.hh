@@ -12,6 +12,19 @@
 
 namespace obj {
 
+// A successful completion that tells where the object is.
+inline session::Completion completion_of(uint32_t tag, const Placement& placement) {
+  session::Completion completion{};
+  completion.tag = tag;
+  completion.outcome = session::Outcome::kOk;
+  completion.generation = placement.ref.generation;
+  completion.slot = placement.ref.slot;
+  completion.offset = placement.offset;
+  completion.data_bytes = placement.data_bytes;
+  completion.metadata_bytes = placement.metadata_bytes;
+  return completion;
+}
+
 // Implemented by SessionSet and by test fakes.
 class Answers {
  public:

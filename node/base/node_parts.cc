@@ -62,23 +62,11 @@ Outcome outcome_of(const Error& error) {
   check_failed(__FILE__, __LINE__, "an error that the store does not have");
 }
 
-session::Completion completion_of(uint32_t tag, const Placement& placement) {
-  session::Completion completion{};
-  completion.tag = tag;
-  completion.outcome = Outcome::kOk;
-  completion.generation = placement.ref.generation;
-  completion.slot = placement.ref.slot;
-  completion.offset = placement.offset;
-  completion.data_bytes = placement.data_bytes;
-  completion.metadata_bytes = placement.metadata_bytes;
-  return completion;
-}
-
 NodeParts::NodeParts(ObjectStore& objects, Admission& room, Answers& to_clients,
                      std::span<std::byte> memory, TimerQueue& queue, Workers& threads)
     : store(objects),
       admission(room),
-      answers(to_clients, objects),
+      answers(to_clients),
       arena(memory),
       timers(queue),
       workers(threads) {}

@@ -63,7 +63,7 @@ void GetService::get(RequestId request, const op::Get& get) {
 void GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cell) {
   if (const auto found = parts_.store.find_sealed(id)) {
     parts_.answers.set_pin(request.session, pin_cell, found->ref);
-    return parts_.answer(request, *found);
+    return answer(request, *found);
   }
   if (parts_.is_cold(id)) {
     parts_.counters.restores++;
@@ -76,7 +76,7 @@ void GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cell) 
 void GetService::wait(RequestId request, const op::Wait& wait) {
   parts_.counters.waits++;
   if (const auto found = parts_.store.find_sealed(wait.id)) {
-    return parts_.answer(request, *found);
+    return answer(request, *found);
   }
   if (parts_.is_cold(wait.id)) return parts_.answer(request, Outcome::kOk);
   if (wait.timeout_ms != 0) {
@@ -100,7 +100,7 @@ void GetService::restore(RequestId request, const op::Restore& restore) {
 void GetService::start_local(RequestId request, const ObjectId& id, int32_t timeout_ms,
                              const std::string& owner) {
   if (const auto found = parts_.store.find_sealed(id)) {
-    if (owner.empty()) return parts_.answer(request, *found);
+    if (owner.empty()) return answer(request, *found);
     return parts_.answer(request, parts_.store.pin(id, owner));
   }
   if (!parts_.is_cold(id)) {
@@ -448,7 +448,19 @@ inline void GetService::answer(RequestId request, const CallMember& member) {
   if (call.kind == Call::Kind::kGet || call.kind == Call::Kind::kLongGet) {
     parts_.answers.set_pin(request.session, member.pin_cell, found->ref);
   }
-  parts_.answer(request, *found);
+  answer(request, *found);
+}
+
+// The client reads the bytes as soon as it has the answer, so that waits while the object moves.
+// The object is found and pinned like any other, so no get misses it or times out.
+inline void GetService::answer(RequestId request, const Placement& found) {
+  if (parts_.store.table().moving() == found.ref) [[unlikely]]
+    return after_move_.push_back({request, found});
+  parts_.answers.complete(request.session, completion_of(request.tag, found), {});
+}
+
+[[gnu::noinline]] void GetService::answer_after_move() {
+  for (const auto& [request, found] : std::exchange(after_move_, {})) answer(request, found);
 }
 
 void GetService::discard(Call& call) {

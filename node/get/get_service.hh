@@ -63,6 +63,10 @@ class GetService : public RestoreListener {
 
   // Ends calls at their deadlines, and admits others.
   void advance() { is_idle() ? admission_.on_progress() : advance_calls(); }
+  // Sends the answers that have waited for the end of their object's move.
+  void answer_moved() {
+    if (!after_move_.empty()) answer_after_move();
+  }
   void set_alarm() { is_idle() ? alarm_.cancel() : set_alarm_for_calls(); }
   const CallTable& calls() const { return calls_; }
   using LongGets = std::map<std::pair<SessionId, uint32_t>, Call*>;
@@ -152,6 +156,8 @@ class GetService : public RestoreListener {
   void finish(Call& call);
   void finish_unrequested(Call& call);
   void answer(RequestId request, const CallMember& member);
+  void answer(RequestId request, const Placement& found);
+  void answer_after_move();
   void discard(Call& call);
   LongGets::iterator discard(LongGets::iterator long_get);
 
@@ -167,6 +173,7 @@ class GetService : public RestoreListener {
   LongGets long_gets_;                    // by session and the client's number
   std::map<SessionId, size_t> long_ids_;  // the members of each session's long gets
   std::vector<Call*> replanned_;          // scratch
+  std::vector<std::pair<RequestId, Placement>> after_move_;  // answers that wait
   bool has_seen_replace_ = false;
 };
 

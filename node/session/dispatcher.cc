@@ -145,7 +145,7 @@ void Dispatcher::advance(uint64_t now_ns) {
   if (!stats_.empty()) answer_stats();
   gets_.advance();
   if (creates_.has_pressure()) creates_.advance();
-  if (!parts_.answers.is_empty()) parts_.answers.release();
+  gets_.answer_moved();
   parts_.cached_holders.clear();
 }
 
