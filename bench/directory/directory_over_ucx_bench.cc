@@ -37,7 +37,6 @@ UcxFabricOptions fabric_options(NodeId node, const std::string& listen) {
 class CountingOwner : public DirectoryClientOwner {
  public:
   size_t next_of_inventory(uint64_t&, std::span<CopyReport>) override { return 0; }
-  void on_locations(const ObjectId&, const Located&) override {}
   void on_promote_order(const PromoteOrder&) override {}
   void on_conflict(const ObjectId&) override {}
   OnAnswer<Located> counter() {

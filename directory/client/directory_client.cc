@@ -349,7 +349,7 @@ Result<void> DirectoryClient::lookup(const ObjectId& id, uint64_t deadline_ns,
 // Who waits here for the next put would else have this one again, from a node that has not heard
 // of its end. A pull may have a source that the directory has not named, from an order or a ticket.
 void DirectoryClient::begin_delete(const ObjectId& id) {
-  if (deleting_[id]++ == 0 && is_subscribed(id)) tell_locations(id, {});
+  if (deleting_[id]++ == 0 && subscriptions_.contains(id)) tell_locations(id, {});
 }
 
 void DirectoryClient::end_delete(const ObjectId& id) {
@@ -380,8 +380,8 @@ bool DirectoryClient::has_copies(const ObjectId& id) const {
 
 // Unless it has been unsubscribed by then.
 void DirectoryClient::tell_locations(const ObjectId& id, const Located& located) {
-  news_.push_back([this, id, located](DirectoryClientOwner& owner) {
-    if (subscriptions_.contains(id)) owner.on_locations(id, located);
+  news_.push_back([this, id, located](DirectoryClientOwner&) {
+    if (subscriptions_.contains(id)) locations_->on_locations(id, located);
   });
   wake();
 }
@@ -644,12 +644,12 @@ bool DirectoryClient::take(const wire::Changes& message) {
       if (next.id == change.id && next.kind == ChangeKind::kAdded && !next.first) {
         i++;
         const bool is_news = subscriptions_.apply(next) != nullptr;
-        owner_.on_locations(change.id, {});
+        locations_->on_locations(change.id, {});
         news = is_news ? subscriptions_.located(change.id) : nullptr;
       }
     }
     if (news == nullptr || (is_deleting(change.id) && !news->copies.empty())) continue;
-    owner_.on_locations(change.id, *news);
+    locations_->on_locations(change.id, *news);
   }
   return true;
 }

@@ -189,8 +189,6 @@ class DirectoryClient : public MessageHandler {
   // What is known by subscription. Null: nothing, or we are
   // having it deleted. Valid until the next call of anything here.
   const Located* known(const ObjectId& id);
-  // We subscribe to it, and the directory has said over this connection that nobody holds it.
-  bool is_nowhere(const ObjectId& id) const { return subscriptions_.is_nowhere(id); }
   // While this node has the object deleted, it is shown no copies. Calls come in pairs.
   void begin_delete(const ObjectId& id);
   void end_delete(const ObjectId& id);
@@ -203,12 +201,14 @@ class DirectoryClient : public MessageHandler {
   void set_absent(NodeId node, bool is_absent);
   void forget_absences();
 
+  // REQUIRES: before the first subscribe(); `listener` lives until the last step().
+  void listen(LocationListener& listener) { locations_ = &listener; }
   // Repeats have no effect. on_locations() says what is known, and then each change.
   void subscribe(const ObjectId& id) {
     if (gate_ == nullptr || !gate_->defers(id)) subscriptions_.add(id);
   }
   void unsubscribe(const ObjectId& id);
-  bool is_subscribed(const ObjectId& id) const { return subscriptions_.contains(id); }
+  const SubscriptionSet& subscriptions() const { return subscriptions_; }
   // Null: there is none.
   void set_gate(SubscriptionGate* gate) { gate_ = gate; }
 
@@ -345,6 +345,7 @@ class DirectoryClient : public MessageHandler {
 
   // Fixed after construction.
   DirectoryClientOwner& owner_;
+  LocationListener* locations_ = nullptr;
   DirectoryClientOptions options_;
   NodeLoad load_;
 

@@ -29,16 +29,22 @@ class DirectoryClientOwner {
   // must not call the client.
   virtual size_t next_of_inventory(uint64_t& cursor, std::span<CopyReport> chunk) = 0;
 
-  // A subscribed id: once with what is known at first, then once for each real change. All copies,
-  // but perhaps this node's own secondary one; none, said twice perhaps, while this node is having
-  // the object deleted. `located` is valid until the owner subscribes after unsubscribing from
-  // `id`.
-  virtual void on_locations(const ObjectId& id, const Located& located) = 0;
-
   // Keep this generation as a primary, if it is still there, and report() it as one.
   virtual void on_promote_order(const PromoteOrder& order) = 0;
   // We hold `id`, but another node's put of the same id is what others see.
   virtual void on_conflict(const ObjectId& id) = 0;
+};
+
+// Hears of the subscriptions. It is called as the owner is, under the same rules.
+class LocationListener {
+ public:
+  virtual ~LocationListener() = default;
+
+  // A subscribed id: once with what is known at first, then once for each real change. All copies,
+  // but perhaps this node's own secondary one; none, said twice perhaps, while this node is having
+  // the object deleted. `located` is valid until the node subscribes after unsubscribing from
+  // `id`.
+  virtual void on_locations(const ObjectId& id, const Located& located) = 0;
 };
 
 // Lets a node hold back the subscriptions of objects that it locates in another way.

@@ -189,12 +189,13 @@ void DeleteAgent::apply(const directory::FreeOrder& order) {
   name_readers(tombstone, mail_);
   // This node may be about to read another node's record of the put.
   if (parts_.storage != nullptr && parts_.find_record(tombstone.id) == nullptr &&
-      directory_.is_subscribed(tombstone.id)) {
+      directory_.subscriptions().contains(tombstone.id)) {
     parts_.storage->remove(tombstone.id);
   }
   // A holder that a ticket has named may never hear of the delete, so it is asked again.
-  if (directory_.is_subscribed(tombstone.id) && directory_.known(tombstone.id) == nullptr)
-    parts_.cluster->on_locations(tombstone.id, {});
+  if (directory_.subscriptions().contains(tombstone.id) &&
+      directory_.known(tombstone.id) == nullptr)
+    parts_.cluster->driver().on_locations(tombstone.id, {});
   if (order.writer == directory::kNoNode) return;
   // Standbys must not show the record either, also if this node cannot remove it.
   directory_.withdraw_stored(tombstone.id, order.writer);

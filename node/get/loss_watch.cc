@@ -75,7 +75,7 @@ void LossWatch::take(const directory::wire::LossEvents& events) {
 
 void LossWatch::take(const directory::wire::ObjectState& object) {
   const auto& [id, state, node] = object;
-  if (!directory_.is_subscribed(id)) return;
+  if (!directory_.subscriptions().contains(id)) return;
   if (state == LossState::kNone) {
     if (states_.erase(id) == 0) return;
   } else {

@@ -10,6 +10,7 @@
 #include "node/get/get_service.hh"
 #include "node/get/use_notices.hh"
 #include "node/network/peer_wire.hh"
+#include "node/network/remote_objects.hh"
 #include "node/put/location_reporter.hh"
 #include "node/scope/lifetimes.hh"
 #include "store/extent_allocator.hh"
@@ -67,7 +68,8 @@ bool fill_record(const directory::ObjectShape& shape, std::span<const directory:
 PullDriver::PullDriver(NodeParts& parts, directory::DirectoryClient& directory,
                        RemoteRestores& restores, LossWatch& losses, UseNotices& uses,
                        WarmUp warm_up, const PullOptions& options, uint64_t seed)
-    : self_(parts.self),
+    : parts_(parts),
+      self_(parts.self),
       store_(parts.store),
       admission_(parts.admission),
       pins_(parts.pins),
@@ -90,6 +92,7 @@ PullDriver::PullDriver(NodeParts& parts, directory::DirectoryClient& directory,
       deadline_timer_(parts.timers, [this](uint64_t now_ns) { work(true, now_ns); }),
       stalls_timer_(parts.timers, [this](uint64_t now_ns) { park_stalled(now_ns); }) {
   store_.listeners().add(*this);
+  directory_.listen(*this);
 }
 
 // ---- what is wanted -----------------------------------------------------------------------------
@@ -133,8 +136,15 @@ bool PullDriver::spares_only_copies(const ObjectId& id) const {
 
 // ---- what happened ------------------------------------------------------------------------------
 
-void PullDriver::on_locations(const ObjectId& id, const directory::Located& located,
-                              uint64_t now_ns) {
+void PullDriver::on_locations(const ObjectId& id, const directory::Located& located) {
+  if (!located.copies.empty()) return locate(id, located, parts_.now_ns);
+  // The object was deleted. If this node is reading another node's record of it, that must stop.
+  if (has_storage_ && parts_.find_record(id) == nullptr) parts_.storage->remove(id);
+  locate(id, located, parts_.now_ns);
+  parts_.cluster->locator().on_no_copies(id);
+}
+
+void PullDriver::locate(const ObjectId& id, const directory::Located& located, uint64_t now_ns) {
   if (!refused_.empty()) retry_refused(id, located.shape.version);
   WantedObject* const object = manager_.find_to_locate(id, now_ns);
   if (object == nullptr) return;

@@ -39,7 +39,10 @@ bool fill_record(const directory::ObjectShape& shape, std::span<const directory:
                  SourceNode self, const directory::DirectoryClient& directory,
                  ObjectRecord& record);
 
-class PullDriver : private ReadCompletions, private AdmissionListener, private StoreListener {
+class PullDriver : public directory::LocationListener,
+                   private ReadCompletions,
+                   private AdmissionListener,
+                   private StoreListener {
  public:
   // It calls the GetService from a timer.
   PullDriver(NodeParts& parts, directory::DirectoryClient& directory, RemoteRestores& restores,
@@ -68,7 +71,10 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
   void set_displacing(const ObjectId& id, bool is_displacing);
 
   // ---- what happened ---------------------------------------------------------------------------
-  void on_locations(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
+  // Without copies it also ends a read of shared storage, and tells the ClusterLocator.
+  void on_locations(const ObjectId& id, const directory::Located& located) override;
+  // Gives the pull its sources, which a holder or an order may name too.
+  void locate(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
   // Nobody reads this copy of ours any more.
   void on_unheld(ObjectRef ref);
 
@@ -147,6 +153,7 @@ class PullDriver : private ReadCompletions, private AdmissionListener, private S
   void give_up(ObjectRef copy);
   void give_back(ObjectRef copy);
 
+  NodeParts& parts_;
   const SourceNode self_;
   ObjectStore& store_;
   Admission& admission_;

@@ -31,7 +31,7 @@ uint64_t ClusterLocator::follow(const ObjectId& id, GetHints hints, uint64_t dea
   const uint64_t number = holders_.next_number();
   if (hints.holder != 0 && hints.holder != self_) holders_.ask(id, hints.holder);
   // What an earlier get's subscription shows may be older than this get.
-  if (hints.if_exists && directory_.is_subscribed(id)) confirm(id, deadline_ns);
+  if (hints.if_exists && directory_.subscriptions().contains(id)) confirm(id, deadline_ns);
   return number;
 }
 
@@ -45,7 +45,7 @@ void ClusterLocator::confirm(const ObjectId& id, uint64_t deadline_ns) {
     on_confirmed(id, last_get, located);
     // An earlier get with a later deadline may still wait for the answer.
     const bool is_unanswered = !located && located.error().code != ErrorCode::kNotFound;
-    if (is_unanswered && !confirming_.contains(id) && directory_.is_nowhere(id)) {
+    if (is_unanswered && !confirming_.contains(id) && directory_.subscriptions().is_nowhere(id)) {
       confirm(id, deadline_ns + directory::kQueryTimeoutNs);
     }
   };
@@ -67,7 +67,8 @@ void ClusterLocator::on_no_copies(const ObjectId& id) {
 }
 
 void ClusterLocator::tell_if_nowhere(const ObjectId& id) {
-  if (directory_.is_nowhere(id) && !confirming_.contains(id)) tell_nowhere(id, UINT64_MAX);
+  if (directory_.subscriptions().is_nowhere(id) && !confirming_.contains(id))
+    tell_nowhere(id, UINT64_MAX);
 }
 
 void ClusterLocator::tell_nowhere(const ObjectId& id, uint64_t last_get) {

@@ -74,7 +74,7 @@ void HolderQueries::on_timer(const ObjectId& id) {
   Query* const query = find(id);
   if (query == nullptr || now_ns() < query->defer_until_ns) return;
   subscribe(id, *query);
-  if (!directory_.is_subscribed(id)) return erase(id);  // nobody wants it any more
+  if (!directory_.subscriptions().contains(id)) return erase(id);  // nobody wants it any more
   if (query->stage == Stage::kPutOff && now_ns() >= query->next_ask_ns) enqueue(id, *query);
 }
 
@@ -248,7 +248,7 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
     return start_timer(id);
   }
   query->stage = Stage::kHeld;
-  if (!directory.is_subscribed(id)) {
+  if (!directory.subscriptions().contains(id)) {
     if (query->defer_until_ns == 0) erase(id);
   } else if (directory.known(id) != nullptr) {
     return;  // the directory has named all copies

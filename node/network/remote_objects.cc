@@ -44,7 +44,7 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
       uses_(parts, to_nodes, directory_),
       restores_(parts, directory_, now_ns_,
                 [this](const ObjectId& id, const directory::Located& located) {
-                  driver_.on_locations(id, located, now_ns_);
+                  driver_.locate(id, located, now_ns_);
                 }),
       reporter_(parts, directory_, membership_.puts(), deletes_),
       driver_(parts, directory_, restores_, losses_, uses_,
@@ -52,7 +52,7 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
               options.seed),
       locator_(parts, *this, to_nodes,
                [this](const ObjectId& id, const directory::Located& located) {
-                 driver_.on_locations(id, located, now_ns_);
+                 driver_.locate(id, located, now_ns_);
                }),
       peers_(to_nodes, pushes_, locator_.holders(), uses_),
       claims_(parts, replaced_),
@@ -65,10 +65,9 @@ LossWatch::Events RemoteObjects::loss_events() {
   return {.on_changed =
               [this](const ObjectId& id) {
                 const auto* const located = directory_.known(id);
-                driver_.on_locations(id, located != nullptr ? *located : directory::Located{},
-                                     now_ns_);
+                driver_.locate(id, located != nullptr ? *located : directory::Located{}, now_ns_);
                 // A get that waits for no put has waited for the silent holder.
-                if (directory_.is_nowhere(id)) locator_.on_no_copies(id);
+                if (directory_.subscriptions().is_nowhere(id)) locator_.on_no_copies(id);
               },
           .on_lost = [this](const ObjectId& id,
                             const std::string& why) { parts_.gets->on_lost(id, why); }};
@@ -93,7 +92,8 @@ Availability RemoteObjects::availability(const ObjectId& id) {
   const auto* const located = directory_.known(id);
   if (located == nullptr || located->copies.empty()) {
     if (losses_.may_return(id)) return Availability::kSilent;
-    return directory_.is_nowhere(id) ? Availability::kNowhere : Availability::kUnknown;
+    return directory_.subscriptions().is_nowhere(id) ? Availability::kNowhere
+                                                     : Availability::kUnknown;
   }
   const bool is_spilled = std::ranges::all_of(located->copies, [](const auto& location) {
     return location.copy.state == CopyState::kSpilled || location.copy.state == CopyState::kShared;
@@ -130,15 +130,6 @@ std::string RemoteObjects::url_of(const ObjectId& id, const directory::Location&
   // One that others reach too is a copy of its own in the directory.
   const SpilledObject* const record = storage->find(id);
   return record != nullptr && !storage->shared_place(*record) ? storage->url(id) : "";
-}
-
-void RemoteObjects::on_locations(const ObjectId& id, const directory::Located& located) {
-  // The object was deleted. If this node is reading another node's record of it, that must stop.
-  if (located.copies.empty() && parts_.storage != nullptr && parts_.find_record(id) == nullptr) {
-    parts_.storage->remove(id);
-  }
-  driver_.on_locations(id, located, now_ns_);
-  if (located.copies.empty()) locator_.on_no_copies(id);
 }
 
 void RemoteObjects::on_conflict(const ObjectId& id) {

@@ -128,13 +128,10 @@ class RemoteObjects : private directory::DirectoryClientOwner {
     replication_.commits().cancel_fetches();
   }
 
-  // Tells the reads of the object where its copies are.
-  void on_locations(const ObjectId& id, const directory::Located& located) override;
   Availability availability(const ObjectId& id);
   // Asks `node` to prefetch the object. On kLimit, `done` is not called.
   Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done);
 
-  // The time of the last step().
   ClusterLocator& locator() { return locator_; }
   ExclusivePuts& exclusive_puts() { return exclusive_puts_; }
   LocationReporter& reporter() { return reporter_; }

@@ -121,7 +121,7 @@ void ReplicaKeeper::start_pull(const Fetch& fetch) {
       order.may_drop ? Want::Purpose::kReplica : Want::Purpose::kSparingReplica);
   // The read begins at once, and the subscription travels beside it.
   if (order.source)
-    driver_.on_locations(order.id, {order.source->shape, 1, {order.source->location}}, now_ns());
+    driver_.locate(order.id, {order.source->shape, 1, {order.source->location}}, now_ns());
 }
 
 void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome) {

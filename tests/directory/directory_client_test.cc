@@ -18,7 +18,9 @@ using wire::Type;
 class Session {
  public:
   explicit Session(DirectoryClientOptions options = {})
-      : client(transport, owner, with_defaults(options), 7, 0) {}
+      : client(transport, owner, with_defaults(options), 7, 0) {
+    client.listen(owner);
+  }
 
   static DirectoryClientOptions with_defaults(DirectoryClientOptions options) {
     options.addresses = {"directory:1"};
@@ -626,6 +628,7 @@ TEST(DirectoryClient, a_slow_second_directory_does_not_keep_the_first_from_the_i
   options.addresses = {"first:1", "second:1"};
   options.node = TestDirectory::info(3);
   DirectoryClient client(transport, owner, options, 7, 0);
+  client.listen(owner);
   uint64_t now_ns = 0;
   const auto step = [&] { client.step(now_ns += kMs); };
   auto sent = transport.take_sent();

@@ -32,7 +32,7 @@ inline std::map<NodeId, Location> by_node(const Located& located) {
 inline std::string directory_name(size_t index) { return "directory:" + std::to_string(index + 1); }
 
 // One node's process. Objects are id_of(0) to id_of(ids - 1).
-class FakeNode : public DirectoryClientOwner {
+class FakeNode : public DirectoryClientOwner, public LocationListener {
  public:
   FakeNode(FakeNetwork& network, NodeRef self, uint32_t ids, size_t directories, uint64_t seed,
            uint64_t now_ns)
@@ -41,6 +41,7 @@ class FakeNode : public DirectoryClientOwner {
         client(endpoint, *this, options(self, directories), seed, now_ns),
         ids_(ids) {
     endpoint.set_handler(client);
+    client.listen(*this);
   }
 
   static DirectoryClientOptions options(NodeRef self, size_t directories) {

@@ -10,7 +10,7 @@
 
 namespace obj::directory {
 
-class RecordingOwner : public DirectoryClientOwner {
+class RecordingOwner : public DirectoryClientOwner, public LocationListener {
  public:
   // The inventory, at most `chunk_max` at a time.
   size_t next_of_inventory(uint64_t& cursor, std::span<CopyReport> chunk) override {

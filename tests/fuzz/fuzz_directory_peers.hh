@@ -74,6 +74,7 @@ inline void feed_client(std::span<const std::byte> bytes) {
     options.addresses = {"directory:1"};
     options.node = TestDirectory::info(3);
     DirectoryClient client(transport, owner, options, 1, 0);
+    client.listen(owner);
     static_cast<void>(client.lookup(id_of(1), kForeverNs, owner.on_located(1)));
     static_cast<void>(client.list_nodes(kForeverNs, owner.on_nodes(3)));
     client.subscribe(id_of(1));

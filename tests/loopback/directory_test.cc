@@ -39,6 +39,7 @@ struct ClientNode {
         client(fabric->transport(Service::kDirectory), owner, options(node, objdir), node,
                monotonic_ns()) {
     fabric->attach(Service::kDirectory, client);
+    client.listen(owner);
   }
 
   static DirectoryClientOptions options(NodeId node, const ObjdirProcess& objdir) {

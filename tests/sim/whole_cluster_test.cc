@@ -97,7 +97,7 @@ TEST_F(WholeClusterTest, a_client_has_its_answer_before_its_call_is_taken_apart)
   bool was_flushed = false;
   reader.clients.on_flush = [&] {
     if (reader.clients.answers.empty() || std::exchange(was_flushed, true)) return;
-    EXPECT_TRUE(reader.objects.directory().is_subscribed(whole_id(7)));
+    EXPECT_TRUE(reader.objects.directory().subscriptions().contains(whole_id(7)));
   };
   get_and_check(2, 7);
   EXPECT_TRUE(was_flushed);

@@ -381,7 +381,7 @@ TEST_F(WholeTickets, a_ticket_needs_no_directory_and_brings_the_true_attributes)
     put(2, id, 0, attributes);
     const uint32_t tag = node(1).ask(get(id, {.holder = 2}));
     cluster.after_step = [&] {
-      EXPECT_FALSE(node(1).objects.directory().is_subscribed(whole_id(id)));
+      EXPECT_FALSE(node(1).objects.directory().subscriptions().contains(whole_id(id)));
     };
     EXPECT_TRUE(has_read(1, tag, id));
     cluster.run_ms(50);

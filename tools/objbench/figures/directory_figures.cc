@@ -57,7 +57,6 @@ class DirectoryNode : private obj::directory::DirectoryClientOwner {
 
   // DirectoryClientOwner: it holds nothing at first.
   size_t next_of_inventory(uint64_t&, std::span<obj::directory::CopyReport>) override { return 0; }
-  void on_locations(const obj::ObjectId&, const obj::directory::Located&) override {}
   void on_promote_order(const obj::directory::PromoteOrder&) override {}
   void on_conflict(const obj::ObjectId&) override {}
 
