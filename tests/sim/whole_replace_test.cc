@@ -626,6 +626,24 @@ TEST_F(Replace, a_removal_waits_for_a_put_that_only_a_promoted_copy_shows) {
   }
 }
 
+TEST_F(Replace, steps_and_deletes_of_a_known_put_do_not_wait_for_a_stalled_bystander) {
+  start_and_settle({1, 2, 3});
+  for (const Attributes& attributes : {replacing(), replacing(1, true), replacing(2)}) {
+    ASSERT_EQ(put(1, 1, attributes), Outcome::kOk) << why;
+    const uint32_t bystander = node(2).holds(whole_id(1)) ? 3 : 2;
+    const Attributes next = replacing(1, attributes.is_durable);
+    node(bystander).freeze(true);
+    const uint32_t step = start_put(node(1), 1, 2, next, only_version(version(1)));
+    cluster.run_ms(200);
+    ASSERT_NE(node(1).answer(step), nullptr) << "the step waits";
+    const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
+    cluster.run_ms(200);
+    ASSERT_NE(node(1).answer(removal), nullptr) << "the delete waits";
+    node(bystander).freeze(false);
+    cluster.run_ms(500);
+  }
+}
+
 TEST_F(Replace, an_exclusive_put_whose_writer_dies_before_its_answer_supersedes_a_lost_one) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(3, 1, exclusive()), Outcome::kOk);

@@ -254,7 +254,10 @@ bool DirectoryState::is_querying(NodeId id) const {
 bool DirectoryState::proves_report(const ObjectShape& put, const Location& location) const {
   const Copy& copy = location.copy;
   if (copy.role != CopyRole::kPrimary) return false;
-  return put.origin == origin_of(location.node, copy.slot, copy.generation) ||
+  // The leader has committed such a put, and knows its holders.
+  const bool was_staged = put.attributes.is_replacing() &&
+                          (put.attributes->replicas > 1 || put.attributes.is_durable());
+  return was_staged || put.origin == origin_of(location.node, copy.slot, copy.generation) ||
          put.version + 2 * to_ns(options_.lease_ms) < clock_.now();
 }
 

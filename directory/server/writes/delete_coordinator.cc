@@ -76,15 +76,8 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Request& request) {
   if (open_of_[from] >= deletes::kRequestsMax) return false;
   open_of_[from]++;
   add({.asker = from, .request = request});
-  if (request.own.put == 0) return true;
-  Delete& open = open_.at(last_number_);
-  // The asker's primary may be a promoted copy. The table has it until its withdrawal.
-  state_.holdings().for_each_copy(request.id, [&](const ObjectShape& put, const Location& each) {
-    const bool is_own = each.node.node == from && put.version == request.own.put;
-    if (is_own && each.copy.state == CopyState::kSealed && !state_.proves_report(put, each))
-      open.request.own.is_primary = false;
-  });
-  state_.tell_of_delete(open.own());  // that withdrawal is no loss
+  // Its withdrawal follows, and is no loss.
+  if (request.own.put != 0) state_.tell_of_delete(open_.at(last_number_).own());
   return true;
 }
 
