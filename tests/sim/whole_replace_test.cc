@@ -644,6 +644,24 @@ TEST_F(Replace, steps_and_deletes_of_a_known_put_do_not_wait_for_a_stalled_bysta
   }
 }
 
+// The leader has forgotten what node 2 holds, and the delete meets each step of its return.
+TEST(ReplaceBesideAJoin, no_put_is_refused_for_a_deleted_one_that_the_returning_node_has_listed) {
+  for (uint64_t run = 0; run < 120; run++) {
+    Site site(run + 1);
+    site.start_and_settle({1, 2, 3});
+    ASSERT_EQ(site.put(2, 1, replacing(1, true)), Outcome::kOk);
+    site.cluster.kill_node(2);
+    site.cluster.start_directory();
+    site.cluster.run_ms(13'000);
+    site.start(2);
+    site.cluster.run_ms(run % 30 * 2);
+    ASSERT_EQ(site.await(1, site.node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+    const Outcome outcome =
+        run % 2 == 0 ? site.put(1, 2, exclusive()) : site.put(1, 2, replacing(), only_version(0));
+    ASSERT_EQ(outcome, Outcome::kOk) << "run " << run << ": " << site.why;
+  }
+}
+
 TEST_F(Replace, an_exclusive_put_whose_writer_dies_before_its_answer_supersedes_a_lost_one) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(3, 1, exclusive()), Outcome::kOk);

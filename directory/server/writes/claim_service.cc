@@ -8,6 +8,27 @@ namespace obj::directory {
 
 using wire::ClaimMessage;
 
+namespace {
+
+// A delete does not wait for an absent member, which may list a put just before it applies the
+// order. The withdrawal follows within a lease. A put that was made after the delete stays.
+NodeId withdrawing_holder(DirectoryState& state, const ObjectId& id, const Located& located) {
+  const Version put = located.shape.version;
+  const auto covers = [&](const Removals::Recent& each) {
+    return each.tombstone.id == id && each.tombstone.covers(put, located.shape.origin);
+  };
+  for (const auto& [holder, copy] : located.copies) {
+    const Members::Entry* const entry = state.members().find(holder.node);
+    if (entry == nullptr || !entry->is_linked() || entry->joined_at < put) continue;
+    const bool is_new = !state.members().is_present(holder.node) ||
+                        state.clock().now() < entry->joined_at + to_ns(state.options().lease_ms);
+    if (is_new && std::ranges::any_of(state.removals().recent(), covers)) return holder.node;
+  }
+  return kNoNode;
+}
+
+}  // namespace
+
 ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
                            MemberService& members, DeleteCoordinator& deletes,
                            const CommitLog& commits, RivalPuts& rivals)
@@ -61,6 +82,8 @@ void ClaimService::answer(NodeId node, const ClaimMessage& request, ClaimMessage
 ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   using enum ClaimMessage::Kind;
   const Located located = state_.describe(id);
+  if (const NodeId joining = withdrawing_holder(state_, id, located))
+    return {.kind = kRetry, .node = joining};
   for (const auto& [holder, copy] : located.copies) {
     // The claimant has no copy; its withdrawal is on its way.
     if (holder.node == claimant || copy.state == CopyState::kPartial) continue;
@@ -180,7 +203,10 @@ NodeId ClaimService::rival_of(const Queued& queued) {
 // kGranted: the object has that version.
 ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
   using enum ClaimMessage::Kind;
-  const ObjectShape shown = state_.describe(id).shape;
+  const Located located = state_.describe(id);
+  const ObjectShape& shown = located.shape;
+  if (const NodeId joining = withdrawing_holder(state_, id, located))
+    return {.kind = kRetry, .node = joining};
   if (const NodeId silent = awaited_holder(id, shown.version))
     return {.kind = kRetry, .node = silent};
   if (state_.rebuilding() || (shown.version == 0 && deletes_.is_unfinished(id)))
