@@ -389,6 +389,14 @@ TEST_F(Staged, the_holders_publish_it_without_the_writer_after_a_failover) {
   expect_everywhere(2);
 }
 
+TEST_F(Staged, holders_that_have_restarted_hear_of_the_commit_from_the_next_leader) {
+  commit_unheard({1, 2, 3});
+  for (const uint32_t at : {1U, 2U, 3U}) cluster.kill_node(at);
+  cluster.start_directory();
+  start_and_settle({1, 2, 3});
+  expect_for_good(2);
+}
+
 TEST_F(Staged, a_holder_that_has_missed_the_commit_publishes_when_it_returns) {
   commit_unheard({3});
   ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
