@@ -349,9 +349,12 @@ void Node::hear_of_deletes(bool has_taken_over) {
   directory::DirectoryClient& directory = cluster_->objects().directory();
   Membership& membership = cluster_->objects().membership();
   const ReturnReview& review = membership.review();
-  const bool has_records =
-      review.is_starting() || (storage_ && storage_->storage().spilled().totals().objects > 0);
-  const bool has_long_inventory = core_.store().ledger().sealed.objects > kShortInventoryMax;
+  const uint64_t records = storage_ ? storage_->storage().spilled().totals().objects : 0;
+  // An inventory also waits for the search of shared storage, which runs only after the start.
+  const bool has_long_inventory =
+      core_.store().ledger().sealed.objects + records > kShortInventoryMax ||
+      (storage_ && storage_->storage().tier().is_looking_for_left());
+  const bool has_records = review.is_starting() || records > 0;
   const uint64_t greeted_ns = monotonic_ns() + kGreetingNs;
   turn_cluster_until([&] {
     const bool is_away = !directory.connected() && directory.trouble();
