@@ -115,6 +115,7 @@ OrStatus<obj_request*> start_get(Client& client, const ObjectId& id, int32_t tim
   const auto cell = reserve_cell(client);
   if (!cell) return std::unexpected(cell.error());
   order.deadline_ns = deadline_of_call(timeout_ms);
+  order.timeout_ms = timeout_ms;
   order.pin_cell = *cell;
   order.out = &view;
   auto started = start(client, order);

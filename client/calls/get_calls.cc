@@ -51,6 +51,7 @@ Status get_slowly(Client& client, const ObjectId& id, int32_t timeout_ms,
   Order order{Order::Kind::kGet};
   order.id = id;
   order.deadline_ns = deadline_of_call(timeout_ms);
+  order.timeout_ms = timeout_ms;
   order.pin_cell = *cell;
   order.hints = hints;
   const auto finished = run(client, order);

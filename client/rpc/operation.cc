@@ -171,6 +171,8 @@ Request Operation::request(uint64_t now_ns) const {
     case RequestOp::kCallEnd:
       request.flags = order_.more ? session::kMore : 0;
       request.get.timeout_ms = remaining_ms(sooner_end(order_, now_ns), now_ns);
+      // A poll asks only this node, so it would call another node's object absent.
+      if (request.get.timeout_ms == 0 && order_.timeout_ms > 0) request.get.timeout_ms = 1;
       request.get.pin_cell = order_.pin_cell;
       request.get.call = order_.call;
       request.get.member = order_.member;

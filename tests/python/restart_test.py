@@ -464,3 +464,17 @@ def test_the_wait_for_a_starting_daemon_counts_against_the_timeout_of_the_call(s
             with pytest.raises(objd.TimedOutError):
                 store.get_buffer("late", timeout=2)
         assert "late" in store
+
+
+def test_a_get_whose_time_has_gone_into_that_wait_does_not_call_a_remote_object_absent(start):
+    holder, daemon = start_cluster(start)
+    with objd.connect(holder.socket) as there, objd.connect(daemon.socket) as store:
+        there.put("remote", b"1", visible=True)
+        daemon.stop()
+        daemon.start()
+        support.stop(daemon.process.pid)
+        support.stop(holder.process.pid)
+        with subprocess.Popen(["bash", "-ec", f"sleep 0.5; kill -CONT {daemon.process.pid}"]):
+            with pytest.raises(objd.TimedOutError) as raised:
+                store.get_buffer("remote", timeout=0.05)
+        assert not isinstance(raised.value, objd.NotFoundError)
