@@ -68,7 +68,7 @@ enum obj_error {
 	OBJ_EDISCONNECTED = -4, /* objd is gone; a later call reconnects if it is back */
 	OBJ_EINVAL = -5,        /* an argument breaks the contract written at the function */
 	OBJ_ESYSTEM = -6,       /* a system call failed; see obj_last_error() */
-	OBJ_EEXISTS = -7,       /* an object of that id exists on this node, sealed or being created */
+	OBJ_EEXISTS = -7,       /* the id is taken, also by an unsealed object, or its version differs */
 	OBJ_EREADONLY = -8,     /* the client was opened with OBJ_READ_ONLY */
 	OBJ_EFORKED = -9,       /* this client belongs to the parent process */
 	OBJ_ELIMIT = -10,       /* a limit of obj_open_options is reached: the message names it */
@@ -199,10 +199,10 @@ void obj_close(struct obj_client *client);
  * obj_put() -- store a copy of `data` and `metadata` under `id` and seal it.
  *
  * When it returns 0, every process of the node can get the object. Waits up to timeout_ms for
- * memory where the arena is full. On failure nothing is left behind.
+ * memory where the arena is full. A failure with a known outcome leaves nothing behind.
  *
- * Other nodes are not asked whether they have an object of that id. If two put it, each reads its
- * own, and others one of them. Use ids of your own.
+ * Other nodes are not asked whether they have an object of that id. If two put it, both may
+ * succeed, and a reader gets either value. Use ids of your own.
  *
  *   data, metadata  may be NULL if their size is 0
  *
@@ -270,9 +270,9 @@ struct obj_put_options {
  *
  * During a put with OBJ_PUT_REPLACE, readers on all nodes get the old object or the new one, and
  * after it only the new one. Views of the old one stay valid. Both need memory until the put has
- * its copies, and nobody sees it before. A replace that fails has changed nothing; if its outcome is
- * unknown, it takes effect wholly or not at all. It excludes OBJ_PUT_EXCLUSIVE.
- * Replacing, exclusive and replicated puts are visible without OBJ_PUT_VISIBLE.
+ * its copies, and nobody sees it before. A replace that fails has stored nothing; if its outcome is
+ * unknown, it takes effect wholly or not at all. See obj_delete() for the exceptions. It excludes
+ * OBJ_PUT_EXCLUSIVE. Replacing, exclusive and replicated puts are visible without OBJ_PUT_VISIBLE.
  */
 int obj_put_with(struct obj_client *client, const struct obj_id *id, const void *data,
 		 uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
@@ -645,13 +645,13 @@ int obj_restore(struct obj_client *client, const struct obj_id *id, int32_t time
  * When it returns 0 the delete is final, also if objd is killed or nodes restart: nobody gets the
  * object, on any node of the cluster, and its id can be created again. It waits for the nodes that
  * have the object, and for the disk if the object was in storage. OBJ_EUNAVAILABLE: the object is
- * gone on this node, but no leading directory was reached, or the delete could not be made durable.
+ * gone on this node, but other nodes or storage may have it. Repeat the delete.
  *
  * objd frees a kept object only for a delete or a replace, at the end of its TTL, or with its
  * scope, and one of several exclusive puts succeeds. These promises have five exceptions:
  *  1. A cut-off node's own clients can read what it holds, or fetches from another such node.
- *  2. A put that the leader has not heard of, on a cut-off node or as the second put of a known id,
- *     may outlast a delete or a replace.
+ *  2. A put that the leader has not heard of, on a cut-off or crashed node or as the second put of
+ *     a known id, may outlast a delete or a replace.
  *  3. A job loses its scope if its nodes are all silent for the loss timeout and its grace period,
  *     in a cluster that is otherwise healthy.
  *  4. An exclusive or conditional put may supersede a put whose holders are all lost. The old one
