@@ -337,13 +337,13 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
   if (inheritance != nullptr) {
     adopt_guests(cluster_->objects().replication().host(), core_.store(), *inheritance);
   }
-  hear_of_deletes(inheritance != nullptr);
+  hear_of_deletes(inheritance);
   return {};
 }
 
 // Clients are spared the first moments, in which this node's clock may be behind the cluster's,
 // it does not know who is absent, and its records are withheld.
-void Node::hear_of_deletes(bool has_taken_over) {
+void Node::hear_of_deletes(const Inheritance* inheritance) {
   constexpr uint64_t kGreetingNs = 1'000'000'000;
   constexpr uint64_t kShortInventoryMax = 20'000;  // objects; they take some milliseconds
   directory::DirectoryClient& directory = cluster_->objects().directory();
@@ -360,10 +360,14 @@ void Node::hear_of_deletes(bool has_taken_over) {
     const bool is_away = !directory.connected() && directory.trouble();
     // Deletes wait for this node only once the leader has its inventory. The clients of a successor
     // are waiting, so a long inventory follows later.
-    if (has_taken_over) {
+    if (inheritance != nullptr) {
       const bool has_joined =
           has_long_inventory ? membership.is_up_to_date() : membership.is_admitted();
-      return is_away || (has_joined && !review.is_starting());
+      // They may have waited long before the exec, which counts while no leader answers.
+      const uint64_t until_ns =
+          std::max(greeted_ns, inheritance->daemon().paused_ns + kStopPatienceNs);
+      const bool is_late = !membership.is_welcome() && monotonic_ns() >= until_ns;
+      return is_away || is_late || (has_joined && !review.is_starting());
     }
     if (has_records) return directory.caught_up() && !review.is_starting();
     return membership.is_welcome() || is_away || monotonic_ns() >= greeted_ns;

@@ -103,7 +103,7 @@ class Node : private HelloHandler, private LineEvents {
   };
   Unstored held_by_memory_alone() const;
   void tell_losses() const;
-  void hear_of_deletes(bool has_taken_over);
+  void hear_of_deletes(const Inheritance* inheritance);
   void say_goodbye(NodeStop& stop);
   void hand_on(NodeStop& stop, const std::function<bool()>& may_go_on);
   void drain_cluster();
