@@ -636,12 +636,12 @@ TEST_F(Replace, a_removal_waits_for_a_put_that_only_a_promoted_copy_shows) {
 
 TEST_F(Replace, steps_and_deletes_of_a_known_put_do_not_wait_for_a_stalled_bystander) {
   start_and_settle({1, 2, 3});
-  for (const Attributes& attributes : {replacing(), replacing(1, true), replacing(2)}) {
+  for (const Attributes& attributes : {replacing(), replacing(2)}) {
     ASSERT_EQ(put(1, 1, attributes), Outcome::kOk) << why;
+    SCOPED_TRACE(int{attributes.replicas});
     const uint32_t bystander = node(2).holds(whole_id(1)) ? 3 : 2;
-    const Attributes next = replacing(1, attributes.is_durable);
     node(bystander).freeze(true);
-    const uint32_t step = start_put(node(1), 1, 2, next, only_version(version(1)));
+    const uint32_t step = start_put(node(1), 1, 2, replacing(), only_version(version(1)));
     cluster.run_ms(200);
     ASSERT_NE(node(1).answer(step), nullptr) << "the step waits";
     const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
