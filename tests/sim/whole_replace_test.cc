@@ -294,14 +294,18 @@ class Staged : public Replace {
     let_it_finish();
   }
   // The leader has the decision in its store, and no holder has heard of it.
-  void commit_unheard(std::initializer_list<uint32_t> holders) {
+  void commit_unheard(std::initializer_list<uint32_t> holders, bool drops_orders = false) {
     let_it_finish();
     const size_t owed = cluster.directory_state().removals().owed_count();
     ASSERT_EQ(owed, 3U);
     ASSERT_TRUE(cluster.run_until(
         [&] { return cluster.directory_state().removals().owed_count() < owed; }));
-    for (const uint32_t holder : holders) node(holder).freeze(true);
+    for (const uint32_t holder : holders) {
+      node(holder).freeze(true);
+      if (drops_orders) cluster.network.set_dropping("directory:1", address_of(holder), true);
+    }
     cluster.run_ms(100);
+    for (const uint32_t holder : holders) ASSERT_TRUE(has_staged(holder)) << holder;
   }
   void expect_for_good(uint32_t number) {
     ASSERT_TRUE(cluster.settle());
@@ -378,18 +382,23 @@ TEST_F(Staged, the_death_of_the_writer_before_the_commit_frees_the_id_at_once) {
 TEST_F(Staged, the_holders_publish_it_without_the_writer_after_a_failover) {
   start_and_settle({4});
   ASSERT_EQ(read(4), 1U);
-  commit_unheard({1, 2, 3});
+  commit_unheard({1, 2, 3}, true);
   cluster.kill_node(1);
   cluster.start_directory();
   const uint32_t rival = start_put(node(4), 1, 3, replacing(), only_version(old_), 8000);
   cluster.run_ms(4000);
   for (const uint32_t at : {2U, 3U}) node(at).freeze(false);
+  cluster.run_ms(100);
+  for (const uint32_t at : {2U, 3U}) {
+    ASSERT_TRUE(has_staged(at)) << "the old leader's order has arrived";
+    cluster.network.set_dropping("directory:1", address_of(at), false);
+  }
   EXPECT_NE(await(4, rival), Outcome::kOk);
   cluster.run_ms(12'000);
   expect_everywhere(2);
 }
 
-TEST_F(Staged, holders_that_have_restarted_hear_of_the_commit_from_the_next_leader) {
+TEST_F(Staged, it_outlasts_the_death_of_all_daemons_just_after_its_commit) {
   commit_unheard({1, 2, 3});
   for (const uint32_t at : {1U, 2U, 3U}) cluster.kill_node(at);
   cluster.start_directory();
@@ -615,7 +624,7 @@ TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_ticket_has_brought) 
 
 TEST_F(Replace, a_removal_waits_for_a_put_that_only_a_promoted_copy_shows) {
   start_and_settle({1, 2, 3});
-  const std::array<std::pair<uint32_t, bool>, 3> removals{{{3, true}, {2, true}, {3, false}}};
+  const std::array<std::pair<uint32_t, bool>, 3> removals{{{2, true}, {3, true}, {3, false}}};
   for (const auto& [at, is_delete] : removals) {
     mute(1, true);
     ASSERT_EQ(put(1, 7, {}), Outcome::kOk);
