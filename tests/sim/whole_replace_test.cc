@@ -643,6 +643,28 @@ TEST_F(Replace, a_removal_waits_for_a_put_that_only_a_promoted_copy_shows) {
   }
 }
 
+TEST_F(Replace, a_delete_that_waits_for_a_flush_spares_the_put_for_which_it_has_made_room) {
+  start_and_settle({1, 2, 3});
+  const auto moved = node(1).store.create({.id = whole_id(1),
+                                           .data_bytes = sizeof(uint32_t),
+                                           .metadata_bytes = 0,
+                                           .creator = kDaemonSession,
+                                           .origin = 5,
+                                           .version = node(1).store.clock().stamp()});
+  ASSERT_TRUE(node(1).store.seal(moved->ref, kDaemonSession));
+  cluster.run_ms(50);
+  node(2).freeze(true);
+  const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
+  cluster.run_ms(50);
+  const uint32_t next = start_put(node(3), 1, 2, exclusive());
+  cluster.run_ms(100);
+  ASSERT_EQ(node(1).answer(removal), nullptr);
+  node(2).freeze(false);
+  ASSERT_EQ(await(1, removal), Outcome::kOk) << why;
+  ASSERT_EQ(await(3, next), Outcome::kOk) << why;
+  expect_everywhere(2);
+}
+
 TEST_F(Replace, steps_and_deletes_of_a_known_put_do_not_wait_for_a_stalled_bystander) {
   start_and_settle({1, 2, 3});
   for (const Attributes& attributes : {replacing(), replacing(2)}) {

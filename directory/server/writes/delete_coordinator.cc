@@ -238,6 +238,15 @@ bool DeleteCoordinator::is_known(const Delete& open) {
 }
 
 bool DeleteCoordinator::is_unfinished(const ObjectId& id) const {
+  // Its node has withdrawn its copy, so the id looks free while the delete waits for a flush.
+  const auto has_freed = [&](uint64_t number) {
+    const auto open = open_.find(number);
+    if (open == open_.end()) return false;
+    const deletes::Request& request = open->second.request;
+    return request.id == id && request.own.put != 0 && !request.own.is_primary;
+  };
+  if (std::ranges::any_of(arrived_, has_freed) || std::ranges::any_of(flushing_, has_freed))
+    return true;
   return latest_.contains(id) || (state_.decisions().is_failing() && state_.removals().is_owed(id));
 }
 
