@@ -65,6 +65,7 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
     case kPin:
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;
     case kCancel: request.cancel.target_tag = input.below(18); break;
+    case kViewVersion: request.view.pin = input.take<uint64_t>(); break;
     case kReadRanges:
       request.ranges = {static_cast<int32_t>(input.pick({0, 1, 20, UINT32_MAX})), input.below(5),
                         static_cast<uint32_t>(input.pick({0, 1, 3, 256, 257})), input.below(3)};
