@@ -76,6 +76,16 @@ class Promises : private Exceptions {
         may_be_deleted(read, put.end)) {
       return;
     }
+    // Another comparison has hidden the plain put that the get has read, before this one came.
+    const auto has_hidden_it = [&](const Call* other) {
+      return other != &put && other->node == put.node && other->expected &&
+             other->outcome == session::Outcome::kExists && read.begin < other->end &&
+             other->end < put.end;
+    };
+    if (read.is_plain() && read.node == put.node &&
+        std::ranges::any_of(puts_of(put.name), has_hidden_it)) {
+      return;
+    }
     report("a step builds on the value that it replaces", put, "succeeded" + options_text(put));
   }
 
@@ -172,6 +182,8 @@ class Promises : private Exceptions {
   void check_not_failed(const Call& read, const Call& put) {
     if (!put.has_failed_cleanly()) return;
     if (put.attributes.is_replacing) {
+      // Exception 5: the directory has lost the removal that a holder of its record owed.
+      if (put.attributes.is_durable && is_wiped(put.begin, read.end)) return;
       return report("a failed replace is never seen", read, answer_text(read),
                     std::max(read.end, put.end));
     }
