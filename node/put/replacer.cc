@@ -66,6 +66,12 @@ Version Replacer::on_claimed(OpenPut& put, const ClaimAnswer& answer) {
         {"replace", "object " + to_hex(put.id()), owner_in_refusal(answer.grant.error())});
     put.is_answered = true;
   } else if (!answer.grant) {
+    // A leader that has lost its store shows the record of this put's earlier attempt.
+    if (answer.shown != 0 && answer.shown == put.object.version) {
+      puts_.doubt(put, {Outcome::kUnavailable,
+                        "the directory has lost its store during the replace, which may have "
+                        "taken effect: read the value"});
+    }
     correct_own_copy(put, answer);
     const bool exists = answer.grant.error().code == ErrorCode::kExists;
     failure = {exists ? Outcome::kExists : Outcome::kUnavailable, answer.why};

@@ -472,6 +472,20 @@ TEST_F(Staged, it_begins_again_under_a_new_leader) {
   expect_for_good(2);
 }
 
+TEST_F(Staged, its_outcome_is_unknown_if_a_leader_without_its_store_shows_its_record) {
+  cluster.kill_node(2);
+  node(1).freeze(true);
+  cluster.kill_directory();
+  cluster.decisions().wipe();
+  cluster.start_directory();
+  start(2);
+  cluster.run_ms(3000);
+  ASSERT_EQ(read(2), 2U);
+  node(1).freeze(false);
+  EXPECT_EQ(await(1, tag_), Outcome::kUnavailable);
+  EXPECT_TRUE(is_unknown) << why;
+}
+
 TEST_F(Staged, it_gets_a_new_copy_if_a_holder_restarts) {
   start_and_settle({2});
   let_it_finish();
