@@ -110,7 +110,7 @@ class Promises : private Exceptions {
       const int killed = kills(put, last_recovery(now.since), now.since);
       if (count(now) + killed >= put.attributes.replicas || !must_exist(put, now.since)) continue;
       // Exception 5: the directory has lost the commit that absent holders had missed.
-      if (put.attributes.is_replacing && count(now) > 0 && is_wiped(put.begin, put.end)) continue;
+      if (put.attributes.is_replacing && count(now) > 0 && is_wiped(put.begin, now.since)) continue;
       return report("nothing is freed without a request", put,
                     "lost a copy at " + time_text(now.since), now.since);
     }
