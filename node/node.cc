@@ -542,8 +542,12 @@ std::string Node::settle() {
   if (core_.parts().is_draining()) {
     return "this node is draining: stop it, or end the drain with `objctl drain --cancel`";
   }
-  const uint64_t until_ns = monotonic_ns() + kStopPatienceNs;
+  // All clients wait meanwhile, and without a leader those requests end only at their deadlines.
+  constexpr uint64_t kLeaderlessNs = 1'000'000'000;
+  const uint64_t began_ns = monotonic_ns();
   while (!stop_bell_.is_stopped()) {
+    const bool is_leaderless = cluster_ && !cluster_->objects().directory().has_leader();
+    const uint64_t until_ns = began_ns + (is_leaderless ? kLeaderlessNs : kStopPatienceNs);
     const std::string why = handover().why_busy();
     if (why.empty()) return {};
     if (monotonic_ns() >= until_ns) return why + ": try again when that has ended";

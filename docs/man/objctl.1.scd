@@ -243,7 +243,8 @@ These options may come before or after the command.
 	and keeps its views.
 
 	The command fails, and the old daemon goes on, if the new program or its configuration is bad, if the node is
-	draining, or if a put or delete still waits for storage or other nodes after 3 s. It also fails for a change of
+	draining, or if a put or delete still waits for storage or other nodes after 3 s (1 s without a leader).
+	It also fails for a change of
 	_socket_, _object_store_memory_, _huge_pages_, _objects_max_, _fallback_directory_, _fallback_capacity_,
 	_node_id_, _listen_, _directory_listen_, _embedded_directory_, _transport_, _rdma_device_ or _state_directory_,
 	and if the node would get its first _spill_directory_ or lose its last. These need a stop and a start.
