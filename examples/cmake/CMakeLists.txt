@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds the examples in C++ and Fortran against an installed objd:
 #
-#   cmake -S examples/cmake -B build-examples [-DCMAKE_PREFIX_PATH=PREFIX]
+#   cmake -G Ninja -S examples/cmake -B build-examples [-DCMAKE_PREFIX_PATH=PREFIX]
 #   cmake --build build-examples
 cmake_minimum_required(VERSION 3.16)
 project(obj_examples LANGUAGES CXX Fortran)
