@@ -103,8 +103,8 @@ Lists
 
 *numa_node* = auto | off | _NUMBER_
 	The NUMA node that the arena prefers, and on whose CPUs the reactor thread runs, within the inherited
-	affinity. *auto* takes the node of the RDMA ports that verbs uses. If they are on several nodes, it interleaves
-	the arena over those and leaves the thread alone. Without verbs, or with an inherited memory policy, it
+	affinity. *auto* takes the node of the RDMA ports that verbs uses. If they are on several nodes, it spreads
+	the arena over those in large regions and leaves the thread alone. Without verbs, or with an inherited memory policy, it
 	changes nothing. objd warns and goes on if the node is too small or the kernel refuses; it does not start if
 	the host lacks the node. Default: auto.
 

@@ -35,8 +35,7 @@ void plan_memory(const std::set<int>& wanted, const NumaHost& host, uint64_t are
     return;
   }
   const std::string where = numa_nodes_text(plan.memory_nodes);
-  plan.text =
-      (plan.memory_nodes.size() == 1 ? "the arena prefers " : "the arena interleaves over ");
+  plan.text = (plan.memory_nodes.size() == 1 ? "the arena prefers " : "the arena has regions on ");
   plan.text += where;
   if (memory_bytes < arena_bytes) {
     add_numa_warning(plan, "the arena of " + size_text(arena_bytes) + " does not fit into " +

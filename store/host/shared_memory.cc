@@ -10,33 +10,47 @@
 #include <cerrno>
 #include <climits>
 #include <cstddef>
-#include <cstdio>
 #include <set>
 #include <span>
+#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/check.hh"
+#include "base/os/pages.hh"
 #include "store/host/populate.hh"
 
 namespace obj {
 namespace {
 
-// Prefers one node, or interleaves over several. Under both policies the kernel takes pages from
-// other nodes when these are full. Pages that are present stay. Returns 0 or an errno.
-int prefer_numa_nodes(std::span<std::byte> memory, const std::set<int>& nodes) {
-  if (nodes.empty()) return 0;
+// The kernel takes pages from other nodes when this one is full. Returns 0 or an errno.
+int prefer_numa_node(std::span<std::byte> memory, int node) {
   constexpr size_t kBits = sizeof(unsigned long) * CHAR_BIT;
-  std::vector<unsigned long> mask(static_cast<size_t>(*nodes.rbegin()) / kBits + 1);
-  for (const int node : nodes) {
-    const auto bit = static_cast<size_t>(node);
-    mask[bit / kBits] |= 1UL << bit % kBits;
-  }
-  const int mode = nodes.size() == 1 ? MPOL_PREFERRED : MPOL_INTERLEAVE;
+  const auto bit = static_cast<size_t>(node);
+  std::vector<unsigned long> mask(bit / kBits + 1);
+  mask.back() = 1UL << bit % kBits;
   // The kernel reads one bit less than it is told.
   const size_t bits = mask.size() * kBits + 1;
-  return ::mbind(memory.data(), memory.size(), mode, mask.data(), bits, 0) == 0 ? 0 : errno;
+  const long failed = ::mbind(memory.data(), memory.size(), MPOL_PREFERRED, mask.data(), bits, 0);
+  return failed == 0 ? 0 : errno;
+}
+
+// The nodes take turns by region, so that an object lies on one of them and a card of that node can
+// read it. Pages that are present stay. Returns 0 or the first errno.
+int prefer_numa_nodes(std::span<std::byte> memory, PageSize page_size, const std::set<int>& nodes) {
+  if (nodes.empty()) return 0;
+  const uint64_t region_bytes =
+      std::max({numa_region_bytes(memory.size()), page_bytes(page_size), transparent_page_bytes()});
+  int first_errno = 0;
+  auto node = nodes.begin();
+  for (uint64_t start = 0; start < memory.size(); start += region_bytes) {
+    const int failed = prefer_numa_node(
+        memory.subspan(start, std::min(region_bytes, memory.size() - start)), *node);
+    if (first_errno == 0) first_errno = failed;
+    if (++node == nodes.end()) node = nodes.begin();
+  }
+  return first_errno;
 }
 
 }  // namespace
@@ -60,21 +74,15 @@ Result<SharedMemory> SharedMemory::create(const char* name, uint64_t size_bytes,
   // Before the first touch: pages that are there already stay small.
   if (kind == PageKind::kTransparent) ::madvise(mapping.bytes().data(), size_bytes, MADV_HUGEPAGE);
   if (kind == PageKind::kSystem) ::madvise(mapping.bytes().data(), size_bytes, MADV_NOHUGEPAGE);
-  const int mbind_errno = prefer_numa_nodes(mapping.bytes(), request.numa_nodes);
-  const auto populated = populate(
-      mapping.bytes(), {.collapse = request.collapse,
-                        .interleaved_nodes = std::max<size_t>(request.numa_nodes.size(), 1)});
+  const int mbind_errno = prefer_numa_nodes(mapping.bytes(), page_size, request.numa_nodes);
+  const auto populated = populate(mapping.bytes(), {.collapse = request.collapse});
   if (!populated) return std::unexpected(populated.error());
   return SharedMemory{std::move(file), std::move(mapping), mbind_errno};
 }
 
 uint64_t transparent_bytes(const SystemFiles& files, std::span<const std::byte> memory) {
-  char range[32];
-  std::snprintf(range, sizeof range, "%08lx-", reinterpret_cast<uintptr_t>(memory.data()));
-  const std::string smaps = files.read("/proc/self/smaps").value_or("");
-  const size_t start = smaps.find(std::string("\n") + range);
-  if (start == smaps.npos) return 0;
-  return number_after(std::string_view(smaps).substr(start), "ShmemPmdMapped").value_or(0) * 1024;
+  std::istringstream smaps(files.read("/proc/self/smaps").value_or(""));
+  return transparent_bytes_in(smaps, memory);
 }
 
 std::string pages_text(const SystemFiles& files, const UniqueFd& file,

@@ -40,7 +40,7 @@ TEST(NumaPlan, puts_arena_and_reactor_on_the_node_of_the_ports) {
   EXPECT_EQ(plan.warning, "");
 }
 
-TEST(NumaPlan, interleaves_over_the_nodes_of_the_ports_and_leaves_the_reactor) {
+TEST(NumaPlan, spreads_the_arena_over_the_nodes_of_the_ports_and_leaves_the_reactor) {
   const NumaPlan plan = plan_for(kNumaAuto, {0, 4}, three_nodes(), 100 * kGiB);
   EXPECT_THAT(plan.memory_nodes, ElementsAre(0, 4));
   EXPECT_THAT(plan.cpus, IsEmpty());

@@ -131,7 +131,22 @@ TEST(Arena, takes_the_numa_policy_and_is_made_even_if_the_kernel_refuses_it) {
   EXPECT_EQ(policy_with({kAbsent}), -1);
   if (policy_with({}) == -1) return;  // a container forbids memory policies
   EXPECT_EQ(policy_with({0}), MPOL_PREFERRED);
-  EXPECT_EQ(policy_with({0, 1}), MPOL_INTERLEAVE);  // the kernel drops a node that it lacks
+}
+
+// The kernel refuses the absent node, which shows the regions that were meant for it.
+TEST(Arena, gives_its_regions_to_the_numa_nodes_in_turn) {
+  if (Arena::create({.size_bytes = 2 * kMiB, .numa_nodes = {0}})->mbind_errno() != 0) return;
+  const auto arena = Arena::create(
+      {.size_bytes = 130 * kMiB, .huge_pages = HugePages::kTransparent, .numa_nodes = {0, 900}});
+  ASSERT_TRUE(arena.has_value());
+  EXPECT_EQ(arena->mbind_errno(), EINVAL);
+  for (uint64_t mebibyte = 0; mebibyte < 130; mebibyte++) {
+    int policy = -1;
+    ::get_mempolicy(&policy, nullptr, 0, &arena->bytes()[mebibyte * kMiB], MPOL_F_ADDR);
+    EXPECT_EQ(policy, mebibyte / 4 % 2 == 0 ? MPOL_PREFERRED : MPOL_DEFAULT) << mebibyte;
+  }
+  // Each region is a mapping of its own, and all of them count.
+  EXPECT_EQ(arena->pages_text(), kernel_collapses() ? "transparent" : "4K");
 }
 
 TEST(Arena, has_its_reserve_beside_what_was_asked_for) {
