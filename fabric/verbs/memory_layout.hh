@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/check.hh"
+#include "base/os/pages.hh"
 #include "base/result.hh"
 #include "fabric/pull/source.hh"
 
@@ -22,6 +23,7 @@ struct MemoryLayout {
   uint64_t size_bytes = 0;
   uint64_t piece_bytes = 0;  // each has a key of its own; the last may be shorter
   std::vector<uint32_t> keys;
+  uint64_t far_regions = 0;  // from the device; see regions_far_from()
 
   // REQUIRES: offset < size_bytes.
   uint32_t key_at(uint64_t offset) const { return keys[offset / piece_bytes]; }
@@ -29,8 +31,15 @@ struct MemoryLayout {
   bool holds(uint64_t offset, uint64_t bytes) const {
     return offset <= size_bytes && bytes <= size_bytes - offset;
   }
+  // The byte is known to lie on another NUMA node than the device. False if it is outside.
+  bool is_far(uint64_t offset) const {
+    return far_regions != 0 && offset < size_bytes &&
+           (far_regions >> (offset / numa_region_bytes(size_bytes)) & 1) != 0;
+  }
 
-  static auto fields(auto& m) { return std::tie(m.address, m.size_bytes, m.piece_bytes, m.keys); }
+  static auto fields(auto& m) {
+    return std::tie(m.address, m.size_bytes, m.piece_bytes, m.keys, m.far_regions);
+  }
   friend bool operator==(const MemoryLayout&, const MemoryLayout&) = default;
 };
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <functional>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/clock.hh"
@@ -17,6 +18,38 @@ constexpr Error kPortLost{ErrorCode::kDisconnected, 0, "verbs: the port was lost
 LaneVerdict verdict_of(const Error& why) {
   log::warn("verbs_serving", {{"error", why}});
   return why.code == ErrorCode::kLimit ? LaneVerdict::kLimit : LaneVerdict::kFailed;
+}
+
+// How well a GID of the owner suits a lane; greater is better.
+std::pair<bool, bool> affinity(const AdapterFacts& port, const GidEntry& gid,
+                               const OfferedLane& lane) {
+  const auto subnet = std::ranges::find(port.subnets, gid.gid, &GidPrefix::gid);
+  return {subnet != port.subnets.end() && subnet->contains(lane.reader.gid),
+          rail_id(port.name) == lane.rail_id};
+}
+
+std::vector<MatchedPort> gids_of_kind(std::span<const OwnerPort> ports, GidKind kind) {
+  std::vector<MatchedPort> all;
+  for (size_t i = 0; i < ports.size(); i++) {
+    if (ports[i].facts == nullptr) continue;
+    for (const GidEntry& gid : ports[i].facts->gids) {
+      if (gid.kind == kind) all.push_back({static_cast<uint8_t>(i), gid});
+    }
+  }
+  return all;
+}
+
+// The ports that suit the lane best, in ascending order.
+std::vector<uint8_t> best_ports(std::span<const OwnerPort> ports, const OfferedLane& lane) {
+  std::vector<uint8_t> best;
+  std::pair<bool, bool> highest{};
+  for (const auto& [port, gid] : gids_of_kind(ports, lane.reader.kind)) {
+    const auto own = affinity(*ports[port].facts, gid, lane);
+    if (own < highest) continue;
+    if (std::exchange(highest, own) != own) best.clear();
+    if (best.empty() || best.back() != port) best.push_back(port);
+  }
+  return best;
 }
 
 }  // namespace
@@ -136,7 +169,13 @@ AnsweredLane ReadOwner::connect(Reader& reader, const OfferedLane& lane,
                                 std::span<const std::optional<uint8_t>> memory_of_rail) {
   Serving& serving = reader.lanes[lane.index];
   serving.queue.reset();  // of the reader's earlier queue pair, which is no more
-  const auto matched = match_port(ports(), lane);
+  auto place = std::ranges::lower_bound(reader.offered, lane.index, {}, &OfferedLane::index);
+  if (place != reader.offered.end() && place->index == lane.index) {
+    *place = lane;
+  } else {
+    place = reader.offered.insert(place, lane);
+  }
+  const auto matched = match_port(ports(), lane, std::span(reader.offered.begin(), place));
   AnsweredLane answer{.index = lane.index, .verdict = LaneVerdict::kNoSuchKind, .owner = {}};
   if (!matched) return answer;
   auto queue = rails_[matched->port].adapter->make_serving(matched->gid, lane.reader);
@@ -144,8 +183,7 @@ AnsweredLane ReadOwner::connect(Reader& reader, const OfferedLane& lane,
     answer.verdict = verdict_of(queue.error());
     return answer;
   }
-  serving = {matched->port, std::move(*queue), lane};
-  serving.best.choice = 0;
+  serving = {matched->port, std::move(*queue)};
   answer.verdict = LaneVerdict::kConnected;  // unless decide() finds that it is not
   answer.memory = *memory_of_rail[matched->port];
   return answer;
@@ -163,10 +201,11 @@ void ReadOwner::step(uint64_t now_ns) {
 void ReadOwner::on_rail_lost(uint8_t rail) {
   for (auto& [peer, reader] : readers_) {
     Recall recall{.is_lost = true};
-    for (Serving& serving : reader.lanes) {
+    for (const OfferedLane& lane : reader.offered) {
+      Serving& serving = reader.lanes[lane.index];
       if (serving.rail != rail || serving.queue == nullptr) continue;
       serving.queue.reset();
-      recall.lanes |= 1U << serving.best.index;
+      recall.lanes |= 1U << lane.index;
     }
     // Otherwise the reader would find out by a read that waits for all its retries.
     if (recall.lanes != 0) send(peer, encode(recall));
@@ -177,10 +216,13 @@ void ReadOwner::on_rail_back(uint8_t rail) {
   const std::vector<OwnerPort> all = ports();
   for (const auto& [peer, reader] : readers_) {
     Recall recall;
-    for (const Serving& serving : reader.lanes) {
+    for (size_t i = 0; i < reader.offered.size(); i++) {
+      OfferedLane lane = reader.offered[i];
+      const Serving& serving = reader.lanes[lane.index];
       if (serving.rail == rail || serving.queue == nullptr) continue;
-      const auto best = match_port(all, serving.best);
-      if (best && best->port == rail) recall.lanes |= 1U << serving.best.index;
+      lane.choice = 0;
+      const auto best = match_port(all, lane, std::span(reader.offered).first(i));
+      if (best && best->port == rail) recall.lanes |= 1U << lane.index;
     }
     if (recall.lanes != 0) send(peer, encode(recall));
   }
@@ -195,22 +237,20 @@ size_t ReadOwner::queues() const {
   return count;
 }
 
-std::optional<MatchedPort> match_port(std::span<const OwnerPort> ports, const OfferedLane& lane) {
-  std::vector<MatchedPort> all;
-  for (size_t i = 0; i < ports.size(); i++) {
-    if (ports[i].facts == nullptr) continue;
-    for (const GidEntry& gid : ports[i].facts->gids) {
-      if (gid.kind == lane.reader.kind) all.push_back({static_cast<uint8_t>(i), gid});
-    }
-  }
-  if (all.empty()) return std::nullopt;
-  // Longer matches say nothing about the network: they are between addresses of one subnet.
-  const uint32_t subnet_bits = lane.reader.kind == GidKind::kRoceV2Ipv4 ? 96 + 24 : 64;
+std::optional<MatchedPort> match_port(std::span<const OwnerPort> ports, const OfferedLane& lane,
+                                      std::span<const OfferedLane> earlier) {
+  const std::vector<uint8_t> best = best_ports(ports, lane);
+  if (best.empty()) return std::nullopt;
+  // A lane that is not known keeps its turn, so that a reader's port that is down shifts no other.
+  const auto elsewhere = static_cast<size_t>(std::ranges::count_if(
+      earlier, [&](const OfferedLane& each) { return best_ports(ports, each) != best; }));
+  const size_t first = best[(lane.index - elsewhere) % best.size()];
+  std::vector<MatchedPort> all = gids_of_kind(ports, lane.reader.kind);
+  // The nearest address decides only within a port. Between ports it would draw all lanes to one.
   std::ranges::stable_sort(all, std::greater(), [&](const MatchedPort& each) {
-    const uint32_t bits = std::min(common_bits(each.gid.gid, lane.reader.gid), subnet_bits);
-    const bool is_same_rail = rail_id(ports[each.port].facts->name) == lane.rail_id;
-    const size_t turn = (each.port + ports.size() - lane.index % ports.size()) % ports.size();
-    return std::tuple(bits == subnet_bits, is_same_rail, bits, ports.size() - turn);
+    const size_t turn = (each.port + ports.size() - first) % ports.size();
+    return std::tuple(affinity(*ports[each.port].facts, each.gid, lane), ports.size() - turn,
+                      common_bits(each.gid.gid, lane.reader.gid));
   });
   for (size_t i = 0; i < all.size(); i++) {
     const MatchedPort& each = all[(lane.choice + i) % all.size()];

@@ -33,11 +33,13 @@ struct OwnerPort {
   bool is_usable = false;
 };
 
-// Ranks the owner's GIDs of the reader's kind: those in the reader's subnet first, then the port
-// with the name of the reader's, as rail-optimized fabrics need it, then the nearest address. Equal
-// ones take turns by lane. Returns the one at the rank `lane.choice`, or the next usable one after
+// Ranks the owner's GIDs of the reader's kind: those whose subnet has the reader's address first,
+// then the port with the name of the reader's, as rail-optimized fabrics need it. Equal ports take
+// turns among the lanes that they are best for; `earlier` has the reader's lanes of lower index, as
+// far as they are known. Returns the GID at the rank `lane.choice`, or the next usable one after
 // it, so that a port that is down shifts no other. Empty if no usable port has that kind.
-std::optional<MatchedPort> match_port(std::span<const OwnerPort> ports, const OfferedLane& lane);
+std::optional<MatchedPort> match_port(std::span<const OwnerPort> ports, const OfferedLane& lane,
+                                      std::span<const OfferedLane> earlier = {});
 
 struct OwnerLimits {
   // Offers of one reader: each costs us system calls. A reader's own backoff stays far below.
@@ -87,12 +89,12 @@ class ReadOwner {
   struct Serving {
     uint8_t rail = 0;
     std::unique_ptr<ServingQueue> queue{};
-    OfferedLane best{};  // the offer, had it asked for the best port
   };
   struct Reader {
     std::array<Serving, kLanesMax> lanes{};
-    std::deque<Offer> offers{};    // not answered, at most offers_burst; one after the other
-    uint64_t silent_until_ns = 0;  // at most; kForeverNs: it has offered
+    std::vector<OfferedLane> offered{};  // the last offer of each lane, sorted by index
+    std::deque<Offer> offers{};          // not answered, at most offers_burst; one after the other
+    uint64_t silent_until_ns = 0;        // at most; kForeverNs: it has offered
     uint32_t tokens = 0;
     uint64_t refilled_ns = 0;
   };

@@ -162,12 +162,16 @@ void Reader::assign(Link& link, OperationIndex index) {
   const bool has_check = operation.kind != Kind::kPart && operation.kind != Kind::kStripe;
   const bool has_data = operation.needs_data();
   const uint32_t size_bytes = bytes_of(operation);
+  const bool is_outside = has_data && !is_in_arena(order.destination);
+  if (is_outside && operation.destination == nullptr) {
+    operation.destination = destinations_.hold({order.destination, order.size_bytes});
+  }
   Lane& lane = has_check && size_bytes <= kSmallReadBytesMax ? lane_for_small(link)
-                                                             : lane_for_large(link, size_bytes);
+                                                             : lane_for_large(link, operation);
   if ((has_data && !has_range(lane, order)) || (has_check && !has_slot(lane, order.copy.slot))) {
     return end_early(index, kOutside);
   }
-  if (has_data && !is_in_arena(order.destination) && !prepare_destination(link, index)) return;
+  if (is_outside && !prepare_destination(link, index)) return;
   if (has_data) add_data(lane, index, order, has_check ? Role::kData : Role::kLastData);
   if (has_check) add_line(lane, index, slot_offset(lane, order.copy.slot));
   mark_dirty(lane);
@@ -182,11 +186,8 @@ bool Reader::is_in_arena(const std::byte* address) const {
 
 // True if the read can be posted as it is. Otherwise this has taken care of it.
 bool Reader::prepare_destination(Link& link, OperationIndex index) {
-  Operation& operation = operations_.at(index);
+  const Operation& operation = operations_.at(index);
   const ReadOrder order = operation.order;
-  if (operation.destination == nullptr) {
-    operation.destination = destinations_.hold({order.destination, order.size_bytes});
-  }
   const Destination* const destination = operation.destination;
   if (destination != nullptr && destination->state == Destination::State::kRegistering) {
     registering_.push_back(index);
@@ -247,7 +248,7 @@ Lane& Reader::lane_for_small(const Link& link) const {
 }
 
 // The lane for small reads counts only if no regular lane is up, and a spare if neither is.
-Lane& Reader::lane_for_large(const Link& link, uint32_t size_bytes) const {
+Lane& Reader::lane_for_large(const Link& link, const Operation& operation) const {
   std::array<LaneLoad, kLanesMax> loads;
   bool has_regular = false;
   for (size_t i = 0; i < link.lanes.size(); i++) {
@@ -257,12 +258,25 @@ Lane& Reader::lane_for_large(const Link& link, uint32_t size_bytes) const {
     loads[i] = {.is_up = lane.state.is_up() && !(is_reserve && has_regular),
                 .lane_bytes = lane.window ? lane.window->bytes() : 0,
                 .rail_bytes = rail.bytes,
-                .rail_bytes_per_s = rail.meter.bytes_per_s(now_ns_)};
+                .rail_bytes_per_s = rail.meter.bytes_per_s(now_ns_),
+                .far_ends = lane.state.is_up() ? far_ends(lane, operation) : 0};
     has_regular |= lane.state.is_up() && !rail.is_spare;
   }
-  const auto best = choose_lane(std::span(loads).first(link.lanes.size()), size_bytes);
+  const auto best = choose_lane(std::span(loads).first(link.lanes.size()), bytes_of(operation));
   OBJ_CHECK(best.has_value());
   return *link.lanes[*best];
+}
+
+// REQUIRES: the lane is up.
+uint32_t Reader::far_ends(const Lane& lane, const Operation& operation) const {
+  const ReadOrder& order = operation.order;
+  const Destination* const outside = operation.destination;
+  const LocalRegion* const region =
+      outside != nullptr ? outside->regions[lane.rail].get() : nullptr;
+  const MemoryLayout& own =
+      region != nullptr ? region->layout() : parts_.rails[lane.rail].adapter->memory().arena;
+  return (lane.memory->arena.is_far(order.copy.offset + order.object_offset) ? 1U : 0U) +
+         (own.is_far(reinterpret_cast<uintptr_t>(order.destination) - own.address) ? 1U : 0U);
 }
 
 void Reader::add_data(Lane& lane, OperationIndex index, const ReadOrder& order, Role last) {
@@ -547,7 +561,7 @@ std::optional<size_t> choose_lane(std::span<const LaneLoad> lanes, uint32_t size
   const auto seconds = [&](const LaneLoad& lane) {
     const uint64_t known = lane.rail_bytes_per_s != 0 ? lane.rail_bytes_per_s : fastest;
     const double rate = known != 0 ? static_cast<double>(known) : 1.0;
-    return static_cast<double>(lane.rail_bytes + size_bytes) / rate;
+    return static_cast<double>((lane.rail_bytes + size_bytes) * (1 + lane.far_ends)) / rate;
   };
   std::optional<size_t> best;
   for (size_t i = 0; i < lanes.size(); i++) {

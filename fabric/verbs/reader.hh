@@ -26,11 +26,14 @@ struct LaneLoad {
   uint64_t lane_bytes = 0;        // under way on this lane
   uint64_t rail_bytes = 0;        // under way on all lanes of its rail, to all peers
   uint64_t rail_bytes_per_s = 0;  // as measured; 0: not known
+  uint32_t far_ends =
+      0;  // how many of source and destination lie on another NUMA node than their port
 };
 
 // The lane whose rail would finish first; on one rail the lane with the least to do. A rail of
 // unknown speed is taken for as fast as the fastest known one, so that it gets its share and
-// becomes known. Nothing: no lane is up.
+// becomes known. Each far end counts the rail's time once more, so a far rail helps out only when
+// the near ones have twice its backlog. Nothing: no lane is up.
 std::optional<size_t> choose_lane(std::span<const LaneLoad> lanes, uint32_t size_bytes);
 
 // What a reader works on. All outlive it.
@@ -128,7 +131,8 @@ class Reader final : public ReadTransport {
   void assign_stripes(Link& link, OperationIndex whole);
   void on_stripe_ended(OperationIndex index, const std::optional<Error>& error);
   Lane& lane_for_small(const Link& link) const;
-  Lane& lane_for_large(const Link& link, uint32_t size_bytes) const;
+  Lane& lane_for_large(const Link& link, const Operation& operation) const;
+  uint32_t far_ends(const Lane& lane, const Operation& operation) const;
   void add_data(Lane& lane, OperationIndex index, const ReadOrder& order, ReadWindow::Role last);
   void mark_dirty(Lane& lane);
   void flush(Lane& lane);

@@ -27,6 +27,7 @@ struct PortInfo {
   bool awaits_subnet_manager = false;      // the link is up, so its speed is known
   std::vector<uint16_t> pkeys{};           // InfiniBand only: the partition table
   std::optional<uint8_t> traffic_class{};  // RoCE only: what the site set for the whole port
+  std::vector<GidPrefix> subnets{};  // one for each of `gids` that is not foreign, with that GID
 };
 
 // Only the first has the reliable queue pairs that objd connects by itself.

@@ -25,6 +25,7 @@ namespace obj::verbs {
 namespace {
 
 constexpr int kGidsMax = 256;  // of a port: an address handle has eight bits for the index
+constexpr uint32_t kGidPrefixBits = 64;  // of an InfiniBand subnet, and of link-local addresses
 constexpr uint32_t kAmazonVendor = 0x1d0f;
 // As sysfs writes them. All of NVIDIA's (Mellanox's) network cards have RDMA.
 constexpr std::string_view kInfinibandClass = "0x0207";
@@ -49,21 +50,26 @@ GidTable table_of(uint32_t gid_type) {
 }
 
 // One by one: ibv_query_gid_table() fails for a device with more than about 2,000 entries.
-std::vector<GidEntry> gids_of(ibv_context& context, uint8_t port, int count,
-                              const OwnAddresses& own) {
-  std::vector<GidEntry> gids;
+void add_gids(ibv_context& context, int count, const OwnAddresses& own, PortInfo& port) {
   for (int index = 0; index < std::min(count, kGidsMax); index++) {
     ibv_gid_entry entry{};
-    if (::ibv_query_gid_ex(&context, port, static_cast<uint32_t>(index), &entry, 0) != 0) continue;
+    if (::ibv_query_gid_ex(&context, port.number, static_cast<uint32_t>(index), &entry, 0) != 0) {
+      continue;
+    }
     GidEntry gid{.gid = {}, .kind = {}, .index = entry.gid_index};
     std::memcpy(gid.gid.data(), entry.gid.raw, sizeof entry.gid.raw);
     const auto kind = kind_of(gid.gid, table_of(entry.gid_type));
     if (!kind) continue;
     gid.kind = *kind;
-    gid.is_foreign = *kind != GidKind::kInfiniband && !own.contains({entry.ndev_ifindex, gid.gid});
-    gids.push_back(gid);
+    if (*kind == GidKind::kInfiniband) {
+      port.subnets.push_back({gid.gid, kGidPrefixBits});
+    } else if (const auto found = own.find({entry.ndev_ifindex, gid.gid}); found != own.end()) {
+      port.subnets.push_back({gid.gid, found->second});
+    } else {
+      gid.is_foreign = true;
+    }
+    port.gids.push_back(gid);
   }
-  return gids;
 }
 
 std::vector<uint16_t> pkeys_of(ibv_context& context, uint8_t port, uint16_t count) {
@@ -141,7 +147,7 @@ PortInfo port_of(ibv_context& context, uint8_t number, const OwnAddresses& own) 
   const uint64_t gbit =
       std::strtoul(port_file(context, "ports", number, "rate").c_str(), nullptr, 10);
   port.bits_per_s = std::max(bits_per_s_of(attributes), gbit * 1'000'000'000);
-  port.gids = gids_of(context, number, attributes.gid_tbl_len, own);
+  add_gids(context, attributes.gid_tbl_len, own, port);
   port.awaits_subnet_manager =
       attributes.state == IBV_PORT_INIT || attributes.state == IBV_PORT_ARMED;
   if (port.is_ethernet) {
@@ -237,6 +243,17 @@ std::optional<Gid> gid_of_socket_address(const sockaddr& address) {
   return gid;
 }
 
+uint32_t prefix_bits_of(const ifaddrs& address) {
+  auto mask =
+      address.ifa_netmask == nullptr ? std::nullopt : gid_of_socket_address(*address.ifa_netmask);
+  if (!mask || address.ifa_addr->sa_family == AF_PACKET) return kGidPrefixBits;
+  // All IPv4 GIDs begin with the same twelve bytes.
+  if (address.ifa_addr->sa_family == AF_INET) std::fill_n(mask->begin(), 12, 0xff);
+  Gid ones{};
+  ones.fill(0xff);
+  return common_bits(*mask, ones);
+}
+
 }  // namespace
 
 std::vector<DeviceInfo> list_devices() {
@@ -305,7 +322,7 @@ OwnAddresses own_addresses() {
   for (const ifaddrs* each = list; each != nullptr; each = each->ifa_next) {
     const auto gid =
         each->ifa_addr == nullptr ? std::nullopt : gid_of_socket_address(*each->ifa_addr);
-    if (gid) all.emplace(::if_nametoindex(each->ifa_name), *gid);
+    if (gid) all[{::if_nametoindex(each->ifa_name), *gid}] = prefix_bits_of(*each);
   }
   ::freeifaddrs(list);
   return all;

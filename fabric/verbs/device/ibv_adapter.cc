@@ -252,6 +252,7 @@ void IbvAdapter::look_at_port() {
   lid_ = port.lid;
   mtu_bytes_ = std::min(port.mtu_bytes, options_.mtu_bytes_max);
   facts_.gids = ranked(port.gids, wishes.address, wishes.within);
+  facts_.subnets = port.subnets;
   facts_.read_bytes_max = std::min(port.message_bytes_max, uint32_t{1} << 30);
   traffic_class_ = options_.traffic_class.value_or(port.traffic_class.value_or(0));
   const auto index = pkey_index(port.pkeys, wishes.pkey);

@@ -3,9 +3,12 @@
 
 #include <algorithm>
 #include <atomic>
+#include <fstream>
+#include <string>
 #include <system_error>
 #include <thread>
 
+#include "base/os/pages.hh"
 #include "fabric/verbs/device/status.hh"
 #include "fabric/verbs/memory_layout.hh"
 
@@ -32,6 +35,13 @@ ibv_mr* register_piece(ibv_pd& domain, std::span<std::byte> memory, int access) 
   const bool is_relaxed = (access & IBV_ACCESS_RELAXED_ORDERING) != 0;
   if (region != nullptr || (is_relaxed ? errno == ENOMEM : errno != EOPNOTSUPP)) return region;
   return attempt(access ^ IBV_ACCESS_RELAXED_ORDERING);
+}
+
+// The file is missing for a software device, and holds -1 if the firmware does not say.
+uint64_t regions_far_from_device(const ibv_device& device, std::span<const std::byte> memory) {
+  int node = -1;
+  std::ifstream(std::string(device.ibdev_path) + "/device/numa_node") >> node;
+  return node < 0 ? 0 : regions_far_from(node, memory);
 }
 
 }  // namespace
@@ -71,6 +81,8 @@ Result<Registration> Registration::create(ibv_pd& domain, std::span<std::byte> m
   if (const int error = failure.load(std::memory_order_relaxed); error != 0) {
     return std::unexpected(verbs_error(error, "ibv_reg_mr"));
   }
+  // The pages are pinned now, so they stay where they are.
+  result.far_regions_ = regions_far_from_device(*domain.context->device, memory);
   return result;
 }
 
@@ -85,7 +97,8 @@ MemoryLayout Registration::layout() const {
   MemoryLayout layout{.address = reinterpret_cast<uintptr_t>(memory_.data()),
                       .size_bytes = memory_.size(),
                       .piece_bytes = piece_bytes_,
-                      .keys = {}};
+                      .keys = {},
+                      .far_regions = far_regions_};
   for (const RegionHandle& piece : pieces_) layout.keys.push_back(piece->rkey);
   return layout;
 }

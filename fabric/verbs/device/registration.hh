@@ -46,6 +46,7 @@ class Registration {
 
   std::span<std::byte> memory_;
   uint64_t piece_bytes_;
+  uint64_t far_regions_ = 0;
   std::vector<RegionHandle> pieces_;
 };
 

@@ -150,7 +150,25 @@ OfferedLane reader(const char* address, uint8_t index = 0, const char* rail = ""
           .rail_id = rail_id(rail)};
 }
 
-AdapterFacts facts(const char* address) { return {.name = address, .gids = {ipv4(address)}}; }
+AdapterFacts facts(const std::string& address, uint32_t prefix_bits = 24) {
+  const GidEntry gid = ipv4(address.c_str());
+  return {.name = address, .gids = {gid}, .subnets = {{gid.gid, 96 + prefix_bits}}};
+}
+
+// The owner's port for each lane of a reader that has these addresses, and names of its own.
+std::vector<int> ports_for(const std::vector<AdapterFacts>& owner,
+                           const std::vector<const char*>& addresses) {
+  std::vector<OwnerPort> ports;
+  for (const AdapterFacts& each : owner) ports.push_back({&each, true});
+  std::vector<OfferedLane> earlier;
+  std::vector<int> matched;
+  for (const char* address : addresses) {
+    const OfferedLane lane = reader(address, static_cast<uint8_t>(earlier.size()));
+    matched.push_back(match_port(ports, lane, earlier)->port);
+    earlier.push_back(lane);
+  }
+  return matched;
+}
 
 TEST(PortMatch, answers_with_the_port_of_the_readers_subnet_whatever_its_name) {
   const AdapterFacts first = facts("10.1.0.7"), second = facts("10.2.0.7");
@@ -166,6 +184,25 @@ TEST(PortMatch, pairs_ports_of_one_subnet_by_name_or_else_takes_turns) {
   EXPECT_EQ(match_port(ports, reader("10.1.0.8", 0))->port, 0);
   EXPECT_EQ(match_port(ports, reader("10.1.0.8", 1))->port, 1);
   EXPECT_EQ(match_port(ports, reader("10.1.0.8", 0, "10.1.0.9"))->port, 1);
+}
+
+TEST(PortMatch, goes_by_the_real_length_of_the_prefix) {
+  const AdapterFacts first = facts("10.1.0.255", 16), second = facts("10.1.1.0", 16);
+  const OwnerPort pool[] = {{&first, true}, {&second, true}};
+  EXPECT_EQ(match_port(pool, reader("10.1.0.8", 0, "10.1.1.0"))->port, 1);
+  EXPECT_THAT(ports_for({first, second}, {"10.1.0.8", "10.1.0.9"}), testing::ElementsAre(0, 1));
+  EXPECT_THAT(ports_for({facts("10.1.0.1", 26), facts("10.1.0.65", 26)}, {"10.1.0.66", "10.1.0.2"}),
+              testing::ElementsAre(1, 0));
+}
+
+TEST(PortMatch, spreads_lanes_over_the_ports_of_each_subnet_and_over_routed_ones) {
+  EXPECT_THAT(
+      ports_for({facts("10.1.0.1"), facts("10.1.0.2"), facts("10.2.0.1"), facts("10.2.0.2")},
+                {"10.1.0.8", "10.2.0.8", "10.1.0.9", "10.2.0.9"}),
+      testing::ElementsAre(0, 2, 1, 3));
+  EXPECT_THAT(
+      ports_for({facts("10.1.0.254", 31), facts("10.1.1.0", 31)}, {"10.1.0.8", "10.1.0.10"}),
+      testing::ElementsAre(0, 1));
 }
 
 TEST(PortMatch, has_none_of_another_kind_and_leaves_lost_ports_out) {

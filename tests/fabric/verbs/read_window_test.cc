@@ -247,6 +247,24 @@ TEST(LaneChoice, takes_the_rail_that_finishes_first) {
   EXPECT_EQ(choose_lane(idle, 1000), 0u);
 }
 
+TEST(LaneChoice, takes_a_far_rail_only_when_the_near_one_has_twice_its_backlog) {
+  const LaneLoad busy[] = {{true, 0, 1000, 0, 1}, {true, 0, 2500, 0, 0}};
+  EXPECT_EQ(choose_lane(busy, 1000), 1u);
+  const LaneLoad behind[] = {{true, 0, 1000, 0, 1}, {true, 0, 3500, 0, 0}};
+  EXPECT_EQ(choose_lane(behind, 1000), 0u);
+}
+
+TEST(MemoryLayout, tells_the_far_regions_of_any_size) {
+  constexpr uint64_t kGiB = uint64_t{1} << 30;
+  MemoryLayout memory{.size_bytes = 100 * kGiB, .keys = {}, .far_regions = 0b10};
+  EXPECT_FALSE(memory.is_far(2 * kGiB - 1));
+  EXPECT_TRUE(memory.is_far(2 * kGiB));
+  EXPECT_FALSE(memory.is_far(4 * kGiB));
+  EXPECT_FALSE(memory.is_far(130 * kGiB));
+  memory = {.size_bytes = UINT64_MAX, .keys = {}, .far_regions = uint64_t{1} << 63};
+  EXPECT_TRUE(memory.is_far(UINT64_MAX - 1));
+}
+
 TEST(LaneChoice, takes_the_lane_with_least_to_do_on_one_rail) {
   const LaneLoad lanes[] = {{true, 300, 500, 0}, {true, 200, 500, 0}, {false, 0, 500, 0}};
   EXPECT_EQ(choose_lane(lanes, 1), 1u);
