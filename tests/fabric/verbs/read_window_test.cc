@@ -255,7 +255,6 @@ TEST(LaneChoice, takes_a_far_rail_only_when_the_near_one_has_twice_its_backlog) 
 }
 
 TEST(MemoryLayout, tells_the_far_regions_of_any_size) {
-  constexpr uint64_t kGiB = uint64_t{1} << 30;
   MemoryLayout memory{.size_bytes = 100 * kGiB, .keys = {}, .far_regions = 0b10};
   EXPECT_FALSE(memory.is_far(2 * kGiB - 1));
   EXPECT_TRUE(memory.is_far(2 * kGiB));
