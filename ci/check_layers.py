@@ -100,7 +100,6 @@ ONLY_IN = {
     r"tsl/": ["base/containers/flat_map.hh"],
     r"spdlog/": ["base/log.hh", "base/log.cc"],
     r"nlohmann/": ["node", "tools", "tests"],
-    r"httplib\.h": ["tools/objctl/exporter"],
     r"CLI/": ["tools"],
     r"benchmark/": ["bench"],
     r"(gtest|gmock)/": ["tests"],

@@ -7,7 +7,6 @@ build_packages=(
   g++ meson ninja-build pkgconf
   libboost-dev        # Boost.Intrusive, in store/
   libcli11-dev        # command lines of the tools
-  libcpp-httplib-dev  # HTTP of objctl metrics --listen
   libfmt-dev          # text of the tools; spdlog brings it as well
   libmimalloc-dev     # the daemons' malloc
   robin-map-dev       # hash tables of what is in flight

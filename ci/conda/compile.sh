@@ -11,7 +11,7 @@ if [ -n "$OBJ_CCACHE_DIR" ]; then
 fi
 
 read -ra setup_args <<< "$OBJ_SETUP_ARGS"
-meson setup build --prefix "$PREFIX" --libdir lib -Dportable=true -Dpython=enabled -Dexporter=disabled \
+meson setup build --prefix "$PREFIX" --libdir lib -Dportable=true -Dpython=enabled \
   -Dtests=false -Dbenchmarks=false "${setup_args[@]}"
 ninja -C build -j "$CPU_COUNT" -k 0
 meson install -C build --no-rebuild

@@ -631,6 +631,10 @@ with 0. Each request reads the daemon's current state. While objd is down the an
 need not restart with it. _HOST_ is a name, an IPv4 address or an IPv6 address in brackets; 0.0.0.0 means all IPv4
 addresses and [::] all of both kinds. Port 0 takes a free port. There is no authentication and no TLS.
 
+GET /ready answers 200 while objd answers, provided that it is standalone or has reached a directory since its
+start. Otherwise it answers 503 with the reason. A node that loses its directory later stays ready, because it
+still serves its own objects.
+
 A request may take 10 s and 16 KiB. Beyond 64 open connections, a new one displaces the oldest.
 
 The unit objd-metrics.service runs this on localhost:9461. OBJD_METRICS_LISTEN in /etc/default/objd-metrics sets

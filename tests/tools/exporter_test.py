@@ -15,7 +15,7 @@ import subprocess
 import sys
 import unittest
 
-from loopback_nodes import Node, start_exporter
+from loopback_nodes import Node, spawn, start_exporter, wait_until
 
 OBJD, OBJCTL = sys.argv[1:]
 NO_DAEMON = [OBJCTL, "--socket", "/dev/null/objd.sock"]
@@ -63,6 +63,22 @@ class Exporter(unittest.TestCase):
         self.assertEqual(objd_up(port), "0")
         node.start()
         self.assertEqual(objd_up(port), "1")
+
+    def test_a_node_is_ready_from_its_joining_on_also_while_the_directory_is_away(self):
+        first = Node(self, OBJD, OBJCTL)
+        node = Node(self, OBJD, OBJCTL, first=first)
+        _, port = start_exporter(self, node.objctl)
+        self.assertEqual(fetch(port, "/ready"), (200, "ready\n"))
+        first.stop()
+        wait_until(lambda: "\nobjd_cluster_directory_connected 0\n" in fetch(port)[1])
+        self.assertEqual(fetch(port, "/ready")[0], 200)
+        node.stop()
+        self.assertEqual(fetch(port, "/ready")[0], 503)
+        spawn(self, node.command)
+        wait_until(lambda: objd_up(port) == "1")
+        status, why = fetch(port, "/ready")
+        self.assertEqual(status, 503)
+        self.assertIn("has not joined", why)
 
     def test_reports_a_stopped_daemon_to_many_clients_at_once(self):
         node = Node(self, OBJD, OBJCTL)

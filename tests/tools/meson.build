@@ -9,9 +9,9 @@ man_pages = meson.project_source_root() / 'docs' / 'man'
 completions = meson.project_source_root() / 'tools' / 'completion'
 
 test('tools/completion', files('completion_test.sh'), args: completions / 'objctl', suite: 'tools')
-# UCX's constructors would slow each command down, and take over its signals. cpp-httplib would slow it too.
+# UCX's constructors would slow each command down, and take over its signals.
 test('tools/objctl_without_ucx', find_program('sh'),
-  args: ['-c', 'needed=$(ldd "$0") && ! echo "$needed" | grep -E "libuc[ps]|httplib"', objctl], suite: 'tools')
+  args: ['-c', 'needed=$(ldd "$0") && ! echo "$needed" | grep -E "libuc[ps]"', objctl], suite: 'tools')
 test('tools/man_pages', python,
   args: [files('man_pages_test.py', '../../client/include/obj/obj.h'), man_pages / 'libobj.3.scd',
          meson.get_compiler('c').cmd_array()],
@@ -41,12 +41,9 @@ endif
 test('tools/losses', python, args: [files('losses_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/stop', python, args: [files('stop_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)
-if httplib.found()
-  foreach name : ['exporter', 'prometheus']
-    test('tools/' + name, python, args: [files(name + '_test.py'), objd, objctl], depends: objctl_exporter,
-      suite: 'tools', timeout: 180)
-  endforeach
-endif
+foreach name : ['exporter', 'prometheus']
+  test('tools/' + name, python, args: [files(name + '_test.py'), objd, objctl], suite: 'tools', timeout: 180)
+endforeach
 test('tools/typed_values', python, args: [files('typed_values_test.py'), objd, objdir, objctl], suite: 'tools')
 test('tools/readme_tour', files('readme_tour_test.sh'),
   args: [meson.project_source_root(), objd, objctl, example_batches], suite: 'tools', timeout: 120)

@@ -6,11 +6,7 @@ completion_script = configure_file(
   output: 'completion_script.cc',
   configuration: {'SCRIPT': import('fs').read('../completion/objctl')})
 
-# objctl finds it by a relative path, so that an installation can be moved.
-exporter_dir = get_option('libexecdir') / 'objd'
-exporter_from_bindir = '..' / exporter_dir
-
-objctl_deps = [obj_dep.partial_dependency(compile_args: true, includes: true), tools_dep, json, fmt]
+objctl_deps = [obj_dep.partial_dependency(compile_args: true, includes: true), tools_dep, json, fmt, threads]
 # GCC 12 sees an overflow in fmt 9's parser of fill characters, depending on what it inlines.
 objctl_args = cpp.get_id() == 'gcc' ? ['-Wno-stringop-overflow'] : []
 
@@ -58,6 +54,8 @@ objctl_lib = static_library('objctl',
   'doctor/storage_checks.cc',
   'doctor/tcp_attempt.cc',
   'doctor/usable_memory.cc',
+  'exporter/exporter.cc',
+  'exporter/http_server.cc',
   'io/descriptor.cc',
   'io/failure.cc',
   'io/interruption.cc',
@@ -78,8 +76,7 @@ objctl_lib = static_library('objctl',
   'term/progress.cc',
   'term/screen.cc',
   completion_script,
-  cpp_args: ['-DOBJCTL_VERSION="@0@"'.format(meson.project_version()),
-             '-DOBJCTL_EXPORTER_DIR="@0@"'.format(exporter_from_bindir), objctl_args],
+  cpp_args: ['-DOBJCTL_VERSION="@0@"'.format(meson.project_version()), objctl_args],
   override_options: cold_options,
   dependencies: [objctl_deps, listen_address_dep, store_dep, verbs_dep, cli11])
 objctl_dep = declare_dependency(link_whole: objctl_bulk_lib, link_with: objctl_lib,
@@ -90,16 +87,3 @@ objctl = executable('objctl', 'main.cc',
   dependencies: [objctl_dep, obj_dep],
   install_rpath: beside_library,
   install: true)
-
-# `objctl metrics --listen`.
-httplib = dependency('cpp-httplib', version: '>= 0.11.4', required: get_option('exporter'))
-if httplib.found()
-  objctl_exporter = executable('objctl-exporter',
-    'exporter/http_server.cc',
-    'exporter/main.cc',
-    override_options: cold_options,
-    dependencies: [objctl_dep, obj_dep, httplib, threads],
-    install_rpath: '$ORIGIN' / '..' / '..' / get_option('libdir'),
-    install_dir: exporter_dir,
-    install: true)
-endif

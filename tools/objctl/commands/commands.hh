@@ -5,6 +5,7 @@
 #include <string>
 
 #include "tools/objctl/cli/command_line.hh"
+#include "tools/objctl/io/json_fields.hh"
 
 namespace objctl {
 
@@ -32,8 +33,13 @@ struct MetricsOptions {
   bool omits_holders = false;
 };
 
-// The daemon's metrics in Prometheus's text format, read over a new session.
-Outcome<std::string> read_metrics(const MetricsOptions& options, const GlobalOptions& global);
+struct Scrape {
+  Json status;       // the daemon's report
+  std::string page;  // its metrics, in Prometheus's text format
+};
+
+// Reads them over a new session.
+Outcome<Scrape> read_metrics(const MetricsOptions& options, const GlobalOptions& global);
 
 // The text of tools/completion/objctl, put in by the build.
 extern const char* const kBashCompletion;

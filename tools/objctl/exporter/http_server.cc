@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// cpp-httplib parses, routes and answers requests. Its own accept loop is not used: that one limits
-// neither the size nor the duration of a request, so a few slow clients occupy all of its threads.
 #include "tools/objctl/exporter/http_server.hh"
 
-#include <httplib.h>
+#include <fmt/format.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -37,8 +35,7 @@ std::expected<obj::UniqueFd, int> open_listener(addrinfo& entry) {
   obj::UniqueFd socket(::socket(entry.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   const int fd = socket.get();
   if (fd < 0) return std::unexpected(errno);
-  // SO_REUSEADDR lets a restart bind at once. cpp-httplib's own sockets have SO_REUSEPORT, with
-  // which a second exporter would silently take half of the scrapes.
+  // SO_REUSEADDR lets a restart bind at once.
   const int on = 1;
   const int off = 0;
   ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
@@ -67,104 +64,60 @@ constexpr size_t kConnectionsMax = 64;
 constexpr size_t kThreadsMax = 4 * kConnectionsMax;
 constexpr int kAcceptRetryMs = 100;
 
-// A non-blocking socket with one deadline for the whole request and one for the whole response.
-// It has the methods of all versions of cpp-httplib, so none can say `override`.
-// NOLINTBEGIN(modernize-use-override,readability-convert-member-functions-to-static)
-class BoundedStream final : public httplib::Stream {
- public:
-  explicit BoundedStream(int fd) : fd_(fd), deadline_ns_(new_deadline_ns()) {}
+bool await_socket(int fd, short event, uint64_t deadline_ns) {
+  const uint64_t now_ns = obj::monotonic_ns();
+  if (now_ns >= deadline_ns) return false;
+  const timespec left = obj::timespec_of(deadline_ns - now_ns);
+  pollfd waited{fd, event, 0};
+  return ::ppoll(&waited, 1, &left, nullptr) > 0;
+}
 
-  bool is_readable() const { return wait_for(POLLIN); }
-  bool is_writable() const { return true; }  // write() waits
-  bool wait_readable() const { return is_readable(); }
-  bool wait_writable() const { return true; }
-  time_t duration() const { return 0; }  // only a client asks
-
-  ssize_t read(char* bytes, size_t size) {
-    if (left_bytes_ == 0 || !wait_for(POLLIN)) return -1;
-    const ssize_t received = ::recv(fd_, bytes, std::min(size, left_bytes_), 0);
-    if (received > 0) left_bytes_ -= static_cast<size_t>(received);
-    return received;
+// Returns the request's first line, once all its headers have come. No answer depends on those.
+// The line is empty if the request is too long, too slow or incomplete.
+std::string receive_request_line(int fd) {
+  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kTransferMs);
+  std::string bytes(kRequestBytesMax, '\0');
+  std::string_view request;
+  while (!request.contains("\n\r\n") && !request.contains("\n\n")) {
+    if (request.size() == bytes.size() || !await_socket(fd, POLLIN, deadline_ns)) return {};
+    const ssize_t received = ::recv(fd, &bytes[request.size()], bytes.size() - request.size(), 0);
+    if (received <= 0) return {};
+    request = {bytes.data(), request.size() + static_cast<size_t>(received)};
   }
+  return std::string(request.substr(0, request.find_first_of("\r\n")));
+}
 
-  ssize_t write(const char* bytes, size_t size) {
-    if (!std::exchange(is_responding_, true)) deadline_ns_ = new_deadline_ns();
-    return wait_for(POLLOUT) ? ::send(fd_, bytes, size, MSG_NOSIGNAL) : -1;
+void send_response(int fd, std::string_view rest) {
+  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kTransferMs);
+  while (!rest.empty() && await_socket(fd, POLLOUT, deadline_ns)) {
+    const ssize_t sent = ::send(fd, rest.data(), rest.size(), MSG_NOSIGNAL);
+    if (sent < 0) return;
+    rest.remove_prefix(static_cast<size_t>(sent));
   }
+}
 
-  // No handler looks at the addresses.
-  void get_remote_ip_and_port(std::string&, int&) const {}
-  void get_local_ip_and_port(std::string&, int&) const {}
-  socket_t socket() const { return fd_; }
-
- private:
-  static uint64_t new_deadline_ns() {
-    return obj::deadline_after_ms(obj::monotonic_ns(), kTransferMs);
-  }
-
-  bool wait_for(short event) const {
-    const uint64_t now_ns = obj::monotonic_ns();
-    if (now_ns >= deadline_ns_) return false;
-    const timespec left = obj::timespec_of(deadline_ns_ - now_ns);
-    pollfd waited{fd_, event, 0};
-    return ::ppoll(&waited, 1, &left, nullptr) > 0;
-  }
-
-  const int fd_;
-  uint64_t deadline_ns_;
-  size_t left_bytes_ = kRequestBytesMax;
-  bool is_responding_ = false;
-};
-// NOLINTEND(modernize-use-override,readability-convert-member-functions-to-static)
-
-class Responder final : private httplib::Server {
- public:
-  explicit Responder(const std::function<std::string()>& page) : page_(page) {
-    // This handler runs before a body would be read.
-    set_pre_routing_handler([this](const httplib::Request& request, httplib::Response& response) {
-      route(request, response);
-      return HandlerResponse::Handled;
-    });
-  }
-
-  void answer(int fd) {
-    BoundedStream stream(fd);
-    bool is_closed = false;
-    // Every scrape is a new page, so a range of it has no use.
-    process(stream, is_closed, [](httplib::Request& request) { request.ranges.clear(); });
-  }
-
- private:
-  // Later versions also take the addresses.
-  template <class Stream, class Prepare>
-  void process(Stream& stream, bool& is_closed, const Prepare& prepare) {
-    if constexpr (requires { this->process_request(stream, true, is_closed, prepare); }) {
-      process_request(stream, true, is_closed, prepare);
-    } else {
-      process_request(stream, "", 0, "", 0, true, is_closed, prepare);
-    }
-  }
-
-  void route(const httplib::Request& request, httplib::Response& response) const {
-    if (request.method != "GET" && request.method != "HEAD") {
-      response.status = 405;
-      response.set_header("Allow", "GET, HEAD");
-    } else if (request.path == "/metrics") {
-      response.set_content(page_(), "text/plain; version=0.0.4; charset=utf-8");
-    } else {
-      response.status = request.path == "/" ? 200 : 404;
-      response.set_content("objd's metrics are at /metrics\n", "text/plain");
-    }
-  }
-
-  const std::function<std::string()>& page_;
-};
+void answer_request(int fd, const HttpHandler& handler) {
+  const std::string line = receive_request_line(fd);
+  if (line.empty()) return;
+  const bool is_head = line.starts_with("HEAD ");
+  const std::string_view target = std::string_view(line).substr(line.find(' ') + 1);
+  const HttpResponse response = is_head || line.starts_with("GET ")
+                                    ? handler(target.substr(0, target.find_first_of("? ")))
+                                    : HttpResponse{"405 Method Not Allowed", ""};
+  send_response(fd,
+                fmt::format("HTTP/1.1 {}\r\n"
+                            "Allow: GET, HEAD\r\n"
+                            "Connection: close\r\n"
+                            "Content-Type: text/plain; version=0.0.4; charset=utf-8\r\n"
+                            "Content-Length: {}\r\n\r\n{}",
+                            response.status, response.text.size(), is_head ? "" : response.text));
+}
 
 class Connection {
  public:
-  Connection(obj::UniqueFd socket, Responder& responder)
-      : socket_(std::move(socket)), thread_([this, &responder] {
-          responder.answer(socket_.get());
+  Connection(obj::UniqueFd socket, const HttpHandler& handler)
+      : socket_(std::move(socket)), thread_([this, &handler] {
+          answer_request(socket_.get(), handler);
           ::shutdown(socket_.get(), SHUT_RDWR);
           is_done_ = true;
         }) {}
@@ -185,7 +138,8 @@ class Connection {
 };
 
 // False if the process lacks descriptors, memory or threads.
-bool accept_connection(int listener, std::list<Connection>& connections, Responder& responder) {
+bool accept_connection(int listener, std::list<Connection>& connections,
+                       const HttpHandler& handler) {
   connections.remove_if(std::mem_fn(&Connection::is_done));
   obj::UniqueFd socket(::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
   if (socket.get() < 0) return errno == EAGAIN || errno == ECONNABORTED;
@@ -195,7 +149,7 @@ bool accept_connection(int listener, std::list<Connection>& connections, Respond
     std::ranges::find_if(connections, &Connection::is_open)->abort();
   }
   try {
-    connections.emplace_back(std::move(socket), responder);
+    connections.emplace_back(std::move(socket), handler);
   } catch (const std::system_error&) {
     return false;
   }
@@ -240,16 +194,14 @@ Outcome<ListenSockets> listen_on(const std::string& address) {
   return result;
 }
 
-void serve_metrics(std::span<const obj::UniqueFd> listeners, int stop_fd,
-                   const std::function<std::string()>& page) {
-  Responder responder(page);
+void serve_http(std::span<const obj::UniqueFd> listeners, int stop_fd, const HttpHandler& handler) {
   std::list<Connection> connections;  // the oldest first
   std::vector<pollfd> waited{{stop_fd, POLLIN, 0}};
   for (const obj::UniqueFd& listener : listeners) waited.push_back({listener.get(), POLLIN, 0});
   while (waited.front().revents == 0) {
     if (::poll(waited.data(), waited.size(), -1) <= 0) continue;
     for (const pollfd& listener : std::span(waited).subspan(1)) {
-      if (listener.revents != 0 && !accept_connection(listener.fd, connections, responder)) {
+      if (listener.revents != 0 && !accept_connection(listener.fd, connections, handler)) {
         ::poll(waited.data(), 1, kAcceptRetryMs);
       }
     }

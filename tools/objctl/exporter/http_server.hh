@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/exporter/http_server.hh -- listens on HOST:PORT and answers GET /metrics, whatever
+// tools/objctl/exporter/http_server.hh -- listens on HOST:PORT and answers GET and HEAD, whatever
 // other clients do.
 #pragma once
 
 #include <functional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/os/unique_fd.hh"
@@ -22,12 +23,18 @@ struct ListenSockets {
 // REQUIRES: obj::host_port_from() accepts `address`.
 Outcome<ListenSockets> listen_on(const std::string& address);
 
+struct HttpResponse {
+  const char* status;  // such as "200 OK"
+  std::string text;
+};
+// `path` has no query.
+using HttpHandler = std::function<HttpResponse(std::string_view path)>;
+
 // Serves one request on each connection, in a thread of its own, until `stop_fd` is readable. Then
-// closes all connections and waits for their threads. Several threads may call `page` at once.
+// closes all connections and waits for their threads. Several threads may call `handler` at once.
 //
 // Limits: a request has 16 KiB and 10 s to arrive, and the response 10 s to leave. Beyond 64 open
 // connections a new one displaces the oldest, so idle clients cannot keep Prometheus out.
-void serve_metrics(std::span<const obj::UniqueFd> listeners, int stop_fd,
-                   const std::function<std::string()>& page);
+void serve_http(std::span<const obj::UniqueFd> listeners, int stop_fd, const HttpHandler& handler);
 
 }  // namespace objctl
