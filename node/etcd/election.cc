@@ -16,8 +16,9 @@
 namespace obj::etcd {
 namespace {
 
-// The least that etcd grants by default. It grants more if its own elections take longer.
-constexpr uint64_t kLeaseS = 2;
+// etcd renews no lease during an election of its own, which takes up to 2 s by default. The lease
+// must outlast that, or all nodes would have to join a new epoch.
+constexpr uint64_t kLeaseS = 3;
 constexpr uint64_t kLeaseSMax = 3600;
 // A second of etcd's counts as this much, since its clock may run faster than ours.
 constexpr uint64_t kLeaseSecondNs = 980'000'000;

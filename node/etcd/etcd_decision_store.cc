@@ -25,7 +25,7 @@
 namespace obj {
 namespace {
 
-// A lease lasts 2 s, so it survives several renewals that fail, and two members that hang.
+// A lease lasts 3 s, so it survives several renewals that fail, and two members that hang.
 constexpr std::chrono::milliseconds kEtcdRenewalPause{250};
 constexpr etcd::HttpGateway::Timeouts kEtcdLeaseTimeouts{200'000'000, 1'000'000'000};
 constexpr etcd::HttpGateway::Timeouts kEtcdLogTimeouts{500'000'000, 5'000'000'000};

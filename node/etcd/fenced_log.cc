@@ -124,7 +124,7 @@ void FencedLog::compact_if_due() {
     // It fails if etcd has compacted by itself, and the next time makes up for any other failure.
     (void)gateway_.call("kv/compaction", {{"revision", revision}});
   } else if (!std::exchange(has_told_of_sharing_, true)) {
-    log::info("etcd_shared", {{"note", "etcd has other keys, so objd does not compact its history"},
+    log::warn("etcd_shared", {{"note", "etcd has other keys, so objd does not compact its history"},
                               {"mend", "run etcd with --auto-compaction-retention"}});
   }
 }

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <initializer_list>
 #include <span>
 
 #include <openssl/evp.h>
@@ -18,18 +19,43 @@ namespace {
 // How late a call may notice an interruption, or that the next member is due.
 constexpr int kGatewayTickMs = 20;
 
-// A stream, such as that of renewals, reports its errors with status 200.
+// etcd 3.4 and 3.5 give their reason in "error", and 3.6 in "message". A stream, such as that of
+// renewals, reports its errors with status 200. What stands before the gateway answers in plain
+// text.
 std::string refusal_in(const s3::HttpAnswer& answer, const Json& body) {
   constexpr size_t kShownBytesMax = 200;
-  for (const char* const pointer : {"/error/message", "/error"}) {
+  for (const char* const pointer : {"/error/message", "/error", "/message"}) {
     const auto* const text = part_at(body, pointer).get_ptr<const std::string*>();
-    if (text != nullptr) return text->substr(0, kShownBytesMax);
+    if (text != nullptr && !text->empty()) return text->substr(0, kShownBytesMax);
   }
   if (answer.status == 200 && (body.contains("header") || body.contains("result"))) return {};
-  return "HTTP status " + std::to_string(answer.status) + " without an answer of etcd's v3 API";
+  const std::string_view text = trimmed(std::string_view(answer.text).substr(0, kShownBytesMax));
+  return "HTTP status " + std::to_string(answer.status) + " without an answer of etcd's v3 API" +
+         (text.empty() ? "" : ": " + std::string(text.substr(0, text.find_first_of("\r\n"))));
 }
 
 }  // namespace
+
+std::string advice_for(std::string_view causes) {
+  const auto mentions = [causes](std::initializer_list<const char*> words) {
+    return std::ranges::any_of(words, [causes](const char* word) { return causes.contains(word); });
+  };
+  if (mentions({"space exceeded", "NOSPACE"})) {
+    return "compact and defragment etcd, then run `etcdctl alarm disarm`";
+  }
+  if (mentions({"corrupt", "CORRUPT"})) {
+    return "replace the member that `etcdctl alarm list` names, then run `etcdctl alarm disarm`";
+  }
+  if (mentions({"user name", "permission denied", "CommonName", "auth token"})) {
+    return "objd cannot log in as a user of etcd: use client certificates without `auth`";
+  }
+  if (mentions({"HTTP status 404", "HTTP status 415"})) {
+    return "start etcd with enable-grpc-gateway, and if it has listen-client-http-urls, name those "
+           "in the setting `etcd`";
+  }
+  return std::string("start more than half of its members, and check the setting `etcd`") +
+         (mentions({"https://"}) ? ", etcd_ca_file, etcd_cert_file and etcd_key_file" : "");
+}
 
 std::string encoded(std::string_view bytes) {
   std::string text((bytes.size() + 2) / 3 * 4, '\0');
@@ -115,16 +141,7 @@ std::string HttpGateway::why_all_failed() const {
   std::ranges::sort(sorted);
   std::string causes;
   for (const std::string& each : sorted) causes += (causes.empty() ? "" : "; ") + each;
-  const std::string what = "etcd cannot be used (" + causes + "); ";
-  if (causes.contains("space exceeded")) {
-    return what + "compact and defragment etcd, then run `etcdctl alarm disarm`";
-  }
-  if (causes.contains("user name") || causes.contains("permission denied") ||
-      causes.contains("CommonName")) {
-    return what + "objd cannot log in as a user of etcd: use client certificates without `auth`";
-  }
-  return what + "start more than half of its members, and check the setting `etcd`" +
-         (causes.contains("https://") ? ", etcd_ca_file, etcd_cert_file and etcd_key_file" : "");
+  return "etcd cannot be used (" + causes + "); " + advice_for(causes);
 }
 
 }  // namespace obj::etcd

@@ -35,6 +35,9 @@ class Gateway {
   virtual Answer<Json> call(std::string_view path, const Json& request) = 0;
 };
 
+// What an administrator should do about these refusals or alarms.
+std::string advice_for(std::string_view causes);
+
 // Keys and values are in base64, and 64-bit numbers are strings.
 std::string encoded(std::string_view bytes);
 // These take a JSON pointer. etcd leaves out what is zero or empty, and so they return that for a

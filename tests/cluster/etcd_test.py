@@ -7,6 +7,7 @@ OBJ_ETCD_RECORDS sets the number of records in the test of many.
 Usage: etcd_test.py PROBE OBJD OBJDIR OBJCTL [TEST]...
 """
 import base64
+import http.server
 import json
 import os
 import pathlib
@@ -15,6 +16,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
 
@@ -175,6 +177,10 @@ class Store(WithEtcd):
         wait_until(lambda: probe.ask()["until_ns"] > before["until_ns"] + 2.5e9)
         self.assertEqual(probe.ask()["term"], before["term"])
 
+    def test_the_lease_outlasts_the_longest_election_of_etcd_and_a_pause_between_renewals(self):
+        probe = self.leader()
+        wait_until(lambda: probe.ask()["until_ns"] - time.monotonic_ns() > 2.25e9, 20)
+
     def test_many_records_take_few_values_and_leave_little_history(self):
         count = int(os.environ.get("OBJ_ETCD_RECORDS", 50_000))
         first = self.leader()
@@ -237,6 +243,27 @@ class Store(WithEtcd):
         probe.ask("set", 2, 1, 10)
         wait_until(lambda: probe.ask()["term"] > before["term"])
         self.assertEqual(probe.ask()["loaded"], [1, 10])
+
+    def test_each_form_of_refusal_is_told_with_its_reason_and_its_remedy(self):
+        class Refuser(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                status, body = self.server.refusal
+                self.wfile.write(f"HTTP/1.0 {status} No\r\n\r\n{body}".encode())
+
+        server = self.enterContext(http.server.HTTPServer(("10.78.0.254", 0), Refuser))
+        self.addCleanup(server.shutdown)
+        server.refusal = 503, ""
+        threading.Thread(target=server.serve_forever).start()
+        probe = Probe(self, 0, urls=f"http://10.78.0.254:{server.server_port}")
+        for server.refusal, reason, remedy in (
+                ((429, '{"code": 8, "message": "database space exceeded"}'), "space", "disarm"),
+                ((400, '{"error": "user name is empty"}'), "user name", "without `auth`"),
+                ((400, "CommonName is ignored\nsecond line"), "ignored)", "without `auth`"),
+                ((404, "404 page not found\n"), "page not found", "enable-grpc-gateway"),
+                ((503, '{"message": "no leader"}'), "no leader", "more than half")):
+            wait_until(lambda: reason in probe.ask()["trouble"], 20)
+            self.assertIn(remedy, probe.ask()["trouble"])
 
     def test_nobody_leads_with_decisions_that_it_cannot_read(self):
         self.etcd.call("kv/put", {"key": encoded(f"{self.prefix}decisions/{1:020}"),
