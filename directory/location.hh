@@ -49,6 +49,11 @@ struct ObjectShape {
   friend bool operator==(const ObjectShape&, const ObjectShape&) = default;
 };
 
+// The put has succeeded only when other nodes, or storage, have it too.
+inline bool needs_copies(const AttributesRef& attributes) {
+  return attributes && (attributes->replicas > 1 || attributes->is_durable);
+}
+
 // One node's copy. The same node, slot and generation always mean the same bytes.
 struct Copy {
   uint64_t offset = 0;      // of the data, in the holder's arena

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <span>
+#include <string>
 #include <tuple>
 #include <vector>
 
@@ -77,8 +78,11 @@ struct NodeAnswer {
   NodeStatus status = NodeStatus::kUnknown;
   NodeInfo info;  // kUnknown: only the id
   NodeLoad load;
+  std::string release{};  // of its objd; empty if the node or the directory is too old to say
 
-  static auto fields(auto& m) { return std::tie(m.status, m.info, m.load.used_bytes, m.load.load); }
+  static auto fields(auto& m) {
+    return std::tie(m.status, m.info, m.load.used_bytes, m.load.load, m.release);
+  }
   friend bool operator==(const NodeAnswer&, const NodeAnswer&) = default;
 };
 

@@ -32,6 +32,6 @@ directory_lib = static_library('directory',
   'wire/decode.cc',
   'wire/message_writer.cc',
   'wire/records.cc',
-  cpp_args: hot_args,
+  cpp_args: [hot_args, '-DOBJD_VERSION="' + meson.project_version() + '"'],
   dependencies: [base_dep, log_dep])
 directory_dep = declare_dependency(link_with: directory_lib, dependencies: [base_dep, log_dep])

@@ -112,6 +112,10 @@ bool DirectoryClient::leads(const Replica& replica) const {
 }
 
 std::string DirectoryClient::why_no_leader() const {
+  if (has_leader() && !asked_->link().store_trouble().empty()) {
+    return "the leading directory " + asked_->link().address() +
+           " cannot store its decisions: " + asked_->link().store_trouble();
+  }
   if (has_leader()) {
     return "the leading directory " + asked_->link().address() +
            " has not decided in time; it may wait for a node" +
@@ -192,8 +196,8 @@ std::vector<ReplicaStatus> DirectoryClient::replicas() const {
   std::vector<ReplicaStatus> statuses;
   for (const auto& replica : replicas_) {
     const DirectoryLink& link = replica->link();
-    statuses.push_back(
-        {link.address(), link.ready(), replica.get() == asked_, leads(*replica), link.trouble()});
+    statuses.push_back({link.address(), link.ready(), replica.get() == asked_, leads(*replica),
+                        link.trouble(), link.store_trouble()});
   }
   return statuses;
 }
@@ -396,22 +400,35 @@ Result<void> DirectoryClient::find_node(NodeId node, uint64_t deadline_ns,
   return node_queries_.add(node, std::move(on_answer), deadline_ns);
 }
 
-// Asks for the page that follows `nodes`. An empty page ends the list.
-Result<void> DirectoryClient::list_rest(NodeList nodes, uint64_t deadline_ns,
+// An empty page follows the node with the highest number.
+bool DirectoryClient::Listing::add(const NodeList& page) {
+  if (page.empty()) {
+    after = kNoNode;
+    return sample.after == kNoNode || std::exchange(has_wrapped, true);
+  }
+  for (const NodeAnswer& node : page) {
+    after = node.info.node.node;
+    if (has_wrapped && after > sample.after) return true;
+    nodes.push_back(node);
+    if (node.status == NodeStatus::kAlive) alive++;
+  }
+  return alive >= sample.alive_min;
+}
+
+Result<void> DirectoryClient::list_rest(Listing listing, uint64_t deadline_ns,
                                         OnAnswer<NodeList> done) {
   wake();
-  const NodeId last = nodes.empty() ? kNoNode : nodes.back().info.node.node;
-  auto on_page = [this, last, deadline_ns, nodes = std::move(nodes),
+  const NodeId last = listing.after;
+  auto on_page = [this, last, deadline_ns, listing = std::move(listing),
                   done = std::move(done)](const Result<NodeList>& page) mutable {
     if (!page) return done(page);
     for (const NodeAnswer& node : *page) addresses_.note(node);
-    if (page->empty()) return done(std::move(nodes));
-    if (!nodes.empty() && page->front().info.node.node <= last) {
+    if (!page->empty() && page->back().info.node.node <= last) {
       return done(
           std::unexpected(Error{ErrorCode::kInvalid, 0, "the directory lists nodes twice"}));
     }
-    nodes.insert(nodes.end(), page->begin(), page->end());
-    const auto sent = list_rest(std::move(nodes), deadline_ns, done);
+    if (listing.add(*page)) return done(std::move(listing.nodes));
+    const auto sent = list_rest(std::move(listing), deadline_ns, done);
     if (!sent) done(std::unexpected(sent.error()));
   };
   return node_lists_.add(last, std::move(on_page), deadline_ns);

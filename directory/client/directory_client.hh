@@ -54,6 +54,7 @@ struct ReplicaStatus {
   bool is_asked = false;
   bool is_leader = false;
   std::optional<Error> trouble;  // why it is not connected, as far as is known
+  std::string store_trouble{};   // why it cannot use its decision store, as it last said
 };
 
 // How long the directory, or another node, may take to answer.
@@ -62,6 +63,12 @@ inline constexpr uint64_t kQueryTimeoutNs = 5'000'000'000;
 template <class Answer>
 using OnAnswer = std::function<void(const Result<Answer>&)>;
 using NodeList = std::vector<NodeAnswer>;
+
+// A part of the list of nodes, which is taken as a ring in the order of their numbers.
+struct NodeSample {
+  NodeId after = kNoNode;
+  size_t alive_min = SIZE_MAX;  // the list ends with the page that has so many live nodes in all
+};
 
 struct NodeAddress {
   uint64_t incarnation;
@@ -179,9 +186,9 @@ class DirectoryClient : public MessageHandler {
   }
   void cancel_batch(BatchLookups::Ticket ticket) { batches_.cancel(ticket); }
   Result<void> find_node(NodeId node, uint64_t deadline_ns, OnAnswer<NodeAnswer> done);
-  // All nodes, asked for page by page. The deadline is for the whole list.
-  Result<void> list_nodes(uint64_t deadline_ns, OnAnswer<NodeList> done) {
-    return list_rest({}, deadline_ns, std::move(done));
+  // All nodes or a sample, asked for page by page. The deadline is for the whole list.
+  Result<void> list_nodes(uint64_t deadline_ns, OnAnswer<NodeList> done, NodeSample sample = {}) {
+    return list_rest({.sample = sample, .after = sample.after}, deadline_ns, std::move(done));
   }
   // The answers of these two keep it up to date.
   NodeAddresses& addresses() { return addresses_; }
@@ -310,7 +317,17 @@ class DirectoryClient : public MessageHandler {
   void send_questions();
   template <class Questions, class Encode>
   void send_each(Questions& questions, size_t count_max, Encode&& encode);
-  Result<void> list_rest(NodeList nodes, uint64_t deadline_ns, OnAnswer<NodeList> done);
+  struct Listing {
+    // Adds the page that follows `after`. Returns true if the list is complete.
+    bool add(const NodeList& page);
+
+    NodeSample sample;
+    NodeId after;
+    bool has_wrapped = false;
+    size_t alive = 0;
+    NodeList nodes{};
+  };
+  Result<void> list_rest(Listing listing, uint64_t deadline_ns, OnAnswer<NodeList> done);
   void expire();
   void tell_owner();
 

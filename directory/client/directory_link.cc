@@ -78,7 +78,8 @@ void DirectoryLink::on_up(uint64_t now_ns) {
   now_ns_ = now_ns;
   state_ = State::kRegistering;
   send(wire::encode_register(writer_, node_, options_.is_first, options_.protocol,
-                             options_.seen != nullptr ? *options_.seen : SeenStoreState()));
+                             options_.seen != nullptr ? *options_.seen : SeenStoreState(),
+                             OBJD_VERSION));
 }
 
 bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_ns) {

@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "base/log.hh"
+#include "base/memory_limit.hh"
 #include "directory/server/loss_service.hh"
 #include "directory/server/member_service.hh"
 #include "directory/server/name_service.hh"
@@ -73,9 +74,10 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   deletes_ = deletes.get();
   services_.at(static_cast<size_t>(Topic::kDeletes)) = std::move(deletes);
   const auto& scopes = add_service<ScopeService>(Topic::kScopes);
-  losses_ = &add_service<LossService>(Topic::kLosses, [&scopes](ScopeId scope, Version put) {
-    return scopes.has_freed(scope, put);
-  });
+  losses_ = &add_service<LossService>(
+      Topic::kLosses,
+      [&scopes](ScopeId scope, Version put) { return scopes.has_freed(scope, put); },
+      [this] { return figures(); });
   deletes_->set_missing(losses_->missing());
   commits_ =
       std::make_unique<CommitLog>(state_, static_cast<NodeChannel&>(*this), members, *deletes_);
@@ -122,6 +124,7 @@ void DirectoryServer::begin_epoch() {
 }
 
 uint32_t DirectoryServer::step(uint64_t now_ns) {
+  const uint64_t began_ns = options_.work_clock_ns();
   stepped_ns_ = now_ns;
   if (state_.advance(now_ns)) begin_epoch();
   for (const NodeId node : std::exchange(hung_up_on_, {})) tell_disconnected(node);
@@ -141,7 +144,24 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   }
   with_news_.clear();
   busy_ = work > 0;
+  busy_ns_ += options_.work_clock_ns() - began_ns;
   return work;
+}
+
+DirectoryFigures DirectoryServer::figures() const {
+  const MemoryLimit* const limit = options_.memory_limit;
+  const auto is_dead = [this](NodeId node) {
+    return state_.node(node).status == NodeStatus::kDead;
+  };
+  const auto dead = std::ranges::count_if(state_.members().irregular(), is_dead);
+  return {.nodes_alive = state_.nodes_alive(),
+          .nodes_dead = static_cast<uint32_t>(dead),
+          .objects = state_.objects(),
+          .memory_bytes = limit != nullptr ? limit->used_bytes() : state_.counts().bytes,
+          .memory_limit_bytes = limit != nullptr ? limit->limit_bytes() : 0,
+          .requests = requests_,
+          .busy_ns = busy_ns_,
+          .last_store_error = last_trouble_};
 }
 
 uint64_t DirectoryServer::next_step_ns() const {
@@ -164,8 +184,10 @@ void DirectoryServer::on_peer_up(PeerId peer, bool) {
 void DirectoryServer::on_message(PeerId id, std::span<const std::byte> message) {
   Peer* peer = find(id);
   if (peer == nullptr) return;
-  if (peer->inbox.empty() && handle(*peer, message)) return;
-  if (!peer->hung_up) defer(*peer, message);
+  const uint64_t began_ns = options_.work_clock_ns();
+  const bool is_done = peer->inbox.empty() && handle(*peer, message);
+  if (!is_done && !peer->hung_up) defer(*peer, message);
+  busy_ns_ += options_.work_clock_ns() - began_ns;
 }
 
 void DirectoryServer::on_peer_down(PeerId id, const Error&) {
@@ -202,6 +224,7 @@ void DirectoryServer::announce_trouble() {
   trouble_ns_ = stepped_ns_ + kPauseNs;
   const std::string trouble = state_.decisions().store().error().substr(0, kDecisionBytesMax);
   if (std::exchange(trouble_, trouble) == trouble) return;
+  if (!trouble.empty()) last_trouble_ = trouble;
   for (auto& [id, peer] : peers_) tell_features(peer);
 }
 
@@ -295,7 +318,11 @@ bool DirectoryServer::handle(Peer& peer, std::span<const std::byte> bytes) {
   state_.clock().observe(wire::clock_of(bytes));
   is_asked_ |= !std::holds_alternative<wire::Report>(*message) &&
                !std::holds_alternative<wire::Heartbeat>(*message);
-  return std::visit([&](const auto& decoded) { return take(peer, decoded); }, *message);
+  const bool is_done = std::visit([&](const auto& each) { return take(peer, each); }, *message);
+  const bool is_idle = std::holds_alternative<wire::Heartbeat>(*message) ||
+                       std::holds_alternative<wire::NodeList>(*message);
+  if (is_done && !is_idle) requests_++;
+  return is_done;
 }
 
 bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
@@ -308,7 +335,8 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
          level_of_refusal(message.info.node.node, ErrorCode::kVersion));
     return true;
   }
-  const auto registration = state_.register_node(peer.id, message.info, message.is_first);
+  const auto registration =
+      state_.register_node(peer.id, message.info, message.is_first, message.release);
   wire::Registered answer{.started = started_,
                           .applied_sequence = 0,
                           .lease_ms = options_.lease_ms,
@@ -456,12 +484,21 @@ bool DirectoryServer::take(Peer& peer, const wire::NodeQuery& message) {
 bool DirectoryServer::take(Peer& peer, const wire::NodeList& message) {
   writer_.begin(wire::Type::kNodes, message.cookie);
   auto node = state_.next_node(message.after);
-  for (uint32_t count = 0; node && count < wire::kNodesMax; count++) {
+  for (uint32_t count = 0; node && count < wire::kNodesMax;
+       node = state_.next_node(node->info.node.node)) {
+    if (!is_listed(*node)) continue;
     writer_.add(*node);
-    node = state_.next_node(node->info.node.node);
+    count++;
   }
   reply(peer, writer_.finish());
   return true;
+}
+
+// A node that has left, or was forgotten, is no longer missed. Its entry stays for the nodes that
+// ask whether it is dead. Only the leader knows the members.
+bool DirectoryServer::is_listed(const NodeAnswer& node) const {
+  return node.status != NodeStatus::kDead || !state_.is_leading() ||
+         state_.members().is_member(node.info.node.node);
 }
 
 // A directory that was stopped must notice the end of its lease before it decides.

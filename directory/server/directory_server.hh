@@ -21,6 +21,7 @@
 #include "directory/server/directory_service.hh"
 #include "directory/server/table/object_observer.hh"
 #include "directory/server/table/directory_state.hh"
+#include "directory/wire/loss_message.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"
 #include "fabric/message_transport.hh"
@@ -56,6 +57,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   const DirectoryState& state() const { return state_; }
   DirectoryState& state() { return state_; }
   VersionClock& clock() { return state_.clock(); }
+  DirectoryFigures figures() const;
 
   void on_peer_up(PeerId peer, bool is_ours) override;
   void on_message(PeerId peer, std::span<const std::byte> message) override;
@@ -98,6 +100,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void tell_disconnected(NodeId node);
   void announce_features();
   void announce_trouble();
+  bool is_listed(const NodeAnswer& node) const;
   void tell_features(Peer& peer);
   bool check_store(const wire::Register& message);
 
@@ -158,6 +161,9 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   uint64_t cluster_features_ = 0;        // as last announced
   std::string trouble_;                  // the same, of the decision store
   uint64_t trouble_ns_ = 0;              // when to look at that again
+  std::string last_trouble_;
+  uint64_t requests_ = 0;
+  uint64_t busy_ns_ = 0;
 
   // Scratch, so that messages cost no allocation.
   wire::MessageWriter writer_{&state_.clock()};

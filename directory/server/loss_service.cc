@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/server/loss_service.hh"
 
+#include <algorithm>
 #include <iterator>
 #include <variant>
 
@@ -10,9 +11,11 @@
 namespace obj::directory {
 
 LossService::LossService(DirectoryState& state, NodeChannel& nodes,
-                         MissingObjects::HasEnded has_ended)
+                         MissingObjects::HasEnded has_ended,
+                         std::function<DirectoryFigures()> figures)
     : state_(state),
       nodes_(nodes),
+      figures_(std::move(figures)),
       missing_(state, std::move(has_ended),
                [this](const ObjectId& id) { tell_subscribers(state_of(id)); }) {}
 
@@ -196,8 +199,11 @@ void LossService::send_events(NodeId node, uint32_t number, Subscription& subscr
 void LossService::update_health() {
   constexpr uint64_t kEveryNs = 500'000'000;
   constexpr uint64_t kInBurstEveryNs = 10'000'000'000;
+  // Each node is told, so a large cluster is told less often: 500 messages a second at most.
+  constexpr uint64_t kEachNodeNs = 2'000'000;
   constexpr size_t kErrorBytesMax = 1024;
-  const uint64_t pause_ns = missing_.is_declaring() ? kInBurstEveryNs : kEveryNs;
+  const uint64_t pause_ns = std::max(missing_.is_declaring() ? kInBurstEveryNs : kEveryNs,
+                                     watchers_.size() * kEachNodeNs);
   if (health_ns_ != 0 && state_.now_ns() < health_ns_ + pause_ns) return;
   health_ns_ = state_.now_ns();
   Health health{.missing_objects = missing_.kept_missing(),
@@ -217,9 +223,26 @@ void LossService::update_health() {
          {"note", "the last copies of these kept objects were on that node"},
          {"mend", "`objctl ls --cluster --lost` lists them; put them again or delete them"}});
   }
-  if (health == health_) return;
+  if (!watchers_.empty()) health.figures = figures_();
+  if (!is_news(health)) return;
   health_ = std::move(health);
-  for (const NodeId node : watchers_) send(node, health_);
+  told_ns_ = state_.now_ns();
+  const ByteWriter news = encode_message(wire::LossNews(health_));
+  for (const NodeId node : watchers_) nodes_.send(node, Topic::kLosses, news.bytes());
+}
+
+// Memory and time change also in an idle cluster, whose nodes must not be woken for that.
+bool LossService::is_news(Health health) const {
+  constexpr uint64_t kLoadEveryNs = 1'000'000'000;
+  if (!health.figures || !health_.figures) return health != health_;
+  DirectoryFigures& figures = *health.figures;
+  figures.memory_bytes = health_.figures->memory_bytes;
+  figures.busy_ns = health_.figures->busy_ns;
+  if (state_.now_ns() < told_ns_ + kLoadEveryNs) {
+    figures.objects = health_.figures->objects;
+    figures.requests = health_.figures->requests;
+  }
+  return health != health_;
 }
 
 void LossService::send(NodeId node, const wire::LossNews& news) {

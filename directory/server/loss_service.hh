@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <span>
@@ -19,7 +20,8 @@ namespace obj::directory {
 // Lifetime: `state` and `nodes` must outlive it.  Threads: the directory's reactor thread.
 class LossService : public DirectoryService {
  public:
-  LossService(DirectoryState& state, NodeChannel& nodes, MissingObjects::HasEnded has_ended);
+  LossService(DirectoryState& state, NodeChannel& nodes, MissingObjects::HasEnded has_ended,
+              std::function<DirectoryFigures()> figures);
 
   MissingObjects& missing() { return missing_; }
   // Replaces kUnknown in the answers of the objects that are missing or lost.
@@ -58,10 +60,12 @@ class LossService : public DirectoryService {
   void send_state(NodeId node, wire::ObjectState object);
   void send_events(NodeId node, uint32_t number, Subscription& subscription);
   void update_health();
+  bool is_news(Health health) const;
   void send(NodeId node, const wire::LossNews& news);
 
   DirectoryState& state_;
   NodeChannel& nodes_;
+  const std::function<DirectoryFigures()> figures_;
   MissingObjects missing_;
   Subscriptions subscriptions_;
   std::map<ScopeId, int> subscribers_;
@@ -71,6 +75,7 @@ class LossService : public DirectoryService {
   Health health_;
   std::set<NodeId> watchers_;  // of the health
   uint64_t health_ns_ = 0;     // of its last update
+  uint64_t told_ns_ = 0;       // when it was last sent to all
   bool may_have_events_ = false;
   uint64_t check_nodes_ns_ = 0;
 };

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <variant>
@@ -38,6 +39,25 @@ struct Loss {
   friend bool operator==(const Loss&, const Loss&) = default;
 };
 
+// What a directory holds and does, for monitoring.
+struct DirectoryFigures {
+  uint32_t nodes_alive = 0;
+  uint32_t nodes_dead = 0;  // without those that have left or were forgotten
+  uint64_t objects = 0;
+  uint64_t memory_bytes = 0;        // of its process; without a limit, of its table
+  uint64_t memory_limit_bytes = 0;  // 0: there is none
+  // These three are since its start.
+  uint64_t requests = 0;  // messages, other than the heartbeats and node lists of idle nodes
+  uint64_t busy_ns = 0;   // without the time of the transport's polls
+  std::string last_store_error{};
+
+  static auto fields(auto& m) {
+    return std::tie(m.nodes_alive, m.nodes_dead, m.objects, m.memory_bytes, m.memory_limit_bytes,
+                    m.requests, m.busy_ns, m.last_store_error);
+  }
+  friend bool operator==(const DirectoryFigures&, const DirectoryFigures&) = default;
+};
+
 // What is wrong with the cluster, as the leader sees it.
 struct Health {
   static constexpr size_t kNamedNodesMax = 32;
@@ -46,12 +66,13 @@ struct Health {
   std::vector<NodeId> absent_nodes{};  // the first of them
   uint64_t missing_objects = 0;        // kept ones
   uint64_t lost_objects = 0;
-  uint64_t declared = 0;        // losses since the directory started
-  std::string store_trouble{};  // why decisions cannot be stored
+  uint64_t declared = 0;                      // losses since the directory started
+  std::string store_trouble{};                // why decisions cannot be stored
+  std::optional<DirectoryFigures> figures{};  // a leader of release 0.2 sends none
 
   static auto fields(auto& m) {
     return std::tie(m.nodes_absent, m.absent_nodes, m.missing_objects, m.lost_objects, m.declared,
-                    m.store_trouble);
+                    m.store_trouble, m.figures);
   }
   friend bool operator==(const Health&, const Health&) = default;
 };

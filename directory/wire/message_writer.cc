@@ -46,10 +46,10 @@ void MessageWriter::add(const NodeAnswer& answer) {
 
 std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
                                            bool is_first, const Protocol& protocol,
-                                           const SeenStoreState& seen) {
+                                           const SeenStoreState& seen, const std::string& release) {
   OBJ_CHECK(!info.address.empty() && info.address.size() <= kAddressBytesMax &&
             info.node.node != kNoNode);
-  return encode_fields(writer, Type::kRegister, Register{info, is_first, protocol, seen});
+  return encode_fields(writer, Type::kRegister, Register{info, is_first, protocol, seen, release});
 }
 
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load) {

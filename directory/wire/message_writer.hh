@@ -107,7 +107,8 @@ class MessageWriter {
 std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
                                            bool is_first = true,
                                            const Protocol& protocol = kDirectoryProtocol,
-                                           const SeenStoreState& seen = {});
+                                           const SeenStoreState& seen = {},
+                                           const std::string& release = {});
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load);
 std::span<const std::byte> encode_registered(MessageWriter& writer, const Registered& answer);
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after);

@@ -30,6 +30,7 @@ inline constexpr uint32_t kReportsMax = 1000;  // fewer if they have attributes
 inline constexpr uint32_t kLookupIdsMax = 128;
 inline constexpr uint32_t kIdsMax = 1024;  // subscribe, unsubscribe
 inline constexpr uint32_t kNodesMax = 64;
+inline constexpr size_t kReleaseBytesMax = 64;
 
 static_assert(sizeof(Header) + kReportsMax * sizeof(ReportRecord) <= kMessageBytesMax);
 static_assert(sizeof(Header) + kLookupIdsMax *
@@ -105,8 +106,12 @@ struct Register {
   bool is_first = true;  // of the node's list, so it leads unless etcd elects
   Protocol protocol = kDirectoryProtocol;
   SeenStoreState seen{};
+  std::string release{};  // for people: the node's version number
 
-  static auto fields(auto& m) { return std::tie(m.protocol, m.info, m.is_first, m.seen); }
+  bool is_valid() const { return release.size() <= kReleaseBytesMax; }
+  static auto fields(auto& m) {
+    return std::tie(m.protocol, m.info, m.is_first, m.seen, m.release);
+  }
 };
 struct Heartbeat {
   NodeLoad load;

@@ -259,7 +259,7 @@ Lists
 *warm_connections* = _COUNT_
 	The number of nodes to which this one connects in advance, so that a first read need not wait for a
 	connection. objd connects to a few nodes a second from its start on. It finds new nodes within seconds,
-	or within a minute in a cluster of a thousand. In a larger cluster it chooses the nodes at random and
+	or within a minute once it knows enough. In a large cluster it chooses those whose numbers follow its own, and
 	connects to the others on demand. At most 256; 0 disables it. Default: 64.
 
 *failure_domain* = _NAME_

@@ -95,7 +95,8 @@ void PeerTable::run_timers(uint64_t now_ns) {
   }
   if (warm_up_.wants_nodes(now_ns)) {
     const auto sent = directory_.list_nodes(now_ns + directory::kQueryTimeoutNs,
-                                            [this](const auto& nodes) { on_listed(nodes); });
+                                            [this](const auto& nodes) { on_listed(nodes); },
+                                            {warm_up_.self().node, warm_up_.sample_size()});
     if (!sent) warm_up_.on_no_answer(now_ns);
   }
   // A node whose address is being looked up is connected to when the answer comes.

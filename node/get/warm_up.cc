@@ -21,8 +21,8 @@ bool WarmUp::wants_nodes(uint64_t now_ns) {
 void WarmUp::ask_later(uint64_t now_ns) {
   // A node that finds itself alone is probably the first of its job, and the others follow soon.
   constexpr uint64_t kAloneNs = 500'000'000;
-  const uint64_t pause_ns =
-      alive_ == 1 ? kAloneNs : std::max(kQuestionLeastNs, alive_ * kQuestionPerNodeNs);
+  const uint64_t usual_ns = alive_ < sample_size() ? kQuestionNs : kFullQuestionNs;
+  const uint64_t pause_ns = alive_ == 1 ? kAloneNs : usual_ns;
   ask_ns_ = now_ns + jitter_.between(pause_ns / 2, pause_ns + pause_ns / 2);
 }
 

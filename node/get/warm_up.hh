@@ -3,8 +3,8 @@
 //
 // Without it the first read of each node waits for its connection. A thousand nodes may start in
 // the same second, so all moments are drawn at random, each node dials slowly, and nobody is
-// connected to everybody: whom a node chooses in a large cluster is random, too, so that none is
-// chosen by many.
+// connected to everybody: in a large cluster a node chooses among those whose numbers follow its
+// own, so that none is chosen by many.
 #pragma once
 
 #include <algorithm>
@@ -34,8 +34,11 @@ class WarmUp {
 
   // True: ask the directory now who is alive, once. Ends with on_nodes() or on_no_answer().
   [[nodiscard]] bool wants_nodes(uint64_t now_ns);
-  // `alive`: all of them. Returns those that next() gave out and that were missing twice in a row:
-  // a directory that was started again does not know everybody at first.
+  // The question is for at least so many live nodes, from the one after self() on.
+  size_t sample_size() const { return std::max(connections_max_, kSampleMin); }
+  SourceNode self() const { return self_; }
+  // Returns the nodes that next() gave out and that were missing in `alive` twice in a row: a
+  // directory that was started again does not know everybody at first.
   std::vector<SourceNode> on_nodes(std::vector<Node> alive, uint64_t now_ns);
   void on_no_answer(uint64_t now_ns);
 
@@ -46,10 +49,10 @@ class WarmUp {
  private:
   // The first question, so that not all ask a directory that was started with them at once.
   static constexpr uint64_t kFirstQuestionNs = 2'000'000'000;
-  // Later ones are the rarer the more nodes there are: the directory has about 20 a second to
-  // answer, however many ask.
-  static constexpr uint64_t kQuestionLeastNs = 5'000'000'000;
-  static constexpr uint64_t kQuestionPerNodeNs = 60'000'000;
+  static constexpr size_t kSampleMin = 64;
+  // Later ones are rare once the sample is full, since more nodes would change little.
+  static constexpr uint64_t kQuestionNs = 5'000'000'000;
+  static constexpr uint64_t kFullQuestionNs = 60'000'000'000;
   // Three dials a second. Where nobody answers, each takes 3 s: ten are under way then, of the 16
   // that the reader over verbs allows itself, so reads that somebody waits for find a place.
   static constexpr uint64_t kDialLeastNs = 150'000'000;

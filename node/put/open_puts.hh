@@ -42,10 +42,7 @@ struct PutFailure {
   std::string why{};
 };
 
-// Whether a put needs other nodes or storage after it is filled.
-inline bool needs_copies(const AttributesRef& attributes) {
-  return attributes && (attributes->replicas > 1 || attributes->is_durable);
-}
+using directory::needs_copies;
 
 struct OpenPut {
   enum class Stage : uint8_t {

@@ -52,18 +52,32 @@ Json text_or_null(const std::optional<Error>& error) {
   return error ? Json(log::Field("", *error).value) : Json();
 }
 
+Json text_or_null(const std::string& text) { return text.empty() ? Json() : Json(text); }
+
 Json json_of(const std::vector<directory::ReplicaStatus>& directories) {
   Json list = Json::array();
   for (const directory::ReplicaStatus& each : directories) {
     list.push_back({{"address", each.address},
                     {"connected", each.is_connected},
                     {"asked", each.is_asked},
-                    {"trouble", text_or_null(each.trouble)}});
+                    {"trouble", text_or_null(each.trouble)},
+                    {"store_trouble", text_or_null(each.store_trouble)}});
   }
   return list;
 }
 
-Json text_or_null(const std::string& text) { return text.empty() ? Json() : Json(text); }
+Json json_of(const std::optional<directory::DirectoryFigures>& figures) {
+  if (!figures) return {};
+  const uint64_t limit_bytes = figures->memory_limit_bytes;
+  return {{"nodes_alive", figures->nodes_alive},
+          {"nodes_dead", figures->nodes_dead},
+          {"objects", figures->objects},
+          {"memory_bytes", figures->memory_bytes},
+          {"memory_limit_bytes", limit_bytes != 0 ? Json(limit_bytes) : Json()},
+          {"requests", figures->requests},
+          {"busy_ns", figures->busy_ns},
+          {"last_store_error", text_or_null(figures->last_store_error)}};
+}
 
 Json json_of(const DrainStatus& drain) {
   using enum DrainStatus::Stage;
@@ -139,6 +153,7 @@ Json json_of(const directory::NodeAnswer& node, const std::vector<ReadPath>& pat
           {"incarnation", incarnation_text(node.info.node.incarnation)},
           {"status", status_text(node.status)},
           {"address", node.info.address},
+          {"version", text_or_null(node.release)},
           {"failure_domain", is_member ? text_or_null(member->domain) : Json()},
           {"draining", is_member && member->is_draining},
           {"arena_bytes", node.info.arena_bytes},
@@ -297,6 +312,7 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
        {"has_leader", objects.directory().has_leader()},
        {"leader", leader_json(objects.directory())},
        {"leader_trouble", leader_trouble_json(objects.directory())},
+       {"leader_figures", json_of(health.figures)},
        {"store_failing", !health.store_trouble.empty()},
        {"store_trouble", text_or_null(health.store_trouble)},
        {"nodes_absent", health.nodes_absent},

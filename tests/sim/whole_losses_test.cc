@@ -275,15 +275,52 @@ TEST_F(WholeLosses, an_absent_node_and_a_failing_store_are_told_to_all_until_the
   cluster.kill_node(2);
   cluster.decisions().write_failure = "the disk is full";
   cluster.run_ms(2000);
+  const auto troubles = [this](uint32_t node) {
+    directory::Health told = health(node).last();
+    told.figures.reset();
+    return told;
+  };
   for (const uint32_t node : {1U, 3U}) {
-    EXPECT_EQ(health(node).last(),
+    EXPECT_EQ(troubles(node),
               (directory::Health{
                   .nodes_absent = 1, .absent_nodes = {2}, .store_trouble = "the disk is full"}));
   }
   cluster.decisions().write_failure.clear();
   cluster.node(1).objects.membership().forget(2, cluster.now_ns(), [](const auto&, const auto&) {});
   cluster.run_ms(1000);
-  EXPECT_EQ(health(3).last(), directory::Health{});
+  EXPECT_EQ(troubles(3), directory::Health{});
+  EXPECT_EQ(health(3).last().figures.value().last_store_error, "the disk is full");
+}
+
+TEST_F(WholeLosses, the_leader_tells_its_figures_and_lists_no_node_that_has_left) {
+  put(1, 1, {.retention = Retention::kKeep});
+  cluster.kill_node(2);
+  cluster.stop_node(3);
+  cluster.run_ms(3000);
+  const directory::DirectoryFigures figures = health(1).last().figures.value();
+  EXPECT_EQ(std::tuple(figures.nodes_alive, figures.nodes_dead, figures.objects),
+            std::tuple(1U, 1U, 1U));
+  EXPECT_GT(figures.requests, 0U);
+  cluster.run_ms(20'000);
+  EXPECT_EQ(health(1).last().figures->requests, figures.requests) << "an idle cluster asks nothing";
+
+  const auto list = [this](directory::NodeSample sample) {
+    std::vector<uint32_t> numbers;
+    const auto note = [&](const Result<directory::NodeList>& nodes) {
+      for (const directory::NodeAnswer& each : nodes.value()) {
+        numbers.push_back(each.info.node.node);
+        EXPECT_FALSE(each.release.empty());
+      }
+    };
+    EXPECT_TRUE(cluster.node(1).objects.directory().list_nodes(kForeverNs, note, sample));
+    cluster.run_ms(200);
+    return numbers;
+  };
+  EXPECT_EQ(list({}), (std::vector{1U, 2U}));
+  cluster.start_node(4);
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_EQ(list({.after = 2}), (std::vector{4U, 1U, 2U}));
+  EXPECT_EQ(list({.after = 1, .alive_min = 1}), (std::vector{2U, 4U}));
 }
 
 TEST_F(WholeLosses, a_loss_outlasts_the_directory_until_a_delete_or_a_new_put_ends_it) {

@@ -22,7 +22,7 @@ SAMPLE = re.compile(rf"({NAME})(?:\{{({LABEL}(?:,{LABEL})*)\}})? (\S+)")
 
 # Parts of the report that are summed up, or are no metrics.
 ELSEWHERE = {"pid", "blockers", "sessions", "config", "cluster.node", "cluster.downgrades.last", "cluster.drain",
-             "get_latency", "cluster.traffic", "cluster.absent_nodes"}
+             "get_latency", "cluster.traffic", "cluster.absent_nodes", "cluster.leader_figures"}
 OTHER_NAMES = {"cluster.downgrades.count": "cluster_downgrades", "buffers.count": "buffers"}
 ACCOUNTS = {"unsealed", "sealed", "withdrawn", "withheld", "reserve", "fallback"}
 

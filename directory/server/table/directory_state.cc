@@ -65,8 +65,8 @@ bool DirectoryState::advance(uint64_t now_ns) {
 
 uint32_t DirectoryState::step(uint32_t work_max) { return holdings_.sweep(work_max); }
 
-Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& info,
-                                                   bool is_first) {
+Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& info, bool is_first,
+                                                   const std::string& release) {
   if (nodes_.find_by_peer(peer) != nullptr) {
     return std::unexpected(Error{ErrorCode::kInvalid, 0, "registered twice"});
   }
@@ -106,6 +106,7 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
   nodes_.connect(*node, peer);
   set_tenure_peer(*node);
   node->info = info;
+  node->release = release;
   renew(*node);
   note_rebuilt();
   return Registration{node->applied_sequence, node->stage != NodeStage::kComplete};
@@ -255,8 +256,7 @@ bool DirectoryState::proves_report(const ObjectShape& put, const Location& locat
   const Copy& copy = location.copy;
   if (copy.role != CopyRole::kPrimary) return false;
   // The leader has committed such a put, and knows its holders.
-  const bool was_staged = put.attributes.is_replacing() &&
-                          (put.attributes->replicas > 1 || put.attributes.is_durable());
+  const bool was_staged = put.attributes.is_replacing() && needs_copies(put.attributes);
   return was_staged || put.origin == origin_of(location.node, copy.slot, copy.generation) ||
          put.version + 2 * to_ns(options_.lease_ms) < clock_.now();
 }
@@ -352,7 +352,7 @@ void DirectoryState::note_rebuilt() {
 
 NodeAnswer DirectoryState::answer_of(const NodeEntry& node) const {
   return {node.stage == NodeStage::kDead ? NodeStatus::kDead : NodeStatus::kAlive, node.info,
-          node.load};
+          node.load, node.release};
 }
 
 }  // namespace obj::directory

@@ -10,6 +10,7 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -46,6 +47,10 @@ struct DirectoryOptions {
   // The nodes' usual object_chunk_size. It decides which objects get a tree, and of what shape.
   uint32_t chunk_bytes = kBroadcastBytesMin / BroadcastTree::kChunksMin;
   MemoryLimit* memory_limit = nullptr;  // of the process; null: there is none
+  // Reads a monotonic clock, by which the directory measures its own work. Null: it takes no time.
+  uint64_t (*work_clock)() = nullptr;
+
+  uint64_t work_clock_ns() const { return work_clock != nullptr ? work_clock() : 0; }
 };
 
 // What a node learns when it registers.
@@ -89,9 +94,10 @@ class DirectoryState {
   // ---- nodes -----------------------------------------------------------------------------------
   // kStale: a newer incarnation is registered. kExists: another one is connected, from another
   // address. kLimit: too many nodes. kInvalid: this connection
-  // has registered before. An earlier connection of the node is expelled. `is_first`: see
-  // wire::Register.
-  Result<Registration> register_node(PeerId peer, const NodeInfo& info, bool is_first = true);
+  // has registered before. An earlier connection of the node is expelled. wire::Register
+  // describes `is_first` and `release`.
+  Result<Registration> register_node(PeerId peer, const NodeInfo& info, bool is_first = true,
+                                     const std::string& release = {});
   // These four: kStale: the connection's node is registered elsewhere or expired, or never was.
   Result<void> heartbeat(PeerId peer, const NodeLoad& load);
   Result<void> begin_inventory(PeerId peer, uint64_t sequence);

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <unordered_map>
 #include <vector>
 
@@ -32,6 +33,7 @@ struct NodeEntry {
 
   NodeInfo info;
   NodeLoad load;
+  std::string release;
   NodeStage stage = NodeStage::kDead;
   std::optional<PeerId> peer;         // its connection, while there is one
   uint64_t lease_until_ns = 0;        // of a node that is not dead
