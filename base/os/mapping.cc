@@ -25,7 +25,8 @@ std::unexpected<Error> map_error(const char* where) {
 
 }  // namespace
 
-Result<Mapping> Mapping::map(int fd, uint64_t size_bytes, Access access, uint64_t align_bytes) {
+Result<Mapping> Mapping::map(int fd, uint64_t size_bytes, Access access, uint64_t align_bytes,
+                             uint64_t offset) {
   OBJ_CHECK(size_bytes > 0);
   OBJ_CHECK(std::has_single_bit(align_bytes));
   // Reserve address space with room to align in, then put the file over the aligned part.
@@ -40,7 +41,8 @@ Result<Mapping> Mapping::map(int fd, uint64_t size_bytes, Access access, uint64_
   auto* const start = first + (address - reinterpret_cast<uintptr_t>(first));
 
   const int protection = access == Access::kReadWrite ? PROT_READ | PROT_WRITE : PROT_READ;
-  if (::mmap(start, mapped_bytes, protection, MAP_SHARED | MAP_FIXED, fd, 0) == MAP_FAILED) {
+  if (::mmap(start, mapped_bytes, protection, MAP_SHARED | MAP_FIXED, fd,
+             static_cast<off_t>(offset)) == MAP_FAILED) {
     const auto error = map_error("mmap");
     ::munmap(reserved, mapped_bytes + align);
     return error;

@@ -14,12 +14,13 @@ class Mapping {
  public:
   enum class Access : uint8_t { kReadOnly, kReadWrite };
 
-  // Maps `size_bytes` of `fd` from its start, MAP_SHARED, at an address aligned to 2 MiB (so that
+  // Maps `size_bytes` of `fd` from `offset` on, MAP_SHARED, at an address aligned to 2 MiB (so that
   // huge pages of the page cache can be mapped as such) or to `align_bytes` if that is more.
   // Excluded from core dumps. The descriptor may be closed afterwards.
   // kOutOfMemory, or kSystem (EACCES: the descriptor does not allow this access).
-  // REQUIRES: size_bytes > 0; align_bytes is a power of two.
-  static Result<Mapping> map(int fd, uint64_t size_bytes, Access access, uint64_t align_bytes);
+  // REQUIRES: size_bytes > 0; align_bytes is a power of two; `offset` is a multiple of a page.
+  static Result<Mapping> map(int fd, uint64_t size_bytes, Access access, uint64_t align_bytes,
+                             uint64_t offset = 0);
 
   Mapping() = default;  // nothing mapped
   Mapping(Mapping&& other) noexcept;

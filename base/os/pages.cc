@@ -40,17 +40,13 @@ int fault_in(std::span<std::byte> memory) {
 }
 
 // Collapsing needs one small page to be present, and puts the huge page on that page's NUMA node.
-void collapse_pages(std::span<std::byte> memory) {
+void collapse_slice(std::span<std::byte> slice) {
   constexpr int kTries = 3;  // EAGAIN: the kernel still holds a small page
-  const size_t huge_bytes = transparent_page_bytes();
-  const size_t whole_bytes = memory.size() / huge_bytes * huge_bytes;
-  for (size_t at = 0; at < whole_bytes; at += huge_bytes) {
-    if (fault_in(memory.subspan(at, 1)) != 0) return;
+  for (size_t at = 0; at < slice.size(); at += transparent_page_bytes()) {
+    if (::madvise(&slice[at], 1, MADV_POPULATE_WRITE) != 0) return;
   }
-  // One call for all, because each call waits for all CPUs. The kernel stops at the first huge page
-  // that it cannot get, so fragmented memory costs one failed compaction.
   for (int tries = 0; tries < kTries; tries++) {
-    if (::madvise(memory.data(), whole_bytes, MADV_COLLAPSE) == 0 || errno != EAGAIN) return;
+    if (::madvise(slice.data(), slice.size(), MADV_COLLAPSE) == 0 || errno != EAGAIN) return;
   }
 }
 
@@ -64,8 +60,18 @@ int numa_node_at(const std::byte* address) {
 
 }  // namespace
 
-Result<void> populate_pages(std::span<std::byte> memory, bool collapses) {
-  if (collapses) collapse_pages(memory);
+// Each call waits for all CPUs, so it takes many huge pages. The kernel stops at the first one that
+// it cannot get, so fragmented memory costs one failed compaction a slice.
+void collapse_pages(std::span<std::byte> memory) {
+  const size_t huge_bytes = transparent_page_bytes();
+  const size_t slice_bytes = std::max(size_t{64} << 20, huge_bytes);
+  const size_t whole_bytes = memory.size() / huge_bytes * huge_bytes;
+  for (size_t at = 0; at < whole_bytes; at += slice_bytes) {
+    collapse_slice(memory.subspan(at, std::min(slice_bytes, whole_bytes - at)));
+  }
+}
+
+Result<void> populate_pages(std::span<std::byte> memory) {
   const int failed = fault_in(memory);
   if (failed == 0) return {};
   // EFAULT is what the kernel answers where touching the page would raise SIGBUS: no huge page

@@ -13,14 +13,16 @@
 
 namespace obj {
 
+// Asks for transparent huge pages by MADV_COLLAPSE, which needs Linux 6.1 but no setting and no
+// privilege. Where the kernel refuses, pages stay small or absent. What they hold stays as it is.
+// REQUIRES: a shared, writable mapping that starts on a huge page.
+void collapse_pages(std::span<std::byte> memory);
+
 // Makes every page of `memory` present and mapped writable. What the pages hold stays as it is.
-// With `collapses` it asks for transparent huge pages by MADV_COLLAPSE, which needs Linux 6.1 but
-// no setting and no privilege. Where the kernel refuses, pages stay small.
 //
 // kOutOfMemory or kSystem: some pages could not be had; others may be present.
-// REQUIRES: a shared, writable mapping that starts on a page, or on a huge page with `collapses`;
-// nobody writes to it meanwhile.
-Result<void> populate_pages(std::span<std::byte> memory, bool collapses);
+// REQUIRES: a shared, writable mapping that starts on a page; nobody writes to it meanwhile.
+Result<void> populate_pages(std::span<std::byte> memory);
 
 // How much of `memory` is mapped with transparent huge pages. `smaps` has this process's
 // /proc/self/smaps, of which it reads no more than it needs: the kernel walks the page tables of

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // client/api/c_api_buffers.cc -- the functions of obj.h for registered buffers.
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <obj/obj.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 
 #include <cerrno>
 #include <cstring>
@@ -20,6 +22,7 @@
 #include "base/os/mapping.hh"
 #include "base/os/memory_file.hh"
 #include "base/os/packet.hh"
+#include "base/os/pages.hh"
 #include "client/api/session_chain.hh"
 #include "client/api/c_boundary.hh"
 #include "client/session/hello.hh"
@@ -38,7 +41,8 @@ constexpr uint64_t kRegisterNsPerByte = 30;
 struct CallerFile {
   int fd;
   BufferExtent extent;
-  void* memory;  // where the caller has it mapped
+  void* memory;                      // where the caller has it mapped
+  std::span<std::byte> allocated{};  // the whole mapping, if obj_alloc() has made it
 };
 
 OrStatus<uint32_t> number_in(const BufferReply& reply) {
@@ -72,6 +76,7 @@ OrStatus<uint32_t> await_buffer_reply(Client& client, const UniqueFd& socket, ui
 
 // This process allocates the pages, so that its cgroup pays for them.
 OrStatus<void> allocate_pages(const CallerFile& file) {
+  collapse_pages(file.allocated);
   const uint64_t lead_bytes =
       reinterpret_cast<uintptr_t>(file.memory) % page_bytes(PageSize::kSystem);
   if (::madvise(static_cast<std::byte*>(file.memory) - lead_bytes,
@@ -88,7 +93,7 @@ OrStatus<void> allocate_pages(const CallerFile& file) {
       fail(OBJ_ENOMEM, "no pages for the buffer: memory, /dev/shm or the huge page pool is full"));
 }
 
-OrStatus<uint32_t> send_file(Client& client, const CallerFile& file, uint32_t flags) {
+OrStatus<uint32_t> send_file(Client& client, const CallerFile& file) {
   const auto socket = client.status_channel().subscribe(
       session::query_with(StatusTopic::kRegisterBuffer, file.extent));
   if (!socket) return std::unexpected(socket.error());
@@ -96,7 +101,7 @@ OrStatus<uint32_t> send_file(Client& client, const CallerFile& file, uint32_t fl
   BufferReply refusal{};
   if (::recv(socket->get(), &refusal, sizeof refusal, MSG_DONTWAIT) > 0) return number_in(refusal);
   if (const auto paged = allocate_pages(file); !paged) return std::unexpected(paged.error());
-  const session::BufferFile packet{flags};
+  const session::BufferFile packet{file.allocated.empty() ? 0 : session::kSealBuffer};
   const auto sent = send_packet(socket->get(), std::as_bytes(std::span(&packet, 1)), {&file.fd, 1});
   if (sent) return await_buffer_reply(client, *socket, file.extent.size_bytes);
   if (sent.error().system_errno == EPIPE) return std::unexpected(disconnected());
@@ -108,9 +113,10 @@ OrStatus<uint32_t> send_file(Client& client, const CallerFile& file, uint32_t fl
 Status register_buffer(Client& client, RegisteredBuffers::Buffer& buffer) {
   const auto reserved = client.buffers().reserve(buffer.memory, buffer.size_bytes);
   if (!reserved) return reserved.error();
-  const CallerFile file{buffer.file.get(), {buffer.file_offset, buffer.size_bytes}, buffer.memory};
-  const auto number =
-      send_file(client, file, buffer.allocated.bytes().empty() ? 0 : session::kSealBuffer);
+  const auto number = send_file(client, {buffer.file.get(),
+                                         {buffer.file_offset, buffer.size_bytes},
+                                         buffer.memory,
+                                         buffer.allocated.bytes()});
   if (!number) {
     client.buffers().cancel(buffer.memory);
     return number.error();
@@ -184,25 +190,42 @@ Status register_own(Client& client, const CallerFile& file) {
   return register_file(client, file, Mapping());
 }
 
-Status allocate_buffer(Client& client, uint64_t size_bytes, void*& memory) {
-  if (const Status status = client.require(session::kFeatureBuffers, "obj_alloc()")) return status;
-  const BufferExtent extent{0, size_bytes};
-  if (!extent.is_valid()) return fail(OBJ_EINVAL, "obj_alloc: the size must be 1 byte to 1 PiB");
+// The file is made of whole huge pages if it has one: a card would map all of the buffer in small
+// pages because of a small one at its end.
+Status allocate_on(PageSize pages, Client& client, uint64_t size_bytes, void*& memory) {
   const auto failed = [](const Error& error) {
     return fail(error.code == ErrorCode::kOutOfMemory ? OBJ_ENOMEM : OBJ_ESYSTEM,
                 "obj_alloc: %s: %s", error.where, std::strerror(error.system_errno));
   };
-  const uint64_t page = page_bytes(PageSize::kSystem);
-  const uint64_t file_bytes = (size_bytes + page - 1) / page * page;
-  const auto file = create_memory_file("objd-buffer", file_bytes, PageSize::kSystem);
+  const uint64_t huge_bytes = transparent_page_bytes();
+  const uint64_t unit =
+      pages == PageSize::kSystem && size_bytes >= huge_bytes ? huge_bytes : page_bytes(pages);
+  const uint64_t file_bytes = (size_bytes + unit - 1) / unit * unit;
+  const auto file = create_memory_file("objd-buffer", file_bytes, pages);
   if (!file) return failed(file.error());
-  auto mapping = Mapping::map(file->get(), file_bytes, Mapping::Access::kReadWrite, page);
+  auto mapping = Mapping::map(file->get(), file_bytes, Mapping::Access::kReadWrite, unit);
   if (!mapping) return failed(mapping.error());
   void* const start = mapping->bytes().data();
   ::madvise(start, file_bytes, MADV_HUGEPAGE);
-  const Status status = register_file(client, {file->get(), extent, start}, std::move(*mapping));
+  const Status status =
+      register_file(client, {file->get(), {0, size_bytes}, start}, std::move(*mapping));
   if (status == OBJ_OK) memory = start;
   return status;
+}
+
+Status allocate_buffer(Client& client, uint64_t size_bytes, void*& memory) {
+  if (const Status status = client.require(session::kFeatureBuffers, "obj_alloc()")) return status;
+  if (!BufferExtent{0, size_bytes}.is_valid()) {
+    return fail(OBJ_EINVAL, "obj_alloc: the size must be 1 byte to 1 PiB");
+  }
+  // The kernel's pool may be meant for other programs, unless the arena is from it too.
+  struct statfs arena{};
+  if (size_bytes >= page_bytes(PageSize::kHuge2M) && ::fstatfs(client.arena_file(), &arena) == 0 &&
+      arena.f_type == HUGETLBFS_MAGIC) {
+    const Status status = allocate_on(PageSize::kHuge2M, client, size_bytes, memory);
+    if (status != OBJ_ENOMEM && status != OBJ_ESYSTEM) return status;
+  }
+  return allocate_on(PageSize::kSystem, client, size_bytes, memory);
 }
 
 Status unregister_buffer(Client& client, const RegisteredBuffers::Buffer& buffer) {

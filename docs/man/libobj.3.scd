@@ -327,7 +327,9 @@ A registered buffer is shared memory that objd maps and registers with its RDMA 
 in one, bytes from other nodes arrive there without a copy. libobj finds the buffer by its address. Registering takes time in
 proportion to the size, so keep a few large buffers. A buffer belongs to one client, which may be read-only.
 
-*obj_alloc*() allocates a buffer of zeros that is aligned to a page. A forked child shares it with its parent.
+*obj_alloc*() allocates a buffer of zeros that is aligned to a page. A forked child shares it with its parent. From 2 MiB
+on, it is rounded up to whole huge pages: from the kernel's pool if the arena is too and the pool has room, and else
+transparent ones, as far as the kernel gives them.
 
 *obj_register*() registers _size_bytes_ of the file _fd_, from _offset_ on. The file is a memfd or lies in /dev/shm or
 hugetlbfs, and is open for reading and writing. The caller has that part mapped at _memory_, shared and writable, and must keep

@@ -73,6 +73,7 @@ class BufferTable {
 struct BufferTotals {
   uint64_t buffers = 0;
   uint64_t bytes = 0;
+  uint64_t small_page_bytes = 0;  // of them
   // Since the start. See DestinationCounters for the bytes.
   uint64_t refusals = 0;  // because of a limit
   uint64_t direct_bytes = 0;

@@ -75,6 +75,7 @@ BufferService::BufferService(BufferTable& table, Reactor& reactor, Workers& work
       unmappings_(workers.open(JobKind::kBlocking, kBufferJobsMax)) {}
 
 BufferService::~BufferService() {
+  self_.reset();  // a job that is dropped with its queue may hold the last reference to a buffer
   for (Request& request : requests_) {
     if (request.is_watched) reactor_.unwatch(request.arrival->socket.get(), request);
   }
@@ -169,12 +170,21 @@ void BufferService::adopt(SessionId session, uint32_t number,
 
 std::shared_ptr<RegisteredBuffer> BufferService::share(std::unique_ptr<ClientMemory> memory) {
   descriptors_++;
-  return std::shared_ptr<ClientMemory>(memory.release(),
-                                       [self = std::weak_ptr(self_)](ClientMemory* unused) {
-                                         std::unique_ptr<ClientMemory> owned(unused);
-                                         if (const auto service = self.lock())
-                                           (*service)->release(std::move(owned));
-                                       });
+  const auto on_unused = [self = std::weak_ptr(self_)](ClientMemory* unused) {
+    std::unique_ptr<ClientMemory> owned(unused);
+    if (const auto service = self.lock()) (*service)->release(std::move(owned));
+  };
+  std::shared_ptr<ClientMemory> buffer(memory.release(), on_unused);
+  auto count = [this, buffer] {
+    totals_.small_page_bytes += buffer->small_page_bytes().value_or(0);
+  };
+  if (buffer->small_page_bytes()) {
+    count();
+  } else {
+    // It is a predecessor's, and the pause of the restart does not wait for its pages.
+    unmappings_->post([adopted = buffer.get()] { adopted->populate(); }, std::move(count));
+  }
+  return buffer;
 }
 
 Result<UniqueFd> BufferService::remove(SessionId session, uint32_t number) {
@@ -198,6 +208,7 @@ void BufferService::release(std::unique_ptr<ClientMemory> memory) {
 }
 
 void BufferService::unmap(std::unique_ptr<ClientMemory> memory) {
+  totals_.small_page_bytes -= memory->small_page_bytes().value_or(0);
   auto removal = removals_.extract(memory.get());
   UniqueFd waiter = removal.empty() ? UniqueFd(-1) : std::move(removal.mapped());
   const size_t closed = removal.empty() ? 1 : 2;

@@ -86,7 +86,7 @@ class BufferService {
   Reactor& reactor_;
   const uint64_t bytes_max_;
   DestinationRegistry* cards_ = nullptr;
-  const std::shared_ptr<BufferService*> self_ = std::make_shared<BufferService*>(this);
+  std::shared_ptr<BufferService*> self_ = std::make_shared<BufferService*>(this);
 
   BufferTotals totals_;
   size_t descriptors_ = 0;

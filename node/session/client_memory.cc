@@ -11,12 +11,14 @@
 #include <atomic>
 #include <cerrno>
 #include <csignal>
+#include <fstream>
 #include <mutex>
 #include <system_error>
 #include <utility>
 
 #include "base/os/kernel.hh"
 #include "base/os/memory_file.hh"
+#include "base/os/pages.hh"
 
 namespace obj {
 
@@ -146,25 +148,23 @@ std::expected<std::unique_ptr<ClientMemory>, BufferRefusal> ClientMemory::map(
     UniqueFd file, const session::BufferExtent& extent, bool seals, bool populates) {
   const auto page = check_shared_file(file.get(), extent);
   if (!page) return std::unexpected(page.error());
-  const uint64_t lead_bytes = extent.offset % *page;
-  const uint64_t size_bytes = (lead_bytes + extent.size_bytes + *page - 1) / *page * *page;
-  void* const start = ::mmap(nullptr, size_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file.get(),
-                             static_cast<off_t>(extent.offset - lead_bytes));
-  if (start == MAP_FAILED) return failed_mapping(errno);
-  const std::span pages(static_cast<std::byte*>(start), size_bytes);
+  // The kernel maps a transparent huge page as one only if all of it lies in the mapping.
+  const uint64_t huge_bytes = transparent_page_bytes();
+  const uint64_t unit = extent.size_bytes >= huge_bytes ? std::max(*page, huge_bytes) : *page;
+  const uint64_t lead_bytes = extent.offset % unit;
+  auto mapping = Mapping::map(file.get(), (lead_bytes + extent.size_bytes + unit - 1) / unit * unit,
+                              Mapping::Access::kReadWrite, unit, extent.offset - lead_bytes);
+  if (!mapping) return failed_mapping(mapping.error().system_errno);
+  const std::span<std::byte> pages = mapping->bytes();
   Guard* const guard = take_guard(pages);
-  if (guard == nullptr) {
-    ::munmap(start, size_bytes);
-    return failed_mapping(ENOMEM);
-  }
-  std::unique_ptr<ClientMemory> memory(
-      new ClientMemory(pages.subspan(lead_bytes, extent.size_bytes), pages, *guard));
-  ::madvise(start, size_bytes, MADV_DONTDUMP);
-  ::madvise(start, size_bytes, MADV_HUGEPAGE);
+  if (guard == nullptr) return failed_mapping(ENOMEM);
+  std::unique_ptr<ClientMemory> memory(new ClientMemory(
+      pages.subspan(lead_bytes, extent.size_bytes), std::move(*mapping), *page, *guard));
+  ::madvise(pages.data(), pages.size(), MADV_HUGEPAGE);
   // Not against writers: the daemon's successor must map it again.
   if (seals) ::fcntl(file.get(), F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_SEAL);
   memory->is_sealed_ = seals && (::fcntl(file.get(), F_GET_SEALS) & F_SEAL_SHRINK) != 0;
-  const int error = populates ? advise_in_slices(pages, MADV_POPULATE_WRITE) : 0;
+  const int error = populates ? memory->populate() : 0;
   if (error != 0) return failed_mapping(error);
   struct stat status{};
   if (::fstat(file.get(), &status) != 0) return failed_mapping(errno);
@@ -177,8 +177,25 @@ std::expected<std::unique_ptr<ClientMemory>, BufferRefusal> ClientMemory::map(
 ClientMemory::~ClientMemory() {
   guard_.start = nullptr;
   guard_.is_taken = false;
-  advise_in_slices(pages_, MADV_DONTNEED);
-  ::munmap(pages_.data(), pages_.size());
+  advise_in_slices(mapping_.bytes(), MADV_DONTNEED);
+}
+
+// The rest of the mapping may be a hole, or lie beyond the file's end.
+int ClientMemory::populate() {
+  const size_t size_bytes = bytes().size();
+  const size_t lead_bytes = reinterpret_cast<uintptr_t>(bytes().data()) % file_page_bytes_;
+  const int error =
+      advise_in_slices({bytes().data() - lead_bytes, lead_bytes + size_bytes}, MADV_POPULATE_WRITE);
+  if (error != 0) return error;
+  uint64_t huge_bytes = 0;
+  if (file_page_bytes_ > page_bytes(PageSize::kSystem)) {
+    huge_bytes = size_bytes;
+  } else if (size_bytes >= transparent_page_bytes()) {
+    std::ifstream smaps("/proc/self/smaps");
+    huge_bytes = transparent_bytes_in(smaps, mapping_.bytes());
+  }
+  small_page_bytes_ = size_bytes - std::min<uint64_t>(size_bytes, huge_bytes);
+  return 0;
 }
 
 // A card goes on writing to pages that the file has lost, and nothing faults.

@@ -7,9 +7,12 @@
 #include <cstdint>
 #include <expected>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
+#include <utility>
 
+#include "base/os/mapping.hh"
 #include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "node/base/buffer_table.hh"
@@ -24,7 +27,7 @@ struct BufferRefusal {
 // The first one installs a handler of SIGBUS for the process. A fault in the mapping puts private
 // memory in its place, and the access goes on there. All other faults go to the handler before it.
 //
-// Threads: map() and the destructor block, and may run on any thread.
+// Threads: map(), populate() and the destructor block, and may run on any thread.
 class ClientMemory final : public RegisteredBuffer {
  public:
   // The limit for one process. Each buffer is a mapping, and vm.max_map_count is 65,530 by default.
@@ -36,6 +39,11 @@ class ClientMemory final : public RegisteredBuffer {
       UniqueFd file, const session::BufferExtent& extent, bool seals, bool populates = true);
   ~ClientMemory() override;
 
+  // Maps all pages, and finds out their size. Returns 0 or an errno.
+  int populate();
+  // How much of it lies on the system's small pages. It is empty until populate() has succeeded.
+  std::optional<uint64_t> small_page_bytes() const { return small_page_bytes_; }
+
   bool is_intact() const override;
   const UniqueFd& file() const { return file_; }
   session::BufferExtent extent() const { return {end_offset_ - bytes().size(), bytes().size()}; }
@@ -44,10 +52,15 @@ class ClientMemory final : public RegisteredBuffer {
   struct Guard;
 
  private:
-  ClientMemory(std::span<std::byte> bytes, std::span<std::byte> pages, Guard& guard)
-      : RegisteredBuffer(bytes), pages_(pages), guard_(guard) {}
+  ClientMemory(std::span<std::byte> bytes, Mapping mapping, uint64_t file_page_bytes, Guard& guard)
+      : RegisteredBuffer(bytes),
+        mapping_(std::move(mapping)),
+        file_page_bytes_(file_page_bytes),
+        guard_(guard) {}
 
-  const std::span<std::byte> pages_;  // the whole mapping
+  const Mapping mapping_;
+  const uint64_t file_page_bytes_;
+  std::optional<uint64_t> small_page_bytes_;
   Guard& guard_;
   UniqueFd file_{-1};
   bool is_sealed_ = false;

@@ -239,6 +239,7 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
                {{"count", sources.buffers.buffers},
                 {"bytes", sources.buffers.bytes},
                 {"bytes_max", sources.config.registered_bytes_max},
+                {"small_page_bytes", sources.buffers.small_page_bytes},
                 {"refusals", sources.buffers.refusals},
                 {"disk_direct_bytes", sources.buffers.disk_direct_bytes},
                 {"rdma_direct_bytes", sources.buffers.direct_bytes},

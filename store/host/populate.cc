@@ -26,8 +26,9 @@ class Work {
     while (!has_failed_.load()) {
       const size_t start = next_.fetch_add(slice_bytes_);
       if (start >= memory_.size()) return;
-      const size_t size_bytes = std::min(slice_bytes_, memory_.size() - start);
-      const auto populated = populate_pages(memory_.subspan(start, size_bytes), options_.collapse);
+      const auto slice = memory_.subspan(start, std::min(slice_bytes_, memory_.size() - start));
+      if (options_.collapse) collapse_pages(slice);
+      const auto populated = populate_pages(slice);
       if (!populated && !has_failed_.exchange(true)) result_ = populated;
     }
   }

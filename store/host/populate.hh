@@ -11,7 +11,7 @@
 namespace obj {
 
 struct PopulateOptions {
-  bool collapse = false;  // see populate_pages()
+  bool collapse = false;  // see collapse_pages()
 };
 
 // Does what populate_pages() does, with as many threads as the machine has CPUs; they are gone on

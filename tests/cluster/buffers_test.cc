@@ -87,6 +87,21 @@ TEST(Buffers, are_counted_until_they_are_freed_or_their_client_closes) {
   EXPECT_TRUE(has_none_soon(client));
 }
 
+TEST(Buffers, get_huge_pages_as_the_arena_does_and_their_small_ones_are_counted) {
+  const ObjdProcess objd(Flags{"--huge-pages", "transparent"});
+  const Client client = objd.open();
+  void* const tiny = allocate(client, 5000);
+  EXPECT_EQ(registered(client, "small_page_bytes"), 5000U);
+  EXPECT_THAT(obj_free(client.get(), tiny), Gives(OBJ_OK));
+  const OwnFile own;
+  ASSERT_EQ(::madvise(own.bytes, kBytes, MADV_NOHUGEPAGE), 0);
+  ASSERT_THAT(own.register_with(client), Gives(OBJ_OK));
+  EXPECT_EQ(registered(client, "small_page_bytes"), kBytes);
+  if (status_of(client).at("arena").at("small_page_bytes") != 0) return;
+  allocate(client, 2 * kMiB + 5000);  // it ends within a huge page
+  EXPECT_EQ(registered(client, "small_page_bytes"), kBytes);
+}
+
 TEST(Buffers, beyond_the_limit_are_refused_with_its_name) {
   const ObjdProcess objd(Flags{"--registered-memory-max", "8M"});
   const Client client = objd.open();

@@ -124,6 +124,7 @@ def test_a_restart_keeps_all_that_a_client_has(start, has_storage):
             (each.name, each.version, each.scope) for each in entries]
         status = daemon.report("status", "--audit")
         assert status["pid"] == daemon.process.pid and status["buffers"]["bytes"] == MIB
+        wait_until(lambda: daemon.report("status")["buffers"]["small_page_bytes"] == MIB)
         assert daemon.report("stat", "name:a")["owner_pins"] == 1
         assert losses.read() is None
         draft.data[:] = b"data"

@@ -295,6 +295,17 @@ TEST(Examination, warns_of_any_small_page_only_with_verbs) {
   expect(check_huge_pages(facts), Verdict::kWarning, "2 MiB", "hugepages");
 }
 
+TEST(Examination, shows_small_pages_of_buffers_and_warns_of_them_with_verbs) {
+  MachineFacts facts = healthy();
+  EXPECT_TRUE(check_buffer_pages(facts).empty());
+  facts.buffer_small_page_bytes = kGiB;
+  expect(check_buffer_pages(facts).at(0), Verdict::kOk, "1 GiB", "");
+  facts.transport_in_use = "verbs over mlx5_0:1";
+  expect(check_buffer_pages(facts).at(0), Verdict::kWarning, "obj_alloc()", "echo 2560 ");
+  facts.buffer_small_page_bytes = 4096;
+  expect(check_buffer_pages(facts).at(0), Verdict::kOk, "4 KiB", "");
+}
+
 TEST(Examination, shows_the_numa_placement_and_what_failed_of_it) {
   MachineFacts facts = healthy();
   facts.numa = "the arena prefers NUMA node 1";

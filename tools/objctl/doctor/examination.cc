@@ -73,6 +73,7 @@ std::vector<Finding> examine(const MachineFacts& facts) {
   std::vector<Finding> findings = {check_daemon(facts),        check_memory(facts),
                                    check_huge_pages(facts),    check_locked_memory(facts),
                                    check_shared_memory(facts), check_io_uring(facts)};
+  std::ranges::move(check_buffer_pages(facts), std::back_inserter(findings));
   std::ranges::move(check_numa(facts), std::back_inserter(findings));
   std::ranges::move(check_storage(facts), std::back_inserter(findings));
   std::ranges::move(check_rdma(facts), std::back_inserter(findings));

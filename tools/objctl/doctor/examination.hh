@@ -49,6 +49,7 @@ std::string examination_json(const std::vector<Finding>& findings);
 Finding check_daemon(const MachineFacts& facts);
 Finding check_memory(const MachineFacts& facts);
 Finding check_huge_pages(const MachineFacts& facts);
+std::vector<Finding> check_buffer_pages(const MachineFacts& facts);  // empty without small ones
 std::vector<Finding> check_numa(const MachineFacts& facts);  // empty unless an objd reports it
 Finding check_locked_memory(const MachineFacts& facts);
 Finding check_shared_memory(const MachineFacts& facts);

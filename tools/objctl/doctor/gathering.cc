@@ -195,6 +195,8 @@ void gather_daemon(const Json& status, MachineFacts& facts) {
   facts.arena_bytes = as_count(field(arena, "capacity_bytes")).value_or(0);
   if (field(arena, "pages").is_string()) facts.arena_pages = as_text(field(arena, "pages"));
   facts.small_page_bytes = as_count(field(arena, "small_page_bytes")).value_or(0);
+  facts.buffer_small_page_bytes =
+      as_count(field(field(status, "buffers"), "small_page_bytes")).value_or(0);
   if (field(arena, "numa").is_string()) facts.numa = as_text(field(arena, "numa"));
   const Json& numa_warning = field(arena, "numa_warning");
   if (numa_warning.is_string()) facts.numa_warning = as_text(numa_warning);

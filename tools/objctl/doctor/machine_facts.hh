@@ -85,11 +85,12 @@ struct MachineFacts {
   std::string daemon_absent;     // why none answers; empty: one does
   bool is_daemon_there = false;  // something has the socket, though it does not answer us
   std::optional<SocketRefusal> refusal;
-  std::string arena_pages;        // what the running one's arena is made of; empty: unknown
-  uint64_t arena_bytes = 0;       // of the running one, or of the one that is planned
-  uint64_t small_page_bytes = 0;  // of the running one's arena
-  std::string numa;               // its NUMA placement; empty: unknown
-  std::string numa_warning;       // what of that could not be done
+  std::string arena_pages;               // what the running one's arena is made of; empty: unknown
+  uint64_t arena_bytes = 0;              // of the running one, or of the one that is planned
+  uint64_t small_page_bytes = 0;         // of the running one's arena
+  uint64_t buffer_small_page_bytes = 0;  // of its clients' registered buffers
+  std::string numa;                      // its NUMA placement; empty: unknown
+  std::string numa_warning;              // what of that could not be done
 
   // Memory.
   uint64_t memory_bytes = 0;  // the machine's, or what its cgroup leaves objd

@@ -111,6 +111,23 @@ Finding check_huge_pages(const MachineFacts& facts) {
   return is_known ? huge_pages_of_running(facts) : huge_pages_of_planned(facts);
 }
 
+std::vector<Finding> check_buffer_pages(const MachineFacts& facts) {
+  if (facts.buffer_small_page_bytes == 0) return {};
+  const std::string text =
+      human_size(facts.buffer_small_page_bytes) + " of the registered buffers is on 4 KiB pages";
+  // Less than a huge page fills no card's tables.
+  if (facts.buffer_small_page_bytes < kHugePageBytes ||
+      !facts.transport_in_use.starts_with("verbs")) {
+    return {{"buffer_pages", Verdict::kOk, text, ""}};
+  }
+  return {{"buffer_pages", Verdict::kWarning,
+           text + ", which take 512 times as many entries in the RDMA card's tables; use "
+                  "obj_alloc() for 2 MiB or more, or register huge pages",
+           fmt::format("echo {} > /sys/kernel/mm/hugepages/hugepages-2048kB/nr_overcommit_hugepages"
+                       "   # if obj_alloc() gets none; then stop and start objd",
+                       huge_pages_for(facts.arena_bytes + facts.buffer_small_page_bytes))}};
+}
+
 std::vector<Finding> check_numa(const MachineFacts& facts) {
   if (facts.numa.empty()) return {};
   if (facts.numa_warning.empty()) return {{"numa", Verdict::kOk, facts.numa, ""}};

@@ -114,10 +114,11 @@ constexpr std::array<FieldMetric, 23> kCounterMetrics = {{
     {"restore_failures", "objd_restore_failures_total", "Those of them that failed."},
 }};
 
-constexpr std::array<FieldMetric, 8> kBufferMetrics = {{
+constexpr std::array<FieldMetric, 9> kBufferMetrics = {{
     {"count", "objd_buffers", "Registered buffers of all clients."},
     {"bytes", "objd_buffers_bytes", "Their size."},
     {"bytes_max", "objd_buffers_bytes_max", "Its limit, registered_memory_max."},
+    {"small_page_bytes", "objd_buffers_small_page_bytes", "Their part that is not on huge pages."},
     {"refusals", "objd_buffers_refusals_total", "Buffers that were refused because of a limit."},
     {"disk_direct_bytes", "objd_buffers_disk_direct_bytes_total",
      "Bytes of ranges that a disk of this node wrote to their destinations."},
