@@ -85,7 +85,7 @@ MultiGet::MultiGet(Client& client, const GetMany& call, Caller caller)
       client_(client),
       views_(call.views),
       statuses_(call.statuses),
-      is_poll_(call.timeout_ms == 0),
+      timeout_ms_(call.timeout_ms),
       if_exists_((call.flags & OBJ_GET_IF_EXISTS) != 0),
       caller_(caller) {
   targets_.reserve(views_.size());
@@ -94,7 +94,7 @@ MultiGet::MultiGet(Client& client, const GetMany& call, Caller caller)
   std::ranges::fill(views_, obj_view{});
   // A call that waits holds no view: see "Admission" in docs/internals/memory.md. Hits are the
   // first to get pin cells.
-  if (!view_hits() && !is_poll_) {
+  if (!view_hits() && !is_poll()) {
     for (size_t i = 0; i < views_.size(); i++) {
       if (client_.reader().release(views_[i])) add_member(i);
     }
@@ -150,13 +150,10 @@ uint32_t MultiGet::tags_together() const {
 
 void MultiGet::choose_form(const Room& room) {
   const bool is_short =
-      is_poll_ || members_.size() <= std::min(room.tags, session::kMoreRequestsMax);
+      is_poll() || members_.size() <= std::min(room.tags, session::kMoreRequestsMax);
   step_ = is_short ? Step::kGet : Step::kAdd;
   call_ = is_short ? 0 : next_batch_number();
-  note_time();
 }
-
-void MultiGet::note_time() { is_late_ = !is_poll_ && monotonic_ns() >= deadline_ns(); }
 
 std::optional<size_t> MultiGet::next(const Room& room, Order& order) {
   if (step_ == Step::kChoose) choose_form(room);
@@ -171,7 +168,7 @@ std::optional<size_t> MultiGet::next(const Room& room, Order& order) {
   if (in_flight > 0) return std::nullopt;
   order.kind = Order::Kind::kCallWait;
   order.deadline_ns = deadline_ns();
-  note_time();
+  order.timeout_ms = timeout_ms_;
   return 0;
 }
 
@@ -184,10 +181,11 @@ void MultiGet::name(const Member& member, Order& order) const {
 size_t MultiGet::next_get(Order& order) {
   const size_t place = asked_++;
   const Member& member = members_[place];
-  const bool is_short = call_ == 0 && !is_poll_;
+  const bool is_short = call_ == 0 && !is_poll();
   order.kind = Order::Kind::kGet;
   name(member, order);
   order.deadline_ns = is_short ? deadline_ns() : 0;
+  order.timeout_ms = is_short ? timeout_ms_ : 0;
   order.pin_cell = member.pin_cell;
   order.more = is_short && asked_ < members_.size();
   order.member = call_ == 0 ? 0 : static_cast<uint32_t>(place);
@@ -208,11 +206,9 @@ void MultiGet::on_end(size_t entry, Operation& operation) {
     return;
   }
   client_.reader().put_back(member.pin_cell);
-  // "Not found" promises that no node has the object.
-  const Status status = status_of(operation);
-  statuses_[member.index] = is_late_ && status == OBJ_ENOTFOUND ? OBJ_ETIMEOUT : status;
+  statuses_[member.index] = status_of(operation);
   // Among many objects, a bare timeout or miss says no more than its status.
-  const int weight_min = cause_ ? weight_of(*cause_) + 1 : int{views_.size() > 1 || is_late_};
+  const int weight_min = cause_ ? weight_of(*cause_) + 1 : int{views_.size() > 1};
   if (weight_of(operation) >= weight_min) cause_ = std::move(operation);
 }
 

@@ -57,11 +57,11 @@ class MultiGet final : public Batch {
     std::optional<session::Completion> pinned{};
   };
 
+  bool is_poll() const { return timeout_ms_ == 0; }
   bool view_hits();
   void add_member(size_t index);
   bool try_view(size_t index);
   void choose_form(const Room& room);
-  void note_time();
   void name(const Member& member, Order& order) const;
   size_t next_get(Order& order);
   Status report() const;
@@ -73,7 +73,7 @@ class MultiGet final : public Batch {
   std::vector<std::optional<Ticket>> targets_;
   const std::span<obj_view> views_;
   const std::span<int> statuses_;
-  const bool is_poll_;
+  const int32_t timeout_ms_;
   const bool if_exists_;
   const Caller caller_;
   std::vector<Member> members_;  // the entries that objd is asked for
@@ -81,7 +81,6 @@ class MultiGet final : public Batch {
   uint32_t call_ = 0;  // of the long form
   size_t added_ = 0;
   size_t asked_ = 0;
-  bool is_late_ = false;  // the time was up before objd could ask other nodes
   bool lacks_pins_ = false;
   bool has_failed_read_ = false;    // of the fallback file; the thread has its message
   std::optional<Operation> cause_;  // the failed get that tells the user most

@@ -42,6 +42,9 @@ class GetBatchTest : public testing::Test {
 
   // Only polls are answered here: nothing is on this node.
   std::optional<Completion> answer(const Request& request) {
+    const bool waits = request.op == RequestOp::kCallWait ||
+                       (request.op == RequestOp::kGet && request.get.call == 0);
+    if (waits && request.get.timeout_ms == 0) polls_++;
     if (request.op != RequestOp::kGet || request.get.call != 0) return std::nullopt;
     if (request.get.timeout_ms != 0 && !times_out_) return std::nullopt;
     Completion completion{};
@@ -77,6 +80,7 @@ class GetBatchTest : public testing::Test {
   }
 
   std::atomic<bool> times_out_{false};  // every get does, at once
+  std::atomic<int> polls_{0};
   FakeDaemon daemon_{kSizes};
   ClientHandle client_;
   std::vector<obj_id> ids_;
@@ -106,16 +110,20 @@ TEST_F(GetBatchTest, waits_as_one_call_with_one_request_and_no_view) {
 }
 
 // A busy machine may let the caller go on only when its time is up.
-TEST_F(GetBatchTest, whose_time_is_up_before_it_could_ask_says_that_it_timed_out) {
-  ids_.assign(1, id_named("one"));
-  views_.assign(1, {});
-  statuses_.assign(1, 77);
-  auto batch = std::make_unique<client::MultiGet>(
-      *client_, client::GetMany{ids_, {}, 1, 0, views_, statuses_},
-      client::MultiGet::Caller::kBlocks);
-  std::this_thread::sleep_for(std::chrono::milliseconds(2));
-  EXPECT_EQ(client::run_batch(*client_, std::move(batch)), OBJ_ETIMEOUT);
-  EXPECT_THAT(statuses_, Each(OBJ_ETIMEOUT));
+TEST_F(GetBatchTest, whose_time_is_up_before_it_could_ask_still_asks_other_nodes) {
+  add_elsewhere(id_named("0"));
+  for (const size_t count : {1U, 50U}) {  // the short form and the long one
+    ids_.assign(count, id_named("0"));
+    views_.assign(count, {});
+    statuses_.assign(count, 77);
+    auto batch = std::make_unique<client::MultiGet>(
+        *client_, client::GetMany{ids_, {}, 1, 0, views_, statuses_},
+        client::MultiGet::Caller::kBlocks);
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    EXPECT_EQ(client::run_batch(*client_, std::move(batch)), OBJ_OK);
+    EXPECT_EQ(obj_release_many(client_.get(), views_.data(), count), OBJ_OK);
+  }
+  EXPECT_EQ(polls_, 0);
   expect_nothing_held();
 }
 
@@ -167,8 +175,8 @@ TEST_F(GetBatchTest, waiting_calls_leave_tags_for_the_put_that_they_wait_for) {
   int status = 77;
   obj_request* brief = nullptr;
   ASSERT_EQ(obj_get_many_async(client_.get(), &absent, 1, 20, 0, &view, &status, &brief), OBJ_OK);
-  EXPECT_EQ(obj_wait_all(client_.get(), &brief, 1, 8000, nullptr), OBJ_ETIMEOUT);
-  EXPECT_EQ(status, OBJ_ETIMEOUT);
+  EXPECT_EQ(obj_wait_all(client_.get(), &brief, 1, 8000, nullptr), OBJ_ENOTFOUND);
+  EXPECT_EQ(status, OBJ_ENOTFOUND);
   ASSERT_EQ(put(client_, id, "bytes", {}, 1000), OBJ_OK) << obj_last_error();
   EXPECT_EQ(obj_wait_all(client_.get(), requests.data(), requests.size(), OBJ_FOREVER, nullptr),
             OBJ_OK);
