@@ -2,6 +2,7 @@
 #include "base/attributes.hh"
 
 #include <array>
+#include <cstring>
 
 #include "base/check.hh"
 #include "base/object_id.hh"
@@ -104,9 +105,15 @@ AttributesRef without_extensions(const AttributesRef& attributes) {
 void encode_attributes(const AttributesRef& attributes, ByteWriter& out) {
   if (!attributes) return;
   OBJ_CHECK(attributes->is_valid());
-  out.choice(attributes->retention).flag(attributes->is_exclusive).u8(attributes->replicas);
-  out.u8(static_cast<uint8_t>(extensions_bytes(*attributes)));
-  out.u64(attributes->scope).u64(attributes->ttl_ms);
+  // One append for the fixed fields, because an empty writer would grow for each of them.
+  const uint8_t bytes[] = {static_cast<uint8_t>(attributes->retention), attributes->is_exclusive,
+                           attributes->replicas,
+                           static_cast<uint8_t>(extensions_bytes(*attributes))};
+  std::array<std::byte, kAttributesFixedBytes> fixed{};
+  std::memcpy(fixed.data(), bytes, sizeof bytes);
+  std::memcpy(&fixed[4], &attributes->scope, sizeof attributes->scope);
+  std::memcpy(&fixed[12], &attributes->ttl_ms, sizeof attributes->ttl_ms);
+  out.raw(fixed);
   if (attributes->is_durable) out.u8(kDurableExtension).u8(0);
   if (attributes->owner != kNoUser)
     out.u8(kOwnerExtension).u8(sizeof(UserId)).u32(attributes->owner);

@@ -11,6 +11,7 @@
 #include <set>
 #include <utility>
 
+#include "base/check.hh"
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
 
@@ -45,17 +46,16 @@ class OpenRequests {
 
   uint64_t add(Request request, uint64_t deadline_ns, uint64_t due_ns = kForeverNs) {
     due_ns = std::min(due_ns, deadline_ns);
-    entries_.emplace_hint(entries_.end(), ++last_tag_,
-                          Entry{std::move(request), deadline_ns, due_ns});
-    by_due_.emplace_hint(by_due_.end(), due_ns, last_tag_);
+    const auto due = by_due_.emplace_hint(by_due_.end(), due_ns, ++last_tag_);
+    entries_.emplace_hint(entries_.end(), last_tag_, Entry{std::move(request), deadline_ns, due});
     timer_.fire_by(due_ns);
     return last_tag_;
   }
   Request take(uint64_t tag) {
-    Request request = std::move(at(tag));
-    by_due_.erase({entries_.at(tag).due_ns, tag});
-    entries_.erase(tag);
-    return request;
+    auto taken = entries_.extract(tag);
+    OBJ_CHECK(!taken.empty());
+    by_due_.erase(taken.mapped().due);
+    return std::move(taken.mapped().request);
   }
   // Gives the request a new tag, so that answers to its earlier sends no longer count.
   uint64_t retag(uint64_t tag) {
@@ -83,23 +83,27 @@ class OpenRequests {
   // kForeverNs: it only waits for its answer.
   void set_due(uint64_t tag, uint64_t due_ns) {
     Entry& entry = entries_.at(tag);
-    auto place = by_due_.extract({entry.due_ns, tag});
-    place.value().first = entry.due_ns = std::min(due_ns, entry.deadline_ns);
-    by_due_.insert(std::move(place));
-    timer_.fire_by(entry.due_ns);
+    due_ns = std::min(due_ns, entry.deadline_ns);
+    if (due_ns != entry.due->first) {
+      auto place = by_due_.extract(entry.due);
+      place.value().first = due_ns;
+      entry.due = by_due_.insert(std::move(place)).position;
+    }
+    timer_.fire_by(due_ns);
   }
   // The connection is new, so the requests that only wait for their answer are due.
   void resend_all() {
     for (const auto& [tag, entry] : entries_) {
-      if (entry.due_ns == entry.deadline_ns) set_due(tag, 0);
+      if (entry.due->first == entry.deadline_ns) set_due(tag, 0);
     }
   }
 
  private:
+  using ByDue = std::set<std::pair<uint64_t, uint64_t>>;  // {due, tag}
   struct Entry {
     Request request;
     uint64_t deadline_ns;
-    uint64_t due_ns;
+    ByDue::iterator due;
   };
 
   void run(uint64_t now_ns) {
@@ -114,7 +118,7 @@ class OpenRequests {
   Timer timer_;
   uint64_t last_tag_ = 0;
   std::map<uint64_t, Entry> entries_;
-  std::set<std::pair<uint64_t, uint64_t>> by_due_;  // {due, tag}
+  ByDue by_due_;
 };
 
 }  // namespace obj
