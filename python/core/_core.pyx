@@ -32,6 +32,8 @@ from objd import _errors
 
 cdef extern from "Python.h":
     const char* PyUnicode_AsUTF8AndSize(object, Py_ssize_t*)
+    object PyType_GenericAlloc(type, Py_ssize_t)
+    int PyObject_GenericSetAttr(object, object, object) except -1
     object PyMemoryView_FromObject(object)
     void* PyMem_Calloc(size_t, size_t)
     Py_ssize_t Py_REFCNT(PyObject*)

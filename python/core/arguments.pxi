@@ -9,7 +9,7 @@ cdef class Id:
     cdef obj_id value
 
     def __cinit__(self, raw):
-        cdef bytes copy = memoryview(raw).tobytes()
+        cdef bytes copy = raw if type(raw) is bytes else memoryview(raw).tobytes()
         if len(copy) != OBJ_ID_BYTES:
             raise ValueError(f"an id has 16 bytes, not {len(copy)}; for a name, use Id.from_name()")
         memcpy(self.value.bytes, <const char*>copy, OBJ_ID_BYTES)
@@ -59,7 +59,7 @@ cdef class Id:
 
 
 cdef Id wrap_id(const obj_id* value):
-    return Id(PyBytes_FromStringAndSize(<const char*>value.bytes, OBJ_ID_BYTES))
+    return Id.__new__(Id, PyBytes_FromStringAndSize(<const char*>value.bytes, OBJ_ID_BYTES))
 
 
 cdef int to_id(key, obj_id* value) except -1:

@@ -26,6 +26,7 @@ cdef class Call(Request):
     cdef int* statuses
     cdef obj_view* views
     cdef obj_put_entry* entries
+    cdef obj_put_options* options
     cdef iovec* parts
     cdef list results
     cdef bint is_cancelled
@@ -38,6 +39,7 @@ cdef class Call(Request):
         PyMem_Free(self.statuses)
         PyMem_Free(self.views)
         PyMem_Free(self.entries)
+        PyMem_Free(self.options)
         PyMem_Free(self.parts)
 
     def take_results(self):
@@ -123,29 +125,41 @@ cdef Call new_call(CallKind kind, tuple keys, timeout):
     return call
 
 
-def put_call(tuple keys not None, list objects not None, timeout):
-    """`objects` has the parts, the metadata and the PutOptions for each key."""
+def put_call(tuple keys not None, list objects not None, timeout, PutOptions options not None):
+    """`objects` has the parts and the metadata for each key. `options` has no name."""
     cdef Call call = new_call(PUT_CALL, keys, timeout)
-    cdef list borrowed = [([contiguous(part) for part in parts], metadata, options)
-                          for _, (parts, metadata, options) in zip(keys, objects, strict=True)]
-    cdef list views
-    cdef bytes text
-    cdef PutOptions how
+    cdef list parts, borrowed = [options]
+    cdef bytes metadata, name
     cdef Py_buffer buffer
+    cdef size_t index, part_count = 0
+    for index in range(call.count):
+        parts, metadata = objects[index]
+        part_count += len(parts)
     call.borrowed = borrowed
     call.entries = <obj_put_entry*>allocate(call.count, sizeof(obj_put_entry))
-    call.parts = <iovec*>allocate(sum([len(each[0]) for each in borrowed]), sizeof(iovec))
-    cdef obj_put_entry* entry = call.entries
+    call.options = <obj_put_options*>allocate(call.count, sizeof(obj_put_options))
+    call.parts = <iovec*>allocate(part_count, sizeof(iovec))
+    cdef obj_put_entry* entry
     cdef iovec* part_slot = call.parts
-    for views, text, how in borrowed:
-        entry.id = <obj_id*><char*>call.ids + (entry - call.entries)
+    for index in range(call.count):
+        parts, metadata = objects[index]
+        borrowed.append(metadata)
+        entry = &call.entries[index]
+        entry.id = <obj_id*><char*>call.ids + index
         entry.parts = part_slot
-        entry.part_count = len(views)
-        entry.metadata = <const char*>text
-        entry.metadata_bytes = len(text)
-        entry.options = &how.value
-        entry += 1
-        for view in views:
+        entry.part_count = len(parts)
+        entry.metadata = <const char*>metadata
+        entry.metadata_bytes = len(metadata)
+        entry.options = &options.value  # libobj encodes options once if entries share them
+        if isinstance(keys[index], str):
+            name = to_stored_name(keys[index])
+            borrowed.append(name)
+            call.options[index] = options.value
+            call.options[index].name = name
+            entry.options = &call.options[index]
+        for part in parts:
+            view = part if type(part) is bytes else contiguous(part)
+            borrowed.append(view)
             locate_bytes(view, &buffer)
             part_slot.iov_base = buffer.buf
             part_slot.iov_len = buffer.len
@@ -172,13 +186,15 @@ def wait_call(key, timeout):
 @cython.final
 @cython.no_gc
 cdef class LookupCall(Call):
-    """Its results are those of look_up()."""
+    """Its results are a `presence` for each key."""
 
+    cdef type presence
     cdef bytearray answers  # of struct obj_presence
     cdef bytearray versions  # of uint64_t
 
-    def __init__(self, tuple keys not None, timeout):
+    def __init__(self, tuple keys not None, timeout, type presence not None):
         self.kind = OTHER_CALL
+        self.presence = presence
         self.count = len(keys)
         self.timeout_ms = to_ms(timeout)
         self.ids = to_ids(keys)
@@ -199,8 +215,8 @@ cdef class LookupCall(Call):
         return 0
 
     cdef list collect_results(self, Session session, borrowed):
-        return presences(<obj_presence*><char*>self.answers, <uint64_t*><char*>self.versions,
-                         self.count)
+        return presences(self.presence, <obj_presence*><char*>self.answers,
+                         <uint64_t*><char*>self.versions, self.count)
 
 
 @cython.final
@@ -240,9 +256,8 @@ def status_name(int status):
 
 
 cdef int note_scopes(Client client, Call call) except -1:
-    if call.kind == PUT_CALL:
-        for _, _, options in call.borrowed:
-            client.note_scope(options)
+    if call.kind == PUT_CALL and call.count > 0:
+        client.note_scope(call.borrowed[0])
     return 0
 
 

@@ -21,6 +21,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_REPLACE
         OBJ_PUT_VISIBLE
         OBJ_PUT_IF_VERSION
+        OBJ_PLACE_NOWHERE
         OBJ_DRAIN_EVICT
         OBJ_CLUSTER
         OBJ_ALL_NAMES

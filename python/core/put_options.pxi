@@ -12,6 +12,15 @@ cdef bytes to_c_text(text, str what):
     return str.encode(text, "utf-8", "surrogateescape")
 
 
+cdef bytes to_stored_name(key):
+    cdef bytes name = to_c_text(key, "a name")
+    if len(name) > OBJ_NAME_BYTES_MAX:
+        raise ValueError(f"the name has {len(name)} bytes, and at most {OBJ_NAME_BYTES_MAX} are "
+                         "stored: shorten it, or pass objd.Id.from_name(name) to store the object "
+                         "without its name")
+    return name
+
+
 cdef uint64_t to_version(version) except? 0:
     version = PyNumber_Index(version)
     if version < 0 or version.bit_length() > 64:
@@ -55,7 +64,8 @@ cdef class PutOptions:
             self.scope = to_c_text(scope, "the name of a scope")
             self.value.scope = self.scope
         if isinstance(key, str):
-            self.set_name(key)
+            self.name = to_stored_name(key)
+            self.value.name = self.name
 
     cdef int set_retention(self, bint keep, bint cache, replicas) except -1:
         replicas = PyNumber_Index(replicas)
@@ -68,15 +78,6 @@ cdef class PutOptions:
             self.value.flags |= OBJ_PUT_KEEP
         if cache:
             self.value.flags |= OBJ_PUT_CACHE
-        return 0
-
-    cdef int set_name(self, key) except -1:
-        self.name = to_c_text(key, "a name")
-        if len(self.name) > OBJ_NAME_BYTES_MAX:
-            raise ValueError(f"the name has {len(self.name)} bytes, and at most "
-                             f"{OBJ_NAME_BYTES_MAX} are stored: shorten it, or pass "
-                             "objd.Id.from_name(name) to store the object without its name")
-        self.value.name = self.name
         return 0
 
     cdef bint has_slow_seal(self):

@@ -79,8 +79,13 @@ def make_ticket(Client client not None, key):
     return wrap_ticket(&ticket)
 
 
-def look_up(Client client not None, tuple keys not None, timeout):
-    """Returns the enum obj_place, the two sizes and the version for each key.
+# By enum obj_place.
+cdef tuple PLACES = ("unknown", "nowhere", "creating", "local memory", "local storage",
+                     "remote memory", "remote storage", "shared storage")
+
+
+def look_up(Client client not None, tuple keys not None, timeout, type presence not None):
+    """Returns a `presence` for each key, and whether any may be unknown.
 
     It does not run signal handlers. An objd that knows no versions gives 0 for each.
     """
@@ -100,10 +105,24 @@ def look_up(Client client not None, tuple keys not None, timeout):
             status = obj_lookup(session.client, ids, count, timeout_ms, found)
     if status != OBJ_OK and status != OBJ_ETIMEOUT:
         raise failure(status, None)
-    return presences(found, versions, count)
+    return presences(presence, found, versions, count), status != OBJ_OK
 
 
-cdef list presences(const obj_presence* found, const uint64_t* versions, size_t count):
+cdef list presences(type presence, const obj_presence* found, const uint64_t* versions,
+                    size_t count):
+    """Fills the slots of objd.Presence, whose constructor would take most of a lookup's time."""
     cdef size_t index
-    return [(found[index].place, found[index].data_bytes, found[index].metadata_bytes,
-             versions[index]) for index in range(count)]
+    cdef list results = []
+    nowhere = None  # it is immutable, so the absent keys share one
+    for index in range(count):
+        each = nowhere if found[index].place == OBJ_PLACE_NOWHERE else None
+        if each is None:
+            each = PyType_GenericAlloc(presence, 0)
+            PyObject_GenericSetAttr(each, "place", PLACES[found[index].place])
+            PyObject_GenericSetAttr(each, "size", found[index].data_bytes)
+            PyObject_GenericSetAttr(each, "metadata_size", found[index].metadata_bytes)
+            PyObject_GenericSetAttr(each, "version", versions[index])
+            if found[index].place == OBJ_PLACE_NOWHERE:
+                nowhere = each
+        results.append(each)
+    return results

@@ -99,11 +99,11 @@ class AsyncStore:
     async def lookup(self, keys: Iterable[_GetKey],
                      timeout: float | None = 10.0) -> list[_lookup.Presence]:
         """Like Store.lookup()."""
-        call = _core.LookupCall(_batches.several(keys), timeout)
+        call = _core.LookupCall(_batches.several(keys), timeout, _lookup.Presence)
         await _awaiting.run(self._store, [call])
         if call.status not in (_errors.OK, _errors.TIMEOUT):
             raise _errors.from_status(call.status, call.message, None)
-        return _lookup.presences(call.take_results())
+        return call.take_results()
 
     async def read_range(self, key: str | Id, offset: int, size: int | None,
                          timeout: _Timeout = ..., *, if_exists: bool = False,

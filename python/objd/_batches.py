@@ -166,12 +166,13 @@ def _pin_batch(client: Client, keys: _Keys, slots: list[Slot], batch: range,
     while True:
         message = _fill(client, keys, slots, batch, seconds, if_exists or follows_search)
         failed = {index: status for index in batch if isinstance(status := slots[index], int)}
-        for index, status in list(failed.items()):
-            is_missing = (status == _errors.NOT_FOUND and must_exist and seconds > 0
-                          and not follows_search)
-            if is_missing or status not in (_errors.OK, _errors.NOT_FOUND, _errors.TIMEOUT):
-                fail(slots, index, _errors.from_status(status, message, keys[index]), kinds)
-                del failed[index]
+        final = set(failed.values()) - {_errors.OK, _errors.TIMEOUT}
+        if not must_exist or seconds == 0 or follows_search:
+            final.discard(_errors.NOT_FOUND)
+        if final:
+            for index in [index for index, status in failed.items() if status in final]:
+                error = _errors.from_status(failed.pop(index), message, keys[index])
+                fail(slots, index, error, kinds)
         if not failed:
             return
         if _errors.OK in failed.values():  # the session had no pins left, and was replaced
@@ -184,7 +185,8 @@ def _pin_batch(client: Client, keys: _Keys, slots: list[Slot], batch: range,
                 error = _errors.from_status(status, message, keys[index], waited=seconds > 0)
                 fail(slots, index, error, kinds)
             return
-        drop_pins(slots, batch)
+        if len(failed) < len(batch):
+            drop_pins(slots, batch)
         if follows_search:
             seconds, follows_search = min(SEARCH_SECONDS, left), False
         elif seconds > 0 and _errors.NOT_FOUND in failed.values():
@@ -200,10 +202,14 @@ def _fill(client: Client, keys: _Keys, slots: list[Slot], batch: range,
           seconds: float, if_exists: bool) -> str:
     """Asks once for the slots that have no pin. Returns the message of the failures."""
     empty = [index for index in batch if isinstance(slots[index], int)]
-    call = functools.partial(client._get_many, tuple(keys[index] for index in empty),
-                             if_exists=if_exists)
+    is_whole = len(empty) == len(batch)  # as it mostly is, and slices cost far less than loops
+    asked = keys[batch.start:batch.stop] if is_whole else tuple(keys[index] for index in empty)
+    call = functools.partial(client._get_many, asked, if_exists=if_exists)
     results, message = _attempt(client, call, seconds)
-    store_results(slots, empty, results)
+    if is_whole:
+        slots[batch.start:batch.stop] = results
+    else:
+        store_results(slots, empty, results)
     return message
 
 

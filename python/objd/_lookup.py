@@ -7,9 +7,6 @@ from objd._batches import Deadline
 from objd._core import SEARCH_SECONDS, Client, Id, Ticket, look_up
 from objd._errors import TimedOutError
 
-# By enum obj_place.
-_PLACES = ("unknown", "nowhere", "creating", "local memory", "local storage", "remote memory",
-           "remote storage", "shared storage")
 _BATCH = 16384
 _FIRST_ATTEMPT_SECONDS = 0.1
 _LONGEST_ATTEMPT_SECONDS = 1.0
@@ -21,6 +18,7 @@ _SEARCH_PAUSE_SECONDS = 0.01
 class Presence:
     """Where the nearest copy of an object is. It is true if the object exists."""
 
+    # presences() in python/core/tickets.pxi sets these without the constructor.
     place: str
     size: int  # of the data, in bytes
     metadata_size: int
@@ -42,10 +40,10 @@ def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
            timeout: float | None) -> list[Presence]:
     client._check_open()
     deadline = Deadline(timeout)
-    found: list[tuple[int, int, int, int]] = []
+    found: list[Presence] = []
     for start in range(0, len(keys), _BATCH):
         found += _look_up_batch(client, keys[start:start + _BATCH], deadline)
-    return presences(found)
+    return found
 
 
 def search(client: Client, key: str | Id) -> bool:
@@ -61,19 +59,17 @@ def search(client: Client, key: str | Id) -> bool:
     return True
 
 
-def presences(found: list[tuple[int, int, int, int]]) -> list[Presence]:
-    return [Presence(_PLACES[place], *numbers) for place, *numbers in found]
-
-
 def _look_up_batch(client: Client, keys: tuple[str | Id | Ticket, ...],
-                   deadline: Deadline) -> list[tuple[int, int, int, int]]:
+                   deadline: Deadline) -> list[Presence]:
     seconds = _FIRST_ATTEMPT_SECONDS
-    found = look_up(client, keys, min(seconds, deadline.left()))
-    while unknown := [index for index, each in enumerate(found) if each[0] == 0]:
+    found, has_unknown = look_up(client, keys, min(seconds, deadline.left()), Presence)
+    while has_unknown:
         seconds = min(2 * seconds, _LONGEST_ATTEMPT_SECONDS, deadline.left())
         if seconds == 0:
             break
-        again = look_up(client, tuple(keys[index] for index in unknown), seconds)
+        unknown = [index for index, each in enumerate(found) if each.exists is None]
+        again, has_unknown = look_up(client, tuple(keys[index] for index in unknown), seconds,
+                                     Presence)
         for index, each in zip(unknown, again):
             found[index] = each
     return found

@@ -13,7 +13,7 @@ import select
 import threading
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, Protocol
 
 from objd._core import Id
@@ -81,9 +81,10 @@ class _Rebuilder:
             self._scopes.add(recipe.scope)
             self._start()
 
-    def remove(self, key: str | Id) -> None:
+    def remove(self, keys: Iterable[str | Id]) -> None:
         if self._recipes:
-            self._recipes.pop(Id.from_name(key), None)
+            for key in keys:
+                self._recipes.pop(Id.from_name(key), None)
 
     def pause(self) -> None:
         """Waits until the kernel has ended the thread."""
@@ -239,4 +240,8 @@ def remember(recipe: Recipe) -> None:
 
 
 def forget(key: str | Id) -> None:
-    _rebuilder.remove(key)
+    _rebuilder.remove((key,))
+
+
+def forget_all(keys: Iterable[str | Id]) -> None:
+    _rebuilder.remove(keys)

@@ -20,6 +20,10 @@ class Batch:
 
     def outcomes(self, return_exceptions: bool) -> Outcomes:
         """After the call, returns None or an exception for each key, or raises the first."""
+        if self.call.status == _errors.OK:
+            if self.is_put:
+                _rebuild.forget_all(self.keys)
+            return [None] * len(self.keys)
         outcomes: Outcomes = []
         message = self.call.message
         for index, (key, status) in enumerate(zip(self.keys, self.call.take_results())):
@@ -50,18 +54,18 @@ def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None
          scope: str | None, ttl: float | None, exclusive: bool, replicas: int,
          durable: bool, replace: bool = False, visible: bool = False,
          if_version: int | None = None) -> Batch:
+    options = PutOptions(None, keep, cache, scope, ttl, exclusive, replicas, durable, replace,
+                         visible, if_version)
     keys = []
     objects = []
+    id_of = Id.from_name
     for key, value in items.items() if isinstance(items, Mapping) else items:
-        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable, replace,
-                             visible, if_version)
         keys.append(key)
-        objects.append((*encode(Id.from_name(key), value), options))
-    return Batch(tuple(keys), _core.put_call(tuple(keys), objects, timeout), True)
+        objects.append(encode(id_of(key), value))
+    return Batch(tuple(keys), _core.put_call(tuple(keys), objects, timeout, options), True)
 
 
 def deletes(keys: tuple[str | Id, ...]) -> Batch:
     batch = Batch(keys, _core.delete_call(keys), False)
-    for key in keys:
-        _rebuild.forget(key)
+    _rebuild.forget_all(keys)
     return batch

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """put_many(), put_buffers() and delete_many() against a real daemon."""
+import sys
+
 import numpy as np
 import pytest
 
@@ -16,6 +18,31 @@ def test_values_and_options(store):
     entry = store.describe("model")
     assert (entry.name, entry.scope, entry.keep) == ("model", "job", True) and entry.ttl > 0
     assert store.put_many([]) == [] and store.delete_many([]) == []
+
+
+def test_names_and_ids_of_one_batch_keep_their_own_values(store):
+    keys = ["first", objd.Id.random(), objd.Id.random(), "caf\u00e9", objd.Id.random()]
+    store.put_many(((key, bytes([size]) * size) for size, key in enumerate(keys)), cache=True)
+    assert store.get_many(keys) == [bytes([size]) * size for size in range(5)]
+    entries = [store.describe(key) for key in keys]
+    assert [entry.name for entry in entries] == ["first", None, None, "caf\u00e9", None]
+    assert not any(entry.keep for entry in entries)
+    nowhere = objd.Presence("nowhere", 0, 0, 0)
+    assert store.lookup(["absent", keys[3], "missing"]) == [
+        nowhere, objd.Presence("local memory", 3, 32, entries[3].version), nowhere]
+
+
+def test_lookups_and_deletes_call_no_python_function_for_each_key(store):
+    """Such calls once took more time than the daemons did. A put has one, which encodes it."""
+    items = {f"key{number}": b"x" for number in range(500)}
+    for call, calls_max in (store.put_many, 550), (store.lookup, 50), (store.delete_many, 50):
+        events = []
+        sys.setprofile(lambda _, event, __: events.append(event))
+        try:
+            call(items)
+        finally:
+            sys.setprofile(None)
+        assert events.count("call") < calls_max
 
 
 def test_buffers_are_concatenated(store):
@@ -49,6 +76,7 @@ def test_each_item_has_its_outcome(store):
 
 @pytest.mark.parametrize("call, error", [
     ("store.put_many([('a', 1), (7, 2)])", TypeError),
+    ("store.put_many([('a', 1), ('n' * 1025, 2)])", ValueError),
     ("store.put_many({'a': 1}, rebuild=print)", TypeError),
     ("store.put_buffers({'a': b'not a list'})", TypeError),
     ("store.put_buffers({'a': np.zeros((2, 2))})", TypeError),
