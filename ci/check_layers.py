@@ -63,9 +63,9 @@ MAY_INCLUDE = {
     "tools/objctl/doctor/usable_memory.cc": ["tools/objctl", "store/host/shared_memory.hh",
                                              "store/host/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
-    "tools/daemon": ["base", "node"],
-    "tools/objd": ["base", "node", "fabric/verbs/device/gid.hh", "tools/daemon",
-                   "tools/standard_descriptors.hh"],
+    "tools/daemon": ["base", "node", "fabric/port_rules.hh", "fabric/subnet.hh"],
+    "tools/objd": ["base", "node", "fabric/listen_address.hh", "fabric/verbs/device/gid.hh",
+                   "tools/daemon", "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.
     # The baseline of spill_cpu is spill's own checksum.

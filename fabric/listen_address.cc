@@ -5,21 +5,56 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <utility>
+#include <vector>
 
+#include "base/host_port.hh"
 #include "base/os/unique_fd.hh"
+#include "fabric/subnet.hh"
 #include "fabric/ucx/socket_address.hh"
 
 namespace obj {
 
-std::string why_address_is_late(const std::string& address) {
-  const std::string host = address.substr(0, address.rfind(':'));
+bool names_interface_or_subnet(const std::string& address) {
+  const std::string host = host_part(address);
+  // The kernel would read the name of an interface only up to a colon.
+  return host.contains('/') || (!host.contains(':') && ::if_nametoindex(host.c_str()) != 0);
+}
+
+std::expected<std::string, std::string> own_address(const std::string& address) {
+  if (!names_interface_or_subnet(address)) return address;
+  const std::string host = host_part(address);
+  const std::optional<Subnet> subnet = parse_subnet(host);
+  std::vector<ucx::InterfaceAddress> found = ucx::interface_addresses();
+  std::erase_if(found, [&](const ucx::InterfaceAddress& each) {
+    if (each.address.is_ipv6() && !each.address.is_global()) return true;
+    return subnet ? !subnet->contains(*each.address.get()) : each.interface != host;
+  });
+  if (found.empty()) {
+    return std::unexpected((subnet ? "no interface has an address in " + host
+                                   : "the interface " + host + " has no address") +
+                           ": bring it up, or choose one that `ip address` shows");
+  }
+  const ucx::InterfaceAddress best = std::ranges::min(found, {}, [](const auto& each) {
+    return std::pair(!each.is_running, each.address.is_ipv6());
+  });
+  return host_part(ucx::to_string(best.address.storage)) + ':' + port_part(address);
+}
+
+std::string why_address_is_late(const std::string& written) {
+  const auto own = own_address(written);
+  if (!own) return own.error();
+  const std::string& address = *own;
+  const std::string host = host_part(address);
   const auto numeric = ucx::parse_numeric_address(address);
   if (!numeric && numeric.error().code != ErrorCode::kNotFound) return "";
   const auto found = ucx::parse_socket_address(host + ":0");
   if (!found)
     return "the host name " + host +
-           " is unknown: add it to DNS or /etc/hosts, or listen on a numeric address";
+           " is unknown, and no interface has that name: add it to DNS or /etc/hosts, or listen on "
+           "a numeric address";
   // Only bind() knows that an IPv6 address is still being checked for duplicates.
   const UniqueFd probe(::socket(found->storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (::bind(probe.get(), found->get(), found->size_bytes) != 0 && errno == EADDRNOTAVAIL) {

@@ -1,11 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/listen_address.hh -- why an address cannot be listened on, found out without UCX.
+// fabric/listen_address.hh -- what a `listen` address means on this machine, found out without UCX.
 #pragma once
 
+#include <expected>
 #include <optional>
 #include <string>
 
 namespace obj {
+
+// Whether the HOST of `address` (HOST:PORT) is a subnet, or the name of a network interface.
+bool names_interface_or_subnet(const std::string& address);
+
+// Replaces such a HOST by this machine's address in the subnet, or on the interface, where IPv4
+// goes first. Returns any other address as it is. On failure: a sentence with cause and fix.
+std::expected<std::string, std::string> own_address(const std::string& address);
 
 // Debian gives a machine its own name with 127.0.1.1 in /etc/hosts: who listens on it is ready, and
 // reached by nobody. For such an `address` (HOST:PORT) a sentence with the mend. Nothing for one
@@ -14,8 +22,8 @@ namespace obj {
 // that does.
 std::optional<std::string> hidden_loopback(const std::string& address);
 
-// Why this machine does not have `address` (HOST:PORT) yet: the name is unknown, no interface has
+// Why this machine does not have `written` (HOST:PORT) yet: the name is unknown, no interface has
 // the address, or that interface is down. Empty: it has it, or waiting would not help. Blocks.
-std::string why_address_is_late(const std::string& address);
+std::string why_address_is_late(const std::string& written);
 
 }  // namespace obj

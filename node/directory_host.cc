@@ -11,8 +11,10 @@
 #include <utility>
 
 #include "base/clock.hh"
+#include "base/host_port.hh"
 #include "base/log.hh"
 #include "fabric/listen_address.hh"
+#include "fabric/listening_port.hh"
 #include "node/etcd/etcd_decision_store.hh"
 #include "node/journal/file_decision_store.hh"
 
@@ -44,6 +46,20 @@ std::string cannot_listen(const std::string& address, const Error& error) {
   return is_about_devices ? text : text + "; give an address of this machine and a free port";
 }
 
+std::expected<std::unique_ptr<UcxFabric>, std::string> open_fabric(UcxFabricOptions options) {
+  const auto listen = own_address(options.listen);
+  if (!listen) return std::unexpected("listen: " + listen.error());
+  options.listen = *listen;
+  if (auto trouble = hidden_loopback(*listen)) return std::unexpected(std::move(*trouble));
+  const uint16_t port = host_port_from(*listen).value_or(HostPort{}).port;
+  options.ports.named.push_back(port);
+  const std::string why = why_rules_fail(options.ports, *listen, port == 0 ? 2 : 1);
+  if (!why.empty()) return std::unexpected(why);
+  auto fabric = UcxFabric::create(options);
+  if (!fabric) return std::unexpected(cannot_listen(*listen, fabric.error()));
+  return std::move(*fabric);
+}
+
 std::expected<std::unique_ptr<directory::DecisionStore>, std::string> open_decision_store(
     const DirectoryHostOptions& options, const std::string& address, Reactor& reactor,
     Workers& workers) {
@@ -62,11 +78,8 @@ std::expected<std::unique_ptr<directory::DecisionStore>, std::string> open_decis
 
 std::expected<std::unique_ptr<DirectoryHost>, std::string> DirectoryHost::start(
     const DirectoryHostOptions& options) {
-  if (auto trouble = hidden_loopback(options.fabric.listen)) {
-    return std::unexpected(std::move(*trouble));
-  }
-  auto fabric = UcxFabric::create(options.fabric);
-  if (!fabric) return std::unexpected(cannot_listen(options.fabric.listen, fabric.error()));
+  auto fabric = open_fabric(options.fabric);
+  if (!fabric) return std::unexpected(fabric.error());
   auto reactor = Reactor::create(uint64_t{options.poll_us} * 1000);
   if (!reactor) return std::unexpected(sentence("reactor", reactor.error()));
   auto loop = std::make_unique<Reactor>(std::move(*reactor));

@@ -19,6 +19,7 @@
 #include "base/os/kernel.hh"
 #include "base/os/unique_fd.hh"
 #include "fabric/listen_address.hh"
+#include "node/network/own_addresses.hh"
 
 namespace obj {
 namespace {
@@ -85,6 +86,11 @@ std::string why_folder_is_late(const NodeConfig& config, const char* key,
   return why.empty() ? why : key + (" " + folder + " cannot be used: " + why);
 }
 
+std::string why_listen_is_late(const char* key, const std::string& address) {
+  const std::string why = why_address_is_late(address);
+  return why.empty() ? why : key + (": " + why);
+}
+
 // One spill directory is enough: the node opens the others when they come.
 std::string why_storage_is_late(const NodeConfig& config) {
   std::string late;
@@ -147,8 +153,11 @@ std::string check_mount(const NodeConfig& config, const char* service_folder,
 }
 
 std::string why_too_early(const NodeConfig& config) {
-  std::string why = why_address_is_late(config.cluster.listen);
-  if (why.empty()) why = why_address_is_late(config.cluster.directory_listen);
+  std::string why = why_listen_is_late("listen", config.cluster.listen);
+  if (why.empty()) why = why_listen_is_late("directory_listen", config.cluster.directory_listen);
+  if (why.empty()) {
+    if (const auto placed = on_this_host(config.cluster); !placed) why = placed.error();
+  }
   if (why.empty()) why = why_folder_is_late(config, "state_directory", config.state_directory);
   if (why.empty())
     why = why_folder_is_late(config, "fallback_directory", config.fallback.directory);
@@ -156,7 +165,7 @@ std::string why_too_early(const NodeConfig& config) {
 }
 
 std::string why_too_early(const DirectoryHostOptions& options) {
-  std::string why = why_address_is_late(options.fabric.listen);
+  std::string why = why_listen_is_late("listen", options.fabric.listen);
   if (!why.empty() || options.decision_paths.empty() || options.etcd.is_wanted()) return why;
   const std::string folder = std::filesystem::path(options.decision_paths.front()).parent_path();
   why = check_fstab(folder);

@@ -22,6 +22,7 @@ etcd_dep = declare_dependency(link_with: etcd_lib, dependencies: etcd_parts)
 directory_host_lib = static_library('directory_host',
   'directory_host.cc',
   'late_parts.cc',
+  'network/own_addresses.cc',
   dependencies: [base_dep, log_dep, directory_dep, listen_address_dep, ucx_dep, journal_dep, etcd_dep])
 directory_host_dep = declare_dependency(link_with: directory_host_lib,
   dependencies: [base_dep, log_dep, directory_dep, listen_address_dep, ucx_dep, journal_dep, etcd_dep])

@@ -19,16 +19,18 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "base/containers/name_index.hh"
 #include "base/log.hh"
 #include "base/os/default_socket.hh"
 #include "base/parse.hh"
+#include "fabric/listening_port.hh"
 #include "node/journal/node_journal.hh"
 #include "node/late_parts.hh"
 #include "node/members/node_id_files.hh"
 #include "node/network/numa_host.hh"
+#include "node/network/own_addresses.hh"
 #include "node/replicas/node_stop.hh"
 #include "node/restart/handover.hh"
+#include "node/restart/handover_room.hh"
 #include "node/status/cluster_report.hh"
 #include "node/status/listing_report.hh"
 #include "node/status/scope_report.hh"
@@ -139,6 +141,17 @@ std::expected<void, std::string> check_folders(const NodeConfig& config) {
   return found;
 }
 
+// The check of a restart runs while the old daemon has its ports. It thus asks for free ones beside
+// those, which the successor can have even if a dead peer's connection still holds an old one.
+std::expected<NodeConfig, std::string> with_own_addresses(NodeConfig config) {
+  OBJ_TRY(config.cluster, on_this_host(config.cluster));
+  const ClusterConfig& cluster = config.cluster;
+  if (cluster.is_alone()) return config;
+  const std::string why = why_rules_fail(cluster.ports, cluster.listen, ports_needed(cluster));
+  if (!why.empty()) return std::unexpected(why);
+  return config;
+}
+
 std::expected<Arena, std::string> open_arena(const NodeConfig& config, const NumaPlan& numa,
                                              bool is_for_rdma, Inheritance* inheritance) {
   if (inheritance != nullptr) return inheritance->take_arena();
@@ -197,7 +210,8 @@ std::optional<uint32_t> granted(uint32_t asked, uint32_t default_value, uint32_t
 
 }  // namespace
 
-std::expected<void, std::string> Node::check(const NodeConfig& config) {
+std::expected<void, std::string> Node::check(const NodeConfig& written) {
+  OBJ_TRY(const NodeConfig config, with_own_addresses(written));
   if (const auto id = node_id_for(config, machine_id()); !id) return std::unexpected(id.error());
   if (const auto fitting = sessions_that_fit(config); !fitting) {
     return std::unexpected(fitting.error());
@@ -209,7 +223,7 @@ std::expected<void, std::string> Node::check(const NodeConfig& config) {
   return ProcessMemory::check(config);
 }
 
-std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& config,
+std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& written,
                                                               Inheritance* inheritance) {
   std::unique_ptr<Node> node;
   // It runs before the destructors, which would close what the old program needs again.
@@ -218,6 +232,9 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
     if (inheritance != nullptr) inheritance->go_back(why);
     return std::unexpected(why);
   };
+  const auto placed = with_own_addresses(written);
+  if (!placed) return fail(placed.error());
+  const NodeConfig& config = *placed;
   const auto node_id = node_id_for(config, machine_id());
   if (!node_id) return fail(node_id.error());
   // What is cheap to find wrong, before minutes go into filling the memory.

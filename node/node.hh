@@ -48,9 +48,9 @@ class Node : private HelloHandler, private LineEvents {
   // On failure: a sentence with cause and mend.
   // With an inheritance it takes over the objects and clients of the daemon before it.
   static std::expected<std::unique_ptr<Node>, std::string> start(
-      const NodeConfig& config, Inheritance* inheritance = nullptr);
+      const NodeConfig& written, Inheritance* inheritance = nullptr);
   // What start() can find wrong without taking anything.
-  static std::expected<void, std::string> check(const NodeConfig& config);
+  static std::expected<void, std::string> check(const NodeConfig& written);
   ~Node() override;
 
   // Serves until stop() or request_stop(). It then hands objects on to other nodes, ends all

@@ -53,7 +53,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
 *--etcd*, *--etcd-prefix*, *--etcd-ca-file*, *--etcd-cert-file*, *--etcd-key-file*,
 *--tombstone-retention-s*, *--unconfirmed-objects*,
-*--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
+*--port-range*, *--allowed-networks*, *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
 *--ucx-transports*, *--warm-connections*, *--failure-domain*, *--pool*, *--transport*,
 *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
 *--rdma-relaxed-ordering*, *--rdma-lanes*, *--rdma-timeout*, *--rdma-retries*, *--rdma-mtu*,

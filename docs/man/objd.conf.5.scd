@@ -156,13 +156,29 @@ Lists
 	The address at which other nodes reach this one. Port 0 takes a free port, which *objctl status* shows.
 	Default: empty. The node is then standalone and opens no port.
 
+	So that all hosts can share one file, _HOST_ may be a network interface, as in _ib0:7461_, or a subnet, as in
+	_10.0.0.0/24:7461_ or _[fd00::/64]:7461_. objd then takes this machine's first address there, on an interface
+	IPv4 before IPv6. It waits for one for *start_wait_s*.
+
 	objd refuses 0.0.0.0 and [::], because it announces this address to other nodes. It also refuses a name
 	other than localhost that resolves to a loopback address; Debian maps a machine's own name to 127.0.1.1
 	in /etc/hosts. All nodes and directories must use IPv4, or all must use global IPv6 addresses. A name
 	with both kinds means the IPv4 address.
 
-	Allow only nodes to reach this port and the next. Between nodes, allow all ports, because data travels
-	over ports that the system chooses.
+	objd listens on further ports; see *port_range* and *allowed_networks*.
+
+*port_range* = _FIRST_-_LAST_
+	The TCP ports for all listeners whose port no setting names, or names as 0. objd takes them from the top: one for
+	UCX's data, one for large reads, and one more if it runs a directory. *objctl restart* needs as many again.
+	The ports of *listen* and *directory_listen* may lie in the range or outside of it. objd refuses to start if too
+	few are free. Choose a range outside of net.ipv4.ip_local_port_range, such as 7461-7476. The key overrides
+	UCX_TCP_PORT_RANGE. Default: empty; the kernel chooses at each start.
+
+*allowed_networks* = _SUBNET_[,_SUBNET_...]
+	Up to 64 subnets or addresses, such as _10.0.0.0/24_. The kernel drops all packets from other addresses to the TCP
+	ports of objd, UCX's data port included. List the addresses of all nodes and directories, and this node's own.
+	Loopback is no exception. Newer kernels allow the filter only with CAP_NET_ADMIN, which the systemd units give;
+	without it objd refuses to start. The key does not limit RDMA. Default: empty, all addresses.
 
 *directory* = _HOST_:_PORT_[,_HOST_:_PORT_...]
 	The address of the cluster's directory. Up to seven may be listed, in the same order on all nodes. Each
@@ -174,6 +190,9 @@ Lists
 	The address of the directory that this objd runs. If *directory* is set, this must be one of its
 	entries, and by default objd runs no directory. Otherwise the default is the host of *listen* with the
 	next port.
+
+	_HOST_ may be an interface or a subnet, as for *listen*. If *directory* is set, only the hosts whose address
+	is in that list then run a directory.
 
 *embedded_directory* = _BOOL_
 	Makes this objd run a directory. It does so anyway if *directory* is empty or *directory_listen* is set.

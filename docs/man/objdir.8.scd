@@ -51,7 +51,11 @@ the file, and the file overrides the default.
 
 *--listen* _HOST:PORT_
 	The address that nodes connect to. The default, 127.0.0.1:7710, serves only one machine; for a cluster, give
-	an address on the nodes' network. With port 0, objdir chooses a free port and logs it.
+	an address on the nodes' network. With port 0, objdir chooses a free port and logs it. _HOST_ may be an
+	interface or a subnet, as in _ib0:7710_ or _10.0.0.0/24:7710_.
+
+*--port-range* _FIRST-LAST_, *--allowed-networks* _SUBNETS_
+	As in *objd.conf*(5). objdir takes one port of the range for UCX's data, and one more if *listen* has port 0.
 
 *--secret-file* _FILE_
 	The file with the secret that the cluster's nodes and directories share. It must not be world-readable. By

@@ -15,6 +15,7 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "fabric/listening_port.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
 #include "fabric/ucx/handshake.hh"
 
@@ -69,11 +70,6 @@ void widen_window(int fd) {
 }
 
 // At the same place for both families.
-SocketAddress with_port(SocketAddress address, uint16_t port) {
-  reinterpret_cast<sockaddr_in&>(address.storage).sin_port = htons(port);
-  return address;
-}
-
 }  // namespace
 
 Result<std::unique_ptr<BulkStreams>> BulkStreams::create(StreamEvents& events, TimerQueue& timers,
@@ -162,17 +158,11 @@ void BulkStreams::end(Stream& link) {
 
 // ---- the owner's side --------------------------------------------------------------------------
 
-Result<void> BulkStreams::listen(const SocketAddress& where) {
-  UniqueFd listener = make_socket(where);
-  if (listener.get() < 0) return failed("socket");
-  SocketAddress address = with_port(where, 0);
-  if (::bind(listener.get(), address.get(), address.size_bytes) != 0) return failed("bind");
-  if (::listen(listener.get(), SOMAXCONN) != 0) return failed("listen");
-  auto* const bound = reinterpret_cast<sockaddr*>(&address.storage);
-  if (::getsockname(listener.get(), bound, &address.size_bytes) != 0) return failed("getsockname");
-  if (!watch(listener.get(), {0, 0, Role::kListener}, EPOLLIN)) return failed("epoll_ctl");
-  port_ = ntohs(port_of(address.storage));
-  listener_ = std::move(listener);
+Result<void> BulkStreams::listen(const SocketAddress& where, const PortRules& rules) {
+  OBJ_TRY(ListeningPort opened, listen_within(rules, where));
+  if (!watch(opened.socket.get(), {0, 0, Role::kListener}, EPOLLIN)) return failed("epoll_ctl");
+  port_ = opened.port;
+  listener_ = std::move(opened.socket);
   return {};
 }
 
@@ -345,7 +335,7 @@ void BulkStreams::dial(PeerId peer, const SocketAddress& host, const StreamOffer
 }
 
 void BulkStreams::connect(PeerId peer, Owner& owner, uint32_t index, const StreamOffer& offer) {
-  const SocketAddress address = with_port(owner.host, offer.port);
+  const SocketAddress address = owner.host.with_port(offer.port);
   UniqueFd socket = make_socket(address);
   const bool is_begun =
       socket.get() >= 0 &&

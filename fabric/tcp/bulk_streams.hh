@@ -23,6 +23,7 @@
 #include "base/result.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/read_transport.hh"
+#include "fabric/port_rules.hh"
 #include "fabric/tcp/bulk_stream.hh"
 #include "fabric/tcp/destinations.hh"
 #include "fabric/ucx/handshake_wire.hh"
@@ -73,7 +74,7 @@ class BulkStreams final : public FdHandler {
 
   // ---- the owner's side ------------------------------------------------------------------------
   // Readers may connect from now on, to the host of `where`.
-  Result<void> listen(const SocketAddress& where);
+  Result<void> listen(const SocketAddress& where, const PortRules& rules = {});
   // What this reader must know to connect: one offer for each stream. None: does not listen.
   std::vector<StreamOffer> offer(PeerId reader);
   size_t streams_to(PeerId reader) const;

@@ -5,8 +5,9 @@
 
 #include "base/log.hh"
 #include "base/os/unique_fd.hh"
-#include "fabric/ucx/socket_address.hh"
+#include "fabric/listening_port.hh"
 #include "fabric/ucx/settings.hh"
+#include "fabric/ucx/workarounds/own_sockets.hh"
 
 namespace obj::ucx {
 namespace {
@@ -20,17 +21,23 @@ int bind_errno(const SocketAddress& where) {
 
 }  // namespace
 
-Result<std::unique_ptr<Listener>> Listener::create(Worker& worker, const std::string& address) {
+Result<std::unique_ptr<Listener>> Listener::create(Worker& worker, const std::string& address,
+                                                   const PortRules& rules) {
+  OBJ_TRY(const SocketAddress where, parse_socket_address(address));
   std::unique_ptr<Listener> listener(new Listener);
-  if (const auto done = listener->listen(worker, address); !done) {
+  const auto listen = [&](uint16_t port) {
+    return listener->listen(worker, where.with_port(port), rules);
+  };
+  const auto done = where.port() != 0 ? listen(where.port()) : on_free_port(rules, listen);
+  if (!done) {
     log::error("cannot_listen", {{"address", address}, {"error", done.error()}});
     return std::unexpected(done.error());
   }
   return listener;
 }
 
-Result<void> Listener::listen(Worker& worker, const std::string& address) {
-  OBJ_TRY(const SocketAddress where, parse_socket_address(address));
+Result<void> Listener::listen(Worker& worker, const SocketAddress& where, const PortRules& rules) {
+  const std::vector<int> others = listening_sockets();
   ucp_listener_params_t params{};
   params.field_mask = UCP_LISTENER_PARAM_FIELD_SOCK_ADDR | UCP_LISTENER_PARAM_FIELD_CONN_HANDLER;
   params.sockaddr = {where.get(), where.size_bytes};
@@ -50,7 +57,12 @@ Result<void> Listener::listen(Worker& worker, const std::string& address) {
   if (status != UCS_OK) return std::unexpected(error_of_call(status, "ucp_listener_query"));
   is_ipv6_ = attributes.sockaddr.ss_family == AF_INET6;
   address_ = to_string(attributes.sockaddr);
-  const auto guarded = PortGuard::create(attributes.sockaddr);
+  int socket = -1;
+  for (const int each : listening_sockets(others)) {
+    if (is_at(each, port_of(attributes.sockaddr))) socket = each;
+  }
+  if (const auto restricted = restrict_listener(socket, rules); !restricted) return restricted;
+  const auto guarded = PortGuard::create(socket, attributes.sockaddr, rules);
   if (guarded) {
     guard_ = *guarded;
   } else {

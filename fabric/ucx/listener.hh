@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "base/result.hh"
+#include "fabric/port_rules.hh"
+#include "fabric/ucx/socket_address.hh"
 #include "fabric/ucx/workarounds/port_guard.hh"
 #include "fabric/ucx/worker.hh"
 
@@ -19,8 +21,9 @@ namespace obj::ucx {
 // Lifetime: `worker` must outlive it.
 class Listener {
  public:
-  // "HOST:PORT"; port 0: any free one. Logs why not.
-  static Result<std::unique_ptr<Listener>> create(Worker& worker, const std::string& address);
+  // "HOST:PORT"; port 0: any free one that the rules allow. Logs why not.
+  static Result<std::unique_ptr<Listener>> create(Worker& worker, const std::string& address,
+                                                  const PortRules& rules);
 
   // Where it listens, with the real port.
   const std::string& address() const { return address_; }
@@ -39,7 +42,7 @@ class Listener {
   using Handle = std::unique_ptr<ucp_listener, decltype(&::ucp_listener_destroy)>;
 
   Listener() = default;
-  Result<void> listen(Worker& worker, const std::string& address);
+  Result<void> listen(Worker& worker, const SocketAddress& where, const PortRules& rules);
   static void on_request(ucp_conn_request_h request, void* self);
 
   std::vector<ucp_conn_request_h> requests_;

@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # By itself: a unity build links a library whole or not at all, and objctl must not load UCX.
-socket_address_lib = static_library('socket_address', 'socket_address.cc', dependencies: base_dep)
+socket_address_lib = static_library('socket_address',
+  '../listening_port.cc',
+  '../subnet.cc',
+  'socket_address.cc',
+  dependencies: base_dep)
 socket_address_dep = declare_dependency(link_with: socket_address_lib, dependencies: base_dep)
 
 ucx_lib = static_library('ucx',

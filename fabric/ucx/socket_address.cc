@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <netinet/in.h>
 
@@ -67,6 +68,17 @@ constexpr Error kUnderWay{ErrorCode::kTimeout, 0, "address: the name server has 
 
 }  // namespace
 
+// The port is at the same place in both families.
+uint16_t SocketAddress::port() const {
+  return ntohs(reinterpret_cast<const sockaddr_in&>(storage).sin_port);
+}
+
+SocketAddress SocketAddress::with_port(uint16_t port) const {
+  SocketAddress changed = *this;
+  reinterpret_cast<sockaddr_in&>(changed.storage).sin_port = htons(port);
+  return changed;
+}
+
 bool SocketAddress::is_loopback() const {
   if (!is_ipv6()) {
     const auto& v4 = reinterpret_cast<const sockaddr_in&>(storage);
@@ -88,25 +100,28 @@ Result<SocketAddress> parse_numeric_address(const std::string& text) {
   return look_up(text, AI_NUMERICHOST, kIsAName);
 }
 
-std::string interface_of(const SocketAddress& address) {
-  const auto ip_of = [](const sockaddr* each) {
-    const auto bytes = [](const auto& ip) {
-      return std::string_view(reinterpret_cast<const char*>(&ip), sizeof ip);
-    };
-    return each->sa_family == AF_INET6
-               ? bytes(reinterpret_cast<const sockaddr_in6*>(each)->sin6_addr)
-               : bytes(reinterpret_cast<const sockaddr_in*>(each)->sin_addr);
-  };
+std::vector<InterfaceAddress> interface_addresses() {
   ifaddrs* all = nullptr;
   if (::getifaddrs(&all) != 0) return {};
-  std::string name;
-  for (const ifaddrs* each = all; each != nullptr && name.empty(); each = each->ifa_next) {
-    if (each->ifa_addr == nullptr || each->ifa_addr->sa_family != address.storage.ss_family)
-      continue;
-    if (ip_of(each->ifa_addr) == ip_of(address.get())) name = each->ifa_name;
+  std::vector<InterfaceAddress> found;
+  for (const ifaddrs* each = all; each != nullptr; each = each->ifa_next) {
+    const int family = each->ifa_addr != nullptr ? each->ifa_addr->sa_family : AF_UNSPEC;
+    if (family != AF_INET && family != AF_INET6) continue;
+    SocketAddress address;
+    address.size_bytes = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
+    std::memcpy(&address.storage, each->ifa_addr, address.size_bytes);
+    found.push_back({each->ifa_name, address, (each->ifa_flags & IFF_RUNNING) != 0});
   }
   ::freeifaddrs(all);
-  return name;
+  return found;
+}
+
+std::string interface_of(const SocketAddress& address) {
+  const std::string wanted = to_string(address.with_port(0).storage);
+  for (const InterfaceAddress& each : interface_addresses()) {
+    if (to_string(each.address.storage) == wanted) return each.interface;
+  }
+  return {};
 }
 
 std::string to_string(const sockaddr_storage& address) {

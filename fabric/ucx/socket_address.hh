@@ -4,9 +4,11 @@
 
 #include <sys/socket.h>
 
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "base/loop/worker_pool.hh"
 #include "base/loop/workers.hh"
@@ -20,6 +22,8 @@ struct SocketAddress {
 
   const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
   bool is_ipv6() const { return storage.ss_family == AF_INET6; }
+  uint16_t port() const;
+  SocketAddress with_port(uint16_t port) const;
   // Only this machine gets there.
   bool is_loopback() const;
   // REQUIRES: is_ipv6(). Not loopback, not of one link, and not all addresses at once.
@@ -34,6 +38,15 @@ Result<SocketAddress> parse_socket_address(const std::string& text);
 
 // The same for digits, at once. kNotFound: it is a name.
 Result<SocketAddress> parse_numeric_address(const std::string& text);
+
+struct InterfaceAddress {
+  std::string interface;
+  SocketAddress address;
+  bool is_running;
+};
+
+// The IPv4 and IPv6 addresses of this machine, in the kernel's order.
+std::vector<InterfaceAddress> interface_addresses();
 
 // The network interface that has this address; empty: none, or all, as with "::".
 std::string interface_of(const SocketAddress& address);

@@ -83,19 +83,16 @@ Result<void> UcxFabric::start() {
   const ucx::SettingsPlan plan = ucx::prepare_settings(options_.transport, where);
   is_tcp_alone_ = plan.is_tcp_alone();
   options_.peers_max = peers_that_fit(options_.peers_max);
-  const std::vector<in_port_t> others = ucx::listening_ports();
+  const std::vector<int> others = ucx::listening_sockets();
   const auto sink = [this](const ucx::ArrivedFrame& frame) { on_frame(frame); };
-  OBJ_TRY(worker_, ucx::Worker::create(plan, sink));
+  OBJ_TRY(worker_, ucx::Worker::create(plan, sink, options_.ports));
   if (options_.listen.empty()) return {};
-  OBJ_TRY(listener_, ucx::Listener::create(*worker_, options_.listen));
-  if (options_.secret.empty() && !where->is_loopback()) {
-    log::warn("no_secret",
-              {{"listen", listener_->address()},
-               {"note", "anyone who reaches this port can read and delete all objects"},
-               {"mend", "set secret_file on all nodes and directories"}});
+  OBJ_TRY(listener_, ucx::Listener::create(*worker_, options_.listen, options_.ports));
+  warn_of_secret(options_.secret, *where);
+  std::vector<in_port_t> ports;
+  for (const int each : ucx::listening_sockets(others)) {
+    ports.push_back(ucx::bound_port(each).value_or(0));
   }
-  std::vector<in_port_t> ports = ucx::listening_ports();
-  std::erase_if(ports, [&](in_port_t port) { return std::ranges::count(others, port) > 0; });
   silent_.emplace(std::move(ports), options_.connect_timeout_ms);
   return {};
 }

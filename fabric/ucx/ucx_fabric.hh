@@ -18,6 +18,7 @@
 #include "base/loop/workers.hh"
 #include "base/result.hh"
 #include "fabric/message_transport.hh"
+#include "fabric/port_rules.hh"
 #include "fabric/pull/source.hh"
 #include "fabric/tcp/bulk.hh"
 #include "fabric/ucx/connection.hh"
@@ -42,6 +43,7 @@ struct UcxFabricOptions {
   // process may open. Dials to the directory are let through beyond it.
   uint32_t peers_max = 10'000;
   ucx::TransportChoice transport{};
+  PortRules ports{};
   // These two outlive the fabric.
   TimerQueue* timers = nullptr;  // null: the caller calls step()
   Workers* workers = nullptr;    // for host names; null: a pool of its own
@@ -66,6 +68,8 @@ class UcxFabric final : public EventSource {
   const std::string& listen_address() const;
   // Whether strangers at that address can do no harm: see ucx::PortGuard.
   bool is_guarded() const;
+  // Other listeners of this daemon follow them too.
+  const PortRules& port_rules() const { return options_.ports; }
   bool is_tcp_alone() const { return is_tcp_alone_; }
   // Where the peer was dialled. REQUIRES: we dialled it, and it is not down.
   const ucx::SocketAddress& dialled_address(PeerId peer) const;

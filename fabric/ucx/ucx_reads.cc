@@ -33,7 +33,8 @@ std::unique_ptr<ucx::BulkStreams> UcxReads::make_streams(TimerQueue& timers,
   Result<void> listens{};
   if (streams && !fabric_.listen_address().empty()) {
     const auto where = ucx::parse_socket_address(fabric_.listen_address());
-    listens = where ? (*streams)->listen(*where) : std::unexpected(where.error());
+    listens =
+        where ? (*streams)->listen(*where, fabric_.port_rules()) : std::unexpected(where.error());
   }
   if (streams && listens) return std::move(*streams);
   log::warn("streams_off", {{"why", streams ? listens.error() : streams.error()}});

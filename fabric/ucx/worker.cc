@@ -1,14 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fabric/ucx/worker.hh"
 
+#include <cstdlib>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/parse.hh"
+#include "fabric/listening_port.hh"
 #include "fabric/ucx/settings.hh"
+#include "fabric/ucx/workarounds/own_sockets.hh"
+#include "fabric/ucx/workarounds/port_guard.hh"
 
 namespace obj::ucx {
+namespace {
 
-Result<std::unique_ptr<Worker>> Worker::create(const SettingsPlan& plan, const FrameSink& sink) {
-  auto worker = try_create(plan, sink);
-  const auto starts = [&] { return try_create(plan, sink).has_value(); };
-  if (!worker && remove_refused_variables(plan, starts)) return try_create(plan, sink);
+constexpr const char* kDataPortVariable = "UCX_TCP_PORT_RANGE";
+
+// UCX binds the data port to the first address of each interface. Some container networks give
+// many interfaces the same one, and only the first of those can have the port. Empty: all can.
+std::string interfaces_with_own_address() {
+  std::set<std::string> names;
+  std::set<std::string> addresses;
+  std::vector<std::string> chosen;
+  bool has_twins = false;
+  for (const InterfaceAddress& each : interface_addresses()) {
+    const std::string name = each.interface.substr(0, each.interface.find(':'));
+    if (!each.is_running || each.address.is_ipv6() || !names.insert(name).second) continue;
+    if (addresses.insert(to_string(each.address.storage)).second) {
+      chosen.push_back(name);
+    } else {
+      has_twins = true;
+    }
+  }
+  return has_twins ? join_list(chosen) : "";
+}
+
+}  // namespace
+
+// UCX gets one port at a time. Given a range in which all are taken, it would try for ever.
+Result<std::unique_ptr<Worker>> Worker::create(const SettingsPlan& plan, const FrameSink& sink,
+                                               const PortRules& rules) {
+  SettingsPlan own = plan;
+  if (rules.has_range() && own.net_devices.empty()) own.net_devices = interfaces_with_own_address();
+  const std::vector<int> others = listening_sockets();
+  Result<std::unique_ptr<Worker>> worker;
+  const auto starts = [&] { return try_create(own, sink).has_value(); };
+  const auto created = on_free_port(rules, [&](uint16_t port) -> Result<void> {
+    if (port != 0) {
+      own.defaults[kDataPortVariable] = std::to_string(port);
+      ::unsetenv(kDataPortVariable);
+    }
+    worker = try_create(own, sink);
+    if (!worker && remove_refused_variables(own, starts)) worker = try_create(own, sink);
+    if (port != 0) ::unsetenv(kDataPortVariable);  // a successor must not inherit it
+    if (!worker) return std::unexpected(worker.error());
+    return {};
+  });
+  if (!created) return std::unexpected(created.error());
+  const std::vector<int> data_ports = listening_sockets(others);
+  if (data_ports.empty() && !rules.networks.empty()) {
+    return std::unexpected(Error{ErrorCode::kNotFound, 0, "allowed_networks: UCX's data port"});
+  }
+  for (const int each : data_ports) {
+    const auto restricted = restrict_listener(each, rules);
+    if (!restricted) return std::unexpected(restricted.error());
+  }
   return worker;
 }
 

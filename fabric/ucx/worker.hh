@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/result.hh"
+#include "fabric/port_rules.hh"
 #include "fabric/ucx/settings.hh"
 
 namespace obj::ucx {
@@ -37,7 +38,9 @@ using FrameSink = std::function<void(const ArrivedFrame&)>;
 // Threads: one.  Lifetime: outlives its endpoints and listeners.
 class Worker {
  public:
-  static Result<std::unique_ptr<Worker>> create(const SettingsPlan& plan, const FrameSink& sink);
+  // Its data ports follow the rules.
+  static Result<std::unique_ptr<Worker>> create(const SettingsPlan& plan, const FrameSink& sink,
+                                                const PortRules& rules = {});
 
   ucp_worker_h get() const { return worker_.get(); }
   bool uses_all_devices() const { return uses_all_devices_; }

@@ -12,6 +12,7 @@
 #include "base/loop/adaptive_spin.hh"
 #include "client/session/layout.hh"
 #include "directory/replication_messages.hh"
+#include "fabric/port_rules.hh"
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/verbs/device/gid.hh"
@@ -45,13 +46,15 @@ struct PullBandwidth {
 // What reads of other nodes go over. kAuto: RDMA verbs to nodes where that works, UCX to the rest.
 enum class Transport : uint8_t { kAuto, kVerbs, kUcx };
 
-// Being one node of many.
+// Being one node of many. The HOST of `listen` and of `directory_listen` may be an interface or a
+// subnet until on_this_host() has replaced it.
 struct ClusterConfig {
   std::string listen;                    // HOST:PORT for other nodes; empty: this node is alone
   std::vector<std::string> directories;  // HOST:PORT each; empty: this node runs the only one
   // HOST:PORT of the one that this node runs, one of `directories` if there are any; empty: none of
   // them, or else host of `listen`, its port + 1.
   std::string directory_listen;
+  PortRules ports;
   // Of the directory that this node runs.
   EtcdOptions etcd;
   uint32_t loss_timeout_ms = 10'000;
@@ -83,6 +86,7 @@ struct ClusterConfig {
   uint32_t heartbeat_ms = 200;     // a peer that misses four is dead
 
   bool is_alone() const { return listen.empty(); }
+  bool runs_directory() const { return directories.empty() || !directory_listen.empty(); }
 };
 
 // One entry of spill_directory.

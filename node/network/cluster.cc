@@ -3,7 +3,6 @@
 
 #include <sys/random.h>
 
-#include <charconv>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -17,6 +16,7 @@
 #include "fabric/shm/same_host_reads.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "node/directory_host.hh"
+#include "node/network/own_addresses.hh"
 #include "node/network/peer_tests.hh"
 
 namespace obj {
@@ -32,20 +32,6 @@ std::string sentence(const std::string& what, const Error& error) {
   return what + ": " + log::Field("", error).value;
 }
 
-// "HOST:PORT" in two. REQUIRES: it is one (tools/objd/settings.cc).
-std::pair<std::string, uint32_t> split(const std::string& address) {
-  const size_t colon = address.rfind(':');
-  uint32_t port = 0;
-  std::from_chars(address.data() + colon + 1, address.data() + address.size(), port);
-  return {address.substr(0, colon), port};
-}
-
-std::string directory_listen(const ClusterConfig& config) {
-  if (!config.directory_listen.empty()) return config.directory_listen;
-  const auto [host, port] = split(config.listen);
-  return host + ":" + std::to_string(port == 0 ? 0 : port + 1);
-}
-
 // What the node's own and the directory's network have in common.
 UcxFabricOptions fabric_options(const ClusterConfig& config) {
   UcxFabricOptions options;
@@ -53,6 +39,7 @@ UcxFabricOptions fabric_options(const ClusterConfig& config) {
   options.heartbeat_period_ms = config.heartbeat_ms;
   options.transport.net_devices = config.net_devices;
   options.transport.transports = config.ucx_transports;
+  options.ports = config.ports;
   return options;
 }
 
@@ -118,10 +105,10 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
                                                                     Reactor& reactor) {
   if (auto trouble = hidden_loopback(config.listen)) return std::unexpected(std::move(*trouble));
   std::unique_ptr<DirectoryThread> directory_thread;
-  if (config.directories.empty() || !config.directory_listen.empty()) {
+  if (config.runs_directory()) {
     DirectoryHostOptions host;
     host.fabric = fabric_options(config);
-    host.fabric.listen = directory_listen(config);
+    host.fabric.listen = own_directory_address(config);
     host.directory.loss_timeout_ms = config.loss_timeout_ms;
     host.directory.tombstone_retention_s = config.tombstone_retention_s;
     host.directory.memory_limit = network.memory_limit;

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Two hosts form a cluster despite Docker's bridge, a second network, and MPI's UCX variables.
+Their ports follow `listen`, `port_range` and `allowed_networks`.
 
 The hosts are network namespaces of this test. With NEWER_UCX, the lib folder of another UCX, the
 test instead mixes that UCX with the system's; ci/tiers/36-ucx does so.
@@ -38,6 +39,8 @@ for n in 1 2; do
   fi
   $ip address add 10.1.0.$n/24 dev eth0
   $ip address add 10.2.0.$n/24 dev br0
+  $ip address add fd00:1::$n/64 dev eth0 nodad
+  $ip address add fd00:2::$n/64 dev br0 nodad
   for device in lo eth0 br0; do $ip link set $device up; done
   for i in 0 1 2 3 4 5 6 7; do
     $ip link add docker$i up type veth peer name container$i
@@ -158,6 +161,92 @@ class SystemUcx(Hosts):
             self.assertEqual("secret" in warnings, is_open)
 
 
+# Prints those of the arguments HOST:PORT that accept a connection from the first argument.
+KNOCK = """import select, socket, sys, time
+tries = {}
+for each in sys.argv[2:]:
+    host, _, port = each.rpartition(":")
+    dialler = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
+    dialler.bind((sys.argv[1], 0))
+    dialler.setblocking(False)
+    dialler.connect_ex((host.strip("[]"), int(port)))
+    tries[dialler] = each
+end = time.monotonic() + 0.5
+while len(ready := select.select([], tries, [], 0)[1]) < len(tries) and time.monotonic() < end:
+    time.sleep(0.01)
+print(*(tries[each] for each in ready if not each.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)))"""
+
+
+def output_on(host, *command):
+    return subprocess.check_output(["ip", "netns", "exec", f"host{host}", *command], text=True)
+
+
+def listening(host):
+    return {line.split()[3] for line in output_on(host, "ss", "-Hltn").splitlines()}
+
+
+def ports_of(addresses):
+    return {int(each.rpartition(":")[2]) for each in addresses}
+
+
+class Ports(Hosts):
+    def daemon(self, host, program, **settings):
+        flags = [f"--{key.replace('_', '-')}={value}" for key, value in settings.items()]
+        return Daemon(self.stack, host, [program, *flags], {})
+
+    def test_hosts_share_their_settings_and_listen_only_in_the_range(self):
+        # Some container networks give many interfaces one address.
+        for device in ("container0", "container1"):
+            output_on(1, "ip", "address", "add", "10.9.9.9/32", "dev", device)
+        shared = {"listen": "10.1.0.0/24:7475", "directory": "10.1.0.2:7462",
+                  "directory_listen": "eth0:7462", "port_range": "7462-7476"}
+        nodes = [self.daemon(host, OBJD, **shared) for host in (1, 2)]
+        self.expect_cluster(*nodes)
+        self.assertEqual(ports_of(listening(1)), {7474, 7475, 7476})
+        self.assertEqual(ports_of(listening(2)), {7462, 7473, 7474, 7475, 7476})
+        self.assertIn("10.1.0.2:7462", listening(2))
+
+    def test_restarts_do_not_use_the_range_up(self):
+        first = self.daemon(1, OBJD, listen="eth0:0", port_range="7500-7509")
+        directory = json.loads(first.objctl("status", "--json"))["cluster"]["directory"]
+        second = self.daemon(2, OBJD, listen="eth0:0", directory=directory)
+        for _ in range(4):
+            self.expect_cluster(first, second)
+            self.assertEqual(ports_of(listening(1)), set(range(7505, 7510)))
+            first.objctl("restart")
+
+    def test_other_networks_reach_no_port(self):
+        for own, allowed, other in (("10.1.0.{}", "10.8.0.0/13,10.1.0.0/30", "10.2.0.2"),
+                                    ("[fd00:1::{}]", "fd00:9::/64,fd00:1::/126", "fd00:2::2")):
+            with self.subTest(allowed), contextlib.ExitStack() as self.stack:
+                rules = {"allowed_networks": allowed}
+                self.daemon(1, OBJDIR, listen=own.format(1) + ":7710", **rules)
+                self.expect_cluster(*(self.daemon(host, OBJD, listen=own.format(host) + ":7461",
+                                                  directory=own.format(1) + ":7710", **rules)
+                                      for host in (1, 2)))
+                ports = {each for each in listening(1) if each.startswith(own.format(1))}
+                self.assertEqual(len(ports), 5)
+                for source, wanted in ((own.format(2).strip("[]"), ports), (other, set())):
+                    reached = output_on(2, sys.executable, "-c", KNOCK, source, *ports)
+                    self.assertEqual(set(reached.split()), wanted)
+
+    def test_bad_settings_are_refused_by_name(self):
+        self.daemon(1, OBJDIR, listen="eth0:7710", port_range="7710-7711")
+        for key, value in (("port_range", "7710-7711"), ("port_range", "7470-7469"),
+                           ("port_range", "7470"), ("listen", "eth9:7461"),
+                           ("listen", "10.7.0.0/16:7461"), ("listen", "10.1.0.0/33:7461"),
+                           ("listen", "container7:7461"), ("allowed_networks", "10.1.0/24"),
+                           ("allowed_networks", "10.2.0.0/24")):
+            for program in (OBJD, OBJDIR):
+                settings = {"listen": "eth0:7461", "directory": "10.1.0.1:7710", key: value}
+                if program == OBJDIR:
+                    del settings["directory"]
+                refused = self.daemon(1, program, start_wait_s=0, **settings)
+                self.assertIn(refused.process.wait(20), (1, 2))
+                last_line = (refused.folder / "log").read_text().splitlines()[-1]
+                self.assertRegex(last_line, f"^objd(ir)?: {key}")
+
+
 class NewerUcx(Hosts):
     def expect_versions_connect(self, network, first_is_newer, second_is_newer):
         newer = {"LD_LIBRARY_PATH": NEWER_UCX}
@@ -188,4 +277,5 @@ if __name__ == "__main__":
         os.execvpe("unshare", [*UNSHARE, sys.executable, *sys.argv],
                    {**os.environ, "OBJ_TEST_IS_UNSHARED": "1"})
     make_hosts()
-    unittest.main(argv=[sys.argv[0], "NewerUcx" if NEWER_UCX else "SystemUcx"], buffer=True)
+    CASES = ["NewerUcx"] if NEWER_UCX else ["SystemUcx", "Ports"]
+    unittest.main(argv=[sys.argv[0], *CASES], buffer=True)

@@ -18,10 +18,13 @@
 #include "base/host_port.hh"
 #include "base/os/default_socket.hh"
 #include "base/parse.hh"
+#include "fabric/listen_address.hh"
 #include "node/base/config.hh"
+#include "node/network/own_addresses.hh"
 #include "node/storage/spill_entries.hh"
 #include "tools/daemon/etcd_settings.hh"
 #include "tools/daemon/log_settings.hh"
+#include "tools/daemon/port_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
 #include "tools/daemon/start_wait.hh"
@@ -198,9 +201,16 @@ Problem apply_address(const std::string& typed, std::string& target) {
   return {};
 }
 
+// The host of an address that this node listens on may be a subnet.
+Problem apply_own_address(const std::string& text, std::string& target) {
+  if (!text.contains('/')) return apply_address(text, target);
+  target = trimmed(text);
+  return check_subnet_address(target);
+}
+
 // Others are told this address, so it must lead here from there.
 Problem apply_listen(const std::string& text, ClusterConfig& cluster) {
-  if (Problem problem = apply_address(text, cluster.listen)) return problem;
+  if (Problem problem = apply_own_address(text, cluster.listen)) return problem;
   const std::string host = host_part(cluster.listen);
   const bool is_wildcard = host == "0.0.0.0" || host == "*" || host == "[::]" || host == "::";
   if (is_wildcard) return "must name the address at which other nodes reach this one";
@@ -236,9 +246,7 @@ Setting bandwidth_setting(const std::string& key, const std::string& whose, uint
 }
 
 // Alone, a node would run as if it had no directory. REQUIRES: `listen` has been applied.
-Problem apply_directory_address(const std::string& text, const ClusterConfig& cluster,
-                                std::string& target) {
-  if (Problem problem = apply_address(text, target)) return problem;
+Problem check_directory_address(const std::string& target, const ClusterConfig& cluster) {
   if (target.empty()) return {};
   if (cluster.listen.empty()) return kNeedsListen;
   if (!target.ends_with(":0") && target == cluster.listen) {
@@ -251,7 +259,8 @@ Problem apply_directory_address(const std::string& text, const ClusterConfig& cl
 Problem apply_directories(const std::string& text, ClusterConfig& cluster) {
   std::vector<std::string> directories;
   for (std::string& address : split_list(text)) {
-    if (Problem problem = apply_directory_address(address, cluster, address)) return problem;
+    if (Problem problem = apply_address(address, address)) return problem;
+    if (Problem problem = check_directory_address(address, cluster)) return problem;
     if (address.empty()) return "has an empty place in its list";
     if (std::ranges::find(directories, address) != directories.end()) {
       return "names " + address + " twice";
@@ -265,11 +274,14 @@ Problem apply_directories(const std::string& text, ClusterConfig& cluster) {
 
 // REQUIRES: `listen` and `directory` have been applied.
 Problem apply_directory_listen(const std::string& text, ClusterConfig& cluster) {
-  if (Problem problem = apply_directory_address(text, cluster, cluster.directory_listen)) {
-    return problem;
-  }
+  if (Problem problem = apply_own_address(text, cluster.directory_listen)) return problem;
   const std::vector<std::string>& all = cluster.directories;
   const std::string& own = cluster.directory_listen;
+  if (Problem problem = check_directory_address(own, cluster)) return problem;
+  // The interface of `listen` may come late. The start finds out whether the list has the address.
+  const bool is_name_of_listen =
+      host_part(own) == host_part(cluster.listen) && !parse_subnet(host_part(own));
+  if (is_name_of_listen || names_interface_or_subnet(own)) return {};
   if (!own.empty() && !all.empty() && std::ranges::find(all, own) == all.end()) {
     return "is not in the list `directory`, so that nobody would ask it: add it there, on all "
            "nodes";
@@ -288,18 +300,32 @@ Problem apply_embedded(const std::string& text, const ClusterConfig& cluster) {
   return {};
 }
 
+// REQUIRES: `listen`, `directory` and `directory_listen` have been applied.
+Problem apply_node_ports(const std::string& text, ClusterConfig& cluster) {
+  if (Problem problem = apply_port_range(text, cluster.ports)) return problem;
+  if (cluster.is_alone() || !cluster.ports.has_range()) return {};
+  const uint32_t needed = ports_needed(cluster);
+  if (cluster.ports.first + needed - 1 <= cluster.ports.last) return {};
+  return "is too small: objd needs " + std::to_string(needed) +
+         " ports, and as many again for `objctl restart`";
+}
+
 // Being one node of many.
 std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
   static const std::map<std::string, Transport> kTransports{
       {"auto", Transport::kAuto}, {"verbs", Transport::kVerbs}, {"ucx", Transport::kUcx}};
+  Setting port_range = port_range_setting(cluster.ports);
+  port_range.apply = [&](const std::string& value) { return apply_node_ports(value, cluster); };
   return {
-      {"listen", "HOST:PORT for other nodes, port 0: any free one; empty: this node is alone", "",
+      {"listen", "HOST:PORT, INTERFACE:PORT or SUBNET:PORT for other nodes; empty: it is alone", "",
        [&](const std::string& value) { return apply_listen(value, cluster); }},
       {"directory", "HOST:PORT of the directory, or several with commas; empty: this objd runs one",
        "", [&](const std::string& value) { return apply_directories(value, cluster); }},
       {"directory_listen",
        "HOST:PORT of the directory that this objd runs; empty: the port after that of `listen`", "",
        [&](const std::string& value) { return apply_directory_listen(value, cluster); }},
+      port_range,
+      allowed_networks_setting(cluster.ports),
       {"node_loss_timeout_s",
        "for the directory that this objd runs: a node that is silent for so long is lost", "10",
        [&](const std::string& value) {

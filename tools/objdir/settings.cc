@@ -9,6 +9,7 @@
 
 #include "tools/daemon/etcd_settings.hh"
 #include "tools/daemon/log_settings.hh"
+#include "tools/daemon/port_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
 #include "tools/daemon/start_wait.hh"
@@ -56,12 +57,15 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
   UcxFabricOptions& fabric = command.host.fabric;
   directory::DirectoryOptions& directory = command.host.directory;
   std::vector<Setting> all{
-      {"listen", "HOST:PORT on which nodes connect; port 0: any", "127.0.0.1:7710",
+      {"listen", "HOST:PORT, INTERFACE:PORT or SUBNET:PORT on which nodes connect",
+       "127.0.0.1:7710",
        [&](const std::string& value) -> Problem {
          fabric.listen = trimmed(value);
          if (fabric.listen.empty()) return "must be HOST:PORT";
-         return {};
+         return check_subnet_address(fabric.listen);
        }},
+      port_range_setting(fabric.ports),
+      allowed_networks_setting(fabric.ports),
       {"secret_file", "file with the cluster's secret; empty: whoever reaches the port is let in",
        "",
        [&](const std::string& value) -> Problem {

@@ -4,6 +4,7 @@
 #include <linux/tcp.h>
 #include <sys/resource.h>
 
+#include <algorithm>
 #include <fstream>
 #include <optional>
 #include <string>
@@ -11,7 +12,6 @@
 #include "fabric/ucx/socket_address.hh"
 
 namespace obj::ucx {
-namespace {
 
 std::optional<in_port_t> bound_port(int fd) {
   sockaddr_storage bound{};
@@ -20,8 +20,6 @@ std::optional<in_port_t> bound_port(int fd) {
                         (bound.ss_family == AF_INET || bound.ss_family == AF_INET6);
   return is_bound ? std::optional(port_of(bound)) : std::nullopt;
 }
-
-}  // namespace
 
 in_port_t port_of(const sockaddr_storage& address) {
   // At the same place for both families.
@@ -51,14 +49,13 @@ int descriptors_end() {
   return 0;
 }
 
-std::vector<in_port_t> listening_ports() {
-  std::vector<in_port_t> ports;
+std::vector<int> listening_sockets(const std::vector<int>& others) {
+  std::vector<int> sockets;
   const int end = descriptors_end();
   for (int fd = 0; fd < end; fd++) {
-    if (!listens(fd)) continue;
-    if (const auto port = bound_port(fd)) ports.push_back(*port);
+    if (listens(fd) && bound_port(fd) && std::ranges::count(others, fd) == 0) sockets.push_back(fd);
   }
-  return ports;
+  return sockets;
 }
 
 bool has_heard_from(const sockaddr_storage& peer) {

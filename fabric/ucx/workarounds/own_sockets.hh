@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 namespace obj::ucx {
@@ -25,8 +26,11 @@ uint64_t descriptors_max();
 // Places in the table, in use or not. 0: it cannot be told, as when there is no place left.
 int descriptors_end();
 
-// Where this process listens for TCP connections, in network order.
-std::vector<in_port_t> listening_ports();
+// The port that the socket is bound to, in network order. Nothing: it is no IP socket.
+std::optional<in_port_t> bound_port(int fd);
+
+// The descriptors with which this process listens for TCP connections, without `others`.
+std::vector<int> listening_sockets(const std::vector<int>& others = {});
 
 // One of this process's TCP connections to that address has received data.
 bool has_heard_from(const sockaddr_storage& peer);

@@ -3,8 +3,7 @@
 
 #include <linux/filter.h>
 
-#include <cerrno>
-
+#include "fabric/listening_port.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
 #include "fabric/ucx/socket_address.hh"
 
@@ -32,8 +31,8 @@ constexpr uint32_t kLengthHigh = 1;
 
 // Accepts segments without payload, and those that are one message of at least `message_bytes_min`.
 // A packet begins with its TCP header here. Jumps count the instructions that they skip.
-Result<void> attach_filter(int fd, uint32_t message_bytes_min) {
-  sock_filter instructions[] = {
+Result<void> attach_filter(int fd, uint32_t message_bytes_min, const PortRules& rules) {
+  const sock_filter instructions[] = {
       // X = bytes of the TCP header, A = bytes of the payload.
       BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 12), BPF_STMT(BPF_ALU | BPF_AND | BPF_K, 0xf0),
       BPF_STMT(BPF_ALU | BPF_RSH | BPF_K, 2), BPF_STMT(BPF_MISC | BPF_TAX, 0),
@@ -52,23 +51,32 @@ Result<void> attach_filter(int fd, uint32_t message_bytes_min) {
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_X, 0, 1, 0), BPF_STMT(BPF_RET | BPF_K, 0),  // drop
       BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),                                       // accept, whole
   };
-  const sock_fprog program{static_cast<unsigned short>(std::size(instructions)), instructions};
-  if (::setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)) != 0) {
-    return std::unexpected(Error{ErrorCode::kSystem, errno, "setsockopt(SO_ATTACH_FILTER)"});
-  }
-  return {};
+  return apply_rules(rules, fd, instructions);
 }
 
 }  // namespace
 
-Result<PortGuard> PortGuard::create(const sockaddr_storage& address) {
-  const int fd = find_descriptor(0, descriptors_end(), [&](int each) {
-    return listens(each) && is_at(each, port_of(address));
-  });
-  if (fd < 0) return std::unexpected(Error{ErrorCode::kNotFound, 0, "PortGuard::create"});
-  const auto attached = attach_filter(fd, kHeaderBytes + 1);
+Result<void> restrict_listener(int listener, const PortRules& rules) {
+  if (const auto applied = apply_rules(rules, listener); !applied) return applied;
+  if (rules.networks.empty()) return {};
+  const in_port_t port = bound_port(listener).value_or(0);
+  const int end = descriptors_end();
+  for (int fd = 0; fd < end; fd++) {
+    sockaddr_storage storage{};
+    auto* const peer = reinterpret_cast<sockaddr*>(&storage);
+    socklen_t size = sizeof storage;
+    if (!is_at(fd, port) || ::getpeername(fd, peer, &size) != 0 || rules.allows(*peer)) continue;
+    storage.ss_family = AF_UNSPEC;  // unlike shutdown(), this also empties the receive queue
+    static_cast<void>(::connect(fd, peer, size));
+  }
+  return {};
+}
+
+Result<PortGuard> PortGuard::create(int listener, const sockaddr_storage& address,
+                                    const PortRules& rules) {
+  const auto attached = attach_filter(listener, kHeaderBytes + 1, rules);
   if (!attached) return std::unexpected(attached.error());
-  return PortGuard(address, fd);
+  return PortGuard(address, listener);
 }
 
 Result<void> PortGuard::admit_last_message(const sockaddr_storage& peer) {
@@ -81,7 +89,7 @@ Result<void> PortGuard::admit_last_message(const sockaddr_storage& peer) {
   if (fd < 0) fd = find_descriptor(0, descriptors_end(), is_wanted);
   if (fd < 0) return std::unexpected(Error{ErrorCode::kNotFound, 0, "admit_last_message"});
   last_found_ = fd;
-  return attach_filter(fd, kHeaderBytes);
+  return attach_filter(fd, kHeaderBytes, {});  // its network has been checked
 }
 
 }  // namespace obj::ucx

@@ -6,8 +6,13 @@
 #include <sys/socket.h>
 
 #include "base/result.hh"
+#include "fabric/port_rules.hh"
 
 namespace obj::ucx {
+
+// Applies the rules to a socket on which UCX listens already. It also resets the connections that
+// UCX has accepted there from other networks, and drops what they have sent. kSystem.
+Result<void> restrict_listener(int listener, const PortRules& rules);
 
 // A filter on a listening socket of this process, and so on all that it accepts: the kernel drops
 // segments that are no first message of UCX's connection manager (u64 length, u64 status, and
@@ -17,8 +22,9 @@ namespace obj::ucx {
 // Not a protection against bytes that were made to pass; see docs/internals/ucx.md.
 class PortGuard {
  public:
-  // Guards the socket that listens at `address`. kNotFound: there is none.
-  static Result<PortGuard> create(const sockaddr_storage& address);
+  // Guards `listener`, which listens at `address`. The rules stay in force. kSystem.
+  static Result<PortGuard> create(int listener, const sockaddr_storage& address,
+                                  const PortRules& rules);
 
   // The dialler's second and last message has a length of 0, which would abort UCX as a first one.
   // Called once its first is in, and before UCX answers that, so that none is ever dropped.

@@ -53,7 +53,7 @@ UniqueFd listening() {
 
 struct GuardedPort {
   UniqueFd socket = listening();
-  PortGuard guard = PortGuard::create(address_of(socket)).value();
+  PortGuard guard = PortGuard::create(socket.get(), address_of(socket), {}).value();
 };
 
 // A connection to one.

@@ -34,7 +34,8 @@ bool has_ended(const UniqueFd& socket) {
 TEST(SilentDiallers, are_hung_up_on_and_others_are_not) {
   TestNode server({.connect_timeout_ms = 300});
   // UCX listens on one for its data, too.
-  const std::vector<in_port_t> ports = ucx::listening_ports();
+  std::vector<in_port_t> ports;
+  for (const int each : ucx::listening_sockets()) ports.push_back(ucx::bound_port(each).value());
   ASSERT_GE(ports.size(), 2u);
   TestNode client({}, false);
   client.dial(server);

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/listening_port.hh -- opens listening TCP ports that follow a daemon's PortRules.
+// See "Ports" in docs/internals/ucx.md.
+#pragma once
+
+#include <linux/filter.h>
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+
+#include "base/os/unique_fd.hh"
+#include "base/result.hh"
+#include "fabric/port_rules.hh"
+#include "fabric/ucx/socket_address.hh"
+
+namespace obj {
+
+struct ListeningPort {
+  UniqueFd socket{-1};  // non-blocking
+  uint16_t port = 0;
+};
+
+// Listens at the IP address of `host`, on a free port of the range. Only the allowed networks can
+// connect. kSystem, with EADDRINUSE if the range has no free port.
+Result<ListeningPort> listen_within(const PortRules& rules, const ucx::SocketAddress& host);
+
+// A sentence with setting, cause and fix if a daemon at `address` (HOST:PORT) cannot follow the
+// rules with `ports` more listening ports. Otherwise it is empty. Looks names up.
+std::string why_rules_fail(const PortRules& rules, const std::string& address, uint32_t ports);
+
+// The functions below are for sockets that a library opens.
+
+// Calls `listen` with one free port of the range after the other, for as long as it fails with
+// EADDRINUSE. Without a range it calls it once, with 0.
+Result<void> on_free_port(const PortRules& rules,
+                          const std::function<Result<void>(uint16_t port)>& listen);
+
+// Applies the rules to a listening socket, and so to the connections that it accepts from now on.
+// Packets of allowed networks must also pass `filter`, unless it is empty. kSystem.
+Result<void> apply_rules(const PortRules& rules, int socket,
+                         std::span<const sock_filter> filter = {});
+
+}  // namespace obj
