@@ -149,6 +149,12 @@ logged once.
 2026-11-22T16:00:00.123Z info event=ready socket=/run/objd/objd.sock pid=4711
 ```
 
+An event gets 20 lines at once, and then one every 3 s. A lasting trouble gets one a minute. The field left_out of the
+event's next line, or else a line *lines_left_out*, counts the others. Debug lines have no limit.
+
+A reader that stalls does not stop objd. Up to 1 MiB of lines wait for it; further ones are dropped, errors last, and
+counted in *lines_dropped*. An exit or a restart waits up to 1 s for the reader.
+
 # ENVIRONMENT
 
 *OBJD_SOCKET*

@@ -240,7 +240,8 @@ Lists
 *secret_file* = _PATH_
 	A file whose content is the cluster's shared secret. objd refuses peers that do not know it. Traffic is
 	not encrypted, so *listen* must be on a trusted network. Default: empty, no secret. objd then warns at
-	start and in *objctl doctor*, unless *listen* is a loopback address.
+	start and in *objctl doctor*, unless *listen* is a loopback address. Only line ends at the end are
+	removed. objd warns of blanks at either end, and of a secret of fewer than 16 bytes.
 
 *node_id* = _NUMBER_
 	The number of this node. It must be unique in the cluster and on shared storage, and the directory

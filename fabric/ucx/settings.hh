@@ -32,8 +32,7 @@ Result<ConfigHandle> read_config(const SettingsPlan& plan);
 bool remove_refused_variables(const SettingsPlan& plan, const std::function<bool()>& starts);
 
 // Turns UCX's messages into lines of our log.
-// From now on, for the whole process; otherwise UCX writes to standard output. The same complaint
-// is not repeated for ten seconds: one that comes in a loop would fill a disk. Without effect if
+// From now on, for the whole process; otherwise UCX writes to standard output. Without effect if
 // the user set UCX_LOG_LEVEL or UCX_LOG_FILE: then he wants UCX's own output, and all of it.
 void take_over_ucx_log();
 

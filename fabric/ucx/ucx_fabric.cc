@@ -9,15 +9,15 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "base/parse.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
 #include "fabric/ucx/handshake.hh"
 
 namespace obj {
 namespace {
 
-constexpr uint32_t kRefusalMs = 1000;   // a refused dialler has this long to hear it
-constexpr uint32_t kIdleTicksMin = 20;  // 2 s with the usual heartbeats
-constexpr uint64_t kRefusalsQuietNs = 600'000'000'000;
+constexpr uint32_t kRefusalMs = 1000;              // a refused dialler has this long to hear it
+constexpr uint32_t kIdleTicksMin = 20;             // 2 s with the usual heartbeats
 constexpr uint64_t kDestroyNsMax = 2'000'000'000;  // until UCX has let go of everything
 constexpr uint64_t kLonelyTickNs = 1'000'000'000;  // without a peer
 constexpr size_t kTicksATurn = 256;                // each may send a heartbeat, for 3 us
@@ -42,6 +42,27 @@ uint32_t peers_that_fit(uint32_t wanted) {
   constexpr uint64_t kDescriptorsEach = 2 * 2;
   const uint64_t fitting = ucx::descriptors_max() / kDescriptorsEach;
   return static_cast<uint32_t>(std::min<uint64_t>(wanted, fitting));
+}
+
+// A secret is taken as it is, and a weak one is not refused, since older nodes may have it too.
+void warn_of_secret(const std::string& secret, const ucx::SocketAddress& listen) {
+  constexpr size_t kSecretBytesMin = 16;
+  constexpr const char* kMend =
+      "give all nodes and directories a secret_file from `head -c 32 /dev/urandom | base64`";
+  if (secret.empty()) {
+    if (listen.is_loopback()) return;
+    log::warn("no_secret",
+              {{"listen", ucx::to_string(listen.storage)},
+               {"note", "anyone who reaches this port can read and delete all objects"},
+               {"mend", "set secret_file on all nodes and directories"}});
+  } else if (trimmed(secret).size() < kSecretBytesMin) {
+    log::remind(log::Level::kWarn, "weak_secret",
+                {{"note", "a secret of fewer than 16 bytes can be guessed"}, {"mend", kMend}});
+  } else if (trimmed(secret) != secret) {
+    log::remind(log::Level::kWarn, "secret_has_blanks",
+                {{"note", "blanks or a byte order mark at its ends count as a part of the secret"},
+                 {"mend", kMend}});
+  }
 }
 
 }  // namespace
@@ -266,8 +287,8 @@ void UcxFabric::on_frame(const ucx::ArrivedFrame& frame) {
   const auto found = by_endpoint_.find(frame.from);
   if (found != by_endpoint_.end()) return found->second->on_frame(frame);
   // Late, from a connection that is closing; or from something that knows UCX but not us.
-  if (frame.from == nullptr && !std::exchange(told_of_strangers_, true)) {
-    log::warn("frame_without_sender", {{"bytes", frame.payload_bytes}});
+  if (frame.from == nullptr) {
+    log::remind(log::Level::kWarn, "frame_without_sender", {{"bytes", frame.payload_bytes}});
   }
 }
 
@@ -278,16 +299,9 @@ void UcxFabric::on_up(ucx::Connection& connection) {
 }
 
 // Who is refused dials again every few seconds, until somebody mends it.
-log::Level UcxFabric::refusal_level(const Error& why) {
-  const uint64_t now_ns = monotonic_ns();
-  uint64_t& quiet_until_ns = refusals_[why.where];
-  const bool is_news = now_ns >= quiet_until_ns;
-  if (is_news) quiet_until_ns = now_ns + kRefusalsQuietNs;
-  return is_news ? log::Level::kWarn : log::Level::kDebug;
-}
-
 void UcxFabric::on_refused(ucx::Connection& connection, const Error& why) {
-  log::write(refusal_level(why), "peer_refused", {{"peer", connection.id()}, {"error", why}});
+  log::remind(log::Level::kWarn, "peer_refused", {{"peer", connection.id()}, {"error", why}},
+              why.where);
 }
 
 void UcxFabric::on_doomed(ucx::Connection& connection) { doomed_.push_back(connection.id()); }
@@ -376,13 +390,13 @@ uint32_t UcxFabric::accept_requests() {
   const auto requests = listener_->take_requests();
   for (ucp_conn_request_h request : requests) {
     if (ucx::Listener::uses_all_devices(request) != worker_->uses_all_devices()) {
-      log::write(refusal_level(kOtherDevices), "peer_refused", {{"error", kOtherDevices}});
+      log::remind(log::Level::kWarn, "peer_refused", {{"error", kOtherDevices}});
       listener_->reject(request);
       continue;
     }
     make_room();
     if (connections_.size() + closing_.size() >= options_.peers_max) {
-      log::warn("peer_rejected", {{"peers_max", options_.peers_max}});
+      log::remind(log::Level::kWarn, "peer_rejected", {{"peers_max", options_.peers_max}});
       listener_->reject(request);
       continue;
     }

@@ -4,7 +4,6 @@
 
 #include <array>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -133,7 +132,6 @@ class UcxFabric final : public EventSource {
 
   explicit UcxFabric(const UcxFabricOptions& options);
   Result<void> start();
-  log::Level refusal_level(const Error& why);
   Result<PeerId> dial(Service service, const std::string& address);
   Result<void> send(PeerId peer, std::span<const std::byte> message);
 
@@ -205,8 +203,6 @@ class UcxFabric final : public EventSource {
   PeerId awaited_ = 0;        // to whom the last message went
   uint32_t eager_polls_ = 0;  // how many more may find nothing before the worker is armed
   bool is_tcp_alone_ = true;
-  bool told_of_strangers_ = false;
-  std::map<std::string, uint64_t> refusals_;  // by reason: until when no other one is a warning
 };
 
 }  // namespace obj

@@ -128,7 +128,7 @@ bool NodeParts::permits(RequestId request, const Access& access, const Attempt& 
   if (!is_allowed) {
     refuse(request, access, attempt);
   } else if (access.is_checked()) {
-    access_log.write(access.user(), attempt, true, now_ns);
+    log_attempt(access.user(), attempt, true);
   }
   return is_allowed;
 }
@@ -148,13 +148,13 @@ bool NodeParts::permits_command(RequestId request, const Access& access, const c
     refuse(request, access, attempt);
     return false;
   }
-  access_log.write(access.user(), attempt, true, now_ns);
+  log_attempt(access.user(), attempt, true);
   return true;
 }
 
 void NodeParts::refuse(RequestId request, const Access& access, const Attempt& attempt) {
   constexpr size_t kTargetBytesMax = 512;  // so that the reason fits into a detail slot
-  access_log.write(access.user(), attempt, false, now_ns);
+  log_attempt(access.user(), attempt, false);
   std::string who =
       attempt.owner == kNoUser ? "" : "its owner (user " + std::to_string(attempt.owner) + ") or ";
   if (attempt.owner == directory::deletes::kUnknownOwner) {

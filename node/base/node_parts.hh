@@ -164,7 +164,6 @@ struct NodeParts {
   RemoteObjects* cluster = nullptr;
 
   ServiceCounters counters{};
-  AccessLog access_log{};
   std::string cached_holders{};
   Fragmentation cached_fragmentation{};  // made with cached_holders
 };

@@ -134,6 +134,9 @@ std::string RemoteObjects::url_of(const ObjectId& id, const directory::Location&
 
 void RemoteObjects::on_conflict(const ObjectId& id) {
   if (directory_.is_deleting(id)) return;  // the other put is about to go
+  // Engines that serve the same prompt put the same cache objects, which is no fault.
+  const auto own = parts_.store.look_up(id);
+  if (own && own->placement.attributes.is_cache()) return;
   log::warn("two_puts_of_one_id",
             {{"id", to_hex(id)},
              {"note",

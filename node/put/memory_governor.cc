@@ -18,7 +18,6 @@ constexpr uint32_t kGovernorBatch = 256;
 // Each notice of a directory costs a node this share of its objects.
 constexpr uint64_t kNoticeShare = 64;
 constexpr uint64_t kNoticeLifeNs = 1'000'000'000;
-constexpr uint64_t kLimitLogEveryNs = 60'000'000'000;
 
 // A spill adds a record and index entries, which hold the name once more. A stop begins the writes
 // of all kept objects at once. A start holds each record a second time while it reads the indexes.
@@ -63,13 +62,12 @@ void MemoryGovernor::measure_if_due(uint64_t objects) {
   headroom_.measure(objects, parts_.now_ns);
   const Pressure pressure = headroom_.pressure(objects);
   parts_.admission.budget().set_takes_objects(pressure != Pressure::kFull);
-  if (pressure == Pressure::kNone || parts_.now_ns < log_at_ns_) return;
-  log_at_ns_ = parts_.now_ns + kLimitLogEveryNs;
-  log::warn("memory_limit_reached",
-            {{"limit", size_text(limit_->limit_bytes())},
-             {"objects", objects},
-             {"note", "objd evicts objects that it may drop, and then refuses puts"},
-             {"mend", "raise memory_limit, or lower object_store_memory"}});
+  if (pressure == Pressure::kNone) return;
+  log::remind(log::Level::kWarn, "memory_limit_reached",
+              {{"limit", size_text(limit_->limit_bytes())},
+               {"objects", objects},
+               {"note", "objd evicts objects that it may drop, and then refuses puts"},
+               {"mend", "raise memory_limit, or lower object_store_memory"}});
 }
 
 bool MemoryGovernor::admits(const ObjectId& id) {

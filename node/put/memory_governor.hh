@@ -74,7 +74,6 @@ class MemoryGovernor : private directory::TopicListener {
   uint64_t directory_allows_ = UINT64_MAX;  // objects on this node
   bool is_directory_full_ = false;
   uint64_t refused_reports_ = 0;  // when all reports were last sent again
-  uint64_t log_at_ns_ = 0;
   Counters counters_;
   Timer timer_;
 };

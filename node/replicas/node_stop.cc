@@ -111,7 +111,9 @@ bool NodeStop::log_losses() const {
   const std::vector<Placement> lost = losses();
   if (lost.empty()) return true;
   for (const Placement& each : std::span(lost).first(std::min(lost.size(), kLossesNamedMax))) {
-    log::error("stop_loses_object", {{"id", to_hex(each.id)}, {"name", each.attributes->name}});
+    const std::string id = to_hex(each.id);
+    log::write(log::Level::kError, "stop_loses_object",
+               {{"id", id}, {"name", each.attributes->name}}, id);
   }
   log::error("stop_loses_objects",
              {{"objects", lost.size()},

@@ -115,6 +115,7 @@ int exec_program(const std::string& path, std::vector<std::string> arguments,
   for (char* const* each = environ; *each != nullptr; each++) variables.emplace_back(*each);
   const std::vector<char*> argv = c_array_of(arguments);
   const std::vector<char*> envp = c_array_of(variables);
+  log::flush();
   ::execve(path.c_str(), argv.data(), envp.data());
   return errno;
 }

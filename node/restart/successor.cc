@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "base/clock.hh"
+#include "base/log.hh"
 #include "base/os/unique_fd.hh"
 #include "node/restart/inheritance.hh"
 
@@ -135,6 +136,7 @@ void Successor::become(ManifestFile& out, std::span<const ShownSetting> shown) c
   ::sched_setaffinity(0, sizeof cpus_, &cpus_);
   const int error = exec_program(program_, arguments_, {handover, way_back.variable()});
   way_back.follow(handover, cannot_run(program_, error));
+  log::flush();
   std::_Exit(1);
 }
 

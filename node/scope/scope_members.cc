@@ -137,7 +137,7 @@ bool ScopeMembers::advance(Change& change) {
     return true;
   }
   if (answer && !is_scope_open(change.asked)) {
-    parts_.access_log.write(access.user(), attempt_of(change), true, parts_.now_ns);
+    log_attempt(access.user(), attempt_of(change), true);
     parts_.answer(change.request, Outcome::kOk);
     return true;
   }
@@ -168,7 +168,7 @@ bool ScopeMembers::finish_open(Change& change, Version answer) {
   add(change.request.session, record->id);
   if (const Access& access = change.asked.access;
       access.is_checked() && !is_only_joining(change.asked)) {
-    parts_.access_log.write(access.user(), attempt_of(change), true, parts_.now_ns);
+    log_attempt(access.user(), attempt_of(change), true);
   }
   if (change.then) {
     change.then();

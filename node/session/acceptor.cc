@@ -72,9 +72,7 @@ Acceptor::~Acceptor() {
 }
 
 void Acceptor::send_refusal(int socket, const Welcome& welcome) {
-  if (const uint64_t times = refusals_.add(welcome.text); times > 0) {
-    log::warn("hello_refused", {{"reason", welcome.text}, {"times", times}});
-  }
+  log::remind(log::Level::kWarn, "hello_refused", {{"reason", welcome.text}}, welcome.text);
   // It may not even listen any more; either way the connection ends here.
   static_cast<void>(send_packet(socket, std::as_bytes(std::span(&welcome, 1)), {}).has_value());
 }
@@ -103,7 +101,6 @@ void Acceptor::on_ready() {
       if (has_failed) turn_away(Error{ErrorCode::kSystem, errno, "accept4"});
       return;
     }
-    accept_failed_ = false;
     // Replies hold files of memory until they are read: few may wait.
     ::setsockopt(socket.get(), SOL_SOCKET, SO_SNDBUF, &kSendBytes, sizeof kSendBytes);
     add(std::move(socket));
@@ -120,10 +117,8 @@ void Acceptor::add(UniqueFd socket) {
 
 // There is no descriptor left for who connects, most likely.
 void Acceptor::turn_away(const Error& error) {
-  if (!std::exchange(accept_failed_, true)) {
-    log::error("accept_failed",
-               {{"error", error}, {"mend", "raise the limit of open files (LimitNOFILE=)"}});
-  }
+  log::remind(log::Level::kError, "accept_failed",
+              {{"error", error}, {"mend", "raise the limit of open files (LimitNOFILE=)"}});
   spare_.lend([this] {
     const UniqueFd socket(::accept4(socket_.fd(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (socket.get() < 0) return;
@@ -214,14 +209,6 @@ Access access_of(int socket, const AccessPolicy& policy) {
   const auto& group = policy.admin_group;
   return {policy, credentials.uid,
           group && (credentials.gid == *group || has_supplementary_group(socket, *group))};
-}
-
-uint64_t Refusals::add(const std::string& reason) {
-  if (counts_.size() == kReasonsMax && !counts_.contains(reason)) counts_.clear();
-  Count& count = counts_[reason];
-  if (++count.refused < count.next_told) return 0;
-  count.next_told *= 10;
-  return count.refused;
 }
 
 }  // namespace obj

@@ -25,27 +25,6 @@
 
 namespace obj {
 
-// Which refusals of clients are worth a line in the log.
-//
-// A client that tries again for ever must not fill the disk: each reason is told when it comes up
-// first, and then at ten times, a hundred times and so on.
-//
-// Limits: kReasonsMax reasons, which are then forgotten.
-class Refusals {
- public:
-  static constexpr size_t kReasonsMax = 64;
-
-  // Counts one more. How many there were for this reason, if that is to be logged; else 0.
-  uint64_t add(const std::string& reason);
-
- private:
-  struct Count {
-    uint64_t refused = 0;
-    uint64_t next_told = 1;
-  };
-  std::unordered_map<std::string, Count> counts_;
-};
-
 // The connection behind a session that was just admitted.
 struct Arrival {
   UniqueFd socket;
@@ -114,9 +93,7 @@ class Acceptor : public FdHandler {
   Timer timer_;
   std::list<std::unique_ptr<PendingConnection>> pending_;  // oldest first
   std::list<std::unique_ptr<PendingConnection>> closed_;   // until their callback has returned
-  bool accept_failed_ = false;                             // logged once per change
   SpareDescriptor spare_;
-  Refusals refusals_;
 };
 
 // The user and groups are those that the client had when it connected.

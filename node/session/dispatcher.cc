@@ -133,8 +133,7 @@ void Dispatcher::end_session(SessionId session) {
 }
 
 bool Dispatcher::permits_restart(const Access& access) {
-  parts_.access_log.write(access.user(), {"restart", "this node"}, access.may_administer(),
-                          parts_.now_ns);
+  log_attempt(access.user(), {"restart", "this node"}, access.may_administer());
   return access.may_administer();
 }
 

@@ -466,9 +466,8 @@ void Storage::tell_failure(const ObjectId& id, const SpillPlace& place, const Er
                                                                 : "cannot be read";
   const std::string why = std::string("its record in storage ") + what + ": " + tier_.url(place);
   // Who asks again has the record read again: objctl does at once, since it first gives no time.
-  if (std::exchange(logged_failure_, why) != why) {
-    log::error("restore_failed", {{"id", to_hex(id)}, {"why", why}, {"error", error}});
-  }
+  log::remind(log::Level::kError, "restore_failed",
+              {{"id", to_hex(id)}, {"why", why}, {"error", error}}, why);
   if (!is_foreign && ask_elsewhere(id, error, why)) return;
   listener_.on_restore_failed(id, error, why);
 }

@@ -340,7 +340,6 @@ class Storage : public SpillCompletions, private ChangeListener {
   std::function<void()> before_found_;                 // the same
   // Whose records could not be read, while it is found out who else has them.
   std::unordered_set<ObjectId, SeededIdHash> unreadable_{16, SeededIdHash::random()};
-  std::string logged_failure_;  // of a restore, the last one
   Holding evicted_;
   Spiller spiller_;
   Restorer restorer_;

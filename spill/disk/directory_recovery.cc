@@ -282,12 +282,12 @@ class DirectoryRecovery {
 
   void note_unread(SegmentNumber number, const IndexEntry& entry, const Error& error) {
     findings_.unread.insert(place_of(number, entry));
-    if (std::exchange(said_unread_, true)) return;
-    log::warn("spill_record_not_checked",
-              {{"directory", files_.options.path},
-               {"segment", segment_name(number)},
-               {"cause", error},
-               {"then", "it is kept, and checked when it is restored"}});
+    log::remind(log::Level::kWarn, "spill_record_not_checked",
+                {{"directory", files_.options.path},
+                 {"segment", segment_name(number)},
+                 {"cause", error},
+                 {"then", "it is kept, and checked when it is restored"}},
+                files_.options.path);
   }
 
   bool make_durable(Segment& segment) {
@@ -398,7 +398,6 @@ class DirectoryRecovery {
   RecoveredDirectory recovered_;
   uint64_t durable_ = 0;
   uint64_t last_ = 0;
-  bool said_unread_ = false;
 };
 
 }  // namespace

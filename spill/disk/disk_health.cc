@@ -13,7 +13,6 @@ constexpr uint64_t kSuspendNsMin = 1'000'000'000;
 constexpr uint64_t kSuspendNsMax = 60 * kSuspendNsMin;
 constexpr uint64_t kPathCheckIntervalNs = 5'000'000'000;
 constexpr uint32_t kErrorsInARowMax = 8;
-constexpr uint64_t kRetryReportIntervalNs = 60'000'000'000;
 constexpr Error kSilent{ErrorCode::kTimeout, 0, "spill: the disk or server does not answer"};
 
 }  // namespace
@@ -62,13 +61,12 @@ bool DiskHealth::step(uint64_t now_ns) {
 // Only after a success, so that a dead disk is logged once.
 void DiskHealth::report_retries() {
   const uint64_t retries = tolerated_errors_ + files_.work.repeated_writes();
-  if (retries == reported_retries_ || now_ns_ < next_report_ns_) return;
-  log::warn("spill_disk_errors",
-            {{"directory", files_.options.path},
-             {"errors", retries - reported_retries_},
-             {"then", "objd repeats the failed writes; check the disk (dmesg, smartctl)"}});
-  reported_retries_ = retries;
-  next_report_ns_ = now_ns_ + kRetryReportIntervalNs;
+  if (std::exchange(reported_retries_, retries) == retries) return;
+  log::remind(log::Level::kWarn, "spill_disk_errors",
+              {{"directory", files_.options.path},
+               {"errors", retries},
+               {"then", "objd repeats the failed writes; check the disk (dmesg, smartctl)"}},
+              files_.options.path);
 }
 
 uint64_t DiskHealth::next_deadline_ns() const {

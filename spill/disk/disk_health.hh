@@ -63,7 +63,6 @@ class DiskHealth : public DiskTask {
   uint32_t errors_in_a_row_ = 0;
   uint64_t tolerated_errors_ = 0;
   uint64_t reported_retries_ = 0;
-  uint64_t next_report_ns_ = 0;
   bool is_gone_ = false;
   bool is_checking_path_ = false;
   bool is_stopped_ = false;

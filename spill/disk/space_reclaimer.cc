@@ -183,12 +183,13 @@ void SpaceReclaimer::on_work_done(uint64_t tag, const Result<void>& result) {
   if (is_refill) refills_in_flight_--;
   if (!result && is_refill) refill_paused_until_ns_ = now_ns_ + kPassIntervalNs;
   if (!result && is_punch && !is_of_medium(result.error())) can_punch_ = false;
-  if (!result && !is_refill && !std::exchange(has_reported_failure_, true)) {
-    log::warn("spill_room_not_given_back",
-              {{"directory", files_.options.path},
-               {"cause", result.error()},
-               {"then", is_punch ? "free space stays allocated until its whole segment is empty"
-                                 : "the next start removes the empty segment"}});
+  if (!result && !is_refill) {
+    log::remind(log::Level::kWarn, "spill_room_not_given_back",
+                {{"directory", files_.options.path},
+                 {"cause", result.error()},
+                 {"then", is_punch ? "free space stays allocated until its whole segment is empty"
+                                   : "the next start removes the empty segment"}},
+                files_.options.path);
   }
   if (call.kind == DiskOrder::Kind::kRemove) return;
   const SpillExtent& extent = call.extent;

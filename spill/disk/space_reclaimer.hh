@@ -82,7 +82,6 @@ class SpaceReclaimer : public DiskTask {
   uint64_t surplus_since_ns_ = kForeverNs;
   uint64_t refill_paused_until_ns_ = 0;
   bool can_punch_ = true;
-  bool has_reported_failure_ = false;
   bool is_stopped_ = false;
 };
 

@@ -103,17 +103,18 @@ void SpillDirectory::unpin(SegmentNumber segment, uint64_t offset, uint64_t size
 }
 
 void SpillDirectory::on_restored(const Result<void>& result, uint64_t size_bytes) {
+  const std::string& path = files_.options.path;
   if (result) {
     counts_.records_restored++;
     counts_.bytes_restored += size_bytes;
   } else if (result.error().code == ErrorCode::kInvalid) {
-    if (counts_.damaged_records++ == 0) {
-      log::error("spill_record_damaged",
-                 {{"directory", files_.options.path}, {"cause", result.error()}});
-    }
-  } else if (result.error().code != ErrorCode::kNotFound && counts_.read_errors++ == 0) {
-    log::error("spill_read_failed",
-               {{"directory", files_.options.path}, {"cause", result.error()}});
+    counts_.damaged_records++;
+    log::remind(log::Level::kError, "spill_record_damaged",
+                {{"directory", path}, {"cause", result.error()}}, path);
+  } else if (result.error().code != ErrorCode::kNotFound) {
+    counts_.read_errors++;
+    log::remind(log::Level::kError, "spill_read_failed",
+                {{"directory", path}, {"cause", result.error()}}, path);
   }
 }
 

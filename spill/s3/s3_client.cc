@@ -14,9 +14,6 @@ namespace {
 
 constexpr uint64_t kSlowNs = 600'000'000'000;
 constexpr uint64_t kQuestionNs = 10'000'000'000;
-// The log gets each distinct answer once in a period, and only so many: messages may all differ.
-constexpr uint64_t kLogPeriodNs = 600'000'000'000;
-constexpr size_t kLoggedAnswersMax = 16;
 constexpr Error kCancelled{ErrorCode::kCancelled, 0, "S3: not wanted any more"};
 
 uint64_t bytes_moved(const S3Request& request) {
@@ -82,10 +79,6 @@ S3Client::Job* S3Client::find(Cookie cookie) const {
 }
 
 bool S3Client::step(uint64_t now_ns) {
-  if (now_ns >= forget_answers_ns_) {
-    logged_answers_.clear();
-    forget_answers_ns_ = now_ns + kLogPeriodNs;
-  }
   const std::vector<Cut> cuts = std::exchange(cuts_, {});
   for (const Cut& each : cuts) {
     if (jobs_.contains(each.cookie)) end(each.cookie, std::unexpected(each.why));
@@ -245,13 +238,13 @@ void S3Client::note_answer(const Job& job, const Trouble& trouble) {
   last_answers_[trouble.error.where] = trouble.answer;
   // Absence is often expected, so the caller decides whether to report it.
   if (trouble.error.code == ErrorCode::kNotFound) return;
-  if (logged_answers_.size() == kLoggedAnswersMax) return;
-  if (!logged_answers_.insert(trouble.answer).second) return;
-  log::warn("s3_request_failed", {{"bucket", store_.bucket},
-                                  {"method", job.request.method},
-                                  {"key", job.request.key},
-                                  {"answer", trouble.answer},
-                                  {"retried", trouble.may_pass}});
+  log::remind(log::Level::kWarn, "s3_request_failed",
+              {{"bucket", store_.bucket},
+               {"method", job.request.method},
+               {"key", job.request.key},
+               {"answer", trouble.answer},
+               {"retried", trouble.may_pass}},
+              trouble.answer);
 }
 
 void S3Client::note_versioning() {

@@ -8,7 +8,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <unordered_map>
@@ -141,8 +140,6 @@ class S3Client : public AnswerSource, private HttpCompletions {
   bool has_left_doubt_ = false;
   // By Error::where, of which there are few: the server's latest words. An Error cannot own text.
   std::map<std::string_view, std::string> last_answers_;
-  std::set<std::string> logged_answers_;  // until forget_answers_ns_
-  uint64_t forget_answers_ns_ = 0;
   std::unordered_map<Cookie, std::unique_ptr<Job>> jobs_;
   // In these may be some that were cut, or have ended so.
   std::deque<Cookie> reads_;   // that can begin

@@ -24,7 +24,6 @@ gtest_programs += {
     'read_ahead',
     'read_leases',
     'read_router',
-    'refusals',
     'request_pump',
     'request_table',
     'same_host_reads',

@@ -12,7 +12,6 @@
 #include "directory/delete_messages.hh"
 #include "directory/scope_message.hh"
 #include "directory/wire/layout.hh"
-#include "node/session/access_log.hh"
 #include "tests/hex.hh"
 #include "tests/sim/whole_cluster.hh"
 
@@ -247,17 +246,6 @@ TEST(OwnersWire, golden_bytes_with_owners_and_from_before) {
           .value()
           .refused_for,
       kNoUser);
-}
-
-TEST(AccessLog, limits_each_users_lines_without_silencing_others) {
-  AccessLog log;
-  const Attempt attempt{"delete", "object a"};
-  for (uint32_t i = 0; i < AccessLog::kLinesPerWindow; i++)
-    EXPECT_TRUE(log.write(kBob, attempt, true, 1));
-  EXPECT_FALSE(log.write(kBob, attempt, true, 2));
-  EXPECT_TRUE(log.write(kBob, attempt, false, 2));
-  EXPECT_TRUE(log.write(kAlice, attempt, true, 2));
-  EXPECT_TRUE(log.write(kBob, attempt, true, 1 + AccessLog::kWindowNs));
 }
 
 }  // namespace

@@ -11,10 +11,16 @@
 #include <map>
 
 #include "base/parse.hh"
+#include "base/utf8.hh"
 #include "tools/daemon/config_file.hh"
 
 namespace obj {
 namespace {
+
+// A message repeats at most so much of a key or a value, and is at most ten times as long.
+constexpr size_t kEchoBytesMax = 200;
+
+std::string echoed(std::string_view text) { return escaped_text(text, kEchoBytesMax); }
 
 std::string flag_name(std::string key) {
   std::replace(key.begin(), key.end(), '_', '-');
@@ -37,7 +43,7 @@ std::optional<std::string> nearest_key(const std::string& key, const Values& val
 
 std::string unknown_key(const std::string& key, const Values& values) {
   const auto nearest = nearest_key(key, values);
-  return "unknown key '" + key + "'; " +
+  return "unknown key '" + echoed(key) + "'; " +
          (nearest ? "did you mean " + *nearest + "?" : "--print-config lists the keys");
 }
 
@@ -70,7 +76,7 @@ Problem read_file(const std::string& path, bool is_asked_for, Values& values) {
       return place + line.key + " has a value already, on line " + std::to_string(before);
     }
     if (line.may_hold_comment) {
-      std::cerr << place << "warning: the path is '" << line.value
+      std::cerr << place << "warning: the path is '" << echoed(line.value)
                 << "'; write # if a comment begins at the ;, or else put the path in quotes\n";
     }
     found->second = {line.value, path, line.number};
@@ -78,7 +84,8 @@ Problem read_file(const std::string& path, bool is_asked_for, Values& values) {
   return {};
 }
 
-CommandLine exit_with(const Program& program, const std::string& problem) {
+CommandLine exit_with(const Program& program, const std::string& raw) {
+  const std::string problem = escaped_text(raw, 10 * kEchoBytesMax);
   std::cerr << program.name << ": " << problem << "\n";
   return {.what = CommandLine::What::kExit, .exit_code = 2, .shown = {}, .problem = problem};
 }
@@ -94,8 +101,8 @@ CommandLine apply_all(const Program& program, std::span<const Setting> settings,
     Value value = values.at(setting.key);
     if (!value.is_given && setting.fitted_default) value.text = setting.fitted_default();
     if (const Problem problem = setting.apply(value.text)) {
-      return exit_with(
-          program, setting.key + " = '" + value.text + "' (" + place_of(value) + ") " + *problem);
+      return exit_with(program, setting.key + " = '" + echoed(value.text) + "' (" +
+                                    place_of(value) + ") " + *problem);
     }
     line.shown.push_back({setting.key, value.text, value.origin});
   }

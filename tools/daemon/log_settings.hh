@@ -2,6 +2,7 @@
 // tools/daemon/log_settings.hh -- the settings that say what is logged and where.
 #pragma once
 
+#include <iostream>
 #include <string>
 
 #include "base/log.hh"
@@ -28,8 +29,10 @@ inline Setting log_file_setting(std::string& target) {
           }};
 }
 
-// After a rotation: from now on lines go to a new file of that name. Without a file, no effect.
+// At SIGHUP: from now on lines go to a new file of that name, if there is one. It also silences
+// std::cerr, whose reader may have stalled: the reload that follows logs what it would print there.
 inline void reopen_log(log::Level level, const std::string& log_file) {
+  std::cerr.setstate(std::ios::badbit);
   if (log_file.empty()) return;
   if (log::open(level, log_file)) return log::info("log_reopened");
   log::error("log_not_reopened",

@@ -11,6 +11,7 @@
 
 #include "base/os/small_file.hh"
 #include "base/os/unique_fd.hh"
+#include "base/parse.hh"
 
 namespace obj {
 namespace {
@@ -60,7 +61,7 @@ std::expected<std::string, std::string> read_secret_file(const std::string& path
   if (!content) return std::unexpected("is larger than 1 MiB; a secret has at most 4096 bytes");
   std::string secret = std::move(*content);
   while (secret.ends_with('\n') || secret.ends_with('\r')) secret.pop_back();
-  if (secret.empty()) return not_made_yet("is empty", path);
+  if (trimmed(secret).empty()) return not_made_yet("is empty", path);
   if (secret.size() > kSecretBytesMax) return std::unexpected("is longer than 4096 bytes");
   return secret;
 }

@@ -9,7 +9,7 @@
 namespace obj {
 
 // The file's content without the line end. On failure: a sentence with cause and mend. It must not
-// be empty, nor readable by everybody, nor longer than kSecretBytesMax.
+// be empty or blank, nor readable by everybody, nor longer than kSecretBytesMax.
 std::expected<std::string, std::string> read_secret_file(const std::string& path);
 
 inline constexpr size_t kSecretBytesMax = 4096;

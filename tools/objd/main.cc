@@ -69,6 +69,7 @@ class ExitDeadline {
       if (end.wait_for(patience) == std::future_status::ready) return;
       log::error("stop_cut_short", {{"cause", "storage does not answer"},
                                     {"note", "what it has not confirmed ends with this process"}});
+      log::flush();
       std::_Exit(1);
     });
   }
@@ -110,6 +111,7 @@ int run(const ObjdCommand& command, int argc, char** argv,
     std::cerr << "objd: " << why << "\n";
     return 1;
   }
+  log::write_in_background();
   raise_open_files_limit();
   block_daemon_signals();      // UCX starts a thread
   ExitDeadline exit_deadline;  // it outlives the node

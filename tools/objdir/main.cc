@@ -40,6 +40,7 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
     std::cerr << "objdir: cannot append to log_file '" << command.log_file << "'\n";
     return 1;
   }
+  log::write_in_background();
   raise_open_files_limit();  // each node takes a few
   block_daemon_signals();    // UCX starts a thread
   const auto why_not = [&] { return why_too_early(command.host); };

@@ -4,56 +4,20 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
+
+#include "base/utf8.hh"
 
 namespace objctl {
 namespace {
 
+using obj::code_point_at;
+using obj::CodePoint;
+using obj::harmless_bytes;
+using obj::is_continuation;
+using obj::steers_display;
+
 uint8_t byte_at(std::string_view text, size_t at) { return static_cast<uint8_t>(text[at]); }
-
-bool is_continuation(uint8_t byte) { return (byte & 0xc0) == 0x80; }
-
-// Bytes of the UTF-8 sequence that begins with `first`; 0 if none does.
-size_t sequence_bytes(uint8_t first) {
-  if (first < 0x80) return 1;
-  if (first >= 0xc2 && first <= 0xdf) return 2;
-  if (first >= 0xe0 && first <= 0xef) return 3;
-  return first >= 0xf0 && first <= 0xf4 ? 4 : 0;
-}
-
-struct CodePoint {
-  uint32_t value = 0;
-  size_t bytes = 0;  // 0: the text is not UTF-8 here
-};
-
-CodePoint code_point_at(std::string_view text, size_t at) {
-  constexpr std::array<uint32_t, 5> kLeastOfLength = {0, 0, 0x80, 0x800, 0x10000};
-  const uint8_t first = byte_at(text, at);
-  const size_t length = sequence_bytes(first);
-  if (length == 0 || length > text.size() - at) return {};
-  uint32_t value = length == 1 ? first : first & (0x7fu >> length);
-  for (size_t i = 1; i < length; i++) {
-    if (!is_continuation(byte_at(text, at + i))) return {};
-    value = value << 6 | (byte_at(text, at + i) & 0x3fu);
-  }
-  const bool is_surrogate = value >= 0xd800 && value <= 0xdfff;
-  if (value < kLeastOfLength[length] || value > 0x10ffff || is_surrogate) return {};
-  return {value, length};
-}
-
-// Control characters, the separators of lines and paragraphs, and what reverses the text's
-// direction.
-bool steers_display(uint32_t value) {
-  return value < 0x20 || (value >= 0x7f && value < 0xa0) || (value >= 0x2028 && value <= 0x202e) ||
-         (value >= 0x2066 && value <= 0x2069);
-}
-
-// Length of the harmless code point at `at`; 0 if the byte there must not be shown.
-size_t harmless_bytes(std::string_view text, size_t at) {
-  const CodePoint point = code_point_at(text, at);
-  return steers_display(point.value) ? 0 : point.bytes;
-}
 
 std::string escaped_byte(uint8_t byte) {
   if (byte == '\n') return "\\n";
