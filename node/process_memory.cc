@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "base/parse.hh"
+#include "store/host/system_memory.hh"
 #include "store/object_table.hh"
 
 // Null in a program without mimalloc, such as a sanitizer build.
@@ -68,8 +69,10 @@ std::expected<std::unique_ptr<ProcessMemory>, std::string> ProcessMemory::open(
     const NodeConfig& config, const Arena& arena) {
   const bool is_set = config.memory_limit_bytes > 0;
   const uint64_t limit_bytes = is_set ? config.memory_limit_bytes : usable_memory_bytes();
-  // A control group's limit of memory does not count pages of the kernel's pool.
-  const bool is_counted = is_set || arena.page_size() == PageSize::kSystem;
+  // A control group counts pages of the kernel's pool only if it was mounted so.
+  const auto system = SystemMemory::read(SystemFiles());
+  const bool is_counted =
+      is_set || arena.page_size() == PageSize::kSystem || (system && system->counts_hugetlb);
   const auto fixed = fixed_bytes_of(config, limit_bytes, is_counted ? arena.bytes().size() : 0);
   if (!fixed) return std::unexpected(fixed.error());
   return open_gauge(limit_bytes, *fixed);

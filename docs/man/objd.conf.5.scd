@@ -77,14 +77,15 @@ Lists
 	deletes go on, and no kept object is dropped. The limit of a node that runs a directory has the same effect
 	on all nodes. objd refuses to start unless the limit leaves 32 MiB beside arena and table.
 
-	*auto* is the limit of objd's control group, or else the machine's memory; like that limit, it does not
-	count an arena from the kernel's pool of huge pages. The segments and registered buffers of clients do not
-	count. Default: auto.
+	*auto* is the limit of objd's control group (the lesser of memory.max and memory.high), or else the machine's
+	memory. Like that limit, it counts an arena from the kernel's pool of huge pages only if the control groups are
+	mounted with memory_hugetlb_accounting. The segments and registered buffers of clients do not count.
+	Default: auto.
 
 *object_store_memory* = _SIZE_ | _N_%
 	The size of the arena, in bytes or as a share of the machine's memory (or of the control group's limit
 	or *memory_limit*, if that is less). objd rounds it to whole pages and allocates it at start, and refuses to start if the
-	memory is not available. With storage, objd takes a sixteenth more, at most 256 MiB, as a reserve for
+	memory is not available; clean page cache counts as available. With storage, objd takes a sixteenth more, at most 256 MiB, as a reserve for
 	restores. Default: 30%.
 
 *huge_pages* = auto | off | transparent | 2M | 1G

@@ -131,9 +131,8 @@ std::expected<Arena, ArenaRefusal> Arena::create(const ArenaOptions& options) {
     const bool is_last = kind == PageKind::kSystem;
     auto why_not = obstacle(kind, wanted, *memory, files, options.reserve_huge_pages);
     const bool is_hugetlb = page_size_of(kind) != PageSize::kSystem;
-    if (!is_hugetlb && wanted > memory->available_bytes) {
-      return refused(wanted);
-    }
+    const bool is_over_limit = memory->counts_hugetlb && wanted > memory->group_available_bytes;
+    if (is_over_limit || (!is_hugetlb && wanted > memory->available_bytes)) return refused(wanted);
     if (!why_not) {
       auto arena = create_of(kind, wanted, options);
       if (arena) {

@@ -44,6 +44,47 @@ TEST(SystemMemory, obeys_a_limit_of_cgroup_version_2) {
   EXPECT_EQ(memory->bottleneck, "/sys/fs/cgroup/job/objd/memory.max");
 }
 
+TEST(SystemMemory, counts_all_clean_page_cache_as_available) {
+  const FakeSystem system;
+  system.set_memory(16 * kGiB, 10 * kGiB);
+  system.write("/proc/self/cgroup", "4:memory:/\n");
+  system.write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "1000");
+  system.write("/sys/fs/cgroup/memory/memory.usage_in_bytes", "1000");
+  system.write(
+      "/sys/fs/cgroup/memory/memory.stat",
+      "total_inactive_file 100\ntotal_active_file 800\ntotal_dirty 20\ntotal_writeback 3\n");
+  EXPECT_EQ(SystemMemory::read(system.files())->available_bytes, 877U);
+  system.write("/proc/self/cgroup", "0::/\n");
+  system.write("/sys/fs/cgroup/memory.max", "1000");
+  system.write("/sys/fs/cgroup/memory.current", "1000");
+  system.write("/sys/fs/cgroup/memory.stat",
+               "shmem 50\ninactive_file 100\nactive_file 700\nfile_dirty 20\nfile_writeback 3\n");
+  EXPECT_EQ(SystemMemory::read(system.files())->available_bytes, 777U);
+}
+
+TEST(SystemMemory, takes_the_lesser_of_max_and_high) {
+  const FakeSystem system;
+  system.set_memory(16 * kGiB, 10 * kGiB);
+  system.write("/proc/self/cgroup", "0::/a/b\n");
+  system.write("/sys/fs/cgroup/a/b/memory.max", std::to_string(4 * kGiB));
+  system.write("/sys/fs/cgroup/a/b/memory.high", "max\n");
+  system.write("/sys/fs/cgroup/a/memory.high", std::to_string(3 * kGiB));
+  EXPECT_EQ(SystemMemory::read(system.files())->usable_bytes, 3 * kGiB);
+  EXPECT_EQ(SystemMemory::read(system.files())->bottleneck, "/sys/fs/cgroup/a/memory.high");
+}
+
+TEST(SystemMemory, counts_the_pool_of_huge_pages_where_the_groups_are_mounted_so) {
+  const FakeSystem system;
+  system.set_memory(16 * kGiB, kGiB);
+  system.write("/proc/self/cgroup", "0::/\n");
+  system.write("/sys/fs/cgroup/memory.max", std::to_string(4 * kGiB));
+  EXPECT_FALSE(SystemMemory::read(system.files())->counts_hugetlb);
+  system.write("/proc/self/mounts",
+               "cgroup2 /sys/fs/cgroup cgroup2 rw,nsdelegate,memory_hugetlb_accounting 0 0\n");
+  EXPECT_TRUE(SystemMemory::read(system.files())->counts_hugetlb);
+  EXPECT_EQ(SystemMemory::read(system.files())->group_available_bytes, 4 * kGiB);
+}
+
 TEST(SystemMemory, may_be_asked_for_another_process) {
   const FakeSystem system;
   system.set_memory(16 * kGiB, 10 * kGiB);
