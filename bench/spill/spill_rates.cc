@@ -83,7 +83,7 @@ class Bench {
     SpillDirectoryOptions where;
     where.path = directory_;
     options.directories.push_back(where);
-    auto spill = LocalSpill::open(options, std::move(*open_disk(DiskDriver::kAuto)), arena_);
+    auto spill = LocalSpill::open(options, std::move(*open_disk(DiskDriver::kAuto)));
     if (!spill) {
       std::fprintf(stderr, "%s\n", spill.error().sentence.c_str());
       std::exit(1);

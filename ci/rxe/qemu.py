@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """How a guest of QEMU starts: Debian's own kernel, every instruction emulated, two CPUs. Needs no KVM."""
 import collections
+import os
 import shutil
 import subprocess
 
@@ -49,7 +50,10 @@ def boot(folder, out, memory_bytes, say):
     if out:
         shares += share(out, "out")
     parameters = f'console=ttyS0 loglevel=5 panic=-1 mitigations=off obj_job="{folder}" obj_out="{out or ""}"'
-    command = ["qemu-system-x86_64", "-accel", "tcg,thread=multi", "-cpu", "max", "-smp", "2",
+    cpus = ["-accel", "tcg,thread=multi", "-smp", "2"]
+    if os.environ.get("GUEST_COUNTS"):
+        cpus = ["-accel", "tcg", "-icount", "shift=0"]
+    command = ["qemu-system-x86_64", *cpus, "-cpu", "max",
                "-m", f"{memory_bytes >> 20}M", "-display", "none", "-no-reboot", "-nic", "none", "-monitor", "none",
                "-serial", "stdio", "-kernel", str(kernel.image), "-initrd", str(folder / "initrd"),
                "-append", parameters, *shares]

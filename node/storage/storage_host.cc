@@ -83,15 +83,14 @@ struct OpenedTiers {
 };
 
 std::expected<void, std::string> open_directories(const SpillConfig& config, uint32_t node_id,
-                                                  const WhyAway& why_away,
-                                                  std::span<std::byte> arena, OpenedTiers& to) {
+                                                  const WhyAway& why_away, OpenedTiers& to) {
   LocalSpillOptions options = tier_options(config, node_id);
   options.why_away = why_away;
   options.workers = to.workers;
   if (options.directories.empty()) return {};
   auto disk = open_disk(DiskDriver::kAuto);
   if (!disk) return std::unexpected("spill_directory: " + log::Field("", disk.error()).value);
-  auto tier = LocalSpill::open(options, std::move(*disk), arena);
+  auto tier = LocalSpill::open(options, std::move(*disk));
   if (!tier) return std::unexpected("spill_directory: " + tier.error().sentence);
   to.links.push_back({std::move(*tier), static_cast<uint16_t>(options.directories.size())});
   return {};
@@ -151,7 +150,7 @@ std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
     EventSource& jobs, const WhyAway& why_away, uint64_t identity) {
   OpenedTiers opened;
   opened.workers = {&parts.workers, &jobs};
-  if (auto done = open_directories(config, node_id, why_away, parts.arena, opened); !done) {
+  if (auto done = open_directories(config, node_id, why_away, opened); !done) {
     return std::unexpected(done.error());
   }
   if (auto done = open_buckets(config, node_id, identity, opened); !done) {

@@ -114,9 +114,11 @@ std::expected<void, std::string> LocalSpill::look_for(const std::string& path,
 }
 
 std::expected<std::unique_ptr<LocalSpill>, SpillRefusal> LocalSpill::open(
-    const LocalSpillOptions& options, std::unique_ptr<DiskIo> io, std::span<std::byte> arena) {
+    const LocalSpillOptions& options, std::unique_ptr<DiskIo> io) {
   std::unique_ptr<LocalSpill> spill(new LocalSpill(options, std::move(io)));
-  std::vector<std::span<std::byte>> memory{arena};
+  // The arena is not registered. That would save little, and Linux before 6.12 takes time with the
+  // square of the size for it.
+  std::vector<std::span<std::byte>> memory;
   SpillRefusal why{{ErrorCode::kInvalid, 0, "spill"}, "no spill directory is configured"};
   bool has_any = false;
   for (uint16_t store = 0; store < options.directories.size(); store++) {

@@ -51,9 +51,8 @@ class LocalSpill : public DrivenTier {
   // Opens all directories and reads their indexes; blocks. A directory that cannot be used is left
   // out and said; one that another daemon has, too few descriptors for all segments, or none that
   // can be used, is a refusal.
-  // `arena`: where payloads and destinations lie, mostly; may be empty.
   static std::expected<std::unique_ptr<LocalSpill>, SpillRefusal> open(
-      const LocalSpillOptions& options, std::unique_ptr<DiskIo> io, std::span<std::byte> arena);
+      const LocalSpillOptions& options, std::unique_ptr<DiskIo> io);
   // REQUIRES: is_idle(), or close() before.
   ~LocalSpill() override;
 

@@ -38,7 +38,7 @@ std::unique_ptr<LocalSpill> open_store_of(const OrphanedRecords::OpenDisk& open_
   directory.lock_timeout_ns = kNsPerSecond;
   auto disk = open_disk();
   if (!disk) return nullptr;
-  auto opened = LocalSpill::open({.directories = {directory}, .writer = {}}, std::move(*disk), {});
+  auto opened = LocalSpill::open({.directories = {directory}, .writer = {}}, std::move(*disk));
   return opened ? std::move(*opened) : nullptr;
 }
 

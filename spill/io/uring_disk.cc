@@ -20,7 +20,6 @@
 namespace obj {
 namespace {
 
-constexpr uint64_t kSliceMax = uint64_t{1} << 30;
 // Calls that block wait in threads of the kernel, by default four a core: a server that does not
 // answer would have them all. A directory has fewer than 300 in flight. They are made when needed.
 constexpr unsigned kBlockedCallsMax = 1024;
@@ -32,18 +31,6 @@ constexpr std::array<uint32_t, 3> kFlags = {
     IORING_SETUP_COOP_TASKRUN | IORING_SETUP_TASKRUN_FLAG | IORING_SETUP_R_DISABLED,
     IORING_SETUP_R_DISABLED,
 };
-
-std::vector<iovec> slices_of(std::span<const std::span<std::byte>> memory) {
-  std::vector<iovec> slices;
-  for (std::span<std::byte> rest : memory) {
-    while (!rest.empty()) {
-      const auto slice = rest.first(std::min<size_t>(rest.size(), kSliceMax));
-      slices.push_back({slice.data(), slice.size()});
-      rest = rest.subspan(slice.size());
-    }
-  }
-  return slices;
-}
 
 }  // namespace
 
@@ -92,7 +79,8 @@ UringDisk::~UringDisk() {
 }
 
 void UringDisk::register_memory(std::span<const std::span<std::byte>> memory) {
-  const std::vector<iovec> slices = slices_of(memory);
+  std::vector<iovec> slices;
+  for (const auto& each : memory) slices.push_back({each.data(), each.size()});
   const int result =
       ::io_uring_register_buffers(&ring_, slices.data(), static_cast<uint32_t>(slices.size()));
   if (result != 0) {
@@ -101,14 +89,12 @@ void UringDisk::register_memory(std::span<const std::span<std::byte>> memory) {
     return log::warn("spill_memory_not_registered",
                      {{"bytes", bytes},
                       {"cause", Error{ErrorCode::kSystem, -result, "io_uring_register_buffers"}},
-                      {"costs", "about 0.015 CPU seconds a GB spilled"},
+                      {"costs", "about 0.015 CPU seconds a GB of small objects"},
                       {"mend",
                        "raise the limit of locked memory: LimitMEMLOCK=infinity in the "
                        "unit file, or ulimit -l unlimited"}});
   }
-  for (const iovec& each : slices) {
-    slices_.emplace_back(static_cast<std::byte*>(each.iov_base), each.iov_len);
-  }
+  slices_.assign(memory.begin(), memory.end());
 }
 
 uint32_t UringDisk::progress(uint32_t events_max) {

@@ -21,8 +21,7 @@ namespace obj {
 
 // One ring, with SINGLE_ISSUER and DEFER_TASKRUN where the kernel knows them: the kernel's own work
 // for a completion is then done inside progress(), not in an interrupt of this thread. Files are
-// registered; so is memory that was named to register_memory(), in slices, since the kernel takes
-// at most 1 GiB in one.
+// registered; so is memory that was named to register_memory().
 //
 // Threads: the one that posts first.
 class UringDisk : public PosixDisk {
@@ -34,6 +33,7 @@ class UringDisk : public PosixDisk {
   UringDisk& operator=(const UringDisk&) = delete;
 
   // As more than RLIMIT_MEMLOCK allows it is not registered, and that is said loudly.
+  // REQUIRES: no piece is larger than 1 GiB, which is the kernel's limit.
   void register_memory(std::span<const std::span<std::byte>> memory) override;
   const char* name() const override { return "io_uring"; }
 

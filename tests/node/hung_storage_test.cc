@@ -100,7 +100,7 @@ class HungStorage : public testing::Test {
     }
     auto disk = std::make_unique<FakeDisk>(media_, 1);
     disk_ = disk.get();
-    return LocalSpill::open(options, std::move(disk), arena_.bytes()).value();
+    return LocalSpill::open(options, std::move(disk)).value();
   }
 
   FakeStorage media_;

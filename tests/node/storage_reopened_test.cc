@@ -82,7 +82,7 @@ class Life {
     }
     auto disk = std::make_unique<FakeDisk>(media_, number_);
     disk_ = disk.get();
-    return LocalSpill::open(options, std::move(disk), arena_.bytes()).value();
+    return LocalSpill::open(options, std::move(disk)).value();
   }
   uint32_t origin_of(const Placement& placement) const {
     return number_ << 20 | static_cast<uint32_t>(placement.ref.generation << 10) |

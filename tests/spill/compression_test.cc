@@ -52,7 +52,7 @@ TEST(SpillCompression, is_kept_where_it_saves) {
     LocalSpillOptions options = FakeTier::options({"/spill"});
     options.writer.codec = codec;
     for (const uint64_t bytes : {100UL, 4096UL, 65536UL, 1000000UL, 3000000UL}) {
-      auto spill = LocalSpill::open(options, std::make_unique<FakeDisk>(storage, 1), {});
+      auto spill = LocalSpill::open(options, std::make_unique<FakeDisk>(storage, 1));
       ASSERT_TRUE(spill.has_value());
       Repetitive user;
       (*spill)->set_completions(user);

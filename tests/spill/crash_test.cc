@@ -34,7 +34,7 @@ class Life {
     auto disk = std::make_unique<FakeDisk>(storage, seed);
     disk_ = disk.get();
     disk_->fault = std::move(fault);
-    auto spill = LocalSpill::open(FakeTier::options(paths), std::move(disk), {});
+    auto spill = LocalSpill::open(FakeTier::options(paths), std::move(disk));
     OBJ_CHECK(spill.has_value());
     spill_ = std::move(*spill);
     spill_->set_completions(probe_);

@@ -43,7 +43,7 @@ class FakeTier {
     auto disk = std::make_unique<FakeDisk>(storage, 1);
     disk_ = disk.get();
     disk_->fault = std::move(fault);
-    auto spill = LocalSpill::open(options, std::move(disk), {});
+    auto spill = LocalSpill::open(options, std::move(disk));
     OBJ_CHECK(spill.has_value());
     spill_ = std::move(*spill);
     spill_->set_completions(probe_);

@@ -520,7 +520,7 @@ TEST(SpillFaults, a_read_only_directory_is_left_out_or_refused) {
     EXPECT_FALSE(tier->status().directories[0].is_working);
   }
   const auto refused =
-      LocalSpill::open(FakeTier::options({"/a"}), std::make_unique<FakeDisk>(storage, 1), {});
+      LocalSpill::open(FakeTier::options({"/a"}), std::make_unique<FakeDisk>(storage, 1));
   ASSERT_FALSE(refused.has_value());
   EXPECT_EQ(refused.error().error.system_errno, EROFS);
   EXPECT_NE(refused.error().sentence.find("/a"), std::string::npos);
@@ -535,7 +535,7 @@ TEST(SpillFaults, too_few_descriptors_for_all_segments_refuse_the_start) {
   ASSERT_GE(storage.directories["/spill"]->files.size(), 4U);
   auto disk = std::make_unique<FakeDisk>(storage, 1);
   disk->open_files_max = 5;  // the directory and its lock are two of them
-  const auto refused = LocalSpill::open(FakeTier::options({"/spill"}), std::move(disk), {});
+  const auto refused = LocalSpill::open(FakeTier::options({"/spill"}), std::move(disk));
   ASSERT_FALSE(refused.has_value());
   EXPECT_EQ(refused.error().error.system_errno, EMFILE);
   EXPECT_NE(refused.error().sentence.find("LimitNOFILE"), std::string::npos);

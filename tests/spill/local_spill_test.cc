@@ -40,7 +40,7 @@ class LocalSpillOnFiles : public testing::TestWithParam<DiskDriver> {
     return {{directory}, {}};
   }
   std::unique_ptr<LiveTier> open() {
-    auto spill = LocalSpill::open(options(), disk(), {});
+    auto spill = LocalSpill::open(options(), disk());
     EXPECT_TRUE(spill.has_value()) << spill.error().sentence;
     return std::make_unique<LiveTier>(std::move(*spill));
   }
@@ -110,7 +110,7 @@ TEST_P(LocalSpillOnFiles, what_was_removed_is_not_found_and_its_room_is_reused) 
 
 TEST_P(LocalSpillOnFiles, refuses_a_second_daemon) {
   const auto tier = open();
-  const auto second = LocalSpill::open(options(), disk(), {});
+  const auto second = LocalSpill::open(options(), disk());
   ASSERT_FALSE(second.has_value());
   EXPECT_EQ(second.error().error.code, ErrorCode::kExists);
   EXPECT_NE(second.error().sentence.find(directory_.path()), std::string::npos);
@@ -123,7 +123,7 @@ TEST_P(LocalSpillOnFiles, says_what_mends_a_directory_that_cannot_be_used) {
   for (const auto& [path, mend] : cases) {
     LocalSpillOptions there = options();
     there.directories[0].path = path;
-    const auto refused = LocalSpill::open(there, disk(), {});
+    const auto refused = LocalSpill::open(there, disk());
     ASSERT_FALSE(refused.has_value()) << path;
     EXPECT_NE(refused.error().sentence.find(mend), std::string::npos) << refused.error().sentence;
   }

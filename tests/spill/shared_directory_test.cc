@@ -126,7 +126,7 @@ TEST(SharedDirectory, one_owner_has_one_daemon) {
   FakeStorage storage;
   FakeTier one(storage, FakeTier::shared_options(1));
   const auto again =
-      LocalSpill::open(FakeTier::shared_options(1), std::make_unique<FakeDisk>(storage, 1), {});
+      LocalSpill::open(FakeTier::shared_options(1), std::make_unique<FakeDisk>(storage, 1));
   ASSERT_FALSE(again.has_value());
   EXPECT_EQ(again.error().error.code, ErrorCode::kExists);
 }
@@ -141,7 +141,7 @@ std::unique_ptr<LiveTier> daemon_in(const TempDir& directory, uint32_t owner) {
   options.segment_bytes = uint64_t{16} << 20;
   auto disk = open_disk(DiskDriver::kThreads);
   EXPECT_TRUE(disk.has_value());
-  auto spill = LocalSpill::open({{options}, {}}, std::move(*disk), {});
+  auto spill = LocalSpill::open({{options}, {}}, std::move(*disk));
   EXPECT_TRUE(spill.has_value());
   return std::make_unique<LiveTier>(std::move(*spill));
 }

@@ -29,7 +29,7 @@ class Chain : public testing::Test {
       auto disk = std::make_unique<FakeDisk>(storages_[i], 1);
       disks_[i] = disk.get();
       auto spill =
-          LocalSpill::open(FakeTier::options({"/disk" + std::to_string(i)}), std::move(disk), {});
+          LocalSpill::open(FakeTier::options({"/disk" + std::to_string(i)}), std::move(disk));
       OBJ_CHECK(spill.has_value());
       links.push_back({std::move(*spill), 1});
     }

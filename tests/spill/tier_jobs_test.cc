@@ -167,7 +167,7 @@ TEST(TierOnFiles, goes_on_while_a_job_reopens_a_directory) {
     LocalSpillOptions options = FakeTier::options(paths);
     options.why_away = why_away;
     options.workers = {pool.get(), pool.get()};
-    return LocalSpill::open(options, open_disk(DiskDriver::kAuto).value(), {}).value();
+    return LocalSpill::open(options, open_disk(DiskDriver::kAuto).value()).value();
   };
   const auto run_until = [&](LiveTier& tier, const std::function<bool()>& is_done) {
     return tier.run_until([&] {

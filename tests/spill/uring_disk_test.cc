@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Memory of more than 1 GiB is registered in slices: what lies in the second, or across their
-// border, is written and read as well; so is all of it where the limit of locked memory forbids to
-// register it. Method: 2 MiB of memory that is mapped so often that it
-// fills that much address space, so nothing of that size is needed.
+// What lies in registered memory, outside of it or across its end is written and read alike, also
+// where the limit of locked memory forbids to register it.
 #include "spill/io/uring_disk.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <iterator>
@@ -26,35 +24,7 @@ namespace {
 
 int submits_to_refuse = 0;
 
-constexpr uint64_t kMiB = uint64_t{1} << 20;
-constexpr uint64_t kSliceBytes = 1024 * kMiB;
-
-class RepeatedMemory {
- public:
-  static constexpr uint64_t kPieceBytes = 2 * kMiB;
-  static constexpr uint64_t kBytes = kSliceBytes + 2 * kPieceBytes;
-
-  RepeatedMemory() : file_(::memfd_create("repeated", MFD_CLOEXEC)) {
-    EXPECT_EQ(::ftruncate(file_.get(), kPieceBytes), 0);
-    void* const start = ::mmap(nullptr, kBytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    EXPECT_NE(start, MAP_FAILED);
-    start_ = static_cast<std::byte*>(start);
-    for (uint64_t at = 0; at < kBytes; at += kPieceBytes) {
-      EXPECT_NE(::mmap(start_ + at, kPieceBytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED,
-                       file_.get(), 0),
-                MAP_FAILED);
-    }
-  }
-  ~RepeatedMemory() { ::munmap(start_, kBytes); }
-  RepeatedMemory(const RepeatedMemory&) = delete;
-  RepeatedMemory& operator=(const RepeatedMemory&) = delete;
-
-  std::span<std::byte> bytes() const { return {start_, kBytes}; }
-
- private:
-  const UniqueFd file_;
-  std::byte* start_ = nullptr;
-};
+constexpr uint64_t kSliceBytes = uint64_t{1} << 20;
 
 class LastOutcome : public DiskCompletions {
  public:
@@ -62,14 +32,15 @@ class LastOutcome : public DiskCompletions {
   std::optional<Result<uint64_t>> outcome;
 };
 
-TEST(UringDisk, moves_bytes_in_and_across_the_slices_of_large_memory) {
-  const RepeatedMemory memory;
+TEST(UringDisk, moves_bytes_in_and_across_registered_memory) {
+  alignas(4096) static std::array<std::byte, 2 * kSliceBytes> all_bytes;
   const TempDir folder;
   auto disk = UringDisk::create();
   if (!disk) GTEST_SKIP() << "io_uring is forbidden here";
   LastOutcome last;
-  const std::span<std::byte> all = memory.bytes();
-  (*disk)->register_memory({&all, 1});
+  const std::span<std::byte> all = all_bytes;
+  const std::span<std::byte> registered = all.first(kSliceBytes);
+  (*disk)->register_memory({&registered, 1});
   const DiskFile directory = (*disk)->open_directory(folder.path()).value();
   const DiskFile file = (*disk)->open_file(directory, "segment", DiskIo::Open::kCreate).value();
   const auto move = [&](DiskOrder::Kind kind, std::byte* at, uint64_t size_bytes) {
@@ -83,7 +54,7 @@ TEST(UringDisk, moves_bytes_in_and_across_the_slices_of_large_memory) {
 
   constexpr uint64_t kOrderBytes = 16384;
   const uint64_t starts[] = {0, kSliceBytes - kOrderBytes, kSliceBytes - kOrderBytes / 2,
-                             kSliceBytes, RepeatedMemory::kBytes - kOrderBytes};
+                             kSliceBytes, all.size() - kOrderBytes};
   for (size_t i = 0; i < std::size(starts); i++) {
     const auto bytes = all.subspan(starts[i], kOrderBytes);
     std::memset(bytes.data(), static_cast<int>(i + 1), bytes.size());
