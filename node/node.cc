@@ -48,6 +48,8 @@ using session::WelcomeStatus;
 
 // For each thing that a start or a stop waits for.
 constexpr uint64_t kStopPatienceNs = 3'000'000'000;
+// How often a restart looks at what it waits for.
+constexpr uint64_t kRestartLookNs = 1'000'000;
 
 // Also the node's incarnation: a later start has a larger one, on which the directory insists.
 uint64_t wall_clock_ns() {
@@ -182,23 +184,6 @@ Result<ObjectTable> open_table(const NodeConfig& config, const Arena& arena,
                                    .reserve_huge_pages = config.huge_pages_reserve,
                                    .collapse = config.huge_pages != HugePages::kOff};
   return ObjectTable::create(inheritance != nullptr ? inheritance->fit(options) : options);
-}
-
-// An estimate. A manifest has all names.
-uint64_t manifest_bytes_of(const ObjectStore& store) {
-  constexpr uint64_t kManifestEntryBytes = 128;
-  const uint64_t name_bytes =
-      store.names().name_bytes() / std::max<uint64_t>(store.names().size(), 1);
-  return store.table().slots_taken() * (kManifestEntryBytes + name_bytes);
-}
-
-// A handover holds a manifest and two tables. Empty: they fit.
-std::string why_no_handover(const MemoryLimit& limit, const ObjectStore& store,
-                            uint64_t table_bytes) {
-  const uint64_t peak_bytes = limit.used_bytes() + table_bytes + manifest_bytes_of(store);
-  if (peak_bytes <= limit.limit_bytes()) return {};
-  return "the handover needs " + size_text(peak_bytes) + ", and memory_limit is " +
-         size_text(limit.limit_bytes()) + ": delete objects, or drain the node and stop it";
 }
 
 // What the client asked for, or the default; nothing if it is more than may be had.
@@ -345,12 +330,13 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
       config_.poll_us,
       decision_paths(config_, std::getenv("STATE_DIRECTORY"), mounts_of(config_)),
       mounts_of(config_),
-      &memory_->limit()};
+      &memory_->limit(),
+      inheritance != nullptr};
   auto cluster = Cluster::start(config_.cluster, incarnation_, core_.parts(), network, reactor_);
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);
   core_.attach(cluster_->objects(), *cluster_);
-  buffers_.set_cards(cluster_->open_destinations(*workers_));
+  buffers_.set_cards(cluster_->data_plane().open_destinations(*workers_));
   if (inheritance != nullptr) {
     adopt_guests(cluster_->objects().replication().host(), core_.store(), *inheritance);
   }
@@ -516,6 +502,10 @@ void Node::hand_on(NodeStop& stop, const std::function<bool()>& may_go_on) {
 
 Handover Node::handover() { return {table_, core_, sessions_, lines_, buffers_, config_.access}; }
 
+HandoverRoom Node::handover_room() {
+  return {memory_->limit(), core_.service().governor(), core_.store(), table_.segment_bytes()};
+}
+
 void Node::begin_restart(SessionId session) {
   const Peer& peer = sessions_.peek(session)->peer();
   SessionLine& line = *lines_.at(session);
@@ -524,20 +514,39 @@ void Node::begin_restart(SessionId session) {
         Restart::refusal(session::RestartStatus::kNotAllowed,
                          "only an administrator may restart this node (access, admin_group)"));
   }
-  const std::string why = why_no_handover(memory_->limit(), core_.store(), table_.segment_bytes());
-  if (!why.empty())
+  const HandoverRoom room = handover_room();
+  const std::string why = room.why_short();
+  if (!why.empty() && !room.may_fit())
     return line.answer_with(Restart::refusal(session::RestartStatus::kRefused, why));
-  line.answer_with(restart_.begin(config_, manifest_bytes_of(core_.store())));
+  line.answer_with(restart_.begin(config_, why.empty() ? room.manifest_bytes() : 0));
+}
+
+// Does what takes long while clients are still served. Why there can be no handover; empty: there
+// can.
+std::string Node::prepare_handover() {
+  constexpr int kEvictionRoundsMax = 1024;     // clients may put objects as fast as they go
+  if (core_.parts().is_draining()) return {};  // settle() refuses
+  // Cards take seconds to give up a large arena. Reads go over TCP meanwhile.
+  if (cluster_ && config_.cluster.transport == Transport::kAuto) {
+    while (!cluster_->data_plane().close_cards() && !stop_bell_.is_stopped()) {
+      step_before(monotonic_ns() + kRestartLookNs);
+    }
+  }
+  HandoverRoom room = handover_room();
+  for (int round = 0; round < kEvictionRoundsMax && room.evict_some(); round++) step_before(0);
+  return room.why_short();
 }
 
 void Node::hand_over() {
+  std::string obstacle = prepare_handover();
   const uint64_t paused_ns = monotonic_ns();
   pump_.set_paused(true);
-  std::string obstacle = settle();
+  if (obstacle.empty()) obstacle = settle();
   ManifestFile& out = restart_.manifest_file();
   if (out.has_failed()) obstacle = "objd has no memory or no descriptor left for a manifest";
   if (!obstacle.empty()) {
     pump_.set_paused(false);
+    if (cluster_) cluster_->data_plane().reopen_cards();
     return restart_.cancel(obstacle);
   }
   const manifest::File reply = out.pass_on(restart_.commit());
@@ -555,7 +564,6 @@ void Node::hand_over() {
 
 // Waits for the requests that cannot be repeated. Why there can be no handover; empty: there can.
 std::string Node::settle() {
-  constexpr uint64_t kLookEveryNs = 1'000'000;
   if (core_.parts().is_draining()) {
     return "this node is draining: stop it, or end the drain with `objctl drain --cancel`";
   }
@@ -568,7 +576,7 @@ std::string Node::settle() {
     const std::string why = handover().why_busy();
     if (why.empty()) return {};
     if (monotonic_ns() >= until_ns) return why + ": try again when that has ended";
-    step_before(monotonic_ns() + kLookEveryNs);
+    step_before(monotonic_ns() + kRestartLookNs);
   }
   return "it is being stopped";
 }
@@ -601,6 +609,7 @@ void Node::close_for_handover(ManifestFile& out) {
                                 has_only_directory ? cluster_->directory_address() : ""});
     cluster_->objects().replication().stop();
     drain_cluster();
+    while (!cluster_->data_plane().close_cards()) turn_cluster(1);
     cluster_->objects().membership().prepare_handover();
   }
   const auto is_synced = std::make_shared<bool>(false);
@@ -648,7 +657,6 @@ std::expected<void, std::string> Node::adopt(Inheritance& inheritance) {
 
 void Node::resume(Inheritance& inheritance) {
   handover().adopt_buffers(inheritance);
-  while (buffers_.is_busy()) turn_cluster(1);
   handover().thaw_sessions(inheritance, [this](Session& session, Arrival arrival) {
     connect(session, std::move(arrival));
   });

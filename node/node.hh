@@ -34,6 +34,7 @@
 namespace obj {
 
 class Handover;
+class HandoverRoom;
 class Inheritance;
 class NodeStop;
 namespace manifest {
@@ -84,8 +85,10 @@ class Node : private HelloHandler, private LineEvents {
 
   // A restart: docs/internals/restart.md.
   Handover handover();
+  HandoverRoom handover_room();
   void begin_restart(SessionId session);
   void hand_over();  // returns only if it is refused
+  std::string prepare_handover();
   std::string settle();
   void announce_restart();
   void close_for_handover(ManifestFile& out);

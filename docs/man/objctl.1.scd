@@ -240,7 +240,7 @@ These options may come before or after the command.
 	Replace the daemon by the installed program, in the same process and with the same arguments. The new program
 	reads the configuration again. Objects, scopes, pins, unsealed objects and registered buffers stay, and views
 	stay valid. Calls wait and then go on. Counters begin at 0. A program with libobj 0.1 gets OBJ_EDISCONNECTED,
-	and keeps its views.
+	and keeps its views. A node near its _memory_limit_ first evicts objects that it may drop, to make room.
 
 	The command fails, and the old daemon goes on, if the new program or its configuration is bad, if the node is
 	draining, or if a put or delete still waits for storage or other nodes after 3 s (1 s without a leader).

@@ -35,14 +35,24 @@ class Reopening {
   // `close` gives the port back. It takes as long as opening, and comes before that.
   // REQUIRES: not lost already.
   void on_lost(uint64_t now_ns, const std::function<void()>& close) {
-    queue_->post(close, nullptr);
+    std::packaged_task<void()> job(close);
+    closing_ = job.get_future();
+    queue_->post(std::move(job), nullptr);
     // One that comes and goes is tried less and less often, too.
     if (now_ns - regained_ns_ > kMostNs) backoff_.reset();
     next_ns_ = now_ns + backoff_.next(jitter_);
   }
 
-  // For a port that could not be opened at the start.
+  // The next step() begins an attempt, as for a port that was not opened at the start.
   void on_not_ready() { next_ns_ = 0; }
+
+  // Whether an attempt has begun whose outcome step() has not returned yet.
+  bool is_opening() const { return attempt_.valid(); }
+  bool is_closing() const { return closing_.valid() && !is_ready(closing_); }
+  // Blocks until the attempt that is under way has ended.
+  void wait() const {
+    if (is_opening()) attempt_.wait();
+  }
 
   // Of a lost port, now and then: begins an attempt that is due. Returns what came of a successful
   // one.
@@ -51,7 +61,7 @@ class Reopening {
       if (now_ns >= next_ns_) begin(open);
       return nullptr;
     }
-    if (attempt_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return nullptr;
+    if (!is_ready(attempt_)) return nullptr;
     OpenedAdapter opened = attempt_.get();
     if (opened) {
       regained_ns_ = now_ns;
@@ -73,6 +83,9 @@ class Reopening {
   static constexpr uint64_t kLeastNs = 1'000'000'000;
   static constexpr uint64_t kMostNs = 60'000'000'000;
 
+  static bool is_ready(const auto& future) {
+    return future.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
+  }
   void begin(const std::function<OpenedAdapter()>& open) {
     std::packaged_task<OpenedAdapter()> attempt(open);
     attempt_ = attempt.get_future();
@@ -89,6 +102,7 @@ class Reopening {
   uint64_t next_ns_ = kForeverNs;
   std::string last_error_;
   std::future<OpenedAdapter> attempt_;
+  std::future<void> closing_;
   std::unique_ptr<JobQueue> queue_;  // last, since it waits for the job that runs
 };
 

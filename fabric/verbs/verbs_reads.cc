@@ -109,6 +109,7 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create_over(
   std::string failure;
   for (uint8_t i = 0; i < reads->rails_.size(); i++) {
     verbs::Rail& rail = reads->rails_[i];
+    if (rail.is_open() && options.opens_in_background) rail.why_closed = "it is being opened";
     if (rail.is_open()) {
       auto adapter = reads->open_(i, reads->cells_.memory(), *reads->events_[i]);
       if (adapter) {
@@ -127,6 +128,7 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create_over(
   reads->reader_ =
       std::make_unique<verbs::Reader>(parts, std::move(identity), options.reader, options.seed);
   reads->tester_ = std::make_unique<verbs::RailTester>(*reads->reader_, reads->rails_);
+  if (options.opens_in_background) reads->look_for_rails();
   return reads;
 }
 
@@ -171,13 +173,41 @@ void VerbsReads::look_for_rails() {
   owner_->step(now_ns_);
   for (uint8_t i = 0; i < rails_.size(); i++) {
     if (!rails_[i].is_open()) {
-      const auto open = [this, i] { return open_(i, cells_.memory(), *events_[i]); };
-      if (auto adapter = reopenings_[i].step(now_ns_, open)) regain_rail(i, std::move(adapter));
-      if (!reopenings_[i].last_error().empty()) rails_[i].why_closed = reopenings_[i].last_error();
+      reopen_rail(i);
     } else if (!rails_[i].adapter->is_present()) {
       lose_rail(i, {ErrorCode::kDisconnected, ENODEV, "verbs: the device was removed"});
     }
   }
+}
+
+void VerbsReads::reopen_rail(uint8_t index) {
+  verbs::Reopening& reopening = reopenings_[index];
+  if (keeps_ports_closed_ && !reopening.is_opening()) return;
+  const auto open = [this, index] { return open_(index, cells_.memory(), *events_[index]); };
+  if (auto adapter = reopening.step(now_ns_, open)) regain_rail(index, std::move(adapter));
+  if (!reopening.last_error().empty()) rails_[index].why_closed = reopening.last_error();
+}
+
+void VerbsReads::await_ports() {
+  for (const verbs::Reopening& each : reopenings_) each.wait();
+  look_for_rails();
+}
+
+bool VerbsReads::close_ports() {
+  keeps_ports_closed_ = true;
+  bool are_closed = true;
+  for (uint8_t i = 0; i < rails_.size(); i++) {
+    if (!rails_[i].is_open()) reopen_rail(i);  // it only ends an attempt that is under way
+    if (rails_[i].is_open()) lose_rail(i, {ErrorCode::kCancelled, 0, "verbs: objd restarts"});
+    are_closed &= !reopenings_[i].is_opening() && !reopenings_[i].is_closing();
+  }
+  return are_closed;
+}
+
+void VerbsReads::reopen_ports() {
+  if (!std::exchange(keeps_ports_closed_, false)) return;
+  for (verbs::Reopening& each : reopenings_) each.on_not_ready();
+  look_at_ns_ = 0;
 }
 
 std::string VerbsReads::ports_text() const {
@@ -272,7 +302,8 @@ void VerbsReads::on_port_changed(uint8_t rail) {
 
 void VerbsReads::lose_rail(uint8_t rail, const Error& why) {
   rails_[rail].why_closed = log::Field("", why).value;
-  log::warn("verbs_port_lost", {{"port", rails_[rail].name}, {"error", why}});
+  log::write(keeps_ports_closed_ ? log::Level::kInfo : log::Level::kWarn, "verbs_port_lost",
+             {{"port", rails_[rail].name}, {"error", why}});
   owner_->on_rail_lost(rail);
   reader_->links().on_rail_lost(rail, why);
   Adapter& adapter = *rails_[rail].adapter;

@@ -38,6 +38,8 @@ struct VerbsReadsOptions {
   verbs::OwnerLimits owner{};
   uint32_t checks_max = 16'384;  // posted at a time; more wait
   uint64_t seed = 1;             // of the redials' jitter
+  // create() returns while blocking jobs open all ports at once.
+  bool opens_in_background = false;
 };
 
 // Nobody at the owner holds the copy while it is read, so each read needs a later look at the slot.
@@ -87,6 +89,14 @@ class VerbsReads final : public EventSource, public MessageHandler {
     tester_->start(node, address, std::move(done));
   }
 
+  // Blocks until the ports that are being opened are open, or have failed.
+  void await_ports();
+  // Gives all ports back in blocking jobs, at once, and keeps them closed until reopen_ports().
+  // Reads meanwhile fail as after the loss of a card. Call it until it returns true: all are
+  // closed.
+  [[nodiscard]] bool close_ports();
+  void reopen_ports();
+
   // Sends what was posted, as the next progress() would. Reads that cannot be sent complete.
   void flush() { reader_->work(); }
   void step(uint64_t now_ns);
@@ -127,6 +137,7 @@ class VerbsReads final : public EventSource, public MessageHandler {
   void lose_rail(uint8_t rail, const Error& why);
   void regain_rail(uint8_t index, std::unique_ptr<verbs::Adapter> adapter);
   void look_for_rails();
+  void reopen_rail(uint8_t index);
 
   // How often it is looked whether the devices are there still, or again.
   static constexpr uint64_t kLookNs = 1'000'000'000;
@@ -136,6 +147,7 @@ class VerbsReads final : public EventSource, public MessageHandler {
   std::string why_ports_;  // these ports
   uint64_t now_ns_ = 0;
   uint64_t look_at_ns_ = 0;
+  bool keeps_ports_closed_ = false;
   Reactor* reactor_ = nullptr;  // once added
   verbs::Cells cells_;
   OpenRail open_;

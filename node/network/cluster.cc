@@ -160,7 +160,8 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
                                           .arena = parts.arena,
                                           .table = network.table,
                                           .timers = parts.timers,
-                                          .workers = parts.workers},
+                                          .workers = parts.workers,
+                                          .is_successor = network.is_successor},
                                          options.seed);
   if (!between_hosts) return std::unexpected(between_hosts.error());
   impl->set_reads(std::move(*between_hosts), parts.timers);
@@ -192,6 +193,7 @@ Cluster::~Cluster() = default;
 
 RemoteObjects& Cluster::objects() { return impl_->objects_; }
 PeerTests& Cluster::peer_tests() { return *impl_->peer_tests_; }
+DataPlane& Cluster::data_plane() { return *impl_->between_hosts_; }
 
 void Cluster::step(uint64_t now_ns) { impl_->between_hosts_->set_time(now_ns); }
 
@@ -209,9 +211,6 @@ PayloadCounts Cluster::payload() const {
 }
 std::vector<ReadPath> Cluster::read_paths() const { return impl_->between_hosts_->paths(); }
 
-DestinationRegistry* Cluster::open_destinations(Workers& workers) {
-  return impl_->between_hosts_->open_destinations(workers);
-}
 verbs::Downgrades Cluster::downgrades() const { return impl_->between_hosts_->downgrades(); }
 
 }  // namespace obj

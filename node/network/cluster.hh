@@ -33,6 +33,7 @@ struct NetworkParts {
   std::vector<std::string> decision_paths;  // where that directory may keep its decisions
   WhyAway why_away;                         // of their folders
   MemoryLimit* memory_limit = nullptr;      // of the process, and so of that directory
+  bool is_successor = false;                // see DataPlaneParts
 };
 
 // Lifetime: all parts and the reactor must outlive it.
@@ -50,6 +51,7 @@ class Cluster : public IoDriver {
 
   RemoteObjects& objects();
   PeerTests& peer_tests();
+  DataPlane& data_plane();
 
   // IoDriver.
   void step(uint64_t now_ns) override;
@@ -67,8 +69,7 @@ class Cluster : public IoDriver {
   SameHostCounts same_host() const;
   PayloadCounts payload() const;
   std::vector<ReadPath> read_paths() const;
-  DestinationRegistry* open_destinations(Workers& workers);  // see DataPlane
-  verbs::Downgrades downgrades() const;                      // see DataPlane
+  verbs::Downgrades downgrades() const;  // see DataPlane
 
  private:
   class Impl;

@@ -56,12 +56,16 @@ class DataPlane::Impl {
     if (!expects_devices(config)) {
       return std::unexpected("no usable RDMA port; this machine has no RDMA device");
     }
+    VerbsReadsOptions options = verbs_options(config, fabric.listen_address(), seed);
+    options.opens_in_background = parts.is_successor;
     auto verbs = VerbsReads::create(
-        verbs_options(config, fabric.listen_address(), seed), fabric.transport(Service::kVerbs),
+        options, fabric.transport(Service::kVerbs),
         [&fabric](PeerId peer) { return fabric.identity(peer); }, memory_, parts.completions,
         parts.workers);
     if (!verbs) return std::unexpected(verbs.error());
-    if (!(*verbs)->has_port()) {
+    const bool may_wait = parts.is_successor && may_fall_back;
+    if (parts.is_successor && !may_wait) (*verbs)->await_ports();
+    if (!may_wait && !(*verbs)->has_port()) {
       const std::string why = "no usable RDMA port yet: " + (*verbs)->ports_text();
       if (!may_fall_back) return std::unexpected(why);
       note_downgrade(why);
@@ -173,6 +177,12 @@ DestinationRegistry* DataPlane::open_destinations(Workers& workers) {
   });
   reader.destinations().start(workers);
   return &reader.destinations();
+}
+
+bool DataPlane::close_cards() { return impl_->verbs_ == nullptr || impl_->verbs_->close_ports(); }
+
+void DataPlane::reopen_cards() {
+  if (impl_->verbs_ != nullptr) impl_->verbs_->reopen_ports();
 }
 
 void DataPlane::flush() {

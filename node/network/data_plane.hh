@@ -52,6 +52,7 @@ struct DataPlaneParts {
   const ObjectTable& table;
   TimerQueue& timers;
   Workers& workers;
+  bool is_successor = false;  // the clients of a restart wait for create()
 };
 
 // What reads of one node go over, for people.
@@ -68,7 +69,8 @@ class DataPlane {
  public:
   // Registers the memory with RDMA devices where the transport is to use them. Transport::kVerbs
   // without a usable port is a failure; Transport::kAuto then reads over UCX, and says so in the
-  // log. On failure: a sentence with cause and mend.
+  // log. A successor with Transport::kAuto registers in the background, and reads over UCX
+  // meanwhile. On failure: a sentence with cause and mend.
   static std::expected<std::unique_ptr<DataPlane>, std::string> create(const ClusterConfig& config,
                                                                        const DataPlaneParts& parts,
                                                                        uint64_t seed);
@@ -82,6 +84,9 @@ class DataPlane {
   UcxReads& ucx_reads();
   // Once. Null without verbs. `workers` must outlive this.
   DestinationRegistry* open_destinations(Workers& workers);
+  // As VerbsReads::close_ports() and reopen_ports(). A node without verbs has none to close.
+  [[nodiscard]] bool close_cards();
+  void reopen_cards();
   // Sends what was posted. Reads that cannot be sent complete.
   void flush();
   // In each iteration: verbs stamps its reads with this time, and checks its deadlines by it.

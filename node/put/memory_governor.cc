@@ -94,7 +94,7 @@ std::string MemoryGovernor::why_refused() const {
          " objects, and may drop none of them";
 }
 
-// False: nothing can go. A cache record is colder than any object in memory.
+// A cache record is colder than any object in memory.
 bool MemoryGovernor::evict() {
   ObjectStore& store = parts_.store;
   Storage* const storage = parts_.storage;

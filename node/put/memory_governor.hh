@@ -47,6 +47,11 @@ class MemoryGovernor : private directory::TopicListener {
   // Call it on each tick, because pulls, spills and the directory's thread take memory too.
   void keep_house();
 
+  // Evicts a batch of the coldest objects and records that may be dropped. False: none can go.
+  bool evict();
+  // The objects and records that take memory.
+  [[nodiscard]] uint64_t objects() const;
+
   // Returns null if the node has no limit.
   [[nodiscard]] const MemoryLimit* limit() const { return limit_; }
   [[nodiscard]] const Counters& counters() const { return counters_; }
@@ -58,14 +63,12 @@ class MemoryGovernor : private directory::TopicListener {
   };
 
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
-  [[nodiscard]] uint64_t objects() const;
   [[nodiscard]] uint64_t reserved_bytes() const;
   [[nodiscard]] bool is_over(uint64_t objects) const {
     return objects >= headroom_.high_from() || objects >= directory_allows_;
   }
   void measure_if_due(uint64_t objects);
   void review_notices();
-  bool evict();
 
   NodeParts& parts_;
   MemoryLimit* limit_ = nullptr;

@@ -160,12 +160,10 @@ void BufferService::adopt(SessionId session, uint32_t number,
   const std::span<std::byte> bytes = memory->bytes();
   totals_.buffers++;
   totals_.bytes += bytes.size();
-  if (cards_ == nullptr) return table_.add(session, number, share(std::move(memory)));
-  adoptions_++;
-  cards_->add(bytes, [this, session, number, held = std::move(memory)]() mutable {
-    adoptions_--;
-    table_.add(session, number, share(std::move(held)));
-  });
+  std::shared_ptr<RegisteredBuffer> buffer = share(std::move(memory));
+  // The registration holds the buffer, which may be removed only afterwards.
+  if (cards_ != nullptr) cards_->add(bytes, [buffer] {});
+  table_.add(session, number, std::move(buffer));
 }
 
 std::shared_ptr<RegisteredBuffer> BufferService::share(std::unique_ptr<ClientMemory> memory) {

@@ -46,7 +46,7 @@ class BufferService {
   // Registers a predecessor's buffer again.
   void adopt(SessionId session, uint32_t number, std::unique_ptr<ClientMemory> memory);
   // Whether a registration or an unregistration is under way.
-  bool is_busy() const { return !requests_.empty() || !removals_.empty() || adoptions_ > 0; }
+  bool is_busy() const { return !requests_.empty() || !removals_.empty(); }
 
   // Lets the cards write to the session's range lanes, each from its first use on.
   void add_lanes(SessionId session, std::shared_ptr<session::RangeLane[]> lanes, uint32_t count);
@@ -90,7 +90,6 @@ class BufferService {
 
   BufferTotals totals_;
   size_t descriptors_ = 0;
-  size_t adoptions_ = 0;  // that wait for the cards
   std::list<Request> requests_;
   std::map<const RegisteredBuffer*, UniqueFd> removals_;  // clients that wait for the unmapping
   std::map<SessionId, Lanes> lanes_;

@@ -135,6 +135,20 @@ def test_a_restart_that_would_pass_the_limit_is_refused():
         assert name(0) in store
 
 
+def test_a_full_cache_makes_way_for_a_restart():
+    with limited() as store:
+        store.put("kept", 1)
+        end = 0
+        while support.status(store)["memory"]["evicted_objects"] == 0:
+            put_batch(store, end, cache=True)
+            end += BATCH
+        before = support.status(store)["table"]["objects"]
+        subprocess.run(["objctl", "--socket", store.socket, "restart"], check=True,
+                       timeout=support.DEADLINE)
+        assert before / 3 < support.status(store)["table"]["objects"] < before
+        assert store.get("kept") == 1 and name(end - 1) in store
+
+
 def test_a_limit_that_leaves_no_room_is_refused_at_the_start():
     with pytest.raises(objd.Error, match="memory_limit is 64.*lower object_store_memory"):
         support.start("48M", memory_limit="64M")
