@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <span>
 #include <sstream>
 #include <utility>
 
@@ -16,7 +17,8 @@ namespace {
 constexpr uint64_t kFirstSpecialStep = 0xfffffff0;
 constexpr size_t kHostsMax = 100'000;
 
-// A launcher passes on the variables of those that it runs under, so the innermost comes first.
+// A launcher passes on the variables of those that it runs under, so the usual innermost comes
+// first.
 constexpr std::array<std::pair<LauncherKind, const char*>, 6> kLauncherMarks{{
     {LauncherKind::kTorchrun, "TORCHELASTIC_RUN_ID"},
     {LauncherKind::kOpenMpi, "OMPI_COMM_WORLD_RANK"},
@@ -40,6 +42,14 @@ constexpr std::array<std::pair<const char*, const char*>, 10> kOtherLaunchers{{
     {"AWS_BATCH_JOB_NODE_INDEX", "AWS_BATCH_JOB_NUM_NODES"},
 }};
 
+// The same of the known launchers.
+constexpr std::array<std::pair<const char*, const char*>, 4> kKnownLaunchers{{
+    {"RANK", "WORLD_SIZE"},
+    {"OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"},
+    {"FLUX_TASK_RANK", "FLUX_JOB_SIZE"},
+    {"SLURM_PROCID", "SLURM_STEP_NUM_TASKS"},
+}};
+
 // Launchers of which each host runs its own, and their options for the number of hosts.
 constexpr std::array<std::string_view, 5> kAgentPrograms{
     "torchrun", "torch.distributed.run", "torch.distributed.launch", "accelerate", "deepspeed"};
@@ -60,6 +70,11 @@ Outcome<uint32_t> number_of(const Environment& environment, const std::string& n
 
 uint64_t count_of(const Environment& environment, const std::string& name) {
   return obj::parse_count(text_of(environment, name)).value_or(0);
+}
+
+bool is_inherited(const Environment& environment, const Environment& outer,
+                  const std::string& name) {
+  return outer.contains(name) && text_of(outer, name) == text_of(environment, name);
 }
 
 std::string texts_of(const Environment& environment, std::initializer_list<const char*> names) {
@@ -207,6 +222,22 @@ Outcome<Job> job_of_other_launcher(const Environment& environment, const JobOpti
   return job;
 }
 
+// Another launcher may be inside a job of one rank, unless its variables come from outside.
+Outcome<Job> check_only_rank(const Environment& environment, const Environment& outer, Job job) {
+  using Launchers = std::span<const std::pair<const char*, const char*>>;
+  for (const auto launchers : {Launchers(kKnownLaunchers), Launchers(kOtherLaunchers)}) {
+    for (const auto& [rank, size] : launchers) {
+      if (!environment.contains(rank) || count_of(environment, size) <= 1) continue;
+      if (is_inherited(environment, outer, size)) continue;
+      return std::unexpected(std::string("one launcher has started a single rank, but ") + size +
+                             " names several; describe that job with --job NAME --rank " + rank +
+                             " --ranks " + size +
+                             ", or give --ranks 1 for a store of this process's own");
+    }
+  }
+  return job;
+}
+
 Outcome<Job> job_of_launcher(const Environment& environment,
                              const std::vector<std::string>& launcher_command,
                              const JobOptions& options, Job job) {
@@ -264,11 +295,12 @@ std::optional<std::vector<std::string>> with_numbers(const std::vector<std::stri
 
 }  // namespace
 
-LauncherKind launcher_kind(const Environment& environment) {
+LauncherKind launcher_kind(const Environment& environment, const Environment& outer) {
   const auto step = obj::parse_count(text_of(environment, "SLURM_STEP_ID"));
   const bool is_step = step && *step < kFirstSpecialStep;
   for (const auto& [kind, mark] : kLauncherMarks) {
     if (!environment.contains(mark) || (kind == LauncherKind::kSlurm && !is_step)) continue;
+    if (is_inherited(environment, outer, mark)) continue;
     if (kind == LauncherKind::kTorchrun && !environment.contains("RANK")) continue;
     // On Cray systems srun imitates a part of PALS.
     if (kind == LauncherKind::kPals && is_step && !environment.contains("PALS_LOCAL_SIZE"))
@@ -278,25 +310,30 @@ LauncherKind launcher_kind(const Environment& environment) {
   return LauncherKind::kNone;
 }
 
-std::string launcher_mark(const Environment& environment) {
-  const LauncherKind innermost = launcher_kind(environment);
-  for (const auto& [kind, mark] : kLauncherMarks) {
-    if (kind == innermost) return mark + ("=" + text_of(environment, mark));
+Environment launcher_marks(const Environment& environment) {
+  Environment marks;
+  for (LauncherKind next{}; (next = launcher_kind(environment, marks)) != LauncherKind::kNone;) {
+    for (const auto& [kind, mark] : kLauncherMarks) {
+      if (kind == next) marks[mark] = text_of(environment, mark);
+    }
   }
-  return "";
+  return marks;
 }
 
 Outcome<Job> identify_job(const Environment& environment, const std::string& host_name,
                           const std::vector<std::string>& launcher_command,
-                          const JobOptions& options) {
+                          const JobOptions& options, const Environment& outer) {
   Job job;
   job.host = short_host_name(host_name);
   OBJ_TRY(const uint32_t given_ranks, option_number(environment, "--ranks", options.ranks, 0));
   if (!options.rank.empty()) {
     job.launcher = LauncherKind::kOther;
   } else if (given_ranks != 1) {
-    job.launcher = launcher_kind(environment);
+    job.launcher = launcher_kind(environment, outer);
     OBJ_TRY(job, job_of_launcher(environment, launcher_command, options, job));
+    if (job.ranks == 1 && given_ranks == 0 && job.launcher != LauncherKind::kNone) {
+      OBJ_TRY(job, check_only_rank(environment, outer, job));
+    }
     if (job.launcher == LauncherKind::kNone && given_ranks > 1) {
       return std::unexpected("no known launcher says which rank this is; give --rank");
     }

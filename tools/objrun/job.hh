@@ -47,17 +47,19 @@ struct Job {
   }
 };
 
-// The innermost launcher: mpirun inside a Slurm allocation passes on Slurm's variables too.
-LauncherKind launcher_kind(const Environment& environment);
+// The innermost launcher: mpirun inside a Slurm allocation passes on Slurm's variables too. `outer`
+// is the environment of its process, and so has the variables of the launchers around it.
+LauncherKind launcher_kind(const Environment& environment, const Environment& outer = {});
 
-// A variable that the launcher gives to its ranks and does not have itself, as NAME=VALUE.
-std::string launcher_mark(const Environment& environment);
+// One variable for each launcher that this process runs under. A launcher gives its own to its
+// ranks, and does not have it itself.
+Environment launcher_marks(const Environment& environment);
 
 // `launcher_command`: the arguments of the launcher's process on this host. Only they identify a
-// job of MPICH. Fails rather than take a rank of an unknown launcher for a job of its own.
+// job of MPICH. Fails rather than take a rank of another launcher for a job of its own.
 Outcome<Job> identify_job(const Environment& environment, const std::string& host_name,
                           const std::vector<std::string>& launcher_command,
-                          const JobOptions& options = {});
+                          const JobOptions& options = {}, const Environment& outer = {});
 
 // Whether `command` runs torchrun or the like for several hosts, so that it is only part of a job.
 bool launches_part_of_job(const std::vector<std::string>& command, const Environment& environment);

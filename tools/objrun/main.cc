@@ -67,10 +67,11 @@ Outcome<void> check_solitude(const Options& options, const Environment& environm
 
 Outcome<Launch> describe_launch(const Options& options) {
   const Environment environment = job_environment();
-  const auto launcher = LauncherProcess::find(launcher_mark(environment));
+  const auto launcher = LauncherProcess::find(launcher_marks(environment));
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
-  OBJ_TRY(Job job, identify_job(environment, host, launcher.command(), options.job));
+  OBJ_TRY(Job job,
+          identify_job(environment, host, launcher.command(), options.job, launcher.environment()));
   if (job.ranks == 1) {
     job.id = obj::to_hex(obj::random_object_id());
     const auto checked = check_solitude(options, environment, job);

@@ -47,13 +47,23 @@ int number_in(const std::string& text) {
   return static_cast<int>(std::strtol(text.c_str(), nullptr, 10));
 }
 
+Environment environment_of(pid_t pid) {
+  Environment environment;
+  for (const std::string& entry : split_at(proc_file(pid, "environ"), 0)) {
+    const size_t equals = entry.find('=');
+    if (equals != entry.npos)
+      environment.emplace(entry.substr(0, equals), entry.substr(equals + 1));
+  }
+  return environment;
+}
+
 }  // namespace
 
-LauncherProcess LauncherProcess::find(const std::string& mark) {
+LauncherProcess LauncherProcess::find(const Environment& marks) {
   LauncherProcess launcher;
-  for (pid_t pid = mark.empty() ? 0 : ::getppid(); pid > 1;) {
+  for (pid_t pid = marks.empty() ? 0 : ::getppid(); pid > 1;) {
     const auto fields = stat_fields(pid);
-    if (fields.empty() || std::ranges::count(split_at(proc_file(pid, "environ"), 0), mark) == 0) {
+    if (fields.empty() || !std::ranges::includes(environment_of(pid), marks)) {
       launcher.pid_ = pid;
       if (!fields.empty()) launcher.start_time_ = fields[kStartTimeField];
       break;
@@ -73,6 +83,8 @@ bool LauncherProcess::has_ended() const {
 std::vector<std::string> LauncherProcess::command() const {
   return split_at(proc_file(pid_, "cmdline"), 0);
 }
+
+Environment LauncherProcess::environment() const { return environment_of(pid_); }
 
 Environment current_environment() {
   Environment environment;

@@ -19,13 +19,14 @@ inline constexpr int kExitNotFound = 127;
 // The launcher's process on this host: mpirun, orted, slurmstepd, torchrun and the like.
 class LauncherProcess {
  public:
-  // The nearest ancestor whose environment lacks `mark`, so shells in between are passed over.
-  // The result is unknown if `mark` is empty or that ancestor is init.
-  static LauncherProcess find(const std::string& mark);
+  // The nearest ancestor whose environment lacks one of `marks`, so shells in between are passed
+  // over. The result is unknown if there are no marks or that ancestor is init.
+  static LauncherProcess find(const Environment& marks);
 
   pid_t pid() const { return pid_; }  // 0: unknown
   bool has_ended() const;             // false if it is unknown
   std::vector<std::string> command() const;
+  Environment environment() const;  // empty if it is unknown or hidden
 
  private:
   pid_t pid_ = 0;

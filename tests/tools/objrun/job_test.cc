@@ -164,6 +164,25 @@ TEST(Job, of_an_unknown_launcher_is_refused_also_inside_a_schedulers_only_task) 
   EXPECT_FALSE(with({}, {{"PMIX_RANK", "0"}}));
 }
 
+TEST(Job, is_that_of_the_launcher_whose_process_lacks_its_variables) {
+  const Environment mpirun{{"OMPI_COMM_WORLD_RANK", "0"},
+                           {"OMPI_COMM_WORLD_SIZE", "1"},
+                           {"OMPI_COMM_WORLD_LOCAL_SIZE", "1"}};
+  const Environment flux{{"FLUX_TASK_RANK", "3"}, {"FLUX_JOB_SIZE", "6"}};
+  const auto inside = [](const Environment& outer, Environment inner) {
+    inner.insert(outer.begin(), outer.end());
+    return shape(identify_job(inner, "own", {}, {}, outer));
+  };
+  EXPECT_EQ(inside(mpirun, flux), "3 of 6, 1 here");
+  EXPECT_EQ(inside(mpirun, step()), "6 of 7, 1 here");
+  EXPECT_EQ(inside(flux, mpirun), "0 of 1, 1 here");
+  EXPECT_EQ(inside(step(), mpirun), "0 of 1, 1 here");
+  // No process tells which of the two is inside.
+  EXPECT_THAT(shape(with(mpirun, flux)), HasSubstr("--rank FLUX_TASK_RANK --ranks FLUX_JOB_SIZE"));
+  EXPECT_THAT(shape(with(mpirun, {{"RANK", "0"}, {"WORLD_SIZE", "2"}})), HasSubstr("--rank RANK"));
+  EXPECT_EQ(shape(with(mpirun, flux, {.ranks = "1"})), "0 of 1, 1 here");
+}
+
 TEST(Job, is_only_partly_launched_by_an_agent_for_several_hosts) {
   EXPECT_TRUE(launches_part_of_job({"/bin/torchrun", "--nnodes", "2", "a.py"}, {}));
   EXPECT_TRUE(
