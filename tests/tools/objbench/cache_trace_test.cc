@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include <sstream>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -24,7 +25,8 @@ TEST(CacheTrace, is_read_as_people_and_programs_write_it) {
            "[1, 2, 3]\n\n  [1,18446744073709551615]\n",
            "{\"at\": 0, \"hash_ids\": [1, 2, 3]}\n{\"hash_ids\": [1, 18446744073709551615]}",
        }) {
-    const auto trace = parse_cache_trace(text);
+    std::stringbuf file{std::string(text)};
+    const auto trace = parse_cache_trace(file);
     ASSERT_TRUE(trace) << trace.error();
     EXPECT_EQ(*trace, expected) << text;
   }
@@ -49,10 +51,17 @@ TEST(CacheTrace, that_is_malformed_is_refused_with_line_and_cause) {
       {"# nothing\n", "no request"},
       {"", "no request"}};
   for (const auto& [text, cause] : cases) {
-    const auto trace = parse_cache_trace(text);
+    std::stringbuf file{std::string(text)};
+    const auto trace = parse_cache_trace(file);
     ASSERT_FALSE(trace) << text;
     EXPECT_TRUE(trace.error().contains(cause)) << trace.error();
   }
+}
+
+TEST(CacheTrace, is_read_no_further_than_the_requests_that_are_wanted) {
+  std::stringbuf file("1\n# none\n2 3\n4\n");
+  EXPECT_EQ(parse_cache_trace(file, 2).value(), (CacheTrace{{1}, {2, 3}}));
+  EXPECT_EQ(file.sgetc(), '4');
 }
 
 TEST(CacheTrace, of_the_ideal_cache_counts_leading_hits_and_evicts_tails_first) {

@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <filesystem>
 #include <fstream>
+#include <new>
 #include <nlohmann/json.hpp>
-#include <sstream>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -63,12 +63,17 @@ Outcome<CacheTrace> load_cache_trace(const CacheOptions& options) {
   }
   const std::ifstream file(path, std::ios::binary);
   if (!file) return system_failure(path);
-  std::ostringstream text;
-  text << file.rdbuf();
-  auto trace = parse_cache_trace(text.view());
-  if (!trace) return std::unexpected(path + ": " + trace.error());
-  if (options.requests != 0) trace->resize(std::min<size_t>(trace->size(), options.requests));
-  return trace;
+  try {
+    auto trace =
+        parse_cache_trace(*file.rdbuf(), options.requests != 0 ? options.requests : SIZE_MAX);
+    if (!trace) return std::unexpected(path + ": " + trace.error());
+    return trace;
+  } catch (const std::bad_alloc&) {
+    return std::unexpected(path +
+                           ": its requests do not fit in memory; take fewer with --requests");
+  } catch (const std::ios::failure& failure) {
+    return std::unexpected(path + ": " + failure.what());
+  }
 }
 
 Json hits_json(const CacheOptions& options, const CacheTrace& trace, uint64_t hits) {

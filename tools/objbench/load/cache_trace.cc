@@ -6,12 +6,14 @@
 #include <algorithm>
 #include <bit>
 #include <charconv>
+#include <cstdio>
 #include <iterator>
 #include <list>
 #include <nlohmann/json.hpp>
 #include <random>
 #include <ranges>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <utility>
 
@@ -77,10 +79,22 @@ Outcome<CacheRequest> parse_request_line(std::string_view line) {
 }
 
 // Removes the first line from `text`, and returns it without its end.
-std::string_view take_trace_line(std::string_view& text) {
-  const std::string_view line = text.substr(0, text.find_first_of("\r\n"));
-  text.remove_prefix(line.size());
-  text.remove_prefix(text.starts_with("\r\n") ? 2 : std::min<size_t>(text.size(), 1));
+Outcome<std::string> take_trace_line(std::streambuf& text) {
+  constexpr size_t kLineBytesMax = size_t{16} << 20;
+  std::string line;
+  for (int next = text.sbumpc(); next != EOF && next != '\n'; next = text.sbumpc()) {
+    if (next == '\r') {
+      if (text.sgetc() == '\n') text.sbumpc();
+      break;
+    }
+    if (next == 0) {
+      return std::unexpected("it is UTF-16, compressed or binary: convert it to plain UTF-8 text");
+    }
+    if (line.size() == kLineBytesMax) {
+      return std::unexpected("it is longer than 16 MiB: write each request on a line of its own");
+    }
+    line += static_cast<char>(next);
+  }
   return line;
 }
 
@@ -92,15 +106,14 @@ size_t mostly_small(std::mt19937_64& random, size_t count) {
 
 }  // namespace
 
-Outcome<CacheTrace> parse_cache_trace(std::string_view text) {
+Outcome<CacheTrace> parse_cache_trace(std::streambuf& text, size_t requests_max) {
   constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
-  if (text.contains('\0')) {
-    return std::unexpected("it is UTF-16, compressed or binary: convert it to plain UTF-8 text");
-  }
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   CacheTrace trace;
-  for (size_t number = 1; !text.empty(); number++) {
-    auto request = parse_request_line(take_trace_line(text));
+  for (size_t number = 1; trace.size() < requests_max && text.sgetc() != EOF; number++) {
+    auto line = take_trace_line(text);
+    if (!line) return std::unexpected(fmt::format("line {}: {}", number, line.error()));
+    if (number == 1 && line->starts_with(kByteOrderMark)) line->erase(0, kByteOrderMark.size());
+    auto request = parse_request_line(*line);
     if (!request) return std::unexpected(fmt::format("line {}: {}", number, request.error()));
     if (!request->empty()) trace.push_back(std::move(*request));
   }

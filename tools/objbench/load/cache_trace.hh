@@ -2,9 +2,10 @@
 // tools/objbench/load/cache_trace.hh -- the requests that `objbench cache` replays. Pure.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <span>
-#include <string_view>
+#include <streambuf>
 #include <vector>
 
 #include "tools/outcome.hh"
@@ -15,8 +16,9 @@ namespace objbench {
 using CacheRequest = std::vector<uint64_t>;
 using CacheTrace = std::vector<CacheRequest>;
 
-// The format is in objbench(1). An error names the line.
-Outcome<CacheTrace> parse_cache_trace(std::string_view text);
+// The format is in objbench(1). It reads no further than `requests_max` requests. An error names
+// the line.
+Outcome<CacheTrace> parse_cache_trace(std::streambuf& text, size_t requests_max = SIZE_MAX);
 
 // Conversations that begin with one of a few system prompts, and grow with each turn. Equal seeds
 // give equal traces.
