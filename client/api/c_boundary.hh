@@ -28,14 +28,16 @@ bool any_null(const Pointers*... pointers) {
 // The session for a new call. It reconnects if the daemon is gone.
 inline OrStatus<Client*> current_session(obj_client* client) {
   Client& latest = client->sessions.latest();
-  if (latest.is_current()) [[likely]]
+  if (const SessionUsers::Visit visit(latest.users(), &reconnect_began_ns);
+      visit && latest.is_current()) [[likely]] {
     return &latest;
+  }
   return client->sessions.recover();
 }
 
-// Calls `call` with a session, also after its daemon is gone; a fork is all that stands in its way.
+// REQUIRES: the thread has a Visit to the session.
 template <class Call>
-int with_dead_or_alive(Client& session, Call&& call) {
+int call_inside(Client& session, Call&& call) {
   if (!session.liveness().is_own()) [[unlikely]]
     return session.why_unusable();
   try {
@@ -50,13 +52,26 @@ int with_dead_or_alive(Client& session, Call&& call) {
   }
 }
 
-// Calls `call` with the client's current session, if it has one.
+// Calls `call` with a session, also after its daemon is gone, unless the session is retired or the
+// process has forked.
+template <class Call>
+int with_dead_or_alive(Client& session, Call&& call) {
+  const SessionUsers::Visit visit(session.users(), &reconnect_began_ns);
+  if (!visit) [[unlikely]]
+    return session.why_unusable();
+  return call_inside(session, call);
+}
+
+// Calls `call` with the client's current session, if it has one. The usual case takes one Visit.
 template <class Call>
 int with(obj_client* client, Call&& call) {
+  Client& latest = client->sessions.latest();
+  if (const SessionUsers::Visit visit(latest.users(), &reconnect_began_ns);
+      visit && latest.is_current()) [[likely]] {
+    return call_inside(latest, call);
+  }
   const OrStatus<Client*> session = current_session(client);
-  if (!session) [[unlikely]]
-    return session.error();
-  return with_dead_or_alive(**session, call);
+  return session ? with_dead_or_alive(**session, call) : session.error();
 }
 
 // The session that has made it.

@@ -92,6 +92,7 @@ Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request,
                 DaemonLine(link_.socket.get(), link_.bell_to_client.get()),
                 {request.spin_ns, request.grace_ns}),
       status_channel_(link_.socket.get(), request.grace_ns),
+      users_(open_scopes != nullptr),
       open_scopes_(open_scopes ? std::move(open_scopes)
                                : std::make_shared<OpenScopes>(link_.name, link_.socket_path)) {
   if (!request.prefault) return;
@@ -141,7 +142,27 @@ void Client::let_go() {
   holds_ = Holds::kNothing;
 }
 
-void Client::leave_in_child() {
+bool Client::is_unused() {
+  const std::lock_guard lock(let_go_mutex_);
+  return holds_ == Holds::kNothing && open_buffers_ == 0 && buffers_.all().empty() &&
+         !progress_.has_requests();
+}
+
+bool Client::retire() {
+  if (!users_.is_counted()) return false;
+  if (link_.segment.bytes().empty()) return true;
+  let_go();
+  if (!is_unused()) return users_.is_closed();
+  users_.close();
+  // A call that has just left may have given the user something.
+  if (!users_.is_empty() || !is_unused()) return true;
+  progress_.close_queue();
+  give_up_link();
+  link_.segment = Mapping();
+  return true;
+}
+
+void Client::give_up_link() {
   for (UniqueFd* fd :
        {&link_.socket, &link_.bell_to_daemon, &link_.bell_to_client, &link_.arena_file}) {
     UniqueFd(-1) = std::move(*fd);
@@ -150,6 +171,10 @@ void Client::leave_in_child() {
   link_.writable_arena = Mapping();
   link_.control = Mapping();
   fallback_.leave_in_child();
+}
+
+void Client::leave_in_child() {
+  give_up_link();
   progress_.leave_in_child();
   open_scopes_->leave_in_child();
   // The segment is not mapped here (MADV_DONTFORK), and its addresses may be another mapping's by

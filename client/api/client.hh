@@ -17,6 +17,7 @@
 #include "base/object_id.hh"
 #include "client/api/open_scopes.hh"
 #include "client/api/session_chain.hh"
+#include "client/api/session_users.hh"
 #include "client/calls/range_lanes.hh"
 #include "client/connect/open_request.hh"
 #include "client/connect/session_link.hh"
@@ -109,6 +110,11 @@ class Client {
   // If its daemon is gone, it gives up that daemon's memory, once no view or buffer points into it.
   // REQUIRES: the session has ended, and this is no forked child.
   void let_go();
+  // If the user holds nothing of the session any more, it returns true, and no call enters it from
+  // now on. If no call is inside, it also gives up its descriptors and addresses.
+  // REQUIRES: a later session has taken over, and this is no forked child.
+  bool retire();
+  SessionUsers& users() { return users_; }
   // Of the buffers of obj_create() that the user holds.
   void count_buffers(int64_t change) { open_buffers_.fetch_add(change, std::memory_order_relaxed); }
   const session::ClientName& name() const { return link_.name; }
@@ -141,6 +147,9 @@ class Client {
   uint32_t serial() const { return serial_; }
 
  private:
+  bool is_unused();
+  void give_up_link();
+
   // Fixed after construction.
   Liveness liveness_;
   SessionLink link_;
@@ -158,6 +167,7 @@ class Client {
   Progress progress_;
   StatusChannel status_channel_;
   SealTerms seal_terms_;
+  SessionUsers users_;
   const std::shared_ptr<OpenScopes> open_scopes_;
 
   std::atomic<int64_t> open_buffers_ = 0;

@@ -88,6 +88,10 @@ OrStatus<Client*> SessionChain::find_daemon() {
 OrStatus<Client*> SessionChain::reconnect(Client& ended) {
   ended.progress().end();
   ended.let_go();
+  // Before there is a new session, so that no call with its requests can meet one that is closing.
+  for (const Link* each = newest_.load()->older; each != nullptr; each = each->older) {
+    each->is_retired = each->session->retire();
+  }
   auto link = Client::connect(request_);
   if (!link) return still_gone();
   auto fresh = std::make_unique<Client>(ended.liveness().epoch(), std::move(*link), request_,
@@ -97,7 +101,7 @@ OrStatus<Client*> SessionChain::reconnect(Client& ended) {
     if (!fresh->status_channel().subscribe(query)) return still_gone();
   }
   if (completion_fd_ >= 0 && !relay_completions(*fresh)) return still_gone();
-  auto newest = std::make_unique<Link>(Link{fresh.get(), newest_.load()});
+  auto newest = std::unique_ptr<Link>(new Link{fresh.get(), newest_.load()});
   ended.progress().supersede();
   newest_.store(newest.release(), std::memory_order_release);
   // The buffers move only now, so that none ends with a session that was never used.

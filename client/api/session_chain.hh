@@ -26,8 +26,8 @@ inline uint64_t deadline_of_call(int32_t timeout_ms) {
                            timeout_ms);
 }
 
-// A session that has ended stays until the client is closed, because views, buffers and requests
-// name it, and other threads may be inside it.
+// A session that has ended stays for as long as views, buffers or requests name it, or other
+// threads are inside it. A later reconnect then retires it, which leaves only its heap memory.
 //
 // Threads: any, except for construction and destruction. A forked child may call only find() and
 // latest().
@@ -41,11 +41,11 @@ class SessionChain {
   // Acquire; pairs with the release in reconnect().
   Client& latest() const { return *newest_.load(std::memory_order_acquire)->session; }
   bool has_reconnected() const { return newest_.load(std::memory_order_relaxed) != &first_; }
-  // The newest session for which `is_it` holds, or null.
+  // The newest session that is not retired and for which `is_it` holds, or null.
   template <class Predicate>
   Client* find(Predicate is_it) const {
     const Link* link = newest_.load(std::memory_order_acquire);
-    while (link != nullptr && !is_it(*link->session)) link = link->older;
+    while (link != nullptr && (link->is_retired || !is_it(*link->session))) link = link->older;
     return link != nullptr ? link->session : nullptr;
   }
   // The session with this serial, or else the latest.
@@ -66,6 +66,7 @@ class SessionChain {
   struct Link {
     Client* session;
     const Link* older;
+    mutable std::atomic<bool> is_retired = false;  // stored under mutex_
   };
 
   OrStatus<Client*> find_daemon();

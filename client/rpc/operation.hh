@@ -247,6 +247,7 @@ class OperationSlab {
     return operation.client_serial == client_serial_ &&
            operation.state() != Operation::State::kIdle;
   }
+  bool is_idle() const { return free_.size() == operations_.size(); }
   // Whether the next make() will succeed.
   bool has_spare() noexcept { return !free_.empty() || grow(); }
   // Null if there is no memory for another one.

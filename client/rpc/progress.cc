@@ -703,6 +703,16 @@ bool Progress::is_spent() {
   return is_superseded_ && (queue_ == nullptr || queue_->is_idle());
 }
 
+bool Progress::has_requests() {
+  const std::lock_guard lock(mutex_);
+  return !slab_.is_idle();
+}
+
+void Progress::close_queue() {
+  const std::lock_guard lock(mutex_);
+  queue_.reset();
+}
+
 void Progress::begin_collect() {
   Lock lock(mutex_);
   if (queue_->begin_collect() && !is_dead_) hear_out_and_die();

@@ -116,6 +116,10 @@ class Progress {
   void supersede();
   // Whether it is superseded, and has no watched request to report.
   bool is_spent();
+  // Whether the user may hold a request of this session.
+  bool has_requests();
+  // Closes the completion descriptor. REQUIRES: the session is spent.
+  void close_queue();
   // In a forked child, without the lock.
   void leave_in_child();
 

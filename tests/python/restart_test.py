@@ -452,6 +452,39 @@ def test_a_client_that_closes_is_no_user_though_its_process_lives(start, when, j
     del opened
 
 
+def test_reconnects_cost_no_descriptors_or_addresses_and_spare_what_is_in_use(start):
+    def use():
+        maps = pathlib.Path("/proc/self/maps").read_text()
+        return len(os.listdir("/proc/self/fd")), maps.count("objd-session")
+
+    def crash():
+        daemon.stop()
+        daemon.start()
+        store.put("key", content("key"))
+
+    daemon = start()
+    with objd.connect(daemon.socket) as store:
+        crash()
+        view = store.get_buffer("key")
+        kept = bytes(view)
+        crash()
+        crash()
+        before = use()
+        for _ in range(4):
+            crash()
+        assert use() == before and before[1] > 0
+        assert bytes(view) == kept
+        view.release()
+        crash()
+        assert use() < before
+
+
+def test_the_arena_is_not_pinned_for_the_disks(start):
+    daemon = start(True, object_store_memory="64M")
+    status = pathlib.Path(f"/proc/{daemon.process.pid}/status").read_text()
+    assert int(re.search(r"VmPin:\s*(\d+)", status)[1]) < 32 << 10
+
+
 def test_the_wait_for_a_starting_daemon_counts_against_the_timeout_of_the_call(start):
     daemon = start()
     with objd.connect(daemon.socket) as store:
