@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+dl = dependency('dl')
 verbs_lib = static_library('verbs',
   'cells.cc',
   'destinations.cc',
@@ -19,5 +20,6 @@ verbs_lib = static_library('verbs',
   'read_window.cc',
   'reader.cc',
   'verbs_reads.cc',
-  dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm])
-verbs_dep = declare_dependency(link_with: verbs_lib, dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm])
+  dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm, dl])
+verbs_dep = declare_dependency(link_with: verbs_lib,
+  dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm, dl])

@@ -18,7 +18,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/log.hh"
 #include "base/parse.hh"
+#include "fabric/verbs/device/newer_calls.hh"
 #include "fabric/verbs/device/status.hh"
 
 namespace obj::verbs {
@@ -53,7 +55,8 @@ GidTable table_of(uint32_t gid_type) {
 void add_gids(ibv_context& context, int count, const OwnAddresses& own, PortInfo& port) {
   for (int index = 0; index < std::min(count, kGidsMax); index++) {
     ibv_gid_entry entry{};
-    if (::ibv_query_gid_ex(&context, port.number, static_cast<uint32_t>(index), &entry, 0) != 0) {
+    const auto place = static_cast<uint32_t>(index);
+    if (newer_calls().query_gid(&context, port.number, place, &entry, 0, sizeof entry) != 0) {
       continue;
     }
     GidEntry gid{.gid = {}, .kind = {}, .index = entry.gid_index};
@@ -259,6 +262,11 @@ uint32_t prefix_bits_of(const ifaddrs& address) {
 std::vector<DeviceInfo> list_devices() {
   int count = 0;
   const DeviceListHandle list = get_list(count);
+  if (count > 0 && !newer_calls().are_there()) {
+    log::remind(log::Level::kWarn, "rdma_core_too_old",
+                {{"note", "objd uses no RDMA device"}, {"mend", "install rdma-core 32 or later"}});
+    return {};
+  }
   std::vector<DeviceInfo> devices;
   const OwnAddresses own = count > 0 ? own_addresses() : OwnAddresses();
   // libibverbs promises no order, and equal hosts must choose the same among equal cards.

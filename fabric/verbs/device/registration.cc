@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "base/os/pages.hh"
+#include "fabric/verbs/device/newer_calls.hh"
 #include "fabric/verbs/device/status.hh"
 #include "fabric/verbs/memory_layout.hh"
 
@@ -27,9 +28,9 @@ uint32_t threads_for(uint64_t size_bytes) {
 // Other cards have no strict ordering, and refuse a registration without the flag.
 ibv_mr* register_piece(ibv_pd& domain, std::span<std::byte> memory, int access) {
   const auto attempt = [&](int flags) {
-    return ::ibv_reg_mr_iova2(&domain, memory.data(), memory.size(),
-                              reinterpret_cast<uintptr_t>(memory.data()),
-                              static_cast<unsigned>(flags));
+    return newer_calls().register_region(&domain, memory.data(), memory.size(),
+                                         reinterpret_cast<uintptr_t>(memory.data()),
+                                         static_cast<unsigned>(flags));
   };
   ibv_mr* const region = attempt(access);
   const bool is_relaxed = (access & IBV_ACCESS_RELAXED_ORDERING) != 0;

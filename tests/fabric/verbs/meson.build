@@ -17,7 +17,8 @@ gtest_programs += {
     'verbs_reads',
   ],
   'sources': files('fake_libibverbs.cc'),
-  'dependencies': [verbs_dep, store_dep],
+  # dlsym() must find the fake's functions.
+  'dependencies': [verbs_dep, store_dep, declare_dependency(link_args: '-rdynamic')],
   'options': {'suite': 'unit'},
   'options_of': {
     'cards': with_threads + {'timeout': 300},
