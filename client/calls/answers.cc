@@ -113,8 +113,7 @@ Status explain(const Operation& operation, Status status) {
   }
   switch (status) {
     case OBJ_EDISCONNECTED:
-      return fail(status,
-                  "objd went away before it answered: close this client and open a new one");
+      return fail(status, "objd went away before it answered: the next call reconnects");
     case OBJ_ENOTFOUND: return report_not_found(order, id, detail);
     case OBJ_ETIMEOUT:
       return fail(status, "object %s did not come within the time given: %s", id,

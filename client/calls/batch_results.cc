@@ -19,7 +19,7 @@ bool is_failed_entry(int status) { return status != OBJ_OK; }
 const char* text_of_stop(Status status) {
   switch (status) {
     case OBJ_ECANCELLED: return "the request was cancelled";
-    case OBJ_EDISCONNECTED: return "objd is gone: close this client and open a new one";
+    case OBJ_EDISCONNECTED: return "objd is gone: the next call reconnects, once it is back";
     case OBJ_ENOMEM: return "this process has no memory for another operation";
     case OBJ_ETIMEOUT:
       return "objd does not answer (stopped or overloaded?); what was asked may still happen";
