@@ -38,6 +38,13 @@ bool looks_binary(std::span<const std::byte> bytes) {
   return std::memchr(bytes.data(), 0, std::min(bytes.size(), kPeekBytes)) != nullptr;
 }
 
+// "Files" in docs/reference/python.md has the format.
+bool is_file_manifest(std::span<const std::byte> bytes) {
+  constexpr size_t kManifestBytes = 32;
+  constexpr char kMagic[] = "\x93objdfs";
+  return bytes.size() == kManifestBytes && std::memcmp(bytes.data(), kMagic, sizeof kMagic) == 0;
+}
+
 Outcome<void> write_to(OutputFile& output, std::span<const std::byte> bytes,
                        const GetOptions& options) {
   const auto shown = options.no_progress ? Progress::Shown::kNever : Progress::Shown::kAuto;
@@ -154,6 +161,11 @@ Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
     return deliver(read.bytes(), options, global);
   }
   OBJ_TRY(const obj_view view, get_as_asked(session, options, global));
+  if (is_file_manifest(bytes_of(view, options)) && !global.json) {
+    complain(failure_line({OBJ_EINVAL, "get " + options.object.spelling,
+                           "this is only the manifest of a large file: read it by objd://"},
+                          false));
+  }
   return deliver(bytes_of(view, options), options, global);
 }
 
