@@ -183,6 +183,7 @@ cdef extern from "obj/obj.h" nogil:
     int obj_scope_open(obj_client*, const char*, const obj_scope_options*)
     int obj_scope_close(obj_client*, const char*)
     int obj_scope_end(obj_client*, const char*)
+    int obj_status(obj_client*, uint32_t, char*, size_t, size_t*)
     int obj_drain_start_with(obj_client*, uint32_t)
     int obj_drain_wait(obj_client*, int32_t)
     int obj_drain_cancel(obj_client*)

@@ -11,6 +11,7 @@ import io
 import pickle
 import struct
 import sys
+import warnings
 from typing import Any
 
 from objd import _arrow, _tensors
@@ -19,9 +20,11 @@ from objd._core import Id, Pin
 Part = bytes | bytearray | memoryview
 
 _MAGIC = b"\x93objdpy\0"
+# The manifest of a file that is stored in parts begins with this; see _files.py.
+FILE_MAGIC = b"\x93objdfs\0"
+_MANIFEST_BYTES = 32
 _HEADER = struct.Struct("<8s16sII")  # magic, id, kind, number of sizes that follow
-_DESCRIPTION = 24  # where the metadata goes on after the id
-_COPIED_MAX = 65536  # as in Pin.private()
+DESCRIPTION = 24  # where the metadata goes on after the id
 _SIZE_BYTES = 8
 _BYTES, _BYTEARRAY, _STR, _PICKLE, _TENSORS = range(1, 6)
 # libobj aligns the data to 64 bytes, which suits every dtype and every vector instruction.
@@ -63,7 +66,11 @@ def decode(pin: Pin, writable: bool = False) -> Any:
         header = bytes(_HEADER.size)
     magic, object_id, kind, count = _HEADER.unpack(header)
     if magic != _MAGIC or object_id != bytes(pin.id):
-        return pin.private(sys.maxsize) if writable else pin.view()
+        view = pin.private(sys.maxsize) if writable else pin.view()
+        if len(view) == _MANIFEST_BYTES and view[:len(FILE_MAGIC)] == FILE_MAGIC:
+            warnings.warn("this object is only the manifest of a large file: read the file through "
+                          "objd.fsspec", RuntimeWarning, stacklevel=3)
+        return view
     data = memoryview(pin)  # type: ignore[arg-type]
     if kind == _BYTES:
         return bytes(data)
@@ -94,31 +101,14 @@ def decode(pin: Pin, writable: bool = False) -> Any:
     return unpickler.load()
 
 
-def decode_alike(pins: list[Pin]) -> list[Any]:
-    """Like decode(writable=True) of each, but unpickles small arrays or tensors of one type once.
-
-    Those become the rows of one copy. REQUIRES: there is a pin.
-    """
-    first = decode(pins[0], True)
-    description = pins[0].metadata(sys.maxsize)[_DESCRIPTION:]
-    if not (_is_all_data(first, len(pins[0].view()))
-            and all([pin.metadata(sys.maxsize)[_DESCRIPTION:] == description for pin in pins])):
-        return [first, *(decode(pin, True) for pin in pins[1:])]
-    data = bytearray().join(pins)  # type: ignore[arg-type]
-    library = sys.modules[type(first).__module__]
-    return list(library.frombuffer(data, dtype=first.dtype).reshape(len(pins), *first.shape))
-
-
-def _is_all_data(value: Any, size: int) -> bool:
-    """Returns whether the value is a plain array or tensor that fills its object's `size` bytes."""
-    if type(value) is getattr(sys.modules.get("numpy"), "ndarray", None):
-        is_plain = value.flags.c_contiguous and not value.dtype.hasobject
-    elif type(value) is getattr(sys.modules.get("torch"), "Tensor", None):
-        is_plain = (_tensors.is_ordinary(value) and value.is_cpu and value.is_contiguous()
-                    and not value.requires_grad and not vars(value))
-    else:
+def has_inline_pickle(pin: Pin) -> bool:
+    """Returns whether the metadata has the value's pickle, so that the data is only its buffers."""
+    metadata = pin.metadata(sys.maxsize)
+    if len(metadata) < _HEADER.size:
         return False
-    return bool(is_plain and value.ndim > 0 and 0 < size == value.nbytes < _COPIED_MAX)
+    magic, _, kind, count = _HEADER.unpack_from(metadata)
+    return bool(magic == _MAGIC and kind in (_PICKLE, _TENSORS)
+                and len(metadata) > _HEADER.size + count * _SIZE_BYTES)
 
 
 class _Unpickler(pickle.Unpickler):

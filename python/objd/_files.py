@@ -23,15 +23,16 @@ from typing import Any
 
 from objd._batches import Deadline
 from objd._core import Id
+from objd._encoding import FILE_MAGIC
 from objd._errors import (
     Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError)
 from objd._listing import Entry
 from objd._orphans import SCOPE_PREFIX, Intent, Orphans
 from objd._scope import Scope
-from objd._store import Store, check_store
+from objd._store import Store
 
 PART_BYTES = 8 << 20
-MAGIC = b"\x93objdfs\0"
+MAGIC = FILE_MAGIC
 # The magic number, the size of the file and of a part, and the state.
 MANIFEST = struct.Struct("<8sQQQ")
 _RETRY_SECONDS = 0.001
@@ -103,7 +104,6 @@ class Files:
     grace: float = 30.0
 
     def __post_init__(self) -> None:
-        check_store(self.store)
         if operator.index(self.part_size) < 1:
             raise ValueError(f"part_size is {self.part_size}: pass a positive number of bytes")
 

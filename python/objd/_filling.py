@@ -91,8 +91,29 @@ def _in_kind_of(target: Any, value: Any) -> Any:
     return value
 
 
+def _is_distributed(value: object) -> bool:
+    return isinstance(value, getattr(sys.modules.get("torch.distributed.tensor"), "DTensor", ()))
+
+
+def _own_shard(target: Any, value: Any, path: str) -> tuple[Any, Any]:
+    """Returns this rank's shard of a DTensor, and the same part of the whole value."""
+    if not _buffers.is_tensor(value) or value.shape != target.shape:
+        raise ValueError(f"{path} is {_describe(target)}, but the stored value is "
+                         f"{_describe(value)}")
+    if any(each.is_partial() for each in target.placements):
+        raise TypeError(f"{path} is a partial DTensor: redistribute it first")
+    [chunk] = target.__create_chunk_list__()
+    part = tuple(slice(start, start + size) for start, size in zip(chunk.offsets, chunk.sizes))
+    return target.detach().to_local(), value[part]
+
+
 def _copy(target: Any, value: Any, path: str) -> _Step:
     is_tensor = _buffers.is_tensor(target)
+    if _is_distributed(target) and not _is_distributed(value):
+        return _copy(*_own_shard(target, _in_kind_of(target, value), path), path)
+    if _is_distributed(value) and not _is_distributed(target):
+        raise ValueError(f"the stored value of {path} is one rank's shard of a DTensor: put its "
+                         "full_tensor(), or save it with objd.torch.CheckpointWriter")
     if not is_tensor and not target.flags.writeable:
         raise TypeError(f"{path} is read-only")
     if is_tensor and target.is_meta:

@@ -100,7 +100,7 @@ class Link:
         self._pools: list[Pool] = []
         self._session: Session | None = None
         self._thread = concurrent.futures.ThreadPoolExecutor(1, "objd kv link")
-        self._opening = self._thread.submit(self._open)
+        self._opening = self._thread.submit(self._open_first)
 
     async def session(self, timeout: float) -> Session:
         if self._session is not None and self._session.has_ended():
@@ -129,6 +129,12 @@ class Link:
         self._session = None
         while self._pools:
             self._pools.pop().file.close()
+
+    def _open_first(self) -> str:
+        failure = self._open()
+        if self._session is None:
+            _log.warning("the prefix cache misses until it finds its daemon: %s", failure)
+        return failure
 
     def _open(self) -> str:
         """Connects, and returns the error message for a caller that still finds no session.

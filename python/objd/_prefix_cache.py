@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Pages of an engine's KV cache as cache objects. Every failure counts as a miss.
 
-An event loop in a thread of its own runs the lookups and reads. Another thread copies the pages of
-writes, so that these delay neither.
+An event loop in a thread of its own runs the lookups. Other threads make the blocking reads, which
+can go straight to a page's holder, and copy the pages of writes, so that neither delays a lookup.
 """
 import asyncio
 import concurrent.futures
@@ -16,23 +16,32 @@ import struct
 import threading
 import time
 import urllib.parse
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
 from typing import Any
 
-from objd import _batches, _buffers
+from objd import _batches, _buffers, _naming
 from objd._errors import ClosedError, DisconnectedError, ExistsError, NotFoundError
 from objd._kv_link import Link, Pool, Session, memory_file
 from objd._lookup import Presence
 from objd._registered import File
 
-Hits = concurrent.futures.Future[list[bool]]
 # Takes names and the parts of their pages, and returns a hit, a miss or an error for each.
 _Outcomes = Sequence[bool | Exception]
 _Step = Callable[[Session, list[str], list[Sequence[Any]]], Awaitable[_Outcomes]]
 
 _LOG_SECONDS = 10.0  # an engine makes hundreds of calls a second while its daemon is away
+_READERS = 8  # so that reads from a slow node leave threads for the others
 
 _log = logging.getLogger("objd")
+
+
+class Hits(concurrent.futures.Future[list[bool]]):
+    """A future that a task may also await. Cancelling the task does not end the call."""
+
+    size = 0  # when it is done: the bytes of the pages that are True
+
+    def __await__(self) -> Generator[Any, None, list[bool]]:
+        return asyncio.wrap_future(self).__await__()
 
 
 def page_keys(tokens: Sequence[int], page_size: int) -> list[str]:
@@ -56,18 +65,25 @@ class PrefixCache:
     """The pages of `namespace`, which must name all that their bytes depend on but the tokens.
 
     A page is a buffer or a list of them. exists(), read(), write() and delete() return at once,
-    with a future of a bool for each key. They raise nothing: an error is logged, and is False. The
-    cache connects by itself, also after its daemon has restarted. Threads may share it.
+    with a future of a bool for each key. An error is logged, and is False. The cache connects by
+    itself, also after its daemon has restarted. `store`, or `socket`, names that daemon. Threads
+    may share the cache.
     """
 
-    def __init__(self, namespace: str, socket: str | os.PathLike[str] | None = None, *,
-                 timeout: float = 10.0, lookup_timeout: float = 1.0) -> None:
+    def __init__(self, namespace: str, store: _naming.StoreLike = None, *,
+                 socket: _naming.StoreLike = None, timeout: float = 10.0,
+                 lookup_timeout: float = 1.0) -> None:
         if not isinstance(namespace, str) or not namespace:
             raise ValueError(f"the namespace is a str that is not empty, not {namespace!r}")
         if not (0 < timeout < math.inf and 0 < lookup_timeout < math.inf):
             raise ValueError(f"the timeouts are {timeout} and {lookup_timeout}: pass seconds above "
                              "0, since an engine must not wait for ever")
         self.errors = 0  # the number of calls in which something failed
+        self.hits = 0  # the pages that were read
+        self.misses = 0  # the pages that exists() or read() did not find
+        self.bytes_read = 0
+        self.bytes_written = 0  # without the pages that the cluster already had
+        self._store = _naming.as_store(store, socket)  # a private daemon ends with its store
         self._prefix = f"kv/{urllib.parse.quote(namespace, safe=':@')}/"
         self._timeout = timeout
         self._lookup_timeout = lookup_timeout
@@ -76,7 +92,8 @@ class PrefixCache:
         self._lock = threading.Lock()
         self._closed = False
         self._running: set[concurrent.futures.Future[None]] = set()
-        self._link = Link(None if socket is None else os.path.abspath(socket))
+        self._link = Link(self._store.socket)
+        self._readers = concurrent.futures.ThreadPoolExecutor(_READERS, "objd kv reads")
         self._writer = concurrent.futures.ThreadPoolExecutor(1, "objd kv writes")
         self._loop = asyncio.SelectorEventLoop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="objd kv", daemon=True)
@@ -109,7 +126,7 @@ class PrefixCache:
         return self._submit(self._read, keys, pages, self._timeout)
 
     def write(self, keys: Iterable[str], pages: Iterable[Any]) -> Hits:
-        """Stores the pages that the cluster lacks. A page that it already had is True too."""
+        """Stores the pages that the cluster lacks, or has in another size. The rest is True."""
         return self._submit(self._write, keys, pages, self._timeout)
 
     def delete(self, keys: Iterable[str]) -> Hits:
@@ -128,6 +145,7 @@ class PrefixCache:
             was_closed, self._closed = self._closed, True
         if not was_closed:
             concurrent.futures.wait(self._running.copy())
+            self._readers.shutdown()
             self._writer.shutdown()
             self._link.close()
             self._loop.call_soon_threadsafe(self._loop.stop)
@@ -148,11 +166,13 @@ class PrefixCache:
 
     def _submit(self, step: _Step, keys: Iterable[str], pages: Iterable[Any] | None,
                 timeout: float) -> Hits:
+        if isinstance(keys, str):  # no answer could have a bool for each key
+            _batches.several(keys)
         hits = Hits()
         hits.set_running_or_notify_cancel()  # the pages are in use until it is done: no cancel
         names: list[str] = []
         try:
-            names = [f"{self._prefix}{key}" for key in _batches.several(keys)]
+            names = [f"{self._prefix}{key}" for key in keys]
             parts: list[Sequence[Any]] = [page if isinstance(page, (list, tuple)) else [page]
                                           for page in (() if pages is None else pages)]
             if pages is not None and len(parts) != len(names):
@@ -171,8 +191,9 @@ class PrefixCache:
 
     async def _run(self, hits: Hits, step: _Step, names: list[str], pages: list[Sequence[Any]],
                    timeout: float) -> None:
-        session = None
+        session, sizes = None, []
         try:
+            sizes = [_page_bytes(page) for page in pages]
             session = await self._link.session(timeout)
             outcomes = await step(session, names, pages)
         except Exception as error:
@@ -182,7 +203,14 @@ class PrefixCache:
             self._link.drop(session)
         if errors:
             self._report(errors[0])
-        hits.set_result([each is True for each in outcomes])
+        results = [each is True for each in outcomes]
+        hits.size = sum(size for size, is_hit in zip(sizes, results) if is_hit)
+        if step == self._read:
+            self.hits += results.count(True)
+            self.bytes_read += hits.size
+        if step in (self._exists, self._read):
+            self.misses += results.count(False)
+        hits.set_result(results)
 
     def _report(self, error: Exception) -> None:
         self.errors += 1
@@ -203,6 +231,13 @@ class PrefixCache:
 
     async def _read(self, session: Session, names: list[str],
                     pages: list[Sequence[Any]]) -> _Outcomes:
+        return await asyncio.wrap_future(self._readers.submit(
+            self._fill, session, names, pages, _batches.Deadline(self._timeout)))
+
+    def _fill(self, session: Session, names: list[str], pages: list[Sequence[Any]],
+              deadline: _batches.Deadline) -> _Outcomes:
+        if deadline.left() == 0:
+            raise TimeoutError("earlier reads have taken all of the timeout")
         targets = _buffers.Targets()
         ranges = []
         sizes = []
@@ -212,23 +247,36 @@ class PrefixCache:
                 ranges.append((name, size, session.destination(part)))
                 size += part.nbytes
             sizes.append(size)
-        results = iter(await session.store.aio.read_ranges_into(
-            ranges, self._timeout, if_exists=True, return_exceptions=True))
+        results = iter(session.store.read_ranges_into(ranges, deadline.left(), if_exists=True,
+                                                      return_exceptions=True))
         targets.finish()
         return [_judge_read(name, size, list(itertools.islice(results, len(page) or 1)))
                 for name, size, page in zip(names, sizes, pages)]
 
     async def _write(self, session: Session, names: list[str],
                      pages: list[Sequence[Any]]) -> _Outcomes:
-        found = await self._look_up(session, names)
-        lacking = {name: page for name, page, each in zip(names, pages, found) if not each.exists}
+        page_of = dict(zip(reversed(names), reversed(pages)))  # of a repeated key, the first
+        sizes = {name: _page_bytes(page_of[name]) for name in names}
+        found = dict(zip(sizes, await self._look_up(session, list(sizes))))
+        lacking = {name: page_of[name] for name, each in found.items() if not each.exists}
+        errors = await self._put(session, lacking, replace=False)
+        if taken := [name for name, error in errors.items() if isinstance(error, ExistsError)]:
+            found.update(zip(taken, await self._look_up(session, taken)))
+        misfits = {name: page_of[name] for name, each in found.items()
+                   if each.exists and each.size != sizes[name]}
+        errors = {name: error for name, error in errors.items() if name not in taken}
+        errors |= await self._put(session, misfits, replace=True)
+        self.bytes_written += sum(sizes[name] for name, error in errors.items() if error is None)
+        return [errors.get(name) or True for name in names]
+
+    async def _put(self, session: Session, pages: dict[str, Sequence[Any]],
+                   replace: bool) -> dict[str, Exception | None]:
+        if not pages:
+            return {}
         # With a scope from $OBJD_SCOPE, the pages would end with the job.
-        puts = await asyncio.wrap_future(self._writer.submit(
-            session.store.put_buffers, lacking, cache=True, scope="", timeout=self._timeout,
-            return_exceptions=True)) if lacking else []
-        failed = {name: error for name, error in zip(lacking, puts)
-                  if error is not None and not isinstance(error, ExistsError)}
-        return [failed.get(name, True) for name in names]
+        return dict(zip(pages, await asyncio.wrap_future(self._writer.submit(
+            session.store.put_buffers, pages, cache=True, scope="", replace=replace,
+            timeout=self._timeout, return_exceptions=True))))
 
     async def _delete(self, session: Session, names: list[str], _: object) -> _Outcomes:
         errors = await session.store.aio.delete_many(names, return_exceptions=True)
@@ -237,6 +285,12 @@ class PrefixCache:
     async def _clear(self, session: Session, names: list[str], _: object) -> _Outcomes:
         await asyncio.wrap_future(self._writer.submit(session.store.delete_prefix, names[0]))
         return [True]
+
+
+def _page_bytes(page: Sequence[Any]) -> int:
+    """Returns the size of a page's parts, without copying a tensor."""
+    return sum((part if _buffers.is_tensor(part) else _buffers.source(part)).nbytes
+               for part in page)
 
 
 def _judge_read(name: str, size: int, results: list[int | Exception]) -> bool | Exception:

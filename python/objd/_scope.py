@@ -29,13 +29,17 @@ class Scope:
             raise ValueError(f"grace is {grace}: pass seconds from 0 to 365 days, or None")
         if quota is not None and not 0 <= operator.index(quota) < 1 << 63:
             raise ValueError(f"quota is {quota}: pass bytes, 0 for no quota, or None")
-        store._open_scope(name, _UNCHANGED if lasting is None else bool(lasting),
-                          _UNCHANGED if grace is None else math.ceil(grace * 1000),
-                          _UNCHANGED if quota is None else quota)
         self._store = store
         self._name = name
         self._closed = False
-        store._open_scopes.setdefault(name, set()).add(id(self))
+        try:
+            store._open_scope(name, _UNCHANGED if lasting is None else bool(lasting),
+                              _UNCHANGED if grace is None else math.ceil(grace * 1000),
+                              _UNCHANGED if quota is None else quota)
+            store._open_scopes.setdefault(name, set()).add(id(self))
+        except KeyboardInterrupt:  # it is raised after the open, and the caller gets no Scope
+            self.close()
+            raise
 
     @property
     def name(self) -> str:

@@ -135,6 +135,10 @@ class Store(BaseStore):
         """
         return _lookup.lookup(self, _several(keys), timeout)
 
+    def exists(self, key: Key) -> bool:
+        """Returns whether any node has the object, as `store[key]` would find it."""
+        return _lookup.search(self, key) and bool(self.lookup([key])[0])
+
     def ticket(self, key: Key) -> Ticket:
         """Returns a ticket for an object of this node. Raises KeyError if there is none.
 
@@ -269,7 +273,7 @@ class Store(BaseStore):
     __iter__ = None  # or else Python would try the keys 0, 1, 2; list() has the real ones
 
     def __contains__(self, key: Key) -> bool:
-        """Returns whether this node has the object, in memory or in storage."""
+        """Returns whether this node has the object, in memory or in storage; see exists()."""
         return self._contains(key)
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -296,10 +300,15 @@ class Store(BaseStore):
         return _listing.Listing(self, prefix, cluster, after, delimiter).take(limit)
 
 
-def check_store(store: object) -> None:
-    """Checks an adapter's argument, because users easily pass a socket's path instead."""
-    if not isinstance(store, Store):
-        raise TypeError(f"store is an objd.Store, not {type(store).__name__}: call objd.connect()")
+def socket_path(socket: str | bytes | os.PathLike[str] | None) -> str | None:
+    """Returns the path that connect() uses. None leaves the search to libobj."""
+    if socket is None:
+        socket = os.environ.get("OBJD_SOCKET") or None
+    # An absolute path stays right for children and copies, whatever their working directory.
+    path = None if socket is None else os.path.abspath(os.fsdecode(socket))
+    if path is not None and "\0" in path:
+        raise ValueError(f"{path!r} cannot be a path: it contains a NUL character")
+    return path
 
 
 def connect(socket: str | os.PathLike[str] | None = None, *, read_only: bool = False) -> Store:
@@ -307,13 +316,7 @@ def connect(socket: str | os.PathLike[str] | None = None, *, read_only: bool = F
 
     The default socket is $OBJD_SOCKET, which objrun sets; else this user's; else the machine's.
     """
-    if socket is None:
-        socket = os.environ.get("OBJD_SOCKET") or None
-    # An absolute path stays right for children and copies, whatever their working directory.
-    path = None if socket is None else os.path.abspath(os.fsdecode(socket))
-    if path is not None and "\0" in path:
-        raise ValueError(f"{path!r} cannot be a path: it contains a NUL character")
-    store = Store(path, read_only)
+    store = Store(socket_path(socket), read_only)
     store._connect()
     return store
 

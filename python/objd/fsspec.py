@@ -1,21 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
 """The protocol objd:// for fsspec, and so for pandas, Arrow and xarray."""
+import datetime
 import errno
+import io
+import logging
 import os
+import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import fsspec
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 
+from objd import _naming
 from objd._files import PART_BYTES, Files, Upload, Version, has_parts, os_error, stale
 from objd._listing import Entry
 from objd._orphans import INTENTS
-from objd._store import Store
 
 __all__ = ["FileSystem"]
 
 _READ_AHEAD_BYTES = 256 << 10
+_OPTIONS = ("store", "socket", "replicas", "durable", "timeout", "part_size", "grace")
+# fsspec and its callers pass these to any file system.
+_OPTIONS_OF_FSSPEC = (
+    "add_aliases", "add_docs", "asynchronous", "auto_mkdir", "batch_size", "block_size",
+    "cache_options", "cache_type", "listings_expiry_time", "loop", "max_paths",
+    "skip_instance_cache", "use_listings_cache")
+
+_log = logging.getLogger("objd")
 
 
 def _file_info(file: Version) -> dict[str, Any]:
@@ -32,7 +44,7 @@ def _raise_unless_missing(error: OSError) -> None:
 
 
 class FileSystem(AbstractFileSystem):
-    """The named objects of a cluster as files. `socket` is as for connect().
+    """The named objects of a cluster as files. `store`, or `socket`, names the daemon.
 
     `replicas`, `durable` and `timeout` are as for put(). A file above `part_size` is stored in
     parts, which are freed `grace` seconds after a writer has died.
@@ -42,14 +54,14 @@ class FileSystem(AbstractFileSystem):
     cachable = False  # instances share the process's session, so a new one is cheap
     blocksize = PART_BYTES
 
-    def __init__(self, socket: str | os.PathLike[str] | None = None, *, replicas: int = 1,
-                 durable: bool = False, timeout: float | None = 60.0, part_size: int = PART_BYTES,
-                 grace: float = 30.0, **options: Any) -> None:
+    def __init__(self, store: _naming.StoreLike = None, *, socket: _naming.StoreLike = None,
+                 replicas: int = 1, durable: bool = False, timeout: float | None = 60.0,
+                 part_size: int = PART_BYTES, grace: float = 30.0, **options: Any) -> None:
+        if unknown := sorted(options.keys() - _OPTIONS_OF_FSSPEC):
+            raise TypeError(f"objd:// has no option {unknown[0]!r}: it takes {', '.join(_OPTIONS)}")
         super().__init__(**options)
-        if socket is None:
-            socket = os.environ.get("OBJD_SOCKET") or None
-        store = Store(None if socket is None else os.path.abspath(socket))
-        self._files = Files(store, replicas, durable, timeout, part_size, grace)
+        self._files = Files(_naming.as_store(store, socket), replicas, durable, timeout, part_size,
+                            grace)
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
@@ -63,6 +75,15 @@ class FileSystem(AbstractFileSystem):
         if not path or self._files.store.list(path + "/", cluster=True, limit=1):
             return _directory_info(path)
         raise os_error(errno.ENOENT, path)
+
+    def modified(self, path: str) -> datetime.datetime:
+        """A version is the time of its put, by the fastest clock of the cluster."""
+        info = self.info(path)
+        if "version" not in info:
+            raise OSError(errno.EISDIR, "a directory has no time", info["name"])
+        return datetime.datetime.fromtimestamp(info["version"] / 1e9, datetime.timezone.utc)
+
+    created = modified  # each write makes a new file
 
     def ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
         path = self._strip_protocol(path)
@@ -120,6 +141,7 @@ class FileSystem(AbstractFileSystem):
         if self._files.find(path) is not None or (not exist_ok and self.exists(path)):
             raise os_error(errno.EEXIST, path)
         if path and self._files.find(path + "/") is None:
+            self._check_parents(path)
             self._files.write(path + "/", b"")
 
     def rmdir(self, path: str) -> None:
@@ -150,12 +172,15 @@ class FileSystem(AbstractFileSystem):
                  **_: Any) -> bytes:
         return self._files.read_newest(self._strip_protocol(path), start, end)
 
-    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **_: Any) -> None:
+    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **options: Any) -> None:
+        _naming.warn_of_ignored(options, _OPTIONS, "pass it to the file system, not to one call")
+        path = self._strip_protocol(path)
         if self._intrans:
             with self.open(path, "xb" if mode == "create" else "wb") as file:
                 file.write(value)
         else:
-            self._files.write(self._strip_protocol(path), value, 0 if mode == "create" else None)
+            self._check_target(path)
+            self._files.write(path, value, 0 if mode == "create" else None)
 
     def cp_file(self, path1: str, path2: str, is_move: bool = False, **_: Any) -> None:
         source, target = self._strip_protocol(path1), self._strip_protocol(path2)
@@ -167,7 +192,9 @@ class FileSystem(AbstractFileSystem):
             self.makedirs(target, exist_ok=True)
             if is_move:
                 self._files.remove(source + "/")
-        elif is_move:
+            return
+        self._check_target(target)
+        if is_move:
             self._files.move(source, target)
         else:
             self._files.copy(self._files.need(source), target)
@@ -181,11 +208,36 @@ class FileSystem(AbstractFileSystem):
             raise os_error(errno.EISDIR, path1)
         self.copy(path1, path2, recursive, maxdepth, on_error="raise", is_move=True)
 
+    def open(self, path: str, mode: str = "rb", block_size: int | None = None,
+             cache_options: Any = None, compression: str | None = None, **options: Any) -> Any:
+        """fsspec's own version leaves the file below a compressor to the garbage collector."""
+        if "r" in mode or "b" not in mode or not compression:
+            return super().open(path, mode, block_size, cache_options, compression, **options)
+        codec = fsspec.core.get_compression(self._strip_protocol(path), compression)
+        file = super().open(path, mode, block_size, cache_options, **options)
+        return file if codec is None else _Compressed(fsspec.compression.compr[codec], file)
+
     def _open(self, path: str, mode: str = "rb", block_size: int | None = None,
               autocommit: bool = True, **options: Any) -> AbstractBufferedFile:
+        _naming.warn_of_ignored(options, _OPTIONS, "pass it to the file system, not to one call")
         if mode == "rb":
             return _Reader(self, path, block_size or _READ_AHEAD_BYTES, **options)
+        self._check_target(path)
         return _Writer(self, path, mode, autocommit)
+
+    def _check_target(self, path: str) -> None:
+        """Keeps a new file from giving one name to a file and to a directory."""
+        store = self._files.store
+        if path and not store.lookup([path], self._files.timeout)[0]:
+            if store.list(path + "/", cluster=True, limit=1):
+                raise os_error(errno.EISDIR, path)
+            self._check_parents(path)
+
+    def _check_parents(self, path: str) -> None:
+        parents = [path[:end] for end in range(1, len(path)) if path[end] == "/"]
+        for parent, found in zip(parents, self._files.store.lookup(parents, self._files.timeout)):
+            if found and self._files.find(parent) is not None:
+                raise os_error(errno.ENOTDIR, parent)
 
     def _file_of(self, entry: Entry) -> Version | None:
         if entry.state == "creating":
@@ -236,16 +288,34 @@ class _Reader(AbstractBufferedFile):
         return self._files.read(self._file, start, end)
 
 
+def _exceptions() -> Iterator[BaseException]:
+    """Yields the exceptions that this thread is handling, the newest first."""
+    error = sys.exc_info()[1]
+    while error is not None:
+        yield error
+        error = error.__context__
+
+
 class _Writer(AbstractBufferedFile):
-    """Readers see the file when it is closed. An exception discards it."""
+    """Readers see the file when it is closed.
+
+    It is discarded if it is dropped instead, or closed during an exception that arose after the
+    open. Wrappers for text and compression close their file in the same way after an error as after
+    success, so that exception is the only sign of a failure.
+    """
+
+    closed: bool
+    _upload: Upload | None = None
 
     def __init__(self, system: FileSystem, path: str, mode: str, autocommit: bool) -> None:
+        self._earlier = list(_exceptions())
+        self._is_dropped = False
         files = system._files
         old = files.find(path) if mode in ("ab", "xb") else None
         if old is not None and mode == "xb":
             raise os_error(errno.EEXIST, path)
         version = None if mode == "wb" else 0 if old is None else old.number
-        self._upload: Upload | None = Upload(files, path, version)
+        self._upload = Upload(files, path, version)
         self._pid = os.getpid()
         super().__init__(system, path, mode, autocommit=autocommit)
         if old is not None:
@@ -261,7 +331,14 @@ class _Writer(AbstractBufferedFile):
         """Does nothing, since a part is stored as soon as it is full."""
 
     def close(self) -> None:
-        self.closed = True
+        if self.closed:
+            return
+        error = next(_exceptions(), None)
+        if self._is_dropped:
+            self._give_up("it was never closed")
+        elif error is not None and all(error is not each for each in self._earlier):
+            self._give_up(f"it was closed during a {type(error).__name__}")
+        self._earlier, self.closed = [], True
         if self.autocommit:
             self.commit()
 
@@ -281,6 +358,20 @@ class _Writer(AbstractBufferedFile):
             self.discard()
         self.close()
 
+    def __del__(self) -> None:
+        if self._upload is not None:
+            self._is_dropped = True
+            self.close()
+
+    def _dealloc_warn(self, _: object) -> None:
+        """A text wrapper of the module io calls this before the close of its finalizer."""
+        self._is_dropped = True
+
+    def _give_up(self, why: str) -> None:
+        if self._upload is not None and self._pid == os.getpid():
+            _log.warning("objd://%s was not written, because %s", self.path, why)
+        self.discard()
+
     def _attempt(self, step: Callable[[Upload, Any], Any], argument: object) -> Any:
         if self.closed or self._upload is None:
             raise ValueError("the file is closed, or an earlier write to it has failed")
@@ -289,6 +380,39 @@ class _Writer(AbstractBufferedFile):
         except BaseException:
             self.discard()
             raise
+
+
+class _Compressed(io.BufferedIOBase):
+    """A compressor that closes its file."""
+
+    def __init__(self, codec: Callable[..., Any], file: _Writer) -> None:
+        self._file = file
+        self._compressor = codec(file, mode=file.mode[0])
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, data: Any) -> int:
+        self._compressor.write(data)
+        return memoryview(data).nbytes
+
+    def tell(self) -> int:
+        return int(self._compressor.tell())
+
+    def close(self) -> None:
+        try:
+            if not self._file.closed:
+                self._compressor.close()
+        finally:
+            self._file.close()
+            super().close()
+
+    def __del__(self) -> None:
+        self._dealloc_warn(self)
+        super().__del__()
+
+    def _dealloc_warn(self, source: object) -> None:
+        self._file._dealloc_warn(source)
 
 
 fsspec.register_implementation(FileSystem.protocol, FileSystem, clobber=True)

@@ -5,6 +5,8 @@ The tensors of a result are one object, and Ray passes its ticket on. Each proce
 of its own, because Ray frees nothing of an actor that has died.
 """
 import contextlib
+import importlib
+import inspect
 import logging
 import os
 import threading
@@ -16,6 +18,7 @@ from ray.experimental import (
     CommunicatorMetadata, TensorTransportManager, TensorTransportMetadata,
     register_tensor_transport)
 
+from objd import _filling, _naming
 from objd._core import Ticket
 from objd._errors import DisconnectedError, Error, ScopeEndedError
 from objd._store import Store, connect
@@ -23,27 +26,42 @@ from objd._store import Store, connect
 __all__ = ["Transport", "register"]
 
 _GRACE_SECONDS = 5.0
+# Releases after 2.54 ask for the type of the tensors, and name their device by a str.
+_TAKES_TYPE = "data_type" in inspect.signature(register_tensor_transport).parameters
 
 _log = logging.getLogger("objd")
 
 
-def register() -> None:
-    """Makes tensor_transport="objd" known. Call it before defining an actor class that uses it."""
+def register(store: _naming.StoreLike = None) -> None:
+    """Makes tensor_transport="objd" known. Call it before defining an actor class that uses it.
+
+    The socket of `store` must have the same path on all machines. Without one, each process finds
+    its daemon as connect() does.
+    """
+    kind: type = Transport
+    if store is not None:  # Ray sends the class to the actors, which make it without arguments
+        kind = type("Transport", (Transport,), {"_socket": _naming.as_store(store).socket})
+    more = [importlib.import_module("torch").Tensor] if _TAKES_TYPE else []
     with contextlib.suppress(ValueError):  # the transport is already registered
-        register_tensor_transport("objd", ["cpu", "cuda"], Transport)
+        register_tensor_transport("objd", ["cpu", "cuda"], kind, *more)
 
 
 class _Stored(TensorTransportMetadata):
     def __init__(self, tensors: list[Any], outcome: Ticket | Error) -> None:
+        device = tensors[0].device if tensors else None
         super().__init__([(each.shape, each.dtype) for each in tensors],
-                         tensors[0].device if tensors else None)
+                         device.type if device and _TAKES_TYPE else device)
         self.outcome = outcome
 
 
 class Transport(TensorTransportManager):
     """Ray makes one transport in each process, which calls connect() for its first transfer."""
 
-    def __init__(self) -> None:
+    _socket: str | None = None
+
+    def __init__(self, store: _naming.StoreLike = None) -> None:
+        if store is not None:
+            self._socket = _naming.as_store(store).socket
         self._lock = threading.Lock()
         self._store: Store | None = None
         self._scope = f"ray-{uuid.uuid4().hex}"
@@ -88,17 +106,22 @@ class Transport(TensorTransportManager):
     def send_multiple_tensors(self, *_: object) -> None:
         raise NotImplementedError("the transport is one-sided, so only the receiver acts")
 
-    def recv_multiple_tensors(self, obj_id: str, stored: _Stored, _: object) -> list[Any]:
+    def recv_multiple_tensors(self, obj_id: str, stored: _Stored, _: object,
+                              target_buffers: list[Any] | None = None) -> list[Any]:
         if isinstance(stored.outcome, Error):
             raise stored.outcome
         with self._connected() as store:
+            if target_buffers:
+                _filling.fill(tuple(target_buffers),
+                              store._pin(stored.outcome, self._timeout, if_exists=True))
+                return list(target_buffers)
             tensors = store.get(stored.outcome, timeout=self._timeout, if_exists=True)
         # Ray fails on two tensors of a result that begin at one address, such as tied weights.
         first: dict[int, Any] = {}
         return [each if first.setdefault(each.data_ptr(), each) is each else each.clone()
                 for each in tensors]
 
-    def garbage_collect(self, obj_id: str, stored: _Stored) -> None:
+    def garbage_collect(self, obj_id: str, stored: _Stored, tensors: object = None) -> None:
         if isinstance(stored.outcome, Ticket):
             try:
                 with self._connected() as store:
@@ -110,7 +133,7 @@ class Transport(TensorTransportManager):
     def _connected(self) -> Iterator[Store]:
         with self._lock:
             if self._store is None:
-                self._store, self._has_scope = connect(), False
+                self._store, self._has_scope = connect(self._socket), False
             store = self._store
         try:
             yield store

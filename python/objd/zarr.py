@@ -10,11 +10,11 @@ import zarr.abc.store
 from zarr.abc.store import OffsetByteRequest, RangeByteRequest, SuffixByteRequest
 from zarr.core.buffer import default_buffer_prototype
 
-from objd import _store
-from objd._errors import ExistsError, NotFoundError
+from objd import _naming
+from objd._errors import ExistsError, NotFoundError, TimedOutError
 from objd._files import MAGIC, MANIFEST, Files, plain_losses
 
-__all__ = ["Store"]
+__all__ = ["Store", "ZarrStore"]
 
 
 def _span(request: Any) -> tuple[int, int | None]:
@@ -37,17 +37,19 @@ def _directory(prefix: str) -> str:
 class Store(zarr.abc.store.Store):
     """The keys below `prefix`. `replicas`, `durable` and `timeout` are as for put().
 
-    A value is one object, and is read without a copy. Only what objd.fsspec has stored in parts
-    needs a thread.
+    A value is one object. One in this node's memory is read without a copy, and any other by a
+    blocking range read in a thread, which leaves no copy on this node.
     """
 
     supports_writes = supports_deletes = supports_listing = True
     supports_partial_writes = False
 
-    def __init__(self, store: _store.Store, prefix: str, *, read_only: bool = False,
-                 replicas: int = 1, durable: bool = False, timeout: float | None = 60.0) -> None:
+    def __init__(self, store: _naming.StoreLike = None, prefix: _naming.Name = ..., *,
+                 read_only: bool = False, replicas: int = 1, durable: bool = False,
+                 timeout: float | None = 60.0) -> None:
         super().__init__(read_only=read_only)
-        if not isinstance(prefix, str) or not _directory(prefix):
+        store, prefix = _naming.store_and_name(store, prefix, "a prefix")
+        if not _directory(prefix):
             raise ValueError(f"the prefix is {prefix!r}: pass a name, since Zarr may delete all "
                              "that is below it")
         self._files = Files(store, replicas, durable, timeout)
@@ -66,31 +68,27 @@ class Store(zarr.abc.store.Store):
         return f"<objd.zarr.Store {self._root[:-1]!r}>"
 
     async def get(self, key: str, prototype: Any = None, byte_range: Any = None) -> Any:
-        name, aio, timeout = self._root + key, self._files.store.aio, self._files.timeout
         await self._ensure_open()
-        head = data = None
         if byte_range is None:
-            with contextlib.suppress(NotFoundError):
-                head = data = await aio.get_buffer(name, timeout, if_exists=True)
-        if head is None:  # only a range read tells a lost object from a missing one
-            try:
-                with plain_losses():
-                    head, data = await aio.read_ranges(
-                        [(name, 0, len(MAGIC)), (name, *_span(byte_range))], timeout,
-                        if_exists=True, clip=True)
-            except NotFoundError:
-                return None
-        if head[:len(MAGIC)] == MAGIC:
-            return await asyncio.to_thread(self.get_sync, key, prototype=prototype,
-                                           byte_range=byte_range)
-        return (prototype or default_buffer_prototype()).buffer.from_bytes(data)
+            with contextlib.suppress(NotFoundError, TimedOutError):
+                data = await self._files.store.aio.get_buffer(self._root + key, 0)
+                if data[:len(MAGIC)] != MAGIC:
+                    return (prototype or default_buffer_prototype()).buffer.from_bytes(data)
+        return await asyncio.to_thread(self.get_sync, key, prototype=prototype,
+                                       byte_range=byte_range)
 
     def get_sync(self, key: str, *, prototype: Any = None, byte_range: Any = None) -> Any:
-        offset, size = _span(byte_range)
-        end = None if size is None or offset < 0 else offset + size
+        name, files, (offset, size) = self._root + key, self._files, _span(byte_range)
+        head = [] if byte_range is None else [(name, 0, len(MAGIC))]
         try:
-            data = self._files.read_newest(self._root + key, offset, end)
-        except FileNotFoundError:
+            with plain_losses():
+                parts = files.store.read_ranges([*head, (name, offset, size)], files.timeout,
+                                                if_exists=True, clip=True)
+            data = parts[-1]
+            if parts[0].startswith(MAGIC):  # objd.fsspec may have stored it in parts
+                end = None if size is None or offset < 0 else offset + size
+                data = files.read_newest(name, offset, end)
+        except (NotFoundError, FileNotFoundError):
             return None
         return (prototype or default_buffer_prototype()).buffer.from_bytes(data)
 
@@ -163,3 +161,6 @@ class Store(zarr.abc.store.Store):
     # This is last, because it hides the built-in type from the annotations that follow it.
     def list(self) -> AsyncIterator[str]:
         return self.list_prefix("")
+
+
+ZarrStore = Store  # for programs that also name objd.Store

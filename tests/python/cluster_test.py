@@ -29,7 +29,7 @@ def test_values_of_another_node(nodes):
     first, second = nodes
     first.put("a", {"x": np.arange(MIB // 8)})
     first.put("b", "text")
-    assert "a" not in second
+    assert "a" not in second and second.exists("a") and not second.exists("never put")
     a, b = second.get_many(["a", "b"], DEADLINE)
     assert np.array_equal(a["x"], np.arange(MIB // 8)) and b == "text"
 

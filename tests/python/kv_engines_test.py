@@ -142,6 +142,13 @@ class HostPool:
         return [part.ctypes.data for part in parts], [part.nbytes for part in parts]
 
 
+class LogicalPool(HostPool):
+    """Has no memory. The model's pages are all in its other pools."""
+
+    def get_page_buffer_meta(self, indices):
+        return None
+
+
 def indices(*slots):
     return np.concatenate([np.arange(TOKENS) + slot * TOKENS for slot in slots])
 
@@ -236,6 +243,58 @@ def test_sglang_finds_the_prefix_that_all_pools_of_a_hybrid_model_have(store, sg
     assert backend.batch_exists_v2(HASHES, [last, each]) == (2, {"kv": 2, "mamba": 2, "indexer": 2})
     assert backend.batch_get_v2([Transfer("mamba", ["h1"], indices(6))]) == {"mamba": [True]}
     assert np.array_equal(states.slots[:, 6], states.slots[:, 0])
+
+
+@pytest.mark.parametrize("name, is_sharded", [
+    ("mamba", True), ("of_a_later_release", True), ("indexer", False), ("deepseek_v4_c4", False)])
+def test_sglang_ranks_with_mla_share_only_what_the_first_writes(store, sglang, name, is_sharded):
+    name = enum.Enum("PoolName", {"POOL": name}, type=str).POOL
+
+    def start(rank, side):
+        backend = sglang(store.socket, HostPool(), is_mla_model=True, tp_rank=rank)
+        backend.register_mem_host_pool_v2(side, name)
+        return backend
+
+    sources = [HostPool(seed=rank) for rank in (0, 1)]
+    transfers = [Transfer(name, ["h0"], indices(0))]
+    assert start(0, sources[0]).batch_set_v1(["h0"], indices(0)) == [True]
+    for rank in range(1 + is_sharded):
+        assert start(rank, sources[rank]).batch_set_v2(transfers) == {name: [True]}
+    for rank in (0, 1):
+        backend = start(rank, target := HostPool())
+        assert backend.batch_exists_v2(["h0"], transfers)[0] == 1
+        assert backend.batch_get_v2(transfers) == {name: [True]}
+        assert np.array_equal(target.slots[:, 0], sources[rank * is_sharded].slots[:, 0])
+
+
+def test_sglang_caches_a_model_whose_first_pool_has_no_memory(nodes, sglang):  # noqa: F811
+    pools = HostPool(seed=4), HostPool()
+    first, second = (sglang(node.socket, LogicalPool()) for node in nodes)
+    transfers = [Transfer("deepseek_v4_c4", HASHES[:2], indices(0, 1))]
+    for backend, pool in zip((first, second), pools):
+        backend.register_mem_host_pool_v2(pool, "deepseek_v4_c4")
+    assert first.batch_set_v1(HASHES[:2], indices(0, 1)) == [True] * 2
+    first.batch_set_v2(transfers)
+    wait_until(lambda: second.batch_exists_v2(HASHES, transfers)[0] == 2)
+    assert second.batch_get_v1(HASHES[:3], indices(0, 1, 2)) == [True, True, False]
+    second.batch_get_v2(transfers)
+    assert np.array_equal(pools[0].slots[:, :2], pools[1].slots[:, :2]) and first.clear()
+
+
+def test_sglang_gets_each_batch_once_in_its_own_metrics(store, sglang, monkeypatch, caplog):
+    module = types.ModuleType("sglang.srt.observability.metrics_collector")
+    module.StorageMetrics = type("StorageMetrics", (), {})
+    monkeypatch.setitem(sys.modules, module.__name__, module)
+    backend = sglang(store.socket, HostPool(), {"namespaces": "misspelt"})
+    assert ["namespaces" in each.message for each in caplog.records] == [True]
+    backend.batch_set_v1(HASHES[:3], indices(0, 1, 2))
+    backend.batch_get_v1(HASHES[1:], indices(0, 1, 2))
+    stats, page = backend.get_stats(), 2 * TOKENS * 256
+    assert isinstance(stats, module.StorageMetrics)
+    assert (stats.backup_pgs, stats.prefetch_pgs, stats.hits, stats.misses) == ([3], [2], 2, 1)
+    assert (stats.bytes_written, stats.bytes_read) == (3 * page, 2 * page)
+    assert [rate > 0 for rate in stats.backup_bandwidth + stats.prefetch_bandwidth] == [True] * 2
+    assert backend.get_stats().prefetch_pgs == []
 
 
 def test_sglang_gets_no_exception(tmp_path, sglang):

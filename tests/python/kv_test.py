@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The prefix cache: pages travel between nodes, and whatever goes wrong is a miss."""
+import asyncio
 import mmap
 import os
 import pathlib
@@ -69,6 +70,40 @@ def test_a_page_is_stored_once_until_it_is_deleted(nodes, caches):  # noqa: F811
     assert reader.delete(["b", "none"]).result() == [True, True]
     assert writer.exists(KEYS).result() == [True, False, True, True]
     assert reader.clear() and writer.exists(KEYS).result() == [False] * 4
+
+
+def test_a_page_of_another_size_is_replaced(caches):
+    for cache, size in zip(caches * 2, (PAGE // 2, 2 * PAGE, 0, 7)):
+        page = bytearray(size)
+        assert cache.write(["a", "b"], [[b"x" * size], PAGES[2]]).result() == [True, True]
+        for each in caches:
+            assert each.read(["a"], [page]).result() == [True] and page == b"x" * size
+    assert sum(each.bytes_written for each in caches) == 6.5 * PAGE + 7  # "b" was left alone
+
+
+def test_the_counters_count_pages_and_bytes_and_a_task_can_await(nodes):  # noqa: F811
+    async def use(cache):
+        assert await cache.write(KEYS[:2], PAGES[:2]) == await cache.write(KEYS[1:3], PAGES[1:3])
+        assert await cache.exists(KEYS) == [True, True, True, False]
+        assert await cache.read(KEYS[1:], slots(bytearray(3 * PAGE))) == [True, True, False]
+
+    with PrefixCache(uuid.uuid4().hex, nodes[0], **TIMEOUTS) as cache:
+        asyncio.run(use(cache))
+        assert (cache.hits, cache.misses, cache.errors) == (2, 2, 0)
+        assert (cache.bytes_read, cache.bytes_written) == (2 * PAGE, 3 * PAGE)
+        with pytest.raises(TypeError, match="pass a list"):
+            cache.exists("abc")
+        assert cache.clear()
+
+
+def test_the_daemon_is_named_in_any_way_and_a_wrong_one_is_reported(store, monkeypatch, caplog):
+    monkeypatch.setenv("OBJD_SOCKET", store.socket)
+    for options in ({}, {"store": store}, {"store": store.socket}, {"socket": store}):
+        with PrefixCache("m", **options, **TIMEOUTS) as cache:
+            assert cache.write(["a"], [b"1"]).result() == [True]
+    assert not caplog.records
+    PrefixCache("m", store.socket + ".wrong").close()
+    assert ".wrong" in caplog.text
 
 
 def test_namespaces_are_apart_and_outlive_the_jobs_scope(store, monkeypatch):

@@ -232,3 +232,14 @@ def test_references_are_freed_at_exit_and_a_stopped_daemon_does_not_hold_it_up(s
         finally:
             os.kill(pid, signal.SIGCONT)
         assert owner.returncode == 0
+
+
+def test_ctrl_c_in_an_open_leaves_no_membership(store, monkeypatch):
+    def interrupted(*arguments, call=objd.Store._open_scope):
+        call(*arguments)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(objd.Store, "_open_scope", interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        store.scope("job")
+    assert support.status(store)["scopes"]["members"] == 0

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the tests of files and of Zarr share: a cluster, and a look at the parts of files."""
+"""What the tests of the adapters share: a cluster, and a look at the parts of files."""
 import contextlib
 import json
 import socket
@@ -9,15 +9,23 @@ import support
 
 
 @contextlib.contextmanager
-def two_nodes(**settings):
+def cluster(*settings):
+    """Starts a node with each of the settings. The first runs the directory."""
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
     options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
-    with support.start(directory_listen=directory, **options, **settings) as first, \
-            support.start(directory=directory, **options) as second:
-        first.put("joined", 1)
-        second.get("joined", support.DEADLINE)
-        yield first, second
+    with contextlib.ExitStack() as stack:
+        nodes = [stack.enter_context(support.start(
+            **{"directory" if number else "directory_listen": directory}, **options, **each))
+            for number, each in enumerate(settings)]
+        nodes[0].put("joined", 1)
+        for node in nodes:
+            node.get("joined", support.DEADLINE)
+        yield nodes
+
+
+def two_nodes(**settings):
+    return cluster(settings, {})
 
 
 def scopes(store):

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """objd:// under fsspec's own suite, the races that it misses, parts, and the hosts by URL."""
 import contextlib
+import datetime
 import errno
+import gc
+import gzip
 import itertools
 import os
 import pathlib
@@ -12,6 +15,7 @@ import signal
 import subprocess
 import sys
 
+import fsspec
 import pandas as pd
 import pyarrow as pa
 import pyarrow.dataset
@@ -311,6 +315,86 @@ def test_a_failed_write_leaves_the_old_file_and_no_parts(store):
         fs.pipe_file("f", b"new")
         assert fs.cat("f") == b"old"
     assert fs.cat("f") == b"new"
+
+
+class Interrupting:
+    def __str__(self):
+        raise KeyboardInterrupt
+
+
+def write_half(opened, data, then=KeyboardInterrupt):
+    with opened as file:
+        file.write(data)
+        raise then
+
+
+FAILED_WRITES = {
+    "parquet": lambda fs: pd.DataFrame({"a": [1]}).to_parquet("objd://f", compression="misspelt"),
+    "csv": lambda fs: pd.DataFrame({"a": [1, Interrupting()]}).to_csv("objd://f", chunksize=1),
+    "url": lambda fs: write_half(fsspec.open("objd://f", "wb"), b"half"),
+    "url of text": lambda fs: write_half(fsspec.open("objd://f", "w", "gzip"), "half", ValueError),
+    "text": lambda fs: write_half(fs.open("f", "w"), "half" * PART),
+    "compressed": lambda fs: write_half(fs.open("f", "wb", compression="gzip"), b"half"),
+    "dropped": lambda fs: fs.open("f", "wb").write(b"half" * PART),
+    "dropped text": lambda fs: fs.open("f", "a").write("half"),
+    "dropped compressed text": lambda fs: fs.open("f", "w", compression="gzip").write("half")}
+
+
+@pytest.mark.parametrize("write", FAILED_WRITES)
+def test_a_write_that_fails_in_a_wrapper_leaves_the_old_file(nodes, monkeypatch, caplog, write):
+    monkeypatch.setenv("OBJD_SOCKET", nodes[0].socket)
+    fs = files_of(nodes[0])
+    fs.pipe_file("f", b"old")
+    with contextlib.suppress(Exception, KeyboardInterrupt):
+        FAILED_WRITES[write](fs)
+    gc.collect()
+    assert fs.cat("f") == b"old" and not parts(nodes[0]) and "objd://f" in caplog.text
+
+
+def test_a_file_that_an_exception_handler_writes_is_stored(store):
+    fs = FileSystem(store)
+    try:
+        raise ValueError
+    except ValueError:
+        with fs.open("report.gz", "w", compression="infer") as file:
+            with contextlib.suppress(KeyError):
+                raise KeyError
+            file.write("why")
+        assert gzip.decompress(fs.cat("report.gz")) == b"why"
+
+
+def test_options_are_checked(store, caplog):
+    FileSystem(store=store.socket, use_listings_cache=False, skip_instance_cache=True).touch("f")
+    for name in ("replica", "ttl"):
+        with pytest.raises(TypeError, match=f"no option '{name}'"):
+            FileSystem(store, **{name: 2})
+    assert not caplog.records
+    FileSystem(socket=store).pipe_file("f", b"", replicas=2)
+    FileSystem(store).open("f", "wb", durabel=True).close()
+    assert "'replicas'" in caplog.text and "'durabel'" in caplog.text
+
+
+def test_one_name_is_never_a_file_and_a_directory(node):
+    fs = files_of(node)
+    fs.pipe({"d/f": b"x", "g": b"y"})
+    for write in (fs.touch, lambda path: fs.pipe(path, b""), lambda path: fs.cp_file("g", path)):
+        with pytest.raises(IsADirectoryError):
+            write("d")
+        with pytest.raises(NotADirectoryError):
+            write("d/f/below/it")
+    with pytest.raises(NotADirectoryError):
+        fs.mkdir("g/below")
+    assert fs.find("") == ["d/f", "g"] and fs.modified("d/f") < fs.modified("g")
+    assert abs(datetime.datetime.now(datetime.timezone.utc) - fs.created("g")).seconds < 600
+
+
+def test_a_get_of_a_manifest_says_what_it_is(store):
+    files_of(store).pipe({"large": bytes(2 * PART), "small": bytes(32)})
+    with pytest.warns(RuntimeWarning, match="manifest") as warned:
+        store.get_many(["large", "small"])
+    told = [subprocess.run(["objctl", "--socket", store.socket, "get", f"name:{name}", "-"],
+                           capture_output=True, check=True).stderr for name in ("large", "small")]
+    assert len(warned) == 1 and [b"manifest" in each for each in told] == [True, False]
 
 
 def test_a_killed_writer_leaves_its_finished_files_and_no_other_parts(store, monkeypatch):

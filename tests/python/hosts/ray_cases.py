@@ -3,6 +3,7 @@
 import os
 import pathlib
 import re
+import runpy
 import signal
 import sys
 import tempfile
@@ -130,6 +131,25 @@ def test_the_transport_comes_back_with_its_daemon(tmp_path, monkeypatch):
             round_trip()
         with support.start(socket=tmp_path / "objd.sock"):
             assert round_trip() == [1, 1, 1]
+
+
+def test_the_interface_of_later_releases_and_a_named_daemon(nodes, monkeypatch):  # noqa: F811
+    def register(transport_name, devices, transport_manager_class, data_type):
+        registered.append((transport_manager_class, data_type))
+
+    registered = []
+    monkeypatch.setattr(ray.experimental, "register_tensor_transport", register)
+    module = runpy.run_path(objd.ray.__file__)
+    module["register"](nodes[0])
+    [(kind, data_type)] = registered
+    sender, receiver = kind(), module["Transport"](nodes[1].socket)
+    stored = sender.extract_tensor_transport_metadata("id", [torch.ones(3)])
+    targets = [torch.zeros(3)]
+    assert (data_type, stored.tensor_device) == (torch.Tensor, "cpu") and nodes[0].list("ray/")
+    assert receiver.recv_multiple_tensors("id", stored, None, None)[0].sum() == 3
+    assert receiver.recv_multiple_tensors("id", stored, None, targets)[0] is targets[0]
+    sender.garbage_collect("id", stored, [])
+    assert targets[0].sum() == 3 and not nodes[0].list("ray/")
 
 
 def test_the_code_of_the_guide_runs(actors):

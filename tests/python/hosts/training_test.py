@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checkpoints and data sets with the real PyTorch, the example under torchrun, and the guide."""
-import collections
+"""Data sets with the real PyTorch, the examples under torchrun, and the guide."""
 import contextlib
 import os
 import pathlib
@@ -9,12 +8,14 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 
 import numpy as np
 import pytest
 import torch
 import torch.distributed.checkpoint as dcp
 
+import objd
 import support
 from cluster_test import nodes  # noqa: F401
 from objd.torch import CheckpointReader, CheckpointWriter, Dataset
@@ -24,80 +25,13 @@ pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 
 
-def torchrun(*arguments):
+def torchrun(*arguments, ranks=2):
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]
-    command = [sys.executable, "-m", "torch.distributed.run", "--nproc-per-node=2",
+    command = [sys.executable, "-m", "torch.distributed.run", f"--nproc-per-node={ranks}",
                "--master-addr=127.0.0.1", f"--master-port={port}", *arguments]
     return subprocess.check_output(command, text=True, timeout=240,
                                    env={**os.environ, "GLOO_SOCKET_IFNAME": "lo"})
-
-
-def loaded(store, **options):
-    state = {"w": torch.zeros(2, 3).t(), "step": -1, "none": torch.zeros(0, 2)}
-    dcp.load(state, storage_reader=CheckpointReader(store, "run", **options))
-    assert torch.equal(state["w"], torch.arange(6.0).view(3, 2) + state["step"])
-    return state["step"]
-
-
-def save(store, step, **more):
-    state = {"w": torch.arange(6).view(3, 2).bfloat16() + step, "step": step,
-             "none": torch.zeros(0, 2), **more}
-    dcp.save(state, storage_writer=CheckpointWriter(store, "run"))
-
-
-def test_the_last_checkpoints_stay_and_a_failed_save_leaves_nothing(store):
-    assert not CheckpointReader(store, "run").exists()
-    for step in range(4):
-        save(store, step)
-    names = [entry.name for entry in store.list()]
-    with pytest.raises(dcp.CheckpointException, match="TooLarge"):
-        save(store, 4, large=torch.zeros(10 * MIB))
-    assert [entry.name for entry in store.list()] == names and len(names) == 8
-    assert (loaded(store), loaded(store, back=1)) == (3, 2)
-
-
-def test_saves_of_one_writer_may_overlap_and_delete_frees_them(store):
-    writer = CheckpointWriter(store, "run", keep=3)
-
-    class Interrupted(dcp.DefaultSavePlanner):
-        def finish_plan(self, plan):
-            dcp.save({"w": torch.zeros(2)}, storage_writer=writer)
-            return super().finish_plan(plan)
-
-    dcp.save({"w": torch.ones(2)}, storage_writer=writer, planner=Interrupted())
-    assert sorted(collections.Counter(entry.scope for entry in store.list()).values()) == [2, 2]
-    writer.delete()
-    assert store.list() == [] and b"lasting" not in support.objctl(store, "scopes")
-
-
-def test_rows_are_loaded_as_columns(store, tmp_path):
-    (tmp_path / "ranks.py").write_text("""if True:
-        import sys, objd, objd.torch, torch, torch.distributed.checkpoint as dcp
-        from torch.distributed.tensor import Shard, distribute_tensor, init_device_mesh
-        mesh, store = init_device_mesh("cpu", (2,)), objd.connect(sys.argv[1])
-        whole = torch.arange(35.0).view(5, 7)
-        dcp.save({"w": distribute_tensor(whole, mesh, [Shard(0)])},
-                 storage_writer=objd.torch.CheckpointWriter(store, "run"))
-        state = {"w": distribute_tensor(0 * whole, mesh, [Shard(1)])}
-        dcp.load(state, storage_reader=objd.torch.CheckpointReader(store, "run"))
-        assert torch.equal(state["w"].full_tensor(), whole)
-        torch.distributed.destroy_process_group()
-    """)
-    torchrun(tmp_path / "ranks.py", store.socket)
-    state = {"w": torch.zeros(5, 7)}
-    dcp.load(state, storage_reader=CheckpointReader(store, "run"))
-    assert torch.equal(state["w"], torch.arange(35.0).view(5, 7))
-
-
-def test_a_part_with_gaps_is_loaded_from_another_node_without_leaving_a_shard(nodes):  # noqa: F811
-    whole = torch.arange(60_000.0).view(300, 200)
-    dcp.save({"w": whole}, storage_writer=CheckpointWriter(nodes[0], "gaps"))
-    for node in nodes:
-        state = {"w": torch.zeros(200, 300).t()}
-        dcp.load(state, storage_reader=CheckpointReader(node, "gaps"))
-        assert torch.equal(state["w"], whole)
-    assert not nodes[1].list("gaps/shards/")
 
 
 def test_the_example_resumes_after_the_loss_of_a_node():
@@ -117,6 +51,13 @@ def test_the_example_resumes_after_the_loss_of_a_node():
     [resumed], [undisturbed] = (re.findall(r"began at step \d+; weights \w{16}", each)
                                 for each in (resumed, undisturbed))
     assert resumed == undisturbed.replace("step 0", "step 3") != undisturbed
+
+
+def test_the_samplers_of_the_example_follow_the_trainers_on_another_node(nodes):  # noqa: F811
+    sockets = [node.socket for node in nodes]
+    output = torchrun(SOURCE / "examples/python/policy.py", *sockets, ranks=4)
+    [(count, last)] = re.findall(r"(\d+) steps, each of them whole; the last was (\d+)", output)
+    assert 1 <= int(count) <= int(last) == 8
 
 
 def test_the_example_ends_while_the_workers_of_gloo_lag(store):
@@ -180,7 +121,14 @@ def test_a_data_set_is_loaded_once_also_after_a_failed_load(store):
     lambda number: torch.full((2, 3), number).bfloat16(),
     lambda number: torch.arange(6).view(2, 3).t() + number,
     lambda number: torch.full((4,), float(number), requires_grad=True),
-    lambda number: torch.full((number,), number)])
+    lambda number: torch.full((number,), number),
+    lambda number: (torch.full((5,), float(number)), number % 2, "name"),
+    lambda number: (np.full(3, number, "S3"), torch.tensor(number), np.int64(number)),
+    lambda number: [*torch.arange(6 * number, 6 * number + 6).split(3)][::-1],
+    lambda number: {"label": number, "image": torch.full((3,), number).bfloat16()},
+    lambda number: (torch.ones(2), [number]),
+    lambda number: (torch.ones(2), str(number) * 5000),
+    lambda number: (np.ones(2) if number else torch.ones(2).double(), 1)])
 def test_a_batch_has_the_samples_that_were_put(store, make):
     samples = Dataset(store, "set", [make(number) for number in range(5)])
     assert samples.__getitems__([]) == []
@@ -188,21 +136,76 @@ def test_a_batch_has_the_samples_that_were_put(store, make):
         for number, got in zip([3, 4, 3, 0], samples.__getitems__([3, -1, np.int64(3), 0]),
                                strict=True):
             assert repr(got) == repr(make(number))
-            (got.detach() if torch.is_tensor(got) else got)[...] = 99
+            for each in ([got] if hasattr(got, "dtype") else
+                         got.values() if isinstance(got, dict) else got):
+                if torch.is_tensor(each) or isinstance(each, np.ndarray):
+                    (each.detach() if torch.is_tensor(each) else each)[...] = 99
+                elif isinstance(each, list):
+                    each.clear()
     with pytest.raises(IndexError):
         samples.__getitems__([0, 5])
 
 
-def test_a_load_that_finds_no_checkpoint_says_so(store, caplog):
-    with pytest.raises(dcp.CheckpointException):
-        loaded(store)
-    assert "'run': 0 checkpoints" in caplog.text
+def test_labelled_samples_are_not_unpickled_one_by_one(store, monkeypatch):
+    samples = Dataset(store, "set", [(torch.full((4,), each), each % 3) for each in range(99)])
+    decoded, decode = [], objd._encoding.decode
+    monkeypatch.setattr(objd._encoding, "decode", lambda *both: decoded.append(1) or decode(*both))
+    assert samples.__getitems__(range(99))[98][0][0] == 98 and len(decoded) == 3
+
+
+class Doubled(Dataset):
+    def __getitem__(self, index):
+        return 2 * super().__getitem__(index)
+
+
+class DoubledInBatches(Doubled):
+    def __getitems__(self, indices):
+        return [2 * each for each in Dataset.__getitems__(self, indices)]
+
+
+class Doubling:
+    def __getitem__(self, index):
+        return self.transform(super().__getitem__(index))
+
+    transform = staticmethod(lambda sample: 2 * sample)
+
+
+@pytest.mark.parametrize("kind, factor", [
+    (Dataset, 1), (Doubled, 2), (DoubledInBatches, 2), (type("Mixed", (Doubling, Dataset), {}), 2),
+    (type("Again", (Doubling, DoubledInBatches), {}), 4)])
+def test_a_loader_gets_what_an_index_gets(store, kind, factor):
+    samples = kind(store, "set", [torch.ones(2)] * 6, transform=torch.Tensor.neg_)
+    assert samples[0].tolist() == [-factor] * 2
+    for source in (samples, torch.utils.data.Subset(samples, [4, 1])):
+        assert all((batch == -factor).all() for batch in torch.utils.data.DataLoader(source, 4))
+    samples.delete()
+    assert store.list() == [] and len(kind(store, "set", [torch.ones(2)])) == 1
+
+
+def test_a_data_set_waits_for_room_only_for_its_timeout(store):
+    began = time.monotonic()
+    with pytest.raises(MemoryError):
+        Dataset(store, "set", [bytes(10 * MIB)] * 4, timeout=1)
+    assert time.monotonic() - began < support.DEADLINE and store.list("set/samples/") == []
+
+
+def test_the_daemon_is_named_in_any_way(store, monkeypatch):
+    monkeypatch.setenv("OBJD_SOCKET", store.socket)
+    name = pathlib.Path("runs/7")
+    for number, arguments in enumerate([(store, name), (pathlib.Path(store.socket), "runs/7"),
+                                        (None, name), (name,)]):
+        dcp.save({"w": number}, storage_writer=CheckpointWriter(*arguments, keep=9))
+        assert len(CheckpointReader(*arguments).checkpoints()) == number + 1
+        assert Dataset(*arguments, source=[5])[0] == 5
+    assert CheckpointReader(name=name).exists()
 
 
 def test_bad_arguments_are_refused_at_once(store):
     for kind in (CheckpointReader, CheckpointWriter, Dataset):
-        with pytest.raises(TypeError, match="connect"):
-            kind(store.socket, "name")
+        with pytest.raises(TypeError, match="path of a socket"):
+            kind(7, "name")
+        with pytest.raises(ConnectionError):
+            kind(store.socket + ".wrong", "name")
         for name in ("", None, b"name"):
             with pytest.raises(ValueError, match="name"):
                 kind(store, name)
@@ -212,11 +215,12 @@ def test_bad_arguments_are_refused_at_once(store):
         Dataset(store, "set", (each for each in range(3)))
 
 
-def test_the_code_of_the_guide_runs():
+def test_the_code_of_the_guide_runs(store, tmp_path):
     guide = (SOURCE / "docs/guide/training.md").read_text()
     blocks = re.findall(r"^```python\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)
     assert blocks
-    subprocess.run([sys.executable, "-c", "\n".join(blocks)], check=True, timeout=240)
+    subprocess.run([sys.executable, "-c", "\n".join(blocks)], check=True, timeout=240, cwd=tmp_path,
+                   env={**os.environ, "OBJD_SOCKET": store.socket})
 
 
 def test_the_checkpoint_of_the_readme_is_on_two_nodes(nodes, monkeypatch):  # noqa: F811

@@ -120,7 +120,12 @@ def test_bad_arguments_are_refused(store):
     with pytest.raises(ValueError, match="prefix"):
         Store(store, "/")
     with pytest.raises(TypeError, match="objd.Store"):
-        Store(store.socket, "a")
+        Store(7, "a")
+
+
+def test_the_daemon_is_named_in_any_way(store, monkeypatch):
+    monkeypatch.setenv("OBJD_SOCKET", store.socket)
+    assert Store(store, "a") == Store(store.socket, "a") == objd.zarr.ZarrStore("a")
 
 
 def test_xarray_by_store_and_by_url(nodes):

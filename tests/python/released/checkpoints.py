@@ -23,7 +23,8 @@ def state(step):
 def load(store):
     """Puts the objects back as they were stored."""
     for name, (scope, data, metadata) in json.loads(FILE.read_text()).items():
-        options = objd._core.PutOptions(name, None, False, scope, None, False, 1, False, False, True)
+        options = objd._core.PutOptions(name, None, False, scope, None, False, 1, False, False,
+                                        True)
         with store.scope(scope, lasting=True):
             store._put(name, [base64.b64decode(data)], base64.b64decode(metadata), 10, options)
 

@@ -3,11 +3,13 @@
 
 The tier `hosts` runs it with a Python that has PyTorch.
 """
+import pathlib
 import sys
 
 import jobs
 from jobs import SMALL
 
+POLICY = pathlib.Path(__file__).resolve().parents[3] / "examples/python/policy.py"
 EXCHANGE = """put r$RANK "$(hostname)"
     echo "read $(for n in 0 1 2 3; do get r$n; done | sort | xargs)"
     touch ready$RANK; await go"""
@@ -31,6 +33,15 @@ class Torchrun(jobs.JobTest):
 
     def test_with_the_rendezvous_of_the_guide(self):
         self.expect_one_store(*["--rdzv-backend c10d --rdzv-endpoint host1"] * 2)
+
+    def test_the_samplers_of_one_host_follow_the_trainers_of_the_other(self):
+        agents = [self.start(f"on {host} env GLOO_SOCKET_IFNAME=eth0 {sys.executable} -m "
+                             "torch.distributed.run --nnodes 2 --nproc-per-node 2 --master-addr "
+                             f"host1 --node-rank {rank} --no-python objrun {SMALL} "
+                             f"{sys.executable} {POLICY}")
+                  for rank, host in enumerate(("host1", "host2"))]
+        self.assertIn("each of them whole; the last was 8", [*map(self.finish, agents)][1])
+        self.await_clean()
 
 
 if __name__ == "__main__":

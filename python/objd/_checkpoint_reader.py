@@ -1,0 +1,198 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The reader for torch.distributed.checkpoint."""
+import collections
+import contextlib
+import copy
+import dataclasses
+import logging
+import operator
+import os
+import traceback
+import weakref
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import torch.distributed as dist
+import torch.distributed.checkpoint as dcp
+
+from objd import _export, _naming, _reports
+from objd._checkpoint import finished
+from objd._errors import Error, NotFoundError, NotFoundInTimeError
+from objd._naming import Name, StoreLike
+from objd._saves import Checkpoint, Save, Saves
+from objd._shard_reads import ShardReads
+from objd._store import Store
+
+_log = logging.getLogger("objd")
+
+
+class CheckpointReader(dcp.StorageReader):
+    """Loads the newest checkpoint of `name`, or that of `step`, or the one `back` saves before.
+
+    It loads in any sharding, and saves do not free the checkpoint meanwhile. One that is lost or
+    out of reach raises. The metadata is unpickled. A reader serves one load at a time.
+    """
+
+    def __init__(self, store: StoreLike = None, name: Name = ..., *, step: int | None = None,
+                 back: int = 0, timeout: float | None = 300.0) -> None:
+        if operator.index(back) < 0:
+            raise ValueError(f"back is {back}: pass 0 for the newest checkpoint, 1 for the next")
+        self._saves = Saves(*_naming.store_and_name(store, name, "a checkpoint"), timeout)
+        self._step = None if step is None else operator.index(step)
+        self._back = back
+        self._agreed: Save | None = None  # which the first rank of load_newer() holds for all
+        self._save = Save("")
+        self._metadata: Any = None
+        self._release: Callable[[], object] | None = None
+        self._failure: Any = None
+
+    def exists(self) -> bool:
+        """Returns whether there is a checkpoint to load. Raises if it is lost or out of reach."""
+        return self._saves.find(self._choose) is not None
+
+    def checkpoints(self) -> list[Checkpoint]:
+        """Returns all checkpoints of the name, the newest first, so an index is a `back`."""
+        return self._saves.describe()
+
+    def load_newer(self, state_dict: dict[str, Any], after: int | None = None, *,
+                   timeout: float | None = None, planner: Any = None, process_group: Any = None,
+                   no_dist: bool = False) -> int:
+        """Waits for a step above `after`, loads the newest one in place, and returns its step.
+
+        All ranks of the group call it, and load the same step. After `timeout` they all raise
+        TimeoutError. The other arguments are those of PyTorch's load().
+        """
+        is_group = not no_dist and dist.is_available() and dist.is_initialized()
+        outcome: list[Any] = [None]
+        with copy.copy(self._saves.store) as member:
+            if not is_group or dist.get_rank(process_group) == 0:
+                try:
+                    outcome[0] = self._await_step(after, member, timeout)
+                except Exception as error:  # the other ranks must not wait for ever
+                    outcome[0] = error
+            if is_group:
+                first = 0 if process_group is None else dist.get_global_rank(process_group, 0)
+                dist.broadcast_object_list(outcome, first, process_group)
+            if isinstance(outcome[0], Exception):
+                raise outcome.pop()
+            self._agreed = outcome[0]
+            try:
+                dcp.load(state_dict, storage_reader=self, planner=planner,
+                         process_group=process_group, no_dist=not is_group)
+            finally:
+                self._agreed = None
+        return int(outcome[0].step)
+
+    def export(self, folder: str | os.PathLike[str]) -> None:
+        """Writes the checkpoint into a folder that PyTorch's FileSystemReader opens."""
+        with self._opened() as source:
+            _export.to_folder(source, folder)
+
+    def export_safetensors(self, path: str | os.PathLike[str], prefix: str = "") -> None:
+        """Writes the tensors whose names begin with `prefix` into one file, without the prefix."""
+        with self._opened() as source:
+            _export.to_safetensors(source, path, prefix)
+
+    def reset(self, checkpoint_id: str | os.PathLike[str] | None = None) -> None:
+        if checkpoint_id:
+            self._saves = dataclasses.replace(self._saves, name=os.fspath(checkpoint_id))
+
+    @classmethod
+    def validate_checkpoint_id(cls, checkpoint_id: str | os.PathLike[str]) -> bool:
+        return bool(os.fspath(checkpoint_id))
+
+    def read_metadata(self, *args: Any, **kwargs: Any) -> Any:
+        """PyTorch's load() drops an Exception, and then asks again for the rank's own metadata.
+
+        That second call raises the cause as a CheckpointException, which load() lets through.
+        """
+        failure, self._failure = self._failure, None
+        if failure is not None and "rank" in kwargs:
+            raise dcp.CheckpointException("read_metadata", {kwargs["rank"]: failure})
+        self._end_load()
+        member = copy.copy(self._saves.store)
+        try:
+            self._save = self._agreed or self._hold(member)
+            metadata = self._saves.metadata(self._save)
+        except Exception as error:
+            member.close()
+            _log.error("the checkpoint cannot be loaded: %s", str(error))
+            self._failure = error, traceback.extract_tb(error.__traceback__)
+            raise
+        # A load that fails in its planner tells the reader nothing, but drops the metadata.
+        self._release = weakref.finalize(metadata, member.close)
+        return metadata
+
+    def set_up_storage_reader(self, metadata: Any, is_coordinator: bool, *args: Any,
+                              **kwargs: Any) -> None:
+        self._metadata = copy.copy(metadata)
+
+    def prepare_local_plan(self, plan: Any) -> Any:
+        node = _reports.Node(self._saves.store).id
+        demand = {} if node is None else self._reads(plan).demand()
+        return dataclasses.replace(plan, storage_data=(self._save.scope, node, demand))
+
+    def prepare_global_plan(self, plans: list[Any]) -> list[Any]:
+        if len({plan.storage_data[0] for plan in plans}) > 1:
+            raise Error("the ranks found different checkpoints, since a save has just ended: load "
+                        "again, or use load_newer()", self._saves.name)
+        demands: dict[object, collections.Counter[str]] = collections.defaultdict(
+            collections.Counter)
+        for _, node, demand in (plan.storage_data for plan in plans):
+            demands[node].update(demand)
+        return [dataclasses.replace(plan, storage_data=demands[plan.storage_data[1]])
+                for plan in plans]
+
+    def read_data(self, plan: Any, planner: Any) -> Any:
+        try:
+            with self._saves.reading(self._save):
+                self._reads(plan).run(planner, plan.storage_data or {})
+        finally:
+            self._end_load()
+        return finished(None)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_release": None, "_failure": None}
+
+    def _choose(self, saves: list[Save]) -> Save | None:
+        newest_first = saves[::-1]
+        while self._step is not None and newest_first and newest_first[0].step != self._step:
+            del newest_first[0]
+        return newest_first[self._back] if self._back < len(newest_first) else None
+
+    def _hold(self, member: Store) -> Save:
+        if (save := self._saves.find(self._choose, member)) is not None:
+            return save
+        steps = [each.step for each in self.checkpoints()]
+        detail = "" if self._step is None else f", of the steps {steps}"
+        raise NotFoundError(f"{len(steps)} checkpoints have this name{detail}", self._saves.name)
+
+    def _await_step(self, after: int | None, member: Store, timeout: float | None) -> Save:
+        def choose(saves: list[Save]) -> Save | None:
+            save = self._choose(saves)
+            is_old = save and after is not None and save.step is not None and save.step <= after
+            return None if is_old else save
+
+        if (save := self._saves.wait(choose, member, timeout)) is None:
+            raise NotFoundInTimeError("no newer step was saved in time", self._saves.name)
+        if save.step is None:
+            raise ValueError(f"the checkpoint of {self._saves.name!r} has no step: pass step= to "
+                             "its CheckpointWriter")
+        return save
+
+    @contextlib.contextmanager
+    def _opened(self) -> Iterator[_export.Source]:
+        saves = self._saves
+        with copy.copy(saves.store) as member:
+            save = self._hold(member)
+            source = _export.Source(saves.store, saves.metadata(save), saves.timeout)
+            with saves.reading(save):
+                yield source
+
+    def _reads(self, plan: Any) -> ShardReads:
+        return ShardReads(self._saves.store, self._metadata, plan.items, self._saves.timeout)
+
+    def _end_load(self) -> None:
+        release, self._release = self._release, None
+        if release is not None:
+            release()
