@@ -52,8 +52,8 @@ def started(arguments: argparse.Namespace) -> Iterator[Any]:
     tcp = {"listen": "127.0.0.1:0", "net_devices": "lo", "transport": "ucx", "same_host": "off"}
     with tempfile.TemporaryDirectory(prefix="adapters-", dir="/dev/shm") as folder, \
             objd.start(memory) as store, \
-            objd.start(memory // 2, directory_listen=DIRECTORY, **tcp) as near, \
-            objd.start(memory // 2, directory=DIRECTORY, **tcp) as far:
+            objd.start(memory * 3 // 4, directory_listen=DIRECTORY, **tcp) as near, \
+            objd.start(memory * 3 // 4, directory=DIRECTORY, **tcp) as far:
         near.put("joined", 1)
         far.get("joined", timeout=60)
         yield Bench(is_quick, pathlib.Path(folder), store, near, far)

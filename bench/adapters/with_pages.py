@@ -60,7 +60,7 @@ def page_rows(bench: Bench, near: PrefixCache, far: PrefixCache) -> Iterator[Row
                 file.readinto(page)
 
     def read_row(work: str, cache: PrefixCache, memory: memoryview, baseline: str,
-                 theirs: Callable[[], None]) -> Row:
+                 theirs: Callable[[], None], aim: float | None = None) -> Row:
         def read() -> None:
             check(all(cache.read(keys, split(memory)).result()), "a read")
 
@@ -69,7 +69,7 @@ def page_rows(bench: Bench, near: PrefixCache, far: PrefixCache) -> Iterator[Row
             target[:] = bytes(len(source))
             run()
             check(bytes(target) == source, work)
-        return bench.compare(f"KV read, {details}, {work}", read, baseline, theirs)
+        return bench.compare(f"KV read, {details}, {work}", read, baseline, theirs, aim=aim)
 
     yield bench.compare(f"KV write, {details}", lambda: check(all(near.write(keys, pages).result()),
                                                               "a write"),
@@ -80,7 +80,7 @@ def page_rows(bench: Bench, near: PrefixCache, far: PrefixCache) -> Iterator[Row
         print("remote reads are skipped, because redis-server is missing")
         return
     with redis_reader(keys, pages, split(pool)) as read_redis:
-        yield read_row("remote", far, pool, "Redis", read_redis)
+        yield read_row("remote", far, pool, "Redis", read_redis, 1.2)
         yield read_row("remote, registered", far, far.allocate(len(pool)), "Redis", read_redis)
 
 

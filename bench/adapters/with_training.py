@@ -10,12 +10,12 @@ from typing import Any
 import numpy
 import torch
 import torch.distributed.checkpoint as dcp
-from torch.distributed.tensor import DTensor, Shard, init_device_mesh
+from torch.distributed.tensor import DTensor, Replicate, Shard, init_device_mesh
 
 import objd.torch
 from timing import KIB, Bench, Row, check, size_text
 
-RANKS, LAYERS = 2, 16
+RANKS, LAYERS, SMALL_SHARDS = 2, 16, 300
 SAMPLE_BYTES, BATCH = 4 * KIB, 256
 
 
@@ -33,7 +33,7 @@ def run_rank(bench: Bench, rank: int) -> list[Row]:
     warnings.filterwarnings("ignore", "Detected an existing checkpoint|TypedStorage is")
     torch.distributed.init_process_group("gloo", f"file://{bench.folder}/ranks", rank=rank,
                                          world_size=RANKS)
-    found = list(checkpoint_rows(bench, rank))
+    found = [*checkpoint_rows(bench, rank), *small_shard_rows(bench, rank)]
     torch.distributed.destroy_process_group()
     return found
 
@@ -44,18 +44,27 @@ def checkpoint_rows(bench: Bench, rank: int) -> Iterator[Row]:
     whole = (torch.arange(side * side, dtype=torch.int32) % 127).view(side, side).bfloat16()
     size = size_text(LAYERS * whole.nbytes)
 
-    def state(axis: int) -> dict[str, Any]:
-        return {f"w{layer}": DTensor.from_local(whole.chunk(RANKS, axis)[rank].contiguous() + layer,
-                                                mesh, [Shard(axis)]) for layer in range(LAYERS)}
+    def part(axis: int | None) -> Any:
+        return whole if axis is None else whole.chunk(RANKS, axis)[rank].contiguous()
 
-    def load_row(work: str, store: objd.Store, axis: int, aim: float | None) -> Row:
+    def state(axis: int | None) -> dict[str, Any]:
+        placement = Replicate() if axis is None else Shard(axis)
+        return {f"w{layer}": DTensor.from_local(part(axis) + layer, mesh, [placement])
+                for layer in range(LAYERS)}
+
+    def load_row(work: str, store: objd.Store, axis: int | None, aim: float | None) -> Row:
+        def before() -> None:
+            if store is not bench.store:  # a new save, of which the other node has no copies
+                dcp.save(saved, storage_writer=objd.torch.CheckpointWriter(store, "run", keep=1))
+            torch.distributed.barrier()
+
         target, reader = state(axis), objd.torch.CheckpointReader(store, "run")
         row = bench.compare(work, lambda: dcp.load(target, storage_reader=reader),
                             "FileSystemReader", lambda: dcp.load(target, checkpoint_id=folder),
-                            aim=aim, before=torch.distributed.barrier)
+                            aim=aim, before=before)
         last = target[f"w{LAYERS - 1}"].to_local().zero_()
         dcp.load(target, storage_reader=reader)
-        check(torch.equal(last, whole.chunk(RANKS, axis)[rank] + LAYERS - 1), "a checkpoint")
+        check(torch.equal(last, part(axis) + LAYERS - 1), "a checkpoint")
         return row
 
     saved = state(0)
@@ -66,8 +75,28 @@ def checkpoint_rows(bench: Bench, rank: int) -> Iterator[Row]:
     yield load_row(f"checkpoint load, {size}", bench.store, 0, 3)
     yield load_row("checkpoint load, rows as columns", bench.store, 1, 1.3)
     own = (bench.near, bench.far)[rank]
-    dcp.save(saved, storage_writer=objd.torch.CheckpointWriter(own, "run"))
-    yield load_row("checkpoint load, rows as columns, two nodes", own, 1, None)
+    yield load_row("checkpoint load, rows as columns, two nodes", own, 1, 1)
+    yield load_row("checkpoint load, rows as replicas, two nodes", own, None, None)
+
+
+def small_shard_rows(bench: Bench, rank: int) -> Iterator[Row]:
+    count, folder = 10 if bench.is_quick else SMALL_SHARDS, bench.folder / "small"
+    state = {f"rank{rank}.w{number}": torch.full((16 * KIB,), number, dtype=torch.int32)
+             for number in range(count)}
+    writer = objd.torch.CheckpointWriter(bench.store, "small", keep=1)
+    reader = objd.torch.CheckpointReader(bench.store, "small")
+    details = f"{count} shards of 64 KiB a rank"
+    yield bench.compare(f"checkpoint save, {details}",
+                        lambda: dcp.save(state, storage_writer=writer), "FileSystemWriter",
+                        lambda: dcp.save(state, checkpoint_id=folder),
+                        before=torch.distributed.barrier)
+    yield bench.compare(f"checkpoint load, {details}",
+                        lambda: dcp.load(state, storage_reader=reader), "FileSystemReader",
+                        lambda: dcp.load(state, checkpoint_id=folder),
+                        before=torch.distributed.barrier)
+    last = state[f"rank{rank}.w{count - 1}"].zero_()
+    dcp.load(state, storage_reader=reader)
+    check((last == count - 1).all(), "a checkpoint of small shards")
 
 
 class Pairs:
@@ -94,7 +123,7 @@ def dataset_rows(bench: Bench) -> Iterator[Row]:
         check(sum(int(batch[:, -1].sum()) for batch in batches) == total, "an epoch")
 
     pairs: Any = Pairs(plain)
-    for kind, source, aim in (("arrays", plain, 1 / 1.3), ("labelled tensors", pairs, None)):
+    for kind, source, aim in (("arrays", plain, 1 / 1.3), ("labelled tensors", pairs, 0.6)):
         samples = objd.torch.Dataset(bench.store, kind, source)
         yield bench.compare(f"Dataset, CPU time for {count:,} {kind} of 4 KiB",
                             functools.partial(epoch, samples), "numpy.memmap",
