@@ -192,7 +192,8 @@ def ports_of(addresses):
 class Ports(Hosts):
     def daemon(self, host, program, **settings):
         flags = [f"--{key.replace('_', '-')}={value}" for key, value in settings.items()]
-        return Daemon(self.stack, host, [program, *flags], {})
+        variables = {"LD_LIBRARY_PATH": NEWER_UCX} if NEWER_UCX else {}
+        return Daemon(self.stack, host, [program, *flags], variables)
 
     def test_hosts_share_their_settings_and_listen_only_in_the_range(self):
         # Some container networks give many interfaces one address.
@@ -277,5 +278,5 @@ if __name__ == "__main__":
         os.execvpe("unshare", [*UNSHARE, sys.executable, *sys.argv],
                    {**os.environ, "OBJ_TEST_IS_UNSHARED": "1"})
     make_hosts()
-    CASES = ["NewerUcx"] if NEWER_UCX else ["SystemUcx", "Ports"]
-    unittest.main(argv=[sys.argv[0], *CASES], buffer=True)
+    unittest.main(argv=[sys.argv[0], "NewerUcx" if NEWER_UCX else "SystemUcx", "Ports"],
+                  buffer=True)

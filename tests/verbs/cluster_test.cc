@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 
@@ -105,6 +106,43 @@ ProgramEnd doctor_peer(const ClusterNode& node, const ClusterNode& peer) {
   OBJ_CHECK(objctl != nullptr);
   const std::string address = peer.cluster().at("address");
   return run_program({objctl, "--socket", node.objd->socket(), "doctor", "--peer", address});
+}
+
+// The reader has a registered buffer, which its successor must give to the card again.
+void read_across_restarts(const char* transport) {
+  TestCluster cluster(2, {"--transport", transport});
+  const std::string data = pattern(100'000, 3);
+  ASSERT_THAT(put(cluster[0].client, id_of("a"), data), Gives(OBJ_OK));
+  obj_client* const reader = cluster[1].client.get();
+  obj_range range{};
+  range.id = id_of("a");
+  range.size_bytes = data.size();
+  ASSERT_THAT(obj_alloc(reader, data.size(), &range.buffer), Gives(OBJ_OK));
+  const auto reads_directly = [&] {
+    const auto direct = [&] {
+      return status_of(cluster[1].client)["buffers"]["rdma_direct_bytes"];
+    };
+    const uint64_t before = direct();
+    std::memset(range.buffer, 0, data.size());
+    EXPECT_THAT(obj_read_ranges(reader, &range, 1, kPatienceMs, nullptr), Gives(OBJ_OK));
+    EXPECT_TRUE(std::string_view(static_cast<char*>(range.buffer), data.size()) == data);
+    return direct() > before;
+  };
+  for (const size_t node : {0U, 1U}) {
+    ASSERT_TRUE(wait_until(reads_directly, 30'000)) << node;
+    const ProgramEnd end =
+        run_program({std::getenv("OBJCTL"), "--socket", cluster[node].objd->socket(), "restart"});
+    ASSERT_EQ(end.exit_code, 0) << end.output;
+  }
+  EXPECT_TRUE(wait_until(reads_directly, 30'000));
+}
+
+TEST(VerbsCluster, reads_while_a_successor_opens_its_port_and_over_verbs_afterwards) {
+  read_across_restarts("auto");
+}
+
+TEST(VerbsCluster, without_fallback_has_its_port_again_when_a_restart_ends) {
+  read_across_restarts("verbs");
 }
 
 TEST(VerbsCluster, doctor_measures_the_rail_to_an_empty_peer) {
