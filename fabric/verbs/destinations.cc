@@ -52,14 +52,14 @@ void Destinations::register_with(Destination& destination, uint8_t rail) {
   auto done = [this, &destination, rail, region, opening = openings_[rail]] {
     if (*region) {
       if (opening == openings_[rail]) destination.regions[rail] = std::move(**region);
-      has_warned_ = has_warned_ && destination.is_staging;
-    } else if (!std::exchange(has_warned_, true)) {
-      log::warn("verbs_buffer_refused", {{"port", rails_[rail].name},
-                                         {"bytes", destination.memory.size()},
-                                         {"error", region->error()},
-                                         {"note", "reads into this memory do not use RDMA"},
-                                         {"mend", "raise the limit of locked memory: " +
-                                                      std::string(kLockedMemoryAdvice)}});
+    } else {
+      log::remind(
+          log::Level::kWarn, "verbs_buffer_refused",
+          {{"port", rails_[rail].name},
+           {"bytes", destination.memory.size()},
+           {"error", region->error()},
+           {"note", "reads into this memory do not use RDMA"},
+           {"mend", "raise the limit of locked memory: " + std::string(kLockedMemoryAdvice)}});
     }
     on_job_done(destination);
   };

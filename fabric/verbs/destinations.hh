@@ -71,7 +71,6 @@ class Destinations final : public DestinationRegistry {
   const std::function<void()> on_settled_;
   std::map<uintptr_t, Destination> by_address_;
   std::array<uint32_t, kPortsMax> openings_{};  // how often each rail has come back
-  bool has_warned_ = false;                     // since the last buffer was registered
   DestinationCounters counters_;
   // Reads wait for staging memory, so it must not queue behind a buffer that takes seconds.
   std::unique_ptr<JobQueue> buffer_jobs_;
