@@ -174,7 +174,8 @@ for each in sys.argv[2:]:
 end = time.monotonic() + 0.5
 while len(ready := select.select([], tries, [], 0)[1]) < len(tries) and time.monotonic() < end:
     time.sleep(0.01)
-print(*(tries[each] for each in ready if not each.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)))"""
+connected = [each for each in ready if not each.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)]
+print(*map(tries.get, connected))"""
 
 
 def output_on(host, *command):
