@@ -57,7 +57,6 @@ threads = dependency('threads')
 # Headers only. Meson's search for Boost would pass over those of a conda environment for the system's.
 boost = cpp.has_header('boost/intrusive/list.hpp') ? [] : dependency('boost')
 xxhash = dependency('libxxhash')
-spdlog = dependency('spdlog')
 json = dependency('nlohmann_json')
 cli11 = dependency('CLI11')
 libcrypto = dependency('libcrypto')

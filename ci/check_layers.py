@@ -98,7 +98,6 @@ ONLY_IN = {
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],
     r"tsl/": ["base/containers/flat_map.hh"],
-    r"spdlog/": ["base/log.hh", "base/log.cc"],
     r"nlohmann/": ["node", "tools", "tests"],
     r"CLI/": ["tools"],
     r"benchmark/": ["bench"],

@@ -7,10 +7,9 @@ build_packages=(
   g++ meson ninja-build pkgconf
   libboost-dev        # Boost.Intrusive, in store/
   libcli11-dev        # command lines of the tools
-  libfmt-dev          # text of the tools; spdlog brings it as well
+  libfmt-dev          # text of the tools
   libmimalloc-dev     # the daemons' malloc
   robin-map-dev       # hash tables of what is in flight
-  libspdlog-dev       # log lines
   libcurl4-openssl-dev  # storage in S3; requests to etcd
   libpugixml-dev      # the XML answers of S3
   libssl-dev          # HMAC of the fabric's handshake and of requests to S3

@@ -5,6 +5,7 @@ channels:
 dependencies:
   - cli11
   - cython
+  - fmt
   - gcc_linux-64
   - gxx_linux-64
   - libboost-headers
@@ -20,7 +21,6 @@ dependencies:
   - pkg-config
   - pugixml
   - rdma-core
-  - spdlog >=1.12
   - sysroot_linux-64 2.28
   - tsl_robin_map
   - ucx

@@ -42,7 +42,6 @@ requirements:
     - openssl
     - pugixml
     - rdma-core
-    - spdlog >=1.12  # older builds contain an fmt of their own
     - tsl_robin_map
     - ucx
     - xxhash

@@ -53,7 +53,7 @@ class CheckLayers(PlantedTree):
 
     def test_finds_a_foreign_header_outside_its_folder(self):
         for header in ["boost/intrusive/list.hpp", "infiniband/verbs.h", "rdma/rdma_cma.h", "ucp/api/ucp.h",
-                       "liburing.h", "spdlog/spdlog.h", "gtest/gtest.h"]:
+                       "liburing.h", "gtest/gtest.h"]:
             with self.subTest(header):
                 self.plant("node/a.cc", f"#include <{header}>\n")
                 self.expect_found(f"may include {header}")
