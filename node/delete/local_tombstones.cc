@@ -117,12 +117,6 @@ std::vector<directory::Tombstone> LocalTombstones::all() const {
 
 // ---- durability ---------------------------------------------------------------------------------
 
-void LocalTombstones::remove_record(const ObjectId& id) {
-  is_deleting_ = true;
-  storage_->remove(id);
-  is_deleting_ = false;
-}
-
 void LocalTombstones::on_forgotten(const SpilledObject& object) {
   note_removal(object.copy.id);
   if (!is_deleting_ && on_dropped_) on_dropped_();

@@ -46,8 +46,13 @@ class LocalTombstones : private RecordListener {
   std::vector<directory::Tombstone> all() const;
   size_t size() const { return kept_.size(); }
 
-  // Removes the record of a deleted object. REQUIRES: storage is attached.
-  void remove_record(const ObjectId& id);
+  // Calls `remove`, which deletes an object. The records that go meanwhile are not dropped ones.
+  template <class Remove>
+  void as_delete(Remove&& remove) {
+    const bool was_deleting = std::exchange(is_deleting_, true);
+    remove();
+    is_deleting_ = was_deleting;
+  }
   // `listener` hears of each record that goes for another reason, such as an eviction. Such a
   // record can return after a crash too, and a later delete must wait for it.
   void on_dropped(std::function<void()> listener) { on_dropped_ = std::move(listener); }

@@ -33,9 +33,16 @@ void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replace
       ReplacedCopies& replaced = parts_.cluster->replaced();
       is_replaced ? replaced.keep(id) : replaced.drop(id);
     }
-    parts_.store.withdraw(id);
   }
-  if (scope != Scope::kMemoryOnly && parts_.storage != nullptr) tombstones_.remove_record(id);
+  if (scope == Scope::kMemoryOnly) {
+    parts_.store.withdraw(id);
+  } else {
+    // The withdrawal takes the record of the copy in memory along.
+    tombstones_.as_delete([&] {
+      if (scope == Scope::kMemoryAndStorage) parts_.store.withdraw(id);
+      if (parts_.storage != nullptr) parts_.storage->remove(id);
+    });
+  }
   parts_.gets->on_deleted(id, is_replaced);
   parts_.put_service->on_deleted(id);
   parts_.admission.wake();

@@ -88,6 +88,21 @@ TEST_F(DeleteCosts, a_known_object_with_two_holders_takes_twelve_messages_among_
   RecordProperty("messages", static_cast<int>(senders.size()));
 }
 
+TEST_F(DeleteCosts, an_object_in_memory_and_in_storage_asks_no_other_node) {
+  start(4);
+  put(kHolder, 1);
+  put(kHolder, 2);
+  ASSERT_EQ(ask(kHolder, op::Spill{whole_id(1)}), Outcome::kOk);
+  ASSERT_EQ(ask(kHolder, op::Get{whole_id(1), 10'000, 0}), Outcome::kOk);
+  cluster.node(kHolder).release(0);
+  cluster.run_ms(3'000);
+  ASSERT_EQ(ask(kDeleter, op::Delete{whole_id(1)}), Outcome::kOk);
+  cluster.node(4).freeze(true);
+  const uint64_t began_ns = cluster.now_ns();
+  ASSERT_EQ(ask(kDeleter, op::Delete{whole_id(2)}), Outcome::kOk);
+  EXPECT_LT(cluster.now_ns() - began_ns, 300'000'000U) << "it has waited for the frozen node";
+}
+
 TEST_F(DeleteCosts, ids_that_an_absent_member_never_held_store_nothing) {
   start(4);
   put(kHolder, 1);
