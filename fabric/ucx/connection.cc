@@ -191,6 +191,8 @@ void Connection::tick(uint32_t beat_ticks) {
     if (ticks_left_-- == 0) doom(kNoAnswer);
     return;
   }
+  // A node renews its lease four times a second. Under a longer promise, those messages suffice.
+  if (is_ours() && service_ == Service::kDirectory) beat_ticks *= 2;
   const auto patience_ticks = static_cast<uint32_t>(largest_bulk_bytes_ / kBulkBytesPerTick);
   switch (liveness_.tick(beat_ticks, patience_ticks)) {
     case Liveness::Verdict::kFine: return;
