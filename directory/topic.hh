@@ -5,6 +5,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <tuple>
 #include <utility>
 #include <variant>
@@ -47,10 +49,14 @@ class TopicBatch {
   void add(const Variant& message) {
     scratch_.clear();
     write_message(scratch_, message);
-    if (parts_.empty() || parts_.back().size() + scratch_.size() > kTopicMessageBytesMax) {
+    add_encoded(scratch_.bytes());
+  }
+  // The same for whole messages that write_message() has written.
+  void add_encoded(std::span<const std::byte> messages) {
+    if (parts_.empty() || parts_.back().size() + messages.size() > kTopicMessageBytesMax) {
       parts_.emplace_back();
     }
-    parts_.back().raw(scratch_.bytes());
+    parts_.back().raw(messages);
   }
   bool empty() const { return parts_.empty(); }
   // Each part fits into one message of the topic.
@@ -67,8 +73,12 @@ class TopicBatch {
 // skips it.
 struct RoomNotice {
   Pressure pressure = Pressure::kNone;
+  // Set while the table has enough cache objects. Only those go then, from the nodes whose coldest
+  // one has been unused for so long.
+  std::optional<uint64_t> cache_age_ns{};
+  uint32_t allowance = 0;  // with that and kFull: the puts that a node without any may still take
 
-  static auto fields(auto& m) { return std::tie(m.pressure); }
+  static auto fields(auto& m) { return std::tie(m.pressure, m.cache_age_ns, m.allowance); }
 };
 
 }  // namespace obj::directory

@@ -61,14 +61,19 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       MemberService::Events{
           .on_unlinked = [this](NodeId node,
                                 const auto& orders) { deletes_->on_unlinked(node, orders); },
+          .on_added =
+              [this](NodeId node) {
+                if (!features_.contains(node)) set_features(node, 0);
+              },
           .on_removed =
               [this](NodeId node) {
                 each_service(
                     [node](DirectoryService& service) { service.on_member_removed(node); });
-                features_.erase(node);
+                set_features(node, std::nullopt);
                 announce_features();
               },
-          .features_of = [this](NodeId node) { return features_[node]; }});
+          .features_of =
+              [this](NodeId node) { return features_.contains(node) ? features_.at(node) : 0; }});
   members_ = &members;
   auto deletes = std::make_unique<DeleteCoordinator>(state_, members);
   deletes_ = deletes.get();
@@ -115,9 +120,12 @@ void DirectoryServer::begin_epoch() {
     if (peer.is_node())
       drop(peer, {ErrorCode::kStale, 0, "the epoch has changed"}, log::Level::kDebug);
   }
-  features_.clear();
   state_.history().on_epoch();
   members_->on_epoch();
+  // An absent member counts, because it may return with its release.
+  features_.clear();
+  nodes_by_features_.clear();
+  for (const auto& [id, member] : state_.members().all()) set_features(id, member.record.features);
   each_service([&](DirectoryService& service) {
     if (&service != members_) service.on_epoch();
   });
@@ -153,7 +161,7 @@ DirectoryFigures DirectoryServer::figures() const {
   const auto is_dead = [this](NodeId node) {
     return state_.node(node).status == NodeStatus::kDead;
   };
-  const auto dead = std::ranges::count_if(state_.members().irregular(), is_dead);
+  const auto dead = std::ranges::count_if(state_.members().absent(), is_dead);
   return {.nodes_alive = state_.nodes_alive(),
           .nodes_dead = static_cast<uint32_t>(dead),
           .objects = state_.objects(),
@@ -201,19 +209,23 @@ void DirectoryServer::tell_disconnected(NodeId node) {
   const std::optional<PeerId> peer = state_.peer_of(node);
   if (peer && find(*peer) != nullptr) return;
   each_service([node](DirectoryService& service) { service.on_disconnected(node); });
-  if (!state_.members().is_member(node)) features_.erase(node);
+  if (!state_.members().is_member(node)) set_features(node, std::nullopt);
   announce_features();
 }
 
-// An absent member counts, because it may return with its release. One that has not registered in
-// this epoch has the features of its record.
+// Without `features`, the node no longer counts.
+void DirectoryServer::set_features(NodeId node, std::optional<uint64_t> features) {
+  if (const auto known = features_.extract(node); !known.empty()) {
+    if (--nodes_by_features_.at(known.mapped()) == 0) nodes_by_features_.erase(known.mapped());
+  }
+  if (!features) return;
+  features_[node] = *features;
+  nodes_by_features_[*features]++;
+}
+
 void DirectoryServer::announce_features() {
   uint64_t all = features_.empty() ? 0 : UINT64_MAX;
-  for (auto each = features_.begin(); each != features_.end() && all != 0; ++each)
-    all &= each->second;
-  for (const auto& [node, member] : state_.members().all()) {
-    if (!features_.contains(node)) all &= member.record.features;
-  }
+  for (const auto& [features, nodes] : nodes_by_features_) all &= features;
   if (std::exchange(cluster_features_, all) == all) return;
   for (auto& [id, peer] : peers_) tell_features(peer);
 }
@@ -344,7 +356,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
                           .inventory_needed = false,
                           .is_elected = state_.decisions().store().is_elected()};
   if (registration) {
-    features_[message.info.node.node] = message.protocol.features;
+    set_features(message.info.node.node, message.protocol.features);
     announce_features();
     answer.cluster_features = cluster_features_;
     peer.node = message.info.node.node;

@@ -11,6 +11,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -98,6 +99,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void each_service(Call&& call);
   void begin_epoch();
   void tell_disconnected(NodeId node);
+  void set_features(NodeId node, std::optional<uint64_t> features);
   void announce_features();
   void announce_trouble();
   bool is_listed(const NodeAnswer& node) const;
@@ -157,10 +159,11 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   std::unique_ptr<RivalPuts> rivals_;
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
-  std::map<NodeId, uint64_t> features_;  // of connected nodes, and of members seen in this epoch
-  uint64_t cluster_features_ = 0;        // as last announced
-  std::string trouble_;                  // the same, of the decision store
-  uint64_t trouble_ns_ = 0;              // when to look at that again
+  std::map<NodeId, uint64_t> features_;  // of connected nodes and of members
+  std::map<uint64_t, size_t> nodes_by_features_;
+  uint64_t cluster_features_ = 0;  // as last announced
+  std::string trouble_;            // the same, of the decision store
+  uint64_t trouble_ns_ = 0;        // when to look at that again
   std::string last_trouble_;
   uint64_t requests_ = 0;
   uint64_t busy_ns_ = 0;

@@ -210,8 +210,7 @@ void LossService::update_health() {
                 .lost_objects = missing_.losses().size(),
                 .declared = health_.declared,
                 .store_trouble = state_.decisions().store().error().substr(0, kErrorBytesMax)};
-  for (const NodeId node : state_.members().irregular()) {
-    if (!state_.members().is_absent(node)) continue;
+  for (const NodeId node : state_.members().absent()) {
     if (health.nodes_absent++ < Health::kNamedNodesMax) health.absent_nodes.push_back(node);
   }
   for (const auto& [node, objects] : missing_.take_declared()) {

@@ -11,7 +11,10 @@
 namespace obj::directory {
 
 void MemberService::on_epoch() {
+  for (const NodeId node : members_.absent()) state_.set_known_absentee(node, false);
   members_ = {};
+  notices_.clear();
+  may_lack_cursors_ = true;
   queues_.clear();
   rounds_ = {};
   links_.clear();
@@ -26,6 +29,7 @@ void MemberService::on_epoch() {
       entry.record = record;
       entry.absent_since_ns = state_.now_ns();
     });
+    if (record.owes_log) removals_.set_cursor(record.node, record.log_cursor);
   }
   count_unaccounted();
 }
@@ -48,6 +52,12 @@ uint64_t MemberService::update(NodeId node, Change&& change) {
     needed_round_ = rounds_.want();
     absence_change_ = stored;
   });
+  const Members::Entry& entry = *members_.find(node);
+  const MemberRecord& record = entry.record;
+  removals_.set_cursor(node, record.owes_log ? std::optional(record.log_cursor) : std::nullopt);
+  state_.set_known_absentee(node, record.is_absent && entry.are_copies_known);
+  may_lack_cursors_ = true;
+  if (is_new) events_.on_added(node);
   return stored;
 }
 
@@ -70,11 +80,35 @@ uint64_t MemberService::owe(NodeId node, const Tombstone& tombstone) {
   const Members::Entry* const entry = members_.find(node);
   if (entry == nullptr || entry->record.is_written_off) return absence_change_;
   const uint64_t change = removals_.owe(node, tombstone);
-  if (removals_.owed_count() <= state_.options().tombstones_max) return change;
-  const auto most = std::ranges::max_element(removals_.owed(), {}, [](const auto& each) {
-    return each.first == kNoNode ? 0 : each.second.size();
-  });
-  return std::max(change, write_off(most->first, "it owes more removals than tombstones_max"));
+  return std::max(change, limit_removals());
+}
+
+// A member's cursor precedes its first entry in the store.
+uint64_t MemberService::owe_uncharted(const Tombstone& tombstone) {
+  if (members_.uncharted().empty()) return 0;
+  if (may_lack_cursors_) {
+    for (const NodeId node : std::set(members_.uncharted())) {
+      update(node, [this](Members::Entry& entry) {
+        if (entry.is_linked() || entry.record.is_written_off || entry.record.owes_log) return;
+        entry.record.owes_log = true;
+        entry.record.log_cursor = removals_.next_cursor();
+      });
+    }
+    may_lack_cursors_ = false;
+  }
+  const uint64_t change = removals_.append_to_log(tombstone);
+  return std::max({change, limit_removals(), absence_change_});
+}
+
+// Returns the store's change, or 0 if nobody was written off.
+uint64_t MemberService::limit_removals() {
+  uint64_t change = 0;
+  while (removals_.owed_count() > state_.options().tombstones_max) {
+    const NodeId debtor = removals_.greatest_debtor();
+    if (debtor == kNoNode) break;
+    change = std::max(change, write_off(debtor, "it owes more removals than tombstones_max"));
+  }
+  return change;
 }
 
 void MemberService::settle(NodeId node, const Tombstone& tombstone) {
@@ -88,10 +122,13 @@ uint64_t MemberService::write_off(NodeId node, const char* why) {
             {{"node", node},
              {"why", why},
              {"note", "if it returns, it withholds the objects that no other node confirms"}});
-  const uint64_t change =
-      update(node, [](Members::Entry& entry) { entry.record.is_written_off = true; });
+  const uint64_t change = update(node, [](Members::Entry& entry) {
+    entry.record.is_written_off = true;
+    entry.record.owes_log = false;
+  });
   absence_change_ = std::max(absence_change_, change);
   removals_.settle_all(node);
+  removals_.trim_log();
   return change;
 }
 
@@ -138,11 +175,10 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     if (has_missed) entry.record.is_written_off = true;
   });
   queues_.open(from);
+  link.notices_told = notices_.size();
   tell(from, membership::Welcome{members_.find(from)->joined_at});
   tell(from, membership::Owed{told_owed_});
-  for (const NodeId node : members_.irregular()) {
-    if (members_.is_absent(node)) tell(from, membership::Absence{node, true});
-  }
+  for (const NodeId node : members_.absent()) tell(from, membership::Absence{node, true});
   queue_missed_removals(from, link);
   link.incarnation = state_.node(from).info.node.incarnation;
   link.has_records = hello.has_records;
@@ -157,11 +193,13 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
 // The recent removals also reach what the member put or pulled and could not report.
 void MemberService::queue_missed_removals(NodeId node, Link& link) {
   const Members::Entry& entry = *members_.find(node);
-  for (const auto& [debtor, owed] : removals_.owed()) {
-    if (debtor != node && (debtor != kNoNode || !entry.record.owes_inherited)) continue;
-    for (const auto& [key, tombstone] : owed) {
-      queues_.add(node,
-                  {.order = {.tombstone = spare_survivors(tombstone, false)}, .owed = tombstone});
+  for (const NodeId debtor : {kNoNode, node}) {
+    const auto owed = removals_.owed().find(debtor);
+    if (owed == removals_.owed().end() || (debtor == kNoNode && !entry.record.owes_log)) continue;
+    for (const auto& [key, debt] : owed->second) {
+      if (debtor == kNoNode && debt.number < entry.record.log_cursor) continue;
+      queues_.add(node, {.order = {.tombstone = spare_survivors(debt.tombstone, false)},
+                         .owed = debt.tombstone});
     }
   }
   if (link.is_new) {
@@ -244,8 +282,11 @@ void MemberService::take(NodeId from, const membership::Ready& ready) {
 bool MemberService::advance(NodeId node, Link& link) {
   const Members::Entry& entry = *members_.find(node);
   const OrderQueues::Queue& queue = *queues_.find(node);
-  if (queue.applied < link.orders || !state_.decisions().is_stored_or_failing(link.change))
-    return false;
+  if (queue.applied < link.orders) return false;
+  if (entry.record.owes_log) {
+    link.change = update(node, [](Members::Entry& changed) { changed.record.owes_log = false; });
+  }
+  if (!state_.decisions().is_stored_or_failing(link.change)) return false;
   if (entry.stage == MemberStage::kOwing) {
     if (link.has_records && members_.is_any_expected() && inherited_until_ns_ != 0) return false;
     Doubt doubt = link.may_have_missed ? Doubt::kPulledCopies : Doubt::kNone;
@@ -292,10 +333,14 @@ void MemberService::take(NodeId from, const membership::Inherited& page) {
   uint64_t change = 0;
   for (const auto& [node, entry] : members_.all()) {
     if (page.tombstones.empty()) break;
-    update(node, [](Members::Entry& changed) { changed.record.owes_inherited = true; });
+    update(node, [](Members::Entry& changed) {
+      changed.record.owes_log = true;
+      changed.record.log_cursor = 0;
+    });
     if (!entry.is_linked()) continue;
     for (const Tombstone& each : page.tombstones) queues_.add(node, {{.tombstone = each}});
     links_.at(node).orders = queues_.find(node)->end();
+    pending_.insert(node);
   }
   for (const Tombstone& each : page.tombstones) {
     change = removals_.owe(kNoNode, each);
@@ -378,6 +423,7 @@ void MemberService::take(NodeId from, const membership::Goodbye& goodbye) {
 
 void MemberService::take(NodeId from, const membership::Restarting& /*restarting*/) {
   log::info("member_restarting", {{"node", from}});
+  state_.expect_restart(from);
   tell_all(membership::Restarting{from});
 }
 
@@ -401,11 +447,13 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
 // The nodes go on refusing it as a source until it is admitted again, or they join anew.
 // REQUIRES: it is absent and away.
 uint64_t MemberService::remove(NodeId node) {
+  state_.set_known_absentee(node, false);
   members_.erase(node);
   links_.erase(node);
   removed_.insert(node);
   absence_change_ = state_.decisions().erase(DecisionTable::kMembers, decision_key(node));
   removals_.settle_all(node);
+  removals_.set_cursor(node, std::nullopt);
   count_unaccounted();
   events_.on_removed(node);
   return absence_change_;
@@ -431,43 +479,43 @@ void MemberService::step(uint64_t now_ns) {
     clock_lead_ns_ = lead_ns;
     rounds_.want();
   }
+  if (notices_.size() > 0 && now_ns >= notices_ns_) spread_notices();
   if (now_ns >= rounds_.next_deadline_ns()) {
-    rounds_.begin(members_, now_ns, [&](NodeId node, uint64_t round) {
+    const uint64_t began_ns = state_.options().work_clock_ns();
+    rounds_.begin(members_, [&](NodeId node, uint64_t round) {
       links_.at(node).moved_ns = now_ns;
       tell(node, membership::Flush{round});
     });
+    send_mail();
+    rounds_.pace(now_ns, state_.options().work_clock_ns() - began_ns);
   }
-  for (auto& [node, batch] : std::exchange(mail_, {})) {
-    for (const ByteWriter& part : batch.take()) channel_.send(node, Topic::kMembers, part.bytes());
-  }
+  send_mail();
   queues_.send();
 }
 
 uint64_t MemberService::next_deadline_ns() const {
   if (!state_.is_leading()) return kForeverNs;
   if (!mail_.empty() || queues_.has_work()) return 0;
-  const bool waits = !members_.irregular().empty() || !pending_.empty();
-  return std::min(rounds_.next_deadline_ns(), waits ? maintain_ns_ : kForeverNs);
+  const bool waits = members_.is_any_irregular() || !pending_.empty();
+  return std::min({rounds_.next_deadline_ns(), waits ? maintain_ns_ : kForeverNs,
+                   notices_.size() > 0 ? notices_ns_ : kForeverNs});
 }
 
 void MemberService::maintain() {
   const uint64_t now_ns = state_.now_ns();
-  maintain_ns_ = now_ns + kMaintainEveryNs;
-  bool is_any_absent = false;
-  bool is_inherited_owed = false;
-  for (const auto& [node, entry] : members_.all()) {
-    review(node, entry);
-    is_any_absent = is_any_absent || entry.record.is_absent;
-    is_inherited_owed = is_inherited_owed || entry.record.owes_inherited;
-  }
-  if (!is_inherited_owed) removals_.settle_all(kNoNode);
+  const uint64_t pause_ns = members_.all().size() * kPauseNsEach;
+  maintain_ns_ = now_ns + std::max(kMaintainEveryNs, pause_ns);
+  for (const auto& [node, entry] : members_.all()) review(node, entry);
+  removals_.trim_log();
   // Long enough for a late report, and for a member whose silence has not been noticed yet.
   const uint64_t keep_ns = 4 * to_ns(state_.options().lease_ms);
   // A store that is new does not know which nodes are still to come.
-  if (!is_any_absent && !has_all_removals()) {
+  if (members_.absent().empty() && !has_all_removals()) {
     removals_.forget_before(now_ns - std::min(now_ns, keep_ns));
   }
-  if (std::exchange(told_owed_, removals_.owed_count()) != removals_.owed_count()) {
+  if (now_ns >= tell_owed_ns_ && told_owed_ != removals_.owed_count()) {
+    told_owed_ = removals_.owed_count();
+    tell_owed_ns_ = now_ns + 100 * pause_ns;  // it is only for the status
     tell_all(membership::Owed{told_owed_});
   }
   count_unaccounted();
@@ -479,9 +527,6 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
   const DirectoryOptions& options = state_.options();
   if (entry.is_linked()) {
     expel_if_stalled(node, links_.at(node));
-    if (entry.record.owes_inherited && queues_.find(node)->items.empty()) {
-      update(node, [](Members::Entry& changed) { changed.record.owes_inherited = false; });
-    }
   } else if (entry.is_expected()) {
     const bool may_come = state_.is_alive(node) ? away_ns < to_ns(options.loss_timeout_ms)
                                                 : state_.is_in_grace() || state_.nodes_alive() == 0;
@@ -490,7 +535,8 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
     mark_absent(node);
   } else if (!entry.record.is_lost && state_.is_lost(node) && members_.hears_majority()) {
     update(node, [](Members::Entry& changed) { changed.record.is_lost = true; });
-  } else if (!entry.record.is_written_off && removals_.owed().contains(node) &&
+  } else if (!entry.record.is_written_off &&
+             (entry.record.owes_log || removals_.owed().contains(node)) &&
              away_ns / to_ns(1000) >= options.tombstone_retention_s) {
     write_off(node, "it has been absent for tombstone_retention_s");
   }
@@ -517,12 +563,38 @@ void MemberService::count_unaccounted() {
            !entry.record.is_lost && state_.now_ns() - entry.absent_since_ns < loss_ns;
   };
   state_.set_awaits_members(members_.is_any_expected() || members_.is_any_joining() ||
-                            std::ranges::any_of(members_.irregular(), may_return));
+                            std::ranges::any_of(members_.uncharted(), may_return));
+}
+
+// ---- mail ---------------------------------------------------------------------------------------
+
+void MemberService::tell(NodeId node, const membership::ToNode& message) {
+  if (const auto link = links_.find(node); link != links_.end()) tell_notices(node, link->second);
+  mail_[node].add(message);
 }
 
 void MemberService::tell_all(const membership::ToNode& message) {
-  for (const auto& [node, entry] : members_.all()) {
-    if (entry.is_linked()) tell(node, message);
+  if (notices_.size() >= kNoticeBytesMax) spread_notices();
+  write_message(notices_, message);
+}
+
+void MemberService::tell_notices(NodeId node, Link& link) {
+  const auto untold = notices_.bytes().subspan(std::exchange(link.notices_told, notices_.size()));
+  if (!untold.empty() && queues_.find(node) != nullptr) mail_[node].add_encoded(untold);
+}
+
+void MemberService::spread_notices() {
+  for (auto& [node, link] : links_) {
+    tell_notices(node, link);
+    link.notices_told = 0;
+  }
+  notices_.clear();
+  notices_ns_ = state_.now_ns() + links_.size() * kPauseNsEach;
+}
+
+void MemberService::send_mail() {
+  for (auto& [node, batch] : std::exchange(mail_, {})) {
+    for (const ByteWriter& part : batch.take()) channel_.send(node, Topic::kMembers, part.bytes());
   }
 }
 

@@ -3,6 +3,7 @@
 // absent, leave and are forgotten. See docs/internals/leader.md.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -26,7 +27,7 @@ namespace obj::directory {
 // Asks all members for their pending reports, one round at a time. All callers that want a round
 // before it begins share it. Pure.
 //
-// Limits: rounds take at most about a tenth of the directory's time.
+// Limits: rounds take at most about a tenth of the directory's time, beyond kFreeMembers.
 class FlushRounds {
  public:
   // The number of a round that has not begun yet.
@@ -38,14 +39,22 @@ class FlushRounds {
   }
   // Calls send(node, round) for each member that deletes wait for.
   template <class Send>
-  void begin(const Members& members, uint64_t now_ns, Send&& send) {
+  void begin(const Members& members, Send&& send) {
     begun_++;
     for (const auto& [node, entry] : members.all()) {
       if (!entry.is_awaited()) continue;
       awaited_.insert(node);
       send(node, begun_);
     }
-    next_ns_ = now_ns + awaited_.size() * kNsPerNode;
+  }
+  // The round's messages have left, which took `sending_ns`.
+  void pace(uint64_t now_ns, uint64_t sending_ns) {
+    const uint64_t members = awaited_.size();
+    if (members <= kFreeMembers) return;
+    // An answer costs about two messages, since it needs a poll and a step of its own.
+    const uint64_t cost_ns = std::clamp(3 * sending_ns / members, kCostNsMin, kCostNsMax);
+    cost_ns_ = (3 * cost_ns_ + cost_ns) / 4;
+    next_ns_ = now_ns + 10 * cost_ns_ * (members - kFreeMembers);
   }
   void on_flushed(NodeId node, uint64_t round) {
     if (round == begun_) awaited_.erase(node);
@@ -54,8 +63,13 @@ class FlushRounds {
   const std::set<NodeId>& awaited() const { return awaited_; }
 
  private:
-  // Ten times what a message to a node and its answer cost the directory.
-  static constexpr uint64_t kNsPerNode = 20'000;
+  // So many cost about as much as the other messages of the call that wants the round.
+  static constexpr uint64_t kFreeMembers = 8;
+  // Bounds on the cost of one member. A longer time means that the thread was preempted.
+  static constexpr uint64_t kCostNsMin = 2'000;
+  static constexpr uint64_t kCostNsMax = 50'000;
+
+  uint64_t cost_ns_ = kCostNsMin;
 
   uint64_t wanted_ = 0;
   uint64_t begun_ = 0;
@@ -69,6 +83,7 @@ class MemberService : public DirectoryService {
   struct Events {
     // The member's connection has ended with these orders unacknowledged.
     std::function<void(NodeId, const std::deque<OrderQueues::Item>&)> on_unlinked;
+    std::function<void(NodeId)> on_added;
     std::function<void(NodeId)> on_removed;
     // Returns the protocol features of a registered node.
     std::function<uint64_t(NodeId)> features_of;
@@ -100,6 +115,8 @@ class MemberService : public DirectoryService {
   uint64_t absence_change() const { return absence_change_; }
   // Stores the removal for the member, or writes the member off. Returns the store's change.
   uint64_t owe(NodeId node, const Tombstone& tombstone);
+  // The same, in one record, for all members that are away and whose copies are unknown.
+  uint64_t owe_uncharted(const Tombstone& tombstone);
   // Calls owe(), and sends the order if the member is connected. No delete waits for the order.
   void owe_and_order(NodeId node, const Tombstone& tombstone) {
     owe(node, tombstone);
@@ -125,6 +142,10 @@ class MemberService : public DirectoryService {
  private:
   static constexpr size_t kMembersMax = size_t{1} << 16;
   static constexpr uint64_t kMaintainEveryNs = 50'000'000;
+  // Work for all members pauses this long for each, so that a large cluster does it in batches.
+  static constexpr uint64_t kPauseNsEach = 20'000;
+  // Far below kTopicMessageBytesMax, and enough for a thousand notices.
+  static constexpr size_t kNoticeBytesMax = size_t{16} << 10;
   // A flush spreads a greater jump of the cluster's clock to the members that are idle.
   static constexpr uint64_t kClockToleranceNs = 10'000'000;
 
@@ -140,6 +161,7 @@ class MemberService : public DirectoryService {
     uint64_t change = 0;          // of the store that must be durable for its next stage
     uint64_t heard_of = 0;        // the last of the recent removals that needs no repeating
     Version ping = 0;             // that waits for its echo
+    size_t notices_told = 0;      // bytes of notices_
     // For noticing that it makes no progress.
     uint64_t applied = 0;
     uint64_t moved_ns = 0;
@@ -172,14 +194,18 @@ class MemberService : public DirectoryService {
   void unlink(NodeId node);
   uint64_t remove(NodeId node);
   uint64_t write_off(NodeId node, const char* why);
+  uint64_t limit_removals();
   bool advance(NodeId node, Link& link);
   void admit(NodeId node, Link& link);
   void maintain();
   void review(NodeId node, const Members::Entry& entry);
   void expel_if_stalled(NodeId node, Link& link);
   void count_unaccounted();
-  void tell(NodeId node, const membership::ToNode& message) { mail_[node].add(message); }
+  void tell(NodeId node, const membership::ToNode& message);
   void tell_all(const membership::ToNode& message);
+  void tell_notices(NodeId node, Link& link);
+  void spread_notices();
+  void send_mail();
 
   DirectoryState& state_;
   Members& members_;
@@ -192,7 +218,10 @@ class MemberService : public DirectoryService {
   std::set<NodeId> pending_;  // whose links wait for something
   std::set<NodeId> removed_;  // in this epoch, so the nodes still take them for absent
   std::map<NodeId, TopicBatch<membership::ToNode>> mail_;
+  ByteWriter notices_;       // for all members; each gets them before its next mail at the latest
+  uint64_t notices_ns_ = 0;  // when they may be spread
   std::vector<Reply> replies_;
+  bool may_lack_cursors_ = false;  // a member has changed since the last owe_uncharted()
 
   bool owes_round_ = false;    // before the next delete, and no earlier
   uint64_t needed_round_ = 0;  // by the next delete
@@ -202,6 +231,7 @@ class MemberService : public DirectoryService {
   uint64_t inherited_until_ns_ = 0;  // further journals of release 0.1 are waited for
   uint64_t clock_lead_ns_ = 0;       // of the version clock over the monotonic one
   uint64_t told_owed_ = 0;
+  uint64_t tell_owed_ns_ = 0;
   uint64_t maintain_ns_ = 0;
 };
 

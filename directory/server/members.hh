@@ -32,12 +32,14 @@ struct MemberRecord {
   bool is_absent = false;       // deletes do not wait for it, and no node reads from it
   bool is_lost = false;         // while more than half were heard, so it no longer counts
   bool is_written_off = false;  // no removals are stored for it
-  bool owes_inherited = false;  // the removals that journals of release 0.1 kept
+  bool owes_log = false;        // the removals in the shared log, from the number `log_cursor` on
   uint64_t features = 0;        // of kDirectoryProtocol, when it last joined
+  uint64_t log_cursor = 0;
 
   bool is_valid() const { return node != kNoNode; }
   static auto fields(auto& m) {
-    return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_inherited, m.features);
+    return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_log, m.features,
+                    m.log_cursor);
   }
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
@@ -65,6 +67,9 @@ class Members {
     // Deletes wait for it, and it has not listed its copies.
     bool is_joining() const { return is_awaited() && stage < MemberStage::kClearing; }
 
+    // The table does not show all that it holds, or it is not present.
+    bool is_irregular() const { return stage != MemberStage::kPresent || !are_copies_known; }
+
     MemberRecord record;
     MemberStage stage = MemberStage::kAway;
     bool are_copies_known = false;  // it has reported all that it holds, in this epoch
@@ -75,8 +80,19 @@ class Members {
   };
 
   const std::map<NodeId, Entry>& all() const { return entries_; }
-  // The members that are not present, or whose copies are not all known. Deletes check only these.
-  const std::set<NodeId>& irregular() const { return irregular_; }
+  const std::set<NodeId>& absent() const { return absent_; }
+  // The members whose copies are not all known.
+  const std::set<NodeId>& uncharted() const { return uncharted_; }
+  bool is_any_irregular() const {
+    return !absent_.empty() || !uncharted_.empty() || !linked_irregular_.empty();
+  }
+  // The irregular members that a removal of the id must treat one by one. The others either never
+  // held it, or get it from the shared log.
+  std::set<NodeId> concerned_by(const ObjectId& id) const {
+    std::set<NodeId> nodes = linked_irregular_;
+    for (const auto& [node, put] : silent_holders(id)) nodes.insert(node);
+    return nodes;
+  }
   // Returns null if the node is not a member.
   const Entry* find(NodeId node) const {
     const auto found = entries_.find(node);
@@ -106,7 +122,10 @@ class Members {
     if (entry.is_linked() || !entry.record.is_lost) counted_++;
     if (entry.is_expected()) expected_++;
     if (entry.is_joining()) joining_++;
-    if (entry.stage != MemberStage::kPresent || !entry.are_copies_known) irregular_.insert(node);
+    if (entry.record.is_absent) absent_.insert(node);
+    if (!entry.are_copies_known) uncharted_.insert(node);
+    if (entry.is_irregular() && entry.is_linked()) linked_irregular_.insert(node);
+    if (entry.is_irregular() && !entry.held.empty()) holding_.insert(node);
   }
   void erase(NodeId node) {
     const auto entry = entries_.extract(node);
@@ -115,12 +134,14 @@ class Members {
 
   void note_held(NodeId node, const ObjectId& id, Held put) {
     const auto found = entries_.find(node);
-    if (found != entries_.end()) found->second.held[id] = put;
+    if (found == entries_.end()) return;
+    found->second.held[id] = put;
+    if (found->second.is_irregular()) holding_.insert(node);
   }
   // The silent members that held the id, with their puts.
   std::vector<std::pair<NodeId, Held>> silent_holders(const ObjectId& id) const {
     std::vector<std::pair<NodeId, Held>> holders;
-    for (const NodeId node : irregular_) {
+    for (const NodeId node : holding_) {
       const auto& held = find(node)->held;
       if (const auto put = held.find(id); put != held.end())
         holders.emplace_back(node, put->second);
@@ -130,16 +151,7 @@ class Members {
   // The last of those members, or else the first member whose copies are not all known, or kNoNode.
   NodeId likely_holder(const ObjectId& id) const {
     if (const auto holders = silent_holders(id); !holders.empty()) return holders.back().first;
-    const auto unknown = std::ranges::find_if(
-        irregular_, [this](NodeId node) { return !find(node)->are_copies_known; });
-    return unknown == irregular_.end() ? kNoNode : *unknown;
-  }
-  // Whether the member may have a put of the id above that version, which the table does not show.
-  bool may_hold_newer(NodeId node, const ObjectId& id, Version version) const {
-    if (holds_unknown(node)) return true;
-    const auto& held = find(node)->held;
-    const auto found = held.find(id);
-    return found != held.end() && (found->second.put == 0 || found->second.put > version);
+    return uncharted_.empty() ? kNoNode : *uncharted_.begin();
   }
   // The highest version that an exclusive put may supersede on a member. One that has been present
   // since a put was made was not lost with it.
@@ -158,11 +170,16 @@ class Members {
     if (entry.is_linked() || !entry.record.is_lost) counted_--;
     if (entry.is_expected()) expected_--;
     if (entry.is_joining()) joining_--;
-    irregular_.erase(entry.record.node);
+    for (auto* const index : {&absent_, &uncharted_, &linked_irregular_, &holding_}) {
+      index->erase(entry.record.node);
+    }
   }
 
   std::map<NodeId, Entry> entries_;
-  std::set<NodeId> irregular_;
+  std::set<NodeId> absent_;
+  std::set<NodeId> uncharted_;
+  std::set<NodeId> linked_irregular_;
+  std::set<NodeId> holding_;  // the irregular ones that may have something in `held`
   size_t heard_ = 0;
   size_t counted_ = 0;
   size_t expected_ = 0;

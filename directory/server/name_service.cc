@@ -75,13 +75,13 @@ bool NameService::on_message(NodeId from, std::span<const std::byte> message) {
 }
 
 bool NameService::can_flush_for(NodeId node) const {
-  return state_.is_leading() && state_.members().is_present(node) && !state_.rebuilding() &&
-         waiting_.size() < kWaitingMax;
+  return state_.is_leading() && state_.members().is_present(node) &&
+         !state_.holdings().may_miss_any() && waiting_.size() < kWaitingMax;
 }
 
 void NameService::answer(NodeId node, const ListRequest& request, bool has_flushed) {
   ListAnswer reply{.tag = request.tag,
-                   .is_rebuilding = state_.rebuilding(),
+                   .is_rebuilding = state_.holdings().may_miss_any(),
                    .knows_delimiters = true,
                    .has_flushed = has_flushed};
   if (!reply.is_rebuilding) reply.page = page_of(request.query);

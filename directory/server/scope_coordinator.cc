@@ -104,13 +104,13 @@ void ScopeCoordinator::on_connected(const NodeRef& node_ref) {
   send_mail();
 }
 
-void ScopeCoordinator::on_disconnected(NodeId id) {
+void ScopeCoordinator::on_disconnected(NodeId id, uint64_t excused_ns) {
   advance();
   const auto found = nodes_.find(id);
   if (found == nodes_.end() || !found->second.is_connected) return;
   Node& node = found->second;
   node.is_connected = false;
-  node.silent_since_ns = majority_ns_;
+  node.silent_since_ns = majority_ns_ + excused_ns;
   node.heard_until = announced_;
   for (const ScopeId scope : node.used) review_at(scope, awake_ns_);
   for (const ScopeId scope : std::exchange(node.blocked, {})) review_at(scope, awake_ns_);

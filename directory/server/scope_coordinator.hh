@@ -51,7 +51,8 @@ class ScopeCoordinator {
 
   // Sends the ends that the node is owed before it returns.
   void on_connected(const NodeRef& node);
-  void on_disconnected(NodeId id);
+  // The node counts as silent only after `excused_ns`.
+  void on_disconnected(NodeId id, uint64_t excused_ns = 0);
   void on_member_removed(NodeId id);
   // False: the batch is malformed.
   bool on_message(NodeId from, std::span<const std::byte> batch);

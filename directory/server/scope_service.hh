@@ -81,7 +81,7 @@ class ScopeService : public DirectoryService, private ScopeNodes {
     if (coordinator_) coordinator_->on_connected(node);
   }
   void on_disconnected(NodeId node) final {
-    if (coordinator_) coordinator_->on_disconnected(node);
+    if (coordinator_) coordinator_->on_disconnected(node, state_.restart_ns_left(node));
     if (!state_.members().is_member(node)) on_member_removed(node);
   }
   void on_member_removed(NodeId node) final {

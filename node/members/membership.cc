@@ -263,7 +263,10 @@ void Membership::say_goodbye(bool is_leaving) {
 void Membership::announce_restart() {
   is_announcing_ =
       is_welcome() && (directory_.cluster_features() & directory::wire::kFeatureRestarts) != 0;
-  if (is_announcing_) send(membership::Restarting{parts_.self.node});
+  if (!is_announcing_) return;
+  // Behind the reports, since the leader answers for this node's objects during the restart.
+  const membership::ToLeader restarting = membership::Restarting{parts_.self.node};
+  directory_.send_after_reports(directory::Topic::kMembers, encode_message(restarting).bytes());
 }
 
 void Membership::take(const membership::Restarting& restarting) {

@@ -148,11 +148,17 @@ class ModelReplica {
     ASSERT_TRUE(!leaving_ ||
                 leaving_->location == copies_.at(leaving_->location.node.node).location);
     leaving_.reset();
-    ASSERT_EQ(copies_.size(), expected.size());
+    ASSERT_GE(copies_.size(), std::min<size_t>(expected.size(), kCopiesShownMax));
     for (const auto& [node, entry] : expected) {
-      ASSERT_TRUE(copies_.contains(node));
-      EXPECT_EQ(copies_.at(node).location, (Location{entry.node, entry.copy}));
-      EXPECT_EQ(copies_.at(node).shape, entry.shape);
+      if (entry.copy.role == CopyRole::kPrimary) {
+        ASSERT_TRUE(copies_.contains(node));
+      }
+    }
+    for (const auto& [node, change] : copies_) {
+      ASSERT_TRUE(expected.contains(node));
+      const DirectoryModel::Entry& entry = expected.at(node);
+      EXPECT_EQ(change.location, (Location{entry.node, entry.copy}));
+      EXPECT_EQ(change.shape, entry.shape);
     }
   }
 

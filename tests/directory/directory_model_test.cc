@@ -17,26 +17,28 @@
 namespace obj::directory::directory_model_test {
 namespace {
 
-constexpr uint32_t kNodes = 5;
-constexpr uint32_t kIds = 6;
 constexpr uint32_t kSubscribers = 3;
 constexpr PeerId kFirstSubscriber = 1'000'000;
 
 class RandomWalk {
  public:
-  explicit RandomWalk(uint64_t seed) : random_(seed) {
-    for (NodeId id = 1; id <= kNodes; id++) {
+  // In a crowd, many nodes read one object, so that it has spare copies.
+  RandomWalk(uint64_t seed, bool is_crowd)
+      : random_(seed), is_crowd_(is_crowd), node_count_(is_crowd ? 24 : 5), ids_(is_crowd ? 1 : 6) {
+    for (NodeId id = 1; id <= node_count_; id++) {
       nodes_[id].ref = {id, 1};
       connect(nodes_[id]);
     }
   }
 
   void step() {
-    Node& node = nodes_[below32(kNodes) + 1];
+    Node& node = nodes_[below32(node_count_) + 1];
     switch (below(16)) {
       case 0: subscribe(); break;
       case 1: unsubscribe(); break;
-      case 2: free(); break;
+      case 2:
+        if (!is_crowd_ || below(16) == 0) free();
+        break;
       case 3: reconnect(node); break;
       case 4:
         if (below(4) == 0) restart(node);
@@ -59,7 +61,7 @@ class RandomWalk {
     take_events();
     check_answers();
     uint32_t needed = 0;
-    for (uint64_t id = 0; id < kIds; id++) {
+    for (uint64_t id = 0; id < ids_; id++) {
       bool watched = false;
       for (auto& [peer, replicas] : replicas_) {
         const auto replica = replicas.find(id_of(id));
@@ -83,7 +85,7 @@ class RandomWalk {
   };
 
   uint64_t below(uint64_t limit) { return random_() % limit; }
-  ObjectId any_id() { return id_of(below(kIds)); }
+  ObjectId any_id() { return id_of(below(ids_)); }
 
   void connect(Node& node) {
     node.peer = next_peer_++;
@@ -110,7 +112,11 @@ class RandomWalk {
 
   void restart(Node& node) {
     model_.kill(node.ref.node);
-    node.held.clear();
+    if (below(2) == 0) {
+      node.held.clear();
+    } else {
+      directory_.state.expect_restart(node.ref.node);
+    }
     node.orders.clear();
     node.ref.incarnation++;
     const PeerId before = node.peer;
@@ -129,7 +135,7 @@ class RandomWalk {
     }
     model_.kill(node.ref.node);
     check_answers();
-    for (uint64_t left = below(3); left > 0; left--) free();
+    for (uint64_t left = is_crowd_ ? 0 : below(3); left > 0; left--) free();
     // It was frozen only, and comes back with all that it has.
     node.orders.clear();
     directory_.state.peer_gone(node.peer);
@@ -155,7 +161,9 @@ class RandomWalk {
         node.held.erase(known);
         return;
       case 1: return acquire(node, id);  // another generation, the removal coalesced away
-      case 2: known->second.copy.role = CopyRole::kPrimary; return send(node, known->second);
+      case 2:
+        if (!is_crowd_ || below(8) == 0) known->second.copy.role = CopyRole::kPrimary;
+        return send(node, known->second);
       case 3: return send(node, known->second);  // a repeat
       default: known->second.copy.state = CopyState::kSealed; return send(node, known->second);
     }
@@ -171,10 +179,12 @@ class RandomWalk {
     shape.data_bytes = shape.origin % 1000;
     shape.version = ++version_;
     puts_[id].push_back(version_);
-    if (!shown.empty() && below(4) != 0) shape = shown.begin()->second.shape;
+    const bool is_pull = !shown.empty() && below(is_crowd_ ? 32 : 4) != 0;
+    if (is_pull) shape = shown.begin()->second.shape;
     node.held[id] =
         held(id, shape,
              copy_of(slot, generation, below(2) == 0 ? CopyState::kPartial : CopyState::kSealed));
+    if (is_pull && is_crowd_) node.held[id].copy.role = CopyRole::kSecondary;
     send(node, node.held[id]);
   }
 
@@ -252,7 +262,7 @@ class RandomWalk {
   }
 
   void check_answers() {
-    for (uint64_t id = 0; id < kIds; id++) {
+    for (uint64_t id = 0; id < ids_; id++) {
       const Answer answer = directory_.lookup(id);
       const auto expected = model_.shown(id_of(id));
       ASSERT_EQ(answer.copies_known, expected.size()) << "id " << id;
@@ -267,6 +277,9 @@ class RandomWalk {
   }
 
   std::mt19937_64 random_;
+  const bool is_crowd_;
+  const uint32_t node_count_;
+  const uint32_t ids_;
   TestDirectory directory_;
   DirectoryModel model_;
   std::map<NodeId, Node> nodes_;
@@ -283,7 +296,7 @@ TEST(DirectoryModel, equals_the_state_after_any_commands) {
   for (int walk = 0; walk < 100 && !testing::Test::HasFailure(); walk++) {
     const uint64_t seed = seeds();
     SCOPED_TRACE("walk seed " + std::to_string(seed));
-    RandomWalk random_walk(seed);
+    RandomWalk random_walk(seed, walk % 3 == 0);
     for (int step = 0; step < 400 && !testing::Test::HasFailure(); step++) {
       random_walk.step();
       if (step % 20 == 0) random_walk.check_all();

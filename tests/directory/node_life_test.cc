@@ -121,6 +121,43 @@ TEST(NodeLife, two_incarnations_never_show_together) {
   EXPECT_EQ(directory.lookup(5).copies_known, 1u);
 }
 
+TEST(NodeLife, successor_of_an_announced_restart_inherits_the_copies) {
+  TestDirectory directory;
+  directory.join(7, {sealed(1, 1), sealed(2, 2), sealed(3, 3)});
+  directory.subscribe(100, 1);
+  directory.take_told();
+  directory.state.expect_restart(7);
+  directory.state.peer_gone(7);
+  directory.wait_ms(20'000);
+  directory.enroll(8, 7, 2);
+  directory.begin_inventory(8);
+  EXPECT_EQ(directory.holders(2), std::vector<NodeId>{7});
+  // A successor that has lost the table may have another put in the same slot and generation.
+  EXPECT_EQ(directory.report(8, {sealed(1, 1), sealed(2, 2, 1, kLaterShape)}).refused, 0U);
+  directory.end_inventory(8);
+  directory.settle();
+  Told moved = changed(100, 7, sealed(1, 1));
+  moved.change.location.node.incarnation = 2;
+  EXPECT_EQ(directory.take_told(), std::vector{moved});
+  EXPECT_EQ(directory.lookup(2).shape, kLaterShape);
+  EXPECT_EQ(directory.lookup(3).status, LookupStatus::kUnknown);
+}
+
+TEST(NodeLife, announced_restart_holds_the_loss_timer_within_its_bound) {
+  TestDirectory directory;
+  directory.join(1);
+  directory.join(7, {sealed(1)});
+  directory.state.expect_restart(7);
+  directory.wait_ms(29'000, {1});
+  EXPECT_EQ(directory.holders(1), std::vector<NodeId>{7});
+  EXPECT_EQ(directory.take_expelled(), std::vector<PeerId>{7});
+  directory.wait_ms(2'000, {1});
+  EXPECT_TRUE(directory.holders(1).empty());
+  EXPECT_FALSE(directory.state.is_lost(7));
+  directory.wait_ms(9'000, {1});
+  EXPECT_TRUE(directory.state.is_lost(7));
+}
+
 TEST(NodeLife, any_message_renews_the_lease) {
   TestDirectory directory;
   directory.join(1, {sealed(5)});

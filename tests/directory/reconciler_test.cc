@@ -128,6 +128,35 @@ TEST_F(ReconcilerTest, a_put_is_answered_when_all_its_nodes_have_confirmed) {
   EXPECT_EQ(reconciler_.jobs(), 0u);
 }
 
+TEST_F(ReconcilerTest, a_large_cluster_finds_its_one_node_with_room_or_in_another_domain) {
+  for (NodeId node = 1; node <= 500; node++) join(node, room(0, "a"));
+  join(333, room(1000, "a"));
+  add(1, 2, {1});
+  ask(1, 1);
+  EXPECT_EQ(ordered(1, Action::kKeepForPut), (Nodes{1, 333}));
+  for (NodeId node = 1; node <= 500; node++) join(node, room(1000, "a"));
+  join(444, room(200, "b"));
+  add(2, 2, {1});
+  ask(1, 2);
+  EXPECT_EQ(ordered(2, Action::kKeepForPut), (Nodes{1, 444}));
+}
+
+TEST_F(ReconcilerTest, a_large_cluster_spreads_its_replicas_and_a_step_keeps_to_its_time) {
+  for (NodeId node = 1; node <= 500; node++) join(node, room(1000));
+  for (NodeId node = 2; node <= 250; node++) die(node);
+  for (uint32_t number = 1; number <= 100; number++) {
+    add(number, 2, {1});
+    reconciler_.on_message(1, Request{id_of(number), kOrigin, Purpose::kPut, false});
+  }
+  reconciler_.step(now_ns_, [] { return true; });
+  EXPECT_LT(orders_.size(), 20U);
+  run_ms(0);
+  Nodes holders;
+  for (const auto& [key, order] : orders_) holders.insert(key.second);
+  EXPECT_GT(holders.size(), 95U);
+  EXPECT_GT(*holders.upper_bound(1), 250U);
+}
+
 TEST_F(ReconcilerTest, a_request_may_overtake_its_report) {
   join_all(2);
   ask(1, 1);

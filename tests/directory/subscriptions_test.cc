@@ -47,6 +47,23 @@ TEST(Subscriptions, late_subscriber_gets_the_current_state) {
   EXPECT_EQ(nodes.size(), 20u);
 }
 
+TEST(Subscriptions, subscriber_hears_of_eight_copies_and_of_another_when_one_goes) {
+  TestDirectory directory;
+  directory.join(1, {sealed(1)});
+  directory.subscribe(100, 1);
+  for (PeerId reader = 2; reader <= 30; reader++) directory.join(reader, {pulled(1)});
+  EXPECT_EQ(directory.take_told().size(), kCopiesShownMax);
+  EXPECT_EQ(directory.lookup(1).copies_known, 30U);
+  directory.report(30, {gone(1)});
+  EXPECT_TRUE(directory.take_told().empty());
+  directory.report(2, {gone(1)});
+  EXPECT_EQ(directory.take_told(),
+            (std::vector{added(100, 9, pulled(1)), lost(100, 2, pulled(1))}));
+  directory.subscribe(101, 1);
+  EXPECT_EQ(directory.take_told().size(), kCopiesShownMax);
+  EXPECT_EQ(directory.free(1), 28U);
+}
+
 TEST(Subscriptions, every_subscriber_hears_and_others_do_not) {
   TestDirectory directory;
   directory.join(1);

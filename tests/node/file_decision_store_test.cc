@@ -80,7 +80,7 @@ TEST_F(DecisionFile, of_release_0_2_keeps_its_members_and_what_they_owe) {
   directory::Removals removals(decisions, 1);
   removals.on_epoch();
   ASSERT_EQ(removals.owed_count(), 1U);
-  EXPECT_EQ(removals.owed().at(2).begin()->second,
+  EXPECT_EQ(removals.owed().at(2).begin()->second.tombstone,
             directory::Tombstone::of_put(object_id_from_name("held"), 1798578412671553538));
 }
 

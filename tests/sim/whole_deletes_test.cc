@@ -497,6 +497,41 @@ TEST_F(Deletes, store_only_what_an_absent_member_held) {
   EXPECT_EQ(stored_removals(), 2U);
 }
 
+TEST_F(Deletes, are_stored_once_for_all_members_whose_copies_are_unknown) {
+  start_and_settle({1, 2, 3});
+  for (const uint32_t holder : {2U, 3U}) {
+    put_and_spill(holder, holder, 11);
+    put_and_spill(holder, 10 + holder, 22);
+  }
+  cluster.kill_node(2);
+  cluster.run_ms(12'000);
+  cluster.kill_node(3);
+  restart_directory();
+  cluster.run_ms(6000);
+  ASSERT_TRUE(erase(1, 2) && erase(1, 3));
+  EXPECT_EQ(stored_removals(), 2U);
+
+  // Node 2 returns and dies again, so it owes only the later part of the log.
+  restart_directory();
+  start_and_settle({2});
+  EXPECT_EQ(read(2, 2), 0U);
+  EXPECT_EQ(read(2, 12), 22U);
+  cluster.kill_node(2);
+  restart_directory();
+  cluster.run_ms(6000);
+  ASSERT_TRUE(erase(1, 12));
+  EXPECT_EQ(stored_removals(), 3U);
+  restart_directory();
+  start_and_settle({3});
+  EXPECT_EQ(read(3, 3), 0U);
+  EXPECT_EQ(read(3, 13), 22U);
+  cluster.run_ms(200);
+  EXPECT_EQ(stored_removals(), 1U);
+  start_and_settle({2});
+  EXPECT_EQ(read(2, 12), 0U);
+  EXPECT_EQ(stored_removals(), 0U);
+}
+
 TEST_F(Deletes, go_on_beyond_the_limit_of_a_member_whose_copies_are_unknown) {
   delete_while_the_holder_is_dead();
   directory_options.tombstones_max = 10;

@@ -168,7 +168,8 @@ std::string bytes_of(const Record& record) {
 
 TEST(LimitMessages, golden) {
   using namespace std::string_literals;
-  EXPECT_EQ(bytes_of(directory::RoomNotice{Pressure::kFull}), "\1\0\2"s);
+  EXPECT_EQ(bytes_of(directory::RoomNotice{Pressure::kFull, 3, 4}),
+            "\16\0\2\1\3\0\0\0\0\0\0\0\4\0\0\0"s);
   const std::string cursor = "\17\0"s + std::string(15, '\0');
   EXPECT_EQ(bytes_of(ListQuery{.delimiter = "/"}), "\32\0\0"s + cursor + "\1\0\0\0\0\1\0/"s);
 }

@@ -323,6 +323,20 @@ TEST_F(WholeLosses, the_leader_tells_its_figures_and_lists_no_node_that_has_left
   EXPECT_EQ(list({.after = 1, .alive_min = 1}), (std::vector{2U, 4U}));
 }
 
+TEST_F(WholeLosses, a_returning_member_holds_up_only_the_ids_that_it_held) {
+  put(2, 1, kept());
+  cluster.kill_node(2);
+  cluster.start_node(2).objects.directory().hold_inventory(true);
+  cluster.run_ms(500);
+  ASSERT_TRUE(cluster.directory_state().rebuilding());
+  const std::array ids{whole_id(1), whole_id(2)};
+  std::array<directory::Answer, 2> answers;
+  cluster.directory_state().lookup(ids, answers);
+  EXPECT_EQ(answers[0].status, directory::LookupStatus::kRetry);
+  EXPECT_EQ(answers[1].status, directory::LookupStatus::kUnknown);
+  EXPECT_EQ(await(1, start_get(1, 2, 500, kIfExists)).completion.outcome, Outcome::kNotFound);
+}
+
 TEST_F(WholeLosses, a_loss_outlasts_the_directory_until_a_delete_or_a_new_put_ends_it) {
   put(2, 1, {.retention = Retention::kKeep, .name = "one"});
   for (const uint32_t id : {2U, 3U}) put(2, id, kept());

@@ -317,7 +317,7 @@ class RandomRun {
     const auto& owed = site_.cluster.directory_state(index).removals().owed();
     if (owed.empty()) return std::nullopt;
     uint32_t name = 0;
-    std::memcpy(&name, owed.begin()->second.begin()->second.id.bytes.data(), sizeof name);
+    std::memcpy(&name, owed.begin()->second.begin()->second.tombstone.id.bytes.data(), sizeof name);
     site_.note("node " + std::to_string(owed.begin()->first) + " still owes a removal");
     return name;
   }

@@ -13,8 +13,9 @@ namespace {
 
 using directory::kNoNode;
 
-// Jobs of one step(): about a millisecond.
+// Jobs of one step(), and between two looks at the time.
 constexpr size_t kJobsAtOnce = 1024;
+constexpr size_t kJobsUntimed = 4;
 // An unfinished job is examined this often. Each parked job adds to the period, so that millions
 // take a few percent of the directory's time.
 constexpr uint64_t kRecheckNs = 100'000'000;
@@ -30,6 +31,9 @@ constexpr uint64_t kTakeBackNs = 5'000'000'000;
 // A host that takes longer for a guest is the last choice for kRefusalNs.
 constexpr uint64_t kSlowHostNs = 500'000'000;
 constexpr uint64_t kSummaryEveryNs = 250'000'000;
+// Each full group of members adds to that pause.
+constexpr uint64_t kSummaryGroup = 64;
+constexpr uint64_t kSummaryGroupNs = 10'000'000;
 
 }  // namespace
 
@@ -41,10 +45,15 @@ void Reconciler::on_message(NodeId from, const ToDirectory& message) {
 
 void Reconciler::take(NodeId from, const NodeState& state) {
   Member& member = members_[from];
+  const bool is_moving = !member.is_connected || state.domain != member.state.domain ||
+                         state.is_draining != member.state.is_draining ||
+                         state.has_storage != member.state.has_storage;
+  if (is_moving) placement_.remove(from);
   member.state = state;
   member.vacancy.reset();
   if (!state.is_draining) member.heirs.clear();
   if (!std::exchange(member.is_connected, true)) untold_.push_back(from);
+  if (is_moving) placement_.add(from);
 }
 
 void Reconciler::take(NodeId from, const Request& request) {
@@ -100,13 +109,22 @@ void Reconciler::take(NodeId from, const ListMembers&) {
 void Reconciler::on_node_down(NodeId node) {
   const auto down = members_.find(node);
   if (down == members_.end() || !down->second.is_connected) return;
-  std::erase_if(members_, [&](const auto& each) {
-    return !each.second.is_connected && host_.is_lost(each.first);
-  });
-  down->second.is_connected = false;
-  for (auto& [other, member] : members_) {
-    if (member.heirs.erase(node) > 0 && member.is_connected) host_.send(other, HeirLost{});
+  for (; !down_.empty(); down_.pop_front()) {
+    const auto oldest = members_.find(down_.front());
+    if (oldest == members_.end() || oldest->second.is_connected) continue;
+    if (!host_.is_lost(oldest->first)) break;
+    members_.erase(oldest);
   }
+  placement_.remove(node);
+  down->second.is_connected = false;
+  down_.push_back(node);
+  std::erase_if(with_heirs_, [&](NodeId other) {
+    const auto found = members_.find(other);
+    if (found == members_.end()) return true;
+    Member& member = found->second;
+    if (member.heirs.erase(node) > 0 && member.is_connected) host_.send(other, HeirLost{});
+    return member.heirs.empty();
+  });
   for (const Due& due : waiting_) {
     const auto found = jobs_.find(due.id);
     if (found != jobs_.end()) make_ready(found->second);
@@ -135,6 +153,7 @@ void Reconciler::on_all_nodes_down() {
     job.refusals.clear();
     make_ready(job);
   }
+  for (const auto& [node, member] : members_) placement_.remove(node);
   members_.clear();
 }
 
@@ -171,10 +190,11 @@ void Reconciler::make_ready(Job& job) {
   if (enter(job, kReady)) ready_.push_back(job.id);
 }
 
-void Reconciler::step(uint64_t now_ns) {
+void Reconciler::step(uint64_t now_ns, const std::function<bool()>& is_time_over) {
   now_ns_ = now_ns;
-  size_t jobs = 0;
-  while (jobs < kJobsAtOnce && run_next()) jobs++;
+  for (size_t jobs = 1; jobs <= kJobsAtOnce && run_next(); jobs++) {
+    if (jobs % kJobsUntimed == 0 && is_time_over && is_time_over()) break;
+  }
   tell_summary();
 }
 
@@ -372,6 +392,11 @@ void Reconciler::answer_strangers(Job& job, const std::optional<PutView>& put) {
          });
 }
 
+void Reconciler::add_heir(NodeId node, NodeId heir) {
+  members_[node].heirs.insert(heir);
+  with_heirs_.insert(node);
+}
+
 void Reconciler::answer_secondaries(Job& job, const PutView& put) {
   if (job.waiters.empty()) return;
   const auto holder =
@@ -379,7 +404,7 @@ void Reconciler::answer_secondaries(Job& job, const PutView& put) {
   if (holder == put.primaries.end()) return;
   answer(job, {.id = job.id}, [&](const Waiter& waiter) {
     if (waiter.request.purpose != Purpose::kDrainSecondary) return false;
-    members_[waiter.node].heirs.insert(*holder);
+    add_heir(waiter.node, *holder);
     return true;
   });
 }
@@ -407,7 +432,7 @@ void Reconciler::secure(Job& job, const PutView& put, const Waiter& waiter) {
   if (job.terms.must_store && std::ranges::none_of(job.orders, stores)) drop_orders(job);
 
   const uint32_t replicas = std::max<uint32_t>(put.replicas, request.replicas);
-  const size_t takers = count_takers(members_, put.is_durable);
+  const size_t takers = placement_.count_takers(put.is_durable);
   const bool needs_all = waiter.is_put() || host_.is_rebuilding();
   const size_t wanted = needs_all ? replicas : std::clamp<size_t>(takers, 1, replicas);
   Constraints constraints = constraints_for(job, put);
@@ -422,7 +447,9 @@ void Reconciler::secure(Job& job, const PutView& put, const Waiter& waiter) {
                            [&](const SentOrder& order) { return is_confirmed(order, put); }))
     return;
   const std::vector<NodeId> holders = ordered_nodes(job);
-  if (!waiter.is_put()) members_[waiter.node].heirs.insert(holders.begin(), holders.end());
+  for (const NodeId holder : holders) {
+    if (!waiter.is_put()) add_heir(waiter.node, holder);
+  }
   finish(job, {.id = job.id,
                .wanted = replicas,
                .possible = static_cast<uint32_t>(holders.size()),
@@ -443,8 +470,8 @@ void Reconciler::renew_orders(Job& job, Action action) {
 
 void Reconciler::tell_shortage(Job& job, const Constraints& constraints, const Waiter& waiter,
                                size_t wanted) {
-  if (count_takers(members_, constraints.put.is_durable) >= wanted &&
-      may_find_room(members_, constraints)) {
+  if (placement_.count_takers(constraints.put.is_durable) >= wanted &&
+      placement_.may_find_room(constraints)) {
     job.blocked_since_ns = kForeverNs;
     return;
   }
@@ -472,9 +499,9 @@ Answer Reconciler::name_shortage(const Job& job, const Constraints& constraints,
                   .possible = static_cast<uint32_t>(possible),
                   .node = node};
   };
-  const size_t takers = count_takers(members_, false);
+  const size_t takers = placement_.count_takers(false);
   if (takers < wanted) return shortage(AnswerCode::kTooFewNodes, takers);
-  const size_t with_storage = count_takers(members_, true);
+  const size_t with_storage = placement_.count_takers(true);
   if (job.terms.must_store && with_storage < (constraints.put.is_durable ? wanted : 1)) {
     return shortage(AnswerCode::kTooFewWithStorage, with_storage);
   }
@@ -528,7 +555,7 @@ void Reconciler::decline_misplaced(Job& job, const std::optional<PutView>& put) 
 void Reconciler::decline(Job& job, const Waiter& waiter) {
   const bool is_served = job.served == waiter.number;
   host_.send(waiter.node,
-             Declined{job.id, waiter.request.origin, best_vacancy(members_, waiter.node, now_ns_),
+             Declined{job.id, waiter.request.origin, placement_.best_vacancy(waiter.node, now_ns_),
                       is_served && refuser(job, Reply::kFailed) != kNoNode});
   std::erase_if(job.waiters, [&](const Waiter& each) { return each.number == waiter.number; });
   if (is_served) drop_orders(job);
@@ -596,7 +623,7 @@ bool Reconciler::order_keepers(Job& job, const PutView& put, NodeId giver, const
   }
   if (constraints.chosen.size() + 1 != put.replicas)
     return constraints.chosen.size() == put.replicas;
-  const std::optional<Host> host = choose_host(members_, constraints, giver, guest, now_ns_);
+  const std::optional<Host> host = placement_.choose_host(constraints, giver, guest, now_ns_);
   if (!host) return false;
   if (host->is_crowded) {
     if (enter(job, kCrowded)) crowded_.push_back(job.id);
@@ -701,7 +728,7 @@ void Reconciler::place(Job& job, Constraints& constraints, size_t wanted, Action
       constraints.storing =
           put.is_durable || constraints.chosen.empty() ? Storing::kRequired : Storing::kPreferred;
     }
-    const auto target = choose_target(members_, constraints);
+    const auto target = placement_.choose_target(constraints);
     if (!target) return;
     const NodeId node = target->node;
     const bool is_new = !has(put.primaries, node) && !has(put.rivals, node);
@@ -794,13 +821,15 @@ void Reconciler::tell_summary() {
   summary_.is_partial = host_.is_rebuilding();
   const bool is_news = summary_ != told_ && now_ns_ >= tell_at_ns_;
   if (!is_news && untold_.empty()) return;
+  // A newcomer hastens the news for all, but in a large cluster not by more than kSummaryEveryNs.
+  if (summary_ != told_ && now_ns_ + kSummaryEveryNs < tell_at_ns_) return;
   if (summary_ == Summary{} && (!ready_.empty() || host_.is_sweeping())) {
     tell_at_ns_ = now_ns_ + kRecheckNs;
     return;
   }
   if (summary_ != told_) {
     told_ = summary_;
-    tell_at_ns_ = now_ns_ + kSummaryEveryNs;
+    tell_at_ns_ = now_ns_ + kSummaryEveryNs + members_.size() / kSummaryGroup * kSummaryGroupNs;
     untold_.clear();
     for (const auto& [node, member] : members_) untold_.push_back(node);
   }

@@ -9,7 +9,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
+#include <set>
 #include <unordered_map>
 #include <vector>
 
@@ -53,7 +55,8 @@ class Reconciler {
   static constexpr size_t kBackgroundMax = 256;
   static constexpr uint64_t kBackgroundBytesMax = uint64_t{128} << 20;
 
-  Reconciler(ReconcilerHost& host, uint64_t seed) : host_(host), jobs_(16, SeededIdHash{seed}) {}
+  Reconciler(ReconcilerHost& host, uint64_t seed)
+      : host_(host), placement_(members_, seed), jobs_(16, SeededIdHash{seed}) {}
 
   void on_message(NodeId from, const ToDirectory& message);
   // The node's connection has ended, and with it its requests and orders.
@@ -65,7 +68,8 @@ class Reconciler {
   void on_copies_changed(const ObjectId& id, NodeId departed);
   void on_deleted(const ObjectId& id);
 
-  void step(uint64_t now_ns);
+  // It stops early when `is_time_over` is given and returns true.
+  void step(uint64_t now_ns, const std::function<bool()>& is_time_over = {});
   uint64_t next_step_ns() const;
 
   const Summary& summary() const { return summary_; }
@@ -173,6 +177,7 @@ class Reconciler {
   static bool is_confirmed(const SentOrder& order, const PutView& put);
   static bool can_serve(const Waiter& waiter, const PutView& put);
   void answer_strangers(Job& job, const std::optional<PutView>& put);
+  void add_heir(NodeId node, NodeId heir);
   void answer_secondaries(Job& job, const PutView& put);
   void secure(Job& job, const PutView& put, const Waiter& waiter);
   void renew_orders(Job& job, Action action);
@@ -217,6 +222,9 @@ class Reconciler {
   uint64_t now_ns_ = 0;
   uint64_t last_number_ = 0;
   Members members_;
+  ReplicaPlacement placement_;
+  std::deque<NodeId> down_;      // in the order of their disconnects; some have returned
+  std::set<NodeId> with_heirs_;  // or that had some
   std::unordered_map<ObjectId, Job, SeededIdHash> jobs_;
   std::deque<ObjectId> ready_;
   std::deque<ObjectId> backlog_;  // wait for room among the background jobs

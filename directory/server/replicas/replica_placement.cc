@@ -3,6 +3,8 @@
 
 #include <tuple>
 
+#include "base/containers/seeded_id_hash.hh"
+
 namespace obj::replication {
 namespace {
 
@@ -55,24 +57,28 @@ bool is_crowded(const Member& member, const Vacancy& vacancy, const Guest& guest
          capped(member.promised_bytes) + capped(guest.bytes) > capped(room_bytes);
 }
 
-}  // namespace
+using Nodes = std::span<const Members::value_type* const>;
 
-std::optional<Target> choose_target(const Members& members, const Constraints& constraints) {
+// Of equally good nodes, the one with the lowest number wins.
+std::optional<Target> best_target(const Members& members, Nodes nodes,
+                                  const Constraints& constraints) {
   const PutView& put = constraints.put;
   std::optional<Target> best;
-  std::tuple<bool, bool, bool, bool, bool, bool, int64_t> best_merit;
-  for (const auto& [node, member] : members) {
+  std::tuple<bool, bool, bool, bool, bool, bool, int64_t, NodeId> best_merit;
+  for (const auto* const each : nodes) {
+    const auto& [node, member] = *each;
     if (!is_candidate(node, member, constraints)) continue;
     const bool is_primary = has(put.primaries, node) || has(put.rivals, node);
     const bool is_there = is_primary || put.is_at(node);
     const uint64_t promised = member.promised_bytes;
     if (!is_there && !has_room(member.state, constraints, promised, constraints.may_drop)) continue;
     const bool fits = is_there || has_room(member.state, constraints, promised, false);
-    const std::tuple merit(is_primary, !has(constraints.last_resort, node),
-                           constraints.storing != Storing::kAny && member.state.has_storage,
-                           is_new_domain(members, member, constraints), fits, is_there,
-                           is_primary ? rank_of(node, put.origin)
-                                      : capped(member.state.free_bytes) - capped(promised));
+    const std::tuple merit(
+        is_primary, !has(constraints.last_resort, node),
+        constraints.storing != Storing::kAny && member.state.has_storage,
+        is_new_domain(members, member, constraints), fits, is_there,
+        is_primary ? rank_of(node, put.origin) : capped(member.state.free_bytes) - capped(promised),
+        ~node);
     if (best && merit <= best_merit) continue;
     best = Target{node, !fits};
     best_merit = merit;
@@ -80,19 +86,13 @@ std::optional<Target> choose_target(const Members& members, const Constraints& c
   return best;
 }
 
-bool may_find_room(const Members& members, const Constraints& constraints) {
-  return std::ranges::any_of(members, [&](const auto& each) {
-    return is_candidate(each.first, each.second, constraints) &&
-           has_room(each.second.state, constraints, 0, constraints.may_drop);
-  });
-}
-
-std::optional<Host> choose_host(const Members& members, const Constraints& constraints,
-                                NodeId giver, const Guest& guest, uint64_t now_ns) {
+std::optional<Host> best_host(const Members& members, Nodes nodes, const Constraints& constraints,
+                              NodeId giver, const Guest& guest, uint64_t now_ns) {
   const bool needs_domain = is_new_domain(members, members.at(giver), constraints);
   std::optional<Host> best;
-  std::tuple<bool, Fit, bool, bool, int64_t> best_merit;
-  for (const auto& [node, member] : members) {
+  std::tuple<bool, Fit, bool, bool, int64_t, NodeId> best_merit;
+  for (const auto* const each : nodes) {
+    const auto& [node, member] = *each;
     if (!is_candidate(node, member, constraints) || has(constraints.put.primaries, node)) continue;
     const Vacancy vacancy = vacancy_of(member, now_ns);
     const Fit fit = fit_of(vacancy, guest);
@@ -103,7 +103,8 @@ std::optional<Host> choose_host(const Members& members, const Constraints& const
     const std::tuple merit(now_ns >= member.slow_until_ns, fit, is_free && !must_wait,
                            constraints.put.is_at(node),
                            is_free ? capped(vacancy.free_bytes) - capped(member.promised_bytes)
-                                   : capped(victim_age_ns(vacancy, guest)));
+                                   : capped(victim_age_ns(vacancy, guest)),
+                           ~node);
     if (best && merit <= best_merit) continue;
     best = Host{node, must_wait};
     best_merit = merit;
@@ -111,18 +112,109 @@ std::optional<Host> choose_host(const Members& members, const Constraints& const
   return best;
 }
 
-Vacancy best_vacancy(const Members& members, NodeId giver, uint64_t now_ns) {
-  Vacancy best;
-  for (const auto& [node, member] : members) {
-    if (node != giver) best = best_of(best, vacancy_of(member, now_ns));
+}  // namespace
+
+void ReplicaPlacement::add(NodeId node) {
+  const auto member = members_.find(node);
+  if (!member->second.takes_copies()) return;
+  const NodeState& state = member->second.state;
+  places_[node] = takers_.size();
+  takers_.push_back(&*member);
+  if (state.has_storage) with_storage_++;
+  if (!state.domain.empty()) domains_[state.domain]++;
+}
+
+void ReplicaPlacement::remove(NodeId node) {
+  const auto place = places_.find(node);
+  if (place == places_.end()) return;
+  const NodeState& state = takers_[place->second]->second.state;
+  if (state.has_storage) with_storage_--;
+  if (!state.domain.empty() && --domains_.at(state.domain) == 0) domains_.erase(state.domain);
+  takers_[place->second] = takers_.back();
+  places_.at(takers_.back()->first) = place->second;
+  takers_.pop_back();
+  places_.erase(place);
+}
+
+// The nodes that have the object already are always in it.
+ReplicaPlacement::Candidates ReplicaPlacement::draw_sample(const PutView& put) {
+  Candidates sample;
+  const auto add_takers = [&](const auto& nodes) {
+    for (const NodeId node : nodes) {
+      const auto place = places_.find(node);
+      if (place != places_.end()) sample.push_back(takers_[place->second]);
+    }
+  };
+  add_takers(put.primaries);
+  add_takers(put.secondaries);
+  add_takers(put.rivals);
+  add_takers(winners_);
+  for (size_t count = 0; count < kSampled; count++) {
+    sample.push_back(takers_[spread_bits(++draws_) % takers_.size()]);
   }
+  return sample;
+}
+
+// A sample would seldom meet the one empty node of a full cluster. So there is also a full scan
+// whenever the samples have cost as much as one.
+template <class Choose, class Suffices>
+auto ReplicaPlacement::choose(const PutView& put, Choose&& choose_among, Suffices&& suffices) {
+  if (takers_.size() <= kScannedMax) return choose_among(takers_);
+  scan_credit_ += kSampled;
+  auto best = choose_among(draw_sample(put));
+  if (best && has(put.primaries, best->node)) return best;
+  if (best && suffices(members_.at(best->node)) && scan_credit_ < takers_.size()) return best;
+  scan_credit_ = 0;
+  best = choose_among(takers_);
+  if (best && std::ranges::count(winners_, best->node) == 0) winners_.push_back(best->node);
+  if (winners_.size() > kWinnersMax) winners_.pop_front();
   return best;
 }
 
-size_t count_takers(const Members& members, bool with_storage) {
-  return static_cast<size_t>(std::ranges::count_if(members, [&](const auto& each) {
-    return each.second.takes_copies() && (!with_storage || each.second.state.has_storage);
-  }));
+// Some taker is outside the failure domains of the chosen nodes.
+bool ReplicaPlacement::has_new_domain(const Constraints& constraints) const {
+  std::set<std::string> used;
+  size_t inside = 0;
+  for (const NodeId node : constraints.chosen) {
+    const auto member = members_.find(node);
+    if (member == members_.end()) continue;
+    const auto domain = domains_.find(member->second.state.domain);
+    if (domain != domains_.end() && used.insert(domain->first).second) inside += domain->second;
+  }
+  return inside < takers_.size();
+}
+
+std::optional<Target> ReplicaPlacement::choose_target(const Constraints& constraints) {
+  const bool wants_storage = constraints.storing != Storing::kAny && with_storage_ > 0;
+  return choose(
+      constraints.put, [&](Nodes nodes) { return best_target(members_, nodes, constraints); },
+      [&](const Member& member) {
+        return (member.state.has_storage || !wants_storage) &&
+               (is_new_domain(members_, member, constraints) || !has_new_domain(constraints));
+      });
+}
+
+std::optional<Host> ReplicaPlacement::choose_host(const Constraints& constraints, NodeId giver,
+                                                  const Guest& guest, uint64_t now_ns) {
+  return choose(
+      constraints.put,
+      [&](Nodes nodes) { return best_host(members_, nodes, constraints, giver, guest, now_ns); },
+      [&](const Member& member) { return now_ns >= member.slow_until_ns; });
+}
+
+bool ReplicaPlacement::may_find_room(const Constraints& constraints) const {
+  return std::ranges::any_of(takers_, [&](const auto* each) {
+    return is_candidate(each->first, each->second, constraints) &&
+           has_room(each->second.state, constraints, 0, constraints.may_drop);
+  });
+}
+
+Vacancy ReplicaPlacement::best_vacancy(NodeId giver, uint64_t now_ns) const {
+  Vacancy best;
+  for (const auto* const each : takers_) {
+    if (each->first != giver) best = best_of(best, vacancy_of(each->second, now_ns));
+  }
+  return best;
 }
 
 }  // namespace obj::replication

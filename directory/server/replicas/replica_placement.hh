@@ -6,10 +6,13 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
 #include <span>
+#include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "directory/replication_messages.hh"
@@ -82,27 +85,64 @@ struct Target {
   bool needs_drop;
 };
 
-// Prefers, in this order: a node with a primary copy, no last resort, storage if that is preferred,
-// a failure domain without a chosen node, room without dropping anything, a node with a secondary
-// copy, and the most free memory.
-std::optional<Target> choose_target(const Members& members, const Constraints& constraints);
-
-// Whether a node might have room once the copies that it is fetching have arrived or failed.
-bool may_find_room(const Members& members, const Constraints& constraints);
-
 struct Host {
   NodeId node;
   bool is_crowded;  // the guest must wait until others have arrived there
 };
 
-// Where the giver's copy can go, beside those of `constraints.chosen`, without leaving fewer
-// failure domains. Prefers, in this order: a node that is not slow, free memory, a secondary copy,
-// and the most free memory or else the coldest objects.
-std::optional<Host> choose_host(const Members& members, const Constraints& constraints,
-                                NodeId giver, const Guest& guest, uint64_t now_ns);
-// Combines the vacancies of all nodes but the giver.
-Vacancy best_vacancy(const Members& members, NodeId giver, uint64_t now_ns);
+// Knows the members that take copies, and chooses among them. In a large cluster it compares only a
+// sample, unless no node of the sample will do.
+//
+// Lifetime: `members` must outlive it.  Threads: the directory's thread.
+class ReplicaPlacement {
+ public:
+  ReplicaPlacement(const Members& members, uint64_t seed) : members_(members), draws_(seed) {}
 
-size_t count_takers(const Members& members, bool with_storage);
+  // These two must surround each change of a member's domain, storage or takes_copies().
+  void remove(NodeId node);
+  void add(NodeId node);
+
+  [[nodiscard]] size_t count_takers(bool with_storage) const {
+    return with_storage ? with_storage_ : takers_.size();
+  }
+
+  // Prefers, in this order: a node with a primary copy, no last resort, storage if that is
+  // preferred, a failure domain without a chosen node, room without dropping anything, a node with
+  // a secondary copy, and the most free memory.
+  std::optional<Target> choose_target(const Constraints& constraints);
+  // Whether a node might have room once the copies that it is fetching have arrived or failed.
+  [[nodiscard]] bool may_find_room(const Constraints& constraints) const;
+
+  // Where the giver's copy can go, beside those of `constraints.chosen`, without leaving fewer
+  // failure domains. Prefers, in this order: a node that is not slow, free memory, a secondary
+  // copy, and the most free memory or else the coldest objects.
+  std::optional<Host> choose_host(const Constraints& constraints, NodeId giver, const Guest& guest,
+                                  uint64_t now_ns);
+  // Combines the vacancies of all nodes but the giver.
+  [[nodiscard]] Vacancy best_vacancy(NodeId giver, uint64_t now_ns) const;
+
+ private:
+  using Candidates = std::vector<const Members::value_type*>;
+
+  // Up to so many takers, a sample would save nothing.
+  static constexpr size_t kScannedMax = 32;
+  // The best of so many is nearly as good as the best of all.
+  static constexpr size_t kSampled = 8;
+  static constexpr size_t kWinnersMax = 4;
+
+  template <class Choose, class Suffices>
+  auto choose(const PutView& put, Choose&& choose_among, Suffices&& suffices);
+  Candidates draw_sample(const PutView& put);
+  [[nodiscard]] bool has_new_domain(const Constraints& constraints) const;
+
+  const Members& members_;
+  Candidates takers_;
+  std::unordered_map<NodeId, size_t> places_;  // in takers_
+  std::map<std::string, size_t> domains_;      // counts the takers that name one
+  size_t with_storage_ = 0;
+  std::deque<NodeId> winners_;  // of the last full scans; they are in each sample
+  size_t scan_credit_ = 0;      // nodes sampled since the last full scan
+  uint64_t draws_;
+};
 
 }  // namespace obj::replication

@@ -53,7 +53,10 @@ void ReplicationService::on_member_removed(NodeId node) {
 }
 
 void ReplicationService::step(uint64_t now_ns) {
-  reconciler_.step(now_ns);
+  constexpr uint64_t kSliceNs = 1'000'000;
+  const DirectoryOptions& options = state_.options();
+  const uint64_t until_ns = options.work_clock_ns() + kSliceNs;
+  reconciler_.step(now_ns, [&] { return options.work_clock_ns() >= until_ns; });
   for (const auto& [node, batch] : batches_) {
     if (batch.size() > 0) channel_.send(node, Topic::kReplicas, batch.bytes());
   }
@@ -77,9 +80,9 @@ std::optional<replication::PutView> ReplicationService::describe(const ObjectId&
   if (located.copies.empty()) return staging_.describe(id);
   replication::PutView put = replication::view_of(located.shape);
   put.is_replacing = located.shape.attributes.is_replacing();
-  // Two plain puts can have one version, so a rival is any holder that is not shown.
-  state_.holdings().for_each_put(
-      id, [&](NodeId node, Version, const Copy&) { put.rivals.push_back(node); });
+  state_.holdings().for_each_copy(id, [&](const ObjectShape& shape, const Location& each) {
+    if (shape != located.shape) put.rivals.push_back(each.node.node);
+  });
   for (const auto& [node, copy] : located.copies) {
     std::erase(put.rivals, node.node);
     if (is_being_pulled(copy) || copy.state == CopyState::kShared) continue;

@@ -94,6 +94,12 @@ class Copies {
 
   // As the last one; or as the first, if there is none or that one is being freed.
   Position add(ObjectRecord& record, const CopyEntry& entry, const ObjectShape& shape);
+  // Adds a copy of the first one's put behind it, without a walk. REQUIRES: there is a first one.
+  void add_second(ObjectRecord& record, const CopyEntry& entry) {
+    const uint32_t number = more_.allocate();
+    more_[number] = {record.more, 0, record.shape(), entry};
+    record.more = number;
+  }
   // If another put comes forward, it is held back.
   void erase(ObjectRecord& record, Position position);
   // The first copy has been marked as being freed: another put, if there is one, comes forward.

@@ -53,10 +53,7 @@ bool DirectoryState::advance(uint64_t now_ns) {
   }
   expired_.clear();
   nodes_.collect_expired(now_ns, expired_);
-  for (NodeEntry* node : expired_) {
-    expel(*node, "lease expired");
-    end_life(*node);
-  }
+  for (NodeEntry* node : expired_) expire(*node);
   const bool is_new_epoch = decisions_.advance(now_ns);
   if (is_new_epoch) removals_.on_epoch();
   note_rebuilt();
@@ -84,9 +81,12 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
   is_listed_first_ = is_listed_first_ || is_first;
   const bool is_alone = nodes_.alive() == 0;
   expel(*node, "its node registered again");
-  if (info.node.incarnation != node->info.node.incarnation) end_life(*node);
-  const bool was_cut_off =
-      node->stage == NodeStage::kDead && info.node.incarnation == node->info.node.incarnation;
+  const bool is_new_life = info.node.incarnation != node->info.node.incarnation;
+  const bool inherits = is_new_life && restart_ns_left(info.node.node) > 0;
+  if (!inherits && (is_new_life || node->is_suspended)) end_life(*node);
+  node->restart_until_ns = 0;
+  node->is_suspended = false;
+  const bool was_cut_off = node->stage == NodeStage::kDead && !is_new_life;
   // So were others, then: the network was away and not the node, and they will come back, too.
   if (was_cut_off && !node->is_set_aside() &&
       nodes_.has_died_with(*node, to_ns(options_.lease_ms))) {
@@ -97,7 +97,7 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
     grace_until_ns_ = std::max(grace_until_ns_, now_ns_ + to_ns(options_.rebuild_grace_ms));
     settled_ns_ = now_ns_ + to_ns(options_.loss_timeout_ms);
   }
-  if (node->stage == NodeStage::kDead) start_life(*node, info);
+  if (inherits || node->stage == NodeStage::kDead) start_life(*node, info);
   // An order may have been lost with the old connection; an inventory brings it up again.
   if (node->stage == NodeStage::kComplete && holdings_.owes_orders(*node)) {
     nodes_.set_stage(*node, NodeStage::kRegistered);
@@ -177,7 +177,7 @@ Result<size_t> DirectoryState::report(PeerId peer, uint64_t sequence,
 }
 
 void DirectoryState::lookup(std::span<const ObjectId> ids, std::span<Answer> answers) {
-  holdings_.lookup(ids, rebuilding() ? LookupStatus::kRetry : LookupStatus::kUnknown, answers);
+  holdings_.lookup(ids, answers);
 }
 
 Result<void> DirectoryState::subscribe(PeerId peer, std::span<const ObjectId> ids) {
@@ -201,6 +201,23 @@ void DirectoryState::tell_of_delete(const Tombstone& tombstone) {
 void DirectoryState::set_awaits_members(bool awaits) {
   awaits_members_ = awaits;
   note_rebuilt();
+}
+
+void DirectoryState::set_known_absentee(NodeId id, bool is_known) {
+  NodeEntry* const node = nodes_.find(id);
+  if (node == nullptr || node->is_known_absentee == is_known) return;
+  nodes_.set_known_absentee(*node, is_known);
+  note_rebuilt();
+}
+
+void DirectoryState::expect_restart(NodeId id) {
+  if (NodeEntry* const node = nodes_.find(id)) node->restart_until_ns = now_ns_ + kRestartNsMax;
+}
+
+uint64_t DirectoryState::restart_ns_left(NodeId id) const {
+  const NodeEntry* const node = nodes_.find(id);
+  if (node == nullptr || node->stage != NodeStage::kComplete) return 0;
+  return node->restart_until_ns - std::min(node->restart_until_ns, now_ns_);
 }
 
 void DirectoryState::expel(NodeId id, const char* why) {
@@ -304,10 +321,20 @@ Result<NodeEntry*> DirectoryState::reporting_node(PeerId peer) {
 // Or more of it, before it counts as stalled.
 void DirectoryState::expect_inventory(NodeEntry& node) {
   node.inventory_until_ns = now_ns_ + to_ns(options_.inventory_stall_ms);
+  nodes_.note_deadline(node.inventory_until_ns);
 }
 
 void DirectoryState::renew(NodeEntry& node) {
   node.lease_until_ns = now_ns_ + to_ns(options_.lease_ms);
+  nodes_.note_deadline(node.lease_until_ns);
+}
+
+// The loss timeout runs from the end of the lease, so a restart holds it too.
+void DirectoryState::expire(NodeEntry& node) {
+  expel(node, "lease expired");
+  if (restart_ns_left(node.info.node.node) == 0) return end_life(node);
+  node.is_suspended = true;
+  node.lease_until_ns = node.restart_until_ns;
 }
 
 void DirectoryState::start_life(NodeEntry& node, const NodeInfo& info) {
@@ -347,7 +374,10 @@ void DirectoryState::disconnect(NodeEntry& node) {
 
 void DirectoryState::note_rebuilt() {
   holdings_.set_leading(is_leading());
-  holdings_.set_rebuilding(rebuilding());
+  using enum Holdings::Rebuild;
+  const bool is_unknown =
+      is_in_grace() || awaits_members_ || nodes_.incomplete() > nodes_.returning().size();
+  holdings_.set_rebuild(is_unknown ? kAnyId : rebuilding() ? kKnownIds : kNone);
 }
 
 NodeAnswer DirectoryState::answer_of(const NodeEntry& node) const {

@@ -144,6 +144,14 @@ class DirectoryState {
   }
   // Some member may hold objects that it has not reported, and is not lost yet.
   void set_awaits_members(bool awaits);
+  // The node is an absent member whose copies the leader knows, or is that no longer.
+  void set_known_absentee(NodeId id, bool is_known);
+  // The node has announced a restart. If its lease ends within kRestartNsMax, it stays alive for
+  // the rest of that time, and its next incarnation inherits its copies.
+  void expect_restart(NodeId id);
+  static constexpr uint64_t kRestartNsMax = 30'000'000'000;
+  // What is left of that time.
+  uint64_t restart_ns_left(NodeId id) const;
   // Hangs up on the node, if it is connected.
   void expel(NodeId id, const char* why);
   // Takes a dead node off the list. False: it is alive or unknown.
@@ -174,7 +182,7 @@ class DirectoryState {
   // The connection is gone: its subscriptions end, its node lives on until its lease ends.
   void peer_gone(PeerId peer);
 
-  // An id that is not known may exist all the same.
+  // Some node has yet to report its copies. Holdings::may_miss() says whether that concerns an id.
   bool rebuilding() const { return is_in_grace() || nodes_.incomplete() > 0 || awaits_members_; }
   // Live nodes may still be finding their way back.
   bool is_in_grace() const { return now_ns_ < grace_until_ns_; }
@@ -200,6 +208,7 @@ class DirectoryState {
   Result<NodeEntry*> reporting_node(PeerId peer);
   void renew(NodeEntry& node);
   void expect_inventory(NodeEntry& node);
+  void expire(NodeEntry& node);
   void start_life(NodeEntry& node, const NodeInfo& info);
   void end_life(NodeEntry& node);
   void set_tenure_peer(NodeEntry& node);

@@ -9,6 +9,9 @@
 namespace obj::directory {
 namespace {
 
+// A record that lists so many copies of its put takes further secondary ones as spare copies.
+constexpr uint32_t kListedMin = kCopiesShownMax;
+
 // Room on storage is reused without a generation that says so: there the put must be the same, too.
 bool is_same_copy(const CopyEntry& entry, uint32_t origin, const CopyReport& report) {
   const Copy& copy = report.copy;
@@ -52,6 +55,7 @@ Holdings::Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_p
       listener_(listener),
       objects_max_(objects_max),
       objects_(seed),
+      spares_(seed),
       subscriptions_(subscriptions_per_peer_max),
       broadcasts_(seed, chunk_bytes, listener) {
   OBJ_CHECK(objects_max <= ObjectMap::kRecordsMax);
@@ -94,6 +98,7 @@ Holdings::Outcome Holdings::hold(const Holder& holder, const CopyReport& report,
   if (number == 0) return Outcome::kRefused;
   ObjectRecord& record = objects_[number];
   settle(record);
+  if (record.more != 0 && hold_spare(holder, report, record)) return Outcome::kTaken;
   const Outcome outcome = hold_in(holder, report, record);
   promote_one(record);
   erase_if_unused(number);
@@ -103,6 +108,10 @@ Holdings::Outcome Holdings::hold(const Holder& holder, const CopyReport& report,
 Holdings::Outcome Holdings::hold_in(const Holder& holder, const CopyReport& report,
                                     ObjectRecord& record) {
   const Copies::Position own = own_copy(record, holder);
+  if (own.found &&
+      tenures_.node(copies_.entry(record, own).tenure) != tenures_.node(holder.tenure)) {
+    return hold_inherited(holder, report, record, own);
+  }
   if (own.found &&
       is_same_copy(copies_.entry(record, own), copies_.shape(record, own).origin, report)) {
     return hold_same(holder, report, record, own);
@@ -124,6 +133,23 @@ Holdings::Outcome Holdings::hold_in(const Holder& holder, const CopyReport& repo
   const Outcome outcome = hold_new(holder, report, record, was_freed);
   if (is_postponing) tell_postponed(record);
   return outcome;
+}
+
+// The copy that we know is of the node's last incarnation. If the restart has failed, the same slot
+// and generation may now hold another put.
+Holdings::Outcome Holdings::hold_inherited(const Holder& holder, const CopyReport& report,
+                                           ObjectRecord& record, Copies::Position own) {
+  CopyEntry& entry = copies_.entry(record, own);
+  const bool is_same_put = copies_.shape(record, own) == report.shape;
+  const bool is_demoted = entry.is_kept() && report.copy.role != CopyRole::kPrimary;
+  if (is_same_put && !is_demoted && copies_.is_shown(record, own)) {
+    replace(entry, CopyEntry::of(report.copy, holder.tenure));
+    tell_all(record, ChangeKind::kChanged, report.shape, location(entry));
+    return Outcome::kTaken;
+  }
+  const bool was_freed = is_same_put && entry.freeing();
+  erase_dead_copy(record, own);
+  return hold_new(holder, report, record, was_freed);
 }
 
 // The report is about the generation that we know.
@@ -196,6 +222,7 @@ void Holdings::remove(const Holder& holder, const CopyReport& report, uint64_t h
   if (number == 0) return;
   ObjectRecord& record = objects_[number];
   settle(record);
+  if (!holder.is_writer) drop_spare(record, holder.node);
   const Copies::Position own = own_copy(record, holder);
   // Whatever its generation: the copy that was removed may be one that came and went between two
   // reports, in the place of the one that we know. A node's reports are in order, so none comes
@@ -241,7 +268,7 @@ void Holdings::promote_one(ObjectRecord& record) {
     if (heir == nullptr || (!is_connected(*heir) && is_connected(entry))) heir = &entry;
   });
   if (is_kept || heir == nullptr) return;
-  if (rebuilding_ || !is_leading_) {
+  if (rebuilding() || !is_leading_) {
     lacks_primaries_ = true;  // or the node that has it was not heard yet
     return;
   }
@@ -257,6 +284,7 @@ void Holdings::order_promotion(const ObjectRecord& record, const CopyEntry& entr
 
 void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, ChangeCause cause) {
   const bool was_shown = copies_.is_shown(record, position);
+  if (was_shown && !spares_.of(record).empty()) list_one_spare(record, position);
   const CopyEntry entry = copies_.entry(record, position);
   const ObjectShape shape = copies_.shape(record, position);
   const Location gone = location(entry);
@@ -276,15 +304,16 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
   if (is_postponing) tell_postponed(record);
 }
 
-// Its node may still have it, and return.
-void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) {
-  const CopyEntry& entry = copies_.entry(record, position);
+// The node of a retired copy may still have it, and return.
+void Holdings::note_held(const ObjectId& id, const CopyEntry& entry, const ObjectShape& shape) {
   const NodeEntry* const holder = nodes_.find(tenures_.node(entry.tenure).node);
-  if (holder != nullptr && holder->stage != NodeStage::kComplete && !entry.freeing()) {
-    const ObjectShape shape = copies_.shape(record, position);
-    members_.note_held(holder->info.node.node, record.id,
-                       {shape.version, shape.attributes->owner, shape.origin});
-  }
+  if (holder == nullptr || holder->stage == NodeStage::kComplete || entry.freeing()) return;
+  members_.note_held(holder->info.node.node, id,
+                     {shape.version, shape.attributes->owner, shape.origin});
+}
+
+void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) {
+  note_held(record.id, copies_.entry(record, position), copies_.shape(record, position));
   erase_copy(record, position, ChangeCause::kRetired);
 }
 
@@ -292,6 +321,12 @@ void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) 
 // forward only to be removed.
 void Holdings::settle(ObjectRecord& record) {
   if (tenures_.retired_copies() == 0) return;
+  for (size_t left = spares_.of(record).size(); left > 0; left--) {
+    const auto [node, entry] = spares_.of(record)[left - 1];
+    if (tenures_.is_live(entry.tenure)) continue;
+    note_held(record.id, entry, record.shape());
+    drop_spare(record, node);
+  }
   bool is_changed = false;
   for (const bool shown : {false, true}) {
     for (;;) {
@@ -316,7 +351,7 @@ void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry,
   FreeOrder order{.tombstone = Tombstone::of_put(record.id, shape.version, shape.origin)};
   const NodeId holder = tenures_.node(entry.tenure).node;
   std::optional<PeerId> peer = tenures_.peer(entry.tenure);
-  if (entry.is_shared() && is_alive(holder)) {
+  if (entry.is_shared() && guards_records(holder)) {
     peer = nodes_.find(holder)->peer;
   } else if (entry.is_shared()) {
     order.writer = holder;
@@ -344,6 +379,7 @@ uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker)
     copies_.for_each_shown(record, [&](const CopyEntry& entry) {
       tell_all(record, ChangeKind::kRemoved, record.shape(), location(entry), ChangeCause::kDelete);
     });
+    list_all_spares(record);
   }
   uint32_t covered = 0;
   copies_.for_each(record, [&](CopyEntry& entry, const ObjectShape& shape) {
@@ -369,14 +405,13 @@ uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker)
   return covered;
 }
 
-void Holdings::lookup(std::span<const ObjectId> ids, LookupStatus missing,
-                      std::span<Answer> answers) {
+void Holdings::lookup(std::span<const ObjectId> ids, std::span<Answer> answers) {
   OBJ_CHECK(answers.size() >= ids.size());
   for (size_t done = 0; done < ids.size(); done += kGroup) {
     const auto group = ids.subspan(done, std::min(kGroup, ids.size() - done));
     prefetch(group);
     for (size_t i = 0; i < group.size(); i++) {
-      answer(objects_.find(group[i], hashes_[i]), missing, answers[done + i]);
+      answer(group[i], objects_.find(group[i], hashes_[i]), answers[done + i]);
     }
   }
 }
@@ -389,7 +424,7 @@ Located Holdings::describe(const ObjectId& id) {
   settle(record);
   copies_.for_each_shown(
       record, [&](const CopyEntry& entry) { located.copies.push_back(location(entry)); });
-  located.copies_known = static_cast<uint32_t>(located.copies.size());
+  located.copies_known = static_cast<uint32_t>(located.copies.size() + spares_.of(record).size());
   if (!located.copies.empty()) located.shape = record.shape();
   erase_if_unused(number);
   return located;
@@ -403,33 +438,93 @@ uint32_t Holdings::list(uint32_t cursor, uint32_t count_max, std::vector<ObjectI
   return number < objects_.end() ? number : 0;
 }
 
-void Holdings::answer(uint32_t number, LookupStatus missing, Answer& answer) {
-  answer.status = missing;
+void Holdings::answer(const ObjectId& id, uint32_t number, Answer& answer) {
+  if (number != 0) {
+    ObjectRecord& record = objects_[number];
+    settle(record);
+    if (Copies::shows_any(record)) return show_copies(record, answer);
+    erase_if_unused(number);
+  }
+  answer.status = may_miss(id) ? LookupStatus::kRetry : LookupStatus::kUnknown;
   answer.shape = {};
   answer.copies_known = 0;
   answer.copies_shown = 0;
-  if (number == 0) return;
-  ObjectRecord& record = objects_[number];
-  settle(record);
-  if (copies_.shows_any(record)) {
-    answer.status = LookupStatus::kFound;
-    answer.shape = record.shape();
-    show_copies(record, answer);
-  }
-  erase_if_unused(number);
 }
 
 void Holdings::show_copies(ObjectRecord& record, Answer& answer) {
-  uint32_t known = 0;
-  copies_.for_each_shown(record, [&](const CopyEntry&) { known++; });
+  const auto spares = spares_.of(record);
+  uint32_t listed = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry&) { listed++; });
+  const uint32_t known = listed + static_cast<uint32_t>(spares.size());
   const uint32_t first = known > kCopiesShownMax ? rotation_++ % known : 0;
   uint32_t index = 0;
   copies_.for_each_shown(record, [&](const CopyEntry& entry) {
     const uint32_t place = (index++ + known - first) % known;
     if (place < kCopiesShownMax) answer.copies[place] = location(entry);
   });
+  answer.status = LookupStatus::kFound;
+  answer.shape = record.shape();
   answer.copies_known = known;
   answer.copies_shown = std::min(known, kCopiesShownMax);
+  for (uint32_t place = 0; !spares.empty() && place < answer.copies_shown; place++) {
+    index = (first + place) % known;
+    if (index >= listed) answer.copies[place] = location(spares[index - listed].entry);
+  }
+}
+
+// ---- spare copies -------------------------------------------------------------------------------
+
+// True: the reported copy is a spare one. The readers of a large object need their tree instead.
+bool Holdings::hold_spare(const Holder& holder, const CopyReport& report, ObjectRecord& record) {
+  if (holder.is_writer) return false;
+  drop_spare(record, holder.node);
+  if (report.copy.role != CopyRole::kSecondary) return false;
+  uint32_t listed = 0;
+  bool is_kept = false;
+  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+    listed++;
+    is_kept = is_kept || entry.is_kept();
+  });
+  if (listed < kListedMin || !is_kept || broadcasts_.is_large(record.data_bytes) ||
+      report.shape != record.shape() || own_copy(record, holder).found ||
+      removals_.covers(holder.node, false, report.id, report.shape)) {
+    return false;
+  }
+  const CopyEntry entry = CopyEntry::of(report.copy, holder.tenure);
+  spares_.add(record, {holder.node, entry});
+  tenures_.count(entry);
+  return true;
+}
+
+void Holdings::drop_spare(const ObjectRecord& record, NodeId node) {
+  if (const auto entry = spares_.take(record, node)) tenures_.discount(*entry);
+}
+
+// Subscribers hear of the spare copy before they hear that the other one has gone. A sealed copy
+// stays listed while there is one, so that it can be promoted. REQUIRES: there is a spare copy.
+void Holdings::list_one_spare(ObjectRecord& record, Copies::Position leaving) {
+  uint32_t others = 0;
+  bool has_sealed = false;
+  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+    if (&entry == &copies_.entry(record, leaving)) return;
+    others++;
+    has_sealed = has_sealed || entry.is_sealed();
+  });
+  if (others >= kListedMin && has_sealed) return;
+  const auto spares = spares_.of(record);
+  auto chosen =
+      std::ranges::find_if(spares, [](const auto& each) { return each.entry.is_sealed(); });
+  if (chosen == spares.end()) chosen = spares.begin();
+  const CopyEntry entry = *spares_.take(record, NodeId{chosen->node});
+  copies_.add_second(record, entry);
+  tell_all(record, ChangeKind::kAdded, record.shape(), location(entry));
+}
+
+// Their put is about to be hidden, so nobody is told.
+void Holdings::list_all_spares(ObjectRecord& record) {
+  while (!spares_.of(record).empty()) {
+    copies_.add_second(record, *spares_.take(record, spares_.of(record).back().node));
+  }
 }
 
 // ---- two puts of one id -------------------------------------------------------------------------
@@ -450,6 +545,7 @@ void Holdings::choose_put(const ObjectId& id) {
   Located before{.shape = record.shape(), .copies = {}};
   copies_.for_each_shown(record,
                          [&](const CopyEntry& entry) { before.copies.push_back(location(entry)); });
+  list_all_spares(record);
   copies_.bring_forward(record, best);
   Copies::hold_back(record, missing_ != nullptr && missing_->holds_back(record.id, record.shape()));
   if (!before.copies.empty() && broadcasts_.end(record.id)) tell_copies_to_all(record);
@@ -588,10 +684,11 @@ bool Holdings::joins_broadcast(PeerId peer, ObjectRecord& record) {
 
 // Replaces what a tree has told the nodes.
 void Holdings::tell_copies_to_all(ObjectRecord& record) {
+  const bool is_complete = !may_miss(record.id);
   subscriptions_.for_each(record, [&](PeerId peer) {
-    if (nodes_.find_by_peer(peer) != nullptr) tell_copies(peer, record, !rebuilding_);
+    if (nodes_.find_by_peer(peer) != nullptr) tell_copies(peer, record, is_complete);
   });
-  if (!rebuilding_) return;
+  if (is_complete) return;
   for (uint32_t watch = record.watches; watch != 0; watch = subscriptions_[watch].next) {
     if (subscriptions_.is_live(watch)) subscriptions_.owe_snapshot(watch);
   }
@@ -603,12 +700,22 @@ void Holdings::set_leading(bool is_leading) {
   }
 }
 
-void Holdings::set_rebuilding(bool rebuilding) {
-  const bool is_over = rebuilding_ && !rebuilding;
-  rebuilding_ = rebuilding;
-  if (!is_over) return;
+void Holdings::set_rebuild(Rebuild rebuild) {
+  if (std::exchange(rebuild_, rebuild) <= rebuild) return;
   if (subscriptions_.snapshots_owed() > 0) watches_to_sweep_ = subscriptions_.end();
-  if (lacks_primaries_) records_to_sweep_ = objects_.end();
+  if (lacks_primaries_ && !rebuilding()) records_to_sweep_ = objects_.end();
+}
+
+bool Holdings::is_held_by_returning(const ObjectId& id) const {
+  return std::ranges::any_of(nodes_.returning(),
+                             [&](NodeId node) { return members_.find(node)->held.contains(id); });
+}
+
+// The sweep may not have noted yet what a returning member held.
+bool Holdings::may_miss_any() const {
+  if (rebuild_ != Rebuild::kKnownIds) return rebuilding();
+  const auto has_held = [this](NodeId node) { return !members_.find(node)->held.empty(); };
+  return tenures_.retired_copies() > 0 || std::ranges::any_of(nodes_.returning(), has_held);
 }
 
 Result<void> Holdings::subscribe(PeerId peer, std::span<const ObjectId> ids) {
@@ -629,8 +736,9 @@ Result<void> Holdings::subscribe_one(PeerId peer, const ObjectId& id) {
     return std::unexpected(added.error());
   }
   // Who asks again is answered again: the first answer may be what it lost.
-  give_snapshot(added->watch, !rebuilding_);
-  if (rebuilding_) subscriptions_.owe_snapshot(added->watch);
+  const bool is_complete = !may_miss(id);
+  give_snapshot(added->watch, is_complete);
+  if (!is_complete) subscriptions_.owe_snapshot(added->watch);
   return {};
 }
 
@@ -673,7 +781,7 @@ void Holdings::unsubscribe(PeerId peer, std::span<const ObjectId> ids) {
   for (const ObjectId& id : ids) {
     const uint32_t number = objects_.find(id, objects_.hash_of(id));
     if (number == 0) continue;
-    subscriptions_.remove(peer, objects_[number]);
+    subscriptions_.remove(peer, objects_[number], number);
     if (broadcasts_.is_large(objects_[number].data_bytes)) broadcasts_.on_unsubscribed(id, peer);
     erase_if_unused(number);
   }
@@ -701,7 +809,7 @@ uint32_t Holdings::reap_watches(uint32_t work_max) {
 // Subscribers must hear of a dead node's copies soon, and not after millions of records that nobody
 // waits for; and get the snapshots that were put off.
 uint32_t Holdings::sweep_watches(uint32_t work_max) {
-  const bool give = !rebuilding_ && subscriptions_.snapshots_owed() > 0;
+  const bool give = rebuild_ != Rebuild::kAnyId && subscriptions_.snapshots_owed() > 0;
   if (tenures_.retired_copies() == 0 && !give) watches_to_sweep_ = 0;
   work_ = 0;
   for (; watches_to_sweep_ > 0 && work_ < work_max; watches_to_sweep_--, next_watch_++, work_++) {
@@ -710,13 +818,14 @@ uint32_t Holdings::sweep_watches(uint32_t work_max) {
     const Watch& watch = subscriptions_[next_watch_];
     if (watch.record == 0 || !subscriptions_.is_live(next_watch_)) continue;
     settle(objects_[watch.record]);
-    if (watch.owes_snapshot && give) give_snapshot(next_watch_, true);
+    if (watch.owes_snapshot && !may_miss(objects_[watch.record].id))
+      give_snapshot(next_watch_, true);
   }
   return work_;
 }
 
 uint32_t Holdings::sweep_records(uint32_t work_max) {
-  const bool promotes = !rebuilding_ && is_leading_ && lacks_primaries_;
+  const bool promotes = !rebuilding() && is_leading_ && lacks_primaries_;
   if (tenures_.retired_copies() == 0 && !promotes) records_to_sweep_ = 0;
   work_ = 0;
   for (; records_to_sweep_ > 0 && work_ < work_max && !is_heir_busy();

@@ -23,6 +23,7 @@
 #include "directory/server/table/node_registry.hh"
 #include "directory/server/table/object_map.hh"
 #include "directory/server/table/object_observer.hh"
+#include "directory/server/table/spare_copies.hh"
 #include "directory/server/table/subscriptions.hh"
 #include "directory/server/table/tenures.hh"
 #include "directory/server/writes/removals.hh"
@@ -83,11 +84,10 @@ class Holdings {
     return done;
   }
 
-  // answers[i] for ids[i]. `missing`: the status of ids that are not here.
-  // REQUIRES: answers.size() >= ids.size().
-  void lookup(std::span<const ObjectId> ids, LookupStatus missing, std::span<Answer> answers);
+  // answers[i] for ids[i]. REQUIRES: answers.size() >= ids.size().
+  void lookup(std::span<const ObjectId> ids, std::span<Answer> answers);
 
-  // All copies that a lookup could show; none if the id is unknown.
+  // The copies that a subscriber would hear of; none if the id is unknown.
   Located describe(const ObjectId& id);
   // Appends the ids of up to `count_max` table entries from `cursor` on, which is 0 at first.
   // Returns the next cursor, or 0 at the end. An id that stays all the while is listed once.
@@ -147,6 +147,9 @@ class Holdings {
     copies_.for_each(objects_[number], [&](const CopyEntry& entry, const ObjectShape& shape) {
       if (!entry.freeing()) visit(shape, location(entry));
     });
+    for (const auto& spare : spares_.of(objects_[number])) {
+      visit(objects_[number].shape(), location(spare.entry));
+    }
     erase_if_unused(number);
   }
 
@@ -159,11 +162,30 @@ class Holdings {
   // The owner of a put of the id that `access` may not change; kNoUser if there is none.
   UserId foreign_owner(const ObjectId& id, const Access& access);
 
+  // Only the writer may remove its records on shared storage.
+  bool guards_records(NodeId writer) const {
+    return is_alive(writer) && !nodes_.find(writer)->is_suspended;
+  }
+
   // Only the leader promotes copies. True at first.
   void set_leading(bool is_leading);
-  // Whether there may be copies that nobody has told of yet; true at first. When that is over, the
-  // snapshots and promotions that were put off are due, and done by sweep().
-  void set_rebuilding(bool rebuilding);
+  // Of which ids there may be copies that nobody has told of yet.
+  enum class Rebuild : uint8_t {
+    kNone,
+    kKnownIds,  // those that a returning member held
+    kAnyId,
+  };
+  // kAnyId at first. When it gets less, the snapshots and promotions that were put off are due, and
+  // done by sweep().
+  void set_rebuild(Rebuild rebuild);
+  // A node has yet to report its copies, and one of them may be of this id.
+  // REQUIRES: describe() or a like call has just looked at the id.
+  bool may_miss(const ObjectId& id) const {
+    return rebuilding() && (rebuild_ == Rebuild::kAnyId || is_held_by_returning(id));
+  }
+  // The same for any id.
+  bool may_miss_any() const;
+
   // Up to about `work_max` records cleaned or subscribers told. Returns the work done; 0: there is
   // nothing to do, or not before an heir has followed its orders.
   uint32_t sweep(uint32_t work_max);
@@ -176,7 +198,9 @@ class Holdings {
   uint32_t subscriptions() const { return subscriptions_.size(); }
   uint32_t snapshots_owed() const { return subscriptions_.snapshots_owed(); }
   // Memory, as computed.
-  uint64_t bytes() const { return objects_.bytes() + copies_.bytes() + subscriptions_.bytes(); }
+  uint64_t bytes() const {
+    return objects_.bytes() + copies_.bytes() + spares_.bytes() + subscriptions_.bytes();
+  }
 
  private:
   // As many cache misses as a core keeps in flight a few times over, and small in the first cache.
@@ -195,6 +219,9 @@ class Holdings {
   }
   Outcome apply_one(const Holder& holder, const CopyReport& report, uint64_t hash);
   Outcome hold(const Holder& holder, const CopyReport& report, uint64_t hash);
+  bool hold_spare(const Holder& holder, const CopyReport& report, ObjectRecord& record);
+  Outcome hold_inherited(const Holder& holder, const CopyReport& report, ObjectRecord& record,
+                         Copies::Position own);
   Outcome hold_in(const Holder& holder, const CopyReport& report, ObjectRecord& record);
   Outcome hold_same(const Holder& holder, const CopyReport& report, ObjectRecord& record,
                     Copies::Position own);
@@ -209,6 +236,12 @@ class Holdings {
     return entry != nullptr && entry->stage != NodeStage::kDead;
   }
 
+  bool rebuilding() const { return rebuild_ != Rebuild::kNone; }
+  bool is_held_by_returning(const ObjectId& id) const;
+  void drop_spare(const ObjectRecord& record, NodeId node);
+  void list_one_spare(ObjectRecord& record, Copies::Position leaving);
+  void list_all_spares(ObjectRecord& record);
+  void note_held(const ObjectId& id, const CopyEntry& entry, const ObjectShape& shape);
   Copies::Position own_copy(const ObjectRecord& record, const Holder& holder) const;
   void replace(CopyEntry& entry, const CopyEntry& by);
   void erase_copy(ObjectRecord& record, Copies::Position position,
@@ -228,7 +261,7 @@ class Holdings {
   bool postpone_removals(ObjectRecord& record);
   void tell_postponed(ObjectRecord& record);
 
-  void answer(uint32_t number, LookupStatus missing, Answer& answer);
+  void answer(const ObjectId& id, uint32_t number, Answer& answer);
   void show_copies(ObjectRecord& record, Answer& answer);
   Result<void> subscribe_one(PeerId peer, const ObjectId& id);
   void give_snapshot(uint32_t watch, bool complete);
@@ -262,6 +295,7 @@ class Holdings {
   Writers writers_{tenures_};
   ObjectMap objects_;
   Copies copies_;
+  SpareCopies spares_;
   Subscriptions subscriptions_;
   Broadcasts broadcasts_;
   std::vector<ObjectObserver*> observers_;
@@ -269,7 +303,7 @@ class Holdings {
   MissingPuts* missing_ = nullptr;
   std::function<void(const ObjectId&)> on_rivals_;  // may be empty
 
-  bool rebuilding_ = true;
+  Rebuild rebuild_ = Rebuild::kAnyId;
   bool is_leading_ = true;
   bool lacks_primaries_ = false;   // puts without one were seen meanwhile
   TenureNumber heir_ = kNoTenure;  // of the last promotion

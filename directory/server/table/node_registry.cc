@@ -38,7 +38,10 @@ Result<NodeEntry*> NodeRegistry::find_or_add(NodeId id) {
   if (nodes_.size() >= nodes_max_ && !forget_longest_dead()) {
     return std::unexpected(Error{ErrorCode::kLimit, 0, "nodes"});
   }
-  return &nodes_[id];
+  NodeEntry& added = nodes_[id];
+  added.info.node.node = id;
+  dead_.insert(id);
+  return &added;
 }
 
 const NodeEntry* NodeRegistry::next(NodeId after) const {
@@ -59,37 +62,48 @@ void NodeRegistry::disconnect(NodeEntry& node) {
   node.peer.reset();
 }
 
-void NodeRegistry::set_stage(NodeEntry& node, NodeStage stage) {
-  alive_ += is_alive(stage);
-  alive_ -= is_alive(node.stage);
+template <class Change>
+void NodeRegistry::change(NodeEntry& node, Change&& apply) {
+  const NodeId id = node.info.node.node;
   incomplete_ -= is_awaited(node);
-  node.stage = stage;
-  if (stage == NodeStage::kComplete) node.failed_inventories = 0;
+  dead_.erase(id);
+  returning_.erase(id);
+  apply();
   incomplete_ += is_awaited(node);
-  look_at_ns_ = 0;
+  if (!is_alive(node.stage)) dead_.insert(id);
+  if (is_awaited(node) && node.is_known_absentee) returning_.insert(id);
+}
+
+void NodeRegistry::set_stage(NodeEntry& node, NodeStage stage) {
+  change(node, [&] {
+    node.stage = stage;
+    if (stage == NodeStage::kComplete) node.failed_inventories = 0;
+  });
 }
 
 void NodeRegistry::note_failed_inventory(NodeEntry& node) {
-  incomplete_ -= is_awaited(node);
-  node.failed_inventories++;
-  incomplete_ += is_awaited(node);
+  change(node, [&] { node.failed_inventories++; });
 }
 
-bool NodeRegistry::forget(NodeId id) {
-  const NodeEntry* const node = find(id);
-  return node != nullptr && !is_alive(node->stage) && nodes_.erase(id) > 0;
+void NodeRegistry::set_known_absentee(NodeEntry& node, bool is_known) {
+  change(node, [&] { node.is_known_absentee = is_known; });
 }
+
+bool NodeRegistry::forget(NodeId id) { return dead_.erase(id) > 0 && nodes_.erase(id) > 0; }
 
 void NodeRegistry::collect_expired(uint64_t now_ns, std::vector<NodeEntry*>& expired) {
-  if (now_ns < look_at_ns_) return;
+  // Many times what the look at one node takes, so that deaths in a row share a look.
+  constexpr uint64_t kRestNsEach = 1000;
+  if (now_ns < std::max(look_at_ns_, rest_until_ns_)) return;
   look_at_ns_ = kForeverNs;
+  rest_until_ns_ = now_ns + nodes_.size() * kRestNsEach;
   for (auto& [id, node] : nodes_) {
     if (!is_alive(node.stage)) continue;
     const uint64_t until_ns = is_incomplete(node.stage)
                                   ? std::min(node.lease_until_ns, node.inventory_until_ns)
                                   : node.lease_until_ns;
     if (now_ns >= until_ns) expired.push_back(&node);
-    look_at_ns_ = std::min(look_at_ns_, until_ns);
+    note_deadline(until_ns);
   }
 }
 
@@ -101,25 +115,16 @@ void NodeRegistry::extend_leases(uint64_t by_ns) {
 }
 
 bool NodeRegistry::has_died_with(const NodeEntry& node, uint64_t span_ns) const {
-  return std::ranges::any_of(nodes_, [&](const auto& known) {
-    const NodeEntry& other = known.second;
+  return std::ranges::any_of(dead_, [&](NodeId id) {
+    const NodeEntry& other = nodes_.at(id);
     const auto [first, last] = std::minmax(other.lease_until_ns, node.lease_until_ns);
-    return &other != &node && !is_alive(other.stage) && last - first <= span_ns;
+    return &other != &node && last - first <= span_ns;
   });
 }
 
 bool NodeRegistry::forget_longest_dead() {
-  auto longest = nodes_.end();
-  for (auto node = nodes_.begin(); node != nodes_.end(); ++node) {
-    if (is_alive(node->second.stage)) continue;
-    if (longest == nodes_.end() || node->second.lease_until_ns < longest->second.lease_until_ns) {
-      longest = node;
-    }
-  }
-  if (longest == nodes_.end()) return false;
-  OBJ_CHECK(!longest->second.peer);
-  nodes_.erase(longest);
-  return true;
+  const auto lease_of = [this](NodeId id) { return nodes_.at(id).lease_until_ns; };
+  return !dead_.empty() && forget(std::ranges::min(dead_, {}, lease_of));
 }
 
 }  // namespace obj::directory

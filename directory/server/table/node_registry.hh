@@ -11,9 +11,11 @@
 //                  '--- lease expired, from any state
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -43,6 +45,9 @@ struct NodeEntry {
   std::vector<TenureNumber> earlier;  // live as well, until its inventory has ended
   uint32_t failed_inventories = 0;    // since its last complete one
   bool is_querying = false;           // it sends its requests on its latest connection
+  bool is_known_absentee = false;     // an absent member, whose copies the leader knows
+  uint64_t restart_until_ns = 0;      // it has announced a restart, which may take until then
+  bool is_suspended = false;          // only that announcement keeps it alive
 };
 
 // Records only: what follows from a death or a second connection is decided above.
@@ -74,12 +79,17 @@ class NodeRegistry {
 
   // Its connection has ended before its inventory.
   void note_failed_inventory(NodeEntry& node);
+  void set_known_absentee(NodeEntry& node, bool is_known);
+  // Call it with each new end of a lease or an inventory.
+  void note_deadline(uint64_t at_ns) { look_at_ns_ = std::min(look_at_ns_, at_ns); }
   // False: it is alive or unknown.
   bool forget(NodeId id);
 
   // Alive nodes that may hold copies that we have not heard of, unless they are set aside.
   uint32_t incomplete() const { return incomplete_; }
-  uint32_t alive() const { return alive_; }
+  // The known absentees among them.
+  const std::set<NodeId>& returning() const { return returning_; }
+  uint32_t alive() const { return static_cast<uint32_t>(nodes_.size() - dead_.size()); }
 
   // Appends the nodes whose lease or inventory is past its time.
   void collect_expired(uint64_t now_ns, std::vector<NodeEntry*>& expired);
@@ -88,15 +98,18 @@ class NodeRegistry {
   bool has_died_with(const NodeEntry& node, uint64_t span_ns) const;
 
  private:
+  template <class Change>
+  void change(NodeEntry& node, Change&& apply);
   bool forget_longest_dead();
 
   uint32_t nodes_max_;
   std::map<NodeId, NodeEntry> nodes_;  // ordered, to be listed page by page
   std::unordered_map<PeerId, NodeEntry*> by_peer_;
-  uint32_t alive_ = 0;
+  std::set<NodeId> dead_;
+  std::set<NodeId> returning_;
   uint32_t incomplete_ = 0;
-  // Nobody's time is over before. Times are put off, or set with a new stage: so it is never late.
-  uint64_t look_at_ns_ = 0;
+  uint64_t look_at_ns_ = 0;     // no node's time is over before
+  uint64_t rest_until_ns_ = 0;  // after the last look
 };
 
 }  // namespace obj::directory

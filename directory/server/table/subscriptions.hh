@@ -15,7 +15,8 @@ namespace obj::directory {
 
 // One subscriber's interest in one object; in a list of the object and in one of the subscriber.
 struct Watch {
-  uint32_t next;    // of the object
+  uint32_t next;  // of the object
+  uint32_t previous;
   uint32_t record;  // 0: not in use
   uint32_t subscriber;
   uint32_t subscriber_next;  // of the subscriber
@@ -36,7 +37,7 @@ class Subscriptions {
   // kLimit.
   Result<Added> add(PeerId peer, ObjectRecord& record, uint32_t record_number);
   // No effect if there is none.
-  void remove(PeerId peer, ObjectRecord& record);
+  void remove(PeerId peer, ObjectRecord& record, uint32_t record_number);
 
   // The peer hears nothing any more. Its watches go in reap(), since there may be many.
   void drop_peer(PeerId peer);
@@ -82,6 +83,7 @@ class Subscriptions {
   };
 
   uint32_t subscriber_of(PeerId peer);
+  uint32_t find(uint32_t subscriber, const ObjectRecord& record, uint32_t record_number) const;
   void unlink(ObjectRecord& record, uint32_t watch);
   void forget_dropped();
 

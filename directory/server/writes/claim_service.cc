@@ -14,15 +14,12 @@ namespace {
 // order. The withdrawal follows within a lease. A put that was made after the delete stays.
 NodeId withdrawing_holder(DirectoryState& state, const ObjectId& id, const Located& located) {
   const Version put = located.shape.version;
-  const auto covers = [&](const Removals::Recent& each) {
-    return each.tombstone.id == id && each.tombstone.covers(put, located.shape.origin);
-  };
   for (const auto& [holder, copy] : located.copies) {
     const Members::Entry* const entry = state.members().find(holder.node);
     if (entry == nullptr || !entry->is_linked() || entry->joined_at < put) continue;
     const bool is_new = !state.members().is_present(holder.node) ||
                         state.clock().now() < entry->joined_at + to_ns(state.options().lease_ms);
-    if (is_new && std::ranges::any_of(state.removals().recent(), covers)) return holder.node;
+    if (is_new && state.removals().was_removed(id, located.shape)) return holder.node;
   }
   return kNoNode;
 }
@@ -91,7 +88,8 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   }
   if (!located.copies.empty()) return {.kind = kRetry, .node = located.copies.front().node.node};
   if (const NodeId silent = awaited_holder(id)) return {.kind = kRetry, .node = silent};
-  if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
+  if (state_.holdings().may_miss(id) || !state_.members().is_present(claimant))
+    return {.kind = kRetry};
   // Such a delete may have freed the id, and would then remove this put too.
   if (deletes_.is_held_back()) return {.kind = kRetry};
   if (deletes_.is_unfinished(id)) return {.kind = kRetry};
@@ -209,7 +207,7 @@ ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
     return {.kind = kRetry, .node = joining};
   if (const NodeId silent = awaited_holder(id, shown.version))
     return {.kind = kRetry, .node = silent};
-  if (state_.rebuilding() || (shown.version == 0 && deletes_.is_unfinished(id)))
+  if (state_.holdings().may_miss(id) || (shown.version == 0 && deletes_.is_unfinished(id)))
     return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
   if (missing != nullptr && missing->loss_number == 0 && missing->version > shown.version) {
@@ -264,8 +262,8 @@ void ClaimService::end(const PutName& put) {
 bool ClaimService::may_return(NodeId node) const {
   const Members::Entry& entry = *state_.members().find(node);
   const uint64_t away_ms = (state_.now_ns() - entry.absent_since_ns) / 1'000'000;
-  const bool is_overdue =
-      away_ms >= state_.options().loss_timeout_ms && state_.members().hears_half();
+  const bool is_overdue = away_ms >= state_.options().loss_timeout_ms &&
+                          state_.members().hears_half() && state_.restart_ns_left(node) == 0;
   return entry.record.is_absent && !entry.record.is_lost && !is_overdue;
 }
 
@@ -274,8 +272,12 @@ NodeId ClaimService::awaited_holder(const ObjectId& id, Version shown) const {
   for (const NodeId node : commits_.unpublished(id, shown)) {
     if (!state_.members().is_absent(node) || may_return(node)) return node;
   }
-  for (const NodeId node : state_.members().irregular()) {
-    if (state_.members().may_hold_newer(node, id, shown) && may_return(node)) return node;
+  const Members& members = state_.members();
+  for (const auto& [node, held] : members.silent_holders(id)) {
+    if ((held.put == 0 || held.put > shown) && may_return(node)) return node;
+  }
+  for (const NodeId node : members.uncharted()) {
+    if (may_return(node)) return node;
   }
   return kNoNode;
 }

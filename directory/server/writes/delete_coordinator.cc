@@ -33,6 +33,7 @@ void DeleteCoordinator::on_epoch() {
   open_.clear();
   open_of_.clear();
   latest_.clear();
+  freed_.clear();
   arrived_.clear();
   flushing_.clear();
   repeating_.clear();
@@ -41,7 +42,8 @@ void DeleteCoordinator::on_epoch() {
   superseded_change_ = 0;
   is_behind_ = false;
   for (const auto& [member, owed] : state_.removals().owed()) {
-    for (const auto& [key, tombstone] : owed) {
+    for (const auto& [key, debt] : owed) {
+      const Tombstone& tombstone = debt.tombstone;
       if (tombstone.is_staged) continue;
       const ObjectId id = key.first;
       std::vector<Tombstone> puts;
@@ -102,6 +104,8 @@ void DeleteCoordinator::remove_put(const PutName& put) {
 
 void DeleteCoordinator::add(Delete open) {
   open.number = ++last_number_;
+  open.is_in_freed = open.request.own.put != 0 && !open.request.own.is_primary;
+  if (open.is_in_freed) freed_[open.request.id]++;
   open_[last_number_] = std::move(open);
   arrived_.push_back(last_number_);
   is_behind_ = true;
@@ -141,6 +145,8 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Applied& applied) {
     if (applied.is_durable) {
       members_.settle(from, item.owed.version != 0 ? item.owed : item.order.tombstone);
     }
+    // Its cursor in the shared log is about to go.
+    if (!applied.is_durable && item.owed.version != 0) members_.owe(from, item.owed);
     Delete* const open = find(item.waiter);
     if (open == nullptr) continue;
     if (!applied.is_durable) owe(*open, from);
@@ -224,6 +230,11 @@ void DeleteCoordinator::step(uint64_t /*now_ns*/) {
   });
 }
 
+void DeleteCoordinator::leave_freed(Delete& open) {
+  if (!std::exchange(open.is_in_freed, false)) return;
+  if (--freed_.at(open.request.id) == 0) extract(freed_, open.request.id);
+}
+
 void DeleteCoordinator::start(Delete& open) {
   if (is_known(open)) return decide(open);
   open.round = members_.flush();
@@ -239,14 +250,7 @@ bool DeleteCoordinator::is_known(const Delete& open) {
 
 bool DeleteCoordinator::is_unfinished(const ObjectId& id) const {
   // Its node has withdrawn its copy, so the id looks free while the delete waits for a flush.
-  const auto has_freed = [&](uint64_t number) {
-    const auto open = open_.find(number);
-    if (open == open_.end()) return false;
-    const deletes::Request& request = open->second.request;
-    return request.id == id && request.own.put != 0 && !request.own.is_primary;
-  };
-  if (std::ranges::any_of(arrived_, has_freed) || std::ranges::any_of(flushing_, has_freed))
-    return true;
+  if (freed_.contains(id)) return true;
   return latest_.contains(id) || (state_.decisions().is_failing() && state_.removals().is_owed(id));
 }
 
@@ -269,12 +273,13 @@ bool DeleteCoordinator::is_blind(const deletes::Request& request) {
   const bool is_missing = missing_->find(request.id) != nullptr;
   if (state_.holdings().has_put(request.id) || is_missing) return false;
   const Members& members = state_.members();
-  return std::ranges::any_of(members.irregular(), [&](NodeId node) {
+  return std::ranges::any_of(members.uncharted(), [&](NodeId node) {
     return members.holds_unknown(node) && !members.find(node)->record.is_written_off;
   });
 }
 
 void DeleteCoordinator::decide(Delete& open) {
+  leave_freed(open);
   const deletes::Request& request = open.request;
   if (state_.clock().now() >= request.expires) return answer(open, DeleteOutcome::kExpired);
   if (members_.is_minority()) return answer(open, DeleteOutcome::kMinority);
@@ -370,8 +375,8 @@ void DeleteCoordinator::reach_irregular_members(Delete& open) {
   const ObjectId& id = open.request.id;
   Members& members = state_.members();
   state_.holdings().for_each_put(
-      id, [](NodeId, Version, const Copy&) {});            // notes what silent nodes held
-  const std::set<NodeId> irregular = members.irregular();  // a write-off changes it
+      id, [](NodeId, Version, const Copy&) {});  // notes what silent nodes held
+  const std::set<NodeId> irregular = members.concerned_by(id);
   for (const NodeId node : irregular) {
     const std::optional<Members::Held> held = members.take_held(node, id);
     if (!held) continue;
@@ -393,6 +398,8 @@ void DeleteCoordinator::reach_irregular_members(Delete& open) {
     if (all.version != 0) give_order(open, node, {.tombstone = all});
     if (!members.find(node)->is_awaited()) owe(open, node);
   }
+  const Tombstone for_others = open.all.version != 0 ? open.all_for(kNoNode) : open.own();
+  open.change = std::max(open.change, members_.owe_uncharted(for_others));
 }
 
 // Orders the holders and the subscribers. Repeating it reaches those that have shown up since.
@@ -408,7 +415,8 @@ void DeleteCoordinator::remove_puts(Delete& open) {
     const NodeId holder = location.node.node;
     const bool is_record = location.copy.state == CopyState::kShared;
     // Others may remove a writer's record only when its lease has ended.
-    must_wait = must_wait || (is_record && state_.is_alive(holder) && !state_.peer_of(holder));
+    must_wait = must_wait ||
+                (is_record && state_.holdings().guards_records(holder) && !state_.peer_of(holder));
     if (holder != open.asker || !covers(open.own())) {
       found.push_back({holder, Tombstone::of_put(id, shape.version, shape.origin)});
     }
@@ -462,7 +470,7 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
 
 bool DeleteCoordinator::supersede(const PutName& winner) {
   Members& members = state_.members();
-  for (const NodeId node : std::set(members.irregular())) {
+  for (const NodeId node : members.concerned_by(winner.id)) {
     const std::optional<Members::Held> held = members.take_held(node, winner.id);
     if (held && held->put >= winner.version) {
       members.note_held(node, winner.id, *held);
@@ -479,6 +487,7 @@ bool DeleteCoordinator::supersede(const PutName& winner) {
     members_.owe_and_order(node, tombstone);
     if (tombstone.names_put()) superseded_change_ = state_.removals().last_change();
   }
+  members_.owe_uncharted(Tombstone::of_older(winner));
   return state_.decisions().is_stored_or_failing(superseded_change_);
 }
 
@@ -511,6 +520,7 @@ void DeleteCoordinator::answer(Delete& open, DeleteOutcome outcome) {
 }
 
 void DeleteCoordinator::forget(Delete& open) {
+  leave_freed(open);
   const ObjectId id = open.request.id;
   const auto latest = latest_.find(id);
   if (latest != latest_.end() && latest->second == open.number) extract(latest_, id);

@@ -114,6 +114,7 @@ class DeleteCoordinator : public DirectoryService {
     uint64_t round = 0;                // the flush that it waits for; 0: none
     uint64_t earlier = 0;              // a delete of the same id that must end first
     bool is_overtaken = false;         // see deletes::Answer
+    bool is_in_freed = false;          // it counts in `freed_`
     bool is_ordered = false;
     std::vector<Tombstone> puts{};
     std::vector<Holding> holdings{};  // to be stored for a holder that does not confirm
@@ -137,6 +138,7 @@ class DeleteCoordinator : public DirectoryService {
   void add(Delete open);
   bool is_news(const deletes::Reader& reader);
   Delete* find(uint64_t number);
+  void leave_freed(Delete& open);
   void start(Delete& open);
   bool is_known(const Delete& open);
   bool is_blind(const deletes::Request& request);
@@ -162,6 +164,8 @@ class DeleteCoordinator : public DirectoryService {
   uint64_t last_number_ = 0;
   std::map<NodeId, size_t> open_of_;                                             // by asker
   FlatMap<ObjectId, uint64_t, SeededIdHash> latest_{0, SeededIdHash::random()};  // that is ordered
+  // The deletes in `arrived_` and `flushing_` whose node has withdrawn a copy that is no primary.
+  FlatMap<ObjectId, uint32_t, SeededIdHash> freed_{0, SeededIdHash::random()};
   std::deque<uint64_t> arrived_;
   std::deque<uint64_t> flushing_;
   std::vector<uint64_t> repeating_;
