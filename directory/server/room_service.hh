@@ -2,15 +2,19 @@
 // directory/server/room_service.hh -- keeps the table within the memory limit of its process.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <set>
 #include <span>
+#include <utility>
 
 #include "base/fields.hh"
+#include "base/log.hh"
 #include "base/memory_limit.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/table/directory_state.hh"
+#include "directory/server/table/object_observer.hh"
 #include "directory/topic.hh"
 
 namespace obj::directory {
@@ -18,11 +22,16 @@ namespace obj::directory {
 // Only nodes can drop objects or refuse puts, so it tells them of the pressure. If the table still
 // grows to the ceiling, it takes no further objects.
 //
+// Only nodes know when their objects were used. So the notices name an age, which halves for as
+// long as the pressure lasts, and the nodes with the coldest cache objects are the first to obey.
+//
 // Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
-class RoomService : public DirectoryService {
+class RoomService : public DirectoryService, private ObjectObserver {
  public:
   RoomService(DirectoryState& state, NodeChannel& nodes)
-      : state_(state), nodes_(nodes), headroom_(state.options().memory_limit) {}
+      : state_(state), nodes_(nodes), headroom_(state.options().memory_limit) {
+    state_.holdings().add_observer(*this);
+  }
 
   bool on_message(NodeId /*from*/, std::span<const std::byte> /*message*/) override {
     return false;
@@ -30,7 +39,6 @@ class RoomService : public DirectoryService {
   void on_connected(const NodeRef& node) override { connected_.insert(node.node); }
   void on_disconnected(NodeId node) override { connected_.erase(node); }
   void step(uint64_t now_ns) override {
-    constexpr uint64_t kRepeatNs = 100'000'000;
     const uint32_t objects = state_.objects();
     if (headroom_.is_due(objects, now_ns)) {
       headroom_.measure(objects, now_ns);
@@ -40,18 +48,56 @@ class RoomService : public DirectoryService {
     if (pressure == told_ && now_ns < repeat_at_ns_) return;
     told_ = pressure;
     repeat_at_ns_ = pressure == Pressure::kNone ? kForeverNs : now_ns + kRepeatNs;
-    const ByteWriter notice = encode_record(RoomNotice{pressure});
+    if (pressure != Pressure::kNone && now_ns >= aged_ns_ + kRepeatNs) on_pressure(now_ns);
+    const ByteWriter notice = encode_record(notice_of(pressure));
     for (const NodeId node : connected_) nodes_.send(node, Topic::kRoom, notice.bytes());
   }
   [[nodiscard]] uint64_t next_deadline_ns() const override { return repeat_at_ns_; }
 
  private:
+  static constexpr uint64_t kRepeatNs = 100'000'000;
+  static constexpr uint64_t kWarnEveryNs = 60'000'000'000;
+  // Fewer cache copies than this part of the objects may all be pinned, and would free little.
+  static constexpr uint64_t kCacheShare = 64;
+
+  void on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) override {
+    if (change.shape.attributes->retention != Retention::kCache) return;
+    if (change.kind == ChangeKind::kAdded) cache_copies_++;
+    if (change.kind == ChangeKind::kRemoved) cache_copies_--;
+  }
+
+  // After a pause, the search starts a step above where it has ended.
+  void on_pressure(uint64_t now_ns) {
+    const uint64_t pause_ns = now_ns - std::exchange(aged_ns_, now_ns);
+    age_ns_ = pause_ns > 2 * kRepeatNs ? std::min(2 * age_ns_ + pause_ns, now_ns) : age_ns_ / 2;
+    if (now_ns < warn_at_ns_) return;
+    warn_at_ns_ = now_ns + kWarnEveryNs;
+    log::warn(
+        "directory_memory_limit_reached",
+        {{"limit_bytes", state_.options().memory_limit->limit_bytes()},
+         {"objects", state_.objects()},
+         {"note", "nodes evict cache objects, then others that are not kept, then refuse puts"},
+         {"mend", "raise memory_limit of objdir, or of the node that runs the directory"}});
+  }
+
+  // The allowances of all nodes add up to a part of the room between kFull and the ceiling.
+  [[nodiscard]] RoomNotice notice_of(Pressure pressure) const {
+    const uint64_t share = state_.objects() / kCacheShare;
+    if (pressure == Pressure::kNone || cache_copies_ <= share) return {pressure};
+    const uint64_t allowance = headroom_.is_at_ceiling() ? 0 : share / (connected_.size() + 1);
+    return {pressure, age_ns_, static_cast<uint32_t>(allowance)};
+  }
+
   DirectoryState& state_;
   NodeChannel& nodes_;
   Headroom headroom_;
   std::set<NodeId> connected_;
   Pressure told_ = Pressure::kNone;
   uint64_t repeat_at_ns_ = kForeverNs;
+  uint64_t cache_copies_ = 0;
+  uint64_t age_ns_ = 0;
+  uint64_t aged_ns_ = 0;  // when that last changed
+  uint64_t warn_at_ns_ = 0;
 };
 
 }  // namespace obj::directory

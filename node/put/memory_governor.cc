@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/containers/name_index.hh"
 #include "base/fields.hh"
@@ -76,7 +77,7 @@ bool MemoryGovernor::admits(const ObjectId& id) {
   if (!is_over(count)) return true;
   // Such a create adds no object.
   if (parts_.store.look_up(id) || parts_.is_cold(id)) return true;
-  if (evict()) return true;
+  if (make_way(count)) return true;
   const bool is_full = headroom_.pressure(count) == Pressure::kFull ||
                        (is_directory_full_ && count >= directory_allows_);
   if (is_full) counters_.refused_puts++;
@@ -114,7 +115,7 @@ bool MemoryGovernor::evict() {
 bool MemoryGovernor::on_topic_message(size_t directory, std::span<const std::byte> message) {
   const auto notice = decode_record<directory::RoomNotice>(message);
   if (!notice) return false;
-  on_notice(directory, notice->pressure);
+  on_notice(directory, *notice);
   if (notice->pressure == Pressure::kFull) return true;
   // Without new reports, no node would find the objects that the directory had no room for.
   directory::DirectoryClient& client = parts_.cluster->directory();
@@ -123,13 +124,58 @@ bool MemoryGovernor::on_topic_message(size_t directory, std::span<const std::byt
   return true;
 }
 
-void MemoryGovernor::on_notice(size_t directory, Pressure pressure) {
-  if (pressure == Pressure::kNone) {
+// As evict(), but for a directory that has cache objects to lose, only those and pulled copies go.
+// A node with storage never drops others.
+bool MemoryGovernor::make_way(uint64_t objects) {
+  if (!is_for_cache_only_ || objects >= headroom_.high_from() || parts_.storage != nullptr) {
+    return evict();
+  }
+  if (parts_.store.table().moving()) return true;  // it ends within a few steps
+  constexpr uint64_t kLooksMax = 16 * uint64_t{kGovernorBatch};
+  std::vector<ObjectRef> victims;
+  parts_.store.room().visit_coldest(Shelf::kEvictable, kLooksMax, [&](const ColdObject& cold) {
+    const Placement& each = cold.placement;
+    if (each.role == CopyRole::kPrimary && each.attributes->retention != Retention::kCache) {
+      return false;
+    }
+    if (!cold.is_pinned) victims.push_back(each.ref);
+    return victims.size() < kGovernorBatch;
+  });
+  if (victims.empty()) return false;
+  parts_.store.room().evict(victims);
+  parts_.admission.wake();
+  counters_.evicted_objects += victims.size();
+  return true;
+}
+
+// Nothing: the node has none. One that is only in storage counts as the coldest of all.
+std::optional<uint64_t> MemoryGovernor::coldest_cache_age_ns() {
+  const Storage* const storage = parts_.storage;
+  if (storage != nullptr && storage->spilled().cache_bytes(false) > 0) return UINT64_MAX;
+  ArenaRoom& room = parts_.store.room();
+  const bool has_recorded = storage != nullptr && storage->spilled().cache_bytes(true) > 0;
+  if (!has_recorded && !room.has_unrecorded_droppable()) return std::nullopt;
+  const SpareRoom spare = room.spare_room();
+  return std::max(spare.clean.age_ns, storage != nullptr ? spare.only_copies.age_ns : 0);
+}
+
+// The number of objects that this node may have until the next notice.
+uint64_t MemoryGovernor::allowed_by(const directory::RoomNotice& notice) {
+  const uint64_t count = objects();
+  if (!notice.cache_age_ns) return count - count / kNoticeShare;
+  const std::optional<uint64_t> age_ns = coldest_cache_age_ns();
+  if (age_ns >= notice.cache_age_ns) return count - (count + kNoticeShare - 1) / kNoticeShare;
+  if (notice.pressure != Pressure::kFull) return UINT64_MAX;
+  return age_ns ? count : count + notice.allowance;
+}
+
+void MemoryGovernor::on_notice(size_t directory, const directory::RoomNotice& notice) {
+  if (notice.pressure == Pressure::kNone) {
     notices_.erase(directory);
   } else {
-    notices_.insert_or_assign(directory, Notice{pressure, parts_.now_ns + kNoticeLifeNs});
-    const uint64_t count = objects();
-    directory_allows_ = count - count / kNoticeShare;
+    notices_.insert_or_assign(directory, Notice{notice.pressure, parts_.now_ns + kNoticeLifeNs});
+    directory_allows_ = allowed_by(notice);
+    is_for_cache_only_ = notice.cache_age_ns.has_value();
     timer_.wake();
   }
   review_notices();
@@ -147,7 +193,7 @@ void MemoryGovernor::keep_house() {
   if (!notices_.empty()) review_notices();
   const uint64_t count = objects();
   measure_if_due(count);
-  if (count > 0 && is_over(count - 1) && evict()) timer_.fire_by(parts_.now_ns + kPauseNs);
+  if (count > 0 && is_over(count - 1) && make_way(count)) timer_.fire_by(parts_.now_ns + kPauseNs);
 }
 
 }  // namespace obj

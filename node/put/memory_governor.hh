@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -43,7 +44,7 @@ class MemoryGovernor : private directory::TopicListener {
   [[nodiscard]] std::string why_refused() const;
 
   // A directory repeats its notice for as long as its pressure lasts.
-  void on_notice(size_t directory, Pressure pressure);
+  void on_notice(size_t directory, const directory::RoomNotice& notice);
   // Call it on each tick, because pulls, spills and the directory's thread take memory too.
   void keep_house();
 
@@ -62,6 +63,10 @@ class MemoryGovernor : private directory::TopicListener {
     uint64_t until_ns;
   };
 
+  [[nodiscard]] std::optional<uint64_t> coldest_cache_age_ns();
+  [[nodiscard]] uint64_t allowed_by(const directory::RoomNotice& notice);
+  bool make_way(uint64_t objects);
+
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
   [[nodiscard]] uint64_t reserved_bytes() const;
   [[nodiscard]] bool is_over(uint64_t objects) const {
@@ -73,6 +78,7 @@ class MemoryGovernor : private directory::TopicListener {
   NodeParts& parts_;
   MemoryLimit* limit_ = nullptr;
   Headroom headroom_{nullptr};
+  bool is_for_cache_only_ = false;          // the last notice
   std::map<size_t, Notice> notices_;        // by directory; none has Pressure::kNone
   uint64_t directory_allows_ = UINT64_MAX;  // objects on this node
   bool is_directory_full_ = false;

@@ -17,6 +17,7 @@
 
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
+#include "directory/location.hh"
 #include "node/base/node_parts.hh"
 
 namespace obj {

@@ -137,6 +137,25 @@ TEST_F(WholeLimit, nodes_evict_for_the_directory_and_then_refuse_puts) {
       5000));
 }
 
+TEST_F(WholeLimit, a_full_directory_costs_the_coldest_cache_objects_of_the_cluster) {
+  limit_directory();
+  WholeNode& plain = start(1);
+  WholeNode& cold = start(2);
+  WholeNode& warm = start(3);
+  cluster_.step_ns = 10'000'000;
+  ASSERT_EQ(fill(plain, 0, 100, Retention::kDefault), 100U);
+  ASSERT_EQ(fill(cold, 1000, 5000, Retention::kCache), 5000U);
+  cluster_.run_ms(60'000);
+  ASSERT_EQ(fill(warm, 10'000, 12'000, Retention::kCache), 12'000U);
+  for (uint32_t id = 12'000; id < 12'800; id += 16) {
+    ASSERT_EQ(fill(warm, id, id + 16, Retention::kCache), id + 16) << last_.detail;
+    cluster_.run_ms(100);
+  }
+  EXPECT_EQ(held(plain, 0, 100), 100U);
+  EXPECT_EQ(held(warm, 10'000, 12'800), 2800U);
+  EXPECT_LT(held(cold, 1000, 5000), 3600U);
+}
+
 TEST_F(WholeLimit, what_the_directory_refused_at_its_ceiling_is_reported_again) {
   limit_directory();
   WholeNode& node = start(1);
