@@ -89,6 +89,10 @@ void LookupBatch::note_local_hits() {
 
 Status LookupBatch::finish() {
   note_local_hits();
+  if (client_.liveness().is_own()) {
+    TouchLog& log = client_.reader().touches();
+    for (const obj_presence& each : found_) log.count_lookup(session::Place{each.place});
+  }
   if (answered_ < misses_.size()) {
     for (obj_presence& each : found_) {
       if (each.status == OBJ_ENOMEM) each.status = stop_cause();

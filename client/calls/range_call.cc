@@ -38,7 +38,16 @@ std::optional<uint32_t> read_local_ranges(Client& client, std::span<obj_range* c
   }
   const uint32_t slot = LocalReader::slot_of(view);
   client.reader().release(view);
+  client.reader().touches().count_ranges(session::RangePlace::kLocalMemory,
+                                         static_cast<uint32_t>(ranges.size()));
   return slot;
+}
+
+// For a range that was not served from this node's shared memory.
+session::RangePlace place_by_status(int status) {
+  using enum session::RangePlace;
+  if (status == OBJ_OK || status == OBJ_ERANGE || status == OBJ_EEXISTS) return kElsewhere;
+  return status == OBJ_ENOTFOUND || status == OBJ_ELOST ? kNowhere : kUnknown;
 }
 
 std::string range_failure_text(RangeBatch::Failure failure) {
@@ -136,8 +145,8 @@ RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges,
     begin = end;
   }
   TouchLog& touches = client.reader().touches();
-  for (const uint32_t slot : std::views::reverse(later_slots)) touches.note(slot);
-  if (first_slot) touches.note(*first_slot);
+  for (const uint32_t slot : std::views::reverse(later_slots)) touches.note_range(slot);
+  if (first_slot) touches.note_range(*first_slot);
   return misses;
 }
 
@@ -186,6 +195,7 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
     flight.pieces.reserve(
         std::min<size_t>(misses.ranges.size() + direct_pieces, session::kLaneRangesMax));
   }
+  missed_ = std::move(misses.ranges);
 }
 
 std::optional<size_t> RangeCall::next(const Room&, Order& order) {
@@ -263,6 +273,10 @@ Status RangeCall::finish() {
   if (is_unfenced_) client_.progress().await_daemon_exit();
   uses_.clear();
   if (!is_over_) batch_.fail_open(stop_cause());
+  if (client_.liveness().is_own()) {
+    TouchLog& log = client_.reader().touches();
+    for (const obj_range* const each : missed_) log.count_ranges(place_by_status(each->status), 1);
+  }
   const auto first = std::ranges::find_if(ranges_, has_failed);
   if (first == ranges_.end()) return OBJ_OK;
   const std::string others =

@@ -65,6 +65,7 @@ class RangeCall final : public Batch {
   std::vector<BufferUse> uses_;
   RangeBatch batch_;
   RangeLanes::Claim claim_;
+  std::vector<obj_range*> missed_;         // those of `batch_`
   std::array<Flight, kLanesMax> flights_;  // a ring
   size_t sent_ = 0;
   size_t received_ = 0;

@@ -15,7 +15,7 @@ TouchLog::TouchLog(std::span<session::TouchLane> lanes,
                    std::span<session::LongTouchRing> long_rings)
     : mask_((long_rings.empty() ? session::kTouchesPerLane : session::kTouchesPerLongRing) - 1) {
   for (uint32_t i = 0; i < session::kTouchLanes; i++) {
-    lanes_[i].written = &lanes[i].written;
+    lanes_[i].counts = &lanes[i];
     lanes_[i].ring = long_rings.empty() ? &lanes[i].slot_plus_1[0] : &long_rings[i].slot_plus_1[0];
   }
 }

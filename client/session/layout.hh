@@ -261,11 +261,21 @@ struct Completion {
 };
 static_assert(sizeof(Completion) == 64 && std::is_trivially_copyable_v<Completion>);
 
-// Slots that one group of threads used, for the daemon's choice of victims. Lossy: an entry may be
-// overwritten or torn between threads of the client without harm. Zero means empty.
+// Where a range was found. A client does not learn whether objd has read it from another node or
+// from storage.
+enum class RangePlace : uint32_t { kLocalMemory, kElsewhere, kNowhere, kUnknown };
+inline constexpr uint32_t kRangePlaces = 4;
+inline constexpr uint32_t kPlaces = static_cast<uint32_t>(Place::kSharedStorage) + 1;
+
+// Slots that one group of threads used, for the daemon's choice of victims, and what those threads
+// have read, for its metrics. Lossy: an entry may be overwritten or torn between threads of the
+// client without harm. Zero means empty. The counts wrap, and a libobj of 0.2 leaves them at zero.
 struct TouchLane {
   alignas(64) std::atomic<uint32_t> written;           // 0: touches ever logged
-  uint32_t reserved[15];                               // 4
+  std::atomic<uint32_t> other_touches;                 // 4: those that are no hits of gets
+  std::atomic<uint32_t> lookups[kPlaces];              // 8: ids, by Place
+  std::atomic<uint32_t> ranges[kRangePlaces];          // 40: by RangePlace
+  uint32_t reserved[2];                                // 56
   std::atomic<uint32_t> slot_plus_1[kTouchesPerLane];  // 64
 };
 static_assert(sizeof(TouchLane) == 64 + 4 * kTouchesPerLane);

@@ -142,6 +142,10 @@ struct Call {
   bool is_resized = false;  // since CallAdmission last heard of it
   bool may_grow = false;    // a member was found outside the arena, and may have left that place
 
+  // The members that this node had when the call started.
+  uint32_t began_in_memory = 0;
+  uint32_t began_stored = 0;
+
   // CallLoader's.
   uint32_t arrivals = 0;  // members with has_arrived
   bool is_loading = false;

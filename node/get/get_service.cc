@@ -47,7 +47,12 @@ Outcome outcome_of_restore(const Error& error) {
 void GetService::get(RequestId request, const op::Get& get) {
   parts_.counters.slow_gets++;
   if (get.call != 0) return take_view(request, get);
-  if (get.timeout_ms == 0) return poll(request, get.id, get.pin_cell);
+  if (get.timeout_ms == 0) {
+    // A poll that misses has not asked the other nodes, and a get that does usually follows.
+    const Outcome outcome = poll(request, get.id, get.pin_cell);
+    if (outcome == Outcome::kOk || parts_.cluster == nullptr) count_get(outcome);
+    return;
+  }
   if (arriving_ != nullptr && arriving_->session != request.session) start_arriving();
   if (arriving_ == nullptr) arriving_ = &calls_.add(request.session, Call::Kind::kGet);
   arriving_->deadline_ns = deadline_after_ms(parts_.now_ns, get.timeout_ms);
@@ -60,10 +65,11 @@ void GetService::get(RequestId request, const op::Get& get) {
 }
 
 // A poll asks only this node. It starts a restore for the next get.
-void GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cell) {
+Outcome GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cell) {
   if (const auto found = parts_.store.find_sealed(id)) {
     parts_.answers.set_pin(request.session, pin_cell, found->ref);
-    return answer(request, *found);
+    answer(request, *found);
+    return Outcome::kOk;
   }
   if (parts_.is_cold(id)) {
     parts_.counters.restores++;
@@ -71,6 +77,7 @@ void GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cell) 
   }
   const Miss miss = misses_.here(id);
   parts_.answer(request, miss.outcome, miss.why);
+  return miss.outcome;
 }
 
 void GetService::wait(RequestId request, const op::Wait& wait) {
@@ -108,7 +115,10 @@ void GetService::start_local(RequestId request, const ObjectId& id, int32_t time
     const std::string why = parts_.cluster == nullptr ? misses_.here(id).why : "";
     return parts_.answer(request, Outcome::kNotFound, why);
   }
-  if (timeout_ms == 0) return poll(request, id, 0);
+  if (timeout_ms == 0) {
+    poll(request, id, 0);
+    return;
+  }
   const Call::Kind kind = owner.empty() ? Call::Kind::kRestore : Call::Kind::kPin;
   Call& call = add_single(request, kind, id, timeout_ms);
   call.owner = owner;
@@ -286,6 +296,8 @@ void GetService::start_arriving() {
 void GetService::start(Call& call) {
   calls_.start(call);
   loader_.add(call);
+  call.began_in_memory = call.count(CallMember::State::kInMemory);
+  call.began_stored = call.stored();
   settle();
 }
 
@@ -403,6 +415,7 @@ bool GetService::find_all(Call& call) {
 
 void GetService::finish(Call& call) {
   if (!call.has_client()) return finish_unrequested(call);
+  if (call.kind <= Call::Kind::kLongGet) count_gets(call);
   if (call.kind == Call::Kind::kLongGet) {
     const uint32_t tag = call.members.front().tag;
     loader_.hold_all(call);
@@ -417,6 +430,32 @@ void GetService::finish(Call& call) {
   }
   if (call.kind == Call::Kind::kGet) admission_.on_delivered(call.size(), parts_.now_ns);
   discard(call);
+}
+
+// It works from the call's sums, so that a get that succeeds costs nothing for each object.
+void GetService::count_gets(Call& call) {
+  const uint32_t failed = call.count(CallMember::State::kFailed);
+  const uint64_t found = call.members.size() - failed;
+  const uint64_t in_memory = std::min<uint64_t>(found, call.began_in_memory);
+  const uint64_t stored = std::min<uint64_t>(found - in_memory, call.began_stored);
+  counts_.local_memory += in_memory;
+  counts_.local_storage += stored;
+  counts_.elsewhere += found - in_memory - stored;
+  if (failed == 0) return;
+  for (const CallMember& member : call.members) {
+    if (member.state == CallMember::State::kFailed) count_get(member.outcome);
+  }
+}
+
+// For a poll or a failure.
+void GetService::count_get(Outcome outcome) {
+  if (outcome == Outcome::kOk) {
+    counts_.local_memory++;
+  } else if (outcome == Outcome::kNotFound || outcome == Outcome::kLost) {
+    counts_.nowhere++;
+  } else {
+    counts_.unknown++;
+  }
 }
 
 [[gnu::noinline]] void GetService::finish_unrequested(Call& call) {

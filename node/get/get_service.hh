@@ -23,6 +23,15 @@
 
 namespace obj {
 
+// The objects of the gets that objd has answered, by where it found them.
+struct GetCounts {
+  uint64_t local_memory = 0;
+  uint64_t local_storage = 0;
+  uint64_t elsewhere = 0;  // on another node, or in a put that the get has waited for
+  uint64_t nowhere = 0;
+  uint64_t unknown = 0;  // the get has failed for another reason
+};
+
 // A request that cannot be answered at once becomes a Call, and the gets of a multi-get become one.
 // CallLoader finds the objects, CallAdmission decides when they may be loaded, and this class
 // answers when all of them are in memory or have failed, or at the deadline. Prefetches and
@@ -103,6 +112,7 @@ class GetService : public RestoreListener {
   void fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose);
   void cancel_replica(const ObjectId& id);
 
+  const GetCounts& counts() const { return counts_; }
   // Primary copies that were evicted without a record.
   uint64_t evicted_primaries() const { return misses_.evicted_primaries(); }
 
@@ -131,7 +141,7 @@ class GetService : public RestoreListener {
                        Want::Purpose purpose, uint64_t deadline_ns);
   void start_local(RequestId request, const ObjectId& id, int32_t timeout_ms,
                    const std::string& owner);
-  void poll(RequestId request, const ObjectId& id, uint32_t pin_cell);
+  session::Outcome poll(RequestId request, const ObjectId& id, uint32_t pin_cell);
   void take_view(RequestId request, const op::Get& get);
   void start_arriving();
   void start(Call& call);
@@ -154,6 +164,8 @@ class GetService : public RestoreListener {
   void expire(Call& call);
   void keep_transfers(const Call& call, uint64_t until_ns);
   void finish(Call& call);
+  void count_gets(Call& call);
+  void count_get(session::Outcome outcome);
   void finish_unrequested(Call& call);
   void answer(RequestId request, const CallMember& member);
   void answer(RequestId request, const Placement& found);
@@ -175,6 +187,7 @@ class GetService : public RestoreListener {
   std::vector<Call*> replanned_;          // scratch
   std::vector<std::pair<RequestId, Placement>> after_move_;  // answers that wait
   bool has_seen_replace_ = false;
+  GetCounts counts_;
 };
 
 }  // namespace obj

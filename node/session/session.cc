@@ -81,6 +81,8 @@ Result<Session> Session::adopt(SessionId id, Peer peer, const Layout& layout, Fi
   session.details_written_ = details_written;
   std::vector<uint32_t> counted;  // by the predecessor
   session.collect_touches(counted, 0);
+  ClientReads earlier;
+  session.collect_reads(earlier);
   return session;
 }
 
@@ -205,6 +207,11 @@ void Session::collect_pins(uint32_t slot_count, std::vector<HeldPin>& pins) cons
     // A low half of 0 wraps to the largest slot, which is none.
     if (pin_slot(word) < slot_count) pins.push_back({word, id_});
   }
+}
+
+void Session::collect_reads(ClientReads& totals) {
+  const auto* const lanes = at<const session::TouchLane>(layout_.touches_offset);
+  for (uint32_t i = 0; i < session::kTouchLanes; i++) read_tallies_[i].collect(lanes[i], totals);
 }
 
 uint32_t Session::collect_touches(std::vector<uint32_t>& slots, uint32_t extra_max) {

@@ -19,6 +19,7 @@
 #include "base/result.hh"
 #include "client/session/hello.hh"
 #include "client/session/layout.hh"
+#include "node/session/read_tally.hh"
 #include "store/readers.hh"
 
 namespace obj {
@@ -108,6 +109,8 @@ class Session {
   // Leaves out what names none of `slot_count` slots: a client can fill all its cells with
   // nonsense.
   void collect_pins(uint32_t slot_count, std::vector<HeldPin>& pins) const;
+  // Adds what the client has read since the last call.
+  void collect_reads(ClientReads& totals);
   // Appends the latest touches: kTouchesPerLane of each lane, and up to `extra_max` more in all.
   // Returns how many more it took. Earlier ones are dropped.
   uint32_t collect_touches(std::vector<uint32_t>& slots, uint32_t extra_max = 0);
@@ -151,6 +154,7 @@ class Session {
   std::string last_detail_;
   uint32_t details_written_ = 0;
   uint32_t touches_read_[session::kTouchLanes] = {};
+  ReadTally read_tallies_[session::kTouchLanes];
 };
 
 }  // namespace obj

@@ -66,6 +66,7 @@ void SessionSet::end(SessionId session, const std::string& reason, bool is_breac
   ending_.push_back(session);
   std::erase(polled_, found->second.session.get());
   keep_touches(*found->second.session);
+  found->second.session->collect_reads(reads_);
   ended_count_++;
   if (is_breach) breaches_++;
   const Peer& peer = found->second.session->peer();
@@ -127,6 +128,11 @@ void SessionSet::collect_touches(std::vector<uint32_t>& slots) {
   earn_touches();
   for (Session* session : polled_)
     extra_touches_ -= session->collect_touches(slots, extra_touches_);
+}
+
+const ClientReads& SessionSet::collect_reads() {
+  for (Session* const session : polled_) session->collect_reads(reads_);
+  return reads_;
 }
 
 // A touch costs up to 100 ns. At one a microsecond, busy readers take a tenth of the core at most.

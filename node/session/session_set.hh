@@ -61,6 +61,8 @@ class SessionSet : public Readers, public Answers {
   uint64_t opened() const { return opened_; }
   uint64_t ended() const { return ended_count_; }
   uint64_t breaches() const { return breaches_; }
+  // Brings the totals up to date. They include the sessions that have ended.
+  const ClientReads& collect_reads();
 
   // Readers.
   void collect_pins(std::vector<HeldPin>& pins) override;
@@ -106,6 +108,7 @@ class SessionSet : public Readers, public Answers {
   uint64_t opened_ = 0;
   uint64_t ended_count_ = 0;
   uint64_t breaches_ = 0;
+  ClientReads reads_;
 };
 
 // Takes requests from all sessions' rings to the service, in turn.

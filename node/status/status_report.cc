@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <nlohmann/json.hpp>
 #include <span>
 #include <unordered_map>
@@ -156,6 +157,30 @@ Json counters_json(const StatusSources& sources) {
           {"restore_failures", service.restore_failures}};
 }
 
+Json reads_json(const StatusSources& sources) {
+  const ClientReads& clients = sources.sessions.collect_reads();
+  const GetCounts& gets = sources.service.gets().counts();
+  // In the order of session::Place and session::RangePlace.
+  constexpr std::array<const char*, session::kPlaces> kLookupPlaceNames{
+      "unknown",       "nowhere",       "creating",       "local_memory",
+      "local_storage", "remote_memory", "remote_storage", "shared_storage"};
+  constexpr std::array<const char*, session::kRangePlaces> kRangePlaceNames{
+      "local_memory", "elsewhere", "nowhere", "unknown"};
+  const auto by_place = [](const auto& names, const auto& counts) {
+    Json places;
+    for (size_t i = 0; i < names.size(); i++) places[names[i]] = counts[i];
+    return places;
+  };
+  return {{"gets",
+           {{"local_memory", clients.local_gets + gets.local_memory},
+            {"local_storage", gets.local_storage},
+            {"elsewhere", gets.elsewhere},
+            {"nowhere", gets.nowhere},
+            {"unknown", gets.unknown}}},
+          {"lookups", by_place(kLookupPlaceNames, clients.lookups)},
+          {"ranges", by_place(kRangePlaceNames, clients.ranges)}};
+}
+
 Json json_of(const DurationHistogram& histogram) {
   return {{"count", histogram.count()},
           {"sum_s", histogram.sum_s()},
@@ -235,6 +260,7 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
                {{"creates", sources.service.parts().admission.waiting()},
                 {"gets", sources.service.gets().calls().requests()}}},
               {"counters", counters_json(sources)},
+              {"reads", reads_json(sources)},
               {"buffers",
                {{"count", sources.buffers.buffers},
                 {"bytes", sources.buffers.bytes},

@@ -199,6 +199,22 @@ TEST_F(SessionTest, reads_each_touch_once_and_the_latest_of_an_overrun) {
   EXPECT_EQ(slots.back(), 999u);
 }
 
+TEST_F(SessionTest, counts_hits_across_a_wrap_and_not_for_a_step_back) {
+  auto& lane = at<session::TouchLane>(kLayout.touches_offset)[2];
+  ClientReads reads;
+  const auto gets_at = [&](uint32_t written, uint32_t other_touches) {
+    lane.written = written;
+    lane.other_touches = other_touches;
+    session_.collect_reads(reads);
+    return reads.local_gets;
+  };
+  EXPECT_EQ(gets_at(10, 3), 7U);
+  EXPECT_EQ(gets_at(10, 4), 7U);
+  EXPECT_EQ(gets_at(12, 4), 8U);
+  EXPECT_EQ(gets_at(3'000'000'004, 4), 3'000'000'000U);
+  EXPECT_EQ(gets_at(9, 4), (uint64_t{1} << 32) + 5);
+}
+
 TEST(Session, takes_the_latest_touches_of_a_long_ring_as_far_as_it_may) {
   constexpr Layout kUsesLayout = Layout::of(16, 64);
   Session session =

@@ -13,7 +13,7 @@ endforeach
 
 foreach name : ['limits', 'listing', 'update', 'imports',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
-                'recency', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
+                'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
                 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
