@@ -34,6 +34,11 @@ uint64_t epoch_now() {
   return static_cast<uint64_t>(now.tv_sec) * 1'000'000'000 + static_cast<uint64_t>(now.tv_nsec);
 }
 
+directory::DirectoryOptions with_work_clock(directory::DirectoryOptions options) {
+  options.work_clock = monotonic_ns;
+  return options;
+}
+
 std::string sentence(const std::string& what, const Error& error) {
   std::string text = what + ": " + to_string(error.code) + " (" + error.where;
   if (error.system_errno != 0) text += std::string(": ") + std::strerror(error.system_errno);
@@ -103,8 +108,8 @@ DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, std::unique_pt
       reactor_(std::move(reactor)),
       workers_(std::move(workers)),
       store_(std::move(store)),
-      server_(fabric_->transport(Service::kDirectory), options.directory, secret_seed(),
-              epoch_now(), monotonic_ns(), store_.get()),
+      server_(fabric_->transport(Service::kDirectory), with_work_clock(options.directory),
+              secret_seed(), epoch_now(), monotonic_ns(), store_.get()),
       stop_bell_(*reactor_) {
   fabric_->attach(Service::kDirectory, server_);
 }

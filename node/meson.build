@@ -15,6 +15,7 @@ etcd_lib = static_library('etcd',
   'etcd/etcd_decision_store.cc',
   'etcd/fenced_log.cc',
   'etcd/gateway.cc',
+  'etcd/health_watch.cc',
   'etcd/packed_log.cc',
   dependencies: etcd_parts)
 etcd_dep = declare_dependency(link_with: etcd_lib, dependencies: etcd_parts)

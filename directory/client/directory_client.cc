@@ -133,8 +133,11 @@ std::string DirectoryClient::why_no_leader() const {
   const DirectoryLink& first = replicas_.front()->link();
   std::string why = "the directory " + first.address() + " does not answer";
   if (first.trouble()) why += " (" + log::Field("", *first.trouble()).value + ")";
-  return why + (replicas_.size() > 1 ? "; without `etcd`, only the first of the list decides"
-                                     : "; see `objctl doctor`");
+  // Only a directory that answers can say whether the cluster has an etcd.
+  const auto is_ready = [](const auto& replica) { return replica->link().ready(); };
+  const bool lacks_etcd = replicas_.size() > 1 && std::ranges::any_of(replicas_, is_ready);
+  return why + (lacks_etcd ? "; without `etcd`, only the first of the list decides"
+                           : "; see `objctl doctor`");
 }
 
 // All nodes ask the leader, or else the first one that they reach, so that they see the same. But

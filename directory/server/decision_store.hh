@@ -12,6 +12,7 @@
 #include "base/clock.hh"
 #include "base/object_id.hh"
 #include "directory/epoch.hh"
+#include "directory/etcd_health.hh"
 
 namespace obj::directory {
 
@@ -74,6 +75,8 @@ class DecisionStore {
   virtual bool is_elected() const = 0;
   // Says why writes fail, in a sentence that names the fix. It is empty while they succeed.
   virtual std::string error() const = 0;
+  // Returns nothing if the store is not etcd, or has not looked at it yet.
+  virtual std::optional<EtcdHealth> etcd_health() const { return std::nullopt; }
 };
 
 // For a directory without a disk. Each start has a new identity, and has forgotten everything.

@@ -223,6 +223,7 @@ void LossService::update_health() {
          {"mend", "`objctl ls --cluster --lost` lists them; put them again or delete them"}});
   }
   if (!watchers_.empty()) health.figures = figures_();
+  health.etcd = state_.decisions().store().etcd_health();
   if (!is_news(health)) return;
   health_ = std::move(health);
   told_ns_ = state_.now_ns();

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "directory/etcd_health.hh"
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
 
@@ -69,10 +70,11 @@ struct Health {
   uint64_t declared = 0;                      // losses since the directory started
   std::string store_trouble{};                // why decisions cannot be stored
   std::optional<DirectoryFigures> figures{};  // a leader of release 0.2 sends none
+  std::optional<EtcdHealth> etcd{};
 
   static auto fields(auto& m) {
     return std::tie(m.nodes_absent, m.absent_nodes, m.missing_objects, m.lost_objects, m.declared,
-                    m.store_trouble, m.figures);
+                    m.store_trouble, m.figures, m.etcd);
   }
   friend bool operator==(const Health&, const Health&) = default;
 };

@@ -184,7 +184,7 @@ These options may come before or after the command.
 	METRICS.
 
 *nodes*
-	Show the cluster's nodes as the directory knows them: number, status, address, arena usage and load.
+	Show the cluster's nodes as the directory knows them: number, status, address, arena usage, load and version.
 	This node is marked.
 
 *where* _ID_...
@@ -234,7 +234,7 @@ These options may come before or after the command.
 	_stop_timeout_s_, and erases the objects that other nodes confirm.
 
 	The command warns if too few nodes remain for all replicas of an object, and if this node runs the
-	cluster's only directory.
+	cluster's only directory or one of several.
 
 *restart*
 	Replace the daemon by the installed program, in the same process and with the same arguments. The new program
@@ -299,7 +299,8 @@ These options may come before or after the command.
 *doctor* [*--memory* _SIZE_] [*--listen* _HOST:PORT_] [*--directory* _HOST:PORT_[,...]]
 	Check this machine and its objd: memory, huge pages, NUMA, locked memory, /dev/shm, io_uring, storage, RDMA
 	devices (ports, GIDs in the order in which objd tries them, limits, nodes that did not answer the probe), UCX's
-	transports, the connections to objd and its directory, and the secret. Of the cluster it checks the leader, and
+	transports, the connections to objd and its directory, and the secret. Of the cluster it checks the leader and
+	etcd's members, size and alarms, and
 	reports absent nodes, lost objects, missing replicas and what this node withholds. Each finding is *ok*,
 	*warning* or *PROBLEM*, and states the consequence and the fix. The exit status is 1 if there is a problem.
 
@@ -452,6 +453,19 @@ add new ones.
 	that failed because no other node could supply the object. spills counts explicit spill requests, and
 	restores counts gets and restores of objects that were only in storage.
 
+*reads*: gets, lookups, ranges
+	The objects and byte ranges that this node's clients have asked for since start, by the place in which each was
+	found. *nowhere* is a miss, and *unknown* any other failure, such as a timeout.
+
+	gets has local_memory, local_storage and elsewhere: on another node, or in a put that the get waited for.
+	In a cluster, a get with a timeout of 0 counts only if it hits. Python's get_many() counts each of its
+	attempts, so one that needs other nodes counts its local objects more than once.
+	lookups has the places of the command *lookup*, with underscores. ranges has local_memory, and elsewhere for
+	all that the client did not copy from this node's memory itself.
+
+	Clients count their lookups, ranges and local hits in shared memory. Above 16 threads in a process, some counts
+	can be lost. A libobj of release 0.2 counts no lookups and ranges, and counts all its local uses as gets.
+
 *buffers*: count, bytes, bytes_max, refusals, disk_direct_bytes, rdma_direct_bytes, rdma_staged_bytes, rdma_bypassed_bytes
 	The registered buffers of all clients, their size, and its limit, *registered_memory_max*. refusals counts
 	the buffers that were refused because of a limit. The others count the bytes of ranges by their way:
@@ -477,7 +491,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, payload, same_host, has_leader, leader, leader_trouble, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
+*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, payload, same_host, has_leader, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether a packet filter protects that port from stray connections. transport is
 	what this node reads over, with the RDMA ports in use or the reason why there are none.
@@ -494,6 +508,12 @@ add new ones.
 	leader has the address of the directory that leads, its epoch, and the identity of its store. Without
 	has_leader it is null, and leader_trouble says why. With store_failing, store_trouble says why the leader
 	cannot store its decisions.
+
+	leader_figures has the last leader's nodes_alive, nodes_dead and objects, the memory_bytes and memory_limit_bytes of
+	its process, and since its start requests, busy_s and last_store_error. It is null with a leader of release 0.2.
+
+	etcd is null without one. Otherwise it has what the leader last saw: members (those of its setting *etcd*),
+	members_down with their down_urls, size_bytes, quota_bytes (null if etcd does not tell it) and alarms.
 
 	nodes_absent counts the members that are silent, and absent_nodes names up to 32 of them. missing_objects
 	counts the kept objects that have no copy and are not yet lost, and lost_objects those that are. These are
@@ -572,7 +592,7 @@ the directory does not answer.
 
 *nodes*: self, nodes
 	self is this node's number. Each of nodes has node, incarnation (as in the status report), status
-	("alive", "dead" or "unknown"), address, arena_bytes, used_bytes and load (the node's own measure;
+	("alive", "dead" or "unknown"), address, version (null for release 0.2), arena_bytes, used_bytes and load (the node's own measure;
 	larger is busier).
 
 	transport is what this node uses to read from that one: "verbs", "ucx", "connecting" or "none".
@@ -612,8 +632,10 @@ follow the fields' paths: *objd_arena_free_bytes*, *objd_puts_total*, *objd_clus
 directories and of the cluster's directories have the label directory. *objd_ledger_bytes* and *objd_ledger_objects*
 have the label account, and
 *objd_blockers_bytes* and *objd_blockers_objects* the label why. *objd_cluster_nodes* counts the nodes by status, as the
-directory knows them.
+directory knows them. The metrics of leader_figures begin with *objd_cluster_directory\_*, and are the same for an
+*objdir*(8) as for a directory inside objd.
 
+*objd_gets_total*, *objd_lookups_total* and *objd_ranges_total* have the label place, and give the hit rates.
 *objd_get_latency_seconds* is a histogram with the label phase; get_latency above explains the phases.
 *objd_cluster_received_bytes_total* and *objd_cluster_sent_bytes_total* have the label transport, and the latter
 exists for ucx only. The sum of *objd_cluster_received_from_bytes_total* over all nodes, by holder, is what each

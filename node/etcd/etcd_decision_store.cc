@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <cerrno>
 #include <chrono>
@@ -20,6 +21,7 @@
 #include "node/etcd/election.hh"
 #include "node/etcd/fenced_log.hh"
 #include "node/etcd/gateway.hh"
+#include "node/etcd/health_watch.hh"
 #include "spill/s3/curl_transport.hh"
 
 namespace obj {
@@ -33,6 +35,8 @@ constexpr etcd::HttpGateway::Timeouts kEtcdLogTimeouts{500'000'000, 5'000'000'00
 constexpr std::chrono::milliseconds kEtcdPollPause{100};
 // Between the updates of a standby's copy of the decisions.
 constexpr std::chrono::seconds kEtcdCopyPause{1};
+// Between the looks at the size and the alarms of all members.
+constexpr std::chrono::seconds kEtcdHealthPause{2};
 // A directory that cannot read the decisions leaves the lease to the others for this long.
 constexpr std::chrono::seconds kEtcdAbstention{5};
 
@@ -49,20 +53,20 @@ std::expected<void, std::string> check_tls_files(const EtcdOptions& options) {
   return {};
 }
 
-std::expected<std::unique_ptr<etcd::HttpGateway>, std::string> open_etcd_gateway(
-    const EtcdOptions& options, etcd::HttpGateway::Timeouts timeouts) {
+std::expected<std::unique_ptr<s3::HttpTransport>, std::string> open_etcd_transport(
+    const EtcdOptions& options) {
   auto transport = s3::CurlTransport::create(
       options.ca_file,
       {.cert_file = options.cert_file, .key_file = options.key_file, .ignores_proxies = true});
   if (!transport) {
     return std::unexpected("etcd: no HTTP client: " + log::Field("", transport.error()).value);
   }
-  return std::make_unique<etcd::HttpGateway>(options.urls, std::move(*transport), timeouts);
+  return std::move(*transport);
 }
 
 }  // namespace
 
-// The two threads, and the state that they share with the reactor thread.
+// The three threads, and the state that they share with the reactor thread.
 class EtcdDecisionStore::Threads {
  public:
   struct Commit {
@@ -81,15 +85,18 @@ class EtcdDecisionStore::Threads {
     std::string error{};
   };
 
-  Threads(std::unique_ptr<etcd::HttpGateway> lease_gateway,
-          std::unique_ptr<etcd::HttpGateway> log_gateway, const std::string& prefix,
+  using Transport = std::unique_ptr<s3::HttpTransport>;
+
+  Threads(const EtcdOptions& options, std::array<Transport, 3> transports,
           const std::string& secret, const std::string& name, uint64_t random)
-      : lease_gateway_(std::move(lease_gateway)),
-        log_gateway_(std::move(log_gateway)),
-        prefix_(prefix),
-        election_(*lease_gateway_, prefix, etcd::fingerprint_of(secret), name, random),
+      : lease_gateway_(options.urls, std::move(transports[0]), kEtcdLeaseTimeouts),
+        log_gateway_(options.urls, std::move(transports[1]), kEtcdLogTimeouts),
+        watch_(options.urls, std::move(transports[2])),
+        prefix_(options.prefix),
+        election_(lease_gateway_, prefix_, etcd::fingerprint_of(secret), name, random),
         lease_thread_([this] { hold_lease(); }),
-        log_thread_([this] { keep_logs(); }) {}
+        log_thread_([this] { keep_logs(); }),
+        health_thread_([this] { watch_health(); }) {}
   ~Threads();
 
   const UniqueFd bell{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
@@ -101,6 +108,7 @@ class EtcdDecisionStore::Threads {
   std::shared_ptr<LeaderState> leading;  // null: a standby
   std::string lease_error;
   std::string format_error;  // of the last load
+  std::optional<directory::EtcdHealth> health;
 
  private:
   using Lock = std::unique_lock<std::mutex>;
@@ -108,17 +116,20 @@ class EtcdDecisionStore::Threads {
 
   void hold_lease();
   void keep_logs();
+  void watch_health();
   void serve(LeaderState& served, etcd::LogCopy& copy);
   void write_commits(LeaderState& served, etcd::FencedLog& log);
   void announce();
 
   bool is_stopping_ = false;  // under the mutex
-  const std::unique_ptr<etcd::HttpGateway> lease_gateway_;
-  const std::unique_ptr<etcd::HttpGateway> log_gateway_;
+  etcd::HttpGateway lease_gateway_;
+  etcd::HttpGateway log_gateway_;
+  etcd::HealthWatch watch_;
   const std::string prefix_;
   etcd::Election election_;  // the lease thread's
   std::thread lease_thread_;
   std::thread log_thread_;
+  std::thread health_thread_;
 };
 
 EtcdDecisionStore::Threads::~Threads() {
@@ -127,11 +138,13 @@ EtcdDecisionStore::Threads::~Threads() {
     is_stopping_ = true;
   }
   has_changed.notify_all();
-  lease_gateway_->set_interrupted(true);
-  log_gateway_->set_interrupted(true);
+  lease_gateway_.set_interrupted(true);
+  log_gateway_.set_interrupted(true);
+  watch_.interrupt();
   lease_thread_.join();
   log_thread_.join();
-  lease_gateway_->set_interrupted(false);
+  health_thread_.join();
+  lease_gateway_.set_interrupted(false);
   election_.resign();
 }
 
@@ -172,7 +185,7 @@ void EtcdDecisionStore::Threads::hold_lease() {
 }
 
 void EtcdDecisionStore::Threads::keep_logs() {
-  etcd::LogCopy copy(*log_gateway_, prefix_);
+  etcd::LogCopy copy(log_gateway_, prefix_);
   const auto is_called = [this] { return is_stopping_ || (leading && !leading->is_over); };
   Lock lock(mutex);
   while (!is_stopping_) {
@@ -192,6 +205,18 @@ void EtcdDecisionStore::Threads::keep_logs() {
   }
 }
 
+void EtcdDecisionStore::Threads::watch_health() {
+  Lock lock(mutex);
+  while (!is_stopping_) {
+    lock.unlock();
+    directory::EtcdHealth seen = watch_.look();
+    lock.lock();
+    health = std::move(seen);
+    announce();
+    has_changed.wait_for(lock, kEtcdHealthPause, [this] { return is_stopping_; });
+  }
+}
+
 void EtcdDecisionStore::Threads::serve(LeaderState& served, etcd::LogCopy& copy) {
   std::optional<etcd::PackedLog> packed = copy.take();
   std::vector<directory::Decision> entries;
@@ -208,7 +233,7 @@ void EtcdDecisionStore::Threads::serve(LeaderState& served, etcd::LogCopy& copy)
   format_error.clear();
   served.loaded = std::move(entries);
   served.is_loaded = true;
-  etcd::FencedLog log(*log_gateway_, prefix_, served.leadership, std::move(*packed));
+  etcd::FencedLog log(log_gateway_, prefix_, served.leadership, std::move(*packed));
   lock.unlock();
   write_commits(served, log);
 }
@@ -241,13 +266,13 @@ std::expected<std::unique_ptr<EtcdDecisionStore>, std::string> EtcdDecisionStore
     const EtcdOptions& options, const std::string& secret, const std::string& name, uint64_t random,
     Reactor& reactor) {
   if (auto checked = check_tls_files(options); !checked) return std::unexpected(checked.error());
-  OBJ_TRY(auto for_lease, open_etcd_gateway(options, kEtcdLeaseTimeouts));
-  OBJ_TRY(auto for_log, open_etcd_gateway(options, kEtcdLogTimeouts));
+  std::array<Threads::Transport, 3> transports;
+  for (Threads::Transport& each : transports) {
+    OBJ_TRY(each, open_etcd_transport(options));
+  }
   log::info("etcd_in_use", {{"etcd", join_list(options.urls)}, {"etcd_prefix", options.prefix}});
-  std::unique_ptr<EtcdDecisionStore> store(
-      new EtcdDecisionStore(std::make_unique<Threads>(std::move(for_lease), std::move(for_log),
-                                                      options.prefix, secret, name, random),
-                            reactor));
+  std::unique_ptr<EtcdDecisionStore> store(new EtcdDecisionStore(
+      std::make_unique<Threads>(options, std::move(transports), secret, name, random), reactor));
   const auto watched = reactor.watch_edges(store->threads_->bell.get(), *store);
   if (!watched) return std::unexpected("etcd: eventfd: " + log::Field("", watched.error()).value);
   store->is_watched_ = true;
@@ -281,6 +306,7 @@ void EtcdDecisionStore::step(uint64_t now_ns) {
   std::string cause = threads_->lease_error;
   if (cause.empty() && leading != nullptr) cause = leading->error;
   if (cause.empty()) cause = threads_->format_error;
+  health_ = threads_->health;
   lock.unlock();
   set_error(cause);
 }

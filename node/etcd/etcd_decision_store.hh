@@ -18,7 +18,8 @@
 namespace obj {
 
 // One thread holds the lease, and another one loads and commits, so that a renewal never waits
-// behind their work. The reactor thread only exchanges state with them.
+// behind their work. A third watches etcd's health. The reactor thread only exchanges state with
+// them.
 //
 // Lifetime: the reactor must outlive it.  Threads: the reactor thread.
 class EtcdDecisionStore : public directory::DecisionStore, private FdHandler {
@@ -42,6 +43,7 @@ class EtcdDecisionStore : public directory::DecisionStore, private FdHandler {
   void change_identity() override;
   bool is_elected() const override { return true; }
   std::string error() const override { return error_; }
+  std::optional<directory::EtcdHealth> etcd_health() const override { return health_; }
 
  private:
   class Threads;
@@ -58,6 +60,7 @@ class EtcdDecisionStore : public directory::DecisionStore, private FdHandler {
   std::vector<directory::Decision> loaded_;
   uint64_t committed_ = 0;
   std::string error_;
+  std::optional<directory::EtcdHealth> health_;
 };
 
 }  // namespace obj

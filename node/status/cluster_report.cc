@@ -75,8 +75,18 @@ Json json_of(const std::optional<directory::DirectoryFigures>& figures) {
           {"memory_bytes", figures->memory_bytes},
           {"memory_limit_bytes", limit_bytes != 0 ? Json(limit_bytes) : Json()},
           {"requests", figures->requests},
-          {"busy_ns", figures->busy_ns},
+          {"busy_s", static_cast<double>(figures->busy_ns) / 1e9},
           {"last_store_error", text_or_null(figures->last_store_error)}};
+}
+
+Json json_of(const std::optional<directory::EtcdHealth>& etcd) {
+  if (!etcd) return {};
+  return {{"members", etcd->members},
+          {"members_down", etcd->members_down},
+          {"down_urls", text_or_null(etcd->down_urls)},
+          {"size_bytes", etcd->size_bytes},
+          {"quota_bytes", etcd->quota_bytes != 0 ? Json(etcd->quota_bytes) : Json()},
+          {"alarms", etcd->alarms}};
 }
 
 Json json_of(const DrainStatus& drain) {
@@ -313,6 +323,7 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
        {"leader", leader_json(objects.directory())},
        {"leader_trouble", leader_trouble_json(objects.directory())},
        {"leader_figures", json_of(health.figures)},
+       {"etcd", json_of(health.etcd)},
        {"store_failing", !health.store_trouble.empty()},
        {"store_trouble", text_or_null(health.store_trouble)},
        {"nodes_absent", health.nodes_absent},

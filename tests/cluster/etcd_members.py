@@ -98,7 +98,8 @@ class EtcdMembers:
     As a context manager, it starts the members and kills them in the end.
     """
 
-    def __init__(self, hosts, folder, port=2379, certificate=None):
+    def __init__(self, hosts, folder, port=2379, certificate=None, flags=()):
+        self.flags = flags
         self.folder, self.port, self.certificate = pathlib.Path(folder), port, certificate
         scheme = "https" if certificate else "http"
         self.urls = {host: f"{scheme}://{Hosts.address(host)}:{port}" for host in hosts}
@@ -130,7 +131,8 @@ class EtcdMembers:
                        "--advertise-client-urls", self.urls[host],
                        "--listen-peer-urls", peers[host],
                        "--initial-advertise-peer-urls", peers[host],
-                       "--initial-cluster", ",".join(f"m{h}={url}" for h, url in peers.items())]
+                       "--initial-cluster", ",".join(f"m{h}={url}" for h, url in peers.items()),
+                       *self.flags]
             if self.certificate:
                 command += ["--cert-file", self.certificate.file, "--key-file",
                             self.certificate.key, "--client-cert-auth", "--trusted-ca-file",

@@ -19,6 +19,7 @@ import tempfile
 import threading
 import time
 import unittest
+import urllib.error
 
 from etcd_members import Certificate, EtcdMembers, Hosts, encoded, enter_namespaces, wait_until
 
@@ -291,6 +292,15 @@ class Node:
     def can_decide(self):
         return self.run("rm", "name:never-put").returncode == 0
 
+    def etcd_findings(self):
+        findings = map(json.loads, self.run("doctor", "--json").stdout.splitlines())
+        return " ".join(f"{each['verdict']}: {each['says']}" for each in findings
+                        if each["check"] == "etcd")
+
+    def metric(self, name):
+        found = re.search(rf"^objd_cluster_{name} (.*)", self.run("metrics").stdout, re.MULTILINE)
+        return found and float(found[1])
+
     def put(self, name):
         """The object's content is its name."""
         done = self.run("put", "--keep", "--name", name, "-", text=name, timeout_ms=10_000)
@@ -327,6 +337,41 @@ class Daemons(WithEtcd):
         print("a delete succeeded", seconds, "s after the leader's death")
         self.assertLess(seconds, FAILOVER_S)
         self.assertEqual(holder.get("deleted", timeout_ms=100), "")
+
+    def test_every_node_tells_of_the_leaders_work_and_of_a_dead_member_of_etcd(self):
+        _, (holder, reader) = self.start_cluster()
+        holder.put("counted")
+        wait_until(lambda: reader.metric("directory_objects") == 1)
+        for name in "memory_bytes", "requests_total", "busy_seconds_total":
+            self.assertGreater(reader.metric("directory_" + name), 0)
+        self.assertRegex(reader.run("nodes").stdout, r"alive .* \d+\.\d+\.\d+ +this node")
+        wait_until(lambda: reader.etcd_findings().startswith("ok"))
+        dead = self.etcd_follower()
+        self.etcd.kill(dead)
+        wait_until(lambda: reader.metric("etcd_members_down") == 1)
+        self.assertIn(f"warning: etcd is down at {self.etcd.urls[dead]};", reader.etcd_findings())
+
+    def test_an_etcd_that_fills_up_is_noticed_before_a_call_fails_with_its_error(self):
+        quota = 4 << 20
+        etcd = self.enterContext(
+            EtcdMembers([0], self.folder, 2679, flags=["--quota-backend-bytes", str(quota)]))
+        node = Node(self, 0, "--etcd", etcd.setting)
+        wait_until(node.can_decide)
+
+        def fill():
+            etcd.call("kv/put", {"key": encoded("other"), "value": encoded("x" * 50_000)})
+            time.sleep(0.02)  # etcd's size follows its commits
+            return int(etcd.call("maintenance/status", {})["dbSize"])
+        wait_until(lambda: fill() > 0.81 * quota)
+        wait_until(lambda: node.etcd_findings().startswith("warning"))
+        self.assertEqual((node.metric("etcd_quota_bytes"), node.metric("etcd_alarms")), (quota, 0))
+        with self.assertRaises(urllib.error.HTTPError):
+            wait_until(lambda: not fill())
+        wait_until(lambda: node.metric("etcd_alarms") == 1)
+        self.assertIn("problem", node.etcd_findings())
+        self.assertIn("NOSPACE", node.run("doctor").stdout)
+        self.assertEqual(node.run("restart").returncode, 0)
+        wait_until(lambda: "database space exceeded" in node.run("rm", "name:any").stderr)
 
     def test_gets_and_puts_go_on_while_etcd_is_away(self):
         _, (holder, reader) = self.start_cluster()

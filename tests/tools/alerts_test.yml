@@ -307,3 +307,87 @@ tests:
           - exp_labels: {instance: bad, severity: warning}
             exp_annotations:
               summary: "bad withholds objects that may have been deleted. Run objctl doctor there."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_directory_memory_bytes{instance="a", job="bad"}', values: 95x30}
+      - {series: 'objd_cluster_directory_memory_bytes{instance="b", job="good"}', values: 50x30}
+      - {series: 'objd_cluster_directory_memory_limit_bytes{instance="a", job="bad"}', values: 100x30}
+      - {series: 'objd_cluster_directory_memory_limit_bytes{instance="b", job="good"}', values: 100x30}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: ObjdDirectoryNearlyFull}
+      - eval_time: 15m
+        alertname: ObjdDirectoryNearlyFull
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: "The leading directory uses over 90% of its memory. At the limit all nodes evict objects. Raise its memory_limit."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_directory_busy_seconds_total{instance="a", job="bad"}', values: 0+57x30}
+      - {series: 'objd_cluster_directory_busy_seconds_total{instance="b", job="good"}', values: 0+30x30}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ObjdDirectoryBusy}
+      - eval_time: 16m
+        alertname: ObjdDirectoryBusy
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: "The leading directory's thread is over 80% busy, so lookups wait. Give it a faster CPU of its own."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_etcd_members_down{instance="a", job="bad"}', values: 1x30}
+      - {series: 'objd_cluster_etcd_members_down{instance="b", job="good"}', values: 1 0x30}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ObjdEtcdMemberDown}
+      - eval_time: 2m
+        alertname: ObjdEtcdMemberDown
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: "A member of etcd is down. objctl doctor names it."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_etcd_size_bytes{instance="a", job="bad"}', values: 85x30}
+      - {series: 'objd_cluster_etcd_size_bytes{instance="b", job="good"}', values: 75x30}
+      - {series: 'objd_cluster_etcd_quota_bytes{instance="a", job="bad"}', values: 100x30}
+      - {series: 'objd_cluster_etcd_quota_bytes{instance="b", job="good"}', values: 100x30}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ObjdEtcdNearlyFull}
+      - eval_time: 5m
+        alertname: ObjdEtcdNearlyFull
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: "etcd uses over 80% of its quota. Compact and defragment it, and turn on its automatic compaction."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_etcd_alarms{instance="a", job="bad"}', values: 0 1x30}
+      - {series: 'objd_cluster_etcd_alarms{instance="b", job="good"}', values: 0x30}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: ObjdEtcdAlarm}
+      - eval_time: 1m
+        alertname: ObjdEtcdAlarm
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations:
+              summary: "etcd has raised an alarm and can elect no new leader. objctl doctor says what to do."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_lookups_total{job="bad", place="remote_memory"}', values: 0+90x60 5400+10x60}
+      - {series: 'objd_lookups_total{job="bad", place="nowhere"}', values: 0+10x60 600+90x60}
+      - {series: 'objd_lookups_total{job="good", place="remote_memory"}', values: 0+10x120}
+      - {series: 'objd_lookups_total{job="good", place="nowhere"}', values: 0+90x120}
+    alert_rule_test:
+      - {eval_time: 70m, alertname: ObjdHitRateFell}
+      - eval_time: 100m
+        alertname: ObjdHitRateFell
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: "Lookups find less than half the share of objects that they found an hour ago. Look for lost nodes and for evictions."

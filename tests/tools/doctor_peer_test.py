@@ -189,6 +189,13 @@ class Firewall(Case):
         for node in (self.first, self.second):
             self.assertEqual(node.objctl("status").returncode, 0)
 
+    def test_a_node_that_cannot_join_through_a_filtered_data_port_names_the_firewall(self):
+        self.drop("7500-7599", "dport", "50000-59999")
+        PORT_RANGE.write_text("50000 59999")
+        late = Node(self, "--directory", self.first.directory, UCX_TCP_PORT_RANGE="7500-7599")
+        wait_until(lambda: late.status()["cluster"]["directory_trouble"])
+        self.assertIn("close UCX's data ports", late.objctl("doctor").stdout)
+
     def test_the_stream_port_is_filtered(self):
         stream = self.doctor(self.first, self.second.address, 0)["read"]["port"]
         self.drop(stream.split(":")[1])

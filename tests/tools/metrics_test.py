@@ -22,7 +22,8 @@ SAMPLE = re.compile(rf"({NAME})(?:\{{({LABEL}(?:,{LABEL})*)\}})? (\S+)")
 
 # Parts of the report that are summed up, or are no metrics.
 ELSEWHERE = {"pid", "blockers", "sessions", "config", "cluster.node", "cluster.downgrades.last", "cluster.drain",
-             "get_latency", "cluster.traffic", "cluster.absent_nodes", "cluster.leader_figures"}
+             "get_latency", "cluster.traffic", "cluster.absent_nodes",
+             "cluster.leader_figures.nodes_alive", "cluster.leader_figures.nodes_dead"}
 OTHER_NAMES = {"cluster.downgrades.count": "cluster_downgrades", "buffers.count": "buffers"}
 ACCOUNTS = {"unsealed", "sealed", "withdrawn", "withheld", "reserve", "fallback"}
 
@@ -83,7 +84,10 @@ def metric_of(path, labels):
     ledger = re.fullmatch(r"ledger\.(\w+)\.(\w+)", path)
     if ledger and ledger[1] in ACCOUNTS:
         return f"objd_ledger_{ledger[2]}", frozenset({("account", ledger[1])})
+    if reads := re.fullmatch(r"reads\.(\w+)\.(\w+)", path):
+        return f"objd_{reads[1]}", frozenset({("place", reads[2])})
     name = OTHER_NAMES.get(path, path.removeprefix("counters.").replace(".", "_"))
+    name = name.replace("leader_figures", "directory")
     return "objd_" + re.sub(r"_s$", "_seconds", name), labels
 
 

@@ -10,7 +10,7 @@
 mkdir "$folder/one" "$folder/two"
 start_objd "$objd" "$folder" --config /dev/null --object-store-memory 64M --listen 127.0.0.1:0 \
   --directory-listen 127.0.0.1:0 --spill-directory "$folder/one,$folder/two"
-has_directory() { "$objctl" nodes > /dev/null 2>&1; }
+has_directory() { "$objctl" status --json | grep '"nodes_alive":1' > /dev/null; }
 wait_until "there is no directory" has_directory
 head -c 1000000 /dev/urandom > "$folder/bytes"
 for name in pinned spilled; do "$objctl" put --name "$name" "$folder/bytes" > /dev/null; done

@@ -12,6 +12,7 @@ import json
 import math
 import pathlib
 import re
+import socket
 import subprocess
 import sys
 import unittest
@@ -38,6 +39,18 @@ def listening_port(pid):
     sockets = subprocess.check_output(["ss", "-Hltnp", "src", "127.0.0.1"], text=True)
     found = re.search(rf"127\.0\.0\.1:(\d+) .*pid={pid},", sockets)
     return found and int(found[1])
+
+
+def start_etcd(case):
+    """Returns its URL."""
+    with socket.create_server(("127.0.0.1", 0)) as first, \
+            socket.create_server(("127.0.0.1", 0)) as second:
+        url, peer = (f"http://127.0.0.1:{each.getsockname()[1]}" for each in (first, second))
+    spawn(case, ["etcd", "--data-dir", new_folder(case) / "etcd", "--listen-client-urls", url,
+                 "--advertise-client-urls", url, "--listen-peer-urls", peer,
+                 "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}"],
+          stderr=subprocess.DEVNULL)
+    return url
 
 
 class Prometheus:
@@ -86,8 +99,9 @@ class Monitoring(unittest.TestCase):
         subprocess.run(["promtool", "check", "config", folder / "prometheus.yml"], check=True)
 
     def test_dashboard_and_alerts_work_on_two_nodes(self):
-        reader = Node(self, OBJD, OBJCTL)
+        reader = Node(self, OBJD, OBJCTL, "--etcd", start_etcd(self))
         holder = Node(self, OBJD, OBJCTL, first=reader)
+        wait_until(lambda: holder.status()["cluster"]["has_leader"])
         ports = [start_exporter(self, node.objctl)[1] for node in (reader, holder)]
         prometheus = Prometheus(self, [f"127.0.0.1:{port}" for port in ports])
         wait_until(lambda: prometheus.values("objd_up") == [1, 1])
@@ -102,6 +116,8 @@ class Monitoring(unittest.TestCase):
             for name in names:
                 holder.put(name, 9 << 20)
             reader.get(names[0])
+            holder.run("lookup", f"name:{names[1]}")
+            holder.run("get", "--range", "0:1", f"name:{names[1]}", "-")
             holder.run("rm", *(f"name:{name}" for name in names))
             empty[:] = [query for query in empty if not prometheus.has_data(query)]
             return not empty
@@ -115,6 +131,7 @@ class Monitoring(unittest.TestCase):
             self.assertTrue(prometheus.has_data(name), name)
         subprocess.run(["promtool", "check", "metrics"], input=reader.run("metrics"), check=True)
 
+        self.assertEqual(prometheus.values('objd_cluster_nodes{status="alive"}'), [2, 2])
         self.assertEqual(prometheus.values('ALERTS{alertname="ObjdDown"}'), [])
         holder.stop()
         wait_until(lambda: prometheus.values(

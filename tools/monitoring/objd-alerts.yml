@@ -45,7 +45,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches no leader, so deletes fail there. objctl doctor says why."
 
-      # Every node exports the numbers of the whole cluster, so these four alert once for each job.
+      # Every node exports the numbers of the whole cluster, so the rules with "by (job)" alert once for each job.
       - alert: ObjdLeaderCannotStore
         expr: max by (job) (objd_cluster_store_failing) == 1
         for: 1m
@@ -72,6 +72,51 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Objects that lack a replica: {{ $value }}. objctl ls --cluster --under-replicated lists them."
+
+      - alert: ObjdDirectoryNearlyFull
+        expr: max by (job) (objd_cluster_directory_memory_bytes / (objd_cluster_directory_memory_limit_bytes > 0)) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leading directory uses over 90% of its memory. At the limit all nodes evict objects. Raise its memory_limit."
+
+      - alert: ObjdDirectoryBusy
+        expr: max by (job) (rate(objd_cluster_directory_busy_seconds_total[5m])) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leading directory's thread is over 80% busy, so lookups wait. Give it a faster CPU of its own."
+
+      - alert: ObjdEtcdMemberDown
+        expr: max by (job) (objd_cluster_etcd_members_down) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A member of etcd is down. objctl doctor names it."
+
+      - alert: ObjdEtcdNearlyFull
+        expr: max by (job) (objd_cluster_etcd_size_bytes / objd_cluster_etcd_quota_bytes) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "etcd uses over 80% of its quota. Compact and defragment it, and turn on its automatic compaction."
+
+      - alert: ObjdEtcdAlarm
+        expr: max by (job) (objd_cluster_etcd_alarms) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "etcd has raised an alarm and can elect no new leader. objctl doctor says what to do."
+
+      - alert: ObjdHitRateFell
+        expr: >
+          sum by (job) (rate(objd_lookups_total{place=~".*_(memory|storage)"}[15m]))
+            / sum by (job) (rate(objd_lookups_total[15m]))
+          < 0.5 * sum by (job) (rate(objd_lookups_total{place=~".*_(memory|storage)"}[15m] offset 1h))
+            / sum by (job) (rate(objd_lookups_total[15m] offset 1h))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Lookups find less than half the share of objects that they found an hour ago. Look for lost nodes and for evictions."
 
       - alert: ObjdObjectsWithheld
         expr: objd_cluster_withheld_objects > 0

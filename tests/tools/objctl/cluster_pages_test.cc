@@ -50,10 +50,12 @@ Json status_report() {
 }
 
 TEST(ClusterPages, list_nodes_by_number_and_mark_this_one) {
-  EXPECT_EQ(nodes_page(nodes_report()),
-            "NODE  STATUS  ADDRESS         USED  ARENA  USE  LOAD\n"
-            "   7  alive   10.0.0.1:7461  1 GiB  4 GiB  25%     3  this node\n"
-            "  12  dead    10.0.0.2:7461    0 B    0 B    -     0\n");
+  Json report = nodes_report();
+  report["nodes"][1]["version"] = "0.3.0";
+  EXPECT_EQ(nodes_page(report),
+            "NODE  STATUS  ADDRESS         USED  ARENA  USE  LOAD  VERSION\n"
+            "   7  alive   10.0.0.1:7461  1 GiB  4 GiB  25%     3  0.3.0    this node\n"
+            "  12  dead    10.0.0.2:7461    0 B    0 B    -     0  -\n");
   EXPECT_EQ(nodes_page(Json::object()), "the directory knows no node\n");
 }
 
@@ -65,10 +67,10 @@ TEST(ClusterPages, say_what_nodes_are_read_over_and_why_not_over_verbs) {
   report["nodes"][2]["node"] = 13;
   report["nodes"][2]["transport"] = "verbs";
   EXPECT_EQ(nodes_page(report),
-            "NODE  STATUS  ADDRESS         USED  ARENA  USE  LOAD\n"
-            "   7  alive   10.0.0.1:7461  1 GiB  4 GiB  25%     3  this node\n"
-            "  12  dead    10.0.0.2:7461    0 B    0 B    -     0  read over ucx\n"
-            "  13  alive   10.0.0.1:7461  1 GiB  4 GiB  25%     3  read over verbs\n"
+            "NODE  STATUS  ADDRESS         USED  ARENA  USE  LOAD  VERSION\n"
+            "   7  alive   10.0.0.1:7461  1 GiB  4 GiB  25%     3  -        this node\n"
+            "  12  dead    10.0.0.2:7461    0 B    0 B    -     0  -        read over ucx\n"
+            "  13  alive   10.0.0.1:7461  1 GiB  4 GiB  25%     3  -        read over verbs\n"
             "node 12: no verbs: the owner refuses\n");
 }
 

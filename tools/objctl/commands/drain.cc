@@ -112,6 +112,10 @@ void warn_after_drain(const Json& cluster) {
                     "stopped, the other nodes keep their objects but cannot find each "
                     "other's: start objdir at {} in its place\n",
                     as_text(field(cluster, "directory"))));
+  } else if (as_flag(field(cluster, "directory_embedded")).value_or(false)) {
+    complain(
+        "objctl: drain: this node runs one of the cluster's directories. If it will not return, "
+        "take it out of `directory` on all nodes, and out of etcd if it is a member\n");
   }
 }
 

@@ -66,8 +66,11 @@ Outcome<Scrape> read_metrics(const MetricsOptions& options, const GlobalOptions&
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   OBJ_TRY(const Json status, status_report(session, 0));
   Json nodes;
-  // Without a directory the answer could take seconds, and would be none.
-  if (as_flag(field(status, "cluster", "directory_connected")).value_or(false)) {
+  // A list of all nodes for each scrape would cost the directory the square of their number. Only a
+  // leader of release 0.2 sends no counts. Without any, the answer could take seconds.
+  const Json& cluster = field(status, "cluster");
+  if (as_flag(field(cluster, "directory_connected")).value_or(false) &&
+      field(cluster, "leader_figures").is_null()) {
     nodes = cluster_report(session, OBJ_STATUS_NODES, "metrics").value_or(Json());
   }
   return Scrape{status, metrics_page(status, nodes, options.omits_holders)};

@@ -37,12 +37,39 @@ Finding absence_finding(const ClusterFact& cluster) {
           "objctl forget NODE   # if it is gone for good; else start its objd"};
 }
 
+void add_etcd_findings(const EtcdFact& etcd, std::vector<Finding>& findings) {
+  constexpr uint64_t kWarnAtPercent = 80;
+  std::string size = "etcd's database has " + human_size(etcd.size_bytes);
+  if (etcd.quota_bytes > 0) size += " of its quota of " + human_size(etcd.quota_bytes);
+  if (etcd.alarms > 0) {
+    findings.push_back(
+        {"etcd", Verdict::kProblem,
+         "etcd has an alarm and grants no lease, so no directory can lead after this one; " + size,
+         "etcdctl alarm list   # for NOSPACE: etcdctl compact, defrag, and alarm disarm"});
+  } else if (etcd.quota_bytes > 0 && etcd.size_bytes > etcd.quota_bytes / 100 * kWarnAtPercent) {
+    findings.push_back({"etcd", Verdict::kWarning, size + ", at which it grants no lease",
+                        "etcdctl compact REVISION && etcdctl defrag --cluster   # and set "
+                        "ETCD_AUTO_COMPACTION_RETENTION"});
+  } else if (etcd.down_urls.empty()) {
+    findings.push_back({"etcd", Verdict::kOk, size + ", and all members answer", ""});
+  }
+  if (etcd.down_urls.empty()) return;
+  findings.push_back({"etcd", Verdict::kWarning,
+                      fmt::format("etcd is down at {}; it needs more than half of its {} members",
+                                  etcd.down_urls, etcd.members),
+                      "systemctl start etcd   # there; or remove it from the setting `etcd`"});
+}
+
 }  // namespace
 
 std::vector<Finding> check_cluster(const MachineFacts& facts) {
   if (!facts.cluster) return {};
   const ClusterFact& cluster = *facts.cluster;
   std::vector<Finding> findings{leader_finding(cluster)};
+  // Without a leader, what it has last seen of etcd is out of date.
+  if (!cluster.leader.empty() && cluster.etcd.members > 0) {
+    add_etcd_findings(cluster.etcd, findings);
+  }
   if (cluster.nodes_absent > 0) findings.push_back(absence_finding(cluster));
   if (cluster.lost_objects > 0) {
     findings.push_back(

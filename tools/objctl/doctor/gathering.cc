@@ -187,7 +187,12 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
       .lost_objects = count(field(cluster, "lost_objects")),
       .under_replicated_objects = count(field(cluster, "replicas", "under_replicated_objects")),
       .repairs = count(field(cluster, "replicas", "repairs")),
-      .withheld_objects = count(field(cluster, "withheld_objects"))};
+      .withheld_objects = count(field(cluster, "withheld_objects")),
+      .etcd = {.members = count(field(cluster, "etcd", "members")),
+               .down_urls = text(field(cluster, "etcd", "down_urls")),
+               .size_bytes = count(field(cluster, "etcd", "size_bytes")),
+               .quota_bytes = count(field(cluster, "etcd", "quota_bytes")),
+               .alarms = count(field(cluster, "etcd", "alarms"))}};
 }
 
 void gather_daemon(const Json& status, MachineFacts& facts) {

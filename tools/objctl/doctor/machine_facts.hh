@@ -64,6 +64,15 @@ struct StorageFact {
   std::vector<SpillDirectoryFact> directories;
 };
 
+// What the leader has last seen of its etcd.
+struct EtcdFact {
+  uint64_t members = 0;   // 0: there is no etcd
+  std::string down_urls;  // of the members that are down
+  uint64_t size_bytes = 0;
+  uint64_t quota_bytes = 0;  // 0: unknown
+  uint64_t alarms = 0;
+};
+
 // What objd has heard of the whole cluster.
 struct ClusterFact {
   std::string leader;        // its address; empty: objd reaches none
@@ -76,6 +85,7 @@ struct ClusterFact {
   uint64_t under_replicated_objects = 0;
   uint64_t repairs = 0;
   uint64_t withheld_objects = 0;  // on this node
+  EtcdFact etcd{};
 };
 
 // Nothing, in an optional, means: this could not be found out.

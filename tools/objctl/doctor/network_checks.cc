@@ -102,6 +102,14 @@ std::string directory_start(const std::string& secret_file) {
 Finding directory_not_connected(const MachineFacts& facts) {
   const PortFact& port = facts.directory;
   const std::string& trouble = facts.directory_trouble;
+  const bool is_unanswered = trouble.contains("no answer in") || trouble.contains("nobody answers");
+  if (port.state == State::kConnected && is_unanswered) {
+    return {"directory", Verdict::kProblem,
+            port.address +
+                " takes TCP connections, but objd's gets no further: a firewall may "
+                "close UCX's data ports, or no running directory listens there",
+            "port_range = 7461-7476   # on all nodes and directories; open it in both directions"};
+  }
   if (port.state == State::kConnected && !trouble.empty()) {
     return {
         "directory", Verdict::kProblem, port.address + " does not let objd in: " + trouble,

@@ -256,6 +256,7 @@ std::string nodes_page(const Json& report) {
                    {"ARENA", Side::kRight},
                    {"USE", Side::kRight},
                    {"LOAD", Side::kRight},
+                   {"VERSION", Side::kLeft},
                    {"", Side::kLeft}});
   std::vector<const Json*> nodes = elements(field(report, "nodes"));
   std::ranges::sort(nodes, {},
@@ -267,7 +268,7 @@ std::string nodes_page(const Json& report) {
                  as_text(field(*node, "address")), size_cell(field(*node, "used_bytes")),
                  size_cell(field(*node, "arena_bytes")),
                  share_text(field(*node, "used_bytes"), field(*node, "arena_bytes")),
-                 as_text(field(*node, "load")),
+                 as_text(field(*node, "load")), as_text(field(*node, "version")),
                  node_note(*node, is_self ? "this node" : read_over(*node))});
   }
   if (columns.empty()) return "the directory knows no node\n";

@@ -89,7 +89,7 @@ constexpr std::array<FieldMetric, 23> kCounterMetrics = {{
     {"seals", "objd_seals_total", "Created objects that were sealed."},
     {"aborts", "objd_aborts_total", "Created objects that were given up."},
     {"slow_gets", "objd_slow_gets_total",
-     "Gets that came as a message; the others are not counted."},
+     "Gets that came as a message. objd_gets_total has the others too."},
     {"waits", "objd_waits_total", "Waits for objects."},
     {"deletes", "objd_deletes_total", "Deletes."},
     {"evicted_objects", "objd_evicted_objects_total", "Objects evicted."},
@@ -140,6 +140,14 @@ constexpr std::array<FieldMetric, 9> kScopeMetrics = {{
     {"freed_bytes", "objd_scopes_freed_bytes_total", "Their data and metadata."},
     {"expired_objects", "objd_scopes_expired_objects_total", "Copies freed by their TTL."},
     {"expired_bytes", "objd_scopes_expired_bytes_total", "Their data and metadata."},
+}};
+
+// Each has the label place.
+constexpr std::array<FieldMetric, 3> kReadMetrics = {{
+    {"gets", "objd_gets_total",
+     "Objects that clients asked for in gets, by where they were found."},
+    {"lookups", "objd_lookups_total", "Objects that they looked up, likewise."},
+    {"ranges", "objd_ranges_total", "Byte ranges that they asked for, likewise."},
 }};
 
 // A histogram with the label phase.
@@ -227,6 +235,23 @@ constexpr std::array<FieldMetric, 6> kHealthMetrics = {{
     {"lost_objects", "objd_cluster_lost_objects",
      "Kept objects of the whole cluster that are lost, and were not put again or deleted."},
     {"losses", "objd_cluster_losses_total", "Kept objects of the whole cluster declared lost."},
+}};
+
+// The leader tells these and the next ones to every node.
+constexpr std::array<FieldMetric, 5> kLeaderMetrics = {{
+    {"objects", "objd_cluster_directory_objects", "Objects that the leading directory knows."},
+    {"memory_bytes", "objd_cluster_directory_memory_bytes", "Memory of its process."},
+    {"memory_limit_bytes", "objd_cluster_directory_memory_limit_bytes", "The limit on that."},
+    {"requests", "objd_cluster_directory_requests_total", "Messages that it has handled."},
+    {"busy_s", "objd_cluster_directory_busy_seconds_total", "Time that its thread has worked."},
+}};
+
+constexpr std::array<FieldMetric, 5> kEtcdMetrics = {{
+    {"members", "objd_cluster_etcd_members", "Members that the leader's setting etcd names."},
+    {"members_down", "objd_cluster_etcd_members_down", "Those that are silent or lack a leader."},
+    {"size_bytes", "objd_cluster_etcd_size_bytes", "Size of the largest member's database."},
+    {"quota_bytes", "objd_cluster_etcd_quota_bytes", "The size at which etcd refuses writes."},
+    {"alarms", "objd_cluster_etcd_alarms", "Kinds of alarm that etcd has raised."},
 }};
 
 constexpr std::array<FieldMetric, 5> kDowngradeMetrics = {{

@@ -96,6 +96,15 @@ void add_sessions(Exposition& page, const Json& sessions) {
           sum_of(sessions, "in_flight"));
 }
 
+void add_reads(Exposition& page, const Json& reads) {
+  for (const auto& [key, name, help] : kReadMetrics) {
+    page.begin(name, help);
+    for (const auto& place : field(reads, key).items()) {
+      page.sample({{"place", place.key()}}, place.value());
+    }
+  }
+}
+
 void add_get_latency(Exposition& page, const Json& status) {
   const Json& latency = field(status, kGetLatencyMetric.key);
   page.begin_histogram(kGetLatencyMetric.name, kGetLatencyMetric.help);
@@ -129,6 +138,8 @@ void add_cluster(Exposition& page, const Json& cluster, bool omits_holders) {
            {"address", label_of(field(cluster, "address"))}});
   add_fields(page, cluster, kClusterMetrics);
   add_fields(page, cluster, kHealthMetrics);
+  add_fields(page, field(cluster, "leader_figures"), kLeaderMetrics);
+  add_fields(page, field(cluster, "etcd"), kEtcdMetrics);
   add_one(page, "objd_cluster_leader_epoch", "Grows with each change of leader.",
           field(cluster, "leader", "epoch"));
   static constexpr std::array<FieldMetric, 2> kStates = {{
@@ -144,10 +155,16 @@ void add_cluster(Exposition& page, const Json& cluster, bool omits_holders) {
   add_traffic(page, field(cluster, "traffic"), omits_holders);
 }
 
-void add_nodes(Exposition& page, const Json& nodes) {
-  if (!nodes.is_array()) return;
-  std::map<std::string, uint64_t> counts = {{"alive", 0}, {"dead", 0}, {"unknown", 0}};
-  for (const Json& node : nodes) counts[label_of(field(node, "status"))]++;
+// `figures` has the leader's counts. Without those, the list `nodes` is counted.
+void add_nodes(Exposition& page, const Json& figures, const Json& nodes) {
+  if (!figures.is_object() && !nodes.is_array()) return;
+  std::map<std::string, uint64_t> counts = {
+      {"alive", as_count(field(figures, "nodes_alive")).value_or(0)},
+      {"dead", as_count(field(figures, "nodes_dead")).value_or(0)},
+      {"unknown", 0}};
+  if (!figures.is_object()) {
+    for (const Json& node : nodes) counts[label_of(field(node, "status"))]++;
+  }
   page.begin("objd_cluster_nodes", "Nodes that the directory knows, by status.");
   for (const auto& [status, count] : counts) page.sample({{"status", status}}, count);
 }
@@ -178,12 +195,13 @@ std::string metrics_page(const Json& status, const Json& nodes, bool omits_holde
   add_blockers(page, field(status, "blockers"));
   add_fields(page, field(status, "waiting"), kWaitingMetrics);
   add_fields(page, field(status, "counters"), kCounterMetrics);
+  add_reads(page, field(status, "reads"));
   add_fields(page, field(status, "buffers"), kBufferMetrics);
   add_fields(page, field(status, "scopes"), kScopeMetrics);
   add_get_latency(page, status);
   add_sessions(page, field(status, "sessions"));
   add_cluster(page, field(status, "cluster"), omits_holders);
-  add_nodes(page, field(nodes, "nodes"));
+  add_nodes(page, field(status, "cluster", "leader_figures"), field(nodes, "nodes"));
   add_storage(page, field(status, "storage"));
   return page.text();
 }
