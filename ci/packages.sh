@@ -71,6 +71,8 @@ sanitizer_packages=("${clang_packages[@]}" libclang-rt-19-dev)
 debs_packages=(build-essential debhelper dh-python lintian debootstrap)
 # To boot such a system, and test the units in it.
 systemd_packages=(debootstrap systemd-container)
+# To build the image, and to run its containers.
+containers_packages=(debootstrap podman runc)
 # To build the Python wheel with pip, and to install it.
 wheel_packages=(python3-mesonpy python3-pip python3-venv patchelf git)
 # To build earlier commits, for the tiers compat and upgrade.

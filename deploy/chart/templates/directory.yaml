@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0
+{{- $directory := .Values.directory }}
+{{- $name := printf "%s-directory" (include "objd.name" .) }}
+# It is headless, because UCX does not work through the address translation of a cluster IP.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{- include "objd.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "objd.labels" . | nindent 4 }}
+    app.kubernetes.io/component: directory
+  ports: [{name: objdir, port: 7462}]
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "objd.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ int $directory.replicas }}
+  podManagementPolicy: Parallel
+  # A node that stops while no directory leads hands none of its objects on. An upgrade therefore
+  # must not replace the directories together with the first node.
+  updateStrategy: {type: OnDelete}
+  selector:
+    matchLabels: {{- include "objd.labels" . | nindent 6 }}
+      app.kubernetes.io/component: directory
+  template:
+    metadata:
+      labels: {{- include "objd.labels" . | nindent 8 }}
+        app.kubernetes.io/component: directory
+    spec:
+      {{- include "objd.pod" (list . $directory) | nindent 6 }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "objd.labels" . | nindent 20 }}
+                    app.kubernetes.io/component: directory
+      containers:
+        - name: objdir
+          {{- include "objd.image" . | nindent 10 }}
+          {{- include "objd.daemon" (list "objdir" "NET_ADMIN") | nindent 10 }}
+          args: ["--listen=$(POD_IP):7462"]
+          ports: [{name: objdir, containerPort: 7462}]
+          resources:
+            requests: {cpu: {{ quote $directory.cpu }}, memory: {{ $directory.memory }}}
+            limits: {memory: {{ $directory.memory }}}
+          # The probe connects from inside the pod, because allowedNetworks may keep the kubelet out.
+          readinessProbe:
+            exec: {command: [bash, -c, ": < /dev/tcp/$POD_IP/7462"]}
+            periodSeconds: 10
+            timeoutSeconds: 5
+          volumeMounts:
+            - {name: config, mountPath: /etc/objd, readOnly: true}
+            - {name: secret, mountPath: /etc/objd-secret, readOnly: true}
+            {{- if $directory.etcd.tlsSecret }}
+            - {name: etcd, mountPath: /etc/objd-etcd, readOnly: true}
+            {{- end }}
+            {{- if not $directory.etcd.urls }}
+            - {name: decisions, mountPath: /var/lib/objdir}
+            {{- end }}
+      volumes:
+        {{- include "objd.volumes" . | nindent 8 }}
+        {{- with $directory.etcd.tlsSecret }}
+        - name: etcd
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
+  {{- if not $directory.etcd.urls }}
+  volumeClaimTemplates:
+    - metadata: {name: decisions}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ $directory.storage.size }}}}
+        {{- with $directory.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+  {{- end }}

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+{{- $node := .Values.node }}
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: {{ include "objd.name" . }}
+  labels: {{- include "objd.labels" . | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {{- include "objd.labels" . | nindent 6 }}
+      app.kubernetes.io/component: node
+  minReadySeconds: {{ int $node.minReadySeconds }}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}
+  template:
+    metadata:
+      labels: {{- include "objd.labels" . | nindent 8 }}
+        app.kubernetes.io/component: node
+      annotations:
+        checksum/config: {{ include "objd.objd.conf" . | sha256sum | quote }}
+        kubectl.kubernetes.io/default-container: objd
+    spec:
+      {{- include "objd.pod" (list . $node) | nindent 6 }}
+      # A stop hands objects on, writes the rest to the spill volume, and leaves the cluster.
+      terminationGracePeriodSeconds: {{ add $node.stopTimeoutSeconds (empty $node.spill.volume | ternary 0 $node.spill.writeSeconds) 20 }}
+      initContainers:
+        # The folders of a host belong to root, and fsGroup does not apply to them.
+        - name: folders
+          {{- include "objd.image" . | nindent 10 }}
+          command: [chown, "7461:7461", /run/objd, /var/lib/objd {{- if $node.spill.volume }}, /spill{{ end }}]
+          securityContext:
+            runAsNonRoot: false
+            runAsUser: 0
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [CHOWN]}
+          resources: {requests: {cpu: 10m}, limits: {memory: 32Mi}}
+          volumeMounts:
+            - {name: socket, mountPath: /run/objd}
+            - {name: state, mountPath: /var/lib/objd}
+            {{- if $node.spill.volume }}
+            - {name: spill, mountPath: /spill}
+            {{- end }}
+      containers:
+        - name: objd
+          {{- include "objd.image" . | nindent 10 }}
+          {{- if $node.rdma.resources }}
+          {{- include "objd.daemon" (list "objd" "NET_ADMIN" "IPC_LOCK" "SYS_NICE") | nindent 10 }}
+          {{- else }}
+          {{- include "objd.daemon" (list "objd" "NET_ADMIN") | nindent 10 }}
+          {{- end }}
+          args: ["--listen={{ $node.network | default "$(POD_IP)" }}:7461"]
+          ports: [{name: objd, containerPort: 7461}]
+          resources:
+            requests: {cpu: {{ quote $node.cpu }}, memory: {{ $node.memory }}}
+            limits: {{ merge (dict "memory" $node.memory) $node.rdma.resources | toJson }}
+          # A large arena takes minutes to fill. A kill loses it, so a silent objd gets minutes too.
+          startupProbe:
+            exec: {command: [objctl, status]}
+            periodSeconds: 5
+            timeoutSeconds: 20
+            failureThreshold: 360
+          livenessProbe:
+            exec: {command: [objctl, status]}
+            periodSeconds: 30
+            timeoutSeconds: 20
+            failureThreshold: 10
+          volumeMounts:
+            - {name: config, mountPath: /etc/objd, readOnly: true}
+            - {name: secret, mountPath: /etc/objd-secret, readOnly: true}
+            - {name: socket, mountPath: /run/objd}
+            - {name: state, mountPath: /var/lib/objd}
+            {{- if $node.spill.volume }}
+            - {name: spill, mountPath: /spill}
+            {{- end }}
+        - name: metrics
+          {{- include "objd.image" . | nindent 10 }}
+          command: [objctl, metrics, "--listen=0.0.0.0:9461"]
+          ports: [{name: metrics, containerPort: 9461}]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+          readinessProbe:
+            httpGet: {path: /ready, port: metrics}
+            periodSeconds: 10
+            timeoutSeconds: 10
+          volumeMounts:
+            - {name: socket, mountPath: /run/objd}
+      volumes:
+        {{- include "objd.volumes" . | nindent 8 }}
+        - name: socket
+          hostPath: {path: {{ quote $node.socketFolder }}, type: DirectoryOrCreate}
+        - name: state
+          hostPath: {path: {{ quote $node.stateFolder }}, type: DirectoryOrCreate}
+        {{- with $node.spill.volume }}
+        - name: spill
+          {{- toYaml . | nindent 10 }}
+        {{- end }}

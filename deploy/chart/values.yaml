@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+# See docs/guide/kubernetes.md. values.schema.json has the type of each value.
+
+image:
+  repository: objd
+  tag: ""  # empty: the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: []  # names
+
+# A Secret whose key `secret` is the cluster's secret. Empty: the chart makes one and keeps it
+# through upgrades. `helm template` cannot keep it, so name one there.
+existingSecret: ""
+
+# All pods use their hosts' network, as RDMA usually requires. A NetworkPolicy does not apply to
+# them then, so this needs allowedNetworks.
+hostNetwork: false
+# The subnets of all nodes and directories. objd keeps other addresses off its ports.
+allowedNetworks: []
+
+node:
+  memory: 4Gi  # the container's limit and request
+  arena: 70%   # the part for objects: a share of that, or a size
+  cpu: 1       # the request
+  # The interface or subnet on which nodes reach each other. Empty: the pod's IPv4 address.
+  network: ""
+  # Folders on each host. Clients' pods mount the first, and the second keeps the node's identity.
+  socketFolder: /run/objd
+  stateFolder: /var/lib/objd
+  # How long a stopping node hands its objects to other nodes.
+  stopTimeoutSeconds: 20
+  # The pause of a rolling update after each node, in which the cluster repairs its replicas.
+  minReadySeconds: 30
+  rdma:
+    # What the cluster's device plugin offers, such as {rdma/hca_shared_devices_a: 1}.
+    resources: {}
+  spill:
+    # A volume for objects that leave memory, such as {hostPath: {path: /mnt/nvme/objd}}.
+    volume: {}
+    # The time that a stop may take to write the arena to it.
+    writeSeconds: 120
+  settings: {}  # further keys of objd.conf(5)
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+directory:
+  replicas: 1  # up to 7; more than one need etcd
+  memory: 1Gi  # about 250 bytes and the name for each named object of the cluster
+  cpu: 1
+  etcd:
+    urls: []
+    tlsSecret: ""  # a Secret with ca.crt, tls.crt and tls.key, for https
+  # The volume for the decisions, unless etcd keeps them.
+  storage:
+    size: 1Gi
+    className: ""  # empty: the default class
+  settings: {}  # further keys of objdir(8)
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+networkPolicy:
+  enabled: true
+  metricsFrom: []  # the peers that may scrape, as in a NetworkPolicy; empty: all
+
+# For the Prometheus Operator, whose resource this is.
+podMonitor:
+  enabled: false
+  labels: {}

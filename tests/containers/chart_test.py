@@ -1,0 +1,260 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The Helm chart in a real API server, and its pods under podman, as the guide describes them.
+
+The tier "containers" builds the image, and runs this in the root of the source tree.
+Usage: chart_test.py [TEST]...
+"""
+import json
+import pathlib
+import re
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from etcd_members import Certificate, EtcdMembers, Hosts, enter_namespaces, wait_until
+from kubernetes import Pod, output_of, resource, start_api_server
+
+GUIDE = pathlib.Path("docs/guide/kubernetes.md").read_text()
+INSTALL = re.search(r"^    \$ (helm install .*)", GUIDE, re.MULTILINE)[1].split()
+CLIENT = re.search(r"```yaml\n(.*?)```", GUIDE, re.DOTALL)[1]
+LIMIT_MIB = 320
+SMALL = {"memory": f"{LIMIT_MIB}Mi"}
+
+
+def leaves(values, path=()):
+    for key, value in values.items():
+        if isinstance(value, dict) and value:
+            yield from leaves(value, (*path, key))
+        else:
+            yield (*path, key), value
+
+
+class Values(unittest.TestCase):
+    def render(self, values, chart="deploy/chart"):
+        command = ["helm", "template", chart, "--kube-version", "1.30", "--values", "-"]
+        return subprocess.run(command, input=json.dumps(values), text=True, capture_output=True,
+                              check=False)
+
+    def assert_refused(self, path, value, named=None):
+        for key in reversed(path):
+            value = {key: value}
+        done = self.render(value)
+        self.assertNotEqual(done.returncode, 0, value)
+        self.assertRegex(done.stderr, named or "[./]".join(path))
+
+    def defaults(self):
+        """The standard library reads no YAML, so a chart that prints its values does."""
+        chart = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in "Chart.yaml", "values.yaml":
+            (chart / name).write_text(pathlib.Path("deploy/chart", name).read_text())
+        (chart / "templates").mkdir()
+        (chart / "templates/values.yaml").write_text("{{ toJson .Values }}")
+        return json.loads(re.search(r"^\{.*", self.render({}, chart).stdout, re.MULTILINE)[0])
+
+    def test_each_value_of_another_type_is_refused_by_its_name(self):
+        output_of("helm", "lint", "--strict", "deploy/chart")
+        found = dict(leaves(self.defaults()))
+        self.assertGreater(len(found), 30)
+        for path, default in found.items():
+            with self.subTest(path):
+                self.assert_refused(path, True if isinstance(default, str) else "many")
+
+    def test_values_that_cannot_work_are_refused_by_their_names(self):
+        self.assert_refused(["node", "memroy"], "1Gi", "memroy")
+        self.assert_refused(["node", "memory"], "4 gigs")
+        self.assert_refused(["allowedNetworks"], ["10.0.0.0"])
+        self.assert_refused(["node", "settings"], {"stop_timeout_s": 600}, "stop_timeout_s")
+        self.assert_refused(["directory", "replicas"], 3, "directory.etcd.urls")
+        self.assert_refused(["hostNetwork"], True, "allowedNetworks")
+
+
+class Installed(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.names = cls.folder / "hosts"
+        start_api_server(cls, cls.folder)
+
+    def install(self, values):
+        output_of(*INSTALL, "--values", "-", data=json.dumps(values))
+        output_of("kubectl", "apply", "--filename", "-", data=CLIENT)
+
+    def pod(self, spec, host, disk):
+        return Pod(self, spec, host, self.folder / disk, self.names)
+
+    def start_directories(self, *hosts):
+        directories = resource("statefulset", "objd-directory")["spec"]
+        self.assertEqual(directories["replicas"], len(hosts))
+        service = resource("service", directories["serviceName"])
+        self.assertEqual(service["spec"]["clusterIP"], "None")
+        self.assertLessEqual(service["spec"]["selector"].items(),
+                             directories["template"]["metadata"]["labels"].items())
+        self.names.write_text("".join(
+            f"{Hosts.address(host)} objd-directory-{index}.{directories['serviceName']}"
+            ".default.svc\n" for index, host in enumerate(hosts)))
+        return [self.pod(directories["template"]["spec"], host, f"claim{index}").wait_until_ready()
+                for index, host in enumerate(hosts)]
+
+    def start_node(self, host, disk):
+        node = self.pod(resource("daemonset", "objd")["spec"]["template"]["spec"], host, disk)
+        node.wait_until_ready()
+        wait_until(lambda: self.status(node)["cluster"]["has_leader"])
+        return node
+
+    def status(self, node):
+        return json.loads(node.run("objctl", "status", "--json"))
+
+    def run_client(self, disk, script=None):
+        """The guide's pod, in a network of its own on the machine with this disk."""
+        spec = resource("pod", "client")["spec"]
+        if script:
+            spec["containers"][0]["command"] = ["sh", "-e", "-c", script]
+        code, text = self.pod(spec, 5, disk).wait()
+        self.assertEqual(code, 0, text)
+        return text
+
+    def fill_cache(self, disk):
+        self.run_client(disk, "for n in $(seq 8); do "
+                              "seq $n 200000 | objctl put --cache --visible --name page$n -; done")
+
+    def assert_has_cache(self, disk):
+        self.run_client(disk, "for n in $(seq 8); do [ \"$(objctl get name:page$n - | cksum)\" = "
+                              "\"$(seq $n 200000 | cksum)\" ]; done")
+
+    def listening_ports(self, pod):
+        sockets = output_of(*Hosts.on(pod.host), "ss", "--no-header", "--listening", "--tcp",
+                            "--numeric", "--processes")
+        return {int(port) for port in re.findall(rf":(\d+) .*pid={pod.state()['Pid']},", sockets)}
+
+
+class OneDirectory(Installed):
+    def test_from_the_installation_to_replaced_pods(self):
+        self.install({"node": SMALL})
+        (directory,) = self.start_directories(0)
+        one, two = self.start_node(1, "one"), self.start_node(2, "two")
+        self.assertIn("hello\n", self.run_client("one"))
+        self.assertEqual(self.run_client("two", "objctl get name:greeting -"), "hello\n")
+        self.assertIn("\nobjd_up 1\n", two.fetch(9461, "/metrics")[1])
+
+        with self.subTest("no daemon is root, and the policy names all their ports"):
+            peers, _ = resource("networkpolicy", "objd")["spec"]["ingress"]
+            allowed = range(peers["ports"][0]["port"], peers["ports"][0]["endPort"] + 1)
+            for pod in directory, one:
+                self.assertEqual(pod.process_status()["Uid"].split(), ["7461"] * 4)
+                self.assertGreater(len(self.listening_ports(pod)), 1)
+                self.assertLessEqual(self.listening_ports(pod), set(allowed))
+            self.assertTrue(self.status(one)["cluster"]["address_guarded"])
+
+        with self.subTest("an upgrade keeps the secret, and the grace period follows the stop"):
+            secret = resource("secret", "objd")["data"]
+            output_of("helm", "upgrade", "objd", "deploy/chart", "--reuse-values",
+                      "--set", "node.stopTimeoutSeconds=100")
+            self.assertEqual(resource("secret", "objd")["data"], secret)
+            spec = resource("daemonset", "objd")["spec"]["template"]["spec"]
+            self.assertGreater(spec["terminationGracePeriodSeconds"], 100)
+
+        with self.subTest("a node's cache and number outlive its pod and its address"):
+            self.fill_cache("one")
+            number = self.status(one)["cluster"]["node"]
+            self.assertEqual(one.stop(), 0)
+            one = self.start_node(3, "one")
+            status = self.status(one)
+            self.assertEqual(status["cluster"]["node"], number)
+            self.assertEqual(status["config"]["stop_timeout_s"]["value"], "100")
+            self.assert_has_cache("one")
+
+        with self.subTest("the decisions outlive the directory's pod and its address"):
+            before = self.status(two)["cluster"]["leader"]
+            self.assertEqual(directory.stop(), 0)
+            self.start_directories(4)
+            after = wait_until(lambda: (leader := self.status(two)["cluster"]["leader"])
+                               and leader["epoch"] > before["epoch"] and leader)
+            self.assertEqual(after["store"], before["store"])
+
+        with self.subTest("a node holds its memory limit"):
+            self.run_client("one", f"for n in $(seq {3 * LIMIT_MIB // 32}); do head -c 32M "
+                                   "/dev/zero | objctl put --cache --name big$n -; done")
+            status = self.status(one)
+            self.assertEqual(status["memory"]["limit_bytes"], LIMIT_MIB << 20)
+            self.assertGreater(status["arena"]["capacity_bytes"], LIMIT_MIB << 19)
+            self.assertGreater(status["counters"]["evicted_objects"], 0)
+            self.assertFalse(one.state()["OOMKilled"])
+
+
+class DirectoriesOnEtcd(Installed):
+    def define_pod_monitors(self):
+        """The operator's own definition is in no package. This one accepts any fields."""
+        group = "monitoring.coreos.com"
+        schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+        output_of("kubectl", "apply", "--filename", "-", data=json.dumps({
+            "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": {"name": f"podmonitors.{group}"},
+            "spec": {"group": group, "scope": "Namespaced",
+                     "names": {"kind": "PodMonitor", "plural": "podmonitors"},
+                     "versions": [{"name": "v1", "served": True, "storage": True,
+                                   "schema": {"openAPIV3Schema": schema}}]}}))
+        output_of("kubectl", "wait", "--for=condition=Established", f"crd/podmonitors.{group}")
+
+    def test_all_options_on_the_hosts_network(self):
+        certificate = Certificate(self.folder, "etcd")
+        etcd = self.enterContext(EtcdMembers([0], self.folder, certificate=certificate))
+        output_of("kubectl", "create", "secret", "generic", "etcd",
+                  f"--from-file=ca.crt={certificate.file}",
+                  f"--from-file=tls.crt={certificate.file}",
+                  f"--from-file=tls.key={certificate.key}")
+        output_of("kubectl", "create", "secret", "generic", "own",
+                  "--from-literal=secret=" + "of our own " * 3 + "making")
+        self.define_pod_monitors()
+        self.install({
+            "existingSecret": "own", "hostNetwork": True, "allowedNetworks": ["10.78.0.0/25"],
+            "podMonitor": {"enabled": True},
+            "directory": {"replicas": 3, "etcd": {"urls": [etcd.setting], "tlsSecret": "etcd"}},
+            "node": {**SMALL, "arena": "64M", "network": "10.78.0.0/24",
+                     "rdma": {"resources": {"rdma/hca": 1}},
+                     "spill": {"volume": {"hostPath": {"path": "/mnt/spill"}}},
+                     "settings": {"objects_max": 1_048_576 // 16, "pool": "off",
+                                  "local_fs_capacity_threshold": 1}}})
+        directories = self.start_directories(0, 1, 2)
+        one, _ = self.start_node(1, "one"), self.start_node(2, "two")
+
+        with self.subTest("the devices come with the right to lock memory"):
+            limits = one.spec["containers"][0]["resources"]["limits"]
+            self.assertEqual(limits["rdma/hca"], "1")
+            cap_ipc_lock = 1 << 14
+            self.assertTrue(int(one.process_status()["CapEff"], 16) & cap_ipc_lock)
+
+        with self.subTest("the monitor names the nodes and their port"):
+            monitor = resource("podmonitor", "objd")["spec"]
+            labels = resource("daemonset", "objd")["spec"]["template"]["metadata"]["labels"]
+            self.assertLessEqual(monitor["selector"]["matchLabels"].items(), labels.items())
+            self.assertEqual(labels[monitor["jobLabel"]], "objd")
+            (port,) = (port["containerPort"] for container in one.spec["containers"]
+                       for port in container["ports"]
+                       if port["name"] == monitor["podMetricsEndpoints"][0]["port"])
+            self.assertIn("\nobjd_cluster_etcd_members 1\n", one.fetch(port, "/metrics")[1])
+
+        with self.subTest("the test itself is outside the allowed networks"):
+            for pod in one, directories[0]:
+                for port in self.listening_ports(pod):
+                    with self.assertRaises(OSError):
+                        socket.create_connection((pod.address, port), timeout=0.3).close()
+
+        with self.subTest("without the pool, the cache outlives the pod on its spill volume"):
+            self.fill_cache("one")
+            self.assertEqual(one.stop(), 0)
+            one = self.start_node(1, "one")
+            self.assert_has_cache("two")
+
+        with self.subTest("another directory takes over"):
+            leader = etcd.leading_directory("/objd/default/objd/")
+            next(each for each in directories if f"{each.address}:7462" == leader).remove()
+            one.run("objctl", "--timeout", "60000", "rm", "name:page1")
+
+
+if __name__ == "__main__":
+    enter_namespaces()
+    Hosts(6)
+    unittest.main(argv=[sys.argv[0], "-v", *sys.argv[1:]])
