@@ -31,6 +31,9 @@ gtest_programs += {
   },
 }
 
+test('cluster/etcd_admin_guide', find_program('python3'), args: [files('admin_guide_test.py'), objd, objctl],
+  suite: 'cluster', timeout: 300)
+
 etcd_probe = executable('etcd_probe', 'etcd_probe.cc', dependencies: etcd_dep)
 foreach name : ['Store', 'Daemons']
   test('cluster/etcd_' + name.to_lower(), find_program('python3'),
