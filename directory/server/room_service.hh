@@ -56,7 +56,6 @@ class RoomService : public DirectoryService, private ObjectObserver {
 
  private:
   static constexpr uint64_t kRepeatNs = 100'000'000;
-  static constexpr uint64_t kWarnEveryNs = 60'000'000'000;
   // Fewer cache copies than this part of the objects may all be pinned, and would free little.
   static constexpr uint64_t kCacheShare = 64;
 
@@ -70,10 +69,8 @@ class RoomService : public DirectoryService, private ObjectObserver {
   void on_pressure(uint64_t now_ns) {
     const uint64_t pause_ns = now_ns - std::exchange(aged_ns_, now_ns);
     age_ns_ = pause_ns > 2 * kRepeatNs ? std::min(2 * age_ns_ + pause_ns, now_ns) : age_ns_ / 2;
-    if (now_ns < warn_at_ns_) return;
-    warn_at_ns_ = now_ns + kWarnEveryNs;
-    log::warn(
-        "directory_memory_limit_reached",
+    log::remind(
+        log::Level::kWarn, "directory_memory_limit_reached",
         {{"limit_bytes", state_.options().memory_limit->limit_bytes()},
          {"objects", state_.objects()},
          {"note", "nodes evict cache objects, then others that are not kept, then refuse puts"},
@@ -97,7 +94,6 @@ class RoomService : public DirectoryService, private ObjectObserver {
   uint64_t cache_copies_ = 0;
   uint64_t age_ns_ = 0;
   uint64_t aged_ns_ = 0;  // when that last changed
-  uint64_t warn_at_ns_ = 0;
 };
 
 }  // namespace obj::directory

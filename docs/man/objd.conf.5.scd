@@ -236,7 +236,7 @@ Lists
 *node_loss_timeout_s* = _SECONDS_
 	For the directory that this objd runs: a node that is silent for this long is lost. Its replicas are
 	restored elsewhere, its members leave their scopes, and kept objects that only it held are reported as
-	lost. Choose more than the longest pause of a live node. Default: 10.
+	lost. Choose more than the longest pause of a live node. *objctl restart* gets 30 s more. Default: 10.
 
 *secret_file* = _PATH_
 	A file whose content is the cluster's shared secret. objd refuses peers that do not know it. Traffic is
