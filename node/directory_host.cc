@@ -65,6 +65,22 @@ std::expected<std::unique_ptr<UcxFabric>, std::string> open_fabric(UcxFabricOpti
   return std::move(*fabric);
 }
 
+// A node that dials again has two connections for a moment, and tools have some too.
+uint32_t connections_for(uint32_t nodes) { return nodes + nodes / 16 + 16; }
+
+void check_node_limit(const UcxFabric& fabric, uint32_t nodes_max) {
+  // Few clusters are larger, so above this only a nodes_max that somebody has set gets a warning.
+  constexpr uint32_t kAmpleNodes = 4096;
+  if (fabric.peers_max() >= nodes_max) return;
+  const bool is_ample =
+      fabric.peers_max() >= kAmpleNodes && nodes_max == directory::DirectoryOptions().nodes_max;
+  log::write(is_ample ? log::Level::kInfo : log::Level::kWarn, "open_files_limit_nodes",
+             {{"nodes", fabric.peers_max()},
+              {"nodes_max", nodes_max},
+              {"note", "the directory admits a node for every four files that it may open"},
+              {"mend", "raise the hard limit of open files: LimitNOFILE, or `ulimit -n`"}});
+}
+
 std::expected<std::unique_ptr<directory::DecisionStore>, std::string> open_decision_store(
     const DirectoryHostOptions& options, const std::string& address, Reactor& reactor,
     Workers& workers) {
@@ -83,8 +99,11 @@ std::expected<std::unique_ptr<directory::DecisionStore>, std::string> open_decis
 
 std::expected<std::unique_ptr<DirectoryHost>, std::string> DirectoryHost::start(
     const DirectoryHostOptions& options) {
-  auto fabric = open_fabric(options.fabric);
+  UcxFabricOptions network = options.fabric;
+  network.peers_max = connections_for(options.directory.nodes_max);
+  auto fabric = open_fabric(network);
   if (!fabric) return std::unexpected(fabric.error());
+  check_node_limit(**fabric, options.directory.nodes_max);
   auto reactor = Reactor::create(uint64_t{options.poll_us} * 1000);
   if (!reactor) return std::unexpected(sentence("reactor", reactor.error()));
   auto loop = std::make_unique<Reactor>(std::move(*reactor));

@@ -101,7 +101,8 @@ the file, and the file overrides the default.
 	same result for that node. Default 1000000.
 
 *--nodes-max* _N_
-	The maximum number of live nodes. Default and maximum 16384.
+	The maximum number of live nodes. Default and maximum 16384. Each needs four of the limit of open files, and
+	objdir logs *open_files_limit_nodes* at its start if that allows fewer.
 
 *--objects-max* _N_
 	The maximum number of objects. Reports of further objects are refused.

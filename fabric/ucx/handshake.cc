@@ -37,7 +37,8 @@ constexpr Error kMalformed{ErrorCode::kInvalid, 0,
                            "handshake: not a frame of this protocol; check that the port is "
                            "objd's"};
 constexpr Error kFull{ErrorCode::kLimit, 0,
-                      "handshake: the peer has as many connections as it takes (peers_max)"};
+                      "handshake: the peer has as many connections as it takes; raise its "
+                      "limit of open files"};
 
 Error error_of_versions(const Protocol& ours, uint16_t their_newest) {
   if (their_newest <= kLastVersionWithoutRange) return kFirstRelease;

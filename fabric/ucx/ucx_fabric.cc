@@ -214,7 +214,9 @@ Result<PeerId> UcxFabric::dial(Service service, const std::string& address) {
   // it beyond peers_max.
   const bool is_limited = service != Service::kDirectory;
   if (is_limited && connections_.size() >= options_.peers_max) {
-    return std::unexpected(Error{ErrorCode::kLimit, 0, "dial: as many connections as peers_max"});
+    return std::unexpected(
+        Error{ErrorCode::kLimit, 0,
+              "dial: as many connections as the limit of open files allows, or 10,000"});
   }
   OBJ_TRY(const ucx::SocketAddress where, names_.find(address));
   if (listener_ != nullptr && where.is_ipv6() != listener_->is_ipv6()) {
@@ -396,7 +398,12 @@ uint32_t UcxFabric::accept_requests() {
     }
     make_room();
     if (connections_.size() + closing_.size() >= options_.peers_max) {
-      log::remind(log::Level::kWarn, "peer_rejected", {{"peers_max", options_.peers_max}});
+      log::remind(
+          log::Level::kWarn, "peer_rejected",
+          {{"peers_max", options_.peers_max},
+           {"open_files", ucx::descriptors_max()},
+           {"mend",
+            "raise the limit of open files to four for each peer, or a directory's nodes_max"}});
       listener_->reject(request);
       continue;
     }

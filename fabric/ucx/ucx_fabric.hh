@@ -69,6 +69,8 @@ class UcxFabric final : public EventSource {
   bool is_guarded() const;
   // Other listeners of this daemon follow them too.
   const PortRules& port_rules() const { return options_.ports; }
+  // That of the options, or what the limit of open files allows.
+  uint32_t peers_max() const { return options_.peers_max; }
   bool is_tcp_alone() const { return is_tcp_alone_; }
   // Where the peer was dialled. REQUIRES: we dialled it, and it is not down.
   const ucx::SocketAddress& dialled_address(PeerId peer) const;
