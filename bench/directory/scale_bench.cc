@@ -68,20 +68,23 @@ class Operations {
 
   // Without the node list. A node asks only on a new connection, and is told of changes.
   uint64_t health() {
-    nodes_.tell(1, Topic::kLosses, wire::LossRequest(wire::WatchHealth{}));
-    nodes_.run();
-    return 1;
+    for (uint64_t count = 0; count < kRepeats; count++) {
+      nodes_.tell(1, Topic::kLosses, wire::LossRequest(wire::WatchHealth{}));
+      nodes_.run();
+    }
+    return kRepeats;
   }
   uint64_t node_sample() {
-    nodes_.list_nodes(1);
-    nodes_.run();
-    return 1;
+    for (uint64_t count = 0; count < kRepeats; count++) {
+      nodes_.list_nodes(1);
+      nodes_.run();
+    }
+    return kRepeats;
   }
 
   uint64_t known_deletes() {
-    constexpr uint64_t kDeletes = 100;
-    for (uint64_t count = 0; count < kDeletes; count++) erase(put(1, {}), true);
-    return kDeletes;
+    for (uint64_t count = 0; count < kRepeats; count++) erase(put(1, {}), true);
+    return kRepeats;
   }
   uint64_t unknown_delete() {
     erase(next_id(), false);
@@ -110,6 +113,8 @@ class Operations {
  private:
   static constexpr uint32_t kOrigin = 7;
   static constexpr uint64_t kBytes = 4096;
+  // Of a cheap operation, so that what the rows before it have left over does not count.
+  static constexpr uint64_t kRepeats = 1000;
 
   static ObjectShape shape(const AttributesRef& attributes) {
     return {kBytes, 0, kOrigin, ScriptedNodes::kPutVersion, attributes};
