@@ -11,6 +11,7 @@ import re
 import sys
 
 DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh"]
+DIRECT = [f"fabric/direct/{name}.hh" for name in ["wire", "batch", "channel"]]
 CLIENT = ["base", "store/shared", "client/*", "client/session"]
 NODE = ["base", "store", "client/session", "node/base"]
 # The folders of a node's requests call each other. None knows the daemon around it, or its reports.
@@ -27,6 +28,9 @@ MAY_INCLUDE = {
     "fabric": ["base"],
     # Reads the object table of another daemon on this host.
     "fabric/shm": ["base", "fabric", "store/shared"],
+    # These read this daemon's table on threads of their own, and another node's from a client.
+    "fabric/direct": ["base", "fabric", "store/shared"],
+    "fabric/verbs/plugin": ["base", "fabric/verbs", "store/shared", *DIRECT],
     # Whom it talks to, and over what: the vocabulary of everything between nodes.
     "directory": DIRECTORY,
     "directory/client": [*DIRECTORY, "directory/*", "directory/wire"],
@@ -36,7 +40,8 @@ MAY_INCLUDE = {
     "spill/disk": ["base", "spill/*", "spill/io"],
     "spill/s3": ["base", "spill/*"],
     # libobj sees the daemon only through what it shares with it.
-    "client": ["base", "store/shared"],
+    "client": ["base", "store/shared", *DIRECT],
+    "client/direct": [*CLIENT, "client/connect", *DIRECT],
     "client/local": CLIENT,
     "client/connect": CLIENT,
     "client/rpc": [*CLIENT, "client/local"],

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 obj_headers = include_directories('include')
 
+client_deps = [table_view_dep, direct_batch_dep, dependency('dl')]
+obj_version_arg = '-DOBJ_VERSION="@0@"'.format(meson.project_version())
+
 client_lib = static_library('obj_static',
   'api/c_api.cc',
   'api/c_api_batches.cc',
@@ -21,6 +24,7 @@ client_lib = static_library('obj_static',
   'calls/batch_results.cc',
   'calls/blocking_run.cc',
   'calls/cluster_calls.cc',
+  'calls/direct_call.cc',
   'calls/fallback_calls.cc',
   'calls/get_calls.cc',
   'calls/lookup_calls.cc',
@@ -35,6 +39,8 @@ client_lib = static_library('obj_static',
   'connect/open_request.cc',
   'connect/session_link.cc',
   'connect/status_channel.cc',
+  'direct/connections.cc',
+  'direct/tcp_channel.cc',
   'fork_guard.cc',
   'last_error.cc',
   'local/arena_writer.cc',
@@ -51,20 +57,20 @@ client_lib = static_library('obj_static',
   'rpc/progress.cc',
   'rpc/waiter.cc',
   include_directories: obj_headers,
-  dependencies: table_view_dep,
-  cpp_args: '-DOBJ_VERSION="@0@"'.format(meson.project_version()),
+  dependencies: client_deps,
+  cpp_args: obj_version_arg,
   pic: true,
   gnu_symbol_visibility: 'hidden')
 # The same code inside the program, for tests that look behind obj.h.
 obj_static_dep = declare_dependency(link_with: client_lib, include_directories: obj_headers,
-  dependencies: table_view_dep)
+  dependencies: client_deps)
 
 obj_map = files('libobj.map')
 # A program may have loaded an older libstdc++ before it loads libobj. The map hides this copy.
 own_runtime = is_portable ? ['-static-libstdc++', '-static-libgcc'] : []
 libobj = shared_library('obj',
   link_whole: client_lib,
-  dependencies: table_view_dep,
+  dependencies: client_deps,
   version: meson.project_version(),
   soversion: '0',
   link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'libobj.map', own_runtime],
@@ -77,6 +83,14 @@ if is_wheel
   obj_dep = obj_static_dep
   subdir_done()
 endif
+
+# Apart from libobj, which thus needs no libibverbs.
+verbs_plugin = shared_module('obj-verbs', verbs_plugin_sources,
+  cpp_args: obj_version_arg,
+  dependencies: [base_dep, ibverbs],
+  link_args: own_runtime,
+  gnu_symbol_visibility: 'hidden',
+  install: true)
 
 # The loader finds a library in /usr/local only once its cache has it. Where others than root install to,
 # it would not look anyway.

@@ -56,8 +56,9 @@ struct Located {
   friend bool operator==(const Located&, const Located&) = default;
 };
 
-// kNothing is the snapshot of an id that has no copies.
-enum class ChangeKind : uint8_t { kAdded = 1, kChanged = 2, kRemoved = 3, kNothing = 4 };
+// kNothing is the snapshot of an id that has no copies. kHidden is not for a subscriber: it tells a
+// holder with wire::kFeatureHiddenPuts that no answer shows this copy of its own.
+enum class ChangeKind : uint8_t { kAdded = 1, kChanged, kRemoved, kNothing, kHidden };
 
 // One change of what is known of an id. One node has at most one copy of it, and wrote at most one
 // record of it to shared storage, so a kAdded or kChanged replaces what was known of that.

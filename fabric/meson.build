@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 subdir('pull')
 subdir('ucx')
+subdir('direct')
 subdir('verbs')
 subdir('shm')
 

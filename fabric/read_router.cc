@@ -35,10 +35,11 @@ void ReadRouter::forget(SourceNode node) {
   }
 }
 
-inline ReadTransport& ReadRouter::choose(const RemoteCopy& copy, size_t first_route) {
+inline ReadTransport& ReadRouter::choose(const RemoteCopy& copy, uint32_t size_bytes,
+                                         size_t first_route) {
   const ReadRoute* route = &routes_[first_route];
   for (const ReadRoute* const last = &routes_.back(); route != last; route++) {
-    if (copy.is_record() && !route->carries_records) continue;
+    if (size_bytes < route->bytes_min || (copy.is_record() && !route->carries_records)) continue;
     if (!route->reaches || route->reaches(copy.node)) break;
     if (route->why_unreachable) note_diverted(copy.node);
   }
@@ -46,9 +47,11 @@ inline ReadTransport& ReadRouter::choose(const RemoteCopy& copy, size_t first_ro
   return *route->transport;
 }
 
-void ReadRouter::post_read(const ReadOrder& order) { choose(order.copy, 0).post_read(order); }
+void ReadRouter::post_read(const ReadOrder& order) {
+  choose(order.copy, order.size_bytes, 0).post_read(order);
+}
 
-void ReadRouter::post_check(const CheckOrder& order) { choose(order.copy, 0).post_check(order); }
+void ReadRouter::post_check(const CheckOrder& order) { choose(order.copy, 0, 0).post_check(order); }
 
 void ReadRouter::connect_lazily(SourceNode node, size_t route) {
   const auto known = nodes_.find(node);
@@ -64,18 +67,19 @@ void ReadRouter::hurry(ReadCookie cookie) {
 
 void ReadRouter::pass_on(const ReadTransport& from, const ReadOrder& order) {
   const auto route = std::ranges::find(routes_, &from, &ReadRoute::transport);
-  choose(order.copy, static_cast<size_t>(route - routes_.begin()) + 1).post_read(order);
+  choose(order.copy, order.size_bytes, static_cast<size_t>(route - routes_.begin()) + 1)
+      .post_read(order);
 }
 
 bool ReadRouter::take_over(const ReadOrder& order, const Error& why) {
   if (!note_broken(order.copy.node, why)) return false;
-  choose(order.copy, failover_route_ + 1).post_read(order);
+  choose(order.copy, order.size_bytes, failover_route_ + 1).post_read(order);
   return true;
 }
 
 bool ReadRouter::take_over(const CheckOrder& order, const Error& why) {
   if (!note_broken(order.copy.node, why)) return false;
-  choose(order.copy, failover_route_ + 1).post_check(order);
+  choose(order.copy, 0, failover_route_ + 1).post_check(order);
   return true;
 }
 

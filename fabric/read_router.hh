@@ -43,6 +43,7 @@ struct ReadRoute {
   std::function<std::string(SourceNode)> why_unreachable{};
   bool is_lazy = false;  // connected to a node only when a read needs it
   bool carries_records = false;
+  uint32_t bytes_min = 0;  // of a read; a check has none
 };
 
 // A read and its check may take different routes: both speak of the same slot and generation.
@@ -86,7 +87,7 @@ class ReadRouter final : public ReadTransport, public ReadFailover {
     bool is_downgraded = false;      // as the log said last
   };
 
-  ReadTransport& choose(const RemoteCopy& copy, size_t first_route);
+  ReadTransport& choose(const RemoteCopy& copy, uint32_t size_bytes, size_t first_route);
   void connect_lazily(SourceNode node, size_t route);
   void note_diverted(SourceNode node);
   // Returns false if the node is forgotten, so that no route takes the read over.

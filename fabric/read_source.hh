@@ -31,7 +31,7 @@ class ReadSource {
   virtual void let_go(uint32_t slot, uint64_t generation) = 0;
 
   // Somebody says that it is reading this copy in several reads, which we do not see: evict others
-  // first for a while. Promises nothing. Any slot, any generation.
+  // first for a while. Promises nothing. Any slot, any generation, any thread.
   virtual void lease(uint32_t slot, uint64_t generation) = 0;
 
   // The same look without a hold.
@@ -39,6 +39,9 @@ class ReadSource {
 
   // Serves the copies that are outside the arena. Null: there are none.
   virtual RecordSource* records() { return nullptr; }
+
+  // A client of another node has read this copy by itself. Any slot, any generation.
+  virtual void on_used(uint32_t /*slot*/, uint64_t /*generation*/) {}
 
   // The transport has taken this many bytes of a held copy to send them. For the metrics.
   virtual void on_sent(uint64_t /*size_bytes*/) {}

@@ -26,6 +26,7 @@
 #include "node/journal/node_journal.hh"
 #include "node/late_parts.hh"
 #include "node/members/node_id_files.hh"
+#include "node/network/direct_grants.hh"
 #include "node/network/numa_host.hh"
 #include "node/network/own_addresses.hh"
 #include "node/replicas/node_stop.hh"
@@ -917,6 +918,10 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
       return answer("");
     case StatusTopic::kRestart: return begin_restart(session);
     case StatusTopic::kControlSegment: return lines_.at(session)->answer_with(table_.file().get());
+    case StatusTopic::kDirectConnection:
+      return lines_.at(session)->answer_with(
+          cluster_ ? cluster_->direct_grants().request(session::argument_of<uint32_t>(query))
+                   : std::unexpected(Error{ErrorCode::kNotFound, ENOTSUP, "cluster"}));
     case StatusTopic::kWhere:
       return report_locations(cluster_.get(), object_of(query), now_ns, answer);
     case StatusTopic::kRecordUrl:

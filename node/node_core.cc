@@ -10,7 +10,7 @@ namespace obj {
 
 NodeCore::NodeCore(const Setup& setup)
     : parts_(store_, admission_, setup.answers, setup.arena, setup.timers, setup.workers),
-      readers_(setup.clients, parts_.pins, parts_.spill_pins, parts_.leases),
+      readers_(setup.clients, parts_),
       store_(setup.table, setup.arena.size(), readers_, setup.reserve_bytes),
       admission_(store_),
       service_(parts_, readers_) {

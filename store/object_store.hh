@@ -82,6 +82,7 @@ class ObjectStore {
 
   // ---- parts ------------------------------------------------------------------------------------
   const ObjectTable& table() const { return inventory_.table(); }
+  ControlHeader& control_header() { return inventory_.table().header(); }
   const Inventory& inventory() const { return inventory_; }
   ArenaRoom& room() { return room_; }
   const ArenaRoom& room() const { return room_; }

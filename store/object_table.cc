@@ -118,6 +118,9 @@ void ObjectTable::lay_out(std::span<std::byte> segment, const ObjectTableOptions
   heads_ = reinterpret_cast<std::atomic<uint32_t>*>(segment.data() + header_->heads_offset);
   slots_ = reinterpret_cast<Slot*>(segment.data() + header_->slots_offset);
   bucket_mask_ = header_->bucket_count - 1;
+  // A node that is alone never writes them, so they take no memory there.
+  marks_.reset(static_cast<ShownMark*>(std::calloc(options.slot_count, sizeof(ShownMark))));
+  OBJ_CHECK(marks_ != nullptr);
   // Address space only, until slots are freed; so that release() never calls malloc.
   free_.reserve(options.slot_count);
   lifeline_ = header_->lifeline.take();
@@ -282,6 +285,8 @@ void ObjectTable::unlink(uint32_t slot) {
   link->store(slots_[slot].next.load(kOwn), std::memory_order_release);
   // For those who go over the slots and not along the chains: the client's list_objects().
   slots_[slot].is_unlinked.store(1, std::memory_order_release);
+  ShownMark& mark = marks_.get()[slot];
+  if (mark.load(kOwn) != kMarkUnknown) mark.store(kMarkUnknown, std::memory_order_release);
 }
 
 void ObjectTable::release(uint32_t slot) {

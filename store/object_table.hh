@@ -5,6 +5,8 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -183,6 +185,9 @@ class ObjectTable {
   // REQUIRES: the slot is not Free.
   uint64_t transfer_bytes(uint32_t slot) const;
 
+  // One for each slot. unlink() clears a slot's mark.
+  std::span<ShownMark> marks() const { return {marks_.get(), slot_count()}; }
+
   // Hints to the CPU, for callers that go over many slots. REQUIRES: slot < slot_count().
   void prefetch_slot(uint32_t slot) const { __builtin_prefetch(&slots_[slot], 1); }
   void prefetch_chain(const ObjectId& id) const { __builtin_prefetch(&heads_[bucket_of(id)], 1); }
@@ -195,6 +200,10 @@ class ObjectTable {
   bool holds(ObjectRef ref) const {
     return ref.slot < first_unused() && state(ref.slot) != SlotState::kFree &&
            generation(ref.slot) == ref.generation;
+  }
+  // The same, and a lookup of its id finds it.
+  bool is_linked(ObjectRef ref) const {
+    return holds(ref) && slots_[ref.slot].is_unlinked.load(kOwn) == 0;
   }
   // As find(), but only if the object is sealed.
   [[gnu::always_inline]] std::optional<uint32_t> find_sealed(const ObjectId& id) const {
@@ -243,6 +252,12 @@ class ObjectTable {
   std::atomic<uint32_t>* heads_ = nullptr;
   Slot* slots_ = nullptr;
   uint64_t bucket_mask_ = 0;
+
+  // Not in the segment, because released clients refuse a successor's table that is larger.
+  struct Free {
+    void operator()(void* memory) const { std::free(memory); }
+  };
+  std::unique_ptr<ShownMark, Free> marks_;
 
   // Slots in use before and free now, the last one freed on top: its cache lines are warm. Slots
   // that were never used are not listed, so that a start needs no pass over them.

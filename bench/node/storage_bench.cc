@@ -90,7 +90,7 @@ void put_and_spill(benchmark::State& state) {
     TimerQueue timers;
     std::unique_ptr<WorkerPool> workers = WorkerPool::create(0).value();
     NodeParts parts{store, admission, nobody, arena, timers, *workers};
-    AllReaders readers{clients, parts.pins, parts.spill_pins, parts.leases};
+    AllReaders readers{clients, parts};
     ObjectStore store;
     Admission admission{store};
   } memory(table);

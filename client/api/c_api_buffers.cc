@@ -245,6 +245,7 @@ int unregister_in_any(obj_client* client, const void* memory, bool is_allocated)
   const auto buffer = owner.buffers().take(memory, is_allocated);
   no_reconnect.unlock();
   if (!buffer) return buffer.error();
+  if (owner.liveness().is_own()) owner.direct().connections.forget_buffer(memory);
   return with_dead_or_alive(
       owner, [&](Client& session) -> int { return unregister_buffer(session, *buffer); });
 }

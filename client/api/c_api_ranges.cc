@@ -2,10 +2,14 @@
 // client/api/c_api_ranges.cc -- the functions of obj.h for byte ranges.
 #include <obj/obj.h>
 
+#include <bit>
 #include <cstddef>
+#include <optional>
 #include <span>
 
 #include "client/api/c_boundary.hh"
+#include "client/api/ticket.hh"
+#include "client/calls/get_calls.hh"
 #include "client/calls/range_call.hh"
 #include "client/options_struct.hh"
 
@@ -24,6 +28,18 @@ OrStatus<obj_range_options> checked_range_options(const char* name,
   return std::unexpected(fail(OBJ_EINVAL, "%s: unknown flags %#x", name, options->flags));
 }
 
+Status check_tickets(const char* name, std::span<const obj_range> ranges,
+                     const obj_ticket* tickets) {
+  for (size_t i = 0; tickets != nullptr && i < ranges.size(); i++) {
+    const auto bytes = std::bit_cast<Ticket::Bytes>(tickets[i]);
+    const std::optional<Ticket> ticket = Ticket::decode(bytes);
+    if (bytes == Ticket::Bytes{} || (ticket && ticket->id == id_of(ranges[i].id))) continue;
+    return fail(OBJ_EINVAL, "%s: ticket %zu is not one of its range's object, nor all zeros", name,
+                i);
+  }
+  return OBJ_OK;
+}
+
 // Gives each range a status, and calls `read` with the options if they and the client are valid.
 template <class Read>
 int checked_read(const char* name, obj_client* client, std::span<obj_range> ranges,
@@ -38,6 +54,9 @@ int checked_read(const char* name, obj_client* client, std::span<obj_range> rang
   if (client == nullptr) return mark_all(null_argument(name));
   const auto options = checked_range_options(name, given);
   if (!options) return mark_all(options.error());
+  if (const Status bad = check_tickets(name, ranges, options->tickets); bad != OBJ_OK) {
+    return mark_all(bad);
+  }
   if (const auto current = current_session(client); !current) return mark_all(current.error());
   mark_all(OBJ_ENOMEM);  // stays so if this process runs out of memory
   return read(*options);

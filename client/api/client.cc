@@ -92,6 +92,7 @@ Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request,
                 DaemonLine(link_.socket.get(), link_.bell_to_client.get()),
                 {request.spin_ns, request.grace_ns}),
       status_channel_(link_.socket.get(), request.grace_ns),
+      direct_{{link_.table, status_channel_, epoch, request.spin_ns}, header_of(link_)},
       users_(open_scopes != nullptr),
       open_scopes_(open_scopes ? std::move(open_scopes)
                                : std::make_shared<OpenScopes>(link_.name, link_.socket_path)) {
@@ -132,6 +133,7 @@ void Client::let_go() {
   if (holds_ == Holds::kNothing || link_.table.is_served()) return;
   if (holds_ == Holds::kAll && !link_.control.replace_by_zeros(kReadOnly)) return;
   holds_ = Holds::kArena;
+  direct_.connections.close_idle();
   const uint32_t used = std::min(header_of(link_).pin_cells_used.load(), link_.layout.pins_max);
   while (clear_cells_ < used && reader_.pin_word(clear_cells_) == 0) clear_cells_++;
   if (clear_cells_ < used || open_buffers_.load(std::memory_order_relaxed) > 0) return;
@@ -176,6 +178,7 @@ void Client::give_up_link() {
 void Client::leave_in_child() {
   give_up_link();
   progress_.leave_in_child();
+  direct_.connections.leave_in_child();
   open_scopes_->leave_in_child();
   // The segment is not mapped here (MADV_DONTFORK), and its addresses may be another mapping's by
   // now.

@@ -22,6 +22,7 @@
 #include "client/connect/open_request.hh"
 #include "client/connect/session_link.hh"
 #include "client/connect/status_channel.hh"
+#include "client/direct/direct_reads.hh"
 #include "client/fork_guard.hh"
 #include "client/last_error.hh"
 #include "client/local/arena_writer.hh"
@@ -125,6 +126,7 @@ class Client {
   PinPool& pins() { return pins_; }
   Progress& progress() { return progress_; }
   StatusChannel& status_channel() { return status_channel_; }
+  DirectReads& direct() { return direct_; }
   RangeLanes& range_lanes() { return range_lanes_; }
   RegisteredBuffers& buffers() { return buffers_; }
   SealTerms& seal_terms() { return seal_terms_; }
@@ -166,6 +168,7 @@ class Client {
   Exchange exchange_;
   Progress progress_;
   StatusChannel status_channel_;
+  DirectReads direct_;
   SealTerms seal_terms_;
   SessionUsers users_;
   const std::shared_ptr<OpenScopes> open_scopes_;

@@ -26,8 +26,13 @@ obj_presence presence_from(const session::Presence& found) {
 }  // namespace
 
 LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-                         std::span<obj_presence> found, std::span<uint64_t> versions)
-    : Batch(deadline_of_call(timeout_ms)), client_(client), found_(found), versions_(versions) {
+                         std::span<obj_presence> found, std::span<uint64_t> versions,
+                         std::span<uint32_t> holders)
+    : Batch(deadline_of_call(timeout_ms)),
+      client_(client),
+      found_(found),
+      versions_(versions),
+      holders_(holders) {
   std::ranges::fill(versions, uint64_t{0});
   std::ranges::fill(found, obj_presence{OBJ_ENOMEM, OBJ_PLACE_UNKNOWN, 0, 0});
   misses_.reserve(ids.size());
@@ -48,6 +53,10 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
   std::ranges::reverse(ids_);
   if (misses_.size() > 1) number_ = next_batch_number();
   versions.empty() ? answers_.resize(misses_.size()) : versioned_.resize(misses_.size());
+  if (!misses_.empty() && client.direct().connections.mode() != DirectMode::kOff) {
+    named_.resize((misses_.size() - 1) / session::kVersionedLookupIdsMax + 1);
+    client.direct().with_hints([](HolderHints& hints) { hints.reserve(); });
+  }
 }
 
 std::optional<size_t> LookupBatch::next(const Room&, Order& order) {
@@ -61,6 +70,7 @@ std::optional<size_t> LookupBatch::next(const Room&, Order& order) {
                                                                    : session::kLookupIdsMax));
   order.options = std::as_bytes(std::span(ids_).subspan(started_)).data();
   order.out = order.with_versions ? static_cast<void*>(&versioned_[started_]) : &answers_[started_];
+  if (!named_.empty()) order.holders = &named_[started_ / session::kVersionedLookupIdsMax];
   return std::exchange(started_, started_ + order.lookups);
 }
 
@@ -75,6 +85,19 @@ void LookupBatch::on_end(size_t entry, Operation& operation) {
     }
     answered_++;
   }
+  if (!named_.empty()) note_holders(entry, operation.order());
+}
+
+void LookupBatch::note_holders(size_t entry, const Order& order) {
+  client_.direct().with_hints([&](HolderHints& hints) {
+    for (size_t i = 0; i < order.lookups; i++) {
+      const uint32_t node = order.holders->nodes[i];
+      const bool is_replacing = (order.holders->replacing >> i & 1) != 0;
+      hints.on_looked_up(id_of(ids_[entry + i]), node,
+                         is_replacing && !versions_.empty() ? versions_[entry + i] : 0);
+      if (!holders_.empty()) holders_[misses_[entry + i]] = node;
+    }
+  });
 }
 
 // For the local objects that objd was asked about. It has counted them in the opposite order.

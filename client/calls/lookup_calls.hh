@@ -19,9 +19,10 @@ namespace obj::client {
 class LookupBatch final : public Batch {
  public:
   // `found` has one element for each id, and so has `versions` unless it is empty. Only objd knows
-  // versions.
+  // versions. `holders` likewise: it gets a node for a direct read, or stays as it is.
   LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-              std::span<obj_presence> found, std::span<uint64_t> versions = {});
+              std::span<obj_presence> found, std::span<uint64_t> versions = {},
+              std::span<uint32_t> holders = {});
 
   bool has_more() const override { return started_ < misses_.size() && !is_stopped(); }
   bool may_abandon() const override { return true; }
@@ -33,16 +34,19 @@ class LookupBatch final : public Batch {
   // As many ids as objd has in flight to the directory.
   static constexpr uint32_t kRequestsMax = 32;
 
+  void note_holders(size_t entry, const Order& order);
   void note_local_hits();
 
   Client& client_;
   const std::span<obj_presence> found_;
   const std::span<uint64_t> versions_;
+  const std::span<uint32_t> holders_;
   std::vector<size_t> misses_;                         // indices in `found_`
   std::vector<obj_id> ids_;                            // of the misses
   std::vector<session::Presence> answers_;             // for the misses
   std::vector<session::VersionedPresence> versioned_;  // replaces answers_ if versions are wanted
-  uint32_t number_ = 0;                                // see Order::batch
+  std::vector<session::LookupHolders> named_;  // for each request; empty without direct reads
+  uint32_t number_ = 0;                        // see Order::batch
   size_t started_ = 0;
   size_t answered_ = 0;
   uint32_t silent_node_ = 0;  // has one of the objects

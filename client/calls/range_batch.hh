@@ -108,6 +108,16 @@ class RangeBatch {
   bool has_learned_size() const { return has_learned_size_; }
   // Ends the open ranges with this status.
   void fail_open(int status);
+  // Calls `visit(id, node, version, size_bytes)` for each object whose first range has succeeded.
+  // `node` is 0 if no other node has sent its bytes.
+  template <class Visit>
+  void for_each_read(Visit visit) const {
+    for (const Object& object : objects_) {
+      const Entry& first = entries_[object.first_entry];
+      if (first.range->status != OBJ_OK || !object.put) continue;
+      visit(first.range->id, object.holder.node, object.put->version, first.done_bytes);
+    }
+  }
   // REQUIRES: the range has failed.
   Failure failure_of(const obj_range& range) const;
 

@@ -12,6 +12,7 @@
 #include "base/clock.hh"
 #include "client/calls/async_calls.hh"
 #include "client/calls/batch_results.hh"
+#include "client/calls/direct_call.hh"
 #include "client/calls/get_calls.hh"
 
 namespace obj::client {
@@ -152,34 +153,74 @@ RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges,
 
 bool has_failed(const obj_range& range) { return range.status != OBJ_OK; }
 
+Status cancel_ranges(std::span<obj_range> ranges) {
+  for (obj_range& range : ranges) {
+    if (range.status == OBJ_ENOMEM) range.status = OBJ_ECANCELLED;
+  }
+  const auto first = static_cast<Status>(std::ranges::find_if(ranges, has_failed)->status);
+  return fail(first, "obj_read_ranges: %s", text_of_stop(OBJ_ECANCELLED));
+}
+
+Status read_by_daemon(Client& client, std::span<obj_range> ranges, RangeMisses misses,
+                      uint64_t deadline_ns, bool is_local, const obj_range_options& options) {
+  // One call of this size is worth a connection.
+  constexpr uint64_t kHeavyBytes = 1 << 20;
+  DirectConnections& connections = client.direct().connections;
+  NodesRead nodes;
+  const bool notes_nodes = connections.mode() != DirectMode::kOff;
+  const auto is_cancelled = [&] { return options.is_cancelled(options.context) != 0; };
+  const Status status =
+      run_batch(client,
+                std::make_unique<RangeCall>(client, ranges, std::move(misses), deadline_ns,
+                                            is_local, options, notes_nodes ? &nodes : nullptr),
+                options.is_cancelled != nullptr ? std::function<bool()>(is_cancelled) : nullptr);
+  // After a failure, a refusal by objd would overwrite the caller's error text.
+  for (const auto& [node, size_bytes] : status == OBJ_OK ? nodes : NodesRead()) {
+    connections.on_read_by_daemon(node, size_bytes >= kHeavyBytes, monotonic_ns());
+  }
+  return status;
+}
+
 }  // namespace
 
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options) {
-  RangeMisses misses = read_what_is_local(client, ranges, options);
+  const DirectConnections& connections = client.direct().connections;
+  const bool may_be_direct =
+      timeout_ms != 0 && !connections.empty() && connections.mode() != DirectMode::kOff;
+  const bool is_lone_miss = may_be_direct && ranges.size() == 1 && !lacks_buffer(ranges[0]) &&
+                            !client.reader().sees(id_of(ranges[0].id));
+  RangeMisses misses = is_lone_miss ? RangeMisses{} : read_what_is_local(client, ranges, options);
   if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
-  const auto is_cancelled = [&] { return options.is_cancelled(options.context) != 0; };
-  return run_batch(
-      client, std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, options),
-      options.is_cancelled != nullptr ? std::function<bool()>(is_cancelled) : nullptr);
+  const uint64_t deadline_ns = deadline_of_call(timeout_ms);
+  if (may_be_direct) {
+    DirectCall direct(client, ranges, options, monotonic_ns(), deadline_ns);
+    is_lone_miss ? direct.read_only_range() : direct.read(misses.ranges, misses.uses);
+    if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
+    if (direct.was_cancelled()) return cancel_ranges(ranges);
+    if (is_lone_miss) misses = read_what_is_local(client, ranges, options);
+    std::erase_if(misses.ranges, [](const obj_range* range) { return !has_failed(*range); });
+  }
+  return read_by_daemon(client, ranges, std::move(misses), deadline_ns, timeout_ms == 0, options);
 }
 
 OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ranges,
                                          int32_t timeout_ms, const obj_range_options& options) {
   RangeMisses misses = read_what_is_local(client, ranges, options);
-  std::unique_ptr<Batch> call =
-      std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, options);
+  std::unique_ptr<Batch> call = std::make_unique<RangeCall>(
+      client, ranges, std::move(misses), deadline_of_call(timeout_ms), timeout_ms == 0, options);
   return client.progress().start_batch(call);
 }
 
 RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses,
-                     int32_t timeout_ms, const obj_range_options& options)
-    : Batch(deadline_of_call(timeout_ms)),
+                     uint64_t until_ns, bool is_local, const obj_range_options& options,
+                     NodesRead* nodes)
+    : Batch(until_ns),
       client_(client),
       ranges_(ranges),
+      nodes_(nodes),
       uses_(std::move(misses.uses)),
-      batch_(deadline_ns(), timeout_ms == 0, options.flags,
-             client.has(session::kFeatureJudgedRanges)),
+      batch_(deadline_ns(), is_local, options.flags, client.has(session::kFeatureJudgedRanges)),
       is_over_(misses.ranges.empty()) {
   for (obj_range* const range : misses.ranges) {
     const BufferUse* const use =
@@ -269,7 +310,22 @@ bool RangeCall::release() {
   return lanes.has_queue() && is_stopped();
 }
 
+// Hints are not worth a failure, so a lack of memory only ends them.
+void RangeCall::note_holders() try {
+  client_.direct().with_hints([this](HolderHints& hints) {
+    batch_.for_each_read([&](const obj_id& id, uint32_t node, uint64_t version, uint64_t bytes) {
+      hints.on_read(id_of(id), node, version);
+      if (node == 0) return;
+      const auto known = std::ranges::find(*nodes_, node, &NodesRead::value_type::first);
+      (known != nodes_->end() ? *known : nodes_->emplace_back(node, 0)).second += bytes;
+    });
+  });
+} catch (const std::bad_alloc&) {
+  nodes_->clear();
+}
+
 Status RangeCall::finish() {
+  if (nodes_ != nullptr) note_holders();
   if (is_unfenced_) client_.progress().await_daemon_exit();
   uses_.clear();
   if (!is_over_) batch_.fail_open(stop_cause());

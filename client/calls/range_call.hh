@@ -12,6 +12,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "client/api/client.hh"
@@ -26,11 +27,15 @@ struct RangeMisses {
   std::vector<BufferUse> uses;     // of all ranges, in their order; empty if none is in a buffer
 };
 
+// The nodes from which objd has read for a call, with the bytes of each.
+using NodesRead = std::vector<std::pair<uint32_t, uint64_t>>;
+
 // Each operation is one lane. Between two rounds the call holds none.
 class RangeCall final : public Batch {
  public:
-  RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses, int32_t timeout_ms,
-            const obj_range_options& options);
+  // `is_local`: the timeout is 0. finish() fills `nodes`, unless that is null.
+  RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses, uint64_t until_ns,
+            bool is_local, const obj_range_options& options, NodesRead* nodes = nullptr);
 
   bool has_more() const override { return !is_over_ && !is_stopped(); }
   uint64_t resumes_ns() const override { return resumes_ns_; }
@@ -58,10 +63,12 @@ class RangeCall final : public Batch {
   Flight& flight_of(size_t entry) { return flights_[entry % kLanesMax]; }
   bool begin_round();
   void end_round(uint64_t now_ns);
+  void note_holders();
   std::string explain(const obj_range& range) const;
 
   Client& client_;
   const std::span<obj_range> ranges_;
+  NodesRead* const nodes_;
   std::vector<BufferUse> uses_;
   RangeBatch batch_;
   RangeLanes::Claim claim_;

@@ -68,8 +68,8 @@ Status StatusChannel::query(const session::PeerQuery& query, char* text, size_t 
   return copy_text(ask(query, session::kPeerTestNsMax), text, capacity, needed_bytes);
 }
 
-OrStatus<UniqueFd> StatusChannel::subscribe(const StatusQuery& query) {
-  auto document = ask(query);
+OrStatus<UniqueFd> StatusChannel::subscribe(const StatusQuery& query, uint64_t wait_ns) {
+  auto document = ask_packet(std::as_bytes(std::span(&query, 1)), wait_ns);
   if (!document) return std::unexpected(document.error());
   return std::move(document->file);
 }
@@ -115,7 +115,7 @@ OrStatus<ListPage> StatusChannel::list(const ListQuery& query) {
   ByteWriter packet;
   packet.u32(session::kListMagic);
   write_query(query, packet);
-  const auto document = ask_packet(packet.bytes(), 0);
+  const auto document = ask_packet(packet.bytes(), patience_ns_);
   if (!document) return std::unexpected(document.error());
   std::vector<char> bytes(document->text_bytes);
   const auto read = read_text(document->file, bytes.data(), bytes.size());
@@ -131,12 +131,12 @@ OrStatus<ListPage> StatusChannel::list(const ListQuery& query) {
 
 template <class Query>
 OrStatus<StatusChannel::Document> StatusChannel::ask(const Query& query, uint64_t duration_ns) {
-  return ask_packet(std::as_bytes(std::span(&query, 1)), duration_ns);
+  return ask_packet(std::as_bytes(std::span(&query, 1)), patience_ns_ + duration_ns);
 }
 
 OrStatus<StatusChannel::Document> StatusChannel::ask_packet(std::span<const std::byte> packet,
-                                                            uint64_t duration_ns) {
-  const uint64_t deadline_ns = monotonic_ns() + patience_ns_ + duration_ns;
+                                                            uint64_t wait_ns) {
+  const uint64_t deadline_ns = monotonic_ns() + wait_ns;
   // One query at a time.
   if (!mutex_.try_lock_until(deadline_ns)) return silent();
   const std::lock_guard lock(mutex_, std::adopt_lock);

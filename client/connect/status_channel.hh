@@ -36,7 +36,10 @@ class StatusChannel {
 
   // The client's end of the socket that objd answers with. OBJ_ELIMIT if objd has no descriptor
   // left.
-  [[nodiscard]] OrStatus<UniqueFd> subscribe(const session::StatusQuery& query);
+  [[nodiscard]] OrStatus<UniqueFd> subscribe(const session::StatusQuery& query) {
+    return subscribe(query, patience_ns_);
+  }
+  [[nodiscard]] OrStatus<UniqueFd> subscribe(const session::StatusQuery& query, uint64_t wait_ns);
 
   // A part of what is in the daemon's storage, from `cursor` on, which it moves. How many.
   [[nodiscard]] OrStatus<size_t> list_stored(uint64_t& cursor, std::span<obj_info> infos);
@@ -55,7 +58,7 @@ class StatusChannel {
   };
   template <class Query>
   OrStatus<Document> ask(const Query& query, uint64_t duration_ns = 0);
-  OrStatus<Document> ask_packet(std::span<const std::byte> packet, uint64_t duration_ns);
+  OrStatus<Document> ask_packet(std::span<const std::byte> packet, uint64_t wait_ns);
   static Status copy_text(const OrStatus<Document>& document, char* text, size_t capacity,
                           size_t& needed_bytes);
   OrStatus<Reply> receive(uint64_t deadline_ns);

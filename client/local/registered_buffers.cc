@@ -17,7 +17,10 @@ std::optional<BufferUse> RegisteredBuffers::find(const void* address, size_t siz
       size_bytes > buffer->size_bytes - offset) {
     return std::nullopt;
   }
-  return BufferUse{buffer->number, offset, buffer};
+  return BufferUse{buffer->number,
+                   offset,
+                   buffer,
+                   {static_cast<std::byte*>(buffer->memory), buffer->size_bytes}};
 }
 
 OrStatus<void> RegisteredBuffers::reserve(const void* address, uint64_t size_bytes) {

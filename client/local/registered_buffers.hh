@@ -11,6 +11,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "base/os/mapping.hh"
@@ -24,6 +25,7 @@ struct BufferUse {
   uint32_t number = 0;  // objd's number for the buffer; never 0
   uint64_t offset = 0;  // from the buffer's start
   std::shared_ptr<const void> hold{};
+  std::span<std::byte> memory{};  // the whole buffer
 };
 
 // Threads: any.

@@ -190,6 +190,9 @@ void Exchange::save_results(const Operation& operation) {
   const size_t each_bytes =
       order.with_versions ? sizeof(session::VersionedPresence) : sizeof(session::Presence);
   std::memcpy(order.out, options(operation), order.lookups * each_bytes);
+  if (order.holders == nullptr) return;
+  std::memcpy(order.holders, options(operation) + session::kLookupHoldersOffset,
+              sizeof *order.holders);
 }
 
 void Exchange::disconnect(std::vector<Operation*>& changed) {

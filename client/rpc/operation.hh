@@ -102,8 +102,9 @@ struct Order {
   GetHints hints{};               // kGet, kCallAdd
   uint32_t lookups = 0;        // kLookup: ids at `options`; `out` takes as many session::Presence
   bool with_versions = false;  // kLookup: session::VersionedPresence instead
-  uint32_t node = 0;           // kPush, kForget
-  uint32_t lane = 0;           // kReadRanges
+  session::LookupHolders* holders = nullptr;  // kLookup: out, unless it is null
+  uint32_t node = 0;                          // kPush, kForget
+  uint32_t lane = 0;                          // kReadRanges
   uint32_t count = 0;
   uint32_t batch = 0;  // kLookup, kReadRanges: the number of a call with several objects
   bool fills_buffer =

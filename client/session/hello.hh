@@ -10,6 +10,7 @@
 // death. See docs/internals/session_protocol.md.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <type_traits>
@@ -102,10 +103,12 @@ enum class StatusTopic : uint32_t {
   kResume = 22,   // `id` is the ClientName of a client that has reconnected; the answer is empty
   kRestart = 23,  // answered with a socket that brings one RestartReply
   kControlSegment = 24,  // answered with that descriptor
+  // `id` begins with a node's number. Answered with a socket that brings a DirectGrant, or ends.
+  kDirectConnection = 25,
 };
 constexpr bool is_known(StatusTopic topic) {
   return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes ||
-         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kControlSegment);
+         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kDirectConnection);
 }
 
 struct StatusQuery {
@@ -164,6 +167,17 @@ struct BufferReply {
   char text[248];       // 8: why it was refused, NUL-terminated
 };
 static_assert(sizeof(BufferReply) == 256);
+
+// Comes with a TCP socket to the holder that has passed its handshake. See
+// docs/internals/direct.md.
+struct DirectGrant {
+  uint64_t incarnation;     // 0: of the table whose ControlHeader has the epoch
+  uint64_t call_bytes_max;  // 8: objd reads more than that faster
+  uint32_t epoch;           // 16
+  uint32_t is_for_verbs;    // 20: 1: the socket only sets up a queue pair
+  std::byte path[104];      // 24: then a verbs::ClientPath, which only the plug-in reads
+};
+static_assert(sizeof(DirectGrant) == 128);
 
 enum class RestartStatus : uint32_t { kDone, kRefused, kNotAllowed };
 

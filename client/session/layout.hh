@@ -108,6 +108,15 @@ struct VersionedPresence {
 inline constexpr uint32_t kVersionedLookupIdsMax = 32;
 static_assert(kVersionedLookupIdsMax * sizeof(VersionedPresence) <= kOptionsBlockBytes);
 
+// Follows the results of a kLookup in its options block, if objd has a DirectMode. Both are by the
+// id's place in the request.
+struct LookupHolders {
+  uint64_t replacing;             // 0: a bit for each id whose put is a replace
+  uint32_t nodes[kLookupIdsMax];  // 8: another node that has it in memory, or 0
+};
+inline constexpr uint32_t kLookupHoldersOffset = kLookupIdsMax * sizeof(Presence);
+static_assert(kLookupHoldersOffset + sizeof(LookupHolders) <= kOptionsBlockBytes);
+
 // What a put asks of its seal. Unlike its attributes, the object does not keep it.
 struct PutTerms {
   static constexpr uint64_t kVisible = 1;    // it is answered when a lookup on any node finds it
@@ -298,6 +307,12 @@ inline constexpr uint32_t kClientAwake = 0;
 inline constexpr uint32_t kClientSleepsOnBell = 1;
 inline constexpr uint32_t kClientSleepsOnRing = 2;  // on the position of the completions: futex(2)
 
+// What a client has read straight from other nodes, for objd's status. Relaxed.
+struct DirectCounts {
+  std::atomic<uint64_t> reads;  // ranges
+  std::atomic<uint64_t> bytes;
+};
+
 // The first page of the segment.
 struct SegmentHeader {
   RingPositions requests;     // 0: client produces
@@ -308,8 +323,10 @@ struct SegmentHeader {
   // Cells at and above this index were never used: the daemon scans only below. Raised (seq_cst)
   // before the first use of a cell, never lowered.
   alignas(64) std::atomic<uint32_t> pin_cells_used;  // 320
+  alignas(64) DirectCounts direct_tcp;               // 384
+  DirectCounts direct_verbs;                         // 400
 };
-static_assert(sizeof(SegmentHeader) == 384 && std::is_standard_layout_v<SegmentHeader>);
+static_assert(sizeof(SegmentHeader) == 448 && std::is_standard_layout_v<SegmentHeader>);
 
 // Where the parts lie. A pure function of the two numbers in the welcome message, so neither side
 // reads an offset from shared memory. All parts start on a 4096-byte boundary.

@@ -367,7 +367,7 @@ void DirectoryClient::end_delete(const ObjectId& id) {
 
 // A pull that runs already goes on: it subscribes, so the leader's orders reach it.
 void DirectoryClient::set_absent(NodeId node, bool is_absent) {
-  if (is_absent) absent_.insert(node);
+  if (is_absent && absent_.insert(node).second) owner_.on_absent(node);
   if (is_absent || absent_.erase(node) == 0) return;
   subscriptions_.for_each([&](const ObjectId& id, const Located& located) {
     const auto is_there = [node](const Location& each) { return each.node.node == node; };
@@ -603,6 +603,9 @@ bool DirectoryClient::take(Replica& from, const wire::Registered& message) {
 }
 
 bool DirectoryClient::take(Replica& from, const wire::Reported& message) {
+  if (&from == asked_ && (leader_features() & wire::kFeatureHiddenPuts) != 0) {
+    owner_.on_acknowledged(from.batch_of(message));
+  }
   if (!from.take(message)) return false;
   if (&from != asked_) return true;  // those that are not asked need not tell of it, too
   confirm_puts();
@@ -655,6 +658,10 @@ bool DirectoryClient::take(const wire::Changes& message) {
   tell_owner();  // what is queued is older
   for (size_t i = 0; i < message.changes.size(); i++) {
     const LocationChange change = message.changes[i];
+    if (change.kind == ChangeKind::kHidden) {
+      owner_.on_hidden(change.id, change.location.copy);
+      continue;
+    }
     // A copy that we have just pulled may be the last one.
     if (change.kind == ChangeKind::kRemoved) hurry_reports();
     const Located* news = subscriptions_.apply(change);

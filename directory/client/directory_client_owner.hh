@@ -33,6 +33,14 @@ class DirectoryClientOwner {
   virtual void on_promote_order(const PromoteOrder& order) = 0;
   // We hold `id`, but another node's put of the same id is what others see.
   virtual void on_conflict(const ObjectId& id) = 0;
+
+  // The next three must not call the client.
+  // A leader with wire::kFeatureHiddenPuts has applied these reports. It shows their copies, except
+  // for those that on_hidden() has named.
+  virtual void on_acknowledged(std::span<const CopyReport> /*reports*/) {}
+  virtual void on_hidden(const ObjectId& /*id*/, const Copy& /*copy*/) {}
+  // It is called before the leader hears that this node knows.
+  virtual void on_absent(NodeId /*node*/) {}
 };
 
 // Hears of the subscriptions. It is called as the owner is, under the same rules.

@@ -101,6 +101,12 @@ class Replica {
     return inventory_ == Inventory::kNone && has_sent(reported + reports_.in_flight().size());
   }
 
+  // The batch that this message acknowledges. Call it before take().
+  std::span<const CopyReport> batch_of(const wire::Reported& message) const {
+    const bool is_its = report_in_flight_ && message.sequence == sequence_;
+    return is_its ? reports_.in_flight() : std::span<const CopyReport>();
+  }
+
   // Each returns false if the message cannot be: a broken directory.
   bool take(const wire::Registered& message);
   bool take(const wire::Reported& message);

@@ -259,6 +259,14 @@ void DirectoryServer::on_promote(PeerId holder, const PromoteOrder& order) {
   add_news(holder, wire::Type::kPromoteOrders, order);
 }
 
+void DirectoryServer::on_hidden(PeerId holder, const LocationChange& change) {
+  const auto features = features_.find(change.location.node.node);
+  if (state_.is_leading() && features != features_.end() &&
+      (features->second & wire::kFeatureHiddenPuts) != 0) {
+    add_news(holder, wire::Type::kChanges, change);
+  }
+}
+
 void DirectoryServer::on_expelled(PeerId id, const char* why) {
   if (Peer* const peer = find(id)) drop(*peer, {ErrorCode::kStale, 0, why});
 }

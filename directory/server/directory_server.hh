@@ -90,6 +90,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void on_change(PeerId subscriber, const LocationChange& change) override;
   void on_free(PeerId holder, const FreeOrder& order) override;
   void on_promote(PeerId holder, const PromoteOrder& order) override;
+  void on_hidden(PeerId holder, const LocationChange& change) override;
   void on_expelled(PeerId peer, const char* why) override;
 
   void send(NodeId node, Topic topic, std::span<const std::byte> message) override;

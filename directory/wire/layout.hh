@@ -22,16 +22,17 @@ inline constexpr uint32_t kMagic = 0x52444a4f;  // "OJDR" as bytes
 inline constexpr uint16_t kVersion = 5;
 // The leader takes the claims of replacing puts, and deletes::ReplaceEnded.
 inline constexpr uint64_t kFeatureReplace = 1;
-inline constexpr uint64_t kFeatureUses = 0x2;       // nodes send each other a peer_wire::UseNotice
-inline constexpr uint64_t kFeatureCommits = 0x4;    // Topic::kCommits
-inline constexpr uint64_t kFeatureOwners = 0x8000;  // a leader applies base/access.hh to deletes
-inline constexpr uint64_t kFeaturePool = 0x4000;    // see docs/internals/replicas.md
+inline constexpr uint64_t kFeatureUses = 0x2;     // nodes send each other a peer_wire::UseNotice
+inline constexpr uint64_t kFeatureCommits = 0x4;  // Topic::kCommits
+inline constexpr uint64_t kFeatureHiddenPuts = 0x100000;  // ChangeKind::kHidden
+inline constexpr uint64_t kFeatureOwners = 0x8000;    // a leader applies base/access.hh to deletes
+inline constexpr uint64_t kFeaturePool = 0x4000;      // see docs/internals/replicas.md
 inline constexpr uint64_t kFeatureRestarts = 0x1000;  // membership::Restarting
-inline constexpr Protocol kDirectoryProtocol{.oldest = kVersion,
-                                             .newest = kVersion,
-                                             .features = kFeatureReplace | kFeatureUses |
-                                                         kFeatureCommits | kFeatureOwners |
-                                                         kFeaturePool | kFeatureRestarts};
+inline constexpr Protocol kDirectoryProtocol{
+    .oldest = kVersion,
+    .newest = kVersion,
+    .features = kFeatureHiddenPuts | kFeatureReplace | kFeatureUses | kFeatureCommits |
+                kFeatureOwners | kFeaturePool | kFeatureRestarts};
 
 // In Header::type: a receiver that does not know the type or topic must end the connection.
 inline constexpr uint16_t kRequiredType = 0x8000;

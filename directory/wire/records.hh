@@ -87,7 +87,7 @@ bool says_nothing(const ChangeRecord& record);
 
 [[nodiscard, gnu::always_inline]] inline bool from_wire(const ChangeRecord& record,
                                                         LocationChange& change) {
-  if (record.kind > static_cast<uint16_t>(ChangeKind::kNothing)) return false;
+  if (record.kind > static_cast<uint16_t>(ChangeKind::kHidden)) return false;
   change.id = record.id;
   change.kind = static_cast<ChangeKind>(record.kind);
   change.first = (record.marks & kMarkFirst) != 0;
@@ -98,6 +98,7 @@ bool says_nothing(const ChangeRecord& record);
   switch (change.kind) {
     case ChangeKind::kAdded: return has_node;
     case ChangeKind::kChanged:
+    case ChangeKind::kHidden:
     case ChangeKind::kRemoved: return has_node && record.marks == 0;
     case ChangeKind::kNothing: return says_nothing(record);
   }

@@ -296,6 +296,11 @@ buffer of a failed range may have been written, but no buffer is written after t
 The option _if_versions_ has one entry for each range: the version that its object must have, or 0 for any. A range of
 another version is OBJ_EEXISTS. objd reads such a range also if its object is in this node's arena.
 
+A process that reads from a node again and again gets a connection of its own to it. A blocking call then reads straight
+from that node's memory into _buffer_, in one round trip, and falls back to objd if that does not succeed. The library
+finds the node from earlier reads and lookups. The option _tickets_ names it: one entry for each range, with a ticket of
+its object or all zeros. A ticket of another object is OBJ_EINVAL. See *direct_reads* in *objd.conf*(5).
+
 The bytes are verified as those of a get are. All ranges of one id that a call reads are from one put: if the object is
 deleted and put again meanwhile, the call reads them all again. So read a header and its body in one call. Bytes from other
 nodes count against *pull_bandwidth* and *pull_bandwidth_get* of *objd.conf*(5).

@@ -301,7 +301,8 @@ These options may come before or after the command.
 	devices (ports, GIDs in the order in which objd tries them, limits, nodes that did not answer the probe), UCX's
 	transports, the connections to objd and its directory, and the secret. Of the cluster it checks the leader and
 	etcd's members, size and alarms, and
-	reports absent nodes, lost objects, missing replicas and what this node withholds. Each finding is *ok*,
+	reports absent nodes, lost objects, missing replicas, what this node withholds, and why its clients do not read
+	directly. Each finding is *ok*,
 	*warning* or *PROBLEM*, and states the consequence and the fix. The exit status is 1 if there is a problem.
 
 	If no objd runs yet, the options describe the planned one: *--memory* is its arena size (default: 30% of
@@ -466,9 +467,10 @@ add new ones.
 	Clients count their lookups, ranges and local hits in shared memory. Above 16 threads in a process, some counts
 	can be lost. A libobj of release 0.2 counts no lookups and ranges, and counts all its local uses as gets.
 
-*buffers*: count, bytes, bytes_max, refusals, disk_direct_bytes, rdma_direct_bytes, rdma_staged_bytes, rdma_bypassed_bytes
-	The registered buffers of all clients, their size, and its limit, *registered_memory_max*. refusals counts
-	the buffers that were refused because of a limit. The others count the bytes of ranges by their way:
+*buffers*: count, bytes, small_page_bytes, bytes_max, refusals, disk_direct_bytes, rdma_direct_bytes, rdma_staged_bytes, rdma_bypassed_bytes
+	The registered buffers of all clients, their size, and its limit, *registered_memory_max*. small_page_bytes
+	is their part that is not on huge pages. refusals counts the buffers that were refused because of a limit.
+	The others count the bytes of ranges by their way:
 	disk_direct_bytes came by direct I/O from this node's disks, without a copy in objd.
 	rdma_direct_bytes came by RDMA into a registered buffer, without a copy. rdma_staged_bytes came by RDMA into
 	the session's memory, and the client copied them once. rdma_bypassed_bytes took another transport, because
@@ -491,7 +493,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, payload, same_host, has_leader, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
+*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, direct, payload, same_host, has_leader, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether a packet filter protects that port from stray connections. transport is
 	what this node reads over, with the RDMA ports in use or the reason why there are none.
@@ -537,6 +539,12 @@ add new ones.
 	describe the outstanding reads, and pulled_bytes is the total since start. same_host has neighbours
 	(daemons on this machine whose memory this one reads), readers (those that read its memory) and
 	read_bytes.
+
+*cluster.direct*: reads, tcp_bytes, verbs_bytes, granted, granted_verbs, refused, served_connections, trouble
+	The ranges that this node's clients have read straight from other nodes, and their bytes, which also
+	count in pulled_bytes and traffic. granted and refused count their requests for a connection, and
+	granted_verbs those for RDMA. served_connections is the number that other nodes and their clients have
+	to this one. trouble is the reason why clients get none, or why the last one was refused, or null.
 
 *cluster.payload*: core_bytes, worker_bytes
 	The object bytes that the core's thread and the workers have moved: sent and received over TCP in reads

@@ -57,7 +57,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--ucx-transports*, *--warm-connections*, *--failure-domain*, *--pool*, *--transport*,
 *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
 *--rdma-relaxed-ordering*, *--rdma-lanes*, *--rdma-timeout*, *--rdma-retries*, *--rdma-mtu*,
-*--object-chunk-size*, *--max-bytes-in-flight*,
+*--direct-reads*, *--object-chunk-size*, *--max-bytes-in-flight*,
 *--pull-timeout-ms*, *--pull-bandwidth*, *--pull-bandwidth-get*, *--pull-bandwidth-wait*,
 *--pull-bandwidth-prefetch*, *--heartbeat-ms*, *--spill-directory*, *--s3-credentials-file*, *--object-spilling-threshold*,
 *--object-spilling-low-watermark*, *--min-spilling-size*, *--max-fused-object-count*,

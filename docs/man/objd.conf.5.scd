@@ -272,6 +272,13 @@ Lists
 	*ucx_transports*. *auto* uses verbs for each node that has it and answers a probe read, and UCX for the
 	others. objd logs the choice, and *objctl nodes* shows it. Default: auto.
 
+*direct_reads* = all | tcp | off
+	Whether clients read byte ranges straight from other nodes, over connections that objd makes for them.
+	A node applies it both to its own clients and to those of other nodes. With *all*, a client reads by
+	RDMA where objd does, which lets its user read the whole arena of that node. With *tcp* it always
+	reads over TCP. No client reads directly while *pull_bandwidth* or *pull_bandwidth_get* is set on its
+	node. Default: all.
+
 *same_host* = auto | off
 	Whether, with transport = auto, daemons on one host read objects directly from each other's memory. They
 	exchange read-only descriptors of their memory if they know the cluster's secret and run as the same

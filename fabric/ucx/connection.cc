@@ -73,6 +73,12 @@ void Connection::accept(Worker& worker, ucp_conn_request_h request, ListenHandsh
   endpoint_ = std::move(*endpoint);
 }
 
+uint64_t Connection::features() const {
+  const auto* const dialled = std::get_if<DialHandshake>(&handshake_);
+  return dialled != nullptr ? dialled->protocol().features
+                            : std::get<ListenHandshake>(handshake_).protocol().features;
+}
+
 SourceNode Connection::peer() const {
   if (const auto* const dialled = std::get_if<DialHandshake>(&handshake_)) return dialled->peer();
   return std::get<ListenHandshake>(handshake_).peer();

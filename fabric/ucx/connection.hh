@@ -93,6 +93,7 @@ class Connection {
   void accept(Worker& worker, ucp_conn_request_h request, ListenHandshake handshake);
 
   PeerId id() const { return id_; }
+  uint64_t features() const;  // that both sides have, once it is up
   bool is_ours() const { return std::holds_alternative<DialHandshake>(handshake_); }
   bool is_up() const { return state_ == State::kUp; }
   // The upper layer knows of it: it gets an on_peer_down().

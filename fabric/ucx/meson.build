@@ -8,9 +8,6 @@ socket_address_lib = static_library('socket_address',
 socket_address_dep = declare_dependency(link_with: socket_address_lib, dependencies: base_dep)
 
 ucx_lib = static_library('ucx',
-  '../tcp/bulk_stream.cc',
-  '../tcp/bulk_streams.cc',
-  '../tcp/page_pipe.cc',
   'connection.cc',
   'endpoint.cc',
   'handshake.cc',

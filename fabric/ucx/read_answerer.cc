@@ -10,11 +10,6 @@
 namespace obj::ucx {
 namespace {
 
-// A stream saves the round trip of a rendezvous, but nothing passes in it. So a read below
-// kLargeBytes goes through UCX while more than kPassedBytes of larger ones wait there.
-constexpr uint64_t kLargeBytes = 128 << 10;
-constexpr uint64_t kPassedBytes = 512 << 10;
-
 AnswerKind answer_of(const Error& record_error) {
   if (record_error.code == ErrorCode::kStale) return AnswerKind::kStale;
   return record_error.code == ErrorCode::kInvalid ? AnswerKind::kDamaged : AnswerKind::kUnreadable;
@@ -190,18 +185,10 @@ void ReadAnswerer::send_bulk(PeerId peer, Reader& reader, const OrderRecord& ord
                              std::optional<RecordSource::Ticket> ticket) {
   const Sending sending{peer, order.slot, order.generation, order.size_bytes, ticket};
   const uint64_t token = ++last_token_;
-  const bool is_large = data.size() >= kLargeBytes;
-  const bool passes = !is_large && reader.large_bytes > kPassedBytes;
-  if (!passes && streams_ != nullptr && streams_->streams_to(peer) > 0) {
-    const bool has_company = order.object_offset > 0 || reader.bulk_count > 0;
-    streams_->send(peer, order.number, data, token, has_company && data.size() >= kPartBytesMin);
-  } else if (fabric_.send_bulk(peer, order.number, data, token)) {
-    framed_bytes_ += data.size();
-  } else {
-    return let_go(sending);  // the peer is about to be down
-  }
+  // The peer is about to be down if this fails.
+  if (!fabric_.send_bulk(peer, order.number, data, token)) return let_go(sending);
+  framed_bytes_ += data.size();
   sending_[token] = sending;
-  if (is_large) reader.large_bytes += order.size_bytes;
   reader.bulk_count++;
   reader.bulk_bytes += order.size_bytes;
 }
@@ -215,7 +202,6 @@ void ReadAnswerer::on_bulk_sent(PeerId peer, uint64_t token) {
   const auto reader = readers_.find(peer);
   if (reader == readers_.end()) return;
   reader->second.takes_nothing = false;
-  if (sent.size_bytes >= kLargeBytes) reader->second.large_bytes -= sent.size_bytes;
   reader->second.bulk_count--;
   reader->second.bulk_bytes -= sent.size_bytes;
 }

@@ -14,7 +14,6 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "fabric/read_source.hh"
-#include "fabric/tcp/bulk_streams.hh"
 #include "fabric/ucx/read_wire.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 
@@ -70,11 +69,10 @@ struct AnswererLimits {
 // the holds.
 class ReadAnswerer {
  public:
-  // `streams`: null if everything goes through UCX.
-  ReadAnswerer(UcxFabric& fabric, ReadSource& source, BulkStreams* streams,
-               const AnswererLimits& limits)
-      : fabric_(fabric), source_(source), streams_(streams), limits_(limits) {}
+  ReadAnswerer(UcxFabric& fabric, ReadSource& source, const AnswererLimits& limits)
+      : fabric_(fabric), source_(source), limits_(limits) {}
 
+  bool knows(PeerId peer) const { return readers_.contains(peer); }
   void on_peer_up(PeerId peer) { readers_.try_emplace(peer); }
   // What UCX still sends is let go of later, one by one.
   void on_peer_down(PeerId peer);
@@ -111,7 +109,6 @@ class ReadAnswerer {
     std::deque<uint32_t> replied;             // of those; some may have been cancelled
     uint32_t bulk_count = 0;
     uint64_t bulk_bytes = 0;
-    uint64_t large_bytes = 0;    // of them
     bool takes_nothing = false;  // of what was being sent at the last look
   };
   struct Sending {
@@ -145,7 +142,6 @@ class ReadAnswerer {
 
   UcxFabric& fabric_;
   ReadSource& source_;
-  BulkStreams* streams_;
   AnswererLimits limits_;
   std::map<PeerId, Reader> readers_;
   std::unordered_map<uint64_t, Sending> sending_;  // by token

@@ -34,8 +34,6 @@ constexpr Error kNoHurry{ErrorCode::kTimeout, 0,
                          "reads: the owner neither answers nor cancels a read; connection broken "
                          "off"};
 
-bool is_bulk(const PendingRead& read) { return read.size_bytes > kInlineReadBytesMax; }
-
 }  // namespace
 
 // ---- posting -----------------------------------------------------------------------------------
@@ -187,7 +185,6 @@ uint32_t ReadAsker::flush(Link& link) {
       if (read->state == PendingRead::State::kUnsent) {
         read->state = PendingRead::State::kSent;
         link.asked++;
-        if (is_bulk(*read)) expect(link, order, *read);
       }
       orders_.add(order);
     }
@@ -200,21 +197,6 @@ uint32_t ReadAsker::flush(Link& link) {
   }
   link.unsent.erase(link.unsent.begin(), link.unsent.begin() + begun);
   return begun;
-}
-
-[[gnu::noinline]] void ReadAsker::expect(const Link& link, const OrderRecord& order,
-                                         const PendingRead& read) {
-  bulk_asked_++;
-  if (streams_ == nullptr) return;
-  streams_->expect(link.peer, order.number, {read.destination, read.size_bytes},
-                   order.object_offset > 0 && read.size_bytes >= kPartBytesMin);
-}
-
-// False: UCX or a stream has the destination. REQUIRES: it was sent.
-inline bool ReadAsker::withdraw(const Link& link, uint32_t number, const PendingRead& read) {
-  if (read.state != PendingRead::State::kSent) return false;
-  return !is_bulk(read) || streams_ == nullptr ||
-         streams_->withdraw(link.peer, number, read.size_bytes);
 }
 
 // ---- connections -------------------------------------------------------------------------------
@@ -260,9 +242,8 @@ void ReadAsker::go_down(Link& link, const Error& why) {
   const Error told{is_stale ? ErrorCode::kStale : ErrorCode::kDisconnected, why.system_errno,
                    why.where};
   for (const auto& [number, read] : link.pending.take_all()) {
-    if (is_bulk(read) && read.state != PendingRead::State::kUnsent) bulk_asked_--;
     places_.erase(read.cookie);
-    if (read.state != PendingRead::State::kUnsent && !withdraw(link, number, read)) {
+    if (read.state == PendingRead::State::kReceiving) {
       orphans_[{link.peer, number}] = read;
     } else {
       refuse(read.cookie, read.is_check(), told);
@@ -304,7 +285,6 @@ bool ReadAsker::accept(Link& link, const Answer& answer) {
   if (read == nullptr || read->state != PendingRead::State::kSent) return false;
   if (answer.kind == AnswerKind::kData && answer.content.size() != read->size_bytes) return false;
   if (answer.kind == AnswerKind::kSighting && !read->is_check()) return false;
-  if (!withdraw(link, answer.number, *read)) return false;
   complete(link, answer.number, answer);
   return true;
 }
@@ -313,7 +293,6 @@ bool ReadAsker::accept(Link& link, const Answer& answer) {
 inline PendingRead ReadAsker::take(Link& link, uint32_t number) {
   const PendingRead read = link.pending.remove(number);
   link.asked--;
-  if (is_bulk(read)) bulk_asked_--;
   if (!places_.empty()) places_.erase(read.cookie);
   return read;
 }
@@ -357,7 +336,7 @@ std::span<std::byte> ReadAsker::on_bulk_offered(PeerId peer, uint32_t number, si
   Link* const link = link_of(peer);
   PendingRead* const read = link != nullptr ? link->pending.find(number) : nullptr;
   if (read == nullptr || read->is_check() || read->size_bytes != size_bytes ||
-      !withdraw(*link, number, *read)) {
+      read->state != PendingRead::State::kSent) {
     return {};
   }
   read->state = PendingRead::State::kReceiving;

@@ -22,7 +22,6 @@
 #include "base/loop/backoff.hh"
 #include "base/loop/jitter.hh"
 #include "fabric/read_transport.hh"
-#include "fabric/tcp/bulk_streams.hh"
 #include "fabric/ucx/read_wire.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 
@@ -125,17 +124,12 @@ struct AskerLimits {
   uint32_t hurry_ms = 1000;  // until a hurried read costs the connection
 };
 
-// Lifetime: `fabric`, `streams` and `completions` outlive it.
+// Lifetime: `fabric` and `completions` outlive it.
 class ReadAsker final : public ReadTransport {
  public:
-  // `streams`: null if everything goes through UCX.
-  ReadAsker(UcxFabric& fabric, BulkStreams* streams, ReadCompletions& completions,
-            const AskerLimits& limits, uint64_t seed)
-      : fabric_(fabric),
-        streams_(streams),
-        completions_(completions),
-        limits_(limits),
-        jitter_(seed) {}
+  ReadAsker(UcxFabric& fabric, ReadCompletions& completions, const AskerLimits& limits,
+            uint64_t seed)
+      : fabric_(fabric), completions_(completions), limits_(limits), jitter_(seed) {}
 
   // ReadTransport.
   void connect(SourceNode node, const std::string& address) override;
@@ -154,13 +148,11 @@ class ReadAsker final : public ReadTransport {
   // Sends what was posted, tells what completed meanwhile. Returns how much.
   uint32_t work() { return has_backlog_ ? work_off() : 0; }
   bool has_work() const { return has_backlog_ && can_work_off(); }
-  bool is_idle() const { return !has_backlog_ && !awaits_bulk(); }
+  bool is_idle() const { return !has_backlog_; }
   // We dialled it, and it is not down.
   bool knows(PeerId peer) const { return links_by_peer_.contains(peer); }
   // Since the last work(). Unlike has_work() it does not look at each node.
   bool has_fresh_posts() const { return has_fresh_posts_; }
-  // Data may come over a stream.
-  bool awaits_bulk() const { return bulk_asked_ > 0; }
   // Redials, and what was hurried in vain.
   void step(uint64_t now_ns) {
     if (has_timers_) run_timers(now_ns);
@@ -216,14 +208,11 @@ class ReadAsker final : public ReadTransport {
   void arrive(ReadCookie cookie);
   void fail(const PendingRead& read, const Error& why);
   uint32_t flush(Link& link);
-  void expect(const Link& link, const OrderRecord& order, const PendingRead& read);
-  bool withdraw(const Link& link, uint32_t number, const PendingRead& read);
   bool may_flush(const Link& link) const;
   void check_hurried(Link& link, uint64_t now_ns);
   void drop_forgotten();
 
   UcxFabric& fabric_;
-  BulkStreams* streams_;
   ReadCompletions& completions_;
   AskerLimits limits_;
   Jitter jitter_;
@@ -233,14 +222,13 @@ class ReadAsker final : public ReadTransport {
   Link* recent_ = nullptr;  // of the last post: they come in runs for one node
   // Empty, or of all that is in some link's pending. Only hurry() needs it, and so fills it.
   FlatMap<ReadCookie, Place> places_;
-  // Their connection is down, but UCX or a stream still has their destination.
+  // Their connection is down, but UCX still has their destination.
   std::map<std::pair<PeerId, uint32_t>, PendingRead> orphans_;
   // What is left of reads of records that exceed kRecordReadBytesMax. A cancel empties it.
   std::unordered_map<ReadCookie, std::optional<ReadOrder>> rests_;
   bool has_fresh_posts_ = false;
   bool has_backlog_ = false;     // false: nothing is unsent, early or forgotten
   bool has_timers_ = false;      // false: no link waits for a redial or for what was hurried
-  uint32_t bulk_asked_ = 0;      // sent and not answered, and may come over a stream
   std::vector<Answer> answers_;  // scratch of on_answers()
   std::vector<Early> early_;
   ReadMessageWriter orders_{ReadMessageType::kOrders};

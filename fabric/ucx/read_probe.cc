@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 #include "base/clock.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
@@ -22,11 +23,7 @@ constexpr uint64_t kProbeQuietNs = 100'000'000;
 constexpr uint64_t kProbeHandshakeNs = 2'800'000'000;
 constexpr uint64_t kProbeTransferNs = 4'000'000'000;
 
-// A measurement stops at its count or after this time, so it loads a busy cluster only briefly.
-constexpr uint64_t kProbeMeasureNs = 300'000'000;
 constexpr size_t kProbeRoundTrips = 101;
-constexpr uint64_t kProbeReads = 64;
-constexpr uint32_t kProbeWindow = 4;
 
 constexpr Error kProbeLate{ErrorCode::kTimeout, 0, "probe: no answer in time"};
 constexpr Error kProbeGreeted{ErrorCode::kInvalid, 0, "probe: the server spoke first or hung up"};
@@ -41,9 +38,9 @@ Error connect_error(int system_errno) { return {ErrorCode::kSystem, system_errno
 
 // UCX reports every failure to connect alike, and can abort on another server's greeting. A plain
 // socket therefore goes first.
-ReadProbe::ReadProbe(UcxFabric& fabric, BulkStreams* streams, const SocketAddress& address)
+ReadProbe::ReadProbe(UcxFabric& fabric, MeasureDirect measure, const SocketAddress& address)
     : fabric_(fabric),
-      streams_(streams),
+      measure_(std::move(measure)),
       address_(address),
       socket_(::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)) {
   const bool is_begun =
@@ -86,10 +83,7 @@ void ReadProbe::step(uint64_t now_ns) {
   switch (stage_) {
     case Stage::kTcp: return check_tcp(is_late);
     case Stage::kQuiet: return check_quiet(is_late);
-    case Stage::kStream:
-      result_.is_stream_up = result_.stream_port != 0 && streams_->is_welcomed(peer_);
-      if (result_.stream_port == 0 || result_.is_stream_up || is_late) start_reads();
-      return;
+    case Stage::kDirect: return check_direct(is_late);
     case Stage::kHandshake:
     case Stage::kMessages:
     case Stage::kRead:
@@ -133,11 +127,8 @@ void ReadProbe::on_peer_up() {
 
 void ReadProbe::on_peer_down(const Error& why) {
   is_connected_ = false;
-  for (uint32_t number = 0; number < buffers_.size(); number++) {
-    Buffer& buffer = buffers_[number];
-    if (buffer.state == Buffer::State::kRequested) {
-      buffer.state = withdraw(number) ? Buffer::State::kFree : Buffer::State::kReceiving;
-    }
+  for (Buffer& buffer : buffers_) {
+    if (buffer.state == Buffer::State::kRequested) buffer.state = Buffer::State::kFree;
   }
   if (!is_done()) fail_stage(why);
 }
@@ -159,9 +150,10 @@ void ReadProbe::send_order(OrderKind kind, uint32_t number) {
 void ReadProbe::on_message(std::span<const std::byte> message) {
   if (is_done()) return;
   if (const auto offer = decode_stream_offer(message)) {
-    if (streams_ == nullptr) return;
-    result_.stream_port = offer->port;
-    return streams_->dial(peer_, address_, *offer);
+    if (measure_ && fabric_.has_feature(peer_, kFeatureDirectPort)) {
+      result_.stream_port = offer->port;
+    }
+    return;
   }
   const auto answers = decode_answers(message);
   if (answers && stage_ == Stage::kMessages) return on_round_trip();
@@ -177,7 +169,21 @@ void ReadProbe::on_round_trip() {
   }
   std::ranges::sort(round_trips_ns_);
   result_.latency_ns = round_trips_ns_[round_trips_ns_.size() / 2];
-  enter(Stage::kStream, kProbeConnectNs);
+  if (result_.stream_port == 0) return start_reads();
+  enter(Stage::kDirect, kProbeTransferNs);
+  direct_rate_ = std::make_shared<std::optional<Result<uint64_t>>>();
+  measure_(*result_.peer, address_.with_port(result_.stream_port),
+           [rate = direct_rate_](const Result<uint64_t>& measured) { *rate = measured; });
+}
+
+void ReadProbe::check_direct(bool is_late) {
+  const std::optional<Result<uint64_t>>& rate = *direct_rate_;
+  if (!rate && !is_late) return;
+  if (rate && !*rate && rate->error().code == ErrorCode::kInvalid) return fail_stage(rate->error());
+  if (!rate || !*rate) return start_reads();
+  result_.is_stream_up = true;
+  result_.bytes_per_s = **rate;
+  finish();
 }
 
 void ReadProbe::start_reads() {
@@ -188,13 +194,8 @@ void ReadProbe::start_reads() {
 
 void ReadProbe::request_read(uint32_t number) {
   buffers_[number].state = Buffer::State::kRequested;
-  if (streams_ != nullptr) streams_->expect(peer_, number, buffers_[number].bytes);
   reads_requested_++;
   send_order(OrderKind::kRead, number);
-}
-
-bool ReadProbe::withdraw(uint32_t number) {
-  return streams_ == nullptr || streams_->withdraw(peer_, number, kProbeBytes);
 }
 
 bool ReadProbe::is_released() const {
@@ -205,7 +206,7 @@ bool ReadProbe::is_released() const {
 std::span<std::byte> ReadProbe::on_bulk_offered(uint32_t number, size_t size_bytes) {
   if (number >= buffers_.size() || size_bytes != kProbeBytes) return {};
   Buffer& buffer = buffers_[number];
-  if (buffer.state != Buffer::State::kRequested || !withdraw(number)) return {};
+  if (buffer.state != Buffer::State::kRequested) return {};
   buffer.state = Buffer::State::kReceiving;
   return buffer.bytes;
 }

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/ucx/read_probe.hh -- tests the TCP path to one node, on a connection of its own.
 //
-//   Tcp --> Quiet --> Handshake --> Messages --> Stream --> Read --> Done
+//   Tcp --> Quiet --> Handshake --> Messages --> Direct --> Read --> Done
 //
-// Each stage has a deadline. A failure leads to Done, except in Stream: reads then go through UCX.
+// Each stage has a deadline. A failure leads to Done, except in Direct. Read measures UCX, and
+// follows only if there is no direct connection.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -15,31 +18,14 @@
 
 #include "base/os/unique_fd.hh"
 #include "base/result.hh"
+#include "fabric/probe_object.hh"
 #include "fabric/read_source.hh"
 #include "fabric/source_node.hh"
-#include "fabric/tcp/bulk_streams.hh"
 #include "fabric/ucx/read_wire.hh"
 #include "fabric/ucx/socket_address.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 
 namespace obj::ucx {
-
-// The probe object has a slot that no table has. It lies outside the arena, so an empty node and a
-// full node both serve it, and reading it evicts nothing.
-inline constexpr uint32_t kProbeSlot = UINT32_MAX;
-inline constexpr uint64_t kProbeGeneration = 0x65626f7270;  // "probe"
-inline constexpr uint32_t kProbeBytes = 1 << 20;            // the default object_chunk_size
-
-// The content of the probe object. The first call allocates it.
-inline std::span<const std::byte> probe_content() {
-  static const std::vector<uint64_t> words = [] {
-    std::vector<uint64_t> all(kProbeBytes / sizeof(uint64_t));
-    uint64_t word = 0;
-    for (uint64_t& each : all) each = word += 0x9e3779b97f4a7c15;
-    return all;
-  }();
-  return std::as_bytes(std::span(words));
-}
 
 // Adds the probe object to what other nodes can read from this one.
 //
@@ -64,10 +50,6 @@ class ProbeSource final : public ReadSource {
   }
 
  private:
-  static bool is_probe(uint32_t slot, uint64_t generation) {
-    return slot == kProbeSlot && generation == kProbeGeneration;
-  }
-
   ReadSource& objects_;
 };
 
@@ -87,19 +69,23 @@ struct ProbeResult {
   std::optional<Error> error;      // set with every failure
   std::optional<SourceNode> peer;  // set once the handshake has passed
   uint64_t latency_ns = 0;         // median round trip; 0: not measured
-  uint16_t stream_port = 0;        // 0: large reads are not meant to use a stream
+  uint16_t stream_port = 0;        // 0: large reads are not meant to use a direct connection
   bool is_stream_up = false;
   uint64_t bytes_per_s = 0;  // 0: not measured
 };
 
-// The probe speaks the protocol of real reads, over the same ports. It ends within 16 s.
+// Measures a direct connection to that node and port, and calls back with its bytes a second.
+using MeasureDirect = std::function<void(SourceNode, const SocketAddress&,
+                                         std::function<void(const Result<uint64_t>&)>)>;
+
+// The probe speaks the protocol of real reads, over the same ports. It ends within 18 s.
 //
 // Threads:  the fabric's.
-// Lifetime: `fabric` and `streams` outlive it. Destroy it once is_released(), or after both.
+// Lifetime: `fabric` outlives it. Destroy it once is_released(), or after the fabric.
 class ReadProbe {
  public:
-  // `streams`: null if this node has none.
-  ReadProbe(UcxFabric& fabric, BulkStreams* streams, const SocketAddress& address);
+  // `measure`: empty if this node reads over no direct connections.
+  ReadProbe(UcxFabric& fabric, MeasureDirect measure, const SocketAddress& address);
 
   bool is_done() const { return stage_ == Stage::kDone; }
   const ProbeResult& result() const { return result_; }
@@ -119,10 +105,9 @@ class ReadProbe {
   void on_bulk_received(uint32_t number, bool is_filled);
 
  private:
-  enum class Stage : uint8_t { kTcp, kQuiet, kHandshake, kMessages, kStream, kRead, kDone };
+  enum class Stage : uint8_t { kTcp, kQuiet, kHandshake, kMessages, kDirect, kRead, kDone };
   // The number of a read is the index of its buffer.
   struct Buffer {
-    // A stream may fill a requested buffer without notice.
     enum class State : uint8_t { kFree, kRequested, kReceiving };
 
     std::vector<std::byte> bytes = std::vector<std::byte>(kProbeBytes);
@@ -137,13 +122,13 @@ class ReadProbe {
   void check_tcp(bool is_late);
   void check_quiet(bool is_late);
   void on_round_trip();
+  void check_direct(bool is_late);
   void start_reads();
   void request_read(uint32_t number);
-  bool withdraw(uint32_t number);
   void send_order(OrderKind kind, uint32_t number);
 
   UcxFabric& fabric_;
-  BulkStreams* streams_;
+  MeasureDirect measure_;
   SocketAddress address_;
 
   Stage stage_ = Stage::kTcp;
@@ -156,6 +141,8 @@ class ReadProbe {
   bool is_connected_ = false;  // from the dial to on_peer_down()
   uint64_t sent_ns_ = 0;       // of the round trip that is under way
   std::vector<uint64_t> round_trips_ns_;
+  // Shared with the measurement, which may end after the probe.
+  std::shared_ptr<std::optional<Result<uint64_t>>> direct_rate_;
   std::vector<Buffer> buffers_;
   uint64_t reads_requested_ = 0;
   uint64_t reads_done_ = 0;

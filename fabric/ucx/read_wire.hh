@@ -19,7 +19,7 @@
 
 namespace obj::ucx {
 
-// Larger reads travel over a stream or as bulk frames, smaller ones inside answers.
+// Larger reads travel over a direct connection or as bulk frames, smaller ones inside answers.
 inline constexpr size_t kInlineReadBytesMax = 8 * 1024;
 
 enum class OrderKind : uint8_t { kRead = 1, kCheck, kHurry };
@@ -104,8 +104,8 @@ std::optional<std::vector<Answer>> decode_answers(std::span<const std::byte> mes
 std::span<const Answer> decode_answers(std::span<const std::byte> message,
                                        std::vector<Answer>& room);
 
-// Where the owner takes a connection for large reads (fabric/tcp/bulk_streams.hh). What the reader
-// says first there is the token.
+// Where the holder takes direct connections (fabric/direct/connector.hh). Only a holder of 0.2
+// sends a token, and a reader ignores its offer.
 struct StreamOffer {
   uint16_t port;
   uint16_t reserved[3];

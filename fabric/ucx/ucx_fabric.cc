@@ -173,6 +173,11 @@ std::optional<SourceNode> UcxFabric::identity(PeerId peer) const {
   return connection->peer();
 }
 
+bool UcxFabric::has_feature(PeerId peer, uint64_t feature) const {
+  const ucx::Connection* const connection = find(peer);
+  return connection != nullptr && connection->is_up() && (connection->features() & feature) != 0;
+}
+
 ucx::Connection* UcxFabric::find(PeerId peer) const {
   const auto found = connections_.find(peer);
   return found != connections_.end() ? found->second.get() : nullptr;

@@ -19,7 +19,7 @@
 #include "fabric/message_transport.hh"
 #include "fabric/port_rules.hh"
 #include "fabric/pull/source.hh"
-#include "fabric/tcp/bulk.hh"
+#include "fabric/ucx/bulk.hh"
 #include "fabric/ucx/connection.hh"
 #include "fabric/ucx/listener.hh"
 #include "fabric/ucx/socket_address.hh"
@@ -76,6 +76,8 @@ class UcxFabric final : public EventSource {
   const ucx::SocketAddress& dialled_address(PeerId peer) const;
   // Who the peer proved to be. Nothing: not up.
   std::optional<SourceNode> identity(PeerId peer) const;
+  // False if the peer is not up.
+  bool has_feature(PeerId peer, uint64_t feature) const;
 
   // Time passed: heartbeats, deadlines. Needed at next_step_ns(), harmless at any time.
   void step(uint64_t now_ns) {

@@ -5,16 +5,13 @@
 #include <cstdint>
 #include <functional>
 #include <list>
-#include <memory>
+#include <utility>
 
 #include "base/loop/event_source.hh"
-#include "base/loop/reactor.hh"
 #include "base/loop/timer_queue.hh"
-#include "base/loop/workers.hh"
 #include "fabric/read_source.hh"
 #include "fabric/read_transport.hh"
-#include "fabric/tcp/bulk.hh"
-#include "fabric/tcp/bulk_streams.hh"
+#include "fabric/ucx/bulk.hh"
 #include "fabric/ucx/read_answerer.hh"
 #include "fabric/ucx/read_asker.hh"
 #include "fabric/ucx/read_probe.hh"
@@ -26,9 +23,15 @@ struct UcxReadsOptions {
   ucx::AskerLimits asker{};
   ucx::AnswererLimits answerer{};
   uint64_t seed = 1;  // of the redials' jitter
-  // Large reads go over TCP connections of their own where UCX has nothing faster.
-  bool has_streams = true;
-  Workers* workers = nullptr;  // for those streams; null: there are none
+};
+
+// Nodes tell each other their ports for direct connections over the connections of reads.
+struct DirectPorts {
+  uint16_t own = 0;  // 0: this node takes none
+  // A holder has named its port. `peer`: its connection, or 0 for an answer to find_direct_port().
+  std::function<void(SourceNode holder, PeerId peer, const ucx::SocketAddress&)> on_port{};
+  std::function<void(PeerId)> on_peer_down{};
+  ucx::MeasureDirect measure{};
 };
 
 // The data plane for machines without RDMA: the owner's process answers. A read that completed was
@@ -37,18 +40,22 @@ struct UcxReadsOptions {
 // What is posted between two progress() goes in one message to each node.
 //
 // Threads:  the fabric's.
-// Lifetime: all parts and the workers outlive it. Destroyed after the fabric's last
+// Lifetime: all parts outlive it. Destroyed after the fabric's last
 //           progress(): what is in flight is neither completed nor let go of then, so a node first
 //           hurries its reads, waits, and stops.
-// Reactor:  add_to() it after the fabric.
-class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx::StreamEvents {
+// Reactor:  add it after the fabric.
+class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler {
  public:
   UcxReads(UcxFabric& fabric, ReadSource& source, ReadCompletions& completions, TimerQueue& timers,
            const UcxReadsOptions& options = {});
-  ~UcxReads() override;
 
   ReadTransport& transport() { return asker_; }
-  Result<void> add_to(Reactor& reactor);
+  // Before the first connection.
+  void set_direct_ports(DirectPorts ports) { direct_ = std::move(ports); }
+  // Connects to that address only for DirectPorts::on_port, which may never follow.
+  void find_direct_port(const std::string& address) {
+    static_cast<void>(fabric_.transport(Service::kReads).dial(address));
+  }
 
   // Tests the path to the node at this address. Calls `done` once, from a timer.
   using ProbeDone = std::function<void(const ucx::ProbeResult&)>;
@@ -61,16 +68,14 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
     timer_.fire_by(asker_.next_step_ns());
   }
   // Of reads above 8 KiB, in both directions.
-  PayloadCounts payload() const;
+  PayloadCounts payload() const { return {.core_bytes = framed_bytes_ + answerer_.framed_bytes()}; }
   // Copies of this node that UCX is sending now.
   uint64_t holds() const { return answerer_.holds(); }
 
-  // EventSource. Its doorbells are the fabric's, and that of streams(), which is watched by itself.
+  // EventSource. Its doorbells are the fabric's.
   int fd() const override { return -1; }
   uint32_t progress(uint32_t events_max) override;
   [[nodiscard]] bool arm() override;
-  // Null: there are none.
-  ucx::BulkStreams* streams() { return streams_.get(); }
 
  private:
   struct RunningProbe {
@@ -86,33 +91,21 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
   void on_bulk_received(PeerId peer, uint32_t number, bool is_filled) override;
   void on_bulk_sent(PeerId peer, uint64_t token) override { answerer_.on_bulk_sent(peer, token); }
 
-  // ucx::StreamEvents.
-  void on_stream_sent(PeerId peer, uint64_t token) override { on_bulk_sent(peer, token); }
-  void on_stream_received(PeerId peer, uint32_t number, const Result<void>& result) override;
-  void on_streams_handed_over() override;
-  void on_stream_lost(PeerId peer, const Error& why) override { fabric_.break_off(peer, why); }
-  void on_stream_moved(PeerId peer, bool is_received) override {
-    fabric_.note_traffic(peer, is_received);
-  }
-
-  std::unique_ptr<ucx::BulkStreams> make_streams(TimerQueue& timers,
-                                                 const UcxReadsOptions& options);
+  void on_offer(PeerId peer, const ucx::StreamOffer& offer);
   ucx::ReadProbe* probe_of(PeerId peer);
   uint32_t work();
   void on_due(uint64_t now_ns);
   void step_probes(uint64_t now_ns);
-  bool are_streams_idle() const { return streams_ == nullptr || streams_->is_idle(); }
 
   UcxFabric& fabric_;
-  std::unique_ptr<ucx::BulkStreams> streams_;
+  DirectPorts direct_;
   ucx::ReadAsker asker_;
   ucx::ProbeSource source_;
   ucx::ReadAnswerer answerer_;
   std::list<RunningProbe> probes_;
   Timer timer_;  // of the asker and the answerer
   Timer probe_timer_;
-  Reactor* reactor_ = nullptr;  // from add_to() on
-  uint64_t framed_bytes_ = 0;   // received in bulk frames
+  uint64_t framed_bytes_ = 0;  // received in bulk frames
 };
 
 }  // namespace obj

@@ -2,7 +2,6 @@
 #include "fabric/verbs/exchange_wire.hh"
 
 #include <algorithm>
-#include <bit>
 #include <bitset>
 
 #include "fabric/message_transport.hh"
@@ -11,27 +10,11 @@
 namespace obj::verbs {
 namespace {
 
-constexpr uint32_t kNumberMax24 = (1u << 24) - 1;  // queue and packet numbers have 24 bits
-
 // The longest message is an answer. No struct in it has more than 64 bytes beside the keys.
 static_assert(64 * (2 + kLanesMax) + 2 * kMemoriesMax * (64 + kPiecesMax * sizeof(uint32_t)) <=
               MessageTransport::kMessageBytesMax);
 
-bool is_mtu(uint32_t bytes) { return std::has_single_bit(bytes) && bytes >= 256 && bytes <= 4096; }
-
 bool is_printable(char letter) { return letter >= ' ' && letter <= '~'; }
-
-bool is_possible(const QueueAddress& address) {
-  return address.kind >= GidKind::kInfiniband && address.queue_number <= kNumberMax24 &&
-         address.packet_number <= kNumberMax24 && is_mtu(address.mtu_bytes) &&
-         address.reads_max > 0;
-}
-
-bool is_possible(const MemoryLayout& memory) {
-  return memory.size_bytes > 0 && memory.piece_bytes > 0 &&
-         memory.address <= UINT64_MAX - memory.size_bytes && memory.keys.size() <= kPiecesMax &&
-         memory.keys.size() == (memory.size_bytes - 1) / memory.piece_bytes + 1;
-}
 
 template <class Lane>
 bool have_distinct_indexes(const std::vector<Lane>& lanes) {
@@ -46,17 +29,17 @@ bool have_distinct_indexes(const std::vector<Lane>& lanes) {
 
 bool Offer::is_valid() const {
   return have_distinct_indexes(lanes) &&
-         std::ranges::all_of(lanes, [](const auto& lane) { return is_possible(lane.reader); });
+         std::ranges::all_of(lanes, [](const auto& lane) { return lane.reader.is_possible(); });
 }
 
 bool Answer::is_valid() const {
   const auto is_valid_lane = [&](const AnsweredLane& lane) {
     return lane.verdict != LaneVerdict::kConnected ||
-           (lane.memory < memories.size() && is_possible(lane.owner));
+           (lane.memory < memories.size() && lane.owner.is_possible());
   };
   // Slots are read at these offsets, so they must lie in the segment.
   const auto is_valid_memory = [&](const NodeMemory& memory) {
-    return is_possible(memory.arena) && is_possible(memory.table) &&
+    return memory.arena.is_possible() && memory.table.is_possible() &&
            memory.table.holds(table.slots_offset, uint64_t{table.slot_count} * kSlotBytes);
   };
   return table.slots_offset % kSlotBytes == 0 && table.slot_count > 0 &&

@@ -16,6 +16,10 @@
 
 namespace obj::verbs {
 
+// Memory is registered in equal pieces, and a read is cut where two pieces meet.
+inline constexpr uint64_t kPieceAlignBytes = uint64_t{2} << 20;
+inline constexpr uint32_t kPiecesMax = 480;  // of one memory; the keys of all fit one message
+
 // Another node's memory is never a pointer here. Of another node it is a claim, checked by
 // decode_exchange().
 struct MemoryLayout {
@@ -27,6 +31,11 @@ struct MemoryLayout {
 
   // REQUIRES: offset < size_bytes.
   uint32_t key_at(uint64_t offset) const { return keys[offset / piece_bytes]; }
+  // Of one that a peer has sent: each byte has an address and a key.
+  bool is_possible() const {
+    return size_bytes > 0 && piece_bytes > 0 && address <= UINT64_MAX - size_bytes &&
+           keys.size() <= kPiecesMax && keys.size() == (size_bytes - 1) / piece_bytes + 1;
+  }
   // [offset, + bytes) lies in it.
   bool holds(uint64_t offset, uint64_t bytes) const {
     return offset <= size_bytes && bytes <= size_bytes - offset;
@@ -63,10 +72,6 @@ struct TableShape {
   friend bool operator==(const TableShape&, const TableShape&) = default;
 };
 inline constexpr uint32_t kSlotBytes = 64;
-
-// Memory is registered in equal pieces, and a read is cut where two pieces meet.
-inline constexpr uint64_t kPieceAlignBytes = uint64_t{2} << 20;
-inline constexpr uint32_t kPiecesMax = 480;  // of one memory; the keys of all fit one message
 
 // How large the pieces of `size_bytes` are: no larger than the device takes, and so many that
 // `threads` can register them side by side, but not below `least_bytes`, since every boundary cuts
@@ -117,6 +122,7 @@ class SharedTable {
   // Ours, for others to read. Both are registered as they are and must stay.
   virtual std::span<std::byte> arena() const = 0;
   virtual std::span<const std::byte> table() const = 0;
+  virtual std::span<std::byte> marks() const { return {}; }  // see docs/internals/direct.md
   virtual TableShape shape() const = 0;
 
   // This is the beginning of the control segment of that life of that node: no other process's

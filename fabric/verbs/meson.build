@@ -2,6 +2,7 @@
 dl = dependency('dl')
 verbs_lib = static_library('verbs',
   'cells.cc',
+  'client_queues.cc',
   'destinations.cc',
   'device/completion_queues.cc',
   'device/device_list.cc',
@@ -11,6 +12,7 @@ verbs_lib = static_library('verbs',
   'device/locked_memory.cc',
   'device/port_choice.cc',
   'device/queue_pairs.cc',
+  'device/queue_states.cc',
   'device/registration.cc',
   'device/status.cc',
   'exchange_wire.cc',
@@ -23,3 +25,12 @@ verbs_lib = static_library('verbs',
   dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm, dl])
 verbs_dep = declare_dependency(link_with: verbs_lib,
   dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm, dl])
+
+# What libobj loads for direct reads over verbs; client/meson.build puts it beside that.
+verbs_plugin_sources = files(
+  'device/queue_states.cc',
+  'device/status.cc',
+  'plugin/card.cc',
+  'plugin/client_queue.cc',
+  'plugin/plugin.cc',
+  'plugin/verbs_channel.cc')

@@ -35,7 +35,8 @@ std::optional<std::string> shortage(const verbs::SharedTable& table,
                                     const VerbsReadsOptions& options, size_t ports) {
   const uint64_t scratch_bytes = uint64_t{options.checks_max} * verbs::kSlotBytes +
                                  verbs::Cells::kSinkBytes + verbs::CompletionQueues::kBytesMax;
-  const uint64_t bytes = table.arena().size() + table.table().size() + scratch_bytes;
+  const uint64_t bytes =
+      table.arena().size() + table.table().size() + table.marks().size() + scratch_bytes;
   return verbs::locked_memory_shortage(verbs::LockedMemory::read(), bytes, ports);
 }
 
@@ -88,8 +89,9 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
                         AdapterEvents& events) -> verbs::OpenedAdapter {
     const auto port = verbs::choose_again(verbs::list_devices(), ports[rail]);
     if (!port) return std::unexpected(port.error());
-    return verbs::IbvAdapter::open(*port, {table.arena(), table.table(), scratch, too_little},
-                                   adapter, events, workers);
+    return verbs::IbvAdapter::open(
+        *port, {table.arena(), table.table(), scratch, too_little, table.marks()}, adapter, events,
+        workers);
   };
   auto reads = create_over(options, std::move(rails), open, messages, std::move(identity), table,
                            completions, workers);
@@ -148,6 +150,7 @@ uint32_t VerbsReads::progress(uint32_t events_max) {
   for (const verbs::Rail& rail : rails_) {
     if (rail.is_open()) handled += rail.adapter->progress(events_max);
   }
+  if (clients_) handled += clients_->work();
   return handled + reader_->work() + owner_->work();
 }
 
@@ -228,6 +231,23 @@ std::string VerbsReads::ports_text() const {
 
 bool VerbsReads::has_port() const { return std::ranges::any_of(rails_, &verbs::Rail::is_usable); }
 
+std::optional<verbs::ClientPath> VerbsReads::client_path(SourceNode holder) {
+  const verbs::Link* const link = reader_->links().find(holder);
+  if (link == nullptr) return std::nullopt;
+  const size_t count = link->lanes.size();
+  for (size_t i = 0; i < count; i++) {
+    const verbs::Lane& lane = *link->lanes[++client_turn_ % count];
+    if (!lane.state.is_up()) continue;
+    const verbs::AdapterFacts& facts = rails_[lane.rail].adapter->facts();
+    verbs::ClientPath path{
+        {}, lane.queue->path(), lane.queue->address(), lane.owner.gid, facts.has_fences};
+    path.address.mtu_bytes = lane.mtu_bytes();
+    facts.name.copy(path.device.data(), std::min(facts.name.rfind(':'), path.device.size() - 1));
+    return path;
+  }
+  return std::nullopt;
+}
+
 // ---- messages -----------------------------------------------------------------------------------
 
 void VerbsReads::on_peer_up(PeerId peer, bool is_ours) {
@@ -297,6 +317,7 @@ void VerbsReads::on_port_changed(uint8_t rail) {
     return reader_->links().on_rail_back(rail);
   }
   owner_->on_rail_lost(rail);
+  if (clients_) clients_->on_rail_lost(rail);
   reader_->links().on_rail_lost(rail, {ErrorCode::kDisconnected, 0, "verbs: the port went down"});
 }
 
@@ -305,6 +326,7 @@ void VerbsReads::lose_rail(uint8_t rail, const Error& why) {
   log::write(keeps_ports_closed_ ? log::Level::kInfo : log::Level::kWarn, "verbs_port_lost",
              {{"port", rails_[rail].name}, {"error", why}});
   owner_->on_rail_lost(rail);
+  if (clients_) clients_->on_rail_lost(rail);
   reader_->links().on_rail_lost(rail, why);
   Adapter& adapter = *rails_[rail].adapter;
   adapter.leave();

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <expected>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "fabric/read_source.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/cells.hh"
+#include "fabric/verbs/client_queues.hh"
 #include "fabric/verbs/device/ibv_adapter.hh"
 #include "fabric/verbs/rail_tester.hh"
 #include "fabric/verbs/rails.hh"
@@ -75,6 +77,14 @@ class VerbsReads final : public EventSource, public MessageHandler {
   void set_failover(ReadFailover& failover) { reader_->set_failover(failover); }
   // Adds itself, and drives its adapters. Once; the reactor outlives it.
   Result<void> add_to(Reactor& reactor);
+
+  // Lets the clients of other nodes read this one. Once; all three arguments outlive it.
+  verbs::ClientQueues& open_client_queues(Reactor& reactor, const verbs::SharedTable& table,
+                                          ReadSource& source) {
+    return clients_.emplace(reactor, rails_, table, source);
+  }
+  // For a client of this node. The lanes that are up take turns, and so do their rails.
+  std::optional<verbs::ClientPath> client_path(SourceNode holder);
 
   ReadTransport& transport() { return *reader_; }
   verbs::Reader& reader() { return *reader_; }
@@ -155,6 +165,8 @@ class VerbsReads final : public EventSource, public MessageHandler {
   verbs::Rails rails_;
   std::unique_ptr<verbs::ReadOwner> owner_;  // these two have queues of the rails' adapters
   std::unique_ptr<verbs::Reader> reader_;
+  std::optional<verbs::ClientQueues> clients_;  // and so has this
+  size_t client_turn_ = 0;
   std::unique_ptr<verbs::RailTester> tester_;
   std::vector<verbs::Reopening> reopenings_;  // one a rail; last, for it waits for its jobs
 };

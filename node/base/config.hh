@@ -46,6 +46,9 @@ struct PullBandwidth {
 // What reads of other nodes go over. kAuto: RDMA verbs to nodes where that works, UCX to the rest.
 enum class Transport : uint8_t { kAuto, kVerbs, kUcx };
 
+// Over what clients may read straight from other nodes, and those of other nodes from this one.
+enum class DirectReadsMode : uint8_t { kOff, kTcp, kAll };
+
 // Being one node of many. The HOST of `listen` and of `directory_listen` may be an interface or a
 // subnet until on_this_host() has replaced it.
 struct ClusterConfig {
@@ -65,6 +68,7 @@ struct ClusterConfig {
   std::string net_devices;     // UCX_NET_DEVICES; empty: chosen by the fabric
   std::string ucx_transports;  // UCX_TLS; empty: TCP
   Transport transport = Transport::kAuto;
+  DirectReadsMode direct_reads = DirectReadsMode::kAll;
   std::string rdma_device;  // ports for verbs, e.g. "mlx5_0:1"; empty: one, chosen
   std::optional<verbs::GidPrefix> rdma_address;  // the RoCE addresses to use; empty: any
   std::optional<uint16_t> rdma_pkey;             // empty: the first with full membership

@@ -163,6 +163,8 @@ struct NodeParts {
   Storage* storage = nullptr;
   RemoteObjects* cluster = nullptr;
 
+  Readers* serving_threads = nullptr;  // null unless the node takes direct connections
+
   ServiceCounters counters{};
   std::string cached_holders{};
   Fragmentation cached_fragmentation{};  // made with cached_holders
@@ -171,25 +173,25 @@ struct NodeParts {
 // The readers whose pins keep objects in memory: the clients, the daemon itself, and other nodes.
 class AllReaders : public Readers {
  public:
-  // All must outlive it.
-  AllReaders(Readers& clients, const DaemonPins& daemon, const DaemonPins& spills,
-             const ReadLeases& leases)
-      : clients_(clients), daemon_(daemon), spills_(spills), leases_(leases) {}
+  // Both must outlive it.
+  AllReaders(Readers& clients, const NodeParts& parts) : clients_(clients), parts_(parts) {}
 
   void collect_pins(std::vector<HeldPin>& pins) override {
     clients_.collect_pins(pins);
-    daemon_.collect(pins);
-    spills_.collect(pins);
+    parts_.pins.collect(pins);
+    parts_.spill_pins.collect(pins);
+    if (parts_.serving_threads != nullptr) parts_.serving_threads->collect_pins(pins);
   }
-  void collect_touches(std::vector<uint32_t>& slots) override { clients_.collect_touches(slots); }
-  void collect_leases(std::vector<uint64_t>& words) override { leases_.collect(words); }
+  void collect_touches(std::vector<uint32_t>& slots) override {
+    clients_.collect_touches(slots);
+    if (parts_.serving_threads != nullptr) parts_.serving_threads->collect_touches(slots);
+  }
+  void collect_leases(std::vector<uint64_t>& words) override { parts_.leases.collect(words); }
   void want_releases(bool wanted) override { clients_.want_releases(wanted); }
 
  private:
   Readers& clients_;
-  const DaemonPins& daemon_;
-  const DaemonPins& spills_;
-  const ReadLeases& leases_;
+  const NodeParts& parts_;
 };
 
 // Seam: the disks or the network, as NodeCore::step() drives them. The reactor delivers their

@@ -86,9 +86,12 @@ uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, 
     for (const ObjectId& id : asked) {
       const auto presence = answers.next(answer) ? presence_of(id, answer) : session::Presence{};
       const bool exists = presence.place > session::Place::kCreating;
-      found_.push_back({presence, exists ? answer.shape.version : 0});
-      if (exists && answer.shape.attributes.is_replacing()) floors_.raise(id, answer.shape.version);
-      if (presence.place == session::Place::kRemoteMemory) note_use(id, answer, batch);
+      const bool is_replacing = exists && answer.shape.attributes.is_replacing();
+      if (is_replacing) floors_.raise(id, answer.shape.version);
+      const bool is_remote = presence.place == session::Place::kRemoteMemory;
+      found_.push_back({{presence, exists ? answer.shape.version : 0},
+                        is_remote ? note_use(id, answer, batch) : 0,
+                        is_replacing});
     }
     uses_.flush();
     found(found_);
@@ -96,14 +99,18 @@ uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, 
   return directory_.lookup_batch(ids, std::move(on_answers));
 }
 
-// One copy is enough to keep the promise. A primary is the last to leave its node.
-void ClusterLocator::note_use(const ObjectId& id, const directory::Answer& answer, uint64_t batch) {
+// One copy is enough to keep the promise. A primary is the last to leave its node. Returns its
+// node, or 0.
+uint32_t ClusterLocator::note_use(const ObjectId& id, const directory::Answer& answer,
+                                  uint64_t batch) {
   const directory::Location* kept = nullptr;
   for (const directory::Location& each : answer.shown()) {
     if (each.copy.state != directory::CopyState::kSealed || each.node.node == self_) continue;
     if (kept == nullptr || each.copy.role > kept->copy.role) kept = &each;
   }
-  if (kept != nullptr) uses_.note(kept->node.node, id, batch);
+  if (kept == nullptr) return 0;
+  uses_.note(kept->node.node, id, batch);
+  return kept->node.node;
 }
 
 // The nearest copy counts. This node's own is out of date, because the caller has looked for it.

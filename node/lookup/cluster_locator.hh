@@ -18,6 +18,12 @@
 
 namespace obj {
 
+// What a lookup has found for one id.
+struct Whereabouts : session::VersionedPresence {
+  uint32_t holder = 0;  // as in session::LookupHolders
+  bool is_replacing = false;
+};
+
 // It calls an object absent only if the directory has said so after the get began, and the holder
 // of the get's ticket does not have it either.
 //
@@ -27,7 +33,7 @@ class ClusterLocator {
   static constexpr size_t kIdsMax = 128;
   // One entry for each id, in order. Place::kUnknown: the directory is rebuilding, or the holder is
   // silent.
-  using Found = std::function<void(std::span<const session::VersionedPresence>)>;
+  using Found = std::function<void(std::span<const Whereabouts>)>;
 
   // `on_held`: the holder of a ticket has named its copy.
   ClusterLocator(NodeParts& parts, RemoteObjects& cluster, MessageTransport& to_nodes,
@@ -53,7 +59,7 @@ class ClusterLocator {
                     const Result<directory::Located>& located);
   void tell_if_nowhere(const ObjectId& id);
   void tell_nowhere(const ObjectId& id, uint64_t last_get);
-  void note_use(const ObjectId& id, const directory::Answer& answer, uint64_t batch);
+  uint32_t note_use(const ObjectId& id, const directory::Answer& answer, uint64_t batch);
   session::Presence presence_of(const ObjectId& id, const directory::Answer& answer) const;
 
   const uint32_t self_;
@@ -65,7 +71,7 @@ class ClusterLocator {
   // The ids that confirm() has in flight. A value above 0 is the deadline of the gets that began
   // since, which need another lookup.
   FlatMap<ObjectId, uint64_t, SeededIdHash> confirming_{16, SeededIdHash::random()};
-  std::vector<session::VersionedPresence> found_;  // scratch
+  std::vector<Whereabouts> found_;  // scratch
 };
 
 }  // namespace obj

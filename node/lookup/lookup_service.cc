@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <iterator>
 #include <utility>
 
@@ -11,7 +12,7 @@
 namespace obj {
 namespace {
 
-bool is_place_unknown(const session::VersionedPresence& found) {
+bool is_place_unknown(const Whereabouts& found) {
   return found.presence.place == session::Place::kUnknown;
 }
 
@@ -75,7 +76,7 @@ void LookupService::ask(Batches::iterator batch) {
   const bool is_alone = parts_.cluster == nullptr;
   unknown_.clear();
   for (size_t i = 0; i < batch->ids.size(); i++) {
-    session::VersionedPresence& found = batch->found[i];
+    Whereabouts& found = batch->found[i];
     if (!is_place_unknown(found)) continue;
     if (is_alone) found.presence.place = session::Place::kNowhere;
     found = find_here(batch->ids[i], found);
@@ -86,11 +87,10 @@ void LookupService::ask(Batches::iterator batch) {
   batch->ask_ns = kForeverNs;
   batch->lookup = parts_.cluster->locator().look_up(
       unknown_, batch_of(batch->session, batch->call),
-      [this, batch](std::span<const session::VersionedPresence> found) { on_found(batch, found); });
+      [this, batch](std::span<const Whereabouts> found) { on_found(batch, found); });
 }
 
-void LookupService::on_found(Batches::iterator batch,
-                             std::span<const session::VersionedPresence> found) {
+void LookupService::on_found(Batches::iterator batch, std::span<const Whereabouts> found) {
   // The next get returns this node's copy, so a version must be that of this copy.
   const bool prefers_own = std::ranges::any_of(batch->requests, &Request::with_versions);
   auto next = found.begin();
@@ -113,24 +113,27 @@ void LookupService::on_found(Batches::iterator batch,
 }
 
 // `elsewhere`: what is known of the other nodes.
-session::VersionedPresence LookupService::find_here(const ObjectId& id,
-                                                    session::VersionedPresence elsewhere) const {
+Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere) const {
   using session::Place;
   const auto local = parts_.store.look_up(id);
   if (local && local->sealed) {
     parts_.store.uses().refresh(local->placement.ref);
     const Placement& here = local->placement;
     note_shown(id, here.version, here.attributes);
-    return {{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version};
+    return {{{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version},
+            0,
+            here.attributes.is_replacing()};
   }
   if (const SpillCopy* const copy = parts_.find_cold(id)) {
     note_shown(id, copy->version, copy->attributes);
-    return {{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version};
+    return {{{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version},
+            0,
+            copy->attributes.is_replacing()};
   }
   if (elsewhere.presence.place != Place::kNowhere) return elsewhere;
   if (parts_.is_withheld(id)) return {};
   if (!local) return elsewhere;
-  return {{local->placement.data_bytes, local->placement.metadata_bytes, Place::kCreating}};
+  return {{{local->placement.data_bytes, local->placement.metadata_bytes, Place::kCreating}}};
 }
 
 // This node may lose its copy before the next get.
@@ -141,16 +144,23 @@ void LookupService::note_shown(const ObjectId& id, Version version,
 }
 
 void LookupService::answer(const Batch& batch) {
-  std::span<const session::VersionedPresence> rest = batch.found;
+  std::span<const Whereabouts> rest = batch.found;
   for (const Request& request : batch.requests) {
     const auto found = rest.first(request.count);
     rest = rest.subspan(request.count);
     if (request.is_cancelled) continue;
-    std::array<session::Presence, session::kLookupIdsMax> plain;
-    std::ranges::transform(found, plain.begin(), &session::VersionedPresence::presence);
-    const std::span<const std::byte> results =
-        request.with_versions ? std::as_bytes(found)
-                              : std::as_bytes(std::span(plain).first(found.size()));
+    // Each Presence is the start of its VersionedPresence.
+    const size_t each_bytes =
+        request.with_versions ? sizeof(session::VersionedPresence) : sizeof(session::Presence);
+    std::array<std::byte, session::kLookupHoldersOffset + sizeof(session::LookupHolders)> results{};
+    session::LookupHolders holders{};
+    for (size_t i = 0; i < found.size(); i++) {
+      std::memcpy(&results[i * each_bytes],
+                  static_cast<const session::VersionedPresence*>(&found[i]), each_bytes);
+      holders.replacing |= uint64_t{found[i].is_replacing} << i;
+      holders.nodes[i] = found[i].holder;
+    }
+    std::memcpy(&results[session::kLookupHoldersOffset], &holders, sizeof holders);
     parts_.answers.set_results(batch.session, request.tag, results);
     parts_.answer({batch.session, request.tag}, session::Outcome::kOk);
   }

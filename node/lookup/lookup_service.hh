@@ -11,6 +11,7 @@
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
 #include "node/base/node_parts.hh"
+#include "node/lookup/cluster_locator.hh"
 #include "node/session/operation.hh"
 
 namespace obj {
@@ -44,19 +45,18 @@ class LookupService {
     uint64_t deadline_ns;
     std::vector<Request> requests{};
     std::vector<ObjectId> ids{};
-    std::vector<session::VersionedPresence> found{};  // for each id
-    uint64_t ask_ns = 0;  // 0: not asked yet; kForeverNs: an answer is awaited
-    uint64_t lookup = 0;  // the ClusterLocator's number for that answer
-    uint32_t call = 0;    // op::Lookup::batch of its last request
+    std::vector<Whereabouts> found{};  // for each id
+    uint64_t ask_ns = 0;               // 0: not asked yet; kForeverNs: an answer is awaited
+    uint64_t lookup = 0;               // the ClusterLocator's number for that answer
+    uint32_t call = 0;                 // op::Lookup::batch of its last request
   };
   using Batches = std::list<Batch>;
 
   Batch& batch_for(SessionId session, uint64_t deadline_ns, size_t count);
   void run_due();
   void ask(Batches::iterator batch);
-  void on_found(Batches::iterator batch, std::span<const session::VersionedPresence> found);
-  session::VersionedPresence find_here(const ObjectId& id,
-                                       session::VersionedPresence elsewhere) const;
+  void on_found(Batches::iterator batch, std::span<const Whereabouts> found);
+  Whereabouts find_here(const ObjectId& id, Whereabouts elsewhere) const;
   void note_shown(const ObjectId& id, Version version, const AttributesRef& attributes) const;
   void answer(const Batch& batch);
   Batches::iterator discard(Batches::iterator batch);

@@ -16,6 +16,8 @@
 #include "fabric/shm/same_host_reads.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "node/directory_host.hh"
+#include "node/network/direct_grants.hh"
+#include "node/network/direct_plane.hh"
 #include "node/network/own_addresses.hh"
 #include "node/network/peer_tests.hh"
 
@@ -50,7 +52,8 @@ class Cluster::Impl {
   Impl(std::unique_ptr<DirectoryThread> directory_thread, std::unique_ptr<UcxFabric> fabric,
        NodeParts& parts, const OwnMemory& memory, const RemoteOptions& options, bool same_host,
        Reactor& reactor)
-      : directory_thread_(std::move(directory_thread)),
+      : parts_(parts),
+        directory_thread_(std::move(directory_thread)),
         objects_(parts, fabric->transport(Service::kDirectory), fabric->transport(Service::kNode),
                  options, monotonic_ns()),
         same_host_({.messages = fabric->transport(Service::kSameHost),
@@ -72,10 +75,16 @@ class Cluster::Impl {
                  .reaches = [this](SourceNode node) { return same_host_.reaches(node); }});
   }
 
-  void set_reads(std::unique_ptr<DataPlane> between_hosts, TimerQueue& timers) {
+  ~Impl() { parts_.serving_threads = nullptr; }
+
+  void set_reads(std::unique_ptr<DataPlane> between_hosts, DirectReadsMode direct_reads) {
     between_hosts_ = std::move(between_hosts);
     objects_.attach(router_);
-    peer_tests_.emplace(self_, *between_hosts_, same_host_, router_, timers);
+    peer_tests_.emplace(self_, *between_hosts_, same_host_, router_, parts_.timers);
+    parts_.serving_threads = &between_hosts_->direct();
+    direct_reads_ = direct_reads;
+    grants_.emplace(direct_reads, parts_, objects_, *between_hosts_,
+                    [this](SourceNode node) { return same_host_.reaches(node); });
   }
 
   void set_pull_bandwidth(const PullBandwidth& bandwidth) {
@@ -85,14 +94,20 @@ class Cluster::Impl {
     for (const PullClass pull_class : kAllPullClasses) {
       pulls.set_pull_bandwidth(pull_class, bandwidth.of_class[pull_class], now_ns);
     }
+    // objd cannot pace what a client reads by itself.
+    const bool is_paced = bandwidth.all != 0 || bandwidth.of_class[PullClass::kGet] != 0;
+    objects_.direct_rules().allow_clients(direct_reads_ != DirectReadsMode::kOff && !is_paced);
   }
 
+  NodeParts& parts_;
+  DirectReadsMode direct_reads_ = DirectReadsMode::kOff;
   std::unique_ptr<DirectoryThread> directory_thread_;
   RemoteObjects objects_;
   std::unique_ptr<DataPlane> between_hosts_;  // set by start()
   SameHostReads same_host_;
   ReadRouter router_;  // over those two
   std::optional<PeerTests> peer_tests_;
+  std::optional<DirectGrants> grants_;
   std::unique_ptr<UcxFabric> fabric_;  // ends before what it calls
   const SourceNode self_;
   const std::string directory_address_;
@@ -159,12 +174,14 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
                                           .router = impl->router_,
                                           .arena = parts.arena,
                                           .table = network.table,
+                                          .reactor = reactor,
+                                          .poll_ns = uint64_t{network.poll_us} * 1000,
                                           .timers = parts.timers,
                                           .workers = parts.workers,
                                           .is_successor = network.is_successor},
                                          options.seed);
   if (!between_hosts) return std::unexpected(between_hosts.error());
-  impl->set_reads(std::move(*between_hosts), parts.timers);
+  impl->set_reads(std::move(*between_hosts), config.direct_reads);
   auto added = reactor.add(*impl->fabric_);
   if (added) added = impl->between_hosts_->add_to(reactor);
   if (added) added = reactor.add(impl->same_host_);
@@ -194,6 +211,8 @@ Cluster::~Cluster() = default;
 RemoteObjects& Cluster::objects() { return impl_->objects_; }
 PeerTests& Cluster::peer_tests() { return *impl_->peer_tests_; }
 DataPlane& Cluster::data_plane() { return *impl_->between_hosts_; }
+DirectGrants& Cluster::direct_grants() { return *impl_->grants_; }
+DirectPlane& Cluster::direct_plane() { return impl_->between_hosts_->direct(); }
 
 void Cluster::step(uint64_t now_ns) { impl_->between_hosts_->set_time(now_ns); }
 

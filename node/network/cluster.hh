@@ -23,6 +23,7 @@
 
 namespace obj {
 
+class DirectGrants;
 class PeerTests;
 
 // What the transports need besides NodeParts.
@@ -52,6 +53,8 @@ class Cluster : public IoDriver {
   RemoteObjects& objects();
   PeerTests& peer_tests();
   DataPlane& data_plane();
+  DirectGrants& direct_grants();
+  DirectPlane& direct_plane();
 
   // IoDriver.
   void step(uint64_t now_ns) override;

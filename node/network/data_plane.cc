@@ -9,6 +9,7 @@
 #include "fabric/ucx/ucx_reads.hh"
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/verbs_reads.hh"
+#include "node/network/direct_plane.hh"
 #include "node/serve/readable_memory.hh"
 
 namespace obj {
@@ -45,8 +46,9 @@ class DataPlane::Impl {
       : transport_(config.transport),
         memory_(parts.arena, parts.table),
         router_(parts.router),
-        ucx_(parts.fabric, parts.source, parts.completions, parts.timers,
-             {.seed = seed, .workers = &parts.workers}),
+        ucx_(parts.fabric, parts.source, parts.completions, parts.timers, {.seed = seed}),
+        direct_(config, parts, ucx_),
+        is_tcp_alone_(parts.fabric.is_tcp_alone()),
         verbs_timer_(parts.timers, [](uint64_t) {}) {}
 
   std::expected<void, std::string> start_verbs(const ClusterConfig& config,
@@ -90,6 +92,7 @@ class DataPlane::Impl {
       }
       router_.add(std::move(route));
     }
+    if (auto route = direct_.route()) router_.add(std::move(*route));
     router_.add(
         {.transport = &ucx_.transport(), .is_lazy = verbs_ != nullptr, .carries_records = true});
   }
@@ -121,6 +124,8 @@ class DataPlane::Impl {
   ReadableMemory memory_;
   ReadRouter& router_;
   UcxReads ucx_;
+  DirectPlane direct_;
+  const bool is_tcp_alone_;                // is all that UCX uses
   Timer verbs_timer_;                      // only ends the sleep; set_time() does the rest
   std::unique_ptr<VerbsReads> verbs_;      // null: not used
   std::unique_ptr<VerbsRefusal> refusal_;  // then
@@ -145,6 +150,9 @@ std::expected<std::unique_ptr<DataPlane>, std::string> DataPlane::create(
     }
     impl->refuse_verbs(parts.fabric, why);
   }
+  impl->direct_.listen(impl->verbs_ != nullptr ? &impl->verbs_->open_client_queues(
+                                                     parts.reactor, impl->memory_, parts.source)
+                                               : nullptr);
   impl->add_routes();
   return std::unique_ptr<DataPlane>(new DataPlane(std::move(impl)));
 }
@@ -164,10 +172,18 @@ Result<void> DataPlane::add_to(Reactor& reactor) {
     const auto added = impl_->verbs_->add_to(reactor);
     if (!added) return added;
   }
-  return impl_->ucx_.add_to(reactor);
+  return reactor.add(impl_->ucx_);
 }
 
 UcxReads& DataPlane::ucx_reads() { return impl_->ucx_; }
+DirectPlane& DataPlane::direct() { return impl_->direct_; }
+VerbsReads* DataPlane::verbs() { return impl_->verbs_.get(); }
+
+bool DataPlane::reads_over_tcp(SourceNode node) const {
+  if (!impl_->is_tcp_alone_ || impl_->transport_ == Transport::kVerbs) return false;
+  return impl_->verbs_ == nullptr ||
+         impl_->verbs_->reader().path_state(node) == verbs::PathState::kDown;
+}
 
 DestinationRegistry* DataPlane::open_destinations(Workers& workers) {
   if (impl_->verbs_ == nullptr) return nullptr;
@@ -190,6 +206,7 @@ void DataPlane::flush() {
     impl_->verbs_->flush();
     impl_->verbs_timer_.fire_by(impl_->verbs_->next_step_ns());
   }
+  impl_->direct_.flush();
   impl_->ucx_.flush();
 }
 
@@ -199,7 +216,9 @@ void DataPlane::set_time(uint64_t now_ns) {
   impl_->verbs_->step(now_ns);
 }
 
-PayloadCounts DataPlane::payload() const { return impl_->ucx_.payload(); }
+PayloadCounts DataPlane::payload() const {
+  return impl_->ucx_.payload() + impl_->direct_.payload();
+}
 
 std::string DataPlane::text() const {
   if (impl_->verbs_ == nullptr) {

@@ -26,7 +26,9 @@
 
 namespace obj {
 
+class DirectPlane;
 class UcxReads;
+class VerbsReads;
 class Workers;
 
 // A node that cannot use verbs reads over UCX, which is logged at the returned level, or it does
@@ -50,6 +52,8 @@ struct DataPlaneParts {
   ReadRouter& router;  // gets the routes of this class
   std::span<std::byte> arena;
   const ObjectTable& table;
+  Reactor& reactor;
+  uint64_t poll_ns;  // of the reactor, and so of the serving threads
   TimerQueue& timers;
   Workers& workers;
   bool is_successor = false;  // the clients of a restart wait for create()
@@ -82,6 +86,10 @@ class DataPlane {
   // After the fabric.
   Result<void> add_to(Reactor& reactor);
   UcxReads& ucx_reads();
+  DirectPlane& direct();
+  VerbsReads* verbs();  // null: not used
+  // Whether a read of that node would go over TCP now, were it not on this host.
+  bool reads_over_tcp(SourceNode node) const;
   // Once. Null without verbs. `workers` must outlive this.
   DestinationRegistry* open_destinations(Workers& workers);
   // As VerbsReads::close_ports() and reopen_ports(). A node without verbs has none to close.

@@ -30,7 +30,11 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
       directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
                  options.seed, now_ns),
       membership_(parts, directory_, options.unconfirmed,
-                  {.on_welcome = [this] { deletes_.on_welcome(); },
+                  {.on_welcome =
+                       [this] {
+                         direct_rules_.on_welcome();
+                         deletes_.on_welcome();
+                       },
                    .on_admitted = [this] { replication_.on_admitted(); },
                    .on_flush = [this] { locator_.holders().subscribe_all(); },
                    .on_restarting =
@@ -81,6 +85,7 @@ void RemoteObjects::step(uint64_t now_ns) {
 
 void RemoteObjects::keep_house(uint64_t now_ns) {
   membership_.keep_house();
+  direct_rules_.keep_house();
   deletes_.keep_house(now_ns);
   losses_.health().check(replication_.summary().under_replicated, now_ns);
   const Ledger& ledger = parts_.store.ledger();

@@ -32,6 +32,7 @@
 #include "node/put/exclusive_puts.hh"
 #include "node/put/location_reporter.hh"
 #include "node/replicas/replication.hh"
+#include "node/serve/direct_rules.hh"
 #include "node/serve/held_copies.hh"
 #include "node/serve/record_server.hh"
 
@@ -145,6 +146,7 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   Replication& replication() { return replication_; }
   directory::DirectoryClient& directory() { return directory_; }
   ClusterListing& listing() { return listing_; }
+  DirectRules& direct_rules() { return direct_rules_; }
 
   size_t reads_in_flight() const {
     return driver_.reads_in_flight() + replication_.commits().reads_in_flight();
@@ -165,6 +167,13 @@ class RemoteObjects : private directory::DirectoryClientOwner {
     reporter_.on_promote_order(order);
   }
   void on_conflict(const ObjectId& id) override;
+  void on_acknowledged(std::span<const directory::CopyReport> reports) override {
+    direct_rules_.on_acknowledged(reports);
+  }
+  void on_hidden(const ObjectId& id, const directory::Copy& copy) override {
+    direct_rules_.on_hidden(id, copy);
+  }
+  void on_absent(directory::NodeId node) override { direct_rules_.revoke(node); }
 
   LossWatch::Events loss_events();
 
@@ -173,6 +182,7 @@ class RemoteObjects : private directory::DirectoryClientOwner {
   directory::DirectoryClient directory_;
   ClusterListing listing_{directory_, parts_.timers};
   Membership membership_;  // before all that look at the records, which it may withhold
+  DirectRules direct_rules_{parts_, directory_, membership_};
   DeleteAgent deletes_{parts_, directory_, membership_};
   Pushes pushes_;
   UseNotices uses_;

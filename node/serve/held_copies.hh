@@ -35,6 +35,9 @@ class HeldCopies : public ReadSource {
   void lease(uint32_t slot, uint64_t generation) override { leases_.add({slot, generation}); }
   Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) override;
   RecordSource* records() override { return &records_; }
+  void on_used(uint32_t slot, uint64_t generation) override {
+    store_.uses().refresh({slot, generation});
+  }
   void on_sent(uint64_t size_bytes) override { sent_bytes_ += size_bytes; }
 
   // Over UCX. Reads through shared memory or verbs do not involve this process.

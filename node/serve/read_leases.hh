@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <mutex>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -19,7 +20,7 @@ namespace obj {
 // A lease lasts from kLeaseNs to twice that, and is renewed by adding it again. There are two sets
 // by age and no deadline of each, so that nobody must wake up for one to end.
 //
-// Threads: the reactor thread.
+// Threads: the reactor thread; add() also the serving threads.
 // Limits:  2 * kLeasesMax; beyond it the later ones are not kept.
 class ReadLeases {
  public:
@@ -28,10 +29,12 @@ class ReadLeases {
 
   // Anything at all: only what is in the store counts.
   void add(ObjectRef ref) {
+    const std::scoped_lock lock(mutex_);
     if (young_.size() < kLeasesMax) young_.insert(make_pin(ref.slot, ref.generation));
   }
 
   bool contains(ObjectRef ref) const {
+    const std::scoped_lock lock(mutex_);
     const uint64_t word = make_pin(ref.slot, ref.generation);
     return young_.contains(word) || old_.contains(word);
   }
@@ -40,16 +43,19 @@ class ReadLeases {
   void step(uint64_t now_ns) {
     if (now_ns - aged_ns_ < kLeaseNs) return;
     aged_ns_ = now_ns;
+    const std::scoped_lock lock(mutex_);
     old_ = std::exchange(young_, {});
   }
 
   // Appends their pin words. One that was renewed is there twice.
   void collect(std::vector<uint64_t>& words) const {
+    const std::scoped_lock lock(mutex_);
     words.insert(words.end(), young_.begin(), young_.end());
     words.insert(words.end(), old_.begin(), old_.end());
   }
 
  private:
+  mutable std::mutex mutex_;  // guards both sets
   std::unordered_set<uint64_t> young_;
   std::unordered_set<uint64_t> old_;
   uint64_t aged_ns_ = 0;

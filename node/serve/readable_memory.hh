@@ -18,6 +18,7 @@ class ReadableMemory final : public verbs::SharedTable {
 
   std::span<std::byte> arena() const override { return arena_; }
   std::span<const std::byte> table() const override { return table_.segment(); }
+  std::span<std::byte> marks() const override { return std::as_writable_bytes(table_.marks()); }
   verbs::TableShape shape() const override;
   bool is_start_of(verbs::Line line, SourceNode node) const override;
   Result<SlotSighting> sighting(verbs::Line line) const override;

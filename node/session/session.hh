@@ -34,6 +34,13 @@ struct Peer {
   Access access{};
 };
 
+// What clients say that they have read straight from other nodes.
+struct DirectTotals {
+  uint64_t reads = 0;
+  uint64_t tcp_bytes = 0;
+  uint64_t verbs_bytes = 0;
+};
+
 // Memory and rings of one session. It decides nothing and knows no object: it moves requests and
 // completions, and shows pins and touches. All that the client can write is checked at each use.
 //
@@ -114,6 +121,14 @@ class Session {
   // Appends the latest touches: kTouchesPerLane of each lane, and up to `extra_max` more in all.
   // Returns how many more it took. Earlier ones are dropped.
   uint32_t collect_touches(std::vector<uint32_t>& slots, uint32_t extra_max = 0);
+
+  void add_direct_reads(DirectTotals& totals) const {
+    constexpr auto kOrder = std::memory_order_relaxed;
+    const auto& header = *at<session::SegmentHeader>(0);
+    totals.reads += header.direct_tcp.reads.load(kOrder) + header.direct_verbs.reads.load(kOrder);
+    totals.tcp_bytes += header.direct_tcp.bytes.load(kOrder);
+    totals.verbs_bytes += header.direct_verbs.bytes.load(kOrder);
+  }
 
   uint32_t open_operations() const { return open_count_; }
 

@@ -80,7 +80,7 @@ void SessionSet::end(SessionId session, const std::string& reason, bool is_breac
 
 void SessionSet::forget_ended(std::vector<SessionId>& ended) {
   for (const SessionId session : ending_) {
-    sessions_.erase(session);
+    sessions_.extract(session).mapped().session->add_direct_reads(ended_direct_reads_);
     ended.push_back(session);
   }
   ending_.clear();
@@ -114,6 +114,12 @@ void SessionSet::collect_pins(std::vector<HeldPin>& pins) {
   for (const auto& [id, member] : sessions_) {
     member.session->collect_pins(control_.slot_count, pins);
   }
+}
+
+DirectTotals SessionSet::direct_reads() const {
+  DirectTotals totals = ended_direct_reads_;
+  for (const auto& [id, member] : sessions_) member.session->add_direct_reads(totals);
+  return totals;
 }
 
 uint64_t SessionSet::pin_cells() const {

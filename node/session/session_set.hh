@@ -58,6 +58,8 @@ class SessionSet : public Readers, public Answers {
   // Of all of them: what each scan of the pins has to read, at worst.
   uint64_t pin_cells() const;
 
+  // Also of the sessions that have ended.
+  DirectTotals direct_reads() const;
   uint64_t opened() const { return opened_; }
   uint64_t ended() const { return ended_count_; }
   uint64_t breaches() const { return breaches_; }
@@ -104,6 +106,7 @@ class SessionSet : public Readers, public Answers {
   std::vector<uint32_t> left_touches_;  // of sessions that have ended
   uint32_t extra_touches_ = 0;          // that may be taken now: see earn_touches()
   uint64_t earned_ns_ = 0;
+  DirectTotals ended_direct_reads_;
   SessionId last_id_ = 0;
   uint64_t opened_ = 0;
   uint64_t ended_count_ = 0;

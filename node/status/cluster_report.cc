@@ -11,6 +11,8 @@
 
 #include "base/log.hh"
 #include "node/network/peer_tests.hh"
+#include "node/network/direct_grants.hh"
+#include "node/network/direct_plane.hh"
 #include "node/replicas/replication.hh"
 
 namespace obj {
@@ -219,8 +221,10 @@ Json json_of(const verbs::Downgrades& downgrades, uint64_t now_ns) {
 }
 
 // `sent_bytes`: null where the holder does not see the reads.
-Json traffic_json(const ReceivedBytes& received, ReadVia via, const Json& sent_bytes) {
-  const ReceivedBytes::ByHolder& by_holder = received.by_holder(via);
+Json traffic_json(const ReceivedBytes& received, ReadVia via, const Json& sent_bytes,
+                  uint64_t direct_bytes) {
+  ReceivedBytes::ByHolder by_holder = received.by_holder(via);
+  if (direct_bytes > 0) by_holder[ReceivedBytes::kOtherHolders] += direct_bytes;
   uint64_t received_bytes = 0;
   Json holders = Json::object();
   for (const auto& [holder, bytes] : std::map(by_holder.begin(), by_holder.end())) {
@@ -232,11 +236,25 @@ Json traffic_json(const ReceivedBytes& received, ReadVia via, const Json& sent_b
           {"received_from_bytes", holders}};
 }
 
-Json traffic_json(const RemoteObjects& objects) {
-  const ReceivedBytes& received = objects.received_bytes();
-  return {{"shm", traffic_json(received, ReadVia::kSharedMemory, Json())},
-          {"ucx", traffic_json(received, ReadVia::kUcx, objects.sent_bytes())},
-          {"verbs", traffic_json(received, ReadVia::kVerbs, Json())}};
+Json traffic_json(Cluster& cluster, const DirectTotals& direct) {
+  const ReceivedBytes& received = cluster.objects().received_bytes();
+  const uint64_t sent_bytes = cluster.objects().sent_bytes() + cluster.direct_plane().sent_bytes();
+  return {{"shm", traffic_json(received, ReadVia::kSharedMemory, Json(), 0)},
+          {"ucx", traffic_json(received, ReadVia::kUcx, sent_bytes, direct.tcp_bytes)},
+          {"verbs", traffic_json(received, ReadVia::kVerbs, Json(), direct.verbs_bytes)}};
+}
+
+Json direct_json(Cluster& cluster, const DirectTotals& direct) {
+  const DirectGrants& grants = cluster.direct_grants();
+  const char* const obstacle = cluster.objects().direct_rules().obstacle();
+  return {{"reads", direct.reads},
+          {"tcp_bytes", direct.tcp_bytes},
+          {"verbs_bytes", direct.verbs_bytes},
+          {"granted", grants.granted()},
+          {"granted_verbs", grants.granted_verbs()},
+          {"refused", grants.refused()},
+          {"served_connections", cluster.direct_plane().served_connections()},
+          {"trouble", text_or_null(obstacle != nullptr ? obstacle : grants.last_refusal())}};
 }
 
 }  // namespace
@@ -302,7 +320,7 @@ void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
   if (!asked) done(failure(asked.error()));
 }
 
-std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
+std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64_t now_ns) {
   RemoteObjects& objects = cluster.objects();
   const SameHostCounts same_host = cluster.same_host();
   const PayloadCounts payload = cluster.payload();
@@ -344,8 +362,9 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
        {"wanted_objects", objects.driver().pulls().wanted_objects()},
        {"in_flight_bytes", objects.driver().pulls().in_flight_bytes()},
        {"reads_in_flight", objects.reads_in_flight()},
-       {"pulled_bytes", objects.pulled_bytes()},
-       {"traffic", traffic_json(objects)},
+       {"pulled_bytes", objects.pulled_bytes() + direct.tcp_bytes + direct.verbs_bytes},
+       {"traffic", traffic_json(cluster, direct)},
+       {"direct", direct_json(cluster, direct)},
        {"payload", {{"core_bytes", payload.core_bytes}, {"worker_bytes", payload.worker_bytes}}},
        {"same_host",
         {{"neighbours", same_host.neighbours},

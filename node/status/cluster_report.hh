@@ -11,6 +11,7 @@
 
 #include "base/object_id.hh"
 #include "node/network/cluster.hh"
+#include "node/session/session.hh"
 
 namespace obj {
 
@@ -27,7 +28,7 @@ void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
                       const ReportReader& done);
 
 // {"node": 7, ...}: the part of the status report that is about the cluster, as JSON text.
-std::string cluster_summary(Cluster& cluster, uint64_t now_ns);
+std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64_t now_ns);
 
 // Tests the path to `address` and calls `done` once, now or later. `cluster` null: the node is
 // alone.

@@ -276,7 +276,8 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
               {"sessions", sessions_json(sources, blockers, now_ns)},
               {"config", config_json(sources.config)}};
   if (sources.cluster != nullptr) {
-    report["cluster"] = Json::parse(cluster_summary(*sources.cluster, now_ns));
+    report["cluster"] =
+        Json::parse(cluster_summary(*sources.cluster, sources.sessions.direct_reads(), now_ns));
   }
   if (sources.storage != nullptr) {
     report["storage"] = Json::parse(storage_report(*sources.storage));

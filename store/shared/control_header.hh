@@ -18,6 +18,10 @@ inline constexpr uint64_t kControlMagic = 0x314c424154424a4f;  // "OJBTABL1" as 
 inline constexpr uint32_t kControlVersion = 2;
 inline constexpr uint64_t kControlHeaderBytes = 4096;
 
+// How the clients of this node may find the holder for a direct read (docs/internals/direct.md).
+enum class DirectMode : uint32_t { kOff, kWithoutGuesses, kOn };
+inline constexpr uint32_t kHolderEpochs = 512;
+
 struct ControlHeader {
   // Written before the segment is shared; constant afterwards.
   uint64_t magic;         // 0
@@ -46,11 +50,17 @@ struct ControlHeader {
 
   // 1, before the lifeline is dropped: a successor serves the same sessions, with a new table.
   alignas(64) std::atomic<uint32_t> is_handed_over;  // 192
+
+  alignas(64) std::atomic<DirectMode> direct_mode;  // 256
+  // By a holder's number, modulo their count. A direct connection may be used only while its
+  // holder's word is what it was at the grant. Release and acquire.
+  alignas(64) std::atomic<uint32_t> holder_epochs[kHolderEpochs];  // 320
 };
 static_assert(offsetof(ControlHeader, daemon_sleeps) == 64);
 static_assert(offsetof(ControlHeader, releases_wanted) == 128);
 static_assert(offsetof(ControlHeader, lifeline) == 136 && sizeof(Lifeline) <= 56);
 static_assert(offsetof(ControlHeader, is_handed_over) == 192);
+static_assert(offsetof(ControlHeader, holder_epochs) == 320);
 static_assert(sizeof(ControlHeader) <= kControlHeaderBytes);
 static_assert(std::is_standard_layout_v<ControlHeader>);
 

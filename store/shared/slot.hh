@@ -55,6 +55,13 @@ struct alignas(64) Slot {
 static_assert(sizeof(Slot) == 64 && std::is_standard_layout_v<Slot>);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);
 
+// One for each slot, in memory that only the daemon and other nodes' READs see. It holds the put's
+// version while the directory shows that put. See "Shown puts" in docs/internals/direct.md.
+using ShownMark = std::atomic<uint64_t>;
+inline constexpr uint64_t kMarkUnknown = 0;
+inline constexpr uint64_t kMarkHidden = 1;  // it stays until the object leaves the index
+constexpr uint64_t shown_version(uint64_t mark) { return mark > kMarkHidden ? mark : 0; }
+
 constexpr uint64_t kMetadataAlign = 8;
 constexpr uint64_t metadata_offset(uint64_t data_bytes) {
   return (data_bytes + kMetadataAlign - 1) & ~(kMetadataAlign - 1);

@@ -22,6 +22,7 @@ gtest_programs += {
     'fork',
     'fork_guard',
     'get_batch',
+    'holder_hints',
     'ids',
     'last_error',
     'listener_check',

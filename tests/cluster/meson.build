@@ -3,8 +3,8 @@
 cluster_lib = static_library('cluster_support', 'cluster.cc', dependencies: loopback_deps)
 cluster_deps = loopback_deps + [declare_dependency(link_with: cluster_lib)]
 # tests/verbs/ runs these once more, with every read over verbs.
-cluster_transport_tests = files('buffer_fences_test.cc', 'buffers_test.cc', 'faults_test.cc',
-  'remote_get_test.cc')
+cluster_transport_tests = files('buffer_fences_test.cc', 'buffers_test.cc',
+  'direct_reads_test.cc', 'faults_test.cc', 'remote_get_test.cc')
 
 gtest_programs += {
   'folder': 'cluster',
@@ -12,6 +12,7 @@ gtest_programs += {
     'broadcast',
     'buffer_fences',
     'buffers',
+    'direct_reads',
     'faults',
     'pool',
     'remote_get',

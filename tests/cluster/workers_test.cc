@@ -96,7 +96,7 @@ TEST(Workers, copy_a_large_object_of_a_daemon_on_the_same_host) {
   EXPECT_EQ(pulls.sent.core_bytes + pulls.sent.worker_bytes, 0U);
 }
 
-TEST(Workers, are_none_on_one_cpu_where_the_core_moves_all) {
+TEST(Workers, are_none_on_one_cpu_where_the_core_receives_all) {
   cpu_set_t before;
   ASSERT_EQ(::sched_getaffinity(0, sizeof(before), &before), 0);
   cpu_set_t one;
@@ -108,7 +108,7 @@ TEST(Workers, are_none_on_one_cpu_where_the_core_moves_all) {
   EXPECT_EQ(status_of(pulls.reader().client).at("workers"), 0);
   pulls.pull(kLargeBytes);
   EXPECT_EQ(pulls.received.core_bytes, kLargeBytes);
-  EXPECT_EQ(pulls.received.worker_bytes + pulls.sent.worker_bytes, 0U);
+  EXPECT_EQ(pulls.received.worker_bytes, 0U);
 }
 
 }  // namespace obj::workers_test

@@ -139,6 +139,7 @@ class ModelReplica {
           EXPECT_EQ(copies_.erase(node), 1u);
         }
         break;
+      case ChangeKind::kHidden: ADD_FAILURE() << "only a holder is told that"; break;
       case ChangeKind::kNothing: EXPECT_TRUE(copies_.empty()); break;
     }
   }

@@ -8,6 +8,7 @@ endif
 
 fuzzers = {
   'canary': base_dep,
+  'direct': [direct_dep, store_dep],
   'directory_wire': declare_dependency(dependencies: [directory_dep, dependency('gtest')]),
   'etcd': etcd_dep,
   'extents': store_dep,
@@ -25,7 +26,6 @@ fuzzers = {
   'socket': node_dep,
   'spill_index': spill_dep,
   'spill_segment': spill_dep,
-  'stream': ucx_dep,
   'table_view': table_view_dep,
   'tickets': node_dep,
   'ucx_wire': ucx_dep,

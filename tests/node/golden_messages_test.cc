@@ -24,8 +24,8 @@
 #include "directory/scope_message.hh"
 #include "directory/topic.hh"
 #include "directory/wire/loss_message.hh"
+#include "fabric/direct/wire.hh"
 #include "fabric/shm/same_host_wire.hh"
-#include "fabric/tcp/bulk_stream.hh"
 #include "fabric/ucx/read_wire.hh"
 #include "fabric/verbs/exchange_wire.hh"
 #include "tests/directory/wire_samples.hh"
@@ -485,10 +485,12 @@ TEST(GoldenMessages, reads) {
                "00000800000000000000070000000000000004000000070000000000000000000000");
   expect_bytes(ucx::encode_stream_offer({.port = 1, .reserved = {}, .token = {std::byte{2}}}),
                "0300010000000000010000000000000002000000000000000000000000000000");
-  const ucx::StreamHeader stream{1, 3, ucx::StreamKind::kKept};
-  expect_bytes(std::as_bytes(std::span(&stream, 1)), "010000000300000002000000");
-  const ucx::FrameHeader frame{1, ucx::FrameKind::kBulk, {}};
-  expect_bytes(std::as_bytes(std::span(&frame, 1)), "0100000008000000");
+  const direct::Ask ask{.offset = 1, .size_bytes = 2, .generation = 3, .slot = 4, .flags = 5};
+  expect_bytes(std::as_bytes(std::span(&ask, 1)).subspan(16),
+               "0100000000000000020000000000000003000000000000000400000005000000");
+  const direct::Head head{1, 2, 3, 4, 5, 6};
+  expect_bytes(std::as_bytes(std::span(&head, 1)),
+               "01000000000000000200000000000000030000000000000004000000000000000500000006000000");
 }
 
 TEST(GoldenMessages, same_host) {

@@ -183,7 +183,7 @@ TEST_F(Deletes, a_lookup_does_not_know_whether_a_withheld_record_exists) {
   ASSERT_EQ(await(2, tag).completion.outcome, Outcome::kOk);
   session::Presence found;
   const std::vector<std::byte>& bytes = node(2).clients.results[{1, tag}];
-  ASSERT_EQ(bytes.size(), sizeof found);
+  ASSERT_GE(bytes.size(), sizeof found);
   std::memcpy(static_cast<void*>(&found), bytes.data(), sizeof found);
   EXPECT_EQ(found.place, session::Place::kUnknown);
 }

@@ -46,7 +46,8 @@ class Nodes final : public objbench::BlockCache {
       await(node, tag);
       std::vector<session::Presence> results(part.size());
       const std::vector<std::byte>& bytes = at(node).clients.results.at({1, tag});
-      std::memcpy(static_cast<void*>(results.data()), bytes.data(), bytes.size());
+      std::memcpy(static_cast<void*>(results.data()), bytes.data(),
+                  std::span(results).size_bytes());
       for (const auto& each : results) found.push_back(each.place >= session::Place::kLocalMemory);
     });
     return found;

@@ -101,6 +101,7 @@ class Loopback(Case):
             self.assertEqual(node.objctl("put", "-", data="x" * 2_000_000).returncode, 0)
         ledgers = [node.status()["ledger"] for node in nodes]
         descriptors = [node.descriptors() for node in nodes]
+        descriptors[1] += 2  # of the thread that serves direct connections, which stays
         found = self.doctor(nodes[0], nodes[1].address, 0)
         self.assertIn("shared memory", found["transport"]["says"])
         self.assertIn(f"directory = {nodes[0].directory}", found["membership"]["mend"])

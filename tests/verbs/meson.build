@@ -3,8 +3,9 @@
 #
 #   ci/rxe/run meson test -C build-dev --no-rebuild verbs/verbs_reads
 verbs_deps = [cluster_deps, file_filter_dep, verbs_dep, ucx_dep, store_dep]
-verbs_env = objd_env + {'OBJCTL': objctl.full_path(), 'UCX_LOG_LEVEL': 'fatal'}
-verbs_options = {'suite': 'rxe', 'env': verbs_env, 'depends': [objd, objctl], 'timeout': 300}
+verbs_env = objd_env + {'OBJCTL': objctl.full_path(), 'UCX_LOG_LEVEL': 'fatal',
+                        'LD_LIBRARY_PATH': meson.project_build_root() / 'client'}  # for the plug-in
+verbs_options = {'suite': 'rxe', 'env': verbs_env, 'depends': [objd, objctl, verbs_plugin], 'timeout': 300}
 over_verbs = {'env': verbs_env + {'OBJ_TEST_TRANSPORT': 'verbs'}}
 
 verbs_test = executable('verbs_test',
@@ -19,6 +20,9 @@ foreach name, options : {
   'cluster': {},
   'cluster_buffer_fences': over_verbs + {'args': '--file=cluster/buffer_fences'},
   'cluster_buffers': over_verbs + {'args': '--file=cluster/buffers'},
+  'cluster_direct_reads': over_verbs + {'args': '--file=cluster/direct_reads', 'timeout': 600},
+  'cluster_direct_reads_short': over_verbs + {'suite': 'rxe_cross', 'args': ['--file=cluster/direct_reads',
+    '--gtest_filter=*neither_core*:*taken_the_memory']},
   'cluster_faults': over_verbs + {'args': '--file=cluster/faults'},
   'cluster_remote_get': over_verbs + {'args': '--file=cluster/remote_get'},
   'device_removal': {'is_parallel': false},

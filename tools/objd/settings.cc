@@ -384,6 +384,13 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        [&](const std::string& value) {
          return apply_choice(value, kTransports, cluster.transport);
        }},
+      {"direct_reads", "clients read straight from other nodes: all, tcp (not over RDMA) or off",
+       "all",
+       [&](const std::string& value) {
+         using enum DirectReadsMode;
+         return apply_choice(value, {{"all", kAll}, {"tcp", kTcp}, {"off", kOff}},
+                             cluster.direct_reads);
+       }},
       {"rdma_device",
        "ports for verbs: mlx5_0, mlx5_0:1, several with commas, all; empty: one, chosen by objd",
        "", [&](const std::string& value) { return apply_names(value, cluster.rdma_device); }},

@@ -335,6 +335,8 @@ struct obj_range {
 /* With OBJ_RANGE_NO_WAIT: a kept object whose last copy is gone is OBJ_ELOST, and not OBJ_ENOTFOUND. */
 #define OBJ_RANGE_TELL_LOSS 8u
 
+struct obj_ticket;
+
 struct obj_range_options {
 	uint32_t struct_bytes;
 	uint32_t flags;
@@ -345,15 +347,19 @@ struct obj_range_options {
 	/* If not NULL, one for each range: the version that its object must have, or 0 for any. A
 	 * range of another version is OBJ_EEXISTS. It is copied by the call. */
 	const uint64_t *if_versions;
+	/* If not NULL, one for each range: a ticket of its object, or all zeros. A blocking call then
+	 * needs no lookup to read straight from that node. Another ticket is OBJ_EINVAL. */
+	const struct obj_ticket *tickets;
 };
-#define OBJ_RANGE_OPTIONS_INIT { sizeof(struct obj_range_options), 0, NULL, NULL, NULL }
+#define OBJ_RANGE_OPTIONS_INIT { sizeof(struct obj_range_options), 0, NULL, NULL, NULL, NULL }
 
 /*
  * obj_read_ranges() -- copy byte ranges of objects into the caller's buffers, under one timeout.
  *
  * The objects may be on any node, in memory or in storage. Only the ranges travel, and no copy
  * stays on this node, so neither they nor their objects need to fit into its arena. Ids may repeat:
- * all ranges of one id that a call reads are from one put.
+ * all ranges of one id that a call reads are from one put. A thread that reads from a node again
+ * and again gets a connection of its own to it, and then reads without this node's objd.
  *
  *   timeout_ms  for the whole call, which also waits for objects that are not sealed yet; 0 reads
  *               only what is in this node's memory

@@ -40,7 +40,7 @@ bool needs_watching(const ObjectShape& put) {
 
 // A replace is no conflict.
 Holdings::Outcome outcome_of_hidden(const ObjectRecord& record, const CopyReport& report) {
-  return replaces(record.shape(), report.shape.version) ? Holdings::Outcome::kTaken
+  return replaces(record.shape(), report.shape.version) ? Holdings::Outcome::kHidden
                                                         : Holdings::Outcome::kConflict;
 }
 
@@ -77,9 +77,15 @@ Holdings::Outcome Holdings::apply_one(const Holder& holder, const CopyReport& re
   work_++;
   const std::optional<Holder> by = speaker(holder, report);
   if (!by) return Outcome::kTaken;
-  if (report.kind == ReportKind::kHeld) return hold(*by, report, hash);
-  remove(*by, report, hash);
-  return Outcome::kTaken;
+  if (report.kind != ReportKind::kHeld) {
+    remove(*by, report, hash);
+    return Outcome::kTaken;
+  }
+  const Outcome outcome = hold(*by, report, hash);
+  if (outcome != Outcome::kTaken) {
+    tell_hidden(report.id, report.shape, {tenures_.node(by->tenure), report.copy});
+  }
+  return outcome;
 }
 
 // Others may report what a node wrote to shared storage only when it is dead: it knows better. They
@@ -175,7 +181,7 @@ Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& re
   // Only an inventory says that an order got lost; other reports may have crossed it.
   if (entry.freeing()) {
     if (in_new_inventory) order_free(record, entry, report.shape, std::nullopt);
-    return Outcome::kTaken;
+    return Outcome::kHidden;
   }
   if (entry.promoting() && in_new_inventory) order_promotion(record, entry);
   if (!copies_.is_shown(record, own)) return outcome_of_hidden(record, report);
@@ -204,7 +210,7 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
   tenures_.count(entry);
   if (was_freed) {
     order_free(record, entry, report.shape, std::nullopt);
-    return Outcome::kTaken;
+    return Outcome::kHidden;
   }
   const bool is_first = position.more == 0;
   if (is_first ? plain_observer_ != nullptr : !copies_.is_shown(record, position)) {
@@ -545,6 +551,9 @@ void Holdings::choose_put(const ObjectId& id) {
   Located before{.shape = record.shape(), .copies = {}};
   copies_.for_each_shown(record,
                          [&](const CopyEntry& entry) { before.copies.push_back(location(entry)); });
+  for (const auto& spare : spares_.of(record)) {
+    tell_hidden(record.id, before.shape, location(spare.entry));
+  }
   list_all_spares(record);
   copies_.bring_forward(record, best);
   Copies::hold_back(record, missing_ != nullptr && missing_->holds_back(record.id, record.shape()));
@@ -562,6 +571,7 @@ void Holdings::tell_outranked(ObjectRecord& record, const Located& put) {
     const LocationChange change{
         .id = record.id, .kind = ChangeKind::kRemoved, .shape = put.shape, .location = copy};
     subscriptions_.for_each(record, [&](PeerId peer) { listener_.on_change(peer, change); });
+    tell_hidden(record.id, put.shape, copy);
     if (!put.shape.attributes) continue;
     for (ObjectObserver* const observer : observers_) {
       observer->on_copy_changed(change, ChangeCause::kOutranked);
@@ -619,6 +629,15 @@ void Holdings::tell_postponed(ObjectRecord& record) {
 }
 
 // ---- notifications ------------------------------------------------------------------------------
+
+// Clients read from holders without a lookup, so a holder must know what a lookup would not show.
+[[gnu::noinline]] void Holdings::tell_hidden(const ObjectId& id, const ObjectShape& shape,
+                                             const Location& copy) {
+  const NodeEntry* const holder = nodes_.find(copy.node.node);
+  if (copy.copy.state == CopyState::kShared || holder == nullptr || !holder->peer) return;
+  listener_.on_hidden(*holder->peer,
+                      {.id = id, .kind = ChangeKind::kHidden, .shape = shape, .location = copy});
+}
 
 void Holdings::tell_all(ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
                         const Location& location, ChangeCause cause) {

@@ -63,6 +63,7 @@ class Holdings {
 
   enum class Outcome : uint8_t {
     kTaken,
+    kHidden,    // kept, but shown to nobody: it is deleted or replaced
     kConflict,  // kept, but shown to nobody: another put of this id outranks it
     kRefused,   // cannot be true (beyond the arena, sizes that disagree), or no room
   };
@@ -275,6 +276,7 @@ class Holdings {
   Location location(const CopyEntry& entry) const {
     return {tenures_.node(entry.tenure), entry.copy()};
   }
+  void tell_hidden(const ObjectId& id, const ObjectShape& shape, const Location& copy);
   void tell_all(ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
                 const Location& location, ChangeCause cause = ChangeCause::kReport);
 

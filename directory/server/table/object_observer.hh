@@ -20,6 +20,8 @@ class DirectoryListener {
   virtual void on_change(PeerId subscriber, const LocationChange& change) = 0;
   virtual void on_free(PeerId holder, const FreeOrder& order) = 0;
   virtual void on_promote(PeerId holder, const PromoteOrder& order) = 0;
+  // For a report, this comes before its acknowledgement. `change` is of ChangeKind::kHidden.
+  virtual void on_hidden(PeerId /*holder*/, const LocationChange& /*change*/) {}
   // The peer's node is registered elsewhere, or its lease ran out: hang up, so that it learns.
   virtual void on_expelled(PeerId peer, const char* why) = 0;
 };

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -38,7 +39,23 @@ struct QueueAddress {
     return std::tie(m.gid, m.kind, m.lid, m.queue_number, m.packet_number, m.mtu_bytes,
                     m.reads_max);
   }
+  // Of one that a peer has sent. Queue and packet numbers have 24 bits.
+  bool is_possible() const {
+    return kind >= GidKind::kInfiniband && queue_number >> 24 == 0 && packet_number >> 24 == 0 &&
+           std::has_single_bit(mtu_bytes) && mtu_bytes >= 256 && mtu_bytes <= 4096 && reads_max > 0;
+  }
   friend bool operator==(const QueueAddress&, const QueueAddress&) = default;
+};
+
+// How one queue pair reaches its partner.
+struct PathSettings {
+  uint8_t port = 0;
+  uint8_t gid_index = 0;
+  uint16_t pkey_index = 0;
+  uint8_t service_level = 0;
+  uint8_t traffic_class = 0;
+  uint8_t timeout_exponent = 0;
+  uint8_t retries = 0;
 };
 
 // Further memory that READs of one adapter may write, until this is destroyed or the adapter
@@ -89,6 +106,7 @@ class ReadingQueue {
   virtual QueueReleased released() const = 0;
   // REQUIRES, as does all below: created() has told success.
   virtual QueueAddress address() const = 0;
+  virtual PathSettings path() const { return {}; }
   // Once. Begins it, and waits for nobody.
   virtual Result<void> connect(const QueueAddress& partner) = 0;
   // What came of connect(), told once; nothing while it is under way. Afterwards posts are carried
@@ -147,6 +165,8 @@ class Adapter {
   virtual const AdapterFacts& facts() const = 0;
   // Ours, as this adapter lets others read it.
   virtual const NodeMemory& memory() const = 0;
+  // Of SharedTable::marks(), which only clients read. Empty if there are none.
+  virtual MemoryLayout marks() const { return {}; }
   virtual Registrar registrar() const = 0;
 
   // `gid`: one of facts().gids. kLimit: the device has no more queues.

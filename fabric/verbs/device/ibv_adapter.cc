@@ -2,7 +2,6 @@
 #include "fabric/verbs/device/ibv_adapter.hh"
 
 #include <fcntl.h>
-#include <sys/random.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -20,18 +19,13 @@
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/device/device_info.hh"
 #include "fabric/verbs/device/locked_memory.hh"
+#include "fabric/verbs/device/queue_states.hh"
 #include "fabric/verbs/device/status.hh"
 
 namespace obj::verbs {
 namespace {
 
 constexpr Error kDeviceLost{ErrorCode::kDisconnected, ENODEV, "verbs: device"};
-
-uint32_t random_packet_number() {
-  uint32_t number = 0;
-  OBJ_CHECK(::getrandom(&number, sizeof number, 0) == sizeof number);
-  return number & 0xffffff;
-}
 
 Result<void> make_nonblocking(int fd) {
   const int flags = ::fcntl(fd, F_GETFL);
@@ -64,6 +58,7 @@ class IbvAdapter::Reading final : public ReadingQueue {
   std::optional<Result<void>> created() override { return take_outcome(outcome_); }
   QueueReleased released() const override { return pair_->is_released; }
   QueueAddress address() const override { return pair_->address; }
+  PathSettings path() const override { return pair_->path; }
   Result<void> connect(const QueueAddress& partner) override {
     outcome_ = adapter_.pairs_->connect_reading(pair_, partner);
     return {};
@@ -326,6 +321,12 @@ Result<void> IbvAdapter::register_all(const AdapterMemory& memory, uint64_t piec
   const std::span<std::byte> table(const_cast<std::byte*>(memory.table.data()),
                                    memory.table.size());
   OBJ_TRY(table_, Registration::create(*domain_, table, IBV_ACCESS_REMOTE_READ, piece_bytes_max));
+  if (!memory.marks.empty()) {
+    // Without write access the kernel may pin its page of zeros for those that are still unused.
+    OBJ_TRY(marks_,
+            Registration::create(*domain_, memory.marks,
+                                 IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_READ, piece_bytes_max));
+  }
   OBJ_TRY(scratch_,
           Registration::create(*domain_, memory.scratch, IBV_ACCESS_LOCAL_WRITE, piece_bytes_max));
   regions_ =
@@ -364,6 +365,7 @@ void IbvAdapter::close() {
   }
   completions_.reset();
   scratch_.reset();
+  marks_.reset();
   table_.reset();
   arena_.reset();
   domain_.reset();

@@ -47,6 +47,7 @@ struct AdapterMemory {
   std::span<const std::byte> table;  // others may read it
   std::span<std::byte> scratch;      // our reads write it
   std::string shortage{};            // the error to give if the kernel refuses to lock so much
+  std::span<std::byte> marks{};      // others may read it; it may be empty, or start anywhere
 };
 
 // Wakes the reactor by its completion channel, and hears of the device's own events.
@@ -64,6 +65,7 @@ class IbvAdapter final : public Adapter, FdHandler {
   // Adapter.
   const AdapterFacts& facts() const override { return facts_; }
   const NodeMemory& memory() const override { return memory_; }
+  MemoryLayout marks() const override { return marks_ ? marks_->layout() : MemoryLayout{}; }
   Registrar registrar() const override;
   Result<std::unique_ptr<ReadingQueue>> make_reading(const GidEntry& gid) override;
   Result<std::unique_ptr<ServingQueue>> make_serving(const GidEntry& gid,
@@ -118,6 +120,7 @@ class IbvAdapter final : public Adapter, FdHandler {
   DomainHandle domain_;
   std::optional<Registration> arena_;
   std::optional<Registration> table_;
+  std::optional<Registration> marks_;
   std::optional<Registration> scratch_;
   std::shared_ptr<LocalRegions> regions_;
   std::unique_ptr<CompletionQueues> completions_;

@@ -4,107 +4,24 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <utility>
 
-#include "fabric/verbs/device/status.hh"
-#include "fabric/verbs/device/adapter.hh"
+#include "fabric/verbs/device/queue_states.hh"
 
 namespace obj::verbs {
 namespace {
 
-constexpr uint8_t kHopsMax = 64;
-constexpr uint8_t kReceiverNotReadyTimer = 12;  // 0.64 ms; only SENDs would need it
-constexpr uint32_t kCommandsAtOnce = 4;         // the card's firmware serializes them anyway
-constexpr uint32_t kConnectsAtOnce = 512;       // these only wait
+constexpr uint32_t kCommandsAtOnce = 4;    // the card's firmware serializes them anyway
+constexpr uint32_t kConnectsAtOnce = 512;  // these only wait
 
 // A job may hold the last reference to its pair, and its thread then destroys the pair itself.
 thread_local bool is_in_pair_job = false;
 
-ibv_mtu mtu_code(uint32_t bytes) {
-  switch (bytes) {
-    case 256: return IBV_MTU_256;
-    case 512: return IBV_MTU_512;
-    case 1024: return IBV_MTU_1024;
-    case 2048: return IBV_MTU_2048;
-    default: return IBV_MTU_4096;
-  }
-}
-
-Result<void> modify(ibv_qp* handle, ibv_qp_attr& attributes, int mask, const char* where) {
-  if (const int error = ::ibv_modify_qp(handle, &attributes, IBV_QP_STATE | mask); error != 0) {
-    return std::unexpected(verbs_error(error, where));
-  }
-  return {};
-}
-
 Result<void> make_pair_handle(ibv_pd& domain, QueuePairs::Pair& pair, unsigned access) {
-  ibv_qp_init_attr init{};
-  init.send_cq = init.recv_cq = pair.completions->handle.get();
-  init.qp_type = IBV_QPT_RC;
-  init.cap = {.max_send_wr = std::max(pair.works_max, 1u),
-              .max_recv_wr = 1,
-              .max_send_sge = 1,
-              .max_recv_sge = 1,
-              .max_inline_data = 0};
-  pair.handle = ::ibv_create_qp(&domain, &init);
-  if (pair.handle == nullptr) {
-    const ErrorCode code = errno == ENOMEM ? ErrorCode::kLimit : ErrorCode::kSystem;
-    const char* const where = errno == ENOMEM ? "ibv_create_qp: the device has no more queue "
-                                                "pairs, or locked memory (ulimit -l) is used up"
-                                              : "ibv_create_qp";
-    return std::unexpected(Error{code, errno, where});
-  }
-  pair.address.queue_number = pair.handle->qp_num;
-  ibv_qp_attr attributes{};
-  attributes.qp_state = IBV_QPS_INIT;
-  attributes.pkey_index = pair.path.pkey_index;
-  attributes.port_num = pair.path.port;
-  attributes.qp_access_flags = access;
-  return modify(pair.handle, attributes, IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS,
-                "ibv_modify_qp(INIT)");
-}
-
-Result<void> ready_to_receive(const QueuePairs::Pair& pair, const QueueAddress& partner,
-                              const PairTerms& terms) {
-  ibv_qp_attr attributes{};
-  attributes.qp_state = IBV_QPS_RTR;
-  attributes.path_mtu = mtu_code(terms.mtu_bytes);
-  attributes.dest_qp_num = partner.queue_number;
-  attributes.rq_psn = partner.packet_number;
-  attributes.max_dest_rd_atomic = terms.reads_max;
-  attributes.min_rnr_timer = kReceiverNotReadyTimer;
-  ibv_ah_attr& path = attributes.ah_attr;
-  path.port_num = pair.path.port;
-  path.dlid = partner.lid;
-  path.sl = pair.path.service_level;
-  // A global route header also on InfiniBand: some fabrics require it (IBV_QPF_GRH_REQUIRED), and
-  // it is one hundredth of a packet.
-  path.is_global = 1;
-  std::memcpy(path.grh.dgid.raw, partner.gid.data(), partner.gid.size());
-  path.grh.sgid_index = pair.path.gid_index;
-  path.grh.hop_limit = kHopsMax;
-  path.grh.traffic_class = pair.path.traffic_class;
-  return modify(pair.handle, attributes,
-                IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN |
-                    IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER,
-                "ibv_modify_qp(RTR)");
-}
-
-Result<void> ready_to_send(const QueuePairs::Pair& pair, uint8_t reads_max) {
-  ibv_qp_attr attributes{};
-  attributes.qp_state = IBV_QPS_RTS;
-  attributes.timeout = pair.path.timeout_exponent;
-  attributes.retry_cnt = pair.path.retries;
-  attributes.rnr_retry = pair.path.retries;
-  attributes.sq_psn = pair.address.packet_number;
-  attributes.max_rd_atomic = reads_max;
-  return modify(pair.handle, attributes,
-                IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY | IBV_QP_SQ_PSN |
-                    IBV_QP_MAX_QP_RD_ATOMIC,
-                "ibv_modify_qp(RTS)");
+  const Result<void> made = make_queue_pair(domain, *pair.completions->handle, pair.works_max,
+                                            access, pair.path, pair.handle);
+  if (made) pair.address.queue_number = pair.handle->qp_num;
+  return made;
 }
 
 }  // namespace
@@ -137,10 +54,7 @@ QueuePairs::Outcome QueuePairs::make_reading(const std::shared_ptr<Pair>& pair) 
 QueuePairs::Outcome QueuePairs::connect_reading(const std::shared_ptr<Pair>& pair,
                                                 const QueueAddress& partner) {
   return start(pair, nullptr, [partner](Pair& own) {
-    const PairTerms terms = agree(own.address, partner);
-    // Nobody reads from this end, but devices want room for one READ.
-    const auto receiving = ready_to_receive(own, partner, {terms.mtu_bytes, 1});
-    return receiving ? ready_to_send(own, terms.reads_max) : receiving;
+    return connect_for_reading(*own.handle, own.path, own.address, partner);
   });
 }
 
@@ -151,7 +65,9 @@ QueuePairs::Outcome QueuePairs::make_serving(const std::shared_ptr<Pair>& pair,
   pair->address.reads_max = terms.reads_max;
   return start(
       pair, [this](Pair& own) { return make_pair_handle(domain_, own, IBV_ACCESS_REMOTE_READ); },
-      [partner, terms](Pair& own) { return ready_to_receive(own, partner, terms); });
+      [partner, terms](Pair& own) {
+        return ready_to_receive(*own.handle, own.path, partner, terms);
+      });
 }
 
 QueuePairs::Outcome QueuePairs::start(const std::shared_ptr<Pair>& pair, const Step& make,
@@ -183,14 +99,8 @@ void QueuePairs::run(const std::weak_ptr<Pair>& pair, const Step& make, const St
 }
 
 void QueuePairs::destroy(const Pair& pair) {
-  int error = 0;
-  if (pair.handle != nullptr) {
-    // The error state stops the card's work on the pair, whatever becomes of the destruction.
-    ibv_qp_attr attributes{};
-    attributes.qp_state = IBV_QPS_ERR;
-    if (pair.works_max > 0) ::ibv_modify_qp(pair.handle, &attributes, IBV_QP_STATE);
-    error = ::ibv_destroy_qp(pair.handle);
-  }
+  const int error =
+      pair.handle != nullptr ? destroy_queue_pair(*pair.handle, pair.works_max > 0) : 0;
   if (error == 0) {
     // Release; pair with the acquires in CompletionQueues::poll() and Reader::end_released().
     pair.completions->retired.fetch_add(pair.works_max, std::memory_order_release);

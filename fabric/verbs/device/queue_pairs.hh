@@ -21,17 +21,6 @@
 
 namespace obj::verbs {
 
-// How one queue pair reaches its partner.
-struct PathSettings {
-  uint8_t port = 0;
-  uint8_t gid_index = 0;
-  uint16_t pkey_index = 0;
-  uint8_t service_level = 0;
-  uint8_t traffic_class = 0;
-  uint8_t timeout_exponent = 0;
-  uint8_t retries = 0;
-};
-
 // A card takes 0.5 to 20 ms to make or destroy a queue pair. To connect one over RoCE, the kernel
 // waits up to a second for the partner's neighbour entry. In the reactor, either would delay the
 // heartbeats until other nodes take this one for dead.

@@ -11,7 +11,6 @@ name_server = files('name_server.cc')
 gtest_programs += {
   'folder': 'fabric/ucx',
   'tests': [
-    'bulk_streams',
     'handshake',
     'hostile_reads',
     'liveness',
@@ -32,7 +31,6 @@ gtest_programs += {
   'dependencies': ucx_dep,
   'options': {'suite': 'unit'},
   'options_of': {
-    'bulk_streams': {'suite': ['loopback', 'threads']},
     'hostile_reads': with_ucx_peer,
     'many_peers': with_ucx_peer,
     'name_lookup': with_threads,
@@ -40,6 +38,6 @@ gtest_programs += {
     'silent_diallers': with_ucx_peer,
     'ucx_fabric': with_ucx_peer,
     'ucx_log': {'suite': 'loopback'},
-    'ucx_reads': with_ucx_peer + {'suite': ['loopback', 'threads']},
+    'ucx_reads': with_ucx_peer,
   },
 }

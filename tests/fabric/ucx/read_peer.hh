@@ -12,7 +12,6 @@
 #include <map>
 #include <vector>
 
-#include "base/loop/worker_pool.hh"
 #include "fabric/ucx/ucx_reads.hh"
 #include "tests/fabric/ucx/test_node.hh"
 
@@ -90,10 +89,9 @@ class TestCompletions : public ReadCompletions {
 
 struct ReadPeer {
   explicit ReadPeer(SourceNode self, size_t arena_bytes = 1 << 20, UcxFabricOptions options = {},
-                    UcxReadsOptions reads_options = {}, uint32_t workers_count = 0)
-      : node(self), source(arena_bytes), workers(WorkerPool::create(workers_count).value()) {
+                    UcxReadsOptions reads_options = {})
+      : node(self), source(arena_bytes) {
     options.self = self;
-    reads_options.workers = workers.get();
     options.listen = "127.0.0.1:0";
     auto created = UcxFabric::create(options);
     if (!created) ADD_FAILURE() << created.error().where;
@@ -124,9 +122,7 @@ struct ReadPeer {
         {cookie, {.node = owner, .id = {}, .slot = slot, .generation = generation}});
   }
   void turn() {
-    workers->progress(64);
     fabric->progress(64);
-    if (reads->streams() != nullptr) reads->streams()->on_ready();
     reads->progress(64);
     const uint64_t now_ns = monotonic_ns();
     fabric->step(now_ns);
@@ -137,7 +133,6 @@ struct ReadPeer {
   TestSource source;
   TestCompletions completions;
   TimerQueue timers;
-  std::unique_ptr<WorkerPool> workers;
   std::unique_ptr<UcxReads> reads;
   std::unique_ptr<UcxFabric> fabric;  // destroyed first: the memory above is ours again then
 };

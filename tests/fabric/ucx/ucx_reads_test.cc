@@ -17,16 +17,9 @@ namespace {
 constexpr SourceNode kOwner{1, 10};
 constexpr SourceNode kReader{2, 20};
 
-// What carries the large ones.
-enum class Carrier : uint8_t { kUcx, kStreamOfTheCore, kStreamsOfWorkers };
-class Carriers : public testing::TestWithParam<Carrier> {};
-
-TEST_P(Carriers, bring_exactly_the_bytes_asked_for) {
+TEST(UcxReads, bring_exactly_the_bytes_asked_for) {
   std::mt19937_64 random(test_seed());
-  const UcxReadsOptions options{.has_streams = GetParam() != Carrier::kUcx};
-  const uint32_t workers = GetParam() == Carrier::kStreamsOfWorkers ? 3 : 0;
-  ReadPeer owner(kOwner, 8 << 20, {}, options, workers);
-  ReadPeer reader(kReader, 1 << 20, {}, options, workers);
+  ReadPeer owner(kOwner, 8 << 20), reader(kReader);
   reader.connect(owner);
   struct Read {
     uint64_t from;
@@ -57,82 +50,18 @@ TEST_P(Carriers, bring_exactly_the_bytes_asked_for) {
     ASSERT_EQ(std::memcmp(got.data() + 64, owner.source.arena.data() + from, size), 0) << i;
   }
   ASSERT_TRUE(run_until({&owner, &reader}, [&] { return owner.source.holds() == 0; }));
-  EXPECT_EQ(owner.reads->streams() != nullptr, options.has_streams);
-  EXPECT_EQ(reader.reads->payload().worker_bytes > 0, workers > 0);
-  if (options.has_streams) {
-    EXPECT_GT(owner.reads->streams()->reads_sent(), 100u);
-  }
-}
-
-INSTANTIATE_TEST_SUITE_P(UcxReads, Carriers,
-                         testing::Values(Carrier::kUcx, Carrier::kStreamOfTheCore,
-                                         Carrier::kStreamsOfWorkers));
-
-// Each destination is overwritten as soon as its read has completed, and must stay so.
-TEST(UcxReads, no_worker_writes_after_a_completion_when_the_connection_breaks) {
-  constexpr size_t kReadBytes = 4 << 20;
-  constexpr uint64_t kReads = 16;
-  ReadPeer owner(kOwner, kReadBytes, {}, {}, 2);
-  std::vector<std::byte> destination(kReads * kReadBytes);
-  const auto part = [&](uint64_t i) {
-    return std::span(destination).subspan(i * kReadBytes, kReadBytes);
-  };
-  UcxReadsOptions at_once;
-  at_once.asker.hurry_ms = 0;
-  ReadPeer reader(kReader, 4096, {}, at_once, 2);
-  reader.connect(owner);
-  ASSERT_TRUE(
-      run_until({&owner, &reader}, [&] { return reader.reads->streams()->is_welcomed(1); }));
-  for (uint64_t i = 0; i < kReads; i++) reader.read(kOwner, i, 0, part(i));
-  ASSERT_TRUE(
-      run_until({&owner, &reader}, [&] { return reader.reads->payload().worker_bytes > 0; }));
-  reader.transport().hurry(kReads - 1);
-  std::set<uint64_t> reused;
-  ASSERT_TRUE(run_until({&owner, &reader}, [&] {
-    for (const auto& [i, result] : reader.completions.reads) {
-      if (reused.insert(i).second) std::memset(part(i).data(), 0, kReadBytes);
-    }
-    return reused.size() == kReads;
-  }));
-  EXPECT_FALSE(reader.completions.reads.at(kReads - 1).has_value());
-  ASSERT_TRUE(run_until({&owner, &reader}, [&] { return owner.source.holds() == 0; }));
-  reader.reads.reset();  // waits for its jobs
-  EXPECT_EQ(std::memcmp(destination.data(), destination.data() + 1, destination.size() - 1), 0);
-}
-
-TEST(UcxReads, a_read_takes_the_stream_unless_it_would_stand_behind_much_larger_ones) {
-  ReadPeer owner(kOwner, 8 << 20), reader(kReader);
-  reader.connect(owner);
-  std::vector<std::byte> small(10'000), large(4 << 20);
-  ReadCookie last = 0;
-  // How many of them, asked for at once, came over the stream.
-  const auto streamed = [&](std::initializer_list<std::span<std::byte>> destinations) {
-    const uint64_t before = owner.reads->streams()->reads_sent();
-    for (const auto destination : destinations) reader.read(kOwner, ++last, 0, destination);
-    EXPECT_TRUE(run_until({&owner, &reader}, [&] { return reader.completions.done == last; }));
-    return owner.reads->streams()->reads_sent() - before;
-  };
-  ASSERT_TRUE(run_until({&owner, &reader}, [&] { return streamed({large}) == 1; }));
-  EXPECT_EQ(streamed({small, small}), 2u);
-  EXPECT_EQ(streamed({large, small}), 1u);
-  EXPECT_EQ(streamed({small, large}), 2u);
 }
 
 TEST(UcxReads, what_is_flushed_reaches_the_owner_without_a_turn_of_the_reader) {
   ReadPeer owner(kOwner), reader(kReader);
   reader.connect(owner);
   std::vector<std::byte> destination(10'000);
-  ReadCookie last = 0;
-  const auto streamed = [&] { return owner.reads->streams()->reads_sent(); };
-  ASSERT_TRUE(run_until({&owner, &reader}, [&] {
-    if (reader.completions.done < last) return false;
-    if (streamed() == 0) reader.read(kOwner, ++last, 0, destination);
-    return streamed() == 1;
-  }));
-  reader.read(kOwner, ++last, 0, destination);
+  reader.check(kOwner, 1, 0);
+  ASSERT_TRUE(run_until({&owner, &reader}, [&] { return reader.completions.done == 1; }));
+  reader.read(kOwner, 2, 0, destination);
   reader.reads->flush();
-  EXPECT_TRUE(run_until({&owner}, [&] { return streamed() == 2; }));
-  EXPECT_TRUE(run_until({&owner, &reader}, [&] { return reader.completions.done == last; }));
+  EXPECT_TRUE(run_until({&owner}, [&] { return owner.reads->payload().core_bytes > 0; }));
+  EXPECT_TRUE(run_until({&owner, &reader}, [&] { return reader.completions.done == 2; }));
 }
 
 TEST(UcxReads, looks_at_a_slot) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/tcp/page_pipe.hh -- sends memory to a socket without a copy: vmsplice(2), then splice(2).
+// fabric/direct/page_pipe.hh -- sends memory to a socket without a copy: vmsplice(2), then
+// splice(2).
 #pragma once
 
 #include <sys/types.h>
@@ -9,7 +10,7 @@
 
 #include "base/os/unique_fd.hh"
 
-namespace obj::ucx {
+namespace obj::direct {
 
 // The kernel reads the memory at any time until the peer has received it. Where it gives no pipe or
 // refuses the calls, the bytes are copied.
@@ -32,4 +33,4 @@ class PagePipe {
   size_t filled_bytes_ = 0;  // the first of that rest are in the pipe
 };
 
-}  // namespace obj::ucx
+}  // namespace obj::direct

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/tcp/bulk.hh -- large spans between the arenas of two peers, beside their messages.
+// fabric/ucx/bulk.hh -- large spans between the arenas of two peers, beside their messages.
 #pragma once
 
 #include <cstddef>

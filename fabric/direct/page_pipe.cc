@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/tcp/page_pipe.hh"
+#include "fabric/direct/page_pipe.hh"
 
 #include <fcntl.h>
 #include <sys/socket.h>
@@ -8,7 +8,7 @@
 
 #include <cerrno>
 
-namespace obj::ucx {
+namespace obj::direct {
 
 PagePipe::PagePipe() {
   constexpr int kPipeBytes = 256 << 10;
@@ -42,4 +42,4 @@ ssize_t PagePipe::splice(int socket, std::span<const std::byte> data) {
   return sent;
 }
 
-}  // namespace obj::ucx
+}  // namespace obj::direct

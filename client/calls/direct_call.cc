@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/calls/direct_call.hh"
+
+#include <algorithm>
+#include <bit>
+#include <memory>
+#include <utility>
+
+#include "base/clock.hh"
+#include "client/api/ticket.hh"
+#include "client/calls/async_calls.hh"
+#include "client/calls/get_calls.hh"
+#include "client/calls/lookup_calls.hh"
+#include "client/calls/range_batch.hh"
+
+namespace obj::client {
+namespace {
+
+using direct::Read;
+
+// A lookup waits for a silent node, and then so would the ids that have a holder.
+constexpr uint64_t kLookupNsMax = 20'000'000;
+
+Read read_of(const obj_range& range, bool is_by_ticket, const BufferUse* use) {
+  return {.ask = {.id = id_of(range.id),
+                  .offset = range.offset,
+                  .size_bytes = range.size_bytes,
+                  .flags = is_by_ticket ? direct::kByTicket : 0},
+          .destination = static_cast<std::byte*>(range.buffer),
+          .buffer = use != nullptr ? use->memory : std::span<std::byte>()};
+}
+
+// The sum stops below an overflow, since a range that is clipped may have any size.
+uint64_t plus(uint64_t sum, uint64_t size_bytes) {
+  return sum + std::min(size_bytes, UINT64_MAX - sum);
+}
+
+}  // namespace
+
+DirectCall::DirectCall(Client& client, std::span<obj_range> ranges,
+                       const obj_range_options& options, uint64_t now_ns, uint64_t deadline_ns)
+    : client_(client),
+      direct_(client.direct()),
+      ranges_(ranges),
+      options_(options),
+      now_ns_(now_ns),
+      deadline_ns_(deadline_ns),
+      limits_(now_ns, deadline_ns, options.is_cancelled, options.context) {}
+
+void DirectCall::read_only_range() {
+  obj_range* const range = ranges_.data();
+  const std::optional<BufferUse> use = client_.buffers().use(range->buffer, range->size_bytes);
+  if (use && range->size_bytes > kRegisteredBytesMax) return;
+  Group group{{&range, 1}};
+  find_holders({&group, 1});
+  if (group.node == 0) return;
+  Read read = read_of(*range, group.is_by_ticket, use ? &*use : nullptr);
+  DirectConnections::Loan loan = start(group.node, {&read, 1});
+  if (loan) finish(loan, {&group, 1}, {&read, 1});
+}
+
+void DirectCall::read(std::span<obj_range* const> misses, std::span<const BufferUse> uses) {
+  const auto use_of = [&](const obj_range* range) {
+    return uses.empty() || uses[index_of(range)].number == 0 ? nullptr : &uses[index_of(range)];
+  };
+  std::vector<Group> groups;
+  uint64_t registered_bytes = 0;
+  for (size_t begin = 0, end = 0; begin < misses.size(); begin = end) {
+    for (; end < misses.size() && has_same_id(*misses[begin], *misses[end]); end++) {
+      if (use_of(misses[end]) != nullptr) registered_bytes += misses[end]->size_bytes;
+    }
+    groups.push_back({misses.subspan(begin, end - begin)});
+  }
+  if (registered_bytes > kRegisteredBytesMax) return;
+  find_holders(groups);
+  // A holder counts the uses in the order of the asks, and later entries must leave it first.
+  std::ranges::reverse(groups);
+  std::ranges::stable_sort(groups, {}, &Group::node);
+
+  struct Part {
+    DirectConnections::Loan loan;
+    std::span<const Group> groups;
+    std::span<const Read> reads;
+  };
+  std::vector<Read> reads;
+  reads.reserve(misses.size());
+  std::vector<Part> parts;
+  for (auto begin = groups.begin(), end = begin; begin != groups.end(); begin = end) {
+    end = std::ranges::upper_bound(groups, begin->node, {}, &Group::node);
+    if (begin->node == 0) continue;
+    const size_t first = reads.size();
+    for (const Group& group : std::span(begin, end)) {
+      for (const obj_range* const range : group.ranges) {
+        reads.push_back(read_of(*range, group.is_by_ticket, use_of(range)));
+      }
+    }
+    const std::span<Read> its = std::span(reads).subspan(first);
+    DirectConnections::Loan loan = start(begin->node, its);
+    if (loan) parts.push_back({std::move(loan), {begin, end}, its});
+  }
+  for (Part& part : parts) {
+    limits_.restart(monotonic_ns());
+    finish(part.loan, part.groups, part.reads);
+  }
+}
+
+// ---- finding the holders ------------------------------------------------------------------------
+
+void DirectCall::find_holders(std::span<Group> groups) {
+  const bool may_guess = direct_.connections.mode() == DirectMode::kOn;
+  size_t unknown = 0;
+  uint64_t unknown_bytes = 0;
+  direct_.with_hints([&](const HolderHints& hints) {
+    for (Group& group : groups) {
+      const obj_range& first = *group.ranges.front();
+      if (options_.tickets != nullptr) {
+        const auto bytes = std::bit_cast<Ticket::Bytes>(options_.tickets[index_of(&first)]);
+        const std::optional<Ticket> ticket = Ticket::decode(bytes);
+        group.node = may_guess && ticket && ticket->node != client_.node() ? ticket->node : 0;
+        group.is_by_ticket = group.node != 0;
+      }
+      if (group.node == 0 && may_guess) group.node = hints.holder_of(id_of(first.id));
+      if (group.node != 0) continue;
+      unknown++;
+      for (const obj_range* const range : group.ranges) {
+        unknown_bytes = plus(unknown_bytes, range->size_bytes);
+      }
+    }
+  });
+  if (unknown >= kLookupIdsMin || unknown_bytes >= kLookupBytesMin) look_up(groups);
+}
+
+[[gnu::noinline]] void DirectCall::look_up(std::span<Group> groups) {
+  std::vector<obj_id> ids;
+  for (const Group& group : groups) {
+    if (group.node == 0) ids.push_back(group.ranges.front()->id);
+  }
+  std::vector<obj_presence> found(ids.size());
+  std::vector<uint32_t> holders(ids.size());
+  const auto timeout_ms = static_cast<int32_t>(
+      std::min(kLookupNsMax, (deadline_ns_ - std::min(now_ns_, deadline_ns_)) / 2) / 1'000'000);
+  // The ids that it could not find are left to objd.
+  static_cast<void>(
+      run_batch(client_, std::make_unique<LookupBatch>(client_, ids, timeout_ms, found,
+                                                       std::span<uint64_t>(), holders)));
+  auto holder = holders.begin();
+  for (Group& group : groups) {
+    if (group.node == 0) group.node = *holder++;
+  }
+  limits_.restart(monotonic_ns());
+}
+
+// ---- reading ------------------------------------------------------------------------------------
+
+DirectConnections::Loan DirectCall::start(uint32_t node, std::span<Read> reads) {
+  DirectConnections::Loan loan = direct_.connections.borrow(node, now_ns_);
+  if (!loan) return {};
+  uint64_t size_bytes = 0;
+  for (const Read& read : reads) size_bytes = plus(size_bytes, read.ask.size_bytes);
+  if (size_bytes > loan.grant().call_bytes_max) {
+    loan.keep();
+    return {};
+  }
+  if (!loan.channel().start(reads)) return {};
+  return loan;
+}
+
+void DirectCall::finish(DirectConnections::Loan& loan, std::span<const Group> groups,
+                        std::span<const Read> reads) {
+  if (!loan.channel().finish(limits_)) return;
+  session::DirectCounts& counts =
+      loan.grant().is_for_verbs != 0 ? direct_.segment.direct_verbs : direct_.segment.direct_tcp;
+  loan.keep();
+  uint64_t count = 0;
+  uint64_t size_bytes = 0;
+  direct_.with_hints([&](HolderHints& hints) {
+    for (const Group& group : groups) {
+      const std::span<const Read> its = reads.first(group.ranges.size());
+      reads = reads.subspan(its.size());
+      const Read& first = its.front();
+      first.head.is_hit() ? hints.on_hit(group.node) : hints.on_miss(first.ask.id);
+      if (!is_whole(group, its) || !hints.accepts(first.ask.id, first.head.version)) continue;
+      for (obj_range* const range : group.ranges) {
+        range->status = OBJ_OK;
+        range->object_bytes = first.head.data_bytes;
+      }
+      count += its.size();
+      for (const Read& read : its) size_bytes += read.head.size_bytes;
+    }
+  });
+  client_.reader().touches().count_ranges(session::RangePlace::kElsewhere,
+                                          static_cast<uint32_t>(count));
+  counts.reads.fetch_add(count, std::memory_order_relaxed);
+  counts.bytes.fetch_add(size_bytes, std::memory_order_relaxed);
+}
+
+// All ranges of the id have what they asked for, from one copy.
+bool DirectCall::is_whole(const Group& group, std::span<const Read> reads) const {
+  const direct::Head& first = reads.front().head;
+  if (!first.is_hit()) return false;
+  for (size_t i = 0; i < reads.size(); i++) {
+    const obj_range* const range = group.ranges[i];
+    const std::optional<Window> window = window_of(*range, first.data_bytes, options_.flags);
+    const uint64_t version =
+        options_.if_versions != nullptr ? options_.if_versions[index_of(range)] : 0;
+    const direct::Head& head = reads[i].head;
+    if (!head.has_copy_of(first) || !window || window->size_bytes != head.size_bytes ||
+        (version != 0 && version != head.version)) {
+      return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace obj::client

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/calls/direct_call.hh -- the part of one obj_read_ranges() that reads straight from the
+// holders. See docs/internals/direct.md.
+#pragma once
+
+#include <obj/obj.h>
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "client/api/client.hh"
+#include "fabric/direct/channel.hh"
+
+namespace obj::client {
+
+// A direct read can only succeed. The ranges of an id get OBJ_OK together, from one copy, or else
+// keep their status and are left to objd. Their buffers may have been written by then.
+class DirectCall {
+ public:
+  // `ranges`: all of the call. REQUIRES: the options' tickets are valid.
+  DirectCall(Client& client, std::span<obj_range> ranges, const obj_range_options& options,
+             uint64_t now_ns, uint64_t deadline_ns);
+
+  // For a call with one range, whose object is not in the table. It allocates nothing.
+  void read_only_range();
+  // `misses` are grouped by id. `uses`: as RangeMisses::uses.
+  void read(std::span<obj_range* const> misses, std::span<const BufferUse> uses);
+  [[nodiscard]] bool was_cancelled() const { return limits_.was_cancelled(); }
+
+ private:
+  // Calls above this size into registered buffers stay with objd, which has several connections
+  // and rails.
+  static constexpr uint64_t kRegisteredBytesMax = 16 << 20;
+  // For less, the round trips of a lookup and a direct read take as long as objd does.
+  static constexpr uint64_t kLookupBytesMin = 1 << 20;
+  static constexpr size_t kLookupIdsMin = 8;
+
+  // The ranges of one id.
+  struct Group {
+    std::span<obj_range* const> ranges;
+    uint32_t node = 0;
+    bool is_by_ticket = false;
+  };
+
+  [[nodiscard]] size_t index_of(const obj_range* range) const {
+    return static_cast<size_t>(range - ranges_.data());
+  }
+  void find_holders(std::span<Group> groups);
+  void look_up(std::span<Group> groups);
+  DirectConnections::Loan start(uint32_t node, std::span<direct::Read> reads);
+  void finish(DirectConnections::Loan& loan, std::span<const Group> groups,
+              std::span<const direct::Read> reads);
+  [[nodiscard]] bool is_whole(const Group& group, std::span<const direct::Read> reads) const;
+
+  Client& client_;
+  DirectReads& direct_;
+  const std::span<obj_range> ranges_;
+  const obj_range_options& options_;
+  const uint64_t now_ns_;
+  const uint64_t deadline_ns_;
+  direct::ReadLimits limits_;
+};
+
+}  // namespace obj::client

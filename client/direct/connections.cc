@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/direct/connections.hh"
+
+#include <dlfcn.h>
+
+#include <algorithm>
+#include <string>
+
+#include "base/clock.hh"
+#include "base/os/packet.hh"
+#include "client/direct/tcp_channel.hh"
+
+namespace obj::client {
+namespace {
+
+// objd has answered a moment ago. If it is busy now, a later call asks again.
+constexpr uint64_t kAskNs = 20'000'000;
+// A grant or an answer of the holder that has not come by then never will.
+constexpr uint64_t kSetUpNs = 10'000'000'000;
+// A process without the plug-in, the device or locked memory seldom gains them.
+constexpr uint64_t kWithoutCardsNs = 60'000'000'000;
+
+// The process's fork epoch, and its connections in the low byte. A child thus starts from none.
+constinit std::atomic<uint64_t> process_connections{0};
+
+// The plug-in lies beside libobj, or else where the loader searches. It is never unloaded.
+direct::Cards* load_cards() {
+  constexpr const char* kPlugin = "libobj-verbs.so";
+  Dl_info self{};
+  if (::dladdr(&process_connections, &self) == 0 || self.dli_fname == nullptr) return nullptr;
+  std::string folder = self.dli_fname;
+  folder.resize(folder.rfind('/') + 1);
+  void* plugin = ::dlopen((folder + kPlugin).c_str(), RTLD_NOW | RTLD_LOCAL);
+  if (plugin == nullptr) plugin = ::dlopen(kPlugin, RTLD_NOW | RTLD_LOCAL);
+  void* const symbol = plugin != nullptr ? ::dlsym(plugin, direct::kOpenCardsSymbol) : nullptr;
+  return symbol != nullptr ? reinterpret_cast<direct::OpenCards*>(symbol)(OBJ_VERSION) : nullptr;
+}
+
+}  // namespace
+
+DirectConnections::Loan DirectConnections::borrow(uint32_t node, uint64_t now_ns) {
+  for (Connection& connection : connections_) {
+    if (connection.node.load(std::memory_order_relaxed) != node || !take(connection)) continue;
+    if (connection.node.load(std::memory_order_relaxed) != node) {
+      Loan(*this, connection).keep();
+      continue;
+    }
+    if (!connection.is_ready && !set_up(connection, now_ns)) continue;
+    // Acquire; pairs with DirectRules::revoke(), which precedes every delete that skips the holder.
+    const ControlHeader& header = table_.header();
+    if (header.holder_epochs[node % kHolderEpochs].load(std::memory_order_acquire) !=
+            connection.grant.epoch ||
+        header.incarnation != connection.grant.incarnation) {
+      close(connection, 0);
+      continue;
+    }
+    connection.used_ns.store(now_ns, std::memory_order_relaxed);
+    return {*this, connection};
+  }
+  return {};
+}
+
+bool DirectConnections::set_up(Connection& connection, uint64_t now_ns) {
+  using enum direct::Channel::State;
+  if (connection.channel == nullptr && !take_grant(connection)) return false;
+  const auto state = connection.channel != nullptr ? connection.channel->connect() : kConnecting;
+  connection.is_ready = state == kReady;
+  if (connection.is_ready) return true;
+  if (state == kFailed || now_ns > connection.used_ns.load(std::memory_order_relaxed) + kSetUpNs) {
+    close(connection, state == kFailed ? kPauseNs : 0);
+  } else {
+    Loan(*this, connection).keep();
+  }
+  return false;
+}
+
+// True also if the grant has not come yet.
+bool DirectConnections::take_grant(Connection& connection) {
+  auto packet =
+      receive_packet(connection.request.get(), &connection.grant, sizeof connection.grant, 0);
+  if (!packet && packet.error().code == ErrorCode::kTimeout) return true;
+  connection.request = UniqueFd(-1);
+  if (!packet || packet->size_bytes < sizeof connection.grant || packet->fds.size() != 1) {
+    close(connection, kPauseNs);
+    return false;
+  }
+  UniqueFd& socket = packet->fds.front();
+  if (connection.grant.is_for_verbs == 0) {
+    connection.channel = std::make_unique<TcpChannel>(std::move(socket), spin_ns_);
+  } else if (direct::Cards* const found = cards()) {
+    connection.channel = found->open(std::move(socket), connection.grant.path, spin_ns_);
+  }
+  if (connection.channel != nullptr) return true;
+  close(connection, kWithoutCardsNs);
+  return false;
+}
+
+direct::Cards* DirectConnections::cards() {
+  const std::lock_guard lock(mutex_);
+  if (!std::exchange(has_looked_for_cards_, true)) cards_.reset(load_cards());
+  return cards_.get();
+}
+
+void DirectConnections::forget_buffer(const void* buffer) {
+  const std::lock_guard lock(mutex_);
+  if (cards_ != nullptr) cards_->forget(buffer);
+}
+
+void DirectConnections::on_read_by_daemon(uint32_t node, bool is_heavy, uint64_t now_ns) {
+  Demand& demand = demand_of(node);
+  const uint64_t read_ns = demand.read_ns.exchange(now_ns, std::memory_order_relaxed);
+  if (!is_heavy && (read_ns == 0 || now_ns > read_ns + kPauseNs)) return;
+  if (now_ns < demand.paused_until_ns.load(std::memory_order_relaxed)) return;
+  // A further connection serves only a thread that finds the others taken.
+  const bool has_one = std::ranges::any_of(connections_, [node](const Connection& each) {
+    return each.node.load(std::memory_order_relaxed) == node &&
+           !each.is_taken.load(std::memory_order_relaxed);
+  });
+  Connection* const connection = has_one ? nullptr : find_place(now_ns);
+  if (connection == nullptr) return;
+  count_.fetch_add(1, std::memory_order_relaxed);
+  connection->node.store(node, std::memory_order_relaxed);
+  connection->used_ns.store(now_ns, std::memory_order_relaxed);
+  Loan loan(*this, *connection);
+  auto request =
+      daemon_.subscribe(session::query_with(session::StatusTopic::kDirectConnection, node), kAskNs);
+  if (!request) return;
+  connection->request = std::move(*request);
+  loan.keep();
+}
+
+// Returns a free place, taken and counted for the process.
+DirectConnections::Connection* DirectConnections::find_place(uint64_t now_ns) {
+  if (!change_process_count(1)) {
+    Connection& oldest = *std::ranges::min_element(connections_, {}, [](const Connection& each) {
+      const bool is_free = each.node.load(std::memory_order_relaxed) == 0;
+      return is_free ? kForeverNs : each.used_ns.load(std::memory_order_relaxed);
+    });
+    if (now_ns < oldest.used_ns.load(std::memory_order_relaxed) + kPauseNs || !take(oldest)) {
+      return nullptr;
+    }
+    close(oldest, 0);
+    if (!change_process_count(1)) return nullptr;
+  }
+  for (Connection& connection : connections_) {
+    if (connection.node.load(std::memory_order_relaxed) != 0 || !take(connection)) continue;
+    if (connection.node.load(std::memory_order_relaxed) == 0) return &connection;
+    Loan(*this, connection).keep();
+  }
+  change_process_count(-1);
+  return nullptr;
+}
+
+// False: the process has all that it may have.
+bool DirectConnections::change_process_count(int change) const {
+  uint64_t word = process_connections.load();
+  uint64_t count = 0;
+  do {
+    count = (word >> 8 == epoch_ ? word & 0xff : 0) + static_cast<uint64_t>(change);
+    if (count > kCountMax) return false;
+  } while (!process_connections.compare_exchange_weak(word, epoch_ << 8 | count));
+  return true;
+}
+
+// REQUIRES: the caller has taken it.
+void DirectConnections::close(Connection& connection, uint64_t pause_ns) {
+  if (const uint32_t node = connection.node.exchange(0, std::memory_order_relaxed); node != 0) {
+    connection.channel.reset();
+    connection.request = UniqueFd(-1);
+    connection.is_ready = false;
+    if (pause_ns > 0) demand_of(node).paused_until_ns.store(monotonic_ns() + pause_ns);
+    count_.fetch_sub(1, std::memory_order_relaxed);
+    change_process_count(-1);
+  }
+  connection.is_taken.store(false, std::memory_order_release);
+}
+
+void DirectConnections::close_idle() {
+  for (Connection& connection : connections_) {
+    if (take(connection)) close(connection, 0);
+  }
+}
+
+// A connection that a thread of the parent had at the fork may be half changed, so it stays open.
+void DirectConnections::leave_in_child() {
+  for (Connection& connection : connections_) {
+    if (!take(connection)) continue;
+    connection.request = UniqueFd(-1);
+    if (connection.channel != nullptr) connection.channel->leave_in_child();
+  }
+}
+
+}  // namespace obj::client

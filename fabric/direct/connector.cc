@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fabric/direct/connector.hh"
+
+#include <netinet/in.h>
+#include <linux/tcp.h>
+#include <sys/socket.h>
+
+#include <cerrno>
+#include <span>
+
+#include "base/clock.hh"
+#include "fabric/ucx/handshake.hh"
+
+namespace obj::direct {
+namespace {
+
+constexpr uint32_t kDirectMagic = 0x31444a4f;  // "OJD1"
+constexpr Error kHandshakeRefused{ErrorCode::kDisconnected, 0, "direct connection: refused"};
+
+struct Challenge {
+  uint32_t magic;
+  uint32_t node;
+  uint64_t incarnation;
+  ucx::Nonce nonce;
+};
+struct Claim {
+  uint32_t magic;
+  Role role;
+  ucx::Nonce nonce;
+};
+struct Hello {
+  Claim claim;
+  ucx::Proof proof;
+};
+static_assert(sizeof(Challenge) == 32 && sizeof(Hello) == 56);
+
+template <class Record>
+std::span<std::byte> bytes_of(Record& record) {
+  return std::as_writable_bytes(std::span(&record, 1));
+}
+
+// A socket that refuses an option is only slower.
+void set_option(int fd, int level, int name, int value) {
+  static_cast<void>(::setsockopt(fd, level, name, &value, sizeof value));
+}
+
+// The socket sends at once, and a firewall does not forget it while nobody reads.
+void set_up_socket(int fd) {
+  constexpr int kQuietS = 30;
+  // Bytes that wait in the kernel leave the cache. Unlike a small send buffer, this limit does not
+  // bound what is on the wire.
+  constexpr int kUnsentBytesMax = 128 << 10;
+  set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, kUnsentBytesMax);
+  set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+  set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, kQuietS);
+}
+
+// The kernel sizes the window by the round trip, as if the reader had nothing to do, so on a short
+// path the two ends take turns. SO_RCVBUF would end that tuning, and rmem_max bounds it. But the
+// kernel also makes room for a low-water mark, and the room stays (tcp_set_rcvlowat(), Linux 4.18).
+void widen_window(int fd) {
+  for (const int bytes : {8 << 20, 1}) set_option(fd, SOL_SOCKET, SO_RCVLOWAT, bytes);
+}
+
+}  // namespace
+
+// Each side waits for one record at a time, and reads no byte beyond it.
+class Connector::Handshake final : public FdHandler {
+ public:
+  // The holder's side.
+  Handshake(Connector& owner, UniqueFd accepted)
+      : socket(std::move(accepted)),
+        owner_(owner),
+        challenge_{kDirectMagic, owner.self_.node, owner.self_.incarnation, ucx::random_nonce()},
+        missing_(bytes_of(hello_)),
+        next_(&Handshake::on_hello) {}
+  // The reader's side.
+  Handshake(Connector& owner, UniqueFd dialled, SourceNode holder, Role role, Dialled on_done)
+      : socket(std::move(dialled)),
+        done(std::move(on_done)),
+        owner_(owner),
+        holder_(holder),
+        hello_{{kDirectMagic, role, ucx::random_nonce()}, {}},
+        missing_(bytes_of(challenge_)),
+        next_(&Handshake::on_challenge) {}
+  ~Handshake() override { unwatch(); }
+
+  bool watch() { return is_watched_ = owner_.reactor_.watch(socket.get(), *this).has_value(); }
+  void unwatch() {
+    if (std::exchange(is_watched_, false)) owner_.reactor_.unwatch(socket.get(), *this);
+  }
+  bool send_challenge() { return send(bytes_of(challenge_)); }
+  [[nodiscard]] Role role() const { return hello_.claim.role; }
+
+  UniqueFd socket;
+  Dialled done;  // empty on the holder's side
+  const uint64_t until_ns = monotonic_ns() + kHandshakeNs;
+
+ private:
+  void on_ready() override {
+    const ssize_t bytes = ::recv(socket.get(), missing_.data(), missing_.size(), MSG_DONTWAIT);
+    if (bytes < 0 && (errno == EAGAIN || errno == EINTR)) return;
+    if (bytes < 0) return fail({ErrorCode::kDisconnected, errno, "direct connection"});
+    if (bytes == 0) return fail(kHandshakeRefused);
+    missing_ = missing_.subspan(static_cast<size_t>(bytes));
+    if (missing_.empty()) (this->*next_)();
+  }
+
+  void on_challenge() {
+    const bool is_holder = challenge_.magic == kDirectMagic && challenge_.node == holder_.node &&
+                           challenge_.incarnation == holder_.incarnation;
+    hello_.proof = proof_of("direct reader");
+    if (!is_holder || !send(bytes_of(hello_))) return fail(kHandshakeRefused);
+    missing_ = bytes_of(welcome_);
+    next_ = &Handshake::on_welcome;
+  }
+
+  void on_hello() {
+    welcome_ = proof_of("direct holder");
+    const bool is_admitted = hello_.claim.magic == kDirectMagic &&
+                             ucx::same_proof(hello_.proof, proof_of("direct reader")) &&
+                             owner_.listener_.admits(role());
+    is_admitted&& send(bytes_of(welcome_)) ? owner_.finish(*this, {}) : fail(kHandshakeRefused);
+  }
+
+  void on_welcome() {
+    if (!ucx::same_proof(welcome_, proof_of("direct holder"))) return fail(kHandshakeRefused);
+    widen_window(socket.get());
+    owner_.finish(*this, {});
+  }
+
+  ucx::Proof proof_of(const char* side) {
+    return ucx::make_proof(owner_.secret_, side, bytes_of(hello_.claim), bytes_of(challenge_));
+  }
+  bool send(std::span<const std::byte> bytes) const {
+    return ::send(socket.get(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL) ==
+           std::ssize(bytes);
+  }
+  void fail(const Error& why) { owner_.finish(*this, std::unexpected(why)); }
+
+  Connector& owner_;
+  const SourceNode holder_{};
+  Challenge challenge_{};
+  Hello hello_{};
+  ucx::Proof welcome_{};
+  std::span<std::byte> missing_;  // of one of those three
+  void (Handshake::*next_)();
+  bool is_watched_ = false;
+};
+
+Connector::Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, std::string secret)
+    : reactor_(reactor),
+      self_(self),
+      secret_(std::move(secret)),
+      timer_(timers, [this](uint64_t now_ns) { expire(now_ns); }) {}
+
+Connector::~Connector() {
+  if (listening_.get() >= 0) reactor_.unwatch(listening_.get(), *this);
+}
+
+Result<void> Connector::listen(UniqueFd socket, Listener listener) {
+  if (const auto watched = reactor_.watch(socket.get(), *this); !watched) return watched;
+  listening_ = std::move(socket);
+  listener_ = std::move(listener);
+  return {};
+}
+
+void Connector::on_ready() {
+  for (size_t count = 0; count < kNewcomersMax; count++) {
+    UniqueFd socket(::accept4(listening_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (socket.get() >= 0) {
+      greet(std::move(socket));
+    } else if (errno == EMFILE || errno == ENFILE) {
+      return spare_.lend([&] { UniqueFd(::accept4(listening_.get(), nullptr, nullptr, 0)); });
+    } else if (errno != ECONNABORTED && errno != EINTR) {
+      return;
+    }
+  }
+}
+
+void Connector::greet(UniqueFd socket) {
+  if (newcomers_.size() >= kNewcomersMax) newcomers_.pop_front();
+  set_up_socket(socket.get());
+  Handshake& handshake = newcomers_.emplace_back(*this, std::move(socket));
+  timer_.fire_by(handshake.until_ns);
+  if (!handshake.send_challenge() || !handshake.watch()) newcomers_.pop_back();
+}
+
+// The holder speaks first, so the socket becomes readable whether connect(2) succeeds or fails. A
+// dial that cannot begin ends at its deadline.
+void Connector::dial(SourceNode holder, const ucx::SocketAddress& address, Role role,
+                     Dialled done) {
+  const int fd = ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  Handshake& handshake = dials_.emplace_back(*this, UniqueFd(fd), holder, role, std::move(done));
+  timer_.fire_by(handshake.until_ns);
+  set_up_socket(fd);
+  if (::connect(fd, address.get(), address.size_bytes) == 0 || errno == EINPROGRESS) {
+    handshake.watch();
+  }
+}
+
+void Connector::finish(Handshake& handshake, const Result<void>& result) {
+  handshake.unwatch();
+  UniqueFd socket = std::move(handshake.socket);
+  Dialled done = std::move(handshake.done);
+  const Role role = handshake.role();
+  (done ? dials_ : newcomers_).remove_if([&](const Handshake& each) {
+    return &each == &handshake;
+  });
+  if (done) return result ? done(std::move(socket)) : done(std::unexpected(result.error()));
+  if (result) listener_.on_accepted(std::move(socket), role);
+}
+
+void Connector::expire(uint64_t now_ns) {
+  constexpr Error kLate{ErrorCode::kTimeout, 0, "direct connection"};
+  for (std::list<Handshake>* const open : {&newcomers_, &dials_}) {
+    while (!open->empty() && open->front().until_ns <= now_ns) {
+      finish(open->front(), std::unexpected(kLate));
+    }
+    if (!open->empty()) timer_.fire_by(open->front().until_ns);
+  }
+}
+
+}  // namespace obj::direct

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/direct/connector.hh -- makes direct connections: it listens, dials and shakes hands.
+//
+//   holder    Challenge ->            <- Hello (role, proof)       Welcome (proof) ->
+//
+// Both sides prove that they know the cluster's secret. A side that refuses closes the socket.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <string>
+#include <utility>
+
+#include "base/loop/event_source.hh"
+#include "base/loop/reactor.hh"
+#include "base/loop/timer_queue.hh"
+#include "base/os/unique_fd.hh"
+#include "base/result.hh"
+#include "fabric/direct/wire.hh"
+#include "fabric/source_node.hh"
+#include "fabric/ucx/socket_address.hh"
+
+namespace obj::direct {
+
+// Lifetime: `reactor` and `timers` must outlive it. Its destructor calls nobody.
+// Threads:  the reactor thread.
+class Connector : private FdHandler {
+ public:
+  // Long enough for one lost SYN, which Linux sends again after 1 s.
+  static constexpr uint64_t kHandshakeNs = 2'000'000'000;
+
+  struct Listener {
+    std::function<bool(Role)> admits;
+    std::function<void(UniqueFd, Role)> on_accepted;
+  };
+  // kTimeout, or kDisconnected if the holder cannot be reached or refuses.
+  using Dialled = std::move_only_function<void(Result<UniqueFd>)>;
+
+  Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, std::string secret);
+  ~Connector() override;
+
+  // Takes a listening socket that does not block. kSystem.
+  Result<void> listen(UniqueFd socket, Listener listener);
+  // Calls `done` once, and never from inside this call. The socket does not block.
+  void dial(SourceNode holder, const ucx::SocketAddress& address, Role role, Dialled done);
+
+ private:
+  // So many strangers may be amid their handshake. One more displaces the oldest.
+  static constexpr size_t kNewcomersMax = 256;
+
+  class Handshake;
+
+  void on_ready() override;
+  void greet(UniqueFd socket);
+  void finish(Handshake& handshake, const Result<void>& result);
+  void expire(uint64_t now_ns);
+
+  Reactor& reactor_;
+  const SourceNode self_;
+  const std::string secret_;
+  Timer timer_;
+  UniqueFd listening_{-1};
+  Listener listener_;
+  SpareDescriptor spare_;
+  std::list<Handshake> newcomers_;  // both lists: the oldest first
+  std::list<Handshake> dials_;
+};
+
+}  // namespace obj::direct

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/network/direct_grants.hh"
+
+#include <sys/socket.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <span>
+#include <utility>
+
+#include "base/clock.hh"
+#include "base/log.hh"
+#include "base/os/packet.hh"
+#include "fabric/verbs/verbs_reads.hh"
+#include "node/network/direct_plane.hh"
+
+namespace obj {
+
+DirectGrants::DirectGrants(DirectReadsMode mode, NodeParts& parts, RemoteObjects& objects,
+                           DataPlane& plane, std::function<bool(SourceNode)> is_neighbour)
+    : mode_(mode),
+      parts_(parts),
+      objects_(objects),
+      plane_(plane),
+      is_neighbour_(std::move(is_neighbour)),
+      closings_(parts.workers.open(JobKind::kMayHang, 8)) {}
+
+Result<UniqueFd> DirectGrants::request(uint32_t node) {
+  std::array<int, 2> ends{};
+  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends.data()) != 0) {
+    return std::unexpected(Error{ErrorCode::kSystem, errno, "socketpair"});
+  }
+  const auto request = std::make_shared<Request>(Request{node, UniqueFd(ends[0]), open_});
+  // Nothing can be sent to it then, so the core may close it.
+  ::shutdown(ends[0], SHUT_RD);
+  // The directory is asked each time, because a node that is no member is not called absent.
+  if (const char* const obstacle = objects_.direct_rules().obstacle()) {
+    refuse(node, obstacle);
+  } else if (open_.use_count() > kOpenMax ||
+             !objects_.directory().find_node(
+                 node, monotonic_ns() + directory::kQueryTimeoutNs,
+                 std::bind_front(&DirectGrants::on_found, this, request))) {
+    refuse(node, "too many connections are being made");
+  }
+  return UniqueFd(ends[1]);
+}
+
+void DirectGrants::on_found(const std::shared_ptr<Request>& request,
+                            const Result<directory::NodeAnswer>& answer) {
+  const std::optional<uint32_t> epoch = objects_.direct_rules().grant(request->node);
+  if (!epoch || !answer || answer->status != directory::NodeStatus::kAlive) {
+    return refuse(request->node, "the leader does not know it to be present");
+  }
+  // A revocation during the dial makes this grant useless, as it must.
+  session::DirectGrant grant{parts_.self.incarnation, UINT64_MAX, *epoch, 0, {}};
+  const SourceNode holder = answer->info.node;
+  if (is_neighbour_(holder)) {
+    grant.call_bytes_max = kNeighbourBytesMax;
+  } else if (mode_ == DirectReadsMode::kAll && !plane_.reads_over_tcp(holder)) {
+    const auto path =
+        plane_.verbs() != nullptr ? plane_.verbs()->client_path(holder) : std::nullopt;
+    if (!path) return refuse(request->node, "objd reads it over RDMA, but has no lane to it now");
+    static_assert(sizeof *path <= sizeof grant.path);
+    std::memcpy(grant.path, &*path, sizeof *path);
+    grant.is_for_verbs = 1;
+  }
+  plane_.direct().dial(holder, answer->info.address,
+                       grant.is_for_verbs != 0 ? direct::Role::kVerbsClient : direct::Role::kClient,
+                       [this, request, grant](Result<UniqueFd> socket) {
+                         on_dialled(*request, grant, std::move(socket));
+                       });
+}
+
+void DirectGrants::on_dialled(const Request& request, session::DirectGrant grant,
+                              Result<UniqueFd> socket) {
+  if (!socket) {
+    return refuse(request.node, log::Field("", socket.error()).value +
+                                    "; check its direct_reads, its release and the firewall");
+  }
+  const int fd = socket->get();
+  if (send_packet(request.reply.get(), std::as_bytes(std::span(&grant, 1)), {&fd, 1})) {
+    granted_++;
+    granted_verbs_ += grant.is_for_verbs;
+  }
+  last_refusal_.clear();
+  closings_->post([own = std::move(*socket)]() mutable { own = UniqueFd(-1); },
+                  [counted = request.counted] {});
+}
+
+void DirectGrants::refuse(uint32_t node, const std::string& why) {
+  refused_++;
+  last_refusal_ = "no connection to node " + std::to_string(node) + ": " + why;
+}
+
+}  // namespace obj

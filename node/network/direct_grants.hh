@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/network/direct_grants.hh -- dials direct connections for this node's clients, and hands them
+// over. See "Set-up" in docs/internals/direct.md.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "base/loop/workers.hh"
+#include "base/os/unique_fd.hh"
+#include "base/result.hh"
+#include "client/session/hello.hh"
+#include "node/base/config.hh"
+#include "node/network/data_plane.hh"
+#include "node/network/remote_objects.hh"
+
+namespace obj {
+
+// It keeps nothing of a connection after the grant.
+//
+// Lifetime: the constructor's arguments must outlive it, but `objects` and `plane` must not call
+//           back afterwards.
+// Threads:  the reactor thread.
+class DirectGrants {
+ public:
+  // `is_neighbour`: objd copies from that node's memory.
+  DirectGrants(DirectReadsMode mode, NodeParts& parts, RemoteObjects& objects, DataPlane& plane,
+               std::function<bool(SourceNode)> is_neighbour);
+
+  // Returns the client's end of a socket that brings a session::DirectGrant, or ends. kSystem.
+  Result<UniqueFd> request(uint32_t node);
+
+  [[nodiscard]] uint64_t granted() const { return granted_; }
+  [[nodiscard]] uint64_t granted_verbs() const { return granted_verbs_; }  // of those
+  [[nodiscard]] uint64_t refused() const { return refused_; }
+  // Why the last request was refused, as a sentence. Empty: it was granted, or there was none.
+  [[nodiscard]] const std::string& last_refusal() const { return last_refusal_; }
+
+ private:
+  // Each holds up to three descriptors.
+  static constexpr long kOpenMax = 64;
+  // Above this, the two copies through a neighbour's memory are faster than TCP.
+  static constexpr uint64_t kNeighbourBytesMax = 256 << 10;
+
+  struct Request {
+    uint32_t node;
+    UniqueFd reply;
+    std::shared_ptr<const char> counted;
+  };
+
+  void on_found(const std::shared_ptr<Request>& request,
+                const Result<directory::NodeAnswer>& answer);
+  void on_dialled(const Request& request, session::DirectGrant grant, Result<UniqueFd> socket);
+  void refuse(uint32_t node, const std::string& why);
+
+  const DirectReadsMode mode_;
+  NodeParts& parts_;
+  RemoteObjects& objects_;
+  DataPlane& plane_;
+  const std::function<bool(SourceNode)> is_neighbour_;
+  const std::shared_ptr<const char> open_ = std::make_shared<char>();  // each request has a copy
+  uint64_t granted_ = 0;
+  uint64_t granted_verbs_ = 0;
+  uint64_t refused_ = 0;
+  std::string last_refusal_;
+  // A client can make the last close() of a socket hang, with SO_LINGER.
+  const std::unique_ptr<JobQueue> closings_;
+};
+
+}  // namespace obj

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/serve/direct_rules.hh"
+
+#include <utility>
+
+#include "directory/wire/layout.hh"
+
+namespace obj {
+
+// ---- this node's clients ------------------------------------------------------------------------
+
+void DirectRules::allow_clients(bool is_allowed) {
+  if (std::exchange(is_allowed_, is_allowed) && !is_allowed) revoke_all();
+  publish_mode();
+}
+
+const char* DirectRules::obstacle() const {
+  if (!is_allowed_) return "direct_reads is off, or pull_bandwidth or pull_bandwidth_get is set";
+  if (!membership_.is_admitted()) return "this node has not joined a leader";
+  if (directory_.leader_lacks(directory::wire::kFeatureHiddenPuts)) {
+    return "the leading directory is of an earlier release";
+  }
+  return nullptr;
+}
+
+std::optional<uint32_t> DirectRules::grant(directory::NodeId holder) const {
+  if (obstacle() != nullptr || directory_.is_absent(holder)) return std::nullopt;
+  return header_.holder_epochs[holder % kHolderEpochs].load(std::memory_order_relaxed);
+}
+
+void DirectRules::revoke(directory::NodeId holder) {
+  // Pairs with the client's load before each direct read.
+  header_.holder_epochs[holder % kHolderEpochs].fetch_add(1, std::memory_order_release);
+}
+
+void DirectRules::revoke_all() {
+  for (uint32_t holder = 0; holder < kHolderEpochs; holder++) revoke(holder);
+}
+
+void DirectRules::publish_mode() {
+  const DirectMode mode = !is_allowed_              ? DirectMode::kOff
+                          : hidden_outside_.empty() ? DirectMode::kOn
+                                                    : DirectMode::kWithoutGuesses;
+  header_.direct_mode.store(mode, std::memory_order_release);
+}
+
+void DirectRules::keep_house() {
+  if (std::exchange(has_leader_, directory_.has_leader()) && !has_leader_) revoke_all();
+  if (hidden_outside_.empty()) return;
+  // One that is still here is enough to forbid guesses.
+  const auto is_gone = [this](const ObjectId& id) { return !parts_.held_origin(id); };
+  while (!hidden_outside_.empty() && is_gone(*hidden_outside_.begin())) {
+    hidden_outside_.erase(hidden_outside_.begin());
+  }
+  publish_mode();
+}
+
+// ---- this node's puts ---------------------------------------------------------------------------
+
+void DirectRules::on_welcome() {
+  revoke_all();
+  for (ShownMark& mark : table_.marks().first(table_.first_unused())) {
+    mark.store(kMarkUnknown, std::memory_order_release);
+  }
+  hidden_outside_.clear();
+  publish_mode();
+}
+
+void DirectRules::on_acknowledged(std::span<const directory::CopyReport> reports) {
+  const std::span<ShownMark> marks = table_.marks();
+  for (const directory::CopyReport& report : reports) {
+    const directory::Copy& copy = report.copy;
+    const bool is_whole =
+        report.kind == directory::ReportKind::kHeld && copy.state == directory::CopyState::kSealed;
+    if (!is_whole || !table_.is_linked({copy.slot, copy.generation})) continue;
+    ShownMark& mark = marks[copy.slot];
+    if (mark.load(std::memory_order_relaxed) != kMarkHidden) {
+      mark.store(report.shape.version, std::memory_order_release);
+    }
+  }
+}
+
+void DirectRules::on_hidden(const ObjectId& id, const directory::Copy& copy) {
+  if (copy.state == directory::CopyState::kSpilled) {
+    if (parts_.held_origin(id) == copy.generation) hidden_outside_.insert(id);
+    publish_mode();
+  } else if (table_.is_linked({copy.slot, copy.generation})) {
+    table_.marks()[copy.slot].store(kMarkHidden, std::memory_order_release);
+  }
+}
+
+}  // namespace obj
