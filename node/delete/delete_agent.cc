@@ -133,6 +133,7 @@ void DeleteAgent::take(const deletes::Answer& answer) {
 void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Open open = open_.take(cookie);
   refused_.erase(cookie);
+  removals_++;
   if (open.request.called != 0 && !open.is_replace()) directory_.end_delete(open.request.id);
   open.done(result, why);
 }
@@ -183,6 +184,7 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
 // The order for a dead node's record goes to the node that asked for the delete.
 void DeleteAgent::apply(const directory::FreeOrder& order) {
   const directory::Tombstone& tombstone = order.tombstone;
+  removals_++;
   parts_.cluster->replication().commits().on_removal(tombstone);
   parts_.deleter->delete_up_to(tombstone);
   if (tombstone.is_staged) return;

@@ -86,6 +86,8 @@ class DeleteAgent : private directory::TopicListener {
   void on_welcome();
 
   void on_ticket_read(directory::NodeId reader, const ObjectId& id) { readers_.add(reader, id); }
+  // It changes whenever a delete may have passed this node.
+  uint64_t removals() const { return removals_ + connection_; }
   void on_evicted(const ObjectId& id) {
     if (!readers_.empty()) readers_.for_each(id, [this](uint32_t) { membership_.want_flush(); });
   }
@@ -140,6 +142,7 @@ class DeleteAgent : private directory::TopicListener {
   std::set<uint64_t> refused_;  // lower ones, to be sent again
   size_t in_flight_ = 0;        // also those that have timed out
 
+  uint64_t removals_ = 0;    // orders, and ends of its own requests
   uint64_t connection_ = 0;  // counts the welcomes
   size_t confirming_ = 0;    // batches of orders that wait for storage or the journal
   Mail mail_;

@@ -363,6 +363,7 @@ void GetService::settle(Call& call) {
   if (call.is_background()) follow_admission(call);
   if (call.has_new_holders) loader_.start_claim_timer(call);
   if (call.has_hints && call.needs_request) follow_hints(call);
+  if (call.needs_request && call.members.size() == 1) guess_holder(call);
   loader_.request_missing(call);
 }
 
@@ -377,6 +378,17 @@ void GetService::follow_hints(Call& call) {
                                                            call.deadline_ns, parts_.now_ns);
     }
   }
+}
+
+// A silent node delays the get until its query ends, so one with little time asks the directory.
+void GetService::guess_holder(const Call& call) {
+  const CallMember& member = call.members.front();
+  if (parts_.cluster == nullptr || call.is_background() || member.is_linked() ||
+      member.state != CallMember::State::kMissing ||
+      call.deadline_ns < parts_.now_ns + 10 * HolderQueries::kWithoutDirectoryNs) {
+    return;
+  }
+  parts_.cluster->locator().holders().guess(member.id);
 }
 
 // No node has the object.

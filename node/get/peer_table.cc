@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "base/log.hh"
+#include "node/network/peer_wire.hh"
 
 namespace obj {
 
@@ -58,6 +59,8 @@ void PeerTable::on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes) 
   if (size_bytes == 0) return;
   received_bytes_.add(via, node.node, size_bytes);
   paths_.forget(node.node);
+  const bool is_small = via == ReadVia::kUcx && size_bytes <= peer_wire::kCarriedBytesMax;
+  recent_ = {is_small ? node.node : 0, recent_[0], recent_[1], recent_[2]};
 }
 
 void PeerTable::on_failed(SourceNode node, const Error& error, uint64_t now_ns) {

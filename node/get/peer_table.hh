@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -118,6 +119,15 @@ class PeerTable final : public ReadCompletions {
   // The reader tells how its reads and checks of a node have ended. A check has no bytes.
   void on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes);
   void on_failed(SourceNode node, const Error& error, uint64_t now_ns);
+  // Whether all bytes from that node have come in messages, and some have.
+  bool sends_in_messages(uint32_t node) const {
+    const auto has = [&](ReadVia via) { return received_bytes_.by_holder(via).contains(node); };
+    return has(ReadVia::kUcx) && !has(ReadVia::kVerbs) && !has(ReadVia::kSharedMemory);
+  }
+  // The node of the last delivery, if at least three of the last four were small and came from it
+  // in messages; else 0.
+  uint32_t guess() const { return std::ranges::count(recent_, recent_[0]) >= 3 ? recent_[0] : 0; }
+  void forget_guess() { recent_ = {}; }
   FailedPaths& failed_paths() { return paths_; }
   // Whether they were needed in the end or not.
   const ReceivedBytes& received_bytes() const { return received_bytes_; }
@@ -172,6 +182,7 @@ class PeerTable final : public ReadCompletions {
   Suspects suspects_;
   WarmUp warm_up_;
   ReceivedBytes received_bytes_;
+  std::array<uint32_t, 4> recent_{};  // for guess(); the latest first
   Timer timer_;
 };
 

@@ -2,6 +2,7 @@
 #include "node/get/pull_driver.hh"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 #include <variant>
 
@@ -252,6 +253,7 @@ void PullDriver::work(bool is_due, uint64_t now_ns) {
     if (!completions_.empty()) tell_completions();
   }
   if (batch_uses_ > 0 && manager_.running_pulls() == 0) end_use_batch();
+  offers_.clear();
   is_awake_ = false;
   deadline_timer_.fire_by(manager_.next_deadline_ns());
   if (manager_.running_pulls() > 0 || !refused_.empty()) {
@@ -514,14 +516,27 @@ void PullDriver::handle(const pull_action::PostRead& action) {
     note_use(action.ticket.pull, {action.source.node, action.size_bytes}, ReadVia::kUcx);
   }
   parts_in_flight_++;
-  peers_.post(ReadOrder{.cookie = cookie_of(action.ticket),
+  const ReadOrder order{.cookie = cookie_of(action.ticket),
                         .copy = remote_copy(action.id, action.source),
                         .object_offset = action.object_offset,
                         .size_bytes = action.size_bytes,
                         .destination = arena_.data() + action.destination_offset,
                         .is_part = is_part,
                         .data_bytes = spec.data_bytes,
-                        .metadata_bytes = spec.metadata_bytes});
+                        .metadata_bytes = spec.metadata_bytes};
+  if (offers_.empty() || !take_offer(order)) peers_.post(order);
+}
+
+[[gnu::noinline]] bool PullDriver::take_offer(const ReadOrder& order) {
+  for (const auto& [copy, bytes] : offers_) {
+    const bool is_same = copy.id == order.copy.id && copy.node == order.copy.node &&
+                         copy.slot == order.copy.slot && copy.generation == order.copy.generation;
+    if (!is_same || order.is_part || bytes.size() != order.size_bytes) continue;
+    std::memcpy(order.destination, bytes.data(), bytes.size());
+    on_read_arrived(order.cookie, ReadProof::kSameGeneration, ReadVia::kUcx);
+    return true;
+  }
+  return false;
 }
 
 void PullDriver::handle(const pull_action::PostCheck& action) {

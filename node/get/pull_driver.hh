@@ -13,6 +13,7 @@
 #include <optional>
 #include <set>
 #include <span>
+#include <string>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -75,6 +76,12 @@ class PullDriver : public directory::LocationListener,
   void on_locations(const ObjectId& id, const directory::Located& located) override;
   // Gives the pull its sources, which a holder or an order may name too.
   void locate(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
+  // A holder has sent all bytes of a copy with its location. They replace a read of that copy if
+  // its pull gets room at once, and are dropped otherwise.
+  void offer(const RemoteCopy& copy, std::string bytes) {
+    offers_.emplace_back(copy, std::move(bytes));
+    wake();
+  }
   // Nobody reads this copy of ours any more.
   void on_unheld(ObjectRef ref);
 
@@ -139,6 +146,7 @@ class PullDriver : public directory::LocationListener,
   void handle(const pull_action::Release& action);
   void handle(const pull_action::ShowReady& action);
   void handle(const pull_action::PostRead& action);
+  bool take_offer(const ReadOrder& order);
   void handle(const pull_action::PostCheck& action);
   void handle(const pull_action::CancelPart& action);
   void handle(const pull_action::AskRestore& action);
@@ -198,8 +206,9 @@ class PullDriver : public directory::LocationListener,
   uint64_t timeline_count_ = 0;
   std::vector<Result<SlotSighting>> details_;
   std::vector<Completion> completions_;  // told to the manager at the next work()
-  ObjectRecord record_;                  // scratch
-  std::vector<PullAction> actions_;      // scratch
+  std::vector<std::pair<RemoteCopy, std::string>> offers_;  // until the end of that work()
+  ObjectRecord record_;                                     // scratch
+  std::vector<PullAction> actions_;                         // scratch
 };
 
 }  // namespace obj

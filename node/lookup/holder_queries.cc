@@ -13,6 +13,7 @@ namespace obj {
 HolderQueries::HolderQueries(NodeParts& parts, RemoteObjects& cluster, MessageTransport& transport,
                              Events events)
     : parts_(parts),
+      cluster_(cluster),
       transport_(transport),
       directory_(cluster.directory()),
       deletes_(cluster.deletes()),
@@ -25,8 +26,19 @@ void HolderQueries::ask(const ObjectId& id, uint32_t holder) {
   directory_.set_gate(this);
   Query& query = queries_[id];
   query.holder = holder;
+  query.is_guess = false;
   if (!query.is_deferred) query.defer_until_ns = now_ns() + kWithoutDirectoryNs;
   enqueue(id, query);
+}
+
+void HolderQueries::guess(const ObjectId& id) {
+  const uint32_t holder = cluster_.driver().peers().guess();
+  if (holder == 0 || !cluster_.direct_rules().allows_guesses() || find(id) != nullptr ||
+      directory_.subscriptions().contains(id)) {
+    return;
+  }
+  ask(id, holder);
+  queries_[id].is_guess = true;
 }
 
 void HolderQueries::doubt(const ObjectId& id) {
@@ -36,7 +48,7 @@ void HolderQueries::doubt(const ObjectId& id) {
 
 uint64_t HolderQueries::last_denied(const ObjectId& id) const {
   const auto found = queries_.find(id);
-  return found == queries_.end() ? UINT64_MAX : found->second.last_denied;
+  return found == queries_.end() || found->second.is_guess ? UINT64_MAX : found->second.last_denied;
 }
 
 HolderQueries::Query* HolderQueries::find(const ObjectId& id) {
@@ -46,6 +58,7 @@ HolderQueries::Query* HolderQueries::find(const ObjectId& id) {
 
 void HolderQueries::enqueue(const ObjectId& id, Query& query) {
   query.number = next_number();
+  query.removals = deletes_.removals();
   query.next_ask_ns = now_ns() + kWithoutDirectoryNs;
   query.stage = Stage::kAsked;
   Holder& holder = holders_[query.holder];
@@ -73,6 +86,7 @@ void HolderQueries::run_due() {
 void HolderQueries::on_timer(const ObjectId& id) {
   Query* const query = find(id);
   if (query == nullptr || now_ns() < query->defer_until_ns) return;
+  if (query->is_guess && query->stage == Stage::kAsked) return end(id);
   subscribe(id, *query);
   if (!directory_.subscriptions().contains(id)) return erase(id);  // nobody wants it any more
   if (query->stage == Stage::kPutOff && now_ns() >= query->next_ask_ns) enqueue(id, *query);
@@ -81,6 +95,7 @@ void HolderQueries::on_timer(const ObjectId& id) {
 void HolderQueries::end(const ObjectId& id) {
   Query* const query = find(id);
   if (query == nullptr) return;
+  if (query->is_guess) cluster_.driver().peers().forget_guess();
   subscribe(id, *query);
   erase(id);
   events_.on_not_held(id);
@@ -140,6 +155,8 @@ void HolderQueries::send(uint32_t node) {
   if (!holder.peer && !connect(node, holder)) return give_up(node);
   if (!holder.peer) return;
   peer_wire::HolderQuery query{.tag = last_number_, .reader = parts_.self.node};
+  query.wants_bytes =
+      cluster_.direct_rules().is_allowed() && cluster_.driver().peers().sends_in_messages(node);
   for (const ObjectId& id : holder.unsent) {
     query.ids.push_back(id);
     if (query.ids.size() < peer_wire::kQueryIdsMax && &id != &holder.unsent.back()) continue;
@@ -202,6 +219,8 @@ void HolderQueries::on_peer_down(PeerId peer) {
 
 void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
   peer_wire::HolderAnswer answer{query.tag, parts_.self, parts_.store.clock().now()};
+  const bool may_carry = query.wants_bytes && query.ids.size() <= peer_wire::kCarryingIdsMax;
+  size_t room_bytes = may_carry ? peer_wire::kCarriedBytesMax : 0;
   for (const ObjectId& id : query.ids) {
     auto& entry = answer.entries.emplace_back();
     entry.id = id;
@@ -209,10 +228,24 @@ void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
     if (!held) continue;
     entry.held = {std::move(held->shape), held->copy};
     deletes_.on_ticket_read(query.reader, id);
+    if (held->copy.state == directory::CopyState::kSealed) add_bytes(entry, room_bytes);
   }
   if (!transport_.send(peer, peer_wire::encode(std::move(answer)).bytes())) {
     transport_.hang_up(peer);
   }
+}
+
+// Also says whether the put is shown.
+void HolderQueries::add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& room_bytes) {
+  const auto& [shape, copy] = entry.held.value();
+  const ShownMark& mark = parts_.store.table().marks()[copy.slot];
+  entry.is_shown = shown_version(mark.load(std::memory_order_relaxed)) != 0;
+  const uint64_t size_bytes = transfer_bytes(shape.data_bytes, shape.metadata_bytes);
+  if (size_bytes == 0 || size_bytes > room_bytes || copy.offset >= parts_.arena.size()) return;
+  room_bytes -= size_bytes;
+  entry.bytes.assign(reinterpret_cast<const char*>(&parts_.arena[copy.offset]), size_bytes);
+  cluster_.read_source().on_used(copy.slot, copy.generation);
+  cluster_.read_source().on_sent(size_bytes);
 }
 
 void HolderQueries::take(PeerId peer, const peer_wire::HolderAnswer& answer) {
@@ -229,8 +262,8 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
   const ObjectId& id = entry.id;
   Query* const query = find(id);
   if (query == nullptr || query->holder != answer.holder.node) return;
-  if (!entry.held) {
-    if (answer.tag >= query->number) return end(id);
+  if (!entry.held || (query->is_guess && !entry.is_shown)) {
+    if (answer.tag >= query->number || query->is_guess) return end(id);
     // This query may have come before the put, so it does not count for the later gets.
     query->last_denied = answer.tag;
     subscribe(id, *query);
@@ -243,15 +276,24 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
   const bool may_be_broadcast =
       query->is_deferred && entry.held->shape.data_bytes >= directory::kBroadcastBytesMin;
   if (is_behind || may_be_broadcast) {
+    if (query->is_guess) return end(id);
     query->stage = Stage::kPutOff;
     subscribe(id, *query);
     return start_timer(id);
   }
   query->stage = Stage::kHeld;
+  // A delete that has overtaken the answer found no copy to remove. A read then finds it stale.
+  const bool is_fresh = answer.tag >= query->number && query->removals == deletes_.removals();
   if (!directory.subscriptions().contains(id)) {
     if (query->defer_until_ns == 0) erase(id);
   } else if (directory.known(id) != nullptr) {
     return;  // the directory has named all copies
+  }
+  if (is_fresh && !entry.bytes.empty()) {
+    const directory::Copy& copy = entry.held->copy;
+    cluster_.driver().offer(
+        {.node = answer.holder, .id = id, .slot = copy.slot, .generation = copy.generation},
+        entry.bytes);
   }
   events_.on_held(id, {entry.held->shape, 1, {{answer.holder, entry.held->copy}}});
 }

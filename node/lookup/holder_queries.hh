@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/lookup/holder_queries.hh -- locates an object by asking the node that its ticket names, and
-// answers such queries. See docs/internals/reads.md.
+// node/lookup/holder_queries.hh -- locates an object by asking the node that its ticket or a guess
+// names, and answers such queries. See docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>
@@ -45,6 +45,9 @@ class HolderQueries : private directory::SubscriptionGate {
   ~HolderQueries() override { directory_.set_gate(nullptr); }
 
   void ask(const ObjectId& id, uint32_t holder);
+  // Asks the node that has had the last small objects, if there is one. Only a put that the
+  // directory shows counts. REQUIRES: PullDriver is about to get a want for it.
+  void guess(const ObjectId& id);
   // Numbers gets and questions in one sequence, which shows what began before a question was sent.
   uint64_t next_number() { return ++last_number_; }
   // For the gets up to this number, no holder has the object or may still say so.
@@ -72,6 +75,8 @@ class HolderQueries : private directory::SubscriptionGate {
     Stage stage = Stage::kAsked;
     uint64_t defer_until_ns = 0;
     bool is_deferred = false;  // the object's subscription is kept back
+    bool is_guess = false;
+    uint64_t removals = 0;  // DeleteAgent's, at the last ask()
   };
   struct Holder {
     std::optional<PeerId> peer;
@@ -103,9 +108,11 @@ class HolderQueries : private directory::SubscriptionGate {
   void on_found(uint32_t node);
   void give_up(uint32_t node);
 
+  void add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& room_bytes);
   void take(const peer_wire::HolderAnswer& answer, const peer_wire::HolderAnswer::Entry& entry);
 
   NodeParts& parts_;
+  RemoteObjects& cluster_;
   MessageTransport& transport_;
   directory::DirectoryClient& directory_;
   DeleteAgent& deletes_;

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <tuple>
 #include <variant>
 #include <vector>
@@ -38,12 +39,16 @@ struct Pushed {
 
 // An answer with so many of the longest attributes still fits into a message.
 inline constexpr size_t kQueryIdsMax = 48;
+// So does an answer with so many ids that carries so many bytes of their objects.
+inline constexpr size_t kCarryingIdsMax = 16;
+inline constexpr size_t kCarriedBytesMax = 32 << 10;
 
 struct HolderQuery {
   uint64_t tag = 0;
   directory::NodeId reader = directory::kNoNode;
   std::vector<ObjectId> ids{};
-  static auto fields(auto& m) { return std::tie(m.tag, m.reader, m.ids); }
+  bool wants_bytes = false;
+  static auto fields(auto& m) { return std::tie(m.tag, m.reader, m.ids, m.wants_bytes); }
   bool is_valid() const { return ids.size() <= kQueryIdsMax; }
 };
 
@@ -69,7 +74,9 @@ struct HolderAnswer {
   struct Entry {
     ObjectId id{};
     std::optional<HeldCopy> held{};
-    static auto fields(auto& m) { return std::tie(m.id, m.held); }
+    bool is_shown = false;  // by the directory
+    std::string bytes{};    // all of that copy, as a pull reads them, or none
+    static auto fields(auto& m) { return std::tie(m.id, m.held, m.is_shown, m.bytes); }
   };
 
   uint64_t tag = 0;

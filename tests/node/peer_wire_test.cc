@@ -36,14 +36,32 @@ TEST(PeerWire, golden_bytes_of_each_message) {
   expect_golden(UseNotice{{{id_number(1), true}}},
                 "041500010011000100000000000000000000000000000001");
   expect_golden(Pushed{7, true}, "010900070000000000000001");
-  expect_golden(HolderQuery{7, 3, {id_number(1)}},
-                "021e000700000000000000030000000100010000000000000000000000000000"
-                "00");
-  expect_golden(HolderAnswer{7, {2, 20}, 99, {{id_number(1), sealed_copy()}, {id_number(2)}}},
-                "0375000700000000000000020000001400000000000000630000000000000002"
-                "00420001000000000000000000000000000000012f0000100000000000000800"
-                "0000050000006200000000000000000040000000000000000300000000000000"
-                "060000000111000200000000000000000000000000000000");
+  expect_golden(HolderQuery{7, 3, {id_number(1)}, true},
+                "021f000700000000000000030000000100010000000000000000000000000000"
+                "0001");
+  expect_golden(
+      HolderAnswer{7, {2, 20}, 99, {{id_number(1), sealed_copy(), true, "a"}, {id_number(2)}}},
+      "037c000700000000000000020000001400000000000000630000000000000002"
+      "00460001000000000000000000000000000000012f0000100000000000000800"
+      "0000050000006200000000000000000040000000000000000300000000000000"
+      "06000000010101006114000200000000000000000000000000000000000000");
+}
+
+TEST(PeerWire, release_0_2_wants_no_bytes_and_shows_no_put) {
+  const auto decoded = [](const char* hex) {
+    return decode_batch<Message>(from_hex(hex)).value().at(0);
+  };
+  const auto query = std::get<HolderQuery>(
+      decoded("021e00070000000000000003000000010001000000000000000000000000000000"));
+  EXPECT_EQ(query.ids, std::vector{id_number(1)});
+  EXPECT_FALSE(query.wants_bytes);
+  const auto answer = std::get<HolderAnswer>(
+      decoded("0375000700000000000000020000001400000000000000630000000000000002"
+              "00420001000000000000000000000000000000012f0000100000000000000800"
+              "0000050000006200000000000000000040000000000000000300000000000000"
+              "060000000111000200000000000000000000000000000000"));
+  EXPECT_EQ(answer.entries.at(0).held->copy.slot, 6U);
+  EXPECT_FALSE(answer.entries.at(0).is_shown);
 }
 
 TEST(PeerWire, the_answer_to_the_longest_query_fits_into_a_message) {
@@ -52,6 +70,9 @@ TEST(PeerWire, the_answer_to_the_longest_query_fits_into_a_message) {
   const HolderAnswer::Entry entry{id_number(1), sealed_copy()};
   const HolderAnswer answer{.entries = std::vector(kQueryIdsMax, entry)};
   EXPECT_LE(encode(answer).size() + kQueryIdsMax * kAttributesBytesMax,
+            MessageTransport::kMessageBytesMax);
+  const HolderAnswer carrying{.entries = std::vector(kCarryingIdsMax, entry)};
+  EXPECT_LE(encode(carrying).size() + kCarryingIdsMax * kAttributesBytesMax + kCarriedBytesMax,
             MessageTransport::kMessageBytesMax);
 }
 

@@ -35,7 +35,9 @@ class FakeFabric {
 
   std::mt19937_64 random;
   bool proves = true;
-  bool tells_leases = true;  // where it proves nothing
+  uint64_t posted_reads = 0;
+  ReadVia via = ReadVia::kVerbs;  // of the reads that it proves; kUcx lets answers carry objects
+  bool tells_leases = true;       // where it proves nothing
   bool carries_claims = true;
   uint32_t steps_max = 4;                            // of one read
   uint32_t failures_per_1000 = 0;                    // reads that fail although the owner lives
@@ -79,6 +81,7 @@ class FakeReads : public ReadTransport {
       owner->has_event = true;
       owner->source_->lease(order.copy.slot, order.copy.generation);
     }
+    fabric_.posted_reads++;
     in_flight_.push_back({order, CheckOrder{}, false, steps(), 0, false});
   }
   void post_check(const CheckOrder& order) override {
@@ -170,7 +173,7 @@ class FakeReads : public ReadTransport {
       completions_->on_check_done(flight.cookie(), reply->sighting);
     } else {
       std::memcpy(read.destination, reply->bytes.data(), read.size_bytes);
-      completions_->on_read_done(read.cookie, ReadProof::kSameGeneration);
+      completions_->on_read_arrived(read.cookie, ReadProof::kSameGeneration, fabric_.via);
     }
     return true;
   }
@@ -208,7 +211,7 @@ class FakeReads : public ReadTransport {
     }
     owner.source_->let_go(read.copy.slot, read.copy.generation);
     if (!is_there) return complete(flight, ErrorCode::kStale);
-    completions_->on_read_done(read.cookie, ReadProof::kSameGeneration);
+    completions_->on_read_arrived(read.cookie, ReadProof::kSameGeneration, fabric_.via);
     return true;
   }
 

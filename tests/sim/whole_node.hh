@@ -130,6 +130,7 @@ class WholeNode {
     to_nodes_.set_handler(objects.node_handler());
     reads_.attach(objects.read_completions(), objects.read_source(), arena_);
     objects.attach(reads_);
+    objects.direct_rules().allow_clients(true);
     core_.attach(objects, network_);
     now_ns_ = now_ns;
   }

@@ -78,13 +78,13 @@ class WholeTickets : public testing::Test {
                                 int32_t timeout_ms = 5000) {
     op::Lookup lookup{{}, timeout_ms};
     for (const uint32_t id : ids) lookup.ids.push_back(whole_id(id));
-    return found_by(at, node(at).ask(lookup));
+    return found_by(at, node(at).ask(lookup), ids.size());
   }
-  std::vector<Presence> found_by(uint32_t at, uint32_t tag) {
+  std::vector<Presence> found_by(uint32_t at, uint32_t tag, size_t count) {
     EXPECT_EQ(await(at, tag).completion.outcome, Outcome::kOk);
     const std::vector<std::byte>& bytes = node(at).clients.results[{1, tag}];
-    std::vector<Presence> found(bytes.size() / sizeof(Presence));
-    std::memcpy(static_cast<void*>(found.data()), bytes.data(), bytes.size());
+    std::vector<Presence> found(std::min(count, bytes.size() / sizeof(Presence)));
+    std::memcpy(static_cast<void*>(found.data()), bytes.data(), std::span(found).size_bytes());
     return found;
   }
   std::vector<Place> places(uint32_t at, const std::vector<uint32_t>& ids,
@@ -210,7 +210,7 @@ TEST_F(WholeTickets, a_lookup_trusts_this_node_over_an_older_answer) {
   node(1).ask(op::Delete{whole_id(2)});
   cluster.run_ms(5);
   cluster.freeze_directory(false);
-  const std::vector<Presence> found = found_by(1, tag);
+  const std::vector<Presence> found = found_by(1, tag, 2);
   EXPECT_EQ(found.at(0).place, Place::kNowhere);
   EXPECT_EQ(found.at(1).place, Place::kLocalMemory);
 }
@@ -568,6 +568,73 @@ TEST_F(WholeTickets, no_copy_outlives_a_delete_that_overlaps_its_get) {
     ASSERT_LT(took_ms, 100U) << id;
     node(1).release(id);
   }
+}
+
+// ---- small gets in one round trip ---------------------------------------------------------------
+
+class WholeSmallGets : public WholeTickets {
+ protected:
+  // Afterwards node 1 guesses that objects are on node 2.
+  WholeSmallGets() {
+    cluster.fabric.via = ReadVia::kUcx;
+    warm_up();
+  }
+  void warm_up() {
+    for (const uint32_t last = next_id + 4; next_id < last; next_id++) {
+      put(2, next_id);
+      EXPECT_TRUE(cluster.settle());
+      EXPECT_TRUE(reads(1, next_id, {}));
+      EXPECT_EQ(ask(2, op::Delete{whole_id(next_id)}), Outcome::kOk);
+    }
+  }
+
+  uint32_t next_id = 300;
+};
+
+TEST_F(WholeSmallGets, take_two_messages_by_ticket_or_guess) {
+  for (const uint32_t id : {1U, 2U}) put(2, id);
+  ASSERT_TRUE(cluster.settle());
+  cluster.freeze_directory(true);
+  const uint64_t reads_before = cluster.fabric.posted_reads;
+  int messages = 0;
+  cluster.network.on_send = [&](const std::string& from, std::span<const std::byte>) {
+    if (from == address_of(1) || from == address_of(2)) messages++;
+  };
+  EXPECT_TRUE(reads(1, 1, {.holder = 2}));
+  EXPECT_TRUE(reads(1, 2, {}));
+  cluster.network.on_send = nullptr;
+  EXPECT_EQ(messages, 4);
+  EXPECT_EQ(cluster.fabric.posted_reads, reads_before);
+}
+
+TEST_F(WholeSmallGets, a_guess_gives_no_put_that_the_directory_hides) {
+  put(3, 1, 1);
+  ASSERT_TRUE(cluster.settle());
+  put(2, 1, 2);
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_TRUE(reads(1, 1, {}, 1));
+}
+
+TEST_F(WholeSmallGets, a_guess_of_a_frozen_node_delays_one_get_and_no_miss) {
+  for (const uint32_t id : {1U, 2U}) put(3, id);
+  ASSERT_TRUE(cluster.settle());
+  node(2).freeze(true);
+  EXPECT_EQ(ask(1, get(3, kIfExists)), Outcome::kNotFound);
+  EXPECT_LT(took_ms, 30U);
+  EXPECT_TRUE(reads(1, 1, {}));
+  EXPECT_LT(took_ms, 10U);
+}
+
+TEST_F(WholeSmallGets, bytes_that_a_delete_has_overtaken_leave_no_copy) {
+  put(2, 1);
+  ASSERT_TRUE(cluster.settle());
+  const uint32_t got = node(1).ask(get(1, {.holder = 2, .if_exists = true}));
+  cluster.network.set_dropping(address_of(2), address_of(1), true);
+  cluster.run_ms(2);
+  ASSERT_EQ(ask(3, op::Delete{whole_id(1)}), Outcome::kOk);
+  cluster.network.set_dropping(address_of(2), address_of(1), false);
+  EXPECT_EQ(await(1, got).completion.outcome, Outcome::kNotFound);
+  EXPECT_FALSE(node(1).holds(whole_id(1)));
 }
 
 }  // namespace
