@@ -436,6 +436,11 @@ TEST(Examination, each_trouble_of_the_cluster_is_one_finding) {
          [](ClusterFact& cluster) { cluster.under_replicated_objects = 4; });
   expect("warning  withheld", "5 objects",
          [](ClusterFact& cluster) { cluster.withheld_objects = 5; });
+  expect("warning  direct", "node 7", [](ClusterFact& cluster) {
+    cluster.direct = {.refused = 1, .trouble = "no connection to node 7"};
+  });
+  expect("warning  direct", "libobj-verbs.so",
+         [](ClusterFact& cluster) { cluster.direct.has_unused_queue_pairs = true; });
 }
 
 }  // namespace

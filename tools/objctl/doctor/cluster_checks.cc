@@ -60,6 +60,24 @@ void add_etcd_findings(const EtcdFact& etcd, std::vector<Finding>& findings) {
                       "systemctl start etcd   # there; or remove it from the setting `etcd`"});
 }
 
+void add_direct_finding(const DirectFact& direct, std::vector<Finding>& findings) {
+  if (!direct.trouble.empty() && direct.refused == 0) {
+    findings.push_back({"direct", Verdict::kOk, "no read is direct: " + direct.trouble, ""});
+  } else if (!direct.trouble.empty()) {
+    findings.push_back({"direct", Verdict::kWarning, "objd reads for a client: " + direct.trouble,
+                        "objctl doctor --peer HOST:PORT   # with the address of that node"});
+  } else if (direct.has_unused_queue_pairs) {
+    findings.push_back({"direct", Verdict::kWarning,
+                        "no client has read directly by RDMA, although objd has let some; each "
+                        "needs libobj-verbs.so, the device and locked memory",
+                        "ulimit -l; ls -l /dev/infiniband   # as the client's user"});
+  } else if (direct.reads > 0) {
+    findings.push_back({"direct", Verdict::kOk,
+                        "clients have made " + counted(direct.reads, "direct read", "direct reads"),
+                        ""});
+  }
+}
+
 }  // namespace
 
 std::vector<Finding> check_cluster(const MachineFacts& facts) {
@@ -70,6 +88,7 @@ std::vector<Finding> check_cluster(const MachineFacts& facts) {
   if (!cluster.leader.empty() && cluster.etcd.members > 0) {
     add_etcd_findings(cluster.etcd, findings);
   }
+  if (!cluster.leader.empty()) add_direct_finding(cluster.direct, findings);
   if (cluster.nodes_absent > 0) findings.push_back(absence_finding(cluster));
   if (cluster.lost_objects > 0) {
     findings.push_back(

@@ -192,7 +192,12 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
                .down_urls = text(field(cluster, "etcd", "down_urls")),
                .size_bytes = count(field(cluster, "etcd", "size_bytes")),
                .quota_bytes = count(field(cluster, "etcd", "quota_bytes")),
-               .alarms = count(field(cluster, "etcd", "alarms"))}};
+               .alarms = count(field(cluster, "etcd", "alarms"))},
+      .direct = {.reads = count(field(cluster, "direct", "reads")),
+                 .refused = count(field(cluster, "direct", "refused")),
+                 .has_unused_queue_pairs = count(field(cluster, "direct", "granted_verbs")) > 0 &&
+                                           count(field(cluster, "direct", "verbs_bytes")) == 0,
+                 .trouble = text(field(cluster, "direct", "trouble"))}};
 }
 
 void gather_daemon(const Json& status, MachineFacts& facts) {

@@ -73,6 +73,14 @@ struct EtcdFact {
   uint64_t alarms = 0;
 };
 
+// Of this node's clients.
+struct DirectFact {
+  uint64_t reads = 0;
+  uint64_t refused = 0;
+  bool has_unused_queue_pairs = false;  // objd has granted some, and no byte has come over one
+  std::string trouble{};
+};
+
 // What objd has heard of the whole cluster.
 struct ClusterFact {
   std::string leader;        // its address; empty: objd reaches none
@@ -86,6 +94,7 @@ struct ClusterFact {
   uint64_t repairs = 0;
   uint64_t withheld_objects = 0;  // on this node
   EtcdFact etcd{};
+  DirectFact direct{};
 };
 
 // Nothing, in an optional, means: this could not be found out.

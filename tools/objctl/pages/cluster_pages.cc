@@ -212,6 +212,13 @@ std::string record_line(const Json& record) {
                      url.is_null() ? "this node does not reach it" : as_text(url));
 }
 
+std::string direct_line(const Json& direct) {
+  if (as_count(field(direct, "reads")).value_or(0) == 0) return "";
+  return fmt::format("          {} direct reads of clients: {} over TCP, {} by RDMA\n",
+                     count_cell(field(direct, "reads")), size_cell(field(direct, "tcp_bytes")),
+                     size_cell(field(direct, "verbs_bytes")));
+}
+
 }  // namespace
 
 std::string withheld_lines(const Json& section) {
@@ -245,7 +252,8 @@ std::string cluster_lines(const Json& status) {
       directory_text(cluster), leader_line(cluster), count_cell(field(cluster, "pulls")),
       count_cell(field(cluster, "wanted_objects")), size_cell(field(cluster, "in_flight_bytes")),
       count_cell(field(cluster, "reads_in_flight")),
-      loss_lines(cluster) + replica_lines(cluster) + withheld_lines(cluster));
+      direct_line(field(cluster, "direct")) + loss_lines(cluster) + replica_lines(cluster) +
+          withheld_lines(cluster));
 }
 
 std::string nodes_page(const Json& report) {

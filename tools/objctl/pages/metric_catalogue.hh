@@ -271,6 +271,15 @@ constexpr std::array<FieldMetric, 2> kPayloadMetrics = {{
      "What workers have sent, received or copied for reads between nodes."},
 }};
 
+constexpr std::array<FieldMetric, 4> kDirectMetrics = {{
+    {"reads", "objd_cluster_direct_reads_total",
+     "Ranges that clients have read straight from other nodes."},
+    {"granted", "objd_cluster_direct_granted_total", "Direct connections that clients have got."},
+    {"refused", "objd_cluster_direct_refused_total", "Those that they have asked for in vain."},
+    {"served_connections", "objd_cluster_direct_served_connections",
+     "Direct connections that other nodes and their clients have to this one."},
+}};
+
 constexpr std::array<FieldMetric, 3> kSameHostMetrics = {{
     {"neighbours", "objd_cluster_same_host_neighbours",
      "Daemons on this machine whose memory this one reads."},
