@@ -17,6 +17,7 @@ ARRIVAL_SECONDS = ARRIVAL_MS / 1000.0
 @cython.no_gc
 cdef class Client:
     cdef Session current  # None before the first call, after a fork and after close
+    cdef uint64_t read_bytes  # of the last read(); the next object is likely to have as many
     cdef object buffer_session  # a weak reference to the session with the registered buffers
     cdef bytes path
     cdef bint read_only
@@ -36,6 +37,16 @@ cdef class Client:
         The object stays pinned while anything refers to its memory. The rest is as for get().
         """
         return view_of(self._pin(key, timeout, if_exists))
+
+    def read(self, key, timeout=..., *, bint if_exists=False):
+        """Returns the bytes of an object, wherever it is. No copy stays on this node.
+
+        Up to 64 KiB, or the size of the last one, take one round trip. The rest is as for get().
+        """
+        data = read_whole(self, key, timeout, if_exists)
+        if data is not None:
+            return data
+        return self.read_range(key, 0, None, timeout, if_exists=if_exists, clip=True)
 
     cpdef Pin _pin(self, key, timeout, bint if_exists):
         cdef obj_id value

@@ -125,6 +125,7 @@ cdef extern from "obj/obj.h" nogil:
         int (*is_cancelled)(void*) noexcept nogil
         void* context
         const uint64_t* if_versions
+        const obj_ticket* tickets
 
     const obj_range_options default_range_options "(struct obj_range_options)OBJ_RANGE_OPTIONS_INIT"
 

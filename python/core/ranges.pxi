@@ -3,6 +3,7 @@
 
 cdef enum:
     RANGE_REQUESTS = 4  # that libobj has in flight for one call
+    READ_BYTES_MIN = 65536  # that read() asks for before it knows the size
 
 
 @cython.final
@@ -52,6 +53,7 @@ cdef class RangeCall(Call):
 
     cdef bytearray array  # of struct obj_range
     cdef bytearray versions  # of uint64_t
+    cdef bytearray some_tickets  # of struct obj_ticket; None unless a key is one
 
     def __init__(self, list ranges not None, timeout, bint waits, bint clip):
         cdef size_t index
@@ -72,6 +74,10 @@ cdef class RangeCall(Call):
                 if versions[index] == 0:  # for libobj 0 is any version, and no object has this one
                     versions[index] = ~<uint64_t>0
             to_id(key, &entries[index].id)
+            if isinstance(key, Ticket):
+                if self.some_tickets is None:
+                    self.some_tickets = bytearray(self.count * sizeof(obj_ticket))
+                (<obj_ticket*><char*>self.some_tickets)[index] = (<Ticket>key).value
             entries[index].offset = <uint64_t><int64_t>offset
             owners.append(set_range_target(&entries[index], target))
         self.borrowed = owners
@@ -100,23 +106,64 @@ cdef class RangeCall(Call):
                 for index in range(0 if self.is_cancelled else self.count)]
 
 
-def run_range_call(Client client not None, RangeCall call not None):
-    cdef obj_range* entries = <obj_range*><char*>call.array
+cdef int read_ranges_now(Client client, Session session, obj_range* entries, size_t count,
+                         int32_t timeout_ms, obj_range_options* options, list message) except? -1:
+    """Returns the status, and appends its text to `message` if that is a failure."""
     cdef RangeWatch watch = RangeWatch.__new__(RangeWatch)
     watch.client = client
-    cdef obj_range_options options = default_range_options
-    options.flags = call.flags
-    options.if_versions = <const uint64_t*><char*>call.versions
     options.is_cancelled = is_read_interrupted
     options.context = <void*>watch
-    cdef Session session = client.range_session()
     cdef int status
     with nogil:
-        status = obj_read_ranges(session.client, entries, call.count, call.timeout_ms, &options)
-    message = "" if status == OBJ_OK else last_error()
+        status = obj_read_ranges(session.client, entries, count, timeout_ms, options)
+    if status != OBJ_OK:
+        message.append(last_error())
     if watch.error is not None:
         error, watch.error = watch.error, None
         raise error
     if status != OBJ_OK:
         client._check_open()
-    call.end(session, status, message)
+    return status
+
+
+cdef object read_whole(Client client, key, timeout, bint if_exists):
+    """Returns an object's data, or None if the object is missing or keeps growing."""
+    cdef obj_range entry
+    cdef obj_range_options options = default_range_options
+    cdef int32_t timeout_ms = ARRIVAL_MS if timeout is Ellipsis else to_ms(timeout)
+    cdef int status
+    cdef list message = []
+    options.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_CLIP
+    if isinstance(key, Ticket):
+        options.tickets = &(<Ticket>key).value
+    to_id(key, &entry.id)
+    entry.offset = 0
+    for _ in range(2):
+        entry.size_bytes = max(client.read_bytes, READ_BYTES_MIN)
+        data = PyBytes_FromStringAndSize(NULL, entry.size_bytes)
+        entry.buffer = <char*>data
+        status = read_ranges_now(client, client.range_session(), &entry, 1, timeout_ms, &options,
+                                 message)
+        if status == OBJ_ENOTFOUND:
+            return None
+        if status != OBJ_OK:
+            raise _errors.from_status(status, message[0], key, False)
+        client.read_bytes = entry.object_bytes
+        if entry.object_bytes == entry.size_bytes:
+            return data
+        if entry.object_bytes < entry.size_bytes:
+            return PyBytes_FromStringAndSize(<char*>data, entry.object_bytes)
+    return None
+
+
+def run_range_call(Client client not None, RangeCall call not None):
+    cdef obj_range_options options = default_range_options
+    options.flags = call.flags
+    options.if_versions = <const uint64_t*><char*>call.versions
+    if call.some_tickets is not None:
+        options.tickets = <const obj_ticket*><char*>call.some_tickets
+    cdef Session session = client.range_session()
+    cdef list message = []
+    cdef int status = read_ranges_now(client, session, <obj_range*><char*>call.array, call.count,
+                                      call.timeout_ms, &options, message)
+    call.end(session, status, "".join(message))

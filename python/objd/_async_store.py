@@ -105,6 +105,11 @@ class AsyncStore:
             raise _errors.from_status(call.status, call.message, None)
         return call.take_results()
 
+    async def read(self, key: str | Id, timeout: _Timeout = ..., *,
+                   if_exists: bool = False) -> bytes:
+        """Like Store.read()."""
+        return await self.read_range(key, 0, None, timeout, if_exists=if_exists, clip=True)
+
     async def read_range(self, key: str | Id, offset: int, size: int | None,
                          timeout: _Timeout = ..., *, if_exists: bool = False,
                          clip: bool = False, if_version: int | None = None) -> bytes:

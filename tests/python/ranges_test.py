@@ -364,3 +364,30 @@ def test_a_get_without_timeout_waits_for_no_put_after_a_slow_directory(nodes):
         with pytest.raises(TimeoutError):
             reader.get("absent", 0.5)  # by now their search of 0.1 s is over
     assert [type(get.result()) for get in gets] == [objd.NotFoundError] * 3
+
+
+def test_read_gives_all_bytes_of_any_size_and_leaves_no_copy(nodes):
+    holder, reader = nodes
+    for size in (0, 5, 65536, 65537, 3 * MIB, 100):
+        holder.put(f"read {size}", LARGE[:size], visible=True)
+        assert reader.read(f"read {size}", DEADLINE) == LARGE[:size] == holder.read(f"read {size}")
+        assert f"read {size}" not in reader
+    assert asyncio.run(reader.aio.read("read 5")) == LARGE[:5]
+    with pytest.raises(KeyError):
+        reader.read("never put", if_exists=True)
+    with pytest.raises(TimeoutError):
+        reader.read("never put", 0.05)
+
+
+def test_read_and_get_into_need_no_daemon_once_they_are_direct():
+    with cluster() as (holder, reader):
+        holder.put("small", b"abc", visible=True)
+        wait_until(lambda: reader.read("small")
+                   and support.status(reader)["cluster"]["direct"]["reads"])
+        assert b" direct reads of clients" in support.objctl(reader, "status")
+        assert b"objd_cluster_direct_granted_total 1" in support.objctl(reader, "metrics")
+        holder.put("by ticket", b"def")
+        ticket, target = holder.ticket("by ticket"), bytearray(3)
+        with stopped(reader):
+            assert reader.read(ticket, DEADLINE) == b"def"
+            assert reader.get_into("small", target, DEADLINE) == 3 and target == b"abc"
