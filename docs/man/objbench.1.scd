@@ -364,10 +364,14 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 	Objects a second, 10,000 of 4 KiB in one call. Target: at least 100,000 a second.
 
 *ucx_tcp_get_4k_cached*, *ucx_tcp_get_4k_cold*
-	One get of 4 KiB: us, p50; cached means by a ticket, which names the holder. Baseline of cached:
+	One get of 4 KiB: us, p50; cached means by a ticket, which names the holder, and cold by id. Baseline of cached:
 	three processes that only pass 4 KiB on. The first signals the second through shared memory, and the second
 	fetches 4 KiB from the third over TCP. Baseline of cold: the same plus one round trip of 64-byte active
 	messages, which is twice what *ucx_perftest -t ucp_am_lat* prints. Targets: ratio at most 1.3, and at most 1.6.
+
+*tcp_read_4k*, *tcp_read_1m*
+	One direct read of a fresh object into ordinary memory: us, p50. The client guesses the holder. Baseline: a process
+	asks a second one for as many bytes, always the same ones, over TCP. Target: ratio at most 1.15.
 
 *ucx_tcp_registered_8m*, *ucx_tcp_registered_128k*
 	GB/s of one *obj_read_ranges*() of 32 objects of 8 MiB, or of 128 objects of 128 KiB, into a buffer of
@@ -460,6 +464,11 @@ baselines from Debian's perftest run on the same device while no node runs.
 	The same get when the reader's node must first ask the directory, which it does over TCP. Baseline:
 	*ib_read_lat* of 4 KiB. Target: ratio at most 15 on an RDMA card.
 
+*verbs_read_4k*, *verbs_read_4k_again*
+	One direct read of 4 KiB into ordinary memory: us, p50. The first reads fresh objects, which the client must find in
+	the holder's table, and the second the same object. Baseline: *ib_read_lat* of 4 KiB. Targets: ratio at most 4, and
+	at most 2.
+
 *verbs_multi_get_4k*
 	Objects a second, 1,000 of 4 KiB in one call. Baseline: reads a second of *ib_read_bw*, 128 of 4 KiB in
 	flight. Target: ratio at least 0.5.
@@ -523,8 +532,10 @@ ring in which each reads from the one before it, all at the same time. Each host
   deletes them and writes others into the same memory. Each read must bring exactly the right bytes or find no object.
 . The rates of a get and of a range read of 64 MiB and of a multi-get of 4 KiB objects, and the latency of a get of 4 KiB
   by ticket. All bytes are compared.
+. The rate and latency of direct reads of 4 KiB with 1, 2, 4 and more threads, up to the number of CPUs or 32, and the
+  share of them that was direct.
 . *ib_read_bw* and *ib_read_lat* on each working rail, if perftest is installed. They listen on TCP ports that the
-  system chooses. Their failure is reported and does not fail the test, nor does a low rate.
+  system chooses, and get three tries to print a finite number. Their failure is reported and does not fail the test, nor does a low rate.
 . A check that at least 99% of the bytes came by RDMA.
 
 Rank 0 prints a summary. It writes the report after each step, so a killed job leaves a part of it.

@@ -71,6 +71,8 @@ class Job(unittest.TestCase):
                    for name in ("large_get", "registered_range", "multi_get")]
         for figure in [*figures, rates["small_get"]["p50_us"]]:
             self.assertTrue(figure > 0 if IS_TIMED else figure is None, rates)
+        self.assertEqual([each["threads"] for each in rates["direct_reads"]][:2], [1, 2])
+        self.assertGreater(min(each["direct_share"] for each in rates["direct_reads"]), 0, rates)
 
 
 class OverTcp(Job):
@@ -156,10 +158,10 @@ class OverVerbs(Job):
             rail = host["perftest"][0]
             device, port = rail["port"].split(":")
             self.assertIn("ACTIVE", host["cards"][device]["ports"][port]["state"])
-            # perftest now and then prints no finite number, which is reported as null.
-            self.assertEqual({"bytes_per_second", "p50_us"} <= set(rail),
-                             bool(shutil.which("ib_read_bw")), rail)
-            self.assertNotEqual(rail.get("bytes_per_second"), 0, rail)
+            if shutil.which("ib_read_bw"):
+                self.assertTrue(rail.get("bytes_per_second") and rail.get("p50_us"), rail)
+            else:
+                self.assertIn("not_measured", rail)
 
 
 if __name__ == "__main__":

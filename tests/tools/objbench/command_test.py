@@ -25,7 +25,7 @@ FIGURES = """
     local_put_1k_listening local_put_1k_64_in_flight local_put_64m local_put_64m_first local_put_1g
     local_delete local_evict list_first_page idle_cpu restart_pause restart_pause_1g
     ucx_tcp_pull_64m ucx_tcp_pull_1g ucx_shm_pull_64m ucx_tcp_multi_get_4k ucx_tcp_get_4k_cached
-    ucx_tcp_get_4k_cold ucx_tcp_registered_8m
+    ucx_tcp_get_4k_cold tcp_read_4k tcp_read_1m ucx_tcp_registered_8m
     ucx_tcp_registered_128k ucx_tcp_ranges_8m ucx_tcp_ranges_128k
     pull_rate_limit_error pull_fairness get_64k_beside_prefetch
     broadcast_holder_bytes broadcast_64m
@@ -34,7 +34,7 @@ FIGURES = """
     node_bytes_plain node_bytes_named directory_bytes_plain directory_bytes_named
     directory_updates directory_lookups directory_round_trip lookup_128 directory_updates_1_backup
     directory_updates_2_backups directory_failover verbs_pull_64m verbs_get_4k_cached
-    verbs_get_4k_cold
+    verbs_get_4k_cold verbs_read_4k verbs_read_4k_again
     verbs_multi_get_4k verbs_registered_8m verbs_registered_128k
     verbs_source_cpu spill_write_1m spill_read_1m spill_write_4k
     durable_put_64m restore_4k restore_4k_single

@@ -55,6 +55,12 @@ void print_summary(const nlohmann::json& part) {
   constexpr const char* kRow = "  {:<28} {:>8} GB/s {:>10} us\n";
   print(fmt::format(kRow, "objd", figure_text(part, "/rates/large_get/bytes_per_second", 1e9),
                     figure_text(part, "/rates/small_get/p50_us", 1)));
+  for (const nlohmann::json& rate : part["rates"]["direct_reads"]) {
+    print(fmt::format("  {:<28} {:>8} M/s  {:>10} us, {}% direct\n",
+                      "reads of 4 KiB, threads: " + json_text(rate["threads"]),
+                      figure_text(rate, "/reads_per_second", 1e6), figure_text(rate, "/p50_us", 1),
+                      figure_text(rate, "/direct_share", 0.01)));
+  }
   for (const nlohmann::json& rail : part["perftest"]) {
     print(fmt::format(kRow, "perftest on " + rail.value("port", ""),
                       figure_text(rail, "/bytes_per_second", 1e9),

@@ -4,11 +4,15 @@
 
 #include <algorithm>
 #include <functional>
+#include <future>
+#include <optional>
 #include <span>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
+#include "base/clock.hh"
 #include "base/host_port.hh"
 #include "tools/objbench/accept/steps.hh"
 #include "tools/objbench/baselines/perftest.hh"
@@ -26,6 +30,9 @@ constexpr uint32_t kRateRepeats = 7;
 // perftest reads as objd reads a large object.
 constexpr uint64_t kPerftestBytes = 1 << 20;
 constexpr uint32_t kPerftestDepth = 16;
+// It prints no finite number if another process disturbs its measurement of the CPU's clock.
+constexpr size_t kPerftestTries = 3;
+constexpr uint32_t kDirectThreadsMax = 32;
 
 nlohmann::json if_timed(double value) {
   return build_refusal() ? nlohmann::json() : nlohmann::json(value);
@@ -100,6 +107,47 @@ Outcome<nlohmann::json> latency_of(Ring& ring, size_t count) {
                         {"p99_us", if_timed(percentile(times_us, 0.99))}};
 }
 
+// Each thread reads all objects, one at a time.
+Outcome<nlohmann::json> direct_rate(const Client& client, std::span<const obj_id> ids,
+                                    uint32_t threads) {
+  OBJ_TRY(const uint64_t before, direct_reads_of(client));
+  const uint64_t started_ns = obj::monotonic_ns();
+  std::vector<std::future<Outcome<std::vector<double>>>> readers;
+  while (readers.size() < threads) {
+    readers.push_back(std::async(std::launch::async,
+                                 [&] { return read_latencies_us(client, ids, kRateSmallBytes); }));
+  }
+  std::vector<double> times_us;
+  for (auto& reader : readers) {
+    OBJ_TRY(const auto its, reader.get());
+    times_us.insert(times_us.end(), its.begin(), its.end());
+  }
+  const auto seconds = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e9;
+  const auto reads = static_cast<double>(times_us.size());
+  OBJ_TRY(const uint64_t after, direct_reads_of(client));
+  return nlohmann::json{{"threads", threads},
+                        {"size_bytes", kRateSmallBytes},
+                        {"direct_share", static_cast<double>(after - before) / reads},
+                        {"reads_per_second", if_timed(reads / seconds)},
+                        {"p50_us", if_timed(median(times_us))}};
+}
+
+Outcome<nlohmann::json> direct_rates(Ring& ring, size_t count) {
+  const uint32_t threads_max =
+      std::clamp(std::thread::hardware_concurrency(), 2U, kDirectThreadsMax);
+  auto rates = nlohmann::json::array();
+  const auto read = [&](std::span<const obj_id> ids, std::span<obj_ticket>) -> Outcome<void> {
+    OBJ_DO(connect_directly(ring.client(), ids.first(4), kRateSmallBytes));
+    for (uint32_t threads = 1; threads <= threads_max; threads *= 2) {
+      OBJ_DO(direct_rate(ring.client(), ids, threads));  // the new threads get their connections
+      OBJ_TRY(rates.emplace_back(), direct_rate(ring.client(), ids, threads));
+    }
+    return {};
+  };
+  OBJ_DO(trade_objects(ring, count, kRateSmallBytes, read));
+  return rates;
+}
+
 // A rail describes its port as in "rxe0:1 RoCEv2 IPv4 10.0.0.1".
 std::string port_name(const std::string& description) {
   return description.substr(0, description.find(' '));
@@ -132,17 +180,24 @@ Outcome<std::string> ask_perftest(const Ring& ring, const std::string& rdma_port
   return run_connector(program);
 }
 
+// `listeners` has those of ib_read_bw, and then those of ib_read_lat.
 Outcome<void> add_perftest(const Ring& ring, uint32_t rounds, const nlohmann::json& listeners,
                            nlohmann::json& rail) {
   const std::string port = rail.value("port", "");
-  OBJ_TRY(const std::string of_rate,
-          ask_perftest(ring, port, IbTest::kBandwidth, rounds, listeners.at(0)));
-  OBJ_TRY(const auto rate, ib_bandwidth(of_rate));
+  std::optional<IbBandwidth> rate;
+  for (size_t i = 0; i < kPerftestTries && !rate; i++) {
+    OBJ_TRY(const std::string text,
+            ask_perftest(ring, port, IbTest::kBandwidth, rounds, listeners.at(i)));
+    OBJ_TRY(rate, ib_bandwidth(text));
+  }
   rail["version"] = ib_perftest_version("ib_read_bw");
   rail["bytes_per_second"] = rate ? nlohmann::json(rate->bytes_per_second) : nlohmann::json();
-  OBJ_TRY(const std::string of_latency,
-          ask_perftest(ring, port, IbTest::kLatency, rounds, listeners.at(1)));
-  OBJ_TRY(const auto latency_us, ib_latency_us(of_latency));
+  std::optional<double> latency_us;
+  for (size_t i = 0; i < kPerftestTries && !latency_us; i++) {
+    OBJ_TRY(const std::string text,
+            ask_perftest(ring, port, IbTest::kLatency, rounds, listeners.at(kPerftestTries + i)));
+    OBJ_TRY(latency_us, ib_latency_us(text));
+  }
   rail["p50_us"] = latency_us ? nlohmann::json(*latency_us) : nlohmann::json();
   return {};
 }
@@ -159,6 +214,7 @@ Outcome<nlohmann::json> measure_rates(Ring& ring, uint32_t rounds) {
   OBJ_TRY(rates["registered_range"], rate_of(ring, 1, large_bytes, buffer));
   OBJ_TRY(rates["multi_get"], rate_of(ring, std::min(count, kRateSmallObjects), kRateSmallBytes));
   OBJ_TRY(rates["small_get"], latency_of(ring, count));
+  OBJ_TRY(rates["direct_reads"], direct_rates(ring, count));
   return rates;
 }
 
@@ -171,12 +227,13 @@ Outcome<nlohmann::json> measure_perftest(Ring& ring, const nlohmann::json& path,
   }
   OBJ_TRY(const Ring::Neighbours wanted, ring.exchange(rails));
   std::vector<ChildProcess> listeners;
-  auto tcp_ports = nlohmann::json::array();  // two for each rail of the reader
+  auto tcp_ports = nlohmann::json::array();  // a list for each rail of the reader
   for (const nlohmann::json& rail : wanted.reader) {
-    nlohmann::json& pair = tcp_ports.emplace_back();
-    for (const IbTest test : {IbTest::kBandwidth, IbTest::kLatency}) {
+    nlohmann::json& its = tcp_ports.emplace_back();
+    for (size_t i = 0; i < 2 * kPerftestTries; i++) {
+      const IbTest test = i < kPerftestTries ? IbTest::kBandwidth : IbTest::kLatency;
       const auto port = serve_perftest(rail.value("peer_port", ""), test, rounds, listeners);
-      pair.push_back(port ? nlohmann::json(*port) : nlohmann::json(port.error()));
+      its.push_back(port ? nlohmann::json(*port) : nlohmann::json(port.error()));
     }
   }
   OBJ_TRY(const Ring::Neighbours served, ring.exchange(tcp_ports));

@@ -13,7 +13,8 @@
 
 namespace objbench {
 
-// Gets and range reads, whose bytes are all compared. The latency is that of `rounds` gets.
+// Gets, range reads and direct reads, whose bytes are all compared. The latency is that of `rounds`
+// gets.
 Outcome<nlohmann::json> measure_rates(Ring& ring, uint32_t rounds);
 
 // ib_read_bw and ib_read_lat on each working rail of `path`, a result of obj_test_peer(). Where

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <cstddef>
 #include <utility>
@@ -54,11 +53,13 @@ constexpr uint64_t kPatienceNs = 5'000'000'000;
 // Asks epoll before it receives, as UCX does.
 class PolledSocket {
  public:
-  explicit PolledSocket(const obj::UniqueFd& socket) : socket_(socket.get()) {
+  explicit PolledSocket(const obj::UniqueFd& socket, size_t object_bytes = kBareObjectBytes)
+      : socket_(socket.get()), buffer_(object_bytes) {
     epoll_event interest{.events = EPOLLIN, .data = {}};
     ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, socket_, &interest);
   }
 
+  [[nodiscard]] size_t object_bytes() const { return buffer_.size(); }
   bool send(size_t bytes) { return ::send(socket_, buffer_.data(), bytes, MSG_NOSIGNAL) > 0; }
   bool receive(size_t bytes) {
     for (epoll_event ready; ::epoll_wait(epoll_.get(), &ready, 1, 0) == 0;) ::sched_yield();
@@ -68,13 +69,13 @@ class PolledSocket {
  private:
   const int socket_;
   const obj::UniqueFd epoll_{::epoll_create1(EPOLL_CLOEXEC)};
-  std::array<std::byte, kBareObjectBytes> buffer_{};
+  std::vector<std::byte> buffer_;
 };
 
 // Both go on until they are killed.
 int be_source(PolledSocket socket) {
   const CpuPlace place(0);
-  while (socket.receive(kOrderBytes) && socket.send(kBareObjectBytes)) {
+  while (socket.receive(kOrderBytes) && socket.send(socket.object_bytes())) {
   }
   return 1;
 }
@@ -145,6 +146,22 @@ Outcome<double> bare_get_us() {
       if (obj::monotonic_ns() - started_ns > kPatienceNs)
         return std::unexpected("a bare get is not answered");
     }
+    latencies.push_back(static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3);
+  }
+  return median(std::move(latencies));
+}
+
+Outcome<double> bare_read_us(size_t size_bytes, size_t count) {
+  OBJ_TRY(auto ends, LoopbackConnection::create());
+  OBJ_TRY(const ChildProcess source,
+          ChildProcess::fork([&] { return be_source(PolledSocket(ends.source, size_bytes)); }));
+  ends.source = obj::UniqueFd(-1);
+  const CpuPlace place(1);
+  PolledSocket socket(ends.reader, size_bytes);
+  std::vector<double> latencies;
+  while (latencies.size() < count) {
+    const uint64_t started_ns = obj::monotonic_ns();
+    if (!socket.send(kOrderBytes) || !socket.receive(size_bytes)) return system_failure("recv");
     latencies.push_back(static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3);
   }
   return median(std::move(latencies));

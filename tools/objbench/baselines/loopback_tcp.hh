@@ -30,4 +30,7 @@ Outcome<double> raw_tcp_stream_bytes_per_second(uint64_t size_bytes, uint32_t pa
 // that a figure's client and nodes have, and poll as those do.
 Outcome<double> bare_get_us();
 
+// The same for a direct read: this process asks a second one for so many bytes.
+Outcome<double> bare_read_us(size_t size_bytes, size_t count);
+
 }  // namespace objbench

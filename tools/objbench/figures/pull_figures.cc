@@ -71,6 +71,16 @@ Outcome<Measurement> measure_get_4k(const Surroundings& surroundings, Locations 
   return outcome;
 }
 
+Outcome<Measurement> measure_tcp_read(const Surroundings& surroundings, size_t size_bytes,
+                                      size_t count) {
+  const auto read = [&](const RemoteStage& stage) {
+    return direct_read_latency(stage, size_bytes, count, Objects::kFresh);
+  };
+  OBJ_TRY(Measurement figure, on_remote_stage(surroundings, {}, read));
+  OBJ_TRY(figure.yardstick, bare_read_us(size_bytes, count));
+  return figure;
+}
+
 Outcome<Measurement> measure_tcp_ranges(const Surroundings& surroundings, const RangeShape& shape,
                                         RangeBuffer buffer) {
   const RemoteStageOptions options{.memory_bytes = shape.total_bytes() * 9 / 4 + 64 * kMiB};
@@ -125,6 +135,14 @@ Outcome<Measurement> measure_tcp_get_4k_cached(const Surroundings& surroundings)
 
 Outcome<Measurement> measure_tcp_get_4k_cold(const Surroundings& surroundings) {
   return measure_get_4k(surroundings, Locations::kUnknown);
+}
+
+Outcome<Measurement> measure_tcp_read_4k(const Surroundings& surroundings) {
+  return measure_tcp_read(surroundings, 4096, kGets);
+}
+
+Outcome<Measurement> measure_tcp_read_1m(const Surroundings& surroundings) {
+  return measure_tcp_read(surroundings, kMiB, 100);
 }
 
 Outcome<Measurement> measure_tcp_ranges_8m(const Surroundings& surroundings) {

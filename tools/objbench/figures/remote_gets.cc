@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objbench/figures/remote_gets.hh"
 
+#include <fmt/format.h>
+
 #include <span>
 
 #include "base/clock.hh"
+#include "tools/objbench/harness/percentiles.hh"
 
 namespace objbench {
 namespace {
@@ -78,6 +81,53 @@ Outcome<std::vector<double>> small_get_latencies_us(const RemoteStage& stage, Lo
   }
   latencies.erase(latencies.begin(), latencies.begin() + kWarmUpGets);
   return latencies;
+}
+
+Outcome<std::vector<double>> read_latencies_us(const Client& reader, std::span<const obj_id> ids,
+                                               size_t size_bytes) {
+  std::vector<std::byte> buffer(size_bytes);
+  std::vector<double> latencies;
+  for (const obj_id& id : ids) {
+    OBJ_TRY(const double elapsed_us, timed_ranges_us(reader, {&id, 1}, size_bytes, buffer.data()));
+    latencies.push_back(elapsed_us);
+  }
+  return latencies;
+}
+
+Outcome<uint64_t> direct_reads_of(const Client& reader) {
+  OBJ_TRY(const nlohmann::json status, reader.status());
+  return status.value("/cluster/direct/reads"_json_pointer, uint64_t{0});
+}
+
+Outcome<bool> connect_directly(const Client& reader, std::span<const obj_id> ids,
+                               size_t size_bytes) {
+  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), 5000);
+  while (obj::monotonic_ns() < deadline_ns) {
+    OBJ_TRY(const uint64_t before, direct_reads_of(reader));
+    OBJ_DO(read_latencies_us(reader, ids, size_bytes));
+    OBJ_TRY(const uint64_t after, direct_reads_of(reader));
+    if (after - before >= ids.size()) return true;
+  }
+  return false;
+}
+
+Outcome<Measurement> direct_read_latency(const RemoteStage& stage, size_t size_bytes, size_t count,
+                                         Objects objects) {
+  const std::vector<obj_id> first = random_ids(4);
+  std::vector<obj_id> ids = random_ids(objects == Objects::kFresh ? count : 1);
+  OBJ_DO(store_reported(stage.source, first, size_bytes));
+  OBJ_DO(store_reported(stage.source, ids, size_bytes));
+  ids.resize(count, ids.front());
+  OBJ_TRY(const bool is_connected, connect_directly(stage.reader, first, size_bytes));
+  if (!is_connected) return std::unexpected("no read was direct; `objctl doctor` says why");
+  OBJ_TRY(const uint64_t before, direct_reads_of(stage.reader));
+  OBJ_TRY(const auto latencies, read_latencies_us(stage.reader, ids, size_bytes));
+  OBJ_TRY(const uint64_t after, direct_reads_of(stage.reader));
+  return Measurement{
+      median(latencies),
+      {},
+      count,
+      fmt::format("p50; p99 {:.1f} us; {} direct", percentile(latencies, 0.99), after - before)};
 }
 
 Outcome<std::vector<double>> small_multi_get_rates(const RemoteStage& stage, size_t objects,

@@ -29,6 +29,20 @@ enum class Locations : uint8_t { kInTicket, kUnknown };
 Outcome<std::vector<double>> small_get_latencies_us(const RemoteStage& stage, Locations locations,
                                                     size_t count);
 
+// us of a read of each object, one at a time, into ordinary memory.
+Outcome<std::vector<double>> read_latencies_us(const Client& reader, std::span<const obj_id> ids,
+                                               size_t size_bytes);
+// The ranges that the clients of the reader's node have read straight from other nodes.
+Outcome<uint64_t> direct_reads_of(const Client& reader);
+// Reads the objects until all reads of a pass were direct. False: they were not within seconds.
+Outcome<bool> connect_directly(const Client& reader, std::span<const obj_id> ids,
+                               size_t size_bytes);
+
+// The median time of a direct read: of `count` fresh objects, or of as many reads of one.
+enum class Objects : uint8_t { kFresh, kSame };
+Outcome<Measurement> direct_read_latency(const RemoteStage& stage, size_t size_bytes, size_t count,
+                                         Objects objects);
+
 // objects/s of multi-gets of so many fresh objects of 4 KiB in one call.
 Outcome<std::vector<double>> small_multi_get_rates(const RemoteStage& stage, size_t objects,
                                                    uint32_t rounds);

@@ -147,12 +147,27 @@ Outcome<Measurement> small_verbs_get(const Surroundings& surroundings, Locations
   return figure;
 }
 
+Outcome<Measurement> small_verbs_read(const Surroundings& surroundings, Objects objects) {
+  OBJ_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
+  const auto read = [&](const RemoteStage& stage) {
+    return direct_read_latency(stage, kVerbsSmallBytes, kVerbsGets, objects);
+  };
+  OBJ_TRY(Measurement figure,
+          on_remote_stage(surroundings, stage_options(device, 0, "verbs"), read));
+  OBJ_TRY(figure.yardstick,
+          run_ib_read_lat(
+              {.device = device, .size_bytes = kVerbsSmallBytes, .iterations = kVerbsGets}));
+  figure.note += fmt::format("; on {}; {}", device.text(), yardstick_note(figure, "ib_read_lat"));
+  return figure;
+}
+
 Outcome<Measurement> registered_ranges(const Surroundings& surroundings, const RangeShape& shape) {
   OBJ_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
   const auto read = [&](const RemoteStage& stage) -> Outcome<Measurement> {
     OBJ_TRY(const BatchSpeeds speeds, range_speeds(stage, shape, RangeBuffer::kRegistered));
     OBJ_TRY(const nlohmann::json status, stage.reader.status());
-    const auto direct_bytes = status.at("buffers").at("rdma_direct_bytes").get<uint64_t>();
+    const auto direct_bytes = status.at("buffers").at("rdma_direct_bytes").get<uint64_t>() +
+                              status.value("/cluster/direct/verbs_bytes"_json_pointer, uint64_t{0});
     const uint64_t all_bytes = (shape.rounds + 1) * shape.total_bytes();
     return Measurement{
         median(speeds.ranges) / 1e6,
@@ -206,6 +221,14 @@ Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surrounding
 
 Outcome<Measurement> measure_verbs_get_4k_cold(const Surroundings& surroundings) {
   return small_verbs_get(surroundings, Locations::kUnknown);
+}
+
+Outcome<Measurement> measure_verbs_read_4k_again(const Surroundings& surroundings) {
+  return small_verbs_read(surroundings, Objects::kSame);
+}
+
+Outcome<Measurement> measure_verbs_read_4k(const Surroundings& surroundings) {
+  return small_verbs_read(surroundings, Objects::kFresh);
 }
 
 Outcome<Measurement> measure_verbs_multi_get_4k(const Surroundings& surroundings) {
