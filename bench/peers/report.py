@@ -17,7 +17,7 @@ _MARKS = {
     "Redis": ("#009e73", "M0-6l6 11h-12z"),
     "Open MPI": ("#cc79a7", "M0-6l5 6l-5 6l-5-6z"),
 }
-_WIDTH, _LEFT, _RIGHT, _TOP, _ROW = 800, 225, 765, 66, 28
+_WIDTH, _LEFT, _RIGHT, _TOP, _ROW = 840, 265, 805, 66, 28
 
 
 def rounded(value: float, digits: int) -> str:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A rank of MPI. An object is a range of the holder's window, and its handle is that range."""
+"""A rank of MPI. An object is a range of its holder's window, and its handle names both."""
 import sys
 from collections.abc import Sequence
 from typing import Any
@@ -16,7 +16,7 @@ from work import HOLDER, READER, Data, Node, Plan  # noqa: E402
 
 class MpiNode(Node):
     def __init__(self, rank: int, plan: Plan) -> None:
-        self._is_holder = rank == HOLDER
+        self._rank = rank
         self._window = MPI.Win.Allocate(plan.memory_bytes, comm=MPI.COMM_WORLD)
         self._window.Lock_all(MPI.MODE_NOCHECK)
         # A reader receives an object at the offset that it has at the holder.
@@ -33,38 +33,39 @@ class MpiNode(Node):
     def put(self, key: Any, value: Any) -> Any:
         self._memory[key] = value
         self._window.Sync()
-        return key
+        return self._rank, key
 
-    def get(self, handle: slice) -> Data:
-        if self._is_holder:
-            return self._memory[handle]
-        data = self._start_get(handle)
-        self._window.Flush(HOLDER)
+    def get(self, handle: tuple[int, slice]) -> Data:
+        holder, place = handle
+        if holder == self._rank:
+            return self._memory[place]
+        data = self._start_get(holder, place)
+        self._window.Flush(holder)
         return data
 
     def get_many(self, handles: list[Any]) -> Sequence[Data]:
-        results = [self._start_get(handle) for handle in handles]
+        results = [self._start_get(*handle) for handle in handles]
         self._window.Flush(HOLDER)
         return results
 
-    def _start_get(self, handle: slice) -> memoryview:
-        data = self._memory[handle]
-        self._window.Get(data, HOLDER, handle.start)
+    def _start_get(self, holder: int, place: slice) -> memoryview:
+        data = self._memory[place]
+        self._window.Get(data, holder, place.start)
         return data
 
-    def get_broadcast(self, handle: slice) -> Data:
-        data = self._memory[handle]
+    def get_broadcast(self, handle: tuple[int, slice]) -> Data:
+        data = self._memory[handle[1]]
         MPI.COMM_WORLD.Bcast(data, HOLDER)
         return data
 
-    def send_broadcast(self, handle: slice) -> None:
+    def send_broadcast(self, handle: tuple[int, slice]) -> None:
         self.get_broadcast(handle)
 
     def serve(self) -> None:
         MPI.COMM_WORLD.recv(source=READER)  # over TCP, the holder answers only within an MPI call
 
-    def dismiss(self) -> None:
-        MPI.COMM_WORLD.send(None, HOLDER)
+    def dismiss(self, holder: int) -> None:
+        MPI.COMM_WORLD.send(None, holder)
 
     def delete(self, handles: list[Any]) -> None:
         self._used = 0

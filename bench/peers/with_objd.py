@@ -32,6 +32,9 @@ class ObjdNode(Node):
     def get(self, handle: Any) -> Data:
         return self._store.get_buffer(handle, DEADLINE_SECONDS)
 
+    def read(self, handle: Any) -> Data:
+        return self._store.read(handle, DEADLINE_SECONDS)
+
     def get_many(self, handles: list[Any]) -> Sequence[Data]:
         return self._store.get_buffers(handles, DEADLINE_SECONDS)
 

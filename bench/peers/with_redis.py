@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A worker of Redis. The holder runs the server and uses its Unix socket; readers use TCP."""
+"""A worker of Redis. Each node runs a server and uses its Unix socket; readers use TCP."""
 import os
 import subprocess
 import sys
@@ -12,9 +12,8 @@ import redis
 from processes import DEADLINE_SECONDS, run_worker
 from work import HOLDER, MIB, Data, Node, Plan
 
-_SOCKET = "redis.sock"
-_SERVER = ["redis-server", "--bind", "127.0.0.1", "--port", "6379", "--unixsocket", _SOCKET,
-           "--save", "", "--appendonly", "no"]
+_FIRST_PORT = 6379
+_SERVER = ["redis-server", "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"]
 
 
 def _connect(url: str) -> Any:
@@ -31,10 +30,15 @@ def _connect(url: str) -> Any:
 
 class RedisNode(Node):
     def __init__(self, rank: int, plan: Plan) -> None:
-        is_holder = rank == HOLDER
-        self._server = subprocess.Popen(_SERVER, stdout=subprocess.DEVNULL) if is_holder else None
-        self._client = _connect(f"unix://{os.path.abspath(_SOCKET)}" if is_holder
-                                else "redis://127.0.0.1:6379")
+        socket = os.path.abspath(f"redis{rank}.sock")
+        self._rank = rank
+        self._server = subprocess.Popen(
+            [*_SERVER, "--port", str(_FIRST_PORT + rank), "--unixsocket", socket],
+            stdout=subprocess.DEVNULL)
+        self._clients = [_connect(f"unix://{socket}" if each == rank
+                                  else f"redis://127.0.0.1:{_FIRST_PORT + each}")
+                         for each in range(plan.nodes)]
+        self._client = self._clients[rank]
 
     def version(self) -> str:
         parser = "with" if redis.utils.HIREDIS_AVAILABLE else "without"
@@ -46,23 +50,22 @@ class RedisNode(Node):
 
     def put(self, key: Any, value: Any) -> Any:
         self._client.set(key, value)
-        return key
+        return self._rank, key
 
     def get(self, handle: Any) -> Data:
-        data: bytes = self._client.get(handle)
+        data: bytes = self._clients[handle[0]].get(handle[1])
         return data
 
     def get_many(self, handles: list[Any]) -> Sequence[Data]:
-        results: list[bytes] = self._client.mget(handles)
+        results: list[bytes] = self._clients[HOLDER].mget([key for _, key in handles])
         return results
 
     def delete(self, handles: list[Any]) -> None:
-        self._client.delete(*handles)
+        self._client.delete(*(key for _, key in handles))
 
     def close(self) -> None:
-        if self._server is not None:
-            self._server.terminate()
-            self._server.wait()
+        self._server.terminate()
+        self._server.wait()
 
 
 if __name__ == "__main__":

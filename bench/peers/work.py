@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The work that every system does, and how it is timed and checked.
 
-Each node has one Worker, in a process of its own. Node 0 puts all objects, and the others read
-them. A system supplies a Node, which makes its calls, and a Cluster, which reaches the workers.
+Each node has one Worker, in a process of its own. Node 0 puts the objects and the others read
+them, except in the reads from a random holder. A system supplies a Node, which makes its calls, and a Cluster, which reaches the workers.
 """
 import abc
 import collections
@@ -10,7 +10,7 @@ import dataclasses
 import random
 import statistics
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple, Protocol
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -76,6 +76,10 @@ class Node(abc.ABC):
     @abc.abstractmethod
     def delete(self, handles: list[Any]) -> None: ...
 
+    def read(self, handle: Any) -> Data:
+        """Like get(), but the reader's node need not keep a copy."""
+        return self.get(handle)
+
     def has_any(self, handles: list[Any]) -> bool:
         """Whether this reader has a copy already. Some systems never keep one."""
         return False
@@ -89,8 +93,8 @@ class Node(abc.ABC):
     def serve(self) -> None:
         """For a system whose holder must run until the reader calls dismiss()."""
 
-    def dismiss(self) -> None:
-        """Ends the holder's serve()."""
+    def dismiss(self, holder: int) -> None:
+        """Ends that holder's serve()."""
 
     def close(self) -> None:
         """Stops what this node has started."""
@@ -121,8 +125,14 @@ class Worker:
         return times, items
 
     def get(self, items: list[Item]) -> list[float]:
+        return self._time_each(self._node.get, items)
+
+    def read(self, items: list[Item]) -> list[float]:
+        return self._time_each(self._node.read, items)
+
+    def _time_each(self, get: Callable[[Any], Data], items: list[Item]) -> list[float]:
         times = []
-        get, clock = self._node.get, time.perf_counter
+        clock = time.perf_counter
         for item in items:
             handle = item.handle
             started = clock()
@@ -161,8 +171,8 @@ class Worker:
     def serve(self) -> None:
         self._node.serve()
 
-    def dismiss(self) -> None:
-        self._node.dismiss()
+    def dismiss(self, holder: int) -> None:
+        self._node.dismiss(holder)
 
     def delete(self, items: list[Item]) -> None:
         self._node.delete([item.handle for item in items])
@@ -212,6 +222,10 @@ class Run:
             yield "local get", size_text(size), self._call(HOLDER, "get", items)
             yield "remote get", size_text(size), self._read("get", items)
             self._delete(items)
+            items = self._put(size, count)[1]
+            yield "remote read", size_text(size), self._read("read", items)
+            self._delete(items)
+        yield "remote read", f"{size_text(SMALL)} of a random holder", self._read_scattered()
         items = self._put(SMALL, plan.multi_get_count)[1]
         yield "multi-get", f"{len(items):,} x {size_text(SMALL)}", self._read("get_many", items)
         self._delete(items)
@@ -224,24 +238,39 @@ class Run:
         self._cluster.start(rank, method, *arguments)
         return self._cluster.finish(rank)
 
-    def _put(self, size: int, count: int) -> tuple[list[float], list[Item]]:
+    def _put(self, size: int, count: int, rank: int = HOLDER) -> tuple[list[float], list[Item]]:
         serials = range(self._next_serial, self._next_serial + count)
         self._next_serial = serials.stop
-        times, items = self._call(HOLDER, "put", serials, size)
+        times, items = self._call(rank, "put", serials, size)
         time.sleep(_SETTLE_SECONDS)
         return times, items
 
-    def _delete(self, items: list[Item]) -> None:
-        self._call(HOLDER, "delete", items)
+    def _delete(self, items: list[Item], rank: int = HOLDER) -> None:
+        self._call(rank, "delete", items)
         items.clear()  # Ray frees an object with its last reference
         time.sleep(_SETTLE_SECONDS)
 
-    def _read(self, method: str, items: list[Item]) -> list[float]:
+    def _read(self, method: str, items: list[Item],
+              holders: Sequence[int] = (HOLDER,)) -> list[float]:
         self._call(READER, "require_cold", items)
-        self._cluster.start(HOLDER, "serve")
+        for rank in holders:
+            self._cluster.start(rank, "serve")
         times: list[float] = self._call(READER, method, items)
-        self._call(READER, "dismiss")
-        self._cluster.finish(HOLDER)
+        for rank in holders:
+            self._call(READER, "dismiss", rank)
+            self._cluster.finish(rank)
+        return times
+
+    def _read_scattered(self) -> list[float]:
+        holders = [rank for rank in range(self._plan.nodes) if rank != READER]
+        count = self._plan.counts[SMALL] // len(holders)
+        held = {rank: self._put(SMALL, count, rank)[1] for rank in holders}
+        items = [item for its in held.values() for item in its]
+        random.Random(self._next_serial).shuffle(items)
+        times = self._read("read", items, holders)
+        items.clear()
+        for rank, its in held.items():
+            self._delete(its, rank)
         return times
 
     def _broadcast(self, items: list[Item]) -> float:

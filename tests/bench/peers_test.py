@@ -66,7 +66,8 @@ class Work(unittest.TestCase):
         self.assertEqual((version, cluster.objects), ("1.0", {}))
         self.assertEqual(list(times), [
             "put, 4 KiB", "put, 8 KiB", "local get, 4 KiB", "local get, 8 KiB", "remote get, 4 KiB",
-            "remote get, 8 KiB", "multi-get, 3 x 4 KiB", "broadcast, 1 MiB to 2 nodes"])
+            "remote get, 8 KiB", "remote read, 4 KiB", "remote read, 8 KiB",
+            "remote read, 4 KiB of a random holder", "multi-get, 3 x 4 KiB", "broadcast, 1 MiB to 2 nodes"])
         self.assertGreater(min(times.values()), 0)
 
     def test_wrong_bytes_and_warm_objects_fail_the_run(self):
@@ -75,7 +76,7 @@ class Work(unittest.TestCase):
 
         faults = [(0, "get", lambda data: data[:-1], "wrong"), (1, "get", flipped, "wrong"),
                   (1, "get_many", lambda results: results[::-1], "wrong"),
-                  (2, "get_broadcast", flipped, "wrong"),
+                  (1, "read", flipped, "wrong"), (2, "get_broadcast", flipped, "wrong"),
                   (1, "has_any", lambda _: True, "before its first get")]
         for rank, method, spoil, words in faults:
             cluster = DictCluster()
