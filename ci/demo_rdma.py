@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The part of `ci/demo --rdma` that runs in the guest: moves a file between two nodes over verbs.
 
-The working directory holds objd, objctl and libobj.so.0. Exits with 1 unless the checksums agree
-and the counters of objd and of the device show that one-sided reads moved every byte.
+The working directory holds objd, objctl, libobj.so.0 and its plug-in. Exits with 1 unless the
+checksums agree and the counters of objd and of the device show that one-sided reads moved
+every byte.
 Usage: demo_rdma.py FILE SHA256
 """
 import contextlib
@@ -14,6 +15,7 @@ import os
 import pathlib
 import re
 import shlex
+import signal
 import subprocess
 import sys
 import tempfile
@@ -28,6 +30,7 @@ PACKET_BYTES = 4096  # the largest payload of a RoCE packet
 PERFTEST_PORT = 18515
 MIB = 1 << 20
 OBJECT_NAME = "file"
+DIRECT_READS = 100
 # An emulated guest on a busy host stalls for seconds, which must not count as a node's death.
 LONG_TIMEOUTS = ["--heartbeat-ms", "10000", "--pull-timeout-ms", "60000"]
 STEP_LIMIT_S = 300
@@ -56,6 +59,14 @@ class View(ctypes.Structure):
     _fields_ = [("data", ctypes.c_void_p), ("metadata", ctypes.c_void_p),
                 ("data_bytes", ctypes.c_uint64), ("metadata_bytes", ctypes.c_uint64),
                 ("private", ctypes.c_uint64 * 2)]
+
+
+class Range(ctypes.Structure):
+    """struct obj_range"""
+    _fields_ = [("id", ctypes.c_char * 16), ("offset", ctypes.c_uint64),
+                ("size_bytes", ctypes.c_uint64), ("buffer", ctypes.c_void_p),
+                ("object_bytes", ctypes.c_uint64), ("status", ctypes.c_int32),
+                ("reserved", ctypes.c_uint32)]
 
 
 def say(title: str) -> None:
@@ -141,15 +152,60 @@ def packets_sent() -> int:
     return int((counters / "sent_pkts").read_text())
 
 
-def timed_get(source: Node, reader: Node) -> Transfer:
+@contextlib.contextmanager
+def client_of(node: Node) -> Iterator[tuple[ctypes.CDLL, ctypes.c_void_p]]:
     """Calls libobj directly, because starting objctl in the guest takes as long as a small pull."""
     lib = ctypes.CDLL("./libobj.so.0")
     lib.obj_last_error.restype = ctypes.c_char_p
-    client, key, view = ctypes.c_void_p(), ctypes.create_string_buffer(16), View()
-    lib.obj_id_from_name(OBJECT_NAME.encode(), key)
-    if lib.obj_open(reader.socket.encode(), None, ctypes.byref(client)) != 0:
+    client = ctypes.c_void_p()
+    if lib.obj_open(node.socket.encode(), None, ctypes.byref(client)) != 0:
         raise Failure(f"obj_open: {lib.obj_last_error().decode()}")
     try:
+        yield lib, client
+    finally:
+        lib.obj_close(client)
+
+
+def read_directly(source: Node, reader: Node, start: bytes) -> None:
+    """Reads the file's first bytes while neither daemon can run."""
+    with client_of(reader) as (lib, client):
+        buffer = ctypes.create_string_buffer(len(start))
+        part = Range(size_bytes=len(start), buffer=ctypes.addressof(buffer))
+        lib.obj_id_from_name(OBJECT_NAME.encode(), ctypes.byref(part))
+
+        def read() -> None:
+            ctypes.memset(buffer, 0, len(start))
+            if lib.obj_read_ranges(client, ctypes.byref(part), ctypes.c_size_t(1), 5000, None):
+                raise Failure(f"obj_read_ranges: {lib.obj_last_error().decode()}")
+            if buffer.raw != start:
+                raise Failure("a read gave other bytes than the file has")
+
+        deadline = time.monotonic() + STEP_LIMIT_S
+        while (direct := report(reader, "status")["cluster"]["direct"])["verbs_bytes"] == 0:
+            if time.monotonic() > deadline:
+                raise Failure(f"the client got no queue pair of its own: {direct}")
+            for _ in range(10):
+                read()
+        note("The client has read a few times, and now has a queue pair of its own.",
+             "$ kill -STOP SOURCE READER")
+        try:
+            for node in (source, reader):
+                os.kill(node.pid, signal.SIGSTOP)
+            started = time.monotonic()
+            for _ in range(DIRECT_READS):
+                read()
+            each_us = (time.monotonic() - started) / DIRECT_READS * 1e6
+        finally:
+            for node in (source, reader):
+                os.kill(node.pid, signal.SIGCONT)
+        note(f"obj_read_ranges() gave the right {len(start)} bytes {DIRECT_READS} times, in "
+             f"{each_us:.0f} us each. No daemon ran.")
+
+
+def timed_get(source: Node, reader: Node) -> Transfer:
+    with client_of(reader) as (lib, client):
+        key, view = ctypes.create_string_buffer(16), View()
+        lib.obj_id_from_name(OBJECT_NAME.encode(), key)
         clocks = [time.CLOCK_MONOTONIC, cpu_clock(source), cpu_clock(reader)]
         packets = packets_sent()
         before = [time.clock_gettime(clock) for clock in clocks]
@@ -161,8 +217,6 @@ def timed_get(source: Node, reader: Node) -> Transfer:
         digest = hashlib.sha256((ctypes.c_char * view.data_bytes).from_address(view.data))
         lib.obj_release(client, ctypes.byref(view))
         return Transfer(seconds, source_s, reader_s, packets_sent() - packets, digest.hexdigest())
-    finally:
-        lib.obj_close(client)
 
 
 def check_counters(reader: Node, transfer: Transfer, size: int) -> None:
@@ -189,10 +243,14 @@ def move(file: pathlib.Path, sha256: str, folder: pathlib.Path) -> Transfer:
     with (started_node(folder / "reader", arena_mib, *runs_directory) as reader,
           started_node(folder / "source", arena_mib, "--directory", reader.directory) as source):
         wait_for_verbs(reader)
-        say("2. The reader gets a file that only the source has")
+        say("2. A client reads from the source while both daemons are stopped")
         put = ["put", "--no-progress", "--name", OBJECT_NAME]
         note(f"source$ objctl {shlex.join([*put, file.name])}")
         output_of("./objctl", "--socket", source.socket, *put, str(file))
+        if size > 0:
+            with file.open("rb") as content:
+                read_directly(source, reader, content.read(PACKET_BYTES))
+        say("3. The reader gets the whole file")
         note("reader: obj_get() reads it from the source's arena straight into the reader's arena.")
         transfer = timed_get(source, reader)
         note(f"    sha256 of the file       {sha256}",
@@ -200,7 +258,7 @@ def move(file: pathlib.Path, sha256: str, folder: pathlib.Path) -> Transfer:
         if transfer.sha256 != sha256:
             raise Failure("the checksums differ")
         note("The checksums are equal.")
-        say("3. The counters show that verbs moved the bytes")
+        say("4. The counters show that verbs moved the bytes")
         check_counters(reader, transfer, size)
     return transfer
 
@@ -246,7 +304,7 @@ def main() -> int:
     try:
         with tempfile.TemporaryDirectory(dir="/run") as folder:
             transfer = move(file, sha256, pathlib.Path(folder))
-            say("4. The rate, beside ib_read_bw on the same device")
+            say("5. The rate, beside ib_read_bw on the same device")
             print_rates(transfer, size, ib_read_bw(size, pathlib.Path(folder)))
     except Failure as failure:
         print(f"ci/demo --rdma failed: {failure}", file=sys.stderr)

@@ -155,7 +155,8 @@ rdma_in_guest() {
   fi
   # The guest has its own /run and /dev/shm, so it gets copies in a folder that is shared wherever it lies.
   mkdir "$scratch/files"
-  cp -L "$build"/{tools/objd/objd,tools/objctl/objctl,client/libobj.so.0} ci/demo_{rdma,transport}.py "$scratch"
+  cp -L "$build"/{tools/objd/objd,tools/objctl/objctl,client/libobj{.so.0,-verbs.so}} \
+    ci/demo_{rdma,transport}.py "$scratch"
   cp -L "$file" "$scratch/$name"
   sha256=$(sha256sum < "$scratch/$name")
 
