@@ -30,6 +30,7 @@ std::optional<int> wait_until_ready(const char* program, uint32_t seconds,
   for (std::string why = why_too_early(); !why.empty(); why = why_too_early()) {
     if (monotonic_ns() >= deadline_ns) {
       log::error("start_failed", {{"reason", why}, {"waited_s", seconds}});
+      log::flush();
       std::cerr << program << ": " << why << "\n";
       return 1;
     }

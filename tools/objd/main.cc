@@ -125,6 +125,7 @@ int run(const ObjdCommand& command, int argc, char** argv,
   }
   if (!node) {
     log::error("start_failed", {{"reason", node.error()}});
+    log::flush();
     std::cerr << "objd: " << node.error() << "\n";
     return 1;
   }

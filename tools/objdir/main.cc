@@ -55,6 +55,7 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
   }
   if (!host) {
     log::error("start_failed", {{"reason", host.error()}});
+    log::flush();
     std::cerr << "objdir: " << host.error() << "\n";
     return 1;
   }
