@@ -209,7 +209,7 @@ NAMESPACE = """ip link set lo up && ip rule add priority 2 lookup local &&
 ip rule delete priority 0 && exec "$@" """
 
 if __name__ == "__main__":
-    if CASES == "Firewall" and "OBJ_TEST_IS_UNSHARED" not in os.environ:
+    if CASES.startswith("Firewall") and "OBJ_TEST_IS_UNSHARED" not in os.environ:
         UNSHARE = ["unshare", "--net"]
         if subprocess.run([*UNSHARE, "true"], check=False, capture_output=True).returncode != 0:
             print("needs CAP_SYS_ADMIN, to make a network namespace")
