@@ -112,7 +112,7 @@ void LookupBatch::note_local_hits() {
 
 Status LookupBatch::finish() {
   note_local_hits();
-  if (client_.liveness().is_own()) {
+  if (holders_.empty() && client_.liveness().is_own()) {  // a direct read counts its ranges
     TouchLog& log = client_.reader().touches();
     for (const obj_presence& each : found_) log.count_lookup(session::Place{each.place});
   }
