@@ -2,6 +2,7 @@
 """Real daemons on hosts of a test's own, and the faults that can befall them."""
 import contextlib
 import datetime
+import json
 import pathlib
 import re
 import signal
@@ -87,6 +88,13 @@ class Site(contextlib.ExitStack):
         done = subprocess.run(["objctl", "--socket", self.socket(node), "restart"], text=True,
                               capture_output=True, timeout=RESTART_S, check=False)
         return done.stderr or f"status {done.returncode}" if done.returncode else ""
+
+    def direct_reads(self):
+        """Of the nodes that answer."""
+        reports = [subprocess.run(["objctl", "--socket", self.socket(node), "status", "--json"],
+                                  capture_output=True, check=False).stdout
+                   for node in self.nodes if node not in self.paused]
+        return sum(json.loads(each)["cluster"]["direct"]["reads"] for each in reports if each)
 
     def drop(self, links):
         """Drops the packets of each (from, to), without telling either host."""

@@ -102,9 +102,10 @@ class Client:
     def delete(self, name):
         return self.call(Call("delete", self.node, name), lambda store, _: store.delete(name))
 
-    def get(self, name, ticket=None, kind="get", timeout=0.3):
+    def get(self, name, ticket=None, kind="get", timeout=0.3, is_range=False):
         def action(store, call):
-            data = bytes(store.get_buffer(ticket or name, timeout, if_exists=True))
+            read = store.read if is_range else store.get_buffer
+            data = bytes(read(ticket or name, timeout, if_exists=True))
             number, = HEAD.unpack_from(data.ljust(HEAD.size))
             call.read = number if data == value_of(number) else -1
         return self.call(Call(kind, self.node, name), action)
@@ -151,6 +152,7 @@ class Run(contextlib.ExitStack):
         self.auditors = [self.client(node) for node in site.nodes]
         self.found = []
         self.tickets = {}
+        self.direct_reads = 0  # at least; a node forgets its count when it ends
         self.stop = threading.Event()
         self.began = time.monotonic()
 
@@ -197,7 +199,8 @@ class Run(contextlib.ExitStack):
 
     def read(self, client, dice):
         name = self.any_name(dice)
-        client.get(name, self.tickets.get(name) if dice.random() < 0.4 else None)
+        client.get(name, self.tickets.get(name) if dice.random() < 0.4 else None,
+                   is_range=dice.random() < 0.5)
 
     def replace(self, client, dice):
         """Nobody deletes these names, so a read has no excuse for finding none."""
@@ -206,7 +209,7 @@ class Run(contextlib.ExitStack):
                        durable=self.site.has_storage and dice.random() < 0.5)
 
     def read_replaced(self, client, dice):
-        client.get(dice.choice(REPLACED))
+        client.get(dice.choice(REPLACED), is_range=dice.random() < 0.7)
 
     def count(self, client, dice):
         self.stop.wait(0.05 * dice.random())
@@ -262,6 +265,7 @@ class Run(contextlib.ExitStack):
         return []
 
     def disturb(self, kinds, seconds):
+        self.direct_reads = max(self.direct_reads, self.site.direct_reads())
         began, leader = time.time(), self.site.leader()
         killed = [node for kind in kinds if kind != "restart" for node in self.inject(kind, leader)]
         if "restart" in kinds:
@@ -526,9 +530,9 @@ def test_the_daemons(site, seed, seconds):
     with Run(site, seed) as run:
         run.run(seconds)
         calls = judge(run)
-    print(f"{len(run.history.restarts)} hot restarts")
+    print(f"{len(run.history.restarts)} hot restarts, {run.direct_reads} direct reads")
     kinds = "put", "put failed", "replace", "delete", "get", "audit", "step"
-    if min(calls[kind] for kind in kinds) < 20:
+    if min(calls[kind] for kind in kinds) < 20 or run.direct_reads == 0:
         sys.exit("the clients made too few calls to show anything")
 
 
