@@ -271,11 +271,14 @@ constexpr std::array<FieldMetric, 2> kPayloadMetrics = {{
      "What workers have sent, received or copied for reads between nodes."},
 }};
 
-constexpr std::array<FieldMetric, 4> kDirectMetrics = {{
+constexpr std::array<FieldMetric, 7> kDirectMetrics = {{
     {"reads", "objd_cluster_direct_reads_total",
      "Ranges that clients have read straight from other nodes."},
+    {"tcp_bytes", "objd_cluster_direct_tcp_bytes_total", "Their bytes over TCP."},
+    {"verbs_bytes", "objd_cluster_direct_verbs_bytes_total", "Their bytes by RDMA."},
     {"granted", "objd_cluster_direct_granted_total", "Direct connections that clients have got."},
-    {"refused", "objd_cluster_direct_refused_total", "Those that they have asked for in vain."},
+    {"granted_verbs", "objd_cluster_direct_granted_verbs_total", "Those for RDMA."},
+    {"refused", "objd_cluster_direct_refused_total", "Direct connections that were refused."},
     {"served_connections", "objd_cluster_direct_served_connections",
      "Direct connections that other nodes and their clients have to this one."},
 }};
