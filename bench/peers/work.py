@@ -2,7 +2,8 @@
 """The work that every system does, and how it is timed and checked.
 
 Each node has one Worker, in a process of its own. Node 0 puts the objects and the others read
-them, except in the reads from a random holder. A system supplies a Node, which makes its calls, and a Cluster, which reaches the workers.
+them, except in the reads from a random holder. A system supplies a Node, which makes its calls, and
+a Cluster, which reaches the workers.
 """
 import abc
 import collections

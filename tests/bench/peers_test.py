@@ -67,7 +67,8 @@ class Work(unittest.TestCase):
         self.assertEqual(list(times), [
             "put, 4 KiB", "put, 8 KiB", "local get, 4 KiB", "local get, 8 KiB", "remote get, 4 KiB",
             "remote get, 8 KiB", "remote read, 4 KiB", "remote read, 8 KiB",
-            "remote read, 4 KiB of a random holder", "multi-get, 3 x 4 KiB", "broadcast, 1 MiB to 2 nodes"])
+            "remote read, 4 KiB of a random holder", "multi-get, 3 x 4 KiB",
+            "broadcast, 1 MiB to 2 nodes"])
         self.assertGreater(min(times.values()), 0)
 
     def test_wrong_bytes_and_warm_objects_fail_the_run(self):
