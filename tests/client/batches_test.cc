@@ -423,14 +423,14 @@ TEST_F(BatchesTest, a_damaged_ticket_fails_alone) {
   EXPECT_EQ(data_of(views_[1]), "good");
 }
 
-TEST_F(BatchesTest, a_long_get_that_begins_after_its_deadline_calls_nothing_absent) {
+TEST_F(BatchesTest, a_long_get_that_begins_after_its_deadline_ends_as_one_in_time) {
   name_objects(40);
   daemon_.freeze();
   obj_request* const request = start_get(1);
   std::this_thread::sleep_for(std::chrono::milliseconds(5));
   daemon_.thaw();
-  EXPECT_EQ(finish(request), OBJ_ETIMEOUT);
-  EXPECT_THAT(statuses_, Each(OBJ_ETIMEOUT));
+  EXPECT_EQ(finish(request), OBJ_ENOTFOUND);
+  EXPECT_THAT(statuses_, Each(OBJ_ENOTFOUND));
 }
 
 class MultiGetTest : public BatchesTest, public testing::WithParamInterface<size_t> {

@@ -98,8 +98,10 @@ TEST(DirectoryServer, acknowledges_reports_with_refusals_and_conflicts) {
   service.transport.take_sent();
   service.say_reports(2, 3, {sealed(5, 1, 1, other), beyond});
   const auto sent = service.sent_to(2);
-  ASSERT_EQ(sent.size(), 1u);
-  const auto reported = sent[0].as<wire::Reported>();
+  ASSERT_EQ(sent.size(), 2u);
+  // The holder must know what is hidden before it takes an acknowledged put for shown.
+  EXPECT_EQ(sent[0].as<wire::Changes>().changes.size(), 2u);
+  const auto reported = sent[1].as<wire::Reported>();
   EXPECT_EQ(reported.sequence, 3u);
   EXPECT_EQ(reported.refused, 1u);
   ASSERT_EQ(reported.conflicts.size(), 1u);

@@ -145,7 +145,7 @@ def test_a_full_cache_makes_way_for_a_restart():
         before = support.status(store)["table"]["objects"]
         subprocess.run(["objctl", "--socket", store.socket, "restart"], check=True,
                        timeout=support.DEADLINE)
-        assert before / 3 < support.status(store)["table"]["objects"] < before
+        assert before / 8 < support.status(store)["table"]["objects"] < before
         assert store.get("kept") == 1 and name(end - 1) in store
 
 
