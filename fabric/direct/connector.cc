@@ -194,6 +194,7 @@ void Connector::dial(SourceNode holder, const ucx::SocketAddress& address, Role 
   const int fd = ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   Handshake& handshake = dials_.emplace_back(*this, UniqueFd(fd), holder, role, std::move(done));
   timer_.fire_by(handshake.until_ns);
+  if (fd < 0) return;
   set_up_socket(fd);
   if (::connect(fd, address.get(), address.size_bytes) == 0 || errno == EINPROGRESS) {
     handshake.watch();
