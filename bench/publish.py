@@ -80,8 +80,9 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
                       arguments.build, "--plot", plot)
         return f"![The speed-ups of the table below]({plot.name})\n\n{text}"
     tools = f"{arguments.build}/tools"
-    return output("env", f"PATH={tools}/objd:{tools}/objdir:{os.environ['PATH']}",
-                  f"PYTHONPATH={arguments.build}/python", ROOT / "bench/python/instructions.py")
+    return "".join(output("env", f"PATH={tools}/objd:{tools}/objdir:{os.environ['PATH']}",
+                          f"PYTHONPATH={arguments.build}/python", ROOT / "bench/python" / script)
+                   for script in ("instructions.py", "direct_counts.py"))
 
 
 def publish(table: str, text: str) -> None:

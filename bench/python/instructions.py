@@ -49,6 +49,11 @@ def require(condition: bool, what: str) -> None:
         sys.exit(f"instructions.py: {what}")
 
 
+def total(counts: pathlib.Path) -> int:
+    lines = counts.read_text().splitlines()
+    return int(next(line for line in lines if line.startswith(("totals", "summary"))).split()[1])
+
+
 class Caller:
     """Makes the calls of obj.h directly, because the Python package splits and repeats some."""
 
@@ -125,9 +130,7 @@ class CountedDaemon:
             time.sleep(SETTLE_SECONDS)
             self.control(option)
         self._dumps += 1
-        lines = pathlib.Path(f"{self._counts}.{self._dumps}").read_text().splitlines()
-        total = next(line for line in lines if line.startswith(("totals", "summary")))
-        return int(total.split()[1]) // half
+        return total(pathlib.Path(f"{self._counts}.{self._dumps}")) // half
 
     def close(self) -> None:
         self._process.kill()
@@ -162,17 +165,26 @@ def rows(source: objd.Store, daemon: CountedDaemon) -> Iterator[str]:
         yield f"| {label} | {count:,} | {verdict} |"
 
 
-def main() -> None:
+@contextlib.contextmanager
+def directory_server() -> Iterator[str]:
+    """Yields its address."""
     require(shutil.which("valgrind") is not None, "valgrind is missing; apt-get install valgrind")
     with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+        address = f"127.0.0.1:{probe.getsockname()[1]}"
+    # A daemon under valgrind needs a long lease.
+    with subprocess.Popen(
+            ["objdir", "--config", os.devnull, "--listen", address, "--net-devices", "lo",
+             "--lease-ms", "30000", "--rebuild-grace-ms", "100", "--log-level", "error"]) as objdir:
+        try:
+            yield address
+        finally:
+            objdir.kill()
+
+
+def main() -> None:
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        # A daemon under valgrind needs a long lease.
-        objdir = stack.enter_context(subprocess.Popen(
-            ["objdir", "--config", os.devnull, "--listen", directory, "--net-devices", "lo",
-             "--lease-ms", "30000", "--rebuild-grace-ms", "100", "--log-level", "error"]))
-        stack.callback(objdir.kill)
+        directory = stack.enter_context(directory_server())
         source = stack.enter_context(objd.start("256M", directory=directory, **SETTINGS))
         daemon = stack.enter_context(contextlib.closing(CountedDaemon(folder, directory)))
         print("| operation | instructions | limit | met |\n|---|---|---|---|")

@@ -1,0 +1,77 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Counts the instructions of a direct read of 4 KiB over TCP, in the client and in the holder.
+
+Needs what instructions.py needs. Fails if a count exceeds its limit.
+"""
+import ctypes
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+import objd
+from instructions import MISSED, SETTINGS, Caller, CountedDaemon, directory_server, require, total
+
+READS = 2000
+# The label, the ranges in a call, and the limit for each range.
+SHAPES = [("alone", 1, 1500), ("in a call of 1,000", 1000, 600)]
+KEYS = [number.to_bytes(4, "little") * 4 for number in range(1, 2 * READS + 1)]
+
+
+def read(caller: Caller, keys: list[bytes], together: int) -> None:
+    for start in range(0, len(keys), together):
+        caller.read_ranges(keys[start:start + together])
+
+
+def be_client(socket: str, together: int) -> None:
+    """Callgrind counts within obj_read_ranges(), from the call of obj_version() on."""
+    os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})  # libobj does not poll on one CPU
+    caller = Caller(socket)
+    read(caller, KEYS[:200], 1)
+    read(caller, KEYS[:READS], together)
+    ctypes.CDLL("libobj.so.0").obj_version()
+    read(caller, KEYS[READS:], together)
+
+
+def count_client(socket: str, together: int, counts: pathlib.Path) -> int:
+    subprocess.run(["valgrind", "-q", "--tool=callgrind", "--collect-atstart=no",
+                    "--toggle-collect=obj_read_ranges", "--zero-before=obj_version",
+                    f"--callgrind-out-file={counts}", sys.executable, __file__, socket,
+                    str(together)], check=True)
+    return total(counts) // READS
+
+
+def rows(folder: pathlib.Path, holder: CountedDaemon, socket: str) -> list[str]:
+    producer, caller = Caller(holder.socket), Caller(socket)
+    for key in KEYS:
+        producer.put(key)
+    read(caller, KEYS[:200], 1)
+    counts = [("client", shape, count_client(socket, shape[1], folder / "client"))
+              for shape in SHAPES]
+    holder.control("--instr=on")
+    for shape in SHAPES:
+        counts.append(("holder", shape,
+                       holder.count(lambda keys: read(caller, keys, shape[1]), KEYS)))
+    return [f"| the {side}, for a direct read {label} | {count:,} | {limit:,} | "
+            f"{'yes' if count <= limit else MISSED} |" for side, (label, _, limit), count in counts]
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory() as folder, directory_server() as directory:
+        holder = CountedDaemon(pathlib.Path(folder), directory)
+        try:
+            with objd.start("256M", directory=directory, **SETTINGS) as reader:
+                table = "\n".join(rows(pathlib.Path(folder), holder, reader.socket or ""))
+        finally:
+            holder.close()
+    print(table)
+    require(MISSED not in table, "a count exceeds its limit")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) == 3:
+        be_client(sys.argv[1], int(sys.argv[2]))
+    else:
+        main()
