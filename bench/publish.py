@@ -49,6 +49,13 @@ def headlines(page: str) -> str:
                       "|---|---|---|", *rows])
 
 
+def reads(page: str) -> str:
+    """Returns the README's selection of the comparison with the peers."""
+    starts = ("| work |", "|---", "| remote get, 4 KiB", "| remote read")
+    return "\n".join(line for line in block(page, "peers")[1].splitlines()
+                     if line.startswith(starts))
+
+
 def output(*command: str | pathlib.Path) -> str:
     done = subprocess.run(command, stdout=subprocess.PIPE, text=True)
     if done.returncode != 0:
@@ -89,6 +96,8 @@ def publish(table: str, text: str) -> None:
     fill(PAGE, table, text)
     if table in ("figures", "verbs"):
         fill(README, "headlines", headlines(PAGE.read_text()))
+    if table == "peers":
+        fill(README, "reads", reads(PAGE.read_text()))
 
 
 def main() -> None:

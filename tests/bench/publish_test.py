@@ -25,6 +25,8 @@ class Publish(unittest.TestCase):
         for name in publish.TABLES:
             self.assertTrue(publish.block(page, name)[1].strip())
         self.assertEqual(publish.block(readme, "headlines")[1].strip(), publish.headlines(page))
+        self.assertEqual(publish.block(readme, "reads")[1].strip(), publish.reads(page))
+        self.assertIn("| remote read, 4 KiB of a random holder |", readme)
         for label, _ in publish.HEADLINES.values():
             self.assertIn(f"| {label} |", readme)
         self.assertIn(f"]({publish.PLOT.relative_to(publish.ROOT)})", readme)
