@@ -4,17 +4,15 @@
 
 Needs what instructions.py needs. Fails if a count exceeds its limit.
 """
-import ctypes
-import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 
 import objd
 from instructions import MISSED, SETTINGS, Caller, CountedDaemon, directory_server, require, total
 
-READS = 2000
+HERE = pathlib.Path(__file__).resolve().parent
+READS = 2000  # as in direct_client.c
 # The label, the ranges in a call, and the limit for each range.
 SHAPES = [("alone", 1, 1500), ("in a call of 1,000", 1000, 600)]
 KEYS = [number.to_bytes(4, "little") * 4 for number in range(1, 2 * READS + 1)]
@@ -25,21 +23,15 @@ def read(caller: Caller, keys: list[bytes], together: int) -> None:
         caller.read_ranges(keys[start:start + together])
 
 
-def be_client(socket: str, together: int) -> None:
-    """Callgrind counts within obj_read_ranges(), from the call of obj_version() on."""
-    os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})  # libobj does not poll on one CPU
-    caller = Caller(socket)
-    read(caller, KEYS[:200], 1)
-    read(caller, KEYS[:READS], together)
-    ctypes.CDLL("libobj.so.0").obj_version()
-    read(caller, KEYS[READS:], together)
-
-
-def count_client(socket: str, together: int, counts: pathlib.Path) -> int:
-    subprocess.run(["valgrind", "-q", "--tool=callgrind", "--collect-atstart=no",
-                    "--toggle-collect=obj_read_ranges", "--zero-before=obj_version",
-                    f"--callgrind-out-file={counts}", sys.executable, __file__, socket,
-                    str(together)], check=True)
+def count_client(socket: str, together: int, folder: pathlib.Path) -> int:
+    maps = pathlib.Path("/proc/self/maps").read_text().split()
+    library = pathlib.Path(next(word for word in maps if "/libobj.so" in word))
+    program, counts = folder / "direct_client", folder / "client"
+    subprocess.run(["cc", "-O1", f"-I{HERE}/../../client/include", HERE / "direct_client.c",
+                    library, f"-Wl,-rpath,{library.parent}", "-o", program], check=True)
+    subprocess.run(["valgrind", "-q", "--tool=callgrind", "--toggle-collect=counted_reads",
+                    f"--callgrind-out-file={counts}", program, socket, str(together)], check=True)
+    require(total(counts) > 0, "callgrind has not seen the client's reads")
     return total(counts) // READS
 
 
@@ -48,8 +40,7 @@ def rows(folder: pathlib.Path, holder: CountedDaemon, socket: str) -> list[str]:
     for key in KEYS:
         producer.put(key)
     read(caller, KEYS[:200], 1)
-    counts = [("client", shape, count_client(socket, shape[1], folder / "client"))
-              for shape in SHAPES]
+    counts = [("client", shape, count_client(socket, shape[1], folder)) for shape in SHAPES]
     holder.control("--instr=on")
     for shape in SHAPES:
         counts.append(("holder", shape,
@@ -71,7 +62,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) == 3:
-        be_client(sys.argv[1], int(sys.argv[2]))
-    else:
-        main()
+    main()

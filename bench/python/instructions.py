@@ -185,7 +185,9 @@ def main() -> None:
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         directory = stack.enter_context(directory_server())
-        source = stack.enter_context(objd.start("256M", directory=directory, **SETTINGS))
+        # It refuses direct reads, so that the ranges pass through the counted daemon.
+        source = stack.enter_context(
+            objd.start("256M", directory=directory, direct_reads="off", **SETTINGS))
         daemon = stack.enter_context(contextlib.closing(CountedDaemon(folder, directory)))
         print("| operation | instructions | limit | met |\n|---|---|---|---|")
         table = "\n".join(rows(source, daemon))
