@@ -185,6 +185,7 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
 void DeleteAgent::apply(const directory::FreeOrder& order) {
   const directory::Tombstone& tombstone = order.tombstone;
   removals_++;
+  parts_.cluster->driver().drop_offers();
   parts_.cluster->replication().commits().on_removal(tombstone);
   parts_.deleter->delete_up_to(tombstone);
   if (tombstone.is_staged) return;

@@ -82,6 +82,8 @@ class PullDriver : public directory::LocationListener,
     offers_.emplace_back(copy, std::move(bytes));
     wake();
   }
+  // A delete has come, and may have found no copy yet. Only a real read would notice it.
+  void drop_offers() { offers_.clear(); }
   // Nobody reads this copy of ours any more.
   void on_unheld(ObjectRef ref);
 
