@@ -25,14 +25,14 @@ inline Problem check_subnet_address(const std::string& address) {
 inline Problem apply_port_range(const std::string& text, PortRules& rules) {
   if (trimmed(text).empty()) return {};
   const size_t dash = text.find('-');
-  uint32_t first = 0;
-  uint32_t last = 0;
-  if (dash == std::string::npos || apply_number(text.substr(0, dash), 1, UINT16_MAX, first) ||
-      apply_number(text.substr(dash + 1), first, UINT16_MAX, last)) {
+  uint32_t low = 0;
+  uint32_t high = 0;
+  if (dash == std::string::npos || apply_number(text.substr(0, dash), 1, UINT16_MAX, low) ||
+      apply_number(text.substr(dash + 1), low, UINT16_MAX, high)) {
     return "must be FIRST-LAST, two rising ports from 1 to 65535, such as 7461-7476";
   }
-  rules.first = static_cast<uint16_t>(first);
-  rules.last = static_cast<uint16_t>(last);
+  rules.first = static_cast<uint16_t>(low);
+  rules.last = static_cast<uint16_t>(high);
   return {};
 }
 
