@@ -87,7 +87,8 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
                       arguments.build, "--plot", plot)
         return f"![The speed-ups of the table below]({plot.name})\n\n{text}"
     tools = f"{arguments.build}/tools"
-    return "".join(output("env", f"PATH={tools}/objd:{tools}/objdir:{os.environ['PATH']}",
+    path = f"{tools}/objd:{tools}/objdir:{arguments.build}/bench/python:{os.environ['PATH']}"
+    return "".join(output("env", f"PATH={path}",
                           f"PYTHONPATH={arguments.build}/python", ROOT / "bench/python" / script)
                    for script in ("instructions.py", "direct_counts.py"))
 

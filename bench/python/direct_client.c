@@ -8,7 +8,6 @@
 #include <obj/obj.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 enum { READS = 2000, SIZE = 4096 };
 
@@ -41,9 +40,8 @@ int main(int argc, char **argv)
 	const size_t together = strtoul(argv[2], NULL, 10);
 
 	for (uint32_t i = 0; i < 2 * READS; i++) {
-		const uint32_t id[] = { i + 1, i + 1, i + 1, i + 1 };
-
-		memcpy(ranges[i].id.bytes, id, sizeof(id));
+		for (uint32_t byte = 0; byte < OBJ_ID_BYTES; byte++)
+			ranges[i].id.bytes[byte] = (uint8_t)((i + 1) >> (byte % 4 * 8));
 		ranges[i].size_bytes = SIZE;
 		ranges[i].buffer = buffers[i];
 	}
@@ -51,6 +49,6 @@ int main(int argc, char **argv)
 	if (obj_open(argv[1], &options, &client) == OBJ_OK && read_all(client, ranges, 1) == OBJ_OK &&
 	    read_all(client, ranges, together) == OBJ_OK && counted_reads(client, together) == OBJ_OK)
 		return 0;
-	fprintf(stderr, "direct_client: %s\n", obj_last_error());
+	(void)fputs(obj_last_error(), stderr);
 	return 1;
 }

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Counts the instructions of a direct read of 4 KiB over TCP, in the client and in the holder.
 
-Needs what instructions.py needs. Fails if a count exceeds its limit.
+Needs what instructions.py needs, and build/bench/python in PATH. Fails if
+a count exceeds its limit.
 """
 import pathlib
 import subprocess
@@ -11,7 +12,6 @@ import tempfile
 import objd
 from instructions import MISSED, SETTINGS, Caller, CountedDaemon, directory_server, require, total
 
-HERE = pathlib.Path(__file__).resolve().parent
 READS = 2000  # as in direct_client.c
 # The label, the ranges in a call, and the limit for each range.
 SHAPES = [("alone", 1, 1500), ("in a call of 1,000", 1000, 600)]
@@ -24,13 +24,10 @@ def read(caller: Caller, keys: list[bytes], together: int) -> None:
 
 
 def count_client(socket: str, together: int, folder: pathlib.Path) -> int:
-    maps = pathlib.Path("/proc/self/maps").read_text().split()
-    library = pathlib.Path(next(word for word in maps if "/libobj.so" in word))
-    program, counts = folder / "direct_client", folder / "client"
-    subprocess.run(["cc", "-O1", f"-I{HERE}/../../client/include", HERE / "direct_client.c",
-                    library, f"-Wl,-rpath,{library.parent}", "-o", program], check=True)
+    counts = folder / "client"
     subprocess.run(["valgrind", "-q", "--tool=callgrind", "--toggle-collect=counted_reads",
-                    f"--callgrind-out-file={counts}", program, socket, str(together)], check=True)
+                    f"--callgrind-out-file={counts}", "direct_client", socket, str(together)],
+                   check=True)
     require(total(counts) > 0, "callgrind has not seen the client's reads")
     return total(counts) // READS
 

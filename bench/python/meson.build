@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+executable('direct_client', 'direct_client.c', dependencies: obj_dep)
