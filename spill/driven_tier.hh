@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <string>
 #include <vector>
 
@@ -47,6 +48,25 @@ struct SpillStatus {
   uint64_t waiting_restores = 0;
   uint64_t reads_in_flight = 0;
   uint64_t writes_in_flight = 0;
+};
+
+// The records of a store that has opened late. A tier tells of them a slice in each step, so that
+// the node goes on serving. Until the last one, it must not move them, and the store is not open.
+class LateRecords {
+ public:
+  void add(const std::vector<FoundRecord>& records) {
+    untold_.insert(untold_.end(), records.begin(), records.end());
+  }
+  [[nodiscard]] bool empty() const { return untold_.empty(); }
+  void tell_some(SpillCompletions& completions) {
+    constexpr size_t kSlice = 1024;  // about a millisecond
+    for (size_t told = 0; told < kSlice && !untold_.empty(); told++, untold_.pop_front()) {
+      completions.on_found(untold_.front());
+    }
+  }
+
+ private:
+  std::deque<FoundRecord> untold_;
 };
 
 // Threads: one.

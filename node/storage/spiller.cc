@@ -100,6 +100,24 @@ void Spiller::relieve_create(const CreateSpec& waiting, uint64_t now_ns) {
   begin_chosen(true);
   waits_for_readers_ = chosen_.empty();
   note_look(now_ns, create_look_at_ns_);
+  if (!chosen_.empty()) fill_batch();
+}
+
+// The watermarks do not help while calls hold the clean objects. Without this, each small load
+// would wait for a sync of its own.
+void Spiller::fill_batch() {
+  constexpr uint64_t kAheadShare = 16;  // of a small arena
+  const uint64_t ahead_bytes =
+      std::min(options_.batch_bytes_min, store_.ledger().capacity_bytes / kAheadShare);
+  const uint64_t batch_bytes =
+      std::min(std::max(admission_.demand().all.bytes, ahead_bytes), options_.in_flight_bytes_max);
+  if (bytes_in_flight_ >= batch_bytes || chosen_.size() >= options_.batch_objects_max) return;
+  const size_t count_max = options_.batch_objects_max - chosen_.size();
+  const uint64_t more_bytes = batch_bytes - bytes_in_flight_;
+  chosen_.clear();
+  store_.choose_unsafe(0, more_bytes, count_max, chosen_);
+  if (chosen_.size() == 1 && extent_bytes(chosen_.front()) > more_bytes) return;
+  begin_chosen(true);
 }
 
 void Spiller::note_look(uint64_t now_ns, uint64_t& look_at_ns) {

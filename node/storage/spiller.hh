@@ -164,6 +164,7 @@ class Spiller {
   void for_each_unsafe(Unsafe which, Visit visit) const;
   void write_owed();
   void relieve_create(const CreateSpec& waiting, uint64_t now_ns);
+  void fill_batch();
   void relieve_watermark(uint64_t now_ns);
   void relieve_table(uint64_t now_ns);
   void write_withheld(uint64_t now_ns);

@@ -224,13 +224,13 @@ void LocalSpill::on_reopened(Opening& opening) {
   log::info("spill_directory_works_again", {{"directory", options_.directories[store].path}});
   absences_[store] = {};
   match_copies();
-  for (const FoundRecord& each : take_found()) completions_->on_found(each);
+  late_.add(take_found());
 }
 
 bool LocalSpill::are_all_open() const {
-  return std::ranges::all_of(directories_, [](const auto& directory) {
-    return directory != nullptr && !directory->is_gone() && directory->is_all_read();
-  });
+  return late_.empty() && std::ranges::all_of(directories_, [](const auto& directory) {
+           return directory != nullptr && !directory->is_gone() && directory->is_all_read();
+         });
 }
 
 bool LocalSpill::pair(const SpillPlace& known, const SpillPlace& found) {
@@ -294,14 +294,15 @@ void LocalSpill::set_completions(SpillCompletions& completions) {
 }
 
 bool LocalSpill::step(uint64_t now_ns) {
-  look_after_directories(now_ns);
+  if (late_.empty()) look_after_directories(now_ns);
+  if (!late_.empty()) late_.tell_some(*completions_);
   // Directories know the time first; commits begin before new writes take the staging.
   for (uint16_t store = 0; store < directories_.size(); store++) {
     const bool is_there = directories_[store] != nullptr;
     if (is_there && !directories_[store]->step(now_ns)) writer_.tell_delayed(store);
   }
   for (const auto& cleaner : cleaners_) {
-    if (cleaner != nullptr) cleaner->step(now_ns);
+    if (cleaner != nullptr && late_.empty()) cleaner->step(now_ns);
   }
   const bool has_writes = writer_.step();
   const bool has_reads = reader_.step();
@@ -311,11 +312,11 @@ bool LocalSpill::step(uint64_t now_ns) {
     for (const LeftRecord& record : news.removed) completions_->on_left_removed(record);
     if (!news.found.empty()) completions_->on_left_found(news.found);
   }
-  return has_writes || has_reads;
+  return has_writes || has_reads || !late_.empty();
 }
 
 uint64_t LocalSpill::due_ns() const {
-  uint64_t due_ns = orphans_.has_work() ? 0 : kForeverNs;
+  uint64_t due_ns = orphans_.has_work() || !late_.empty() ? 0 : kForeverNs;
   for (size_t store = 0; store < directories_.size(); store++) {
     if (directories_[store] != nullptr) {
       due_ns = std::min({due_ns, directories_[store]->due_ns(), cleaners_[store]->due_ns()});

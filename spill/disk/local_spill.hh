@@ -139,6 +139,7 @@ class LocalSpill : public DrivenTier {
   SpillWriter writer_;
   SpillReader reader_;
   SpillFindings findings_;
+  LateRecords late_;
   OrphanedRecords orphans_;
   SpillCompletions* completions_ = nullptr;
 };

@@ -206,7 +206,7 @@ void S3Spill::look_again(uint64_t now_ns) {
     return;
   }
   end_stock();
-  for (const FoundRecord& each : take_found()) completions_->on_found(each);
+  late_.add(take_found());
 }
 
 // For when no reactor turns.
@@ -243,10 +243,11 @@ bool S3Spill::step(uint64_t now_ns) {
   if (is_open_ && (!is_closing_ || !lock_.is_settled())) lock_.step(now_ns, writer_.next_number());
   if (lock_.has_rival()) writer_.end_waiting(S3Lock::kRival);
   if (lock_.is_settled()) has_more |= writer_.step(now_ns);
-  if (!lock_.has_rival()) remover_.step(now_ns);
+  if (!lock_.has_rival() && late_.empty()) remover_.step(now_ns);
   has_more |= client_.step(now_ns);
   if (!is_open_ && is_driven()) look_again(now_ns);
-  return has_more;
+  if (!late_.empty()) late_.tell_some(*completions_);
+  return has_more || !late_.empty();
 }
 
 uint64_t S3Spill::due_ns() const {

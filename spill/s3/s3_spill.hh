@@ -77,7 +77,7 @@ class S3Spill : public DrivenTier {
   void remove(const SpillPlace& place) override;
   void sync_removals() override { remover_.sync(); }
   bool are_removals_synced() const override { return remover_.is_synced(); }
-  bool are_all_open() const override { return is_open_ && why_not_.empty(); }
+  bool are_all_open() const override { return is_open_ && why_not_.empty() && late_.empty(); }
   // s3://BUCKET/PREFIX/KEY?offset=N&size=M. Of other nodes' records only the part of KEY that is
   // its number.
   std::string url(const SpillPlace& place) const override;
@@ -127,6 +127,7 @@ class S3Spill : public DrivenTier {
   std::vector<SpillCookie> refused_;  // writes that came too early
 
   std::vector<FoundRecord> found_;
+  LateRecords late_;
   uint64_t removed_records_ = 0;
 };
 

@@ -123,6 +123,23 @@ TEST_F(WholeStorage, a_multi_get_of_what_fits_is_answered_as_a_whole) {
 }
 
 // Each holds what is in memory of its objects while it waits for the rest.
+// Views hold so many clean objects that the rest stays below the watermark.
+TEST_F(WholeStorage, restores_that_need_room_have_it_spilled_in_batches) {
+  constexpr uint32_t kCount = 64;
+  start(2 * kCount * 4 * kKiB);
+  for (uint32_t id = 0; id < 2 * kCount; id++) {
+    put(id, 4 * kKiB);
+    await(node().ask(op::Spill{whole_id(id)}));
+  }
+  for (uint32_t id = 0; id < kCount; id++) ASSERT_EQ(get(id, id).completion.outcome, Outcome::kOk);
+  for (uint32_t id = 1000; id < 1000 + kCount; id++) put(id, 4 * kKiB);
+  const int batches_before = node().tier->write_batches;
+  for (uint32_t id = kCount; id < 2 * kCount; id++) {
+    ASSERT_EQ(get(id, id).completion.outcome, Outcome::kOk);
+  }
+  EXPECT_LE(node().tier->write_batches - batches_before, int{kCount} / 8);
+}
+
 TEST_F(WholeStorage, ten_multi_gets_at_once_end_though_memory_holds_one_and_a_half) {
   start(15 * kKiB);
   for (uint32_t id = 1; id <= 100; id++) put(id, kKiB);

@@ -335,6 +335,26 @@ TEST(SpillFaults, a_directory_that_could_not_be_opened_at_the_start_is_opened_la
   EXPECT_TRUE(tier->status().directories[0].is_working);
 }
 
+TEST(SpillFaults, the_records_of_a_directory_that_opens_late_are_told_in_slices) {
+  constexpr uint64_t kCount = 1500;
+  FakeStorage storage;
+  {
+    FakeTier tier(storage, {"/a"});
+    for (uint64_t i = 0; i < kCount; i++) ASSERT_TRUE(tier.write(i, 10).has_value());
+  }
+  storage.directories["/a"]->is_read_only = true;
+  FakeTier tier(storage, {"/a", "/b"});
+  storage.directories["/a"]->is_read_only = false;
+  tier->step(1);
+  uint64_t now_ns = 60'000'000'000;
+  for (int step = 0; step < 5 && tier.probe().found.empty(); step++) tier->step(now_ns *= 2);
+  EXPECT_LT(tier.probe().found.size(), kCount);
+  EXPECT_FALSE(tier->are_all_open());
+  tier->step(now_ns);
+  EXPECT_EQ(tier.probe().found.size(), kCount);
+  EXPECT_TRUE(tier->are_all_open());
+}
+
 TEST(SpillFaults, a_copy_elsewhere_is_the_record_when_the_first_is_gone) {
   FakeStorage storage;
   LocalSpillOptions options = FakeTier::options({"/a", "/b"});
