@@ -71,18 +71,18 @@ void ScopeCoordinator::step() {
   }
   expire_ends();
   if (!waiting_.empty()) answer_waiting();
-  for (; !outbox_.empty() && decisions_.is_stored(outbox_.front().change); outbox_.pop_front()) {
-    announced_++;
-    announce(outbox_.front());
-  }
+  if (awake_ns_ >= announce_at_ns_) announce_stored();
   if (!outbox_.empty() && awake_ns_ >= store_error_at_ns_) send_store_error();
   send_mail();
 }
 
 uint64_t ScopeCoordinator::next_deadline_ns() const {
   if (!with_mail_.empty()) return 0;
-  if (!outbox_.empty() && decisions_.is_stored(outbox_.front().change)) return 0;
   uint64_t next_ns = kept_.empty() ? kForeverNs : awake_ns_ + kRecentNs;
+  if (!outbox_.empty() && decisions_.is_stored(outbox_.front().change)) {
+    if (announce_at_ns_ <= awake_ns_) return 0;
+    next_ns = std::min(next_ns, announce_at_ns_);
+  }
   if (!timers_.empty()) next_ns = std::min(next_ns, timers_.begin()->first);
   if (!recent_.empty()) next_ns = std::min(next_ns, recent_.front().first);
   return next_ns == kForeverNs ? next_ns : advanced_ns_ + (next_ns - std::min(next_ns, awake_ns_));
@@ -424,6 +424,20 @@ uint64_t ScopeCoordinator::post(NodeId to, ScopeMessage message) {
 
 uint64_t ScopeCoordinator::post_flush() {
   return post(kNoNode, ScopeFlush{announced_ + outbox_.size() + 1});
+}
+
+// What goes to all nodes is followed by a pause of ten times its cost, in which more collects.
+void ScopeCoordinator::announce_stored() {
+  constexpr size_t kFreeNodes = 8;
+  constexpr uint64_t kCostNsEachNode = 20'000;  // a message over TCP, and its answer
+  bool is_for_all = false;
+  for (; !outbox_.empty() && decisions_.is_stored(outbox_.front().change); outbox_.pop_front()) {
+    is_for_all = is_for_all || outbox_.front().to == kNoNode;
+    announced_++;
+    announce(outbox_.front());
+  }
+  if (!is_for_all || nodes_.size() <= kFreeNodes) return;
+  announce_at_ns_ = awake_ns_ + (10 * kCostNsEachNode * (nodes_.size() - kFreeNodes));
 }
 
 void ScopeCoordinator::announce(const Announcement& announcement) {

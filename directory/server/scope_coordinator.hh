@@ -160,6 +160,7 @@ class ScopeCoordinator {
 
   uint64_t post(NodeId to, ScopeMessage message);
   uint64_t post_flush();
+  void announce_stored();
   void announce(const Announcement& announcement);
   void announce(End& end);
   void send_store_error();
@@ -194,6 +195,7 @@ class ScopeCoordinator {
 
   uint64_t last_change_ = 0;
   uint64_t store_error_at_ns_ = 0;
+  uint64_t announce_at_ns_ = 0;
   uint64_t announced_ = kEarlierEpochs;  // the outbox has the numbers that follow
   std::deque<Announcement> outbox_;
   std::vector<WaitingAnswer> waiting_;

@@ -1119,5 +1119,24 @@ TEST(WholeScopesRandom, nothing_is_freed_while_its_scope_lives_and_nothing_is_le
   }
 }
 
+// Each call here makes the leader write to all nodes.
+TEST(LargeCluster, scopes_and_flushes_are_followed_by_a_pause_that_grows_with_the_nodes) {
+  constexpr uint32_t kNodes = 28;
+  constexpr uint32_t kCalls = 20;
+  World world(kNodes);
+  world.cluster.run_ms(2 * kLossMs);
+  world.cluster.step_ns = 10'000;
+  const auto us_for = [&](const std::function<Operation(uint32_t)>& call) {
+    const uint64_t began_ns = world.cluster.now_ns();
+    for (uint32_t number = 0; number <= kCalls; number++) {
+      EXPECT_EQ(world.call({1}, call(number)), Outcome::kOk);
+    }
+    return (world.cluster.now_ns() - began_ns) / 1000 / kCalls;
+  };
+  EXPECT_GE(us_for([](uint32_t number) { return op::EndScope{number + 1}; }), 200 * (kNodes - 9));
+  EXPECT_GE(us_for([](uint32_t number) { return op::Delete{whole_id(number)}; }),
+            20 * (kNodes - 9));
+}
+
 }  // namespace
 }  // namespace obj::sim::whole_scopes_test
