@@ -11,7 +11,7 @@ import re
 import sys
 
 DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh"]
-DIRECT = [f"fabric/direct/{name}.hh" for name in ["wire", "batch", "channel"]]
+DIRECT = [f"fabric/direct/{name}.hh" for name in ["wire", "batch", "channel", "holder_guess"]]
 CLIENT = ["base", "store/shared", "client/*", "client/session"]
 NODE = ["base", "store", "client/session", "node/base"]
 # The folders of a node's requests call each other. None knows the daemon around it, or its reports.

@@ -94,6 +94,8 @@ class ReadCompletions {
   virtual void on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia /*via*/) {
     on_read_done(cookie, proof);
   }
+  // Some bytes of this node's reads have come, which need not complete any of them.
+  virtual void on_bytes_arriving(SourceNode /*node*/, bool /*may_be_record*/) {}
 };
 
 // Threads: the reactor thread.

@@ -303,7 +303,10 @@ void Transport::hand_over(const std::shared_ptr<Connection>& connection) {
 void Transport::after_turn(const std::shared_ptr<Connection>& connection) {
   const bool was_in_job = std::exchange(connection->is_in_job, false);
   const Connection::Turn turn = connection->turn;
-  if (turn.bytes > 0) parts_.on_traffic(connection->node);
+  if (turn.bytes > 0) {
+    parts_.on_traffic(connection->node);
+    parts_.completions.on_bytes_arriving(connection->node, false);
+  }
   while (!connection->flights.empty() && connection->flights.front()->batch.is_complete()) {
     const std::unique_ptr<Flight> flight = std::move(connection->flights.front());
     connection->flights.pop_front();

@@ -3,6 +3,7 @@
 // See "Failed paths" in docs/internals/reads.md.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <vector>
@@ -55,6 +56,26 @@ class FailedPaths {
     return found != expected_until_ns_.end() && now_ns < found->second;
   }
 
+  // Number 0 stands for the directory, which may run inside any node.
+  bool may_be_restarting(uint32_t number, uint64_t now_ns) const {
+    if (number != 0) return is_expected(number, now_ns);
+    return std::ranges::any_of(expected_until_ns_,
+                               [&](const auto& each) { return now_ns < each.second; });
+  }
+
+  // Bytes of the node's reads are arriving, so those that have not completed wait only for the
+  // link. A record may wait for its disk instead, unless these bytes may be of a record.
+  void on_bytes(uint32_t number, bool may_be_record, uint64_t now_ns) {
+    Arrivals& arrivals = arrivals_[number];
+    arrivals = {now_ns, may_be_record ? now_ns : arrivals.record_ns};
+  }
+  // Since when a reader that last had something at `waits_since_ns` has waited in vain.
+  uint64_t quiet_since_ns(uint32_t number, bool is_record, uint64_t waits_since_ns) const {
+    const auto found = arrivals_.find(number);
+    if (found == arrivals_.end()) return waits_since_ns;
+    return std::max(is_record ? found->second.record_ns : found->second.any_ns, waits_since_ns);
+  }
+
   bool empty() const { return paths_.empty(); }
   bool is_avoided(SourceNode node) const {
     const Path* const path = find(node);
@@ -81,6 +102,10 @@ class FailedPaths {
     uint64_t idle_until_ns = 0;
     Backoff backoff{kFirstProbeNs, kLongestProbeNs};
   };
+  struct Arrivals {
+    uint64_t any_ns;
+    uint64_t record_ns;
+  };
 
   Path& path_to(SourceNode node) {
     Path& path = paths_[node.node];
@@ -95,6 +120,7 @@ class FailedPaths {
 
   std::map<uint32_t, Path> paths_;
   std::map<uint32_t, uint64_t> expected_until_ns_;
+  std::map<uint32_t, Arrivals> arrivals_;
   Jitter jitter_;
 };
 

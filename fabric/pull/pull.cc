@@ -84,7 +84,7 @@ bool Pull::is_stalled(uint64_t since_ns, bool is_blocked) const {
   if (is_broadcast_ && standby_at_ns_ > since_ns && has_standby()) return false;
   const bool is_failing = give_up_at_ns_ != kForeverNs && granted_at_ns_ <= since_ns;
   return is_blocked || is_failing || std::ranges::any_of(sources_, [&](const auto& entry) {
-           return entry.parts_in_flight > 0 && entry.quiet_since_ns <= since_ns;
+           return entry.parts_in_flight > 0 && quiet_since_ns(entry) <= since_ns;
          });
 }
 
@@ -378,8 +378,14 @@ bool Pull::is_replaced(const PullSource& source) const {
   return is_broadcast_ && source.state == PullSource::State::kWithdrawn;
 }
 
+uint64_t Pull::quiet_since_ns(const PullSource& source) const {
+  if (paths_ == nullptr) return source.quiet_since_ns;
+  return paths_->quiet_since_ns(source.source.node.node, source.source.is_record(),
+                                source.quiet_since_ns);
+}
+
 uint64_t Pull::stalls_at_ns(const PullSource& source) const {
-  const uint64_t at_ns = source.quiet_since_ns + ns(options_.pull_timeout_ms);
+  const uint64_t at_ns = quiet_since_ns(source) + ns(options_.pull_timeout_ms);
   return is_replaced(source) ? std::min(at_ns, source.withdrawn_at_ns + kReplacedSenderNs) : at_ns;
 }
 
@@ -737,7 +743,7 @@ void Pull::check_stalled(uint32_t index, uint64_t now_ns, Actions& out) {
   cancel_parts(index, out);
   // A replaced sender may only be slow, and the holder of a record may be waiting for its storage.
   const bool is_silent =
-      !is_replaced(source) || now_ns >= source.quiet_since_ns + ns(options_.stall_ms);
+      !is_replaced(source) || now_ns >= quiet_since_ns(source) + ns(options_.stall_ms);
   if (paths_ != nullptr && is_silent && !source.source.is_record()) {
     paths_->on_failed(source.source.node, now_ns);
   }

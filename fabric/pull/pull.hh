@@ -200,6 +200,7 @@ class Pull {
   bool needs_standby(uint64_t now_ns) const;
   uint64_t probe_delay_ns(PullSource& source, uint64_t now_ns);
   bool is_replaced(const PullSource& source) const;
+  uint64_t quiet_since_ns(const PullSource& source) const;
   uint64_t stalls_at_ns(const PullSource& source) const;
 
   // Records.

@@ -304,7 +304,9 @@ bool PullRunner::is_stalled(const RunningPull& running, uint64_t now_ns) const {
   if (now_ns < timeout_ns) return false;
   const uint64_t since_ns = now_ns - timeout_ns;
   const auto is_silent = [&](const auto& flow) {
-    return ReadScheduler::is_silent(*flow, since_ns);
+    return ReadScheduler::is_silent(*flow, since_ns) &&
+           failed_paths_.quiet_since_ns(scheduler_.node_of(*flow).node, false, since_ns) ==
+               since_ns;
   };
   if (running.pull->state() == Pull::State::kDraining) {
     return std::ranges::any_of(running.flows, is_silent);

@@ -24,6 +24,8 @@ class BulkHandler {
   // on_peer_down().
   virtual void on_bulk_received(PeerId peer, uint32_t number, bool is_filled) = 0;
   virtual void on_bulk_sent(PeerId peer, uint64_t token) = 0;
+  // From a timer. A bulk to or from the peer is slow, but its bytes move.
+  virtual void on_bulk_advanced(PeerId peer) = 0;
 };
 
 }  // namespace obj::ucx

@@ -8,6 +8,7 @@
 #include "base/check.hh"
 #include "base/log.hh"
 #include "fabric/ucx/ucx_fabric.hh"
+#include "fabric/ucx/workarounds/own_sockets.hh"
 
 namespace obj::ucx {
 namespace {
@@ -15,6 +16,11 @@ namespace {
 // Of a bulk we hear only when all of it is here. 2.6 MB/s with the usual heartbeats: a peer that
 // stops while it sends a chunk of the usual size is missed 0.4 s later than another.
 constexpr size_t kBulkBytesPerTick = 256 << 10;
+// UCX tells nothing of a bulk until its end, but the kernel's counts show whether it moves.
+// Between two looks, heartbeats and leases make less than these bytes.
+constexpr uint64_t kBulkMovedBytesMin = 2048;
+// Other processes of the peer's host add to those counts, so they excuse a bulk only for so long.
+constexpr uint64_t kBulkMsMax = 120'000;
 
 constexpr Error kGarbage{ErrorCode::kInvalid, 0,
                          "connection: the peer sent what is no frame of this protocol"};
@@ -60,6 +66,7 @@ void Connection::dial(Worker& worker, const SocketAddress& address, DialHandshak
   const HandshakeFrame hello = handshake.hello();
   handshake_ = std::move(handshake);
   dialled_address_ = address;
+  host_ = host_of(address.storage);
   auto endpoint = Endpoint::dial(worker, address, *this);
   if (!endpoint) return doom(endpoint.error());
   endpoint_ = std::move(*endpoint);
@@ -68,6 +75,7 @@ void Connection::dial(Worker& worker, const SocketAddress& address, DialHandshak
 
 void Connection::accept(Worker& worker, ucp_conn_request_h request, ListenHandshake handshake) {
   handshake_ = std::move(handshake);
+  host_ = host_of(Listener::dialler_of(request));
   auto endpoint = Endpoint::accept(worker, request, *this);
   if (!endpoint) return doom(endpoint.error());
   endpoint_ = std::move(*endpoint);
@@ -112,6 +120,7 @@ void Connection::send_frame(FrameKind kind, std::span<const std::byte> payload) 
 void Connection::send_bulk(uint32_t number, std::span<const std::byte> data, uint64_t token) {
   OBJ_CHECK(is_up() && !is_doomed());
   idle_ticks_ = 0;
+  bulks_leaving_++;
   endpoint_->send_bulk({number, FrameKind::kBulk, {}}, data, token);
 }
 
@@ -201,6 +210,7 @@ void Connection::tick(uint32_t beat_ticks) {
   }
   // A node renews its lease four times a second. Under a longer promise, those messages suffice.
   if (is_ours() && service_ == Service::kDirectory) beat_ticks *= 2;
+  watch_bulks(beat_ticks);
   const auto patience_ticks = static_cast<uint32_t>(largest_bulk_bytes_ / kBulkBytesPerTick);
   switch (liveness_.tick(beat_ticks, patience_ticks)) {
     case Liveness::Verdict::kFine: return;
@@ -209,6 +219,17 @@ void Connection::tick(uint32_t beat_ticks) {
       // Behind what is queued already it would tell the peer nothing more.
       if (endpoint_->queued_bytes() == 0) beat(beat_ticks);
   }
+}
+
+// A look reads all of this process's sockets, so it is rarer among many peers, as heartbeats are.
+void Connection::watch_bulks(uint32_t look_ticks) {
+  bulk_ticks_ = bulks_arriving_ + bulks_leaving_ > 0 ? bulk_ticks_ + 1 : 0;
+  if (bulk_ticks_ == 0 || bulk_ticks_ % look_ticks != 0) return;
+  if (uint64_t{bulk_ticks_} * limits_.tick_ms > kBulkMsMax) return;
+  const uint64_t bytes_before = std::exchange(host_bytes_, fabric_.bytes_exchanged_with(host_));
+  if (bulk_ticks_ == look_ticks || host_bytes_ < bytes_before + kBulkMovedBytesMin) return;
+  liveness_.on_heard();
+  fabric_.bulk_handler_->on_bulk_advanced(id_);
 }
 
 void Connection::doom(const Error& why) {
@@ -222,13 +243,14 @@ void Connection::on_broken(ucs_status_t status) {
 }
 
 void Connection::on_bulk_sent(uint64_t token) {
-  idle_ticks_ = 0;
+  idle_ticks_ = bulk_ticks_ = 0;
+  bulks_leaving_--;
   fabric_.on_bulk_sent(*this, token);
 }
 
 void Connection::on_bulk_received(uint64_t number, bool is_filled) {
   if (is_filled) liveness_.on_heard();
-  idle_ticks_ = 0;
+  idle_ticks_ = bulk_ticks_ = 0;
   if (--bulks_arriving_ == 0) largest_bulk_bytes_ = 0;
   fabric_.on_bulk_received(*this, static_cast<uint32_t>(number), is_filled);
 }

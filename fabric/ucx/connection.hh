@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -139,6 +140,7 @@ class Connection {
  private:
   void greet(FrameKind kind, std::span<const std::byte> payload);
   void go_up();
+  void watch_bulks(uint32_t look_ticks);
   void beat(uint32_t beat_ticks);
   void on_heartbeat(std::span<const std::byte> payload);
   void send_frame(FrameKind kind, std::span<const std::byte> payload);
@@ -157,6 +159,10 @@ class Connection {
   Liveness liveness_;
   uint32_t idle_ticks_ = 0;
   uint32_t bulks_arriving_ = 0;
+  uint32_t bulks_leaving_ = 0;
+  uint32_t bulk_ticks_ = 0;        // since a bulk has ended, or there was none
+  std::string host_;               // of the peer
+  uint64_t host_bytes_ = 0;        // exchanged with it, at the last look
   size_t largest_bulk_bytes_ = 0;  // since there was none
   uint32_t ticks_left_;            // while greeting or refused
   uint32_t send_sequence_ = 0;

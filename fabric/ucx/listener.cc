@@ -81,14 +81,20 @@ bool Listener::uses_all_devices(ucp_conn_request_h request) {
          attributes.client_id != kOneDeviceClientId;
 }
 
+sockaddr_storage Listener::dialler_of(ucp_conn_request_h request) {
+  ucp_conn_request_attr_t attributes{};
+  attributes.field_mask = UCP_CONN_REQUEST_ATTR_FIELD_CLIENT_ADDR;
+  const bool is_told = ::ucp_conn_request_query(request, &attributes) == UCS_OK;
+  return is_told ? attributes.client_address : sockaddr_storage{};
+}
+
 // Inside UCX's own loop: the request is only noted here.
 void Listener::on_request(ucp_conn_request_h request, void* self) {
   Listener& listener = *static_cast<Listener*>(self);
-  ucp_conn_request_attr_t attributes{};
-  attributes.field_mask = UCP_CONN_REQUEST_ATTR_FIELD_CLIENT_ADDR;
-  if (listener.guard_ && ::ucp_conn_request_query(request, &attributes) == UCS_OK) {
+  const sockaddr_storage dialler = dialler_of(request);
+  if (listener.guard_ && dialler.ss_family != AF_UNSPEC) {
     // One that has hung up shows when its request is accepted.
-    static_cast<void>(listener.guard_->admit_last_message(attributes.client_address));
+    static_cast<void>(listener.guard_->admit_last_message(dialler));
   }
   listener.requests_.push_back(request);
 }

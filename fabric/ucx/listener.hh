@@ -33,6 +33,8 @@ class Listener {
   bool has_requests() const { return !requests_.empty(); }
   // Whether the dialler has SettingsPlan::uses_all_devices.
   static bool uses_all_devices(ucp_conn_request_h request);
+  // All zeros if UCX does not tell.
+  static sockaddr_storage dialler_of(ucp_conn_request_h request);
   void reject(ucp_conn_request_h request) { ::ucp_listener_reject(listener_.get(), request); }
   bool is_ipv6() const { return is_ipv6_; }
   // False: a stranger can end this process with a few bytes.

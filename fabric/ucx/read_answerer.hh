@@ -78,6 +78,9 @@ class ReadAnswerer {
   void on_peer_down(PeerId peer);
   void on_orders(PeerId peer, std::span<const std::byte> message);
   void on_bulk_sent(PeerId peer, uint64_t token);
+  void on_bulk_advanced(PeerId peer) {
+    if (knows(peer)) readers_.at(peer).takes_nothing = false;
+  }
 
   // Answers some of what waits. Returns how many.
   uint32_t work() { return has_backlog_ ? work_off() : 0; }

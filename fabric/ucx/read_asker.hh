@@ -144,6 +144,9 @@ class ReadAsker final : public ReadTransport {
   void on_peer_down(PeerId peer, const Error& why);
   std::span<std::byte> on_bulk_offered(PeerId peer, uint32_t number, size_t size_bytes);
   void on_bulk_received(PeerId peer, uint32_t number, const Result<void>& result);
+  void on_bulk_advanced(PeerId peer) {
+    if (const Link* const link = link_of(peer)) completions_.on_bytes_arriving(link->node, true);
+  }
 
   // Sends what was posted, tells what completed meanwhile. Returns how much.
   uint32_t work() { return has_backlog_ ? work_off() : 0; }

@@ -472,6 +472,7 @@ uint32_t UcxFabric::deliver_bulk_events() {
     next_tick_ns_ = now_ns + (has_connections() ? tick_ns_ : kLonelyTickNs);
     for (const auto& [id, connection] : connections_) ticking_.push_back(id);
     if (silent_) silent_->step(now_ns);
+    bytes_by_host_.reset();
   }
   const size_t periods = 1 + connections_.size() / kPeersAPeriod;
   const auto beat_ticks = static_cast<uint32_t>(periods * ucx::Liveness::kPeriodTicks);
@@ -479,6 +480,11 @@ uint32_t UcxFabric::deliver_bulk_events() {
     if (ucx::Connection* const connection = find(ticking_.back())) connection->tick(beat_ticks);
     ticking_.pop_back();
   }
+}
+
+uint64_t UcxFabric::bytes_exchanged_with(const std::string& host) {
+  if (!bytes_by_host_) bytes_by_host_ = ucx::bytes_by_host();
+  return (*bytes_by_host_)[host];
 }
 
 }  // namespace obj

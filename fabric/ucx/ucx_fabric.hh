@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -152,6 +153,8 @@ class UcxFabric final : public EventSource {
   void on_bulk_received(ucx::Connection& connection, uint32_t number, bool is_filled);
 
   void tick(uint64_t now_ns);
+  // As of this tick.
+  uint64_t bytes_exchanged_with(const std::string& host);
   uint32_t poll(uint32_t events_max);
   void expect_answer(PeerId from);
 
@@ -199,7 +202,8 @@ class UcxFabric final : public EventSource {
   PeerId last_peer_ = 0;
   uint64_t next_tick_ns_ = 0;
   std::vector<PeerId> ticking_;  // those that still have to hear of the last tick
-  uint32_t frames_ = 0;          // in the current poll()
+  std::optional<std::map<std::string, uint64_t>> bytes_by_host_;  // if this tick has needed them
+  uint32_t frames_ = 0;                                           // in the current poll()
   bool had_lone_frame_ = false;  // the last poll() had one event, and that was a frame
   bool was_silent_ = false;      // at the last progress()
   bool hears_of_fd_ = false;

@@ -90,6 +90,10 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler {
   std::span<std::byte> on_bulk_offered(PeerId peer, uint32_t number, size_t size_bytes) override;
   void on_bulk_received(PeerId peer, uint32_t number, bool is_filled) override;
   void on_bulk_sent(PeerId peer, uint64_t token) override { answerer_.on_bulk_sent(peer, token); }
+  void on_bulk_advanced(PeerId peer) override {
+    asker_.on_bulk_advanced(peer);
+    answerer_.on_bulk_advanced(peer);
+  }
 
   void on_offer(PeerId peer, const ucx::StreamOffer& offer);
   ucx::ReadProbe* probe_of(PeerId peer);

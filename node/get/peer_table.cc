@@ -60,7 +60,7 @@ void PeerTable::on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes) 
   received_bytes_.add(via, node.node, size_bytes);
   paths_.forget(node.node);
   const bool is_small = via == ReadVia::kUcx && size_bytes <= peer_wire::kCarriedBytesMax;
-  recent_ = {is_small ? node.node : 0, recent_[0], recent_[1], recent_[2]};
+  guess_.note(is_small ? node.node : 0);
 }
 
 void PeerTable::on_failed(SourceNode node, const Error& error, uint64_t now_ns) {

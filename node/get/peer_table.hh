@@ -4,7 +4,6 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -16,6 +15,7 @@
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
+#include "fabric/direct/holder_guess.hh"
 #include "fabric/node_book.hh"
 #include "fabric/pull/failed_paths.hh"
 #include "fabric/pull/pull_action.hh"
@@ -105,6 +105,8 @@ class PeerTable final : public ReadCompletions {
   // are due get a probe.
   void post(const ReadOrder& order);
   void post(const CheckOrder& order);
+  // For a reader that posts nothing to a node because it is avoided.
+  void probe_paths();
   // Makes a post complete as soon as it can.
   void cancel(SourceNode node, ReadCookie cookie);
 
@@ -115,6 +117,9 @@ class PeerTable final : public ReadCompletions {
     completions_of(cookie).on_read_arrived(cookie, proof, via);
   }
   void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override;
+  void on_bytes_arriving(SourceNode node, bool may_be_record) override {
+    paths_.on_bytes(node.node, may_be_record, timer_.now_ns());
+  }
 
   // The reader tells how its reads and checks of a node have ended. A check has no bytes.
   void on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes);
@@ -124,10 +129,9 @@ class PeerTable final : public ReadCompletions {
     const auto has = [&](ReadVia via) { return received_bytes_.by_holder(via).contains(node); };
     return has(ReadVia::kUcx) && !has(ReadVia::kVerbs) && !has(ReadVia::kSharedMemory);
   }
-  // The node of the last delivery, if at least three of the last four were small and came from it
-  // in messages; else 0.
-  uint32_t guess() const { return std::ranges::count(recent_, recent_[0]) >= 3 ? recent_[0] : 0; }
-  void forget_guess() { recent_ = {}; }
+  // Only small deliveries that came in messages count.
+  uint32_t guess() const { return guess_.node(); }
+  void forget_guess() { guess_ = {}; }
   FailedPaths& failed_paths() { return paths_; }
   // Whether they were needed in the end or not.
   const ReceivedBytes& received_bytes() const { return received_bytes_; }
@@ -160,7 +164,6 @@ class PeerTable final : public ReadCompletions {
     if (reader_of(cookie) == Reader::kStaged) return *staged_;
     return reader_of(cookie) == Reader::kRanges ? *ranges_ : pulls_;
   }
-  void probe_paths();
   void post_one(SourceNode node, const ReadPost& post);
   void run_timers(uint64_t now_ns);
   Result<void> look_up(uint32_t number);
@@ -182,7 +185,7 @@ class PeerTable final : public ReadCompletions {
   Suspects suspects_;
   WarmUp warm_up_;
   ReceivedBytes received_bytes_;
-  std::array<uint32_t, 4> recent_{};  // for guess(); the latest first
+  direct::HolderGuess guess_;
   Timer timer_;
 };
 

@@ -110,6 +110,8 @@ void StagedFetches::advance(uint64_t number, Fetch& fetch, uint64_t now_ns) {
     return;
   }
   if (fetch.posts == 0) fetch.progress_ns = now_ns;
+  fetch.progress_ns = driver_.peers().failed_paths().quiet_since_ns(
+      fetch.copy.source.node.node, fetch.copy.source.is_record(), fetch.progress_ns);
   if (now_ns >= fetch.progress_ns + kStallNs) return stop(number, fetch, Reply::kFailed);
   if (now_ns < fetch.resume_ns) return timer_.fire_by(fetch.resume_ns);
   if (fetch.must_repeat) {

@@ -43,6 +43,9 @@ class FakeFabric {
   uint32_t failures_per_1000 = 0;                    // reads that fail although the owner lives
   std::set<std::pair<uint32_t, uint32_t>> dropping;  // links, from one node to another
   uint32_t silent_steps_max = 0;  // a read that such a link stalls for so long fails; 0: never
+  // The reads from or by such a node take so many more steps, one after the other. Bytes arrive in
+  // each.
+  std::map<uint32_t, uint32_t> slow_steps;
 
   FakeReads* at(SourceNode node) const {
     const auto found = nodes_.find(node);
@@ -96,8 +99,9 @@ class FakeReads : public ReadTransport {
   void step(uint64_t) {
     std::vector<Flight> going = std::move(in_flight_);
     in_flight_.clear();
+    std::set<uint32_t> busy_links;
     for (Flight& flight : going) {
-      if (advance(flight)) {
+      if (!is_on_slow_link(flight, busy_links) && advance(flight)) {
         release_record(flight);
       } else {
         in_flight_.push_back(flight);
@@ -120,12 +124,29 @@ class FakeReads : public ReadTransport {
     RecordSource::Ticket ticket = 0;
     std::shared_ptr<std::optional<Result<RecordReply>>> reply{};  // null: no record was asked for
     uint32_t silent_steps = 0;
+    uint32_t slow_steps = 0;
 
     ReadCookie cookie() const { return is_check ? check.cookie : read.cookie; }
     const RemoteCopy& copy() const { return is_check ? check.copy : read.copy; }
   };
 
   uint32_t steps() { return 1 + static_cast<uint32_t>(fabric_.random() % fabric_.steps_max); }
+
+  bool is_on_slow_link(Flight& flight, std::set<uint32_t>& busy_links) {
+    const SourceNode holder = flight.copy().node;
+    const FakeReads* const owner = fabric_.at(holder);
+    auto link = fabric_.slow_steps.find(holder.node);
+    if (link == fabric_.slow_steps.end()) link = fabric_.slow_steps.find(self_.node);
+    if (link == fabric_.slow_steps.end() || flight.slow_steps >= link->second || flight.is_check ||
+        flight.hurried || owner == nullptr || owner->frozen_) {
+      return false;
+    }
+    if (busy_links.insert(link->first).second) {
+      flight.slow_steps++;
+      completions_->on_bytes_arriving(holder, flight.copy().is_record());
+    }
+    return true;
+  }
 
   // True: it completed.
   bool advance(Flight& flight) {

@@ -59,6 +59,7 @@ struct Faults {
   NodeSet draining = 0;
   NodeSet retiring = 0;  // of the draining ones: they are stopped when the drain has succeeded
   NodeSet with_stalled_storage = 0;
+  NodeSet with_slow_reads = 0;
   NodeSet without_etcd = 0;
   std::set<std::pair<uint32_t, uint32_t>> dropping{};   // links, from one host to another
   std::set<std::pair<uint32_t, uint32_t>> resetting{};  // from a node to a directory
@@ -73,6 +74,7 @@ struct Faults {
     draining |= other.draining;
     retiring |= other.retiring;
     with_stalled_storage |= other.with_stalled_storage;
+    with_slow_reads |= other.with_slow_reads;
     without_etcd |= other.without_etcd;
     dropping.insert(other.dropping.begin(), other.dropping.end());
     resetting.insert(other.resetting.begin(), other.resetting.end());
@@ -162,6 +164,7 @@ class FaultPlan {
       return {"stall the storage of" + hosts_text(only(node)),
               {.with_stalled_storage = only(node)}};
     }
+    if (roll < 48) return {"slow" + hosts_text(only(node)), {.with_slow_reads = only(node)}};
     if (roll < 60) return any_partition(host);
     if (roll < 68) return any_partition(only(node) | only(directory));
     if (roll < 78) return any_partition(dice_.below(all_hosts()) & all_hosts());

@@ -320,6 +320,8 @@ class RecordedCluster {
   }
 
   void set_link(uint32_t from, uint32_t to) {
+    cluster.fabric.slow_steps.erase(from);
+    if ((faults_.with_slow_reads & only(from)) != 0) cluster.fabric.slow_steps[from] = 30;
     const bool is_dropping = faults_.dropping.contains({from, to});
     if (is_dropping != cluster.fabric.dropping.contains({from, to})) {
       cluster.network.set_dropping(shape_.host_name(from), shape_.host_name(to), is_dropping);

@@ -12,6 +12,32 @@
 #include "fabric/ucx/socket_address.hh"
 
 namespace obj::ucx {
+namespace {
+
+struct TcpConnection {
+  sockaddr_storage own;
+  sockaddr_storage peer;
+  tcp_info info;
+};
+
+std::vector<TcpConnection> tcp_connections() {
+  std::vector<TcpConnection> connections;
+  const int end = descriptors_end();
+  for (int fd = 0; fd < end; fd++) {
+    TcpConnection found{};
+    socklen_t own_size = sizeof(found.own);
+    socklen_t peer_size = sizeof(found.peer);
+    socklen_t info_size = sizeof(found.info);
+    if (::getpeername(fd, reinterpret_cast<sockaddr*>(&found.peer), &peer_size) == 0 &&
+        ::getsockname(fd, reinterpret_cast<sockaddr*>(&found.own), &own_size) == 0 &&
+        ::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &found.info, &info_size) == 0) {
+      connections.push_back(found);
+    }
+  }
+  return connections;
+}
+
+}  // namespace
 
 std::optional<in_port_t> bound_port(int fd) {
   sockaddr_storage bound{};
@@ -59,18 +85,23 @@ std::vector<int> listening_sockets(const std::vector<int>& others) {
 }
 
 bool has_heard_from(const sockaddr_storage& peer) {
-  const int end = descriptors_end();
-  for (int fd = 0; fd < end; fd++) {
-    sockaddr_storage other{};
-    socklen_t size = sizeof(other);
-    if (::getpeername(fd, reinterpret_cast<sockaddr*>(&other), &size) != 0) continue;
-    if (port_of(other) != port_of(peer) || to_string(other) != to_string(peer)) continue;
-    tcp_info info{};
-    size = sizeof(info);
-    const bool is_tcp = ::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0;
-    if (is_tcp && info.tcpi_data_segs_in > 0) return true;
+  return std::ranges::any_of(tcp_connections(), [&](const TcpConnection& each) {
+    return each.info.tcpi_data_segs_in > 0 && to_string(each.peer) == to_string(peer);
+  });
+}
+
+std::string host_of(sockaddr_storage address) {
+  reinterpret_cast<sockaddr_in&>(address).sin_port = 0;
+  return to_string(address);
+}
+
+std::map<std::string, uint64_t> bytes_by_host() {
+  std::map<std::string, uint64_t> bytes;
+  for (const auto& [own, peer, info] : tcp_connections()) {
+    const std::string host = host_of(peer);
+    if (host != host_of(own)) bytes[host] += info.tcpi_bytes_received + info.tcpi_bytes_acked;
   }
-  return false;
+  return bytes;
 }
 
 }  // namespace obj::ucx

@@ -7,7 +7,9 @@
 #include <sys/socket.h>
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 namespace obj::ucx {
@@ -34,5 +36,12 @@ std::vector<int> listening_sockets(const std::vector<int>& others = {});
 
 // One of this process's TCP connections to that address has received data.
 bool has_heard_from(const sockaddr_storage& peer);
+
+// The address as text, without its port.
+std::string host_of(sockaddr_storage address);
+
+// The bytes that this process's TCP connections have received or had acknowledged, by host_of()
+// their other ends. Connections within this machine are left out.
+std::map<std::string, uint64_t> bytes_by_host();
 
 }  // namespace obj::ucx

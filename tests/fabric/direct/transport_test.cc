@@ -165,6 +165,26 @@ TEST_P(DirectTransport, writes_nothing_after_the_reads_of_a_dead_holder_have_fai
   EXPECT_EQ(results_.at(31).error().code, ErrorCode::kDisconnected);
 }
 
+TEST_P(DirectTransport, any_bytes_in_place_of_a_handshake_cost_only_their_connection) {
+  std::mt19937_64 random(test_seed());
+  is_silent_ = true;  // so that silent_ has the connections that were admitted
+  for (size_t size_bytes = 0; size_bytes < 120; size_bytes++) {
+    const UniqueFd stranger(::socket(AF_INET, SOCK_STREAM, 0));
+    ASSERT_EQ(::connect(stranger.get(), address_.get(), address_.size_bytes), 0);
+    std::vector<uint32_t> words(32);
+    for (uint32_t& word : words) word = static_cast<uint32_t>(random() >> random() % 64);
+    if (size_bytes % 2 == 0) words[0] = 0x31444a4f;  // the magic number
+    ::send(stranger.get(), words.data(), size_bytes, MSG_NOSIGNAL);
+    ::shutdown(stranger.get(), SHUT_WR);
+    ASSERT_TRUE(run_until([&] {
+      const ssize_t bytes = ::recv(stranger.get(), words.data(), 100, MSG_DONTWAIT);
+      return bytes == 0 || (bytes < 0 && errno != EAGAIN);
+    }));
+  }
+  EXPECT_TRUE(silent_.empty());
+  EXPECT_TRUE(dial("secret", kHolder, Role::kDaemon));
+}
+
 TEST_P(DirectTransport, a_connection_needs_the_secret_the_right_holder_and_an_admitted_role) {
   EXPECT_FALSE(dial("other", kHolder, Role::kDaemon));
   EXPECT_FALSE(dial("secret", {kHolder.node, 11}, Role::kDaemon));
