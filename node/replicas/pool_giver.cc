@@ -26,6 +26,9 @@ constexpr uint64_t kGiverReplanNs = 10'000'000;
 constexpr uint64_t kLookAheadNs = 1'000'000;
 // A move that is slower than 100 MB/s does not count as progress.
 constexpr uint64_t kStallNsEachByte = 10;
+// A move earns this much of the time that allocations wait. Open offers share their round trips.
+constexpr uint64_t kEarnedNsEachByte = 20;
+constexpr uint64_t kEarnedNsEachRound = 10'000'000;
 // Kept objects leave this much beyond the need, so that small puts do not each wait for a move.
 constexpr uint64_t kKeptAheadShare = 128;
 constexpr uint64_t kKeptAheadBytesMax = uint64_t{256} << 10;
@@ -95,6 +98,9 @@ void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
   if (rescue_) rescue_->has_changed = true;
   counters_.given.objects++;
   counters_.given.bytes += bytes;
+  const uint64_t earned_ns =
+      (kEarnedNsEachRound / (open_.size() + 1)) + (bytes * kEarnedNsEachByte);
+  lag_ns_ -= std::min(lag_ns_, earned_ns);
   progress_ns_ = now_ns();
   rest_until_ns_ = 0;
 }
@@ -165,6 +171,8 @@ void PoolGiver::plan(bool is_taking) {
 
   const Admission::Demand demand = parts_.admission.demand();
   const std::optional<BlockedCall> call = parts_.gets->blocked_call();
+  note_lag(demand.all.slots > 0 && !open_.empty());
+  if (demand.all.slots > 0 && is_lagging() && !is_spilling()) drop_cache(demand.all);
   if (is_spilling()) {
     set_waiting(false);
   } else if (demand.all.slots > 0 || (wants_headroom_ && now_ns() >= look_ahead_ns_)) {
@@ -205,6 +213,33 @@ void PoolGiver::rest() {
   counters_.stalls++;
   log::warn("pool_stalled", {{"note", "no node fetches the objects that this full node offers"},
                              {"mend", "look for pull_failed in the other nodes' logs"}});
+}
+
+void PoolGiver::note_lag(bool is_awaited) {
+  if (awaited_since_ns_ && !is_lagging()) lag_ns_ += now_ns() - *awaited_since_ns_;
+  awaited_since_ns_ = is_awaited ? std::optional(now_ns()) : std::nullopt;
+}
+
+bool PoolGiver::is_lagging() const {
+  return !open_.empty() && lag_ns_ >= kCacheLagNs + (leaving_.bytes * kStallNsEachByte);
+}
+
+// The moves that are under way go on, and other objects still wait for theirs.
+void PoolGiver::drop_cache(Space wanted) {
+  Space gained = space_of(parts_.store.room().free_room(Footprint::kPageBytes));
+  if (wanted.fits_into(gained) || parts_.admission.needs_turn()) return;
+  std::vector<ObjectRef> victims;
+  parts_.store.room().visit_coldest(Shelf::kEvictable, kColdLooksMax, [&](const ColdObject& cold) {
+    const Placement& object = cold.placement;
+    if (cold.is_pinned || !object.attributes.is_cache() || open_.contains(object.id)) return true;
+    victims.push_back(object.ref);
+    gained = gained + Space{memory_of(object), 1};
+    return !wanted.fits_into(gained);
+  });
+  if (victims.empty()) return;
+  parts_.store.room().evict(victims);
+  parts_.admission.wake();
+  timer_.wake();
 }
 
 // The spiller then chooses what leaves memory, and calls divert().
@@ -316,7 +351,8 @@ Space PoolGiver::room_beside_kept(const ObjectId& first) {
 
 // True: the spiller must leave the object to another node's free memory.
 bool PoolGiver::divert(const Placement& object) {
-  if (!object.attributes.is_cache() || is_resting() || parts_.admission.is_hurried(now_ns())) {
+  if (!object.attributes.is_cache() || is_resting() || is_lagging() ||
+      parts_.admission.is_hurried(now_ns())) {
     return false;
   }
   replication::Guest guest = guest_of(object);

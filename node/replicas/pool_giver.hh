@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <unordered_set>
+#include <vector>
 
 #include "base/containers/seeded_id_hash.hh"
 #include "base/loop/timer_queue.hh"
@@ -74,6 +75,9 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   // is on its way. They then do not wait for kRestNs, unless an object leaves.
   static constexpr uint64_t kStallNs = 1'000'000'000;
   static constexpr uint64_t kRestNs = 10'000'000'000;
+  // Allocations wait for the moves of cache objects until those are this far behind 50 MB/s. From
+  // then on, cache objects are dropped or spilled for them.
+  static constexpr uint64_t kCacheLagNs = 500'000'000;
   // How long the vacancy in a refusal is believed.
   static constexpr uint64_t kRefusalNs = 200'000'000;
   // Memory that clients view or fill may be free soon, so kept objects move only after this wait.
@@ -144,6 +148,9 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   void check_progress();
   void rest();
   [[nodiscard]] bool is_resting() const { return now_ns() < rest_until_ns_; }
+  void note_lag(bool is_awaited);
+  [[nodiscard]] bool is_lagging() const;
+  void drop_cache(Space wanted);
   [[nodiscard]] bool is_spilling() const;
   [[nodiscard]] bool has_file_room(uint64_t bytes) const;
   [[nodiscard]] bool give_droppable(const Admission::Demand& demand);
@@ -176,6 +183,8 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   Space leaving_kept_;  // a part of that
   uint64_t progress_ns_ = 0;
   uint64_t rest_until_ns_ = 0;
+  uint64_t lag_ns_ = 0;  // that allocations have waited for moves, less what those have earned
+  std::optional<uint64_t> awaited_since_ns_;
 
   // From the refusals since `refused_since_ns_`.
   std::optional<replication::Vacancy> vacancy_;

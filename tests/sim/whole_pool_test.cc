@@ -413,8 +413,26 @@ TEST_F(Pool, a_put_without_time_drops_rather_than_waits_behind_others) {
 TEST_F(Pool, a_host_that_hangs_delays_droppable_puts_once) {
   start({pooled(), pooled(128)});
   hang_pulls_from(1);
-  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 0, 4 * kRoom, kCache), 4 * kRoom); }), 1500U);
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 0, 4 * kRoom, kCache), 4 * kRoom); }), 1000U);
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 500, 4 * kRoom, kPlain), 4 * kRoom); }), 1000U);
   EXPECT_EQ(pool(1).giver().counters().stalls, 1U);
+}
+
+TEST_F(Pool, a_slow_host_gets_few_guests_while_a_fast_one_has_room) {
+  start({pooled(), pooled(200), pooled(400)});
+  cluster.fabric.slow_steps[3] = 100;
+  EXPECT_EQ(fill(1, 0, 5 * kRoom, kPlain), 5 * kRoom);
+  EXPECT_EQ(present(0, 5 * kRoom), 5 * kRoom);
+  EXPECT_LE(guests(3), 4U);
+}
+
+TEST_F(Pool, cache_puts_drop_objects_rather_than_run_at_the_rate_of_a_slow_host) {
+  start({pooled(), pooled(400)});
+  cluster.fabric.slow_steps[2] = 100;
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 0, 8 * kRoom, kCache), 8 * kRoom); }), 3000U);
+  EXPECT_GE(guests(2), 5U);
+  EXPECT_EQ(fill(1, 1000, 2 * kRoom, kPlain), 2 * kRoom);
+  EXPECT_EQ(present(1000, 2 * kRoom), 2 * kRoom) << "other objects still wait for their moves";
 }
 
 TEST_F(Pool, a_put_waits_for_a_host_for_half_of_its_time) {

@@ -87,6 +87,10 @@ void Reconciler::take(NodeId from, const OrderEnded& ended) {
   Job& job = found->second;
   const auto order = std::ranges::find(job.orders, ended.number, &SentOrder::number);
   if (order == job.orders.end() || order->node != from) return;
+  if (order->guest_since_ns != kForeverNs && order->promised_bytes > 0 &&
+      ended.reply == Reply::kDone) {
+    members_.at(from).rate.on_arrived(order->promised_bytes, order->guest_since_ns, now_ns_);
+  }
   end_promise(*order);
   if (order->guest_since_ns != kForeverNs) wake_crowded();
   if (ended.reply == Reply::kDone) {
@@ -630,6 +634,7 @@ bool Reconciler::order_keepers(Job& job, const PutView& put, NodeId giver, const
     return true;
   }
   members_.at(host->node).promised_bytes += guest.bytes;
+  members_.at(host->node).guest_bytes += guest.bytes;
   const Order order{.id = job.id,
                     .origin = job.origin,
                     .number = ++last_number_,
@@ -757,7 +762,9 @@ void Reconciler::send_order(const Job& job, SentOrder& order,
 }
 
 void Reconciler::end_promise(SentOrder& order) {
-  members_.at(order.node).promised_bytes -= std::exchange(order.promised_bytes, 0);
+  Member& member = members_.at(order.node);
+  if (order.guest_since_ns != kForeverNs) member.guest_bytes -= order.promised_bytes;
+  member.promised_bytes -= std::exchange(order.promised_bytes, 0);
 }
 
 template <class Matches>

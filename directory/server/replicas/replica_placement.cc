@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/server/replicas/replica_placement.hh"
 
+#include <bit>
 #include <tuple>
 
 #include "base/containers/seeded_id_hash.hh"
@@ -45,9 +46,17 @@ Vacancy vacancy_of(const Member& member, uint64_t now_ns) {
   return aged(*member.vacancy, now_ns - std::min(now_ns, member.vacancy_ns));
 }
 
-// A vacancy names only the coldest object, so guests displace a small part of a node at a time.
-bool is_crowded(const Member& member, const Vacancy& vacancy, const Guest& guest, Fit fit) {
+// A vacancy names only the coldest object, so guests displace a small part of a node at a time. Nor
+// does a host get more than it fetches in a tenth of a second, since that memory stays with the
+// giver.
+bool is_crowded(const Member& member, const Vacancy& vacancy, const Guest& guest, Fit fit,
+                uint64_t now_ns) {
   constexpr uint64_t kDisplacedShare = 8;
+  constexpr uint64_t kTrialBytes = 1 << 20;
+  const GuestRate& rate = member.rate;
+  if (member.guest_bytes >= (rate.is_known(now_ns) ? rate.bytes_per_s(now_ns) / 10 : kTrialBytes)) {
+    return true;
+  }
   uint64_t room_bytes =
       fit == Fit::kFree ? vacancy.free_bytes : member.state.capacity_bytes / kDisplacedShare;
   if (guest.is_kept) {
@@ -55,6 +64,12 @@ bool is_crowded(const Member& member, const Vacancy& vacancy, const Guest& guest
   }
   return member.promised_bytes > 0 &&
          capped(member.promised_bytes) + capped(guest.bytes) > capped(room_bytes);
+}
+
+// Rates within a factor of eight count as equal. Nobody waits for the end of a host's trial.
+int slowness_of(const Member& member, uint64_t best_rate, bool is_full, uint64_t now_ns) {
+  if (!member.rate.is_known(now_ns)) return is_full ? 1 : 0;
+  return static_cast<int>(std::bit_width(best_rate / member.rate.bytes_per_s(now_ns) / 8));
 }
 
 using Nodes = std::span<const Members::value_type* const>;
@@ -90,7 +105,12 @@ std::optional<Host> best_host(const Members& members, Nodes nodes, const Constra
                               NodeId giver, const Guest& guest, uint64_t now_ns) {
   const bool needs_domain = is_new_domain(members, members.at(giver), constraints);
   std::optional<Host> best;
-  std::tuple<bool, Fit, bool, bool, int64_t, NodeId> best_merit;
+  std::tuple<bool, Fit, int, bool, bool, int64_t, NodeId> best_merit;
+  uint64_t best_rate = 0;
+  for (const auto* const each : nodes) {
+    if (each->first != giver)
+      best_rate = std::max(best_rate, each->second.rate.bytes_per_s(now_ns));
+  }
   for (const auto* const each : nodes) {
     const auto& [node, member] = *each;
     if (!is_candidate(node, member, constraints) || has(constraints.put.primaries, node)) continue;
@@ -98,9 +118,10 @@ std::optional<Host> best_host(const Members& members, Nodes nodes, const Constra
     const Fit fit = fit_of(vacancy, guest);
     if (!member.vacancy || fit == Fit::kNone) continue;
     if (needs_domain && !is_new_domain(members, member, constraints)) continue;
-    const bool must_wait = is_crowded(member, vacancy, guest, fit);
+    const bool must_wait = is_crowded(member, vacancy, guest, fit, now_ns);
+    const int slowness = slowness_of(member, best_rate, must_wait, now_ns);
     const bool is_free = fit == Fit::kFree;
-    const std::tuple merit(now_ns >= member.slow_until_ns, fit, is_free && !must_wait,
+    const std::tuple merit(now_ns >= member.slow_until_ns, fit, -slowness, is_free && !must_wait,
                            constraints.put.is_at(node),
                            is_free ? capped(vacancy.free_bytes) - capped(member.promised_bytes)
                                    : capped(victim_age_ns(vacancy, guest)),

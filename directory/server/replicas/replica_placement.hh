@@ -51,16 +51,51 @@ inline PutView view_of(const directory::ObjectShape& put) {
   return view;
 }
 
+// How fast a host has fetched its latest guests, while it had any to fetch.
+class GuestRate {
+ public:
+  // Of a host that has fetched none lately, so that it is tried again.
+  static constexpr uint64_t kAssumedBytesPerS = 1'000'000'000;
+
+  void on_arrived(uint64_t size_bytes, uint64_t ordered_ns, uint64_t now_ns) {
+    if (!is_known(now_ns)) bytes_ = busy_ns_ = 0;
+    bytes_ += std::clamp(size_bytes, kGuestBytesMin, kGuestBytesMax) - bytes_ / kSmoothing;
+    busy_ns_ += now_ns - std::max(ordered_ns, arrived_ns_) - busy_ns_ / kSmoothing;
+    arrived_ns_ = now_ns;
+  }
+  [[nodiscard]] bool is_known(uint64_t now_ns) const {
+    return bytes_ > 0 && now_ns < arrived_ns_ + kValidNs;
+  }
+  // Never 0.
+  [[nodiscard]] uint64_t bytes_per_s(uint64_t now_ns) const {
+    if (!is_known(now_ns)) return kAssumedBytesPerS;
+    return 1 + (bytes_ * 1'000'000 / (busy_ns_ / 1000 + 1));
+  }
+
+ private:
+  static constexpr uint64_t kValidNs = 10'000'000'000;
+  static constexpr uint64_t kSmoothing = 16;
+  // A smaller guest takes as long, because of its round trips.
+  static constexpr uint64_t kGuestBytesMin = 256 << 10;
+  static constexpr uint64_t kGuestBytesMax = uint64_t{1} << 38;  // against an overflow
+
+  uint64_t bytes_ = 0;
+  uint64_t busy_ns_ = 0;
+  uint64_t arrived_ns_ = 0;
+};
+
 // A node that has sent its state to this directory.
 struct Member {
   NodeState state;
   bool is_connected = false;
   uint64_t promised_bytes = 0;  // of the copies that it was ordered to fetch
+  uint64_t guest_bytes = 0;     // of those, the guests
   std::set<NodeId> heirs;       // while it drains: the nodes that confirmed its objects
 
   std::optional<Vacancy> vacancy{};  // nothing: it takes no guests
   uint64_t vacancy_ns = 0;           // when it said so
-  uint64_t slow_until_ns = 0;        // it was slow to fetch a guest
+  uint64_t slow_until_ns = 0;        // a guest has taken very long to arrive there
+  GuestRate rate{};
 
   bool takes_copies() const { return is_connected && !state.is_draining; }
 };
@@ -114,8 +149,9 @@ class ReplicaPlacement {
   [[nodiscard]] bool may_find_room(const Constraints& constraints) const;
 
   // Where the giver's copy can go, beside those of `constraints.chosen`, without leaving fewer
-  // failure domains. Prefers, in this order: a node that is not slow, free memory, a secondary
-  // copy, and the most free memory or else the coldest objects.
+  // failure domains. Prefers, in this order: a node that has not stalled, free memory, a rate
+  // near that of the fastest, a secondary copy, and the most free memory or else the coldest
+  // objects.
   std::optional<Host> choose_host(const Constraints& constraints, NodeId giver, const Guest& guest,
                                   uint64_t now_ns);
   // Combines the vacancies of all nodes but the giver.
