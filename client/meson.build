@@ -88,7 +88,7 @@ endif
 verbs_plugin = shared_module('obj-verbs', verbs_plugin_sources,
   cpp_args: obj_version_arg,
   dependencies: [base_dep, ibverbs],
-  link_args: own_runtime,
+  link_args: ['-Wl,-soname,libobj-verbs.so', '-Wl,--exclude-libs,ALL', own_runtime],
   gnu_symbol_visibility: 'hidden',
   install: true)
 

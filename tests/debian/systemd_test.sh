@@ -58,8 +58,8 @@ check() {
 
 waits_for_its_name_address_and_mount() {
   inside 'systemctl start --no-block objd' && shows objd 'host name node is unknown' &&
-    inside 'echo 10.0.0.1 node >> /etc/hosts' && shows objd 'no interface has' &&
-    inside 'systemctl start --no-block objdir' && shows objdir 'no interface has' &&
+    inside 'echo 10.0.0.1 node >> /etc/hosts' && shows objd 'no interface has the address' &&
+    inside 'systemctl start --no-block objdir' && shows objdir 'no interface has the address' &&
     inside 'ip link add eth0 type veth peer name eth1; ip address add 10.0.0.1/24 dev eth0
       ip link set eth0 up; ip link set eth1 up' && shows objd 'file system at /srv/disk is away' &&
     inside '[ -z "$(ls -A /srv/disk)" ]; mount /srv/disk' && has_joined &&
