@@ -46,6 +46,57 @@ int start_one(obj_client* client, const Ticket& ticket, int32_t timeout_ms, uint
   });
 }
 
+struct LookupArguments {
+  const char* name;  // of the function
+  const obj_id* ids;
+  size_t count;
+  int32_t timeout_ms;
+  uint32_t flags;
+  obj_presence* found;
+  uint64_t* versions;  // may be null
+};
+
+OrStatus<std::unique_ptr<Batch>> make_lookup(Client& session, const LookupArguments& call) {
+  if ((call.flags & ~OBJ_LOOKUP_MISS_FAST) != 0) {
+    return std::unexpected(fail(OBJ_EINVAL, "%s: unknown flags %#x", call.name, call.flags));
+  }
+  if (call.versions != nullptr) {
+    const Status known = session.require(session::kFeatureReplace, "a lookup of versions");
+    if (known != OBJ_OK) return std::unexpected(known);
+  }
+  return std::make_unique<LookupBatch>(
+      session, std::span(call.ids, call.count), call.timeout_ms, call.flags,
+      std::span(call.found, call.count),
+      std::span(call.versions, call.versions != nullptr ? call.count : 0));
+}
+
+int look_up(obj_client* client, const LookupArguments& call) {
+  if (client == nullptr || (call.count != 0 && any_null(call.ids, call.found))) {
+    return null_argument(call.name);
+  }
+  bool has_begun = false;
+  const int status = with(client, [&](Client& session) -> int {
+    auto batch = make_lookup(session, call);
+    has_begun = batch.has_value();
+    return batch ? run_batch(session, std::move(*batch)) : batch.error();
+  });
+  if (has_begun) return status;
+  std::fill_n(call.found, call.count, obj_presence{status, OBJ_PLACE_UNKNOWN, 0, 0});
+  if (call.versions != nullptr) std::fill_n(call.versions, call.count, uint64_t{0});
+  return status;
+}
+
+int start_lookup(obj_client* client, const LookupArguments& call, obj_request** request) {
+  if (any_null(client, request) || (call.count != 0 && any_null(call.ids, call.found))) {
+    return null_argument(call.name);
+  }
+  return start(client, request, [&](Client& session) -> OrStatus<obj_request*> {
+    auto batch = make_lookup(session, call);
+    if (!batch) return std::unexpected(batch.error());
+    return session.progress().start_batch(*batch);
+  });
+}
+
 }  // namespace
 }  // namespace obj::client
 
@@ -53,65 +104,40 @@ using namespace obj::client;
 
 int obj_lookup(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
                obj_presence* found) {
-  if (client == nullptr || (count != 0 && any_null(ids, found))) return null_argument("obj_lookup");
-  const OrStatus<Client*> current = current_session(client);
-  if (!current) {
-    const int status = current.error();
-    std::fill_n(found, count, obj_presence{status, OBJ_PLACE_UNKNOWN, 0, 0});
-    return status;
-  }
-  return with_dead_or_alive(**current, [&](Client& session) {
-    return run_batch(session, std::make_unique<LookupBatch>(session, std::span(ids, count),
-                                                            timeout_ms, std::span(found, count)));
-  });
+  return look_up(client, {"obj_lookup", ids, count, timeout_ms, 0, found, nullptr});
 }
 
 int obj_lookup_async(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
                      obj_presence* found, obj_request** request) {
-  if (any_null(client, request) || (count != 0 && any_null(ids, found))) {
-    return null_argument("obj_lookup_async");
-  }
-  return start(client, request, [&](Client& session) {
-    std::unique_ptr<Batch> batch = std::make_unique<LookupBatch>(
-        session, std::span(ids, count), timeout_ms, std::span(found, count));
-    return session.progress().start_batch(batch);
-  });
+  return start_lookup(client, {"obj_lookup_async", ids, count, timeout_ms, 0, found, nullptr},
+                      request);
 }
 
 int obj_lookup_versions(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
                         obj_presence* found, uint64_t* versions) {
-  if (client == nullptr || (count != 0 && any_null(ids, found, versions))) {
-    return null_argument("obj_lookup_versions");
-  }
-  bool has_begun = false;
-  const int status = with(client, [&](Client& session) -> int {
-    const Status known = session.require(obj::session::kFeatureReplace, "a lookup of versions");
-    if (known != OBJ_OK) return known;
-    auto batch = std::make_unique<LookupBatch>(session, std::span(ids, count), timeout_ms,
-                                               std::span(found, count), std::span(versions, count));
-    has_begun = true;
-    return run_batch(session, std::move(batch));
-  });
-  if (has_begun) return status;
-  std::fill_n(found, count, obj_presence{status, OBJ_PLACE_UNKNOWN, 0, 0});
-  std::fill_n(versions, count, uint64_t{0});
-  return status;
+  constexpr const char* kName = "obj_lookup_versions";
+  if (count != 0 && versions == nullptr) return null_argument(kName);
+  return look_up(client, {kName, ids, count, timeout_ms, 0, found, versions});
 }
 
 int obj_lookup_versions_async(obj_client* client, const obj_id* ids, size_t count,
                               int32_t timeout_ms, obj_presence* found, uint64_t* versions,
                               obj_request** request) {
-  if (any_null(client, request) || (count != 0 && any_null(ids, found, versions))) {
-    return null_argument("obj_lookup_versions_async");
-  }
-  return start(client, request, [&](Client& session) -> OrStatus<obj_request*> {
-    const Status known = session.require(obj::session::kFeatureReplace, "a lookup of versions");
-    if (known != OBJ_OK) return std::unexpected(known);
-    std::unique_ptr<Batch> batch =
-        std::make_unique<LookupBatch>(session, std::span(ids, count), timeout_ms,
-                                      std::span(found, count), std::span(versions, count));
-    return session.progress().start_batch(batch);
-  });
+  constexpr const char* kName = "obj_lookup_versions_async";
+  if (count != 0 && versions == nullptr) return null_argument(kName);
+  return start_lookup(client, {kName, ids, count, timeout_ms, 0, found, versions}, request);
+}
+
+int obj_lookup_with(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
+                    uint32_t flags, obj_presence* found, uint64_t* versions) {
+  return look_up(client, {"obj_lookup_with", ids, count, timeout_ms, flags, found, versions});
+}
+
+int obj_lookup_with_async(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
+                          uint32_t flags, obj_presence* found, uint64_t* versions,
+                          obj_request** request) {
+  return start_lookup(
+      client, {"obj_lookup_with_async", ids, count, timeout_ms, flags, found, versions}, request);
 }
 
 int obj_get_with(obj_client* client, const obj_id* id, int32_t timeout_ms, uint32_t flags,

@@ -25,6 +25,9 @@ inline uint64_t deadline_of_call(int32_t timeout_ms) {
   return deadline_after_ms(reconnect_began_ns != 0 ? reconnect_began_ns : monotonic_ns(),
                            timeout_ms);
 }
+inline uint64_t deadline_of_call(int32_t timeout_ms, uint64_t now_ns) {
+  return deadline_after_ms(reconnect_began_ns != 0 ? reconnect_began_ns : now_ns, timeout_ms);
+}
 
 // A session that has ended stays for as long as views, buffers or requests name it, or other
 // threads are inside it. A later reconnect then retires it, which leaves only its heap memory.

@@ -63,19 +63,22 @@ void DirectCall::read(std::span<obj_range* const> misses, std::span<const Buffer
   const auto use_of = [&](const obj_range* range) {
     return uses.empty() || uses[index_of(range)].number == 0 ? nullptr : &uses[index_of(range)];
   };
-  std::vector<Group> groups;
   uint64_t registered_bytes = 0;
-  for (size_t begin = 0, end = 0; begin < misses.size(); begin = end) {
-    for (; end < misses.size() && has_same_id(*misses[begin], *misses[end]); end++) {
-      if (use_of(misses[end]) != nullptr) registered_bytes += misses[end]->size_bytes;
-    }
-    groups.push_back({misses.subspan(begin, end - begin)});
+  for (const obj_range* const range : uses.empty() ? misses.first(0) : misses) {
+    if (use_of(range) != nullptr) registered_bytes += range->size_bytes;
   }
   if (registered_bytes > kRegisteredBytesMax) return;
+  std::vector<Group> groups;
+  groups.reserve(misses.size());
+  for (auto rest = misses; !rest.empty(); rest = rest.subspan(groups.back().ranges.size())) {
+    groups.push_back({first_group(rest)});
+  }
   find_holders(groups);
   // A holder counts the uses in the order of the asks, and later entries must leave it first.
   std::ranges::reverse(groups);
-  std::ranges::stable_sort(groups, {}, &Group::node);
+  if (!std::ranges::is_sorted(groups, {}, &Group::node)) {
+    std::ranges::stable_sort(groups, {}, &Group::node);
+  }
 
   struct Part {
     DirectConnections::Loan loan;
@@ -139,9 +142,10 @@ void DirectCall::find_holders(std::span<Group> groups) {
   std::vector<uint32_t> holders(ids.size());
   const auto timeout_ms = static_cast<int32_t>(
       std::min(kLookupNsMax, (deadline_ns_ - std::min(now_ns_, deadline_ns_)) / 2) / 1'000'000);
+  const uint32_t flags = (options_.flags & OBJ_RANGE_MISS_FAST) != 0 ? OBJ_LOOKUP_MISS_FAST : 0;
   // The ids that it could not find are left to objd.
   static_cast<void>(
-      run_batch(client_, std::make_unique<LookupBatch>(client_, ids, timeout_ms, found,
+      run_batch(client_, std::make_unique<LookupBatch>(client_, ids, timeout_ms, flags, found,
                                                        std::span<uint64_t>(), holders)));
   auto holder = holders.begin();
   for (Group& group : groups) {
@@ -195,19 +199,18 @@ void DirectCall::finish(DirectConnections::Loan& loan, std::span<const Group> gr
 }
 
 // All ranges of the id have what they asked for, from one copy.
-bool DirectCall::is_whole(const Group& group, std::span<const Read> reads) const {
+[[gnu::always_inline]] inline bool DirectCall::is_whole(const Group& group,
+                                                        std::span<const Read> reads) const {
   const direct::Head& first = reads.front().head;
   if (!first.is_hit()) return false;
   for (size_t i = 0; i < reads.size(); i++) {
     const obj_range* const range = group.ranges[i];
-    const std::optional<Window> window = window_of(*range, first.data_bytes, options_.flags);
+    const direct::Head& head = reads[i].head;
     const uint64_t version =
         options_.if_versions != nullptr ? options_.if_versions[index_of(range)] : 0;
-    const direct::Head& head = reads[i].head;
-    if (!head.has_copy_of(first) || !window || window->size_bytes != head.size_bytes ||
-        (version != 0 && version != head.version)) {
-      return false;
-    }
+    if (!head.has_copy_of(first) || (version != 0 && version != head.version)) return false;
+    const std::optional<Window> window = window_of(*range, first.data_bytes, options_.flags);
+    if (!window || window->size_bytes != head.size_bytes) return false;
   }
   return true;
 }

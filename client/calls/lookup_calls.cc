@@ -26,10 +26,11 @@ obj_presence presence_from(const session::Presence& found) {
 }  // namespace
 
 LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-                         std::span<obj_presence> found, std::span<uint64_t> versions,
-                         std::span<uint32_t> holders)
+                         uint32_t flags, std::span<obj_presence> found,
+                         std::span<uint64_t> versions, std::span<uint32_t> holders)
     : Batch(deadline_of_call(timeout_ms)),
       client_(client),
+      misses_fast_((flags & OBJ_LOOKUP_MISS_FAST) != 0),
       found_(found),
       versions_(versions),
       holders_(holders) {
@@ -64,6 +65,7 @@ std::optional<size_t> LookupBatch::next(const Room&, Order& order) {
   order.kind = Order::Kind::kLookup;
   order.deadline_ns = deadline_ns();
   order.batch = number_;
+  order.misses_fast = misses_fast_;
   order.with_versions = !versions_.empty();
   order.lookups = static_cast<uint32_t>(
       std::min<size_t>(ids_.size() - started_, order.with_versions ? session::kVersionedLookupIdsMax

@@ -20,7 +20,7 @@ class LookupBatch final : public Batch {
  public:
   // `found` has one element for each id, and so has `versions` unless it is empty. Only objd knows
   // versions. `holders` likewise: it gets a node for a direct read, or stays as it is.
-  LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
+  LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms, uint32_t flags,
               std::span<obj_presence> found, std::span<uint64_t> versions = {},
               std::span<uint32_t> holders = {});
 
@@ -38,6 +38,7 @@ class LookupBatch final : public Batch {
   void note_local_hits();
 
   Client& client_;
+  const bool misses_fast_;
   const std::span<obj_presence> found_;
   const std::span<uint64_t> versions_;
   const std::span<uint32_t> holders_;

@@ -6,7 +6,6 @@
 #include <cstring>
 #include <utility>
 
-#include "base/containers/flat_map.hh"
 #include "base/containers/seeded_id_hash.hh"
 #include "base/cpu/streaming_copy.hh"
 #include "base/object_id.hh"
@@ -54,13 +53,17 @@ std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges) {
   std::vector<obj_range*> grouped(ranges.size());
   std::ranges::transform(ranges, grouped.begin(), [](obj_range& range) { return &range; });
   if (ranges.size() < 3) return grouped;
-  FlatMap<ObjectId, const obj_range*, SeededIdHash> first_of_id;
-  first_of_id.reserve(ranges.size());
-  std::vector<const obj_range*> firsts;
-  firsts.reserve(ranges.size());
-  for (const obj_range& range : ranges) {
-    firsts.push_back(first_of_id.emplace(std::bit_cast<ObjectId>(range.id), &range).first->second);
-  }
+  // A hash table of the first range of each id, with linear probing. It needs no keys of its own.
+  std::vector<const obj_range*> table(std::bit_ceil(4 * ranges.size()));
+  std::vector<const obj_range*> firsts(ranges.size());
+  const SeededIdHash hash_of;
+  const size_t mask = table.size() - 1;
+  std::ranges::transform(ranges, firsts.begin(), [&](const obj_range& range) {
+    size_t place = hash_of(std::bit_cast<ObjectId>(range.id)) & mask;
+    while (table[place] != nullptr && !has_same_id(*table[place], range))
+      place = (place + 1) & mask;
+    return table[place] != nullptr ? table[place] : table[place] = &range;
+  });
   if (std::ranges::is_sorted(firsts)) return grouped;
   std::ranges::sort(grouped, {}, [&](const obj_range* range) {
     return std::pair(firsts[static_cast<size_t>(range - ranges.data())], range);
@@ -139,15 +142,15 @@ void RangeBatch::copy(const session::RangeLane& lane, std::span<const Piece> pie
   }
 }
 
-void RangeBatch::take(const session::RangeLane* lane, std::span<const Piece> pieces) {
+void RangeBatch::take(const session::RangeResult* results, std::span<const Piece> pieces) {
   for (size_t i = 0; i < pieces.size(); i++) {
     Entry& entry = entries_[pieces[i].entry];
     if (entry.state != State::kActive) continue;
-    if (lane == nullptr) {
+    if (results == nullptr) {
       conclude(entry, is_last_moment_ ? entry.range->status : OBJ_ETIMEOUT, false);
       continue;
     }
-    const session::RangeResult result = lane->results[i];
+    const session::RangeResult result = results[i];
     if (result.holder.node != 0) objects_[entry.object].holder = result.holder;
     if (result.verdict == RangeVerdict::kReplaced) {
       take_replaced(entry, pieces[i], result.origin);

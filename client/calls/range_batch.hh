@@ -31,6 +31,10 @@ inline bool counts_from_end(const obj_range& range, uint32_t flags) {
 // nothing if the range fails with OBJ_ERANGE.
 inline std::optional<Window> window_of(const obj_range& range, uint64_t object_bytes,
                                        uint32_t flags) {
+  if (range.offset <= object_bytes && range.size_bytes <= object_bytes - range.offset &&
+      static_cast<int64_t>(range.offset) >= 0) [[likely]] {
+    return Window{range.offset, range.size_bytes};
+  }
   const bool is_from_end = counts_from_end(range, flags);
   if (!is_from_end && static_cast<int64_t>(range.offset) < 0) return std::nullopt;
   const uint64_t distance = is_from_end ? -range.offset : range.offset;
@@ -48,6 +52,12 @@ inline bool has_same_id(const obj_range& one, const obj_range& other) {
 
 // The ranges in their order, except that each follows the earlier ones of its id directly.
 std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges);
+// Of such a list, those with the first id. REQUIRES: it is not empty.
+inline std::span<obj_range* const> first_group(std::span<obj_range* const> grouped) {
+  size_t count = 1;
+  while (count < grouped.size() && has_same_id(*grouped[0], *grouped[count])) count++;
+  return grouped.first(count);
+}
 
 // Where a range's destination lies in a registered buffer.
 struct BufferPlace {
@@ -98,9 +108,9 @@ class RangeBatch {
   uint32_t fill(session::RangeLane& lane, std::vector<Piece>& pieces);
   // Copies what the lane has into the buffers. Any thread may do so, beside any other call.
   void copy(const session::RangeLane& lane, std::span<const Piece> pieces) const;
-  // Takes the daemon's results after copy(); a null `lane` means that it has read nothing.
-  // REQUIRES: lanes come back in the order in which they were filled.
-  void take(const session::RangeLane* lane, std::span<const Piece> pieces);
+  // Takes the daemon's results after copy(), one for each piece; null means that it has read
+  // nothing. REQUIRES: they come in the order in which the lanes were filled.
+  void take(const session::RangeResult* results, std::span<const Piece> pieces);
   // Whether another round could change a status. These two REQUIRE that all lanes are back.
   bool has_open() const;
   void next_round(uint64_t now_ns);

@@ -79,6 +79,7 @@ std::string range_failure_text(RangeBatch::Failure failure) {
 
 std::vector<BufferUse> find_buffers(Client& client, std::span<const obj_range> ranges) {
   std::vector<BufferUse> uses;
+  if (client.buffers().empty()) return uses;
   for (size_t i = 0; i < ranges.size(); i++) {
     if (ranges[i].size_bytes == 0) continue;
     auto use = client.buffers().use(ranges[i].buffer, ranges[i].size_bytes);
@@ -115,39 +116,39 @@ uint64_t version_for(const obj_range* range, std::span<const obj_range> ranges,
   return options.if_versions != nullptr ? options.if_versions[range - ranges.data()] : 0;
 }
 
-// Only objd knows an object's version.
+// Only objd knows an object's version. After a miss, a look at the table is cheaper than the
+// attempt to pin.
 RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges,
                                const obj_range_options& options) {
-  RangeMisses misses{{}, find_buffers(client, ranges)};
+  RangeMisses misses{grouped_by_id(ranges), find_buffers(client, ranges)};
   refuse_overlaps(ranges, misses.uses);
-  std::vector<obj_range*> grouped = grouped_by_id(ranges);
-  std::erase_if(grouped, [](obj_range* range) {
+  std::erase_if(misses.ranges, [](obj_range* range) {
     if (lacks_buffer(*range)) range->status = OBJ_EINVAL;
     return range->status == OBJ_EINVAL;
   });
+  const auto names_version = [&](const obj_range* range) {
+    return version_for(range, ranges, options) != 0;
+  };
   std::vector<uint32_t> later_slots;
   std::optional<uint32_t> first_slot;  // apart, so that one object costs no allocation
-  for (auto begin = grouped.begin(); begin != grouped.end();) {
-    const auto end = std::find_if(begin + 1, grouped.end(), [&](const obj_range* range) {
-      return !has_same_id(*range, **begin);
-    });
-    const bool names_version = std::any_of(begin, end, [&](const obj_range* range) {
-      return version_for(range, ranges, options) != 0;
-    });
-    const std::optional<uint32_t> slot =
-        names_version ? std::nullopt : read_local_ranges(client, {begin, end}, options.flags);
-    if (!slot) {
-      misses.ranges.insert(misses.ranges.end(), begin, end);
-    } else if (first_slot) {
-      later_slots.push_back(*slot);
-    } else {
-      first_slot = slot;
-    }
-    begin = end;
+  bool has_missed = false;
+  for (std::span<obj_range* const> rest = misses.ranges; !rest.empty();) {
+    const std::span<obj_range* const> group = first_group(rest);
+    rest = rest.subspan(group.size());
+    if (has_missed && !client.reader().sees(id_of(group[0]->id))) continue;
+    if (std::ranges::any_of(group, names_version)) continue;
+    const std::optional<uint32_t> slot = read_local_ranges(client, group, options.flags);
+    has_missed = !slot;
+    if (slot && first_slot) later_slots.push_back(*slot);
+    if (!first_slot) first_slot = slot;
   }
+  if (!first_slot) return misses;
+  std::erase_if(misses.ranges, [](const obj_range* range) {
+    return range->status == OBJ_OK || range->status == OBJ_ERANGE;
+  });
   TouchLog& touches = client.reader().touches();
   for (const uint32_t slot : std::views::reverse(later_slots)) touches.note_range(slot);
-  if (first_slot) touches.note_range(*first_slot);
+  touches.note_range(*first_slot);
   return misses;
 }
 
@@ -181,6 +182,20 @@ Status read_by_daemon(Client& client, std::span<obj_range> ranges, RangeMisses m
   return status;
 }
 
+// The most common call needs no lists.
+Status read_remote_range(Client& client, obj_range& range, int32_t timeout_ms,
+                         const obj_range_options& options) {
+  const std::span ranges(&range, 1);
+  const uint64_t now_ns = monotonic_ns();
+  const uint64_t deadline_ns = deadline_of_call(timeout_ms, now_ns);
+  DirectCall direct(client, ranges, options, now_ns, deadline_ns);
+  direct.read_only_range();
+  if (!has_failed(range)) return OBJ_OK;
+  if (direct.was_cancelled()) return cancel_ranges(ranges);
+  RangeMisses misses = read_what_is_local(client, ranges, options);
+  return read_by_daemon(client, ranges, std::move(misses), deadline_ns, false, options);
+}
+
 }  // namespace
 
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
@@ -188,17 +203,18 @@ Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_
   const DirectConnections& connections = client.direct().connections;
   const bool may_be_direct =
       timeout_ms != 0 && !connections.empty() && connections.mode() != DirectMode::kOff;
-  const bool is_lone_miss = may_be_direct && ranges.size() == 1 && !lacks_buffer(ranges[0]) &&
-                            !client.reader().sees(id_of(ranges[0].id));
-  RangeMisses misses = is_lone_miss ? RangeMisses{} : read_what_is_local(client, ranges, options);
+  if (may_be_direct && ranges.size() == 1 && !lacks_buffer(ranges[0]) &&
+      !client.reader().sees(id_of(ranges[0].id))) {
+    return read_remote_range(client, ranges[0], timeout_ms, options);
+  }
+  RangeMisses misses = read_what_is_local(client, ranges, options);
   if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
   const uint64_t deadline_ns = deadline_of_call(timeout_ms);
   if (may_be_direct) {
     DirectCall direct(client, ranges, options, monotonic_ns(), deadline_ns);
-    is_lone_miss ? direct.read_only_range() : direct.read(misses.ranges, misses.uses);
+    direct.read(misses.ranges, misses.uses);
     if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
     if (direct.was_cancelled()) return cancel_ranges(ranges);
-    if (is_lone_miss) misses = read_what_is_local(client, ranges, options);
     std::erase_if(misses.ranges, [](const obj_range* range) { return !has_failed(*range); });
   }
   return read_by_daemon(client, ranges, std::move(misses), deadline_ns, timeout_ms == 0, options);
@@ -219,6 +235,7 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
       client_(client),
       ranges_(ranges),
       nodes_(nodes),
+      misses_fast_((options.flags & OBJ_RANGE_MISS_FAST) != 0),
       uses_(std::move(misses.uses)),
       batch_(deadline_ns(), is_local, options.flags, client.has(session::kFeatureJudgedRanges)),
       is_over_(misses.ranges.empty()) {
@@ -235,6 +252,7 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
   for (Flight& flight : flights_) {
     flight.pieces.reserve(
         std::min<size_t>(misses.ranges.size() + direct_pieces, session::kLaneRangesMax));
+    flight.results.reserve(flight.pieces.capacity());
   }
   missed_ = std::move(misses.ranges);
 }
@@ -242,6 +260,8 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
 std::optional<size_t> RangeCall::next(const Room&, Order& order) {
   if (resumes_ns_ != kForeverNs && !begin_round()) return std::nullopt;
   if (!batch_.has_unsent() || sent_ - received_ == kLanesMax) return std::nullopt;
+  // What follows a piece that objd has put off would be read in vain.
+  if (std::ranges::any_of(flights_, &Flight::is_put_off)) return std::nullopt;
   RangeLanes& lanes = client_.range_lanes();
   const std::optional<uint32_t> lane = lanes.take(claim_, sent_ > received_);
   if (!lane) return std::nullopt;
@@ -254,6 +274,7 @@ std::optional<size_t> RangeCall::next(const Room&, Order& order) {
   order.deadline_ns = deadline_ns();
   order.lane = *lane;
   order.batch = number_;
+  order.misses_fast = misses_fast_;
   order.count = static_cast<uint32_t>(flight.pieces.size());
   order.fills_buffer = std::ranges::any_of(flight.pieces, &RangeBatch::Piece::is_direct);
   return sent_++;
@@ -291,14 +312,18 @@ void RangeCall::on_end(size_t entry, Operation& operation) {
   if (is_stopped()) return;
   Flight& ended = flight_of(entry);
   ended.is_back = true;
-  ended.has_results = operation.succeeded();
-  ended.is_lane_busy = operation.answer().state == session::kLaneIsBusy;
-  if (ended.has_results && !ended.is_copied) copy_results(entry);
   RangeLanes& lanes = client_.range_lanes();
+  if (operation.succeeded()) {
+    if (!ended.is_copied) copy_results(entry);
+    const auto results = std::span(lanes[ended.lane].results).first(ended.pieces.size());
+    ended.results.assign(results.begin(), results.end());
+  }
+  // At once, so that a slow holder's piece keeps only its own lane from other calls.
+  lanes.give_back(ended.lane, operation.answer().state == session::kLaneIsBusy);
   for (; received_ < sent_ && flight_of(received_).is_back; received_++) {
-    const Flight& flight = flight_of(received_);
-    batch_.take(flight.has_results ? &lanes[flight.lane] : nullptr, flight.pieces);
-    lanes.give_back(flight.lane, flight.is_lane_busy);
+    Flight& flight = flight_of(received_);
+    batch_.take(flight.results.empty() ? nullptr : flight.results.data(), flight.pieces);
+    flight.results.clear();
   }
   if (received_ == sent_ && !batch_.has_unsent()) end_round(monotonic_ns());
 }
@@ -306,7 +331,9 @@ void RangeCall::on_end(size_t entry, Operation& operation) {
 bool RangeCall::release() {
   RangeLanes& lanes = client_.range_lanes();
   lanes.leave(claim_);
-  for (; received_ < sent_; received_++) lanes.give_back(flight_of(received_).lane, true);
+  for (; received_ < sent_; received_++) {
+    if (!flight_of(received_).is_back) lanes.give_back(flight_of(received_).lane, true);
+  }
   return lanes.has_queue() && is_stopped();
 }
 

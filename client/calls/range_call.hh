@@ -54,10 +54,13 @@ class RangeCall final : public Batch {
   struct Flight {
     uint32_t lane = 0;
     std::vector<RangeBatch::Piece> pieces;
+    std::vector<session::RangeResult> results;  // while it waits for earlier flights
     bool is_copied = false;
-    bool is_back = false;
-    bool has_results = false;
-    bool is_lane_busy = false;
+    bool is_back = false;  // it has no lane any more
+
+    [[nodiscard]] bool is_put_off() const {
+      return !results.empty() && results.back().verdict == session::RangeVerdict::kLate;
+    }
   };
 
   Flight& flight_of(size_t entry) { return flights_[entry % kLanesMax]; }
@@ -69,6 +72,7 @@ class RangeCall final : public Batch {
   Client& client_;
   const std::span<obj_range> ranges_;
   NodesRead* const nodes_;
+  const bool misses_fast_;
   std::vector<BufferUse> uses_;
   RangeBatch batch_;
   RangeLanes::Claim claim_;

@@ -4,13 +4,13 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
 
-#include "base/containers/inline_id_hash.hh"
+#include "base/containers/seeded_id_hash.hh"
 #include "base/object_id.hh"
+#include "fabric/direct/holder_guess.hh"
 
 namespace obj::client {
 
@@ -24,13 +24,12 @@ class HolderHints {
   // No later call allocates.
   void reserve() { entries_.resize(kEntries); }
 
-  // The node of the id's hint, or else a guess: that of the last read, while at least three of the
-  // last four ids were there. 0: neither.
+  // The node of the id's hint, or else a guess. 0: neither.
   [[nodiscard]] uint32_t holder_of(const ObjectId& id) const {
     if (entries_.empty()) return 0;
     const Entry& entry = entries_[place_of(id)];
     if (entry.id == id && entry.node != 0) return entry.node;
-    return std::ranges::count(recent_, recent_[0]) >= 3 ? recent_[0] : 0;
+    return guess_.node();
   }
 
   // A lookup has found the object in the memory of that node; 0: of no other node. `version`: of a
@@ -47,7 +46,7 @@ class HolderHints {
     Entry& entry = entry_for(id);
     entry.node = node;
     entry.version = std::max(entry.version, version);
-    note_recent(node);
+    guess_.note(node);
   }
 
   // Whether the result of a direct read counts. While a replace is open, the old put's holder may
@@ -58,10 +57,10 @@ class HolderHints {
     return version >= (entry.id == id && entry.version != 0 ? entry.version : entry.floor);
   }
   // The result of a direct read from that node.
-  void on_hit(uint32_t node) { note_recent(node); }
+  void on_hit(uint32_t node) { guess_.note(node); }
   void on_miss(const ObjectId& id) {
     if (!entries_.empty() && entries_[place_of(id)].id == id) entries_[place_of(id)].node = 0;
-    note_recent(0);
+    guess_.note(0);
   }
 
  private:
@@ -72,17 +71,17 @@ class HolderHints {
     uint32_t node = 0;
   };
 
-  static size_t place_of(const ObjectId& id) { return inline_hash(id, 0) % kEntries; }
+  [[nodiscard]] size_t place_of(const ObjectId& id) const { return hash_(id) % kEntries; }
   Entry& entry_for(const ObjectId& id) {
     reserve();
     Entry& entry = entries_[place_of(id)];
     if (entry.id != id) entry = {.id = id, .floor = entry.floor};
     return entry;
   }
-  void note_recent(uint32_t node) { recent_ = {node, recent_[0], recent_[1], recent_[2]}; }
 
-  std::vector<Entry> entries_;        // empty until the first hint
-  std::array<uint32_t, 4> recent_{};  // the latest first
+  SeededIdHash hash_;
+  std::vector<Entry> entries_;  // empty until the first hint
+  direct::HolderGuess guess_;
 };
 
 }  // namespace obj::client

@@ -40,11 +40,11 @@ class RegisteredBuffers {
     void* memory = nullptr;
   };
 
+  // Relaxed: a thread that reads into a buffer has synchronised with its registration.
+  [[nodiscard]] bool empty() const { return is_empty_.load(std::memory_order_relaxed); }
   // Returns nothing unless all of the bytes lie in one buffer.
   std::optional<BufferUse> use(const void* address, size_t size_bytes) {
-    // Relaxed: a thread that reads into a buffer has synchronised with its registration.
-    if (is_empty_.load(std::memory_order_relaxed)) return std::nullopt;
-    return find(address, size_bytes);
+    return empty() ? std::nullopt : find(address, size_bytes);
   }
 
   // Claims the addresses for a registration. OBJ_EINVAL if they overlap another buffer.

@@ -106,7 +106,8 @@ struct Order {
   uint32_t node = 0;                          // kPush, kForget
   uint32_t lane = 0;                          // kReadRanges
   uint32_t count = 0;
-  uint32_t batch = 0;  // kLookup, kReadRanges: the number of a call with several objects
+  bool misses_fast = false;  // kLookup, kReadRanges
+  uint32_t batch = 0;        // kLookup, kReadRanges: the number of a call with several objects
   bool fills_buffer =
       false;  // kReadRanges: objd writes the user's memory, so it is never abandoned
   session::DrainAction drain{};                  // kDrain

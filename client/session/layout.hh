@@ -164,6 +164,7 @@ struct Request {
     uint32_t count;          // 28: 1..kLookupIdsMax
     uint32_t batch;          // 32: the same for all requests of a call with several objects; else 0
     uint32_t with_versions;  // 36: 1: a VersionedPresence replaces each id
+    uint32_t misses_fast;    // 40: 1: OBJ_LOOKUP_MISS_FAST; an earlier objd ignores it
   };
   struct Pin {
     char owner[kOwnerBytesMax + 1];  // 24: NUL-terminated, 1..31 bytes
@@ -184,10 +185,11 @@ struct Request {
     int32_t timeout_ms;  // 28: kWait
   };
   struct Ranges {
-    int32_t timeout_ms;  // 24: 0: only from this node's memory and fallback file
-    uint32_t lane;       // 28
-    uint32_t count;      // 32: of the lane's requests
-    uint32_t batch;      // 36: as that of Lookup
+    int32_t timeout_ms;    // 24: 0: only from this node's memory and fallback file
+    uint32_t lane;         // 28
+    uint32_t count;        // 32: of the lane's requests
+    uint32_t batch;        // 36: as that of Lookup
+    uint32_t misses_fast;  // 40: likewise
   };
   struct View {
     uint64_t pin;  // 24: the word in the view's pin cell

@@ -85,6 +85,8 @@ bool MissingObjects::holds_back(const ObjectId& id, const ObjectShape& put) {
   if (entry == nullptr || entry->loss_number != 0 || !outranks(*entry, put)) return false;
   const auto holder = holders_.find(entry->node);
   if (holder == holders_.end() || !holder->second.is_silent) return false;
+  // Without a majority no node is ever lost, and a cache could never replace what it misses.
+  if (holder->second.is_overdue && entry->attributes.is_cache()) return false;
   if (!std::exchange(entries_.at(id).holds_back, true)) holder->second.holding_back.push_back(id);
   return true;
 }
@@ -94,6 +96,7 @@ void MissingObjects::record(const ObjectId& id, const ObjectShape& put, NodeId n
   LastHolder& holder = holders_[node];
   if (!holder.is_silent && !state_.has_reported(node)) {
     holder.is_silent = true;
+    holder.is_overdue = false;
     holder.since_ns = state_.now_ns();
   }
   const bool is_kept = put.attributes.is_kept();
@@ -181,6 +184,10 @@ void MissingObjects::check_holders() {
   for (auto each = holders_.begin(); each != holders_.end();) {
     auto& [node, holder] = *each;
     holder.is_silent = holder.is_silent && is_still_silent(node, holder);
+    const bool is_overdue = state_.now_ns() >= holder.since_ns + loss_delay_ns();
+    if (is_overdue && !std::exchange(holder.is_overdue, true)) {
+      released_.insert(released_.end(), holder.holding_back.begin(), holder.holding_back.end());
+    }
     if (!holder.is_silent) end_waits(node, holder, work);
     is_any_silent = is_any_silent || holder.is_silent;
     if (holder.has_unrecorded) unrecorded_holder_ = node;

@@ -81,7 +81,8 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   };
   // Its lists have the oldest first, and some of their items are outdated.
   struct LastHolder {
-    bool is_silent = false;  // it has not reported, and is not lost
+    bool is_silent = false;   // it has not reported, and is not lost
+    bool is_overdue = false;  // it would be lost by now, if the leader heard a majority
     bool has_unrecorded = false;
     uint64_t since_ns = 0;
     std::deque<Waiting> droppable{};  // end when it is no longer silent

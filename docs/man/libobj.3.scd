@@ -314,6 +314,10 @@ is OBJ_ENOTFOUND at once, in all its ranges. With *OBJ_RANGE_TELL_LOSS* as well,
 copy is gone. If _is_cancelled_ is set, the calling thread runs it with _context_ about every
 50 ms; a result other than 0 ends the open ranges with OBJ_ECANCELLED.
 
+*OBJ_RANGE_MISS_FAST* is for caches, and implies *OBJ_RANGE_NO_WAIT*. A range is then also OBJ_ENOTFOUND at once while the
+directory is away or rebuilds, or if its object is not kept and no holder can be reached. It still waits for a node that has
+announced a restart. An objd before release 0.3 waits in all these cases.
+
 With *OBJ_RANGE_FROM_END*, an _offset_ that is negative as an _int64_t_ counts from the end of the object. With
 *OBJ_RANGE_CLIP*, a range begins at the start of its object at the earliest and stops at its end, instead of being
 OBJ_ERANGE. *obj_range_bytes*() returns how many bytes a range has read. Either kind of range may take a second round trip.
@@ -398,6 +402,9 @@ int obj_lookup(struct obj_client *client, const struct obj_id *ids,
 int obj_lookup_versions(struct obj_client *client, const struct obj_id *ids,
                         size_t count, int32_t timeout_ms,
                         struct obj_presence *found, uint64_t *versions);
+int obj_lookup_with(struct obj_client *client, const struct obj_id *ids,
+                    size_t count, int32_t timeout_ms, uint32_t flags,
+                    struct obj_presence *found, uint64_t *versions);
 int obj_get_with(struct obj_client *client, const struct obj_id *id,
                  int32_t timeout_ms, uint32_t flags, struct obj_view *view);
 int obj_get_many_with(struct obj_client *client, const struct obj_id *ids,
@@ -421,6 +428,10 @@ or a few if their names have more than about 400 bytes.
 
 *obj_lookup_versions*() also writes each object's version, or 0 unless it exists. A version names one put, is the same on all
 nodes, and is only good for comparing for equality. This call asks objd also for the objects in local memory.
+
+*obj_lookup_with*() is *obj_lookup*() with _flags_, or *obj_lookup_versions*() if _versions_ is not NULL. With
+*OBJ_LOOKUP_MISS_FAST*, an object is OBJ_ENOTFOUND at once while the directory is away or rebuilds, or if it is not kept and its
+holder is silent, unless that node has announced a restart.
 
 *obj_get_versioned*() is *obj_get_with*(), and also writes the version of exactly the bytes in _view_, even if the object is
 replaced meanwhile. Pass it as _if_version_ of a put to compare and set. *obj_view_version_async*() asks for the version of a
@@ -791,6 +802,10 @@ int obj_lookup_versions_async(struct obj_client *client,
                               const struct obj_id *ids, size_t count,
                               int32_t timeout_ms, struct obj_presence *found,
                               uint64_t *versions, struct obj_request **request);
+int obj_lookup_with_async(struct obj_client *client, const struct obj_id *ids,
+                          size_t count, int32_t timeout_ms, uint32_t flags,
+                          struct obj_presence *found, uint64_t *versions,
+                          struct obj_request **request);
 int obj_read_ranges_async(struct obj_client *client, struct obj_range *ranges,
                           size_t count, int32_t timeout_ms,
                           const struct obj_range_options *options,
@@ -819,7 +834,7 @@ in every case. These requests wait for their turn when _requests_max_ operations
 10 s after its timeout, its open entries get OBJ_ETIMEOUT, or OBJ_ELIMIT if it could start none. Until its timeout, a
 multi-get leaves the last 4 of _requests_max_ free, so that the client can put what it waits for.
 
-*obj_lookup_async*(), *obj_lookup_versions_async*() and *obj_read_ranges_async*() follow the same rules,
+The asynchronous lookups and *obj_read_ranges_async*() follow the same rules,
 and *obj_cancel*() ends them at once, even if objd
 is stopped. Ranges of objects in this node's memory are copied before the call returns, and _is_cancelled_ must be NULL.
 

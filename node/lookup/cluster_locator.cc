@@ -15,7 +15,8 @@ static_assert(ClusterLocator::kIdsMax <= directory::wire::kLookupIdsMax);
 ClusterLocator::ClusterLocator(
     NodeParts& parts, RemoteObjects& cluster, MessageTransport& to_nodes,
     std::function<void(const ObjectId&, const directory::Located&)> on_held)
-    : self_(parts.self.node),
+    : parts_(parts),
+      self_(parts.self.node),
       gets_(*parts.gets),
       directory_(cluster.directory()),
       floors_(parts.store.floors()),
@@ -91,7 +92,9 @@ uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, 
       const bool is_remote = presence.place == session::Place::kRemoteMemory;
       found_.push_back({{presence, exists ? answer.shape.version : 0},
                         is_remote ? note_use(id, answer, batch) : 0,
-                        is_replacing});
+                        is_replacing,
+                        answer.status == directory::LookupStatus::kMissing,
+                        exists && is_cut_off(answer)});
     }
     uses_.flush();
     found(found_);
@@ -111,6 +114,14 @@ uint32_t ClusterLocator::note_use(const ObjectId& id, const directory::Answer& a
   if (kept == nullptr) return 0;
   uses_.note(kept->node.node, id, batch);
   return kept->node.node;
+}
+
+bool ClusterLocator::is_cut_off(const directory::Answer& answer) const {
+  const FailedPaths& paths = parts_.cluster->driver().peers().failed_paths();
+  if (paths.empty() || answer.shape.attributes.is_kept()) return false;
+  return std::ranges::all_of(answer.shown(), [&](const directory::Location& each) {
+    return paths.is_avoided(each.node) && !paths.is_expected(each.node.node, parts_.now_ns);
+  });
 }
 
 // The nearest copy counts. This node's own is out of date, because the caller has looked for it.

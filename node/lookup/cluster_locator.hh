@@ -22,6 +22,8 @@ namespace obj {
 struct Whereabouts : session::VersionedPresence {
   uint32_t holder = 0;  // as in session::LookupHolders
   bool is_replacing = false;
+  bool is_kept = false;     // told only of an object whose holder is silent
+  bool is_cut_off = false;  // it is not kept, and this node reaches none of its holders
 };
 
 // It calls an object absent only if the directory has said so after the get began, and the holder
@@ -60,8 +62,10 @@ class ClusterLocator {
   void tell_if_nowhere(const ObjectId& id);
   void tell_nowhere(const ObjectId& id, uint64_t last_get);
   uint32_t note_use(const ObjectId& id, const directory::Answer& answer, uint64_t batch);
+  bool is_cut_off(const directory::Answer& answer) const;
   session::Presence presence_of(const ObjectId& id, const directory::Answer& answer) const;
 
+  NodeParts& parts_;
   const uint32_t self_;
   GetService& gets_;
   directory::DirectoryClient& directory_;

@@ -228,18 +228,18 @@ void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
     if (!held) continue;
     entry.held = {std::move(held->shape), held->copy};
     deletes_.on_ticket_read(query.reader, id);
-    if (held->copy.state == directory::CopyState::kSealed) add_bytes(entry, room_bytes);
+    if (held->copy.state != directory::CopyState::kSealed) continue;
+    const ShownMark& mark = parts_.store.table().marks()[held->copy.slot];
+    entry.is_shown = shown_version(mark.load(std::memory_order_relaxed)) != 0;
+    add_bytes(entry, room_bytes);
   }
   if (!transport_.send(peer, peer_wire::encode(std::move(answer)).bytes())) {
     transport_.hang_up(peer);
   }
 }
 
-// Also says whether the put is shown.
 void HolderQueries::add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& room_bytes) {
   const auto& [shape, copy] = entry.held.value();
-  const ShownMark& mark = parts_.store.table().marks()[copy.slot];
-  entry.is_shown = shown_version(mark.load(std::memory_order_relaxed)) != 0;
   const uint64_t size_bytes = transfer_bytes(shape.data_bytes, shape.metadata_bytes);
   if (size_bytes == 0 || size_bytes > room_bytes || copy.offset >= parts_.arena.size()) return;
   room_bytes -= size_bytes;

@@ -12,6 +12,8 @@
 namespace obj {
 namespace {
 
+constexpr Whereabouts kFoundNowhere{{{.place = session::Place::kNowhere}}};
+
 bool is_place_unknown(const Whereabouts& found) {
   return found.presence.place == session::Place::kUnknown;
 }
@@ -19,8 +21,7 @@ bool is_place_unknown(const Whereabouts& found) {
 }  // namespace
 
 void LookupService::look_up(RequestId request, const op::Lookup& lookup) {
-  const uint64_t deadline_ns = deadline_after_ms(parts_.now_ns, lookup.timeout_ms);
-  Batch& batch = batch_for(request.session, deadline_ns, lookup.ids.size());
+  Batch& batch = batch_for(request.session, lookup);
   batch.requests.push_back({request.tag, lookup.ids.size(), lookup.with_versions});
   batch.call = lookup.batch;
   batch.ids.insert(batch.ids.end(), lookup.ids.begin(), lookup.ids.end());
@@ -28,15 +29,16 @@ void LookupService::look_up(RequestId request, const op::Lookup& lookup) {
   timer_.wake();
 }
 
-LookupService::Batch& LookupService::batch_for(SessionId session, uint64_t deadline_ns,
-                                               size_t count) {
+LookupService::Batch& LookupService::batch_for(SessionId session, const op::Lookup& lookup) {
+  const uint64_t deadline_ns = deadline_after_ms(parts_.now_ns, lookup.timeout_ms);
   if (!batches_.empty()) {
     Batch& last = batches_.back();
-    const bool is_alike = last.session == session && last.deadline_ns == deadline_ns;
-    if (is_alike && last.ask_ns == 0 && last.ids.size() + count <= ClusterLocator::kIdsMax)
-      return last;
+    const bool is_alike = last.session == session && last.deadline_ns == deadline_ns &&
+                          last.misses_fast == lookup.misses_fast;
+    const bool has_room = last.ids.size() + lookup.ids.size() <= ClusterLocator::kIdsMax;
+    if (is_alike && has_room && last.ask_ns == 0) return last;
   }
-  batches_.push_back({session, deadline_ns});
+  batches_.push_back({session, deadline_ns, lookup.misses_fast});
   return batches_.back();
 }
 
@@ -61,9 +63,17 @@ void LookupService::end_session(SessionId session) {
 void LookupService::run_due() {
   for (auto batch = batches_.begin(); batch != batches_.end();) {
     if (batch->ask_ns <= parts_.now_ns) ask(batch);
-    const bool is_open = batch->lookup != 0 || std::ranges::any_of(batch->found, is_place_unknown);
-    if (is_open && parts_.now_ns < batch->deadline_ns) {
+    if (batch->misses_fast && parts_.cluster != nullptr &&
+        !parts_.cluster->directory().connected()) {
+      // Its answer would be for other ids than are unknown then.
+      if (batch->lookup != 0)
+        parts_.cluster->locator().cancel_lookup(std::exchange(batch->lookup, 0));
+      batch->ask_ns = parts_.now_ns + kAskAgainNs;
+      miss_the_unreachable(*batch);
+    }
+    if (std::ranges::any_of(batch->found, is_place_unknown) && parts_.now_ns < batch->deadline_ns) {
       timer_.fire_by(std::min(batch->ask_ns, batch->deadline_ns));
+      if (batch->misses_fast) timer_.fire_by(parts_.now_ns + kAskAgainNs);
       ++batch;
     } else {
       answer(*batch);
@@ -85,6 +95,7 @@ void LookupService::ask(Batches::iterator batch) {
   batch->ask_ns = parts_.now_ns + kAskAgainNs;
   if (is_alone || unknown_.empty() || batch->deadline_ns <= parts_.now_ns) return;
   batch->ask_ns = kForeverNs;
+  if (batch->misses_fast) parts_.cluster->driver().peers().probe_paths();
   batch->lookup = parts_.cluster->locator().look_up(
       unknown_, batch_of(batch->session, batch->call),
       [this, batch](std::span<const Whereabouts> found) { on_found(batch, found); });
@@ -97,19 +108,31 @@ void LookupService::on_found(Batches::iterator batch, std::span<const Whereabout
   for (size_t i = 0; i < batch->ids.size(); i++) {
     if (!is_place_unknown(batch->found[i])) continue;
     // The directory may not know yet what this node has got meanwhile.
-    const bool is_nowhere = next->presence.place == session::Place::kNowhere;
-    batch->found[i] = is_nowhere || prefers_own ? find_here(batch->ids[i], *next) : *next;
+    const Whereabouts& told = batch->misses_fast && next->is_cut_off ? kFoundNowhere : *next;
+    const bool is_nowhere = told.presence.place == session::Place::kNowhere;
+    batch->found[i] = is_nowhere || prefers_own ? find_here(batch->ids[i], told) : told;
     ++next;
   }
   batch->lookup = 0;
+  // The answers for objects with long names take several messages.
+  const bool has_advanced = !std::ranges::all_of(found, is_place_unknown);
+  if (batch->misses_fast && !has_advanced) miss_the_unreachable(*batch);
   if (std::ranges::any_of(batch->found, is_place_unknown)) {
-    // The answers for objects with long names take several messages.
-    const bool has_advanced = !std::ranges::all_of(found, is_place_unknown);
     batch->ask_ns = parts_.now_ns + (has_advanced ? 1 : kAskAgainNs);
     return timer_.fire_by(batch->ask_ns);
   }
   answer(*batch);
   discard(batch);
+}
+
+// The directory has no answer for the ids that are still unknown.
+void LookupService::miss_the_unreachable(Batch& batch) const {
+  const FailedPaths& paths = parts_.cluster->driver().peers().failed_paths();
+  for (Whereabouts& found : batch.found) {
+    if (!is_place_unknown(found) || found.is_kept) continue;
+    if (paths.may_be_restarting(found.presence.metadata_bytes, parts_.now_ns)) continue;
+    found = kFoundNowhere;
+  }
 }
 
 // `elsewhere`: what is known of the other nodes.

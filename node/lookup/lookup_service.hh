@@ -43,6 +43,7 @@ class LookupService {
   struct Batch {
     SessionId session;
     uint64_t deadline_ns;
+    bool misses_fast;
     std::vector<Request> requests{};
     std::vector<ObjectId> ids{};
     std::vector<Whereabouts> found{};  // for each id
@@ -52,10 +53,11 @@ class LookupService {
   };
   using Batches = std::list<Batch>;
 
-  Batch& batch_for(SessionId session, uint64_t deadline_ns, size_t count);
+  Batch& batch_for(SessionId session, const op::Lookup& lookup);
   void run_due();
   void ask(Batches::iterator batch);
   void on_found(Batches::iterator batch, std::span<const Whereabouts> found);
+  void miss_the_unreachable(Batch& batch) const;
   Whereabouts find_here(const ObjectId& id, Whereabouts elsewhere) const;
   void note_shown(const ObjectId& id, Version version, const AttributesRef& attributes) const;
   void answer(const Batch& batch);

@@ -50,16 +50,18 @@ void RangeSources::charge(uint32_t size_bytes) {
   paid_at_ns = scheduler->ready_at_ns(PullClass::kGet);
 }
 
-void RangeJob::begin(SessionId session, session::RangeLane& lane, uint32_t count, bool is_local,
-                     uint16_t features) {
+void RangeJob::begin(SessionId session, session::RangeLane& lane, const Terms& terms) {
   lane_ = &lane;
-  count_ = open_ = count;
-  is_local_ = is_local;
-  features_ = features;
+  terms_ = terms;
+  open_ = terms.count;
   buffers_.clear();
-  if (entries_.size() < count) entries_.resize(count);
-  const bool takes_replaced = (features & session::kFeatureReplacedRanges) != 0;
-  for (uint32_t index = 0; index < count; index++) {
+  holders_.clear();
+  if (entries_.size() < terms.count) entries_.resize(terms.count);
+  const auto before = std::bit_cast<session::RangeFailure>(lane.results[0]);
+  const bool was_put_off = before.verdict == RangeVerdict::kLate;
+  wanted_since_ns_ = was_put_off ? before.verdict_since_ns : sources_.now_ns;
+  const bool takes_replaced = (terms.features & session::kFeatureReplacedRanges) != 0;
+  for (uint32_t index = 0; index < terms.count; index++) {
     Entry& entry = entries_[index];
     entry.task.begin(lane.requests[index],
                      takes_replaced ? std::optional(lane.results[index].origin) : std::nullopt);
@@ -97,14 +99,16 @@ bool RangeJob::find_destination(SessionId session, Entry& entry) {
   return true;
 }
 
-void RangeJob::advance() {
+void RangeJob::advance(const LaneShares& shares) {
+  shares_ = &shares;
+  ready_.insert(ready_.end(), crowded_.begin(), crowded_.end());
+  crowded_.clear();
   has_turn_ = sources_.next_turn_ns() <= sources_.now_ns;
   if (has_turn_ && is_throttled()) {
     ready_.insert(ready_.end(), throttled_.begin(), throttled_.end());
     throttled_.clear();
     has_progress_ = true;
   }
-  if (ready_.empty()) return;
   turn_bytes_ = copied_bytes_ = 0;
   advancing_.swap(ready_);
   for (const uint32_t index : advancing_) {
@@ -116,6 +120,33 @@ void RangeJob::advance() {
   }
   advancing_.clear();
   if (!unlocated_.empty()) send_lookups();
+  if (watches_directory() && !sources_.cluster->directory().connected() &&
+      !sources_.peers->failed_paths().may_be_restarting(0, sources_.now_ns)) {
+    end_lookups();
+  }
+}
+
+void RangeJob::show(uint32_t lane, LaneShares& shares) const {
+  for (const Entry& entry : std::span(entries_).first(is_reading() ? terms_.count : 0)) {
+    if (!entry.is_in_flight || entry.path == Path::kOwnRecord) continue;
+    shares.note_read(lane, entry.task.source().node.node, entry.posted_ns);
+  }
+  for (const uint32_t index : crowded_) {
+    shares.note_waiter(entries_[index].task.source().node.node, wanted_since_ns_);
+  }
+}
+
+uint64_t RangeJob::quiet_since_ns(const Entry& entry, uint64_t since_ns) const {
+  if (entry.path != Path::kOtherNode) return since_ns;
+  const Source& copy = entry.task.source();
+  return sources_.peers->failed_paths().quiet_since_ns(copy.node.node, copy.is_record(), since_ns);
+}
+
+uint64_t RangeJob::quiet_since_ns(uint64_t progress_ns) const {
+  for (const Entry& entry : std::span(entries_).first(terms_.count)) {
+    if (entry.stage == Stage::kPosted) progress_ns = quiet_since_ns(entry, progress_ns);
+  }
+  return progress_ns;
 }
 
 void RangeJob::schedule(uint32_t index, Next next) {
@@ -151,7 +182,7 @@ void RangeJob::look_here(uint32_t index) {
   const ObjectShape shape = shape_of(shape_of(record->copy));
   if (const auto next = pick_replaced(entry, shape)) return carry_out(index, *next);
   if (!task.set_put(shape)) return close(entry);
-  if (is_local_) {
+  if (terms_.is_local) {
     task.note_failure(RangeVerdict::kLate);
     return close(entry);
   }
@@ -183,7 +214,7 @@ void RangeJob::copy_from_memory(uint32_t index, const Placement& placement) {
 void RangeJob::locate(uint32_t index) {
   Entry& entry = entries_[index];
   if (sources_.cluster == nullptr) return close(entry);
-  if (is_local_) {
+  if (terms_.is_local) {
     RangeVerdict& verdict = entry.task.result().verdict;
     if (verdict == RangeVerdict::kAbsent) verdict = RangeVerdict::kNotHere;
     return close(entry);
@@ -231,6 +262,15 @@ void RangeJob::cancel_lookups() {
   lookups_.clear();
 }
 
+void RangeJob::end_lookups() {
+  cancel_lookups();
+  for (Entry& entry : std::span(entries_).first(terms_.count)) {
+    if (entry.stage != Stage::kLocating) continue;
+    if (!entry.task.has_failed()) entry.task.note_failure(RangeVerdict::kNoDirectory);
+    close(entry);
+  }
+}
+
 // What this node has found itself, such as a put in progress or a damaged record, outranks a loss.
 void RangeJob::note_no_copy(Entry& entry) {
   using directory::LookupStatus;
@@ -247,7 +287,7 @@ void RangeJob::note_no_copy(Entry& entry) {
   }
   if (status != LookupStatus::kUnknown) {
     result.verdict = status == LookupStatus::kLost ? RangeVerdict::kLost : RangeVerdict::kMissing;
-    if (may_return(status) && (features_ & session::kFeatureSilentRanges) != 0) {
+    if (may_return(status) && (terms_.features & session::kFeatureSilentRanges) != 0) {
       result.verdict = RangeVerdict::kSilent;
     }
     result.holder = {entry.located.last_holder, 0};
@@ -285,7 +325,13 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
     entry.path = Path::kOtherNode;
     const Next next = task.use(*best);
     std::erase(untried, task.source());
-    return next;
+    if (!terms_.misses_fast || shape->attributes.is_kept() ||
+        !paths.is_avoided(task.source().node)) {
+      return next;
+    }
+    sources_.peers->probe_paths();
+    task.note_failure(RangeVerdict::kUnreachable);
+    return pick_source(entry);
   }
   if (entry.shared.empty()) {
     if (!task.has_failed()) note_no_source(entry);
@@ -300,7 +346,7 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
 
 // Nothing: the range is read from the put that was found.
 std::optional<RangeJob::Next> RangeJob::pick_replaced(Entry& entry, const ObjectShape& found) {
-  if (!entry.task.is_overtaken_by(found) || is_local_ || sources_.peers == nullptr)
+  if (!entry.task.is_overtaken_by(found) || terms_.is_local || sources_.peers == nullptr)
     return std::nullopt;
   const session::RangeHolder named = entry.task.request().holder;
   const std::optional<SourceNode> holder = sources_.peers->find(named.node, named.life);
@@ -328,8 +374,17 @@ void RangeJob::carry_out(uint32_t index, Next next) {
     next = pick_source(entry);
   }
   if (next == Next::kDone) return close(entry);
+  entry.next = next;
+  // Shared storage counts as node 0.
+  const LaneShares::Turn turn = entry.path != Path::kOwnRecord
+                                    ? take_turn(entry.task.source().node.node)
+                                    : LaneShares::Turn::kRead;
+  if (turn == LaneShares::Turn::kWait) return crowded_.push_back(index);
+  if (turn == LaneShares::Turn::kGiveBack) {
+    entry.task.note_failure(RangeVerdict::kLate);
+    return schedule(index, Next::kPickSource);
+  }
   if (next == Next::kPostRead && entry.path == Path::kOtherNode && !entry.task.is_repeating()) {
-    entry.next = next;
     if (!has_turn_) return throttled_.push_back(index);
     sources_.charge(entry.task.request().size_bytes);
     turn_bytes_ += entry.task.request().size_bytes;
@@ -338,23 +393,33 @@ void RangeJob::carry_out(uint32_t index, Next next) {
   post(index, next == Next::kPostCheck);
 }
 
+LaneShares::Turn RangeJob::take_turn(uint32_t node) {
+  if (std::ranges::find(holders_, node) != holders_.end()) return LaneShares::Turn::kRead;
+  const LaneShares::Turn turn = shares_->turn_at(node, wanted_since_ns_, sources_.now_ns);
+  if (turn == LaneShares::Turn::kRead) holders_.push_back(node);
+  return turn;
+}
+
 // Whether other reads of the copy are likely to follow, so that it needs a lease. Over verbs that
 // costs a round trip, so of a lane's small pieces only the first asks for one.
 bool RangeJob::is_part(uint32_t index) const {
   const RangeTask& task = entries_[index].task;
   if (task.source().is_record() || task.is_whole()) return false;
   if (task.request().size_bytes >= session::kLaneDataBytes / 2) return true;
-  return index == 0 && (task.has_begun() || (count_ > 1 && entries_[1].task.id() == task.id()));
+  return index == 0 &&
+         (task.has_begun() || (terms_.count > 1 && entries_[1].task.id() == task.id()));
 }
 
 void RangeJob::post(uint32_t index, bool is_check) {
   Entry& entry = entries_[index];
   entry.stage = Stage::kPosted;
+  entry.is_in_flight = true;
+  entry.is_cancelled = false;
+  entry.posted_ns = sources_.now_ns;
   in_flight_++;
   ReadOrder order = entry.task.order(first_cookie_ + index, entry.destination);
   if (entry.path == Path::kOtherNode) {
     sources_.remote_reads++;
-    entry.posted_ns = sources_.now_ns;
     order.is_part = is_part(index);
     if (!is_check) return sources_.peers->post(order);
     return sources_.peers->post(CheckOrder{order.cookie, order.copy});
@@ -371,6 +436,7 @@ void RangeJob::post(uint32_t index, bool is_check) {
 // False: the job has finished, and the completion only gives the memory back.
 bool RangeJob::take_completion(Entry& entry, const Error* error) {
   in_flight_--;
+  entry.is_in_flight = false;
   has_progress_ = true;
   if (entry.path == Path::kOtherNode) {
     sources_.remote_reads--;
@@ -402,11 +468,13 @@ void RangeJob::on_check_done(uint32_t index, const Result<SlotSighting>& result)
 }
 
 void RangeJob::cancel_post(uint32_t index) {
-  const Entry& entry = entries_[index];
+  Entry& entry = entries_[index];
+  entry.is_cancelled = true;
   if (entry.path != Path::kOtherNode) return sources_.records.cancel(first_cookie_ + index);
   const Source& copy = entry.task.source();
   // Calls with a short timeout would otherwise never see the path fail, and choose it each time.
-  if (!copy.is_record() && sources_.now_ns >= entry.posted_ns + kSilentPathNs) {
+  if (!copy.is_record() &&
+      sources_.now_ns >= quiet_since_ns(entry, entry.posted_ns) + kSilentPathNs) {
     sources_.peers->failed_paths().on_failed(copy.node, sources_.now_ns);
   }
   sources_.peers->cancel(copy.node, first_cookie_ + index);
@@ -415,19 +483,15 @@ void RangeJob::cancel_post(uint32_t index) {
 // ---- ends ---------------------------------------------------------------------------------------
 
 void RangeJob::give_up_waiting() {
-  cancel_lookups();
-  for (uint32_t index = 0; index < count_; index++) {
+  end_lookups();
+  for (uint32_t index = 0; index < terms_.count; index++) {
     Entry& entry = entries_[index];
-    if (entry.stage == Stage::kPosted) {
-      cancel_post(index);
-      if (entry.path == Path::kOtherNode) continue;
-      // A silent disk keeps the destination of a direct read, so the client must ask again, in
-      // another lane.
-      entry.task.note_failure(RangeVerdict::kUnreadable);
-      close(entry);
-    }
-    if (entry.stage != Stage::kLocating) continue;
-    if (!entry.task.has_failed()) entry.task.note_failure(RangeVerdict::kNoDirectory);
+    if (entry.stage != Stage::kPosted) continue;
+    cancel_post(index);
+    if (entry.path == Path::kOtherNode) continue;
+    // A silent disk keeps the destination of a direct read, so the client must ask again, in
+    // another lane.
+    entry.task.note_failure(RangeVerdict::kUnreadable);
     close(entry);
   }
 }
@@ -436,28 +500,62 @@ void RangeJob::stop() {
   cancel_lookups();
   ready_.clear();
   throttled_.clear();
-  for (uint32_t index = 0; index < count_; index++) {
+  crowded_.clear();
+  for (uint32_t index = 0; index < terms_.count; index++) {
     Entry& entry = entries_[index];
     const Stage stage = entry.stage;
     if (stage != Stage::kDone) {
       entry.task.note_failure(stage == Stage::kLocating ? RangeVerdict::kNoDirectory
                                                         : RangeVerdict::kLate);
       close(entry);
-      if (stage == Stage::kPosted) cancel_post(index);
     }
   }
+  cancel_reads(false);
+}
+
+bool RangeJob::cancel_reads(bool is_urgent) {
+  bool goes_on = false;
+  for (uint32_t index = 0; is_reading() && index < terms_.count; index++) {
+    const Entry& entry = entries_[index];
+    if (!entry.is_in_flight || entry.is_cancelled) continue;
+    const uint64_t delivered_ns = quiet_since_ns(entry, 0);
+    const bool delivers = delivered_ns != 0 && sources_.now_ns < delivered_ns + kDeliveringNs;
+    if (delivers && !is_urgent && buffers_.empty()) {
+      goes_on = true;
+    } else {
+      cancel_post(index);
+    }
+  }
+  return goes_on;
 }
 
 // The holder sees a two-sided read, but not its place in a batch.
 void RangeJob::note_uses(uint64_t batch) {
   if (sources_.cluster == nullptr) return;
   UseNotices& uses = sources_.cluster->uses();
-  for (Entry& entry : std::span(entries_).first(count_)) {
+  for (Entry& entry : std::span(entries_).first(terms_.count)) {
     const bool is_news = entry.via && (entry.via != ReadVia::kUcx || batch != 0);
     const Source& copy = entry.task.source();
     if (is_news && !copy.is_record()) uses.note(copy.node.node, entry.task.id(), batch);
   }
   if (batch != 0) uses.flush();
+}
+
+// For a call that misses fast: the range has failed only because a node or the directory is away.
+bool RangeJob::is_miss(const Entry& entry, const session::RangeResult& result) const {
+  using enum RangeVerdict;
+  const directory::Answer& located = entry.located;
+  bool is_away = false;
+  if (result.verdict == kNoDirectory) {
+    is_away = entry.is_located || !sources_.cluster->directory().connected();
+  } else if (result.verdict == kSilent) {
+    is_away = located.status == directory::LookupStatus::kSilent;
+  } else if (result.verdict == kUnreachable || result.verdict == kStalled) {
+    is_away = entry.is_located && (located.status != directory::LookupStatus::kFound ||
+                                   !located.shape.attributes.is_kept());
+  }
+  const uint32_t node = result.verdict == kNoDirectory ? 0 : result.holder.node;
+  return is_away && !sources_.peers->failed_paths().may_be_restarting(node, sources_.now_ns);
 }
 
 void RangeJob::write_results() {
@@ -466,13 +564,15 @@ void RangeJob::write_results() {
   for (const auto& [number, buffer] : buffers_) {
     if (buffer != nullptr && !buffer->is_intact()) broken.push_back(buffer.get());
   }
-  for (uint32_t index = 0; index < count_; index++) {
+  for (uint32_t index = 0; index < terms_.count; index++) {
     Entry& entry = entries_[index];
     session::RangeResult result = entry.task.result();
+    if (terms_.misses_fast && is_miss(entry, result)) result.verdict = RangeVerdict::kAbsent;
     if (std::ranges::find(broken, entry.buffer) != broken.end()) {
       result.verdict = RangeVerdict::kBadBuffer;
     }
-    if (!session::names_put(result.verdict) && (features_ & session::kFeatureJudgedRanges) != 0) {
+    if (!session::names_put(result.verdict) &&
+        (terms_.features & session::kFeatureJudgedRanges) != 0) {
       auto before = std::bit_cast<session::RangeFailure>(lane_->results[index]);
       // The grace period for a holder that is restarting begins when it is no longer expected.
       if (sources_.peers != nullptr &&

@@ -16,6 +16,7 @@
 #include "directory/client/batch_lookups.hh"
 #include "node/base/buffer_table.hh"
 #include "node/base/node_parts.hh"
+#include "node/ranges/lane_shares.hh"
 #include "node/ranges/range_task.hh"
 #include "node/ranges/record_reads.hh"
 
@@ -60,20 +61,36 @@ class RangeJob {
   RangeJob(RangeSources& sources, ReadCookie first_cookie)
       : sources_(sources), first_cookie_(first_cookie) {}
 
-  // `is_local`: only this node's memory and fallback file count. `features`: of the client.
+  struct Terms {
+    uint32_t count;
+    bool is_local;  // only this node's memory and fallback file count
+    bool misses_fast;
+    uint16_t features;  // of the client
+  };
+
   // REQUIRES: !is_reading(), and `lane` stays mapped until that holds again.
-  void begin(SessionId session, session::RangeLane& lane, uint32_t count, bool is_local,
-             uint16_t features);
-  // Posts the lookups, reads and checks that are due.
-  void advance();
+  void begin(SessionId session, session::RangeLane& lane, const Terms& terms);
+  // Posts the lookups, reads and checks that are due. `shares`: of the session's other lanes.
+  void advance(const LaneShares& shares);
   bool has_work() const { return !ready_.empty(); }
+  // Reads wait for their holder's share of the lanes.
+  bool is_crowded() const { return !crowded_.empty(); }
+  // Adds this job to the census for another one. `lane`: its number.
+  void show(uint32_t lane, LaneShares& shares) const;
+  // It must end its lookups when the directory goes away.
+  bool watches_directory() const { return terms_.misses_fast && !lookups_.empty(); }
+  // The later of that time and the last at which bytes came from a node that it reads from.
+  uint64_t quiet_since_ns(uint64_t progress_ns) const;
   // Reads wait for RangeSources::next_turn_ns().
   bool is_throttled() const { return !throttled_.empty(); }
   bool is_done() const { return open_ == 0; }
   // Gives up on the sources and lookups that it waits for, so that other sources get their turn.
   void give_up_waiting();
-  // Gives each open range a cause, and cancels its reads.
+  // Gives each open range a cause, and calls cancel_reads(false).
   void stop();
+  // After stop(). A cancel may cost other calls their connection. So without `is_urgent`, a read
+  // into the lane goes on while its holder delivers. True: call it again later.
+  bool cancel_reads(bool is_urgent);
   // Writes the results to the lane. REQUIRES: stop() was called, and !fills_buffer().
   void write_results();
   // Tells the holders of the objects that it has read. `batch`: see batch_of().
@@ -92,6 +109,7 @@ class RangeJob {
 
  private:
   static constexpr uint64_t kSilentPathNs = 50'000'000;
+  static constexpr uint64_t kDeliveringNs = 1'000'000'000;
 
   // A job copies this much from the arena in one step, and under a bandwidth limit posts this much.
   static constexpr uint32_t kTurnBytes = session::kLaneDataBytes;
@@ -107,8 +125,10 @@ class RangeJob {
     Next next = Next::kDone;  // while it is kReady
     Path path = Path::kOwnRecord;
     bool is_located = false;
+    bool is_in_flight = false;
+    bool is_cancelled = false;
     std::optional<ReadVia> via{};  // that brought bytes from another node
-    uint64_t posted_ns = 0;        // of its last post to another node
+    uint64_t posted_ns = 0;        // of its last post
     SpillPlace shared_place{};
     directory::Answer located{};
     ObjectRecord untried{};                         // of those copies, the ones that nodes serve
@@ -128,6 +148,10 @@ class RangeJob {
   bool is_part(uint32_t index) const;
   void note_no_source(Entry& entry);
   void carry_out(uint32_t index, Next next);
+  LaneShares::Turn take_turn(uint32_t node);
+  bool is_miss(const Entry& entry, const session::RangeResult& result) const;
+  uint64_t quiet_since_ns(const Entry& entry, uint64_t since_ns) const;
+  void end_lookups();
   void post(uint32_t index, bool is_check);
   void cancel_post(uint32_t index);
   bool take_completion(Entry& entry, const Error* error);
@@ -137,12 +161,12 @@ class RangeJob {
   RangeSources& sources_;
   const ReadCookie first_cookie_;
   session::RangeLane* lane_ = nullptr;
-  std::vector<Entry> entries_;  // the first `count_` are in use
-  uint32_t count_ = 0;
+  std::vector<Entry> entries_;  // the first `terms_.count` are in use
+  Terms terms_{};
+  uint64_t wanted_since_ns_ = 0;        // its call first wanted these reads
+  const LaneShares* shares_ = nullptr;  // during advance()
   uint32_t open_ = 0;
   uint32_t in_flight_ = 0;
-  bool is_local_ = false;
-  uint16_t features_ = 0;  // of the client
   bool has_progress_ = false;
   bool has_turn_ = false;    // during advance(): it may read from other nodes
   uint32_t turn_bytes_ = 0;  // during advance(): posted to other nodes since the last look at that
@@ -151,6 +175,8 @@ class RangeJob {
       buffers_;                      // with their numbers
   std::vector<uint32_t> ready_;      // entries that are kNew or kReady
   std::vector<uint32_t> throttled_;  // entries that are kReady for a read from another node
+  std::vector<uint32_t> crowded_;    // likewise
+  std::vector<uint32_t> holders_;    // whose share it has had
   std::vector<uint32_t> advancing_;  // scratch
   std::vector<uint32_t> unlocated_;  // scratch
   std::vector<directory::BatchLookups::Ticket> lookups_;

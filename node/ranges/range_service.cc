@@ -26,9 +26,8 @@ void RangeService::read(RequestId request, const op::ReadRanges& read, const Sha
   if (lane.open) answer(lane, session::Outcome::kCancelled);
   lane.memory = lanes;
   lane.open = Open{request.tag,
-                   read.count,
-                   read.timeout_ms == 0,
-                   features,
+                   {read.count, read.timeout_ms == 0, read.misses_fast, features},
+                   read.session_lanes,
                    deadline_after_ms(now_ns, read.timeout_ms),
                    batch_of(request.session, read.batch)};
   advance(lane, now_ns);
@@ -83,8 +82,14 @@ bool RangeService::fills_buffers() const {
 
 void RangeService::advance(uint64_t now_ns) {
   sources_->now_ns = now_ns;
-  std::erase_if(busy_, [&](Lane* lane) {
+  for (Lane* const lane : busy_) {
     if (lane->open) advance(*lane, now_ns);
+    const bool has_ended = !lane->open || !lane->open->is_begun;
+    if (has_ended && lane->job.cancel_reads(is_stopped_)) {
+      sources_->timer.fire_by(now_ns + LaneShares::kPatienceNs);
+    }
+  }
+  std::erase_if(busy_, [&](Lane* lane) {
     if (lane->open || lane->job.is_reading()) return false;
     lane->memory = nullptr;
     lane->job.release_buffers();
@@ -106,23 +111,42 @@ void RangeService::advance(Lane& lane, uint64_t now_ns) {
       return timer.fire_by(open.deadline_ns);
     }
     open.is_begun = true;
-    job.begin(lane.session, lane.memory[lane.number], open.count, open.is_local, open.features);
-    lane.stalls_at_ns = now_ns + kStallNs;
+    job.begin(lane.session, lane.memory[lane.number], open.terms);
+    lane.progress_ns = now_ns;
   }
-  job.advance();
+  count_shares(lane);
+  job.advance(shares_);
   // A local request waits only for an object that is being moved in memory, or is in the fallback
   // file.
-  const uint64_t ends_ns = open.is_local ? kForeverNs : open.deadline_ns;
+  const uint64_t ends_ns = open.terms.is_local ? kForeverNs : open.deadline_ns;
   if (job.is_done() || now_ns >= ends_ns) return end(lane, session::Outcome::kOk);
-  const bool has_progress = job.take_progress();
-  if (has_progress || now_ns >= lane.stalls_at_ns) {
-    lane.stalls_at_ns = now_ns + kStallNs;
-    if (!has_progress) job.give_up_waiting();
+  if (job.take_progress() || job.is_crowded()) lane.progress_ns = now_ns;
+  if (now_ns >= lane.progress_ns + kStallNs)
+    lane.progress_ns = job.quiet_since_ns(lane.progress_ns);
+  if (now_ns >= lane.progress_ns + kStallNs) {
+    lane.progress_ns = now_ns;
+    job.give_up_waiting();
   }
-  timer.fire_by(job.has_work() || job.is_done() ? 0 : std::min(ends_ns, lane.stalls_at_ns));
+  const uint64_t stalls_at_ns = lane.progress_ns + kStallNs;
+  timer.fire_by(job.has_work() || job.is_done() ? 0 : std::min(ends_ns, stalls_at_ns));
+  if (job.is_crowded() || job.watches_directory()) timer.fire_by(now_ns + LaneShares::kPatienceNs);
   if (!job.is_throttled()) return;
   timer.fire_by(sources_->next_turn_ns());
   timer.watch();  // the limit may be raised meanwhile
+}
+
+// While at most half of a session's lanes are busy, no holder has more than its share.
+void RangeService::count_shares(const Lane& asker) {
+  const uint32_t session_lanes = asker.open->session_lanes;
+  shares_.begin(session_lanes);
+  const RangeJob& job = asker.job;
+  const bool may_post = job.has_work() || job.is_crowded() || job.is_throttled();
+  if (!may_post || 2 * busy_.size() <= session_lanes) return;
+  for (const Lane* const lane : busy_) {
+    if (lane != &asker && lane->session == asker.session) {
+      lane->job.show(lane->number, shares_);
+    }
+  }
 }
 
 void RangeService::end(Lane& lane, session::Outcome outcome) {

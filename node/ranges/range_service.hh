@@ -53,9 +53,8 @@ class RangeService : private ReadCompletions {
  private:
   struct Open {
     uint32_t tag;
-    uint32_t count;
-    bool is_local;
-    uint16_t features;  // of the client
+    RangeJob::Terms terms;
+    uint32_t session_lanes;
     uint64_t deadline_ns;
     uint64_t batch;  // see batch_of()
     bool is_begun = false;
@@ -69,12 +68,13 @@ class RangeService : private ReadCompletions {
     uint32_t number = 0;
     SharedLanes memory;
     std::optional<Open> open;
-    uint64_t stalls_at_ns = 0;
+    uint64_t progress_ns = 0;
   };
 
   Lane& lane_for(SessionId session, uint32_t number);
   void advance(uint64_t now_ns);
   void advance(Lane& lane, uint64_t now_ns);
+  void count_shares(const Lane& asker);
   void end(Lane& lane, session::Outcome outcome);
   void answer(Lane& lane, session::Outcome outcome);
   static void drop_request(Lane& lane);
@@ -93,6 +93,7 @@ class RangeService : private ReadCompletions {
   std::vector<std::unique_ptr<Lane>> lanes_;  // by the number in their cookies
   std::vector<Lane*> busy_;                   // with a request, or with reads in flight
   std::vector<Lane*> idle_;
+  LaneShares shares_;  // scratch
   bool is_stopped_ = false;
 };
 

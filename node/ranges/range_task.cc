@@ -151,7 +151,7 @@ session::RangeFailure judge_range(const session::RangeFailure& before,
   const session::RangeVerdict verdict = failure.verdict;
   const uint64_t lasted_ms = (now_ns - failure.verdict_since_ns) / kNsPerMs;
   const uint64_t faults_ms = (now_ns - failure.faults_since_ns) / kNsPerMs;
-  const bool has_no_source = verdict == kUnreachable || verdict == kHolderDied;
+  const bool has_no_source = verdict == kUnreachable || verdict == kHolderDied || verdict == kMoved;
   const bool is_final = verdict == kDamaged || verdict == kBadBuffer ||
                         (verdict == kLost && lasted_ms >= kConfirmLossMs) ||
                         (has_no_source && lasted_ms >= kPull.no_source_grace_ms) ||

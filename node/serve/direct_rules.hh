@@ -35,8 +35,9 @@ class DirectRules {
   void allow_clients(bool is_allowed);
   // Why no client may read directly now, as a sentence. Null: they may.
   [[nodiscard]] const char* obstacle() const;
-  // Whether a get may skip the reads that the settings pace, and may ask a holder on a guess.
+  // Whether a get may skip the reads that the settings pace.
   [[nodiscard]] bool is_allowed() const { return is_allowed_; }
+  // Whether a get may ask a holder on a guess.
   [[nodiscard]] bool allows_guesses() const { return obstacle() == nullptr; }
   // The epoch for a new connection to this holder. Nothing: there may be none now.
   [[nodiscard]] std::optional<uint32_t> grant(directory::NodeId holder) const;

@@ -103,7 +103,7 @@ Result<Operation> decode_lookup(const Request& request, std::span<const std::byt
       with_versions ? session::kVersionedLookupIdsMax : session::kLookupIdsMax;
   if (count == 0 || count > count_max || start >= blocks.size()) return invalid("count");
   op::Lookup lookup{std::vector<ObjectId>(count), request.lookup.timeout_ms, request.lookup.batch,
-                    with_versions};
+                    with_versions, request.lookup.misses_fast != 0};
   std::memcpy(static_cast<void*>(lookup.ids.data()), blocks.data() + start,
               count * sizeof(ObjectId));
   return lookup;
@@ -182,8 +182,12 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kReadRanges:
       if (request.ranges.lane >= layout.range_lanes) return invalid("lane");
       if (request.ranges.count > session::kLaneRangesMax) return invalid("count");
-      return op::ReadRanges{request.ranges.lane, request.ranges.count, request.ranges.timeout_ms,
-                            request.ranges.batch};
+      return op::ReadRanges{request.ranges.lane,
+                            request.ranges.count,
+                            request.ranges.timeout_ms,
+                            request.ranges.batch,
+                            request.ranges.misses_fast != 0,
+                            layout.range_lanes};
     case RequestOp::kSpill: return op::Spill{id};
     case RequestOp::kRestore: return op::Restore{id, request.get.timeout_ms};
     case RequestOp::kOpenScope: return decode_open_scope(request, options);

@@ -102,6 +102,7 @@ struct Lookup {
   int32_t timeout_ms;
   uint32_t batch = 0;  // see session::Request
   bool with_versions = false;
+  bool misses_fast = false;
 };
 struct Cancel {
   uint32_t target_tag;
@@ -127,6 +128,8 @@ struct ReadRanges {
   uint32_t count;
   int32_t timeout_ms;
   uint32_t batch = 0;
+  bool misses_fast = false;
+  uint32_t session_lanes = session::kRangeLanesMax;
 };
 struct Spill {
   ObjectId id;

@@ -192,8 +192,9 @@ cdef class LookupCall(Call):
     cdef bytearray answers  # of struct obj_presence
     cdef bytearray versions  # of uint64_t
 
-    def __init__(self, tuple keys not None, timeout, type presence not None):
+    def __init__(self, tuple keys not None, timeout, type presence not None, bint miss_fast):
         self.kind = OTHER_CALL
+        self.flags = OBJ_LOOKUP_MISS_FAST if miss_fast else 0
         self.presence = presence
         self.count = len(keys)
         self.timeout_ms = to_ms(timeout)
@@ -204,12 +205,12 @@ cdef class LookupCall(Call):
     cdef int begin(self, Session session) except -1:
         cdef const obj_id* ids = <obj_id*><char*>self.ids
         cdef obj_presence* found = <obj_presence*><char*>self.answers
-        cdef int status = obj_lookup_versions_async(session.client, ids, self.count,
-                                                    self.timeout_ms, found,
-                                                    <uint64_t*><char*>self.versions, &self.handle)
+        cdef int status = obj_lookup_with_async(session.client, ids, self.count, self.timeout_ms,
+                                                self.flags, found, <uint64_t*><char*>self.versions,
+                                                &self.handle)
         if status == OBJ_EREFUSED:
-            status = obj_lookup_async(session.client, ids, self.count, self.timeout_ms, found,
-                                      &self.handle)
+            status = obj_lookup_with_async(session.client, ids, self.count, self.timeout_ms,
+                                           self.flags, found, NULL, &self.handle)
         if status != OBJ_OK:
             raise failure(status, None)
         return 0

@@ -33,6 +33,8 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_RANGE_FROM_END
         OBJ_RANGE_CLIP
         OBJ_RANGE_TELL_LOSS
+        OBJ_RANGE_MISS_FAST
+        OBJ_LOOKUP_MISS_FAST
         OBJ_OK
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT
@@ -150,10 +152,10 @@ cdef extern from "obj/obj.h" nogil:
     int obj_get_many_with(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_view*, int*)
     int obj_get_many_by_ticket(obj_client*, const obj_ticket*, size_t, int32_t, uint32_t, obj_view*,
                                int*)
-    int obj_lookup(obj_client*, const obj_id*, size_t, int32_t, obj_presence*)
-    int obj_lookup_versions(obj_client*, const obj_id*, size_t, int32_t, obj_presence*, uint64_t*)
-    int obj_lookup_versions_async(obj_client*, const obj_id*, size_t, int32_t, obj_presence*,
-                                  uint64_t*, obj_request**)
+    int obj_lookup_with(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_presence*,
+                        uint64_t*)
+    int obj_lookup_with_async(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_presence*,
+                              uint64_t*, obj_request**)
     int obj_ticket_make(obj_client*, const obj_id*, obj_ticket*)
     int obj_ticket_id(const obj_ticket*, obj_id*)
     void obj_ticket_to_text(const obj_ticket*, char*)
@@ -162,7 +164,6 @@ cdef extern from "obj/obj.h" nogil:
     int obj_read_ranges_async(obj_client*, obj_range*, size_t, int32_t, const obj_range_options*,
                               obj_request**)
     uint64_t obj_range_bytes(const obj_range*)
-    int obj_lookup_async(obj_client*, const obj_id*, size_t, int32_t, obj_presence*, obj_request**)
     int obj_release(obj_client*, obj_view*)
     int obj_release_many(obj_client*, obj_view*, size_t)
     int obj_map_private(obj_client*, const obj_view*, void**)

@@ -84,7 +84,8 @@ cdef tuple PLACES = ("unknown", "nowhere", "creating", "local memory", "local st
                      "remote memory", "remote storage", "shared storage")
 
 
-def look_up(Client client not None, tuple keys not None, timeout, type presence not None):
+def look_up(Client client not None, tuple keys not None, timeout, type presence not None,
+            bint miss_fast):
     """Returns a `presence` for each key, and whether any may be unknown.
 
     It does not run signal handlers. An objd that knows no versions gives 0 for each.
@@ -99,10 +100,11 @@ def look_up(Client client not None, tuple keys not None, timeout, type presence 
     cdef uint64_t* versions = <uint64_t*><char*>numbers
     cdef int status
     cdef Session session = client.session()
+    cdef uint32_t flags = OBJ_LOOKUP_MISS_FAST if miss_fast else 0
     with nogil:
-        status = obj_lookup_versions(session.client, ids, count, timeout_ms, found, versions)
+        status = obj_lookup_with(session.client, ids, count, timeout_ms, flags, found, versions)
         if status == OBJ_EREFUSED:
-            status = obj_lookup(session.client, ids, count, timeout_ms, found)
+            status = obj_lookup_with(session.client, ids, count, timeout_ms, flags, found, NULL)
     if status != OBJ_OK and status != OBJ_ETIMEOUT:
         raise failure(status, None)
     return presences(presence, found, versions, count), status != OBJ_OK

@@ -96,10 +96,10 @@ class AsyncStore:
         pins = await self._pin_all(_batches.several(keys), timeout, if_exists)
         return [pin.view() for pin in pins]
 
-    async def lookup(self, keys: Iterable[_GetKey],
-                     timeout: float | None = 10.0) -> list[_lookup.Presence]:
+    async def lookup(self, keys: Iterable[_GetKey], timeout: float | None = 10.0, *,
+                     miss_fast: bool = False) -> list[_lookup.Presence]:
         """Like Store.lookup()."""
-        call = _core.LookupCall(_batches.several(keys), timeout, _lookup.Presence)
+        call = _core.LookupCall(_batches.several(keys), timeout, _lookup.Presence, miss_fast)
         await _awaiting.run(self._store, [call])
         if call.status not in (_errors.OK, _errors.TIMEOUT):
             raise _errors.from_status(call.status, call.message, None)
@@ -129,9 +129,11 @@ class AsyncStore:
     async def read_ranges_into(self, ranges: Iterable[tuple[str | Id, int, Any]],
                                timeout: _Timeout = ..., *, return_exceptions: bool = False,
                                if_exists: bool = False, clip: bool = False,
-                               if_version: _ranges.Versions = None) -> list[Any]:
+                               if_version: _ranges.Versions = None,
+                               miss_fast: bool = False) -> list[Any]:
         """Like Store.read_ranges_into(). Do not use the buffers until it returns."""
-        read = _ranges.Read(timeout, return_exceptions, if_exists, clip, if_version)
+        read = _ranges.Read(timeout, return_exceptions, if_exists or miss_fast, clip, if_version,
+                            miss_fast)
         return await self._read(read.into(ranges))
 
     async def put(self, key: str | Id, value: object, *, timeout: float | None = 10.0,

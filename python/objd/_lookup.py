@@ -37,12 +37,12 @@ class Presence:
 
 
 def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
-           timeout: float | None) -> list[Presence]:
+           timeout: float | None, miss_fast: bool = False) -> list[Presence]:
     client._check_open()
     deadline = Deadline(timeout)
     found: list[Presence] = []
     for start in range(0, len(keys), _BATCH):
-        found += _look_up_batch(client, keys[start:start + _BATCH], deadline)
+        found += _look_up_batch(client, keys[start:start + _BATCH], deadline, miss_fast)
     return found
 
 
@@ -60,16 +60,16 @@ def search(client: Client, key: str | Id) -> bool:
 
 
 def _look_up_batch(client: Client, keys: tuple[str | Id | Ticket, ...],
-                   deadline: Deadline) -> list[Presence]:
+                   deadline: Deadline, miss_fast: bool) -> list[Presence]:
     seconds = _FIRST_ATTEMPT_SECONDS
-    found, has_unknown = look_up(client, keys, min(seconds, deadline.left()), Presence)
+    found, has_unknown = look_up(client, keys, min(seconds, deadline.left()), Presence, miss_fast)
     while has_unknown:
         seconds = min(2 * seconds, _LONGEST_ATTEMPT_SECONDS, deadline.left())
         if seconds == 0:
             break
         unknown = [index for index, each in enumerate(found) if each.exists is None]
         again, has_unknown = look_up(client, tuple(keys[index] for index in unknown), seconds,
-                                     Presence)
+                                     Presence, miss_fast)
         for index, each in zip(unknown, again):
             found[index] = each
     return found

@@ -3,6 +3,7 @@
 
 An event loop in a thread of its own runs the lookups. Other threads make the blocking reads, which
 can go straight to a page's holder, and copy the pages of writes, so that neither delays a lookup.
+While a slow holder keeps all reading threads, the loop makes further reads through the daemon.
 """
 import asyncio
 import concurrent.futures
@@ -30,7 +31,7 @@ _Outcomes = Sequence[bool | Exception]
 _Step = Callable[[Session, list[str], list[Sequence[Any]]], Awaitable[_Outcomes]]
 
 _LOG_SECONDS = 10.0  # an engine makes hundreds of calls a second while its daemon is away
-_READERS = 8  # so that reads from a slow node leave threads for the others
+_READERS = 8
 
 _log = logging.getLogger("objd")
 
@@ -94,7 +95,10 @@ class PrefixCache:
         self._running: set[concurrent.futures.Future[None]] = set()
         self._link = Link(self._store.socket)
         self._readers = concurrent.futures.ThreadPoolExecutor(_READERS, "objd kv reads")
+        self._idle_readers = _READERS  # only the loop uses it
         self._writer = concurrent.futures.ThreadPoolExecutor(1, "objd kv writes")
+        # Its calls wait for the leader, which must not hold up plain writes.
+        self._replacer = concurrent.futures.ThreadPoolExecutor(1, "objd kv replaces")
         self._loop = asyncio.SelectorEventLoop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="objd kv", daemon=True)
         self._thread.start()
@@ -147,6 +151,7 @@ class PrefixCache:
             concurrent.futures.wait(self._running.copy())
             self._readers.shutdown()
             self._writer.shutdown()
+            self._replacer.shutdown()
             self._link.close()
             self._loop.call_soon_threadsafe(self._loop.stop)
             self._thread.join()
@@ -226,32 +231,29 @@ class PrefixCache:
 
     async def _look_up(self, session: Session, names: list[str]) -> list[Presence]:
         """Has its own timeout, because libobj would wait 10 s longer for a stopped daemon."""
-        return await asyncio.wait_for(session.store.aio.lookup(names, self._lookup_timeout),
-                                      2 * self._lookup_timeout)
+        lookup = session.store.aio.lookup(names, self._lookup_timeout, miss_fast=True)
+        return await asyncio.wait_for(lookup, 2 * self._lookup_timeout)
 
     async def _read(self, session: Session, names: list[str],
                     pages: list[Sequence[Any]]) -> _Outcomes:
-        return await asyncio.wrap_future(self._readers.submit(
-            self._fill, session, names, pages, _batches.Deadline(self._timeout)))
-
-    def _fill(self, session: Session, names: list[str], pages: list[Sequence[Any]],
-              deadline: _batches.Deadline) -> _Outcomes:
-        if deadline.left() == 0:
-            raise TimeoutError("earlier reads have taken all of the timeout")
         targets = _buffers.Targets()
-        ranges = []
-        sizes = []
-        for name, page in zip(names, pages):
-            size = 0
-            for part in map(targets.add, page or [bytearray()]):
-                ranges.append((name, size, session.destination(part)))
-                size += part.nbytes
-            sizes.append(size)
-        results = iter(session.store.read_ranges_into(ranges, deadline.left(), if_exists=True,
-                                                      return_exceptions=True))
-        targets.finish()
-        return [_judge_read(name, size, list(itertools.islice(results, len(page) or 1)))
-                for name, size, page in zip(names, sizes, pages)]
+        if self._idle_readers == 0:
+            ranges = _ranges_of(session, names, pages, targets)
+            results = await session.store.aio.read_ranges_into(
+                ranges, self._timeout, miss_fast=True, return_exceptions=True)
+            return _judge_reads(pages, ranges, results, targets)
+
+        def fill() -> _Outcomes:
+            ranges = _ranges_of(session, names, pages, targets)
+            results = session.store.read_ranges_into(
+                ranges, self._timeout, miss_fast=True, return_exceptions=True)
+            return _judge_reads(pages, ranges, results, targets)
+
+        self._idle_readers -= 1
+        try:
+            return await asyncio.wrap_future(self._readers.submit(fill))
+        finally:
+            self._idle_readers += 1
 
     async def _write(self, session: Session, names: list[str],
                      pages: list[Sequence[Any]]) -> _Outcomes:
@@ -273,8 +275,9 @@ class PrefixCache:
                    replace: bool) -> dict[str, Exception | None]:
         if not pages:
             return {}
+        thread = self._replacer if replace else self._writer
         # With a scope from $OBJD_SCOPE, the pages would end with the job.
-        return dict(zip(pages, await asyncio.wrap_future(self._writer.submit(
+        return dict(zip(pages, await asyncio.wrap_future(thread.submit(
             session.store.put_buffers, pages, cache=True, scope="", replace=replace,
             timeout=self._timeout, return_exceptions=True))))
 
@@ -283,7 +286,7 @@ class PrefixCache:
         return [error or True for error in errors]
 
     async def _clear(self, session: Session, names: list[str], _: object) -> _Outcomes:
-        await asyncio.wrap_future(self._writer.submit(session.store.delete_prefix, names[0]))
+        await asyncio.wrap_future(self._replacer.submit(session.store.delete_prefix, names[0]))
         return [True]
 
 
@@ -291,6 +294,28 @@ def _page_bytes(page: Sequence[Any]) -> int:
     """Returns the size of a page's parts, without copying a tensor."""
     return sum((part if _buffers.is_tensor(part) else _buffers.source(part)).nbytes
                for part in page)
+
+
+def _ranges_of(session: Session, names: list[str], pages: list[Sequence[Any]],
+               targets: _buffers.Targets) -> list[tuple[str, int, memoryview]]:
+    ranges = []
+    for name, page in zip(names, pages):
+        offset = 0
+        for part in map(targets.add, page or [bytearray()]):
+            ranges.append((name, offset, session.destination(part)))
+            offset += part.nbytes
+    return ranges
+
+
+def _judge_reads(pages: list[Sequence[Any]], ranges: list[tuple[str, int, memoryview]],
+                 results: list[int | Exception], targets: _buffers.Targets) -> _Outcomes:
+    targets.finish()
+    outcomes = []
+    ends = [0, *itertools.accumulate(len(page) or 1 for page in pages)]
+    for begin, end in itertools.pairwise(ends):
+        name, offset, last = ranges[end - 1]
+        outcomes.append(_judge_read(name, offset + last.nbytes, results[begin:end]))
+    return outcomes
 
 
 def _judge_read(name: str, size: int, results: list[int | Exception]) -> bool | Exception:

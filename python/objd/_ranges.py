@@ -52,6 +52,7 @@ class Read:
     if_exists: bool
     clip: bool
     if_version: Versions = None
+    miss_fast: bool = False  # only with if_exists
 
     def as_bytes(self, ranges: Iterable[_Given]) -> Steps:
         wanted = self._with_versions(
@@ -158,7 +159,7 @@ class Read:
         return outcomes
 
     def _attempt(self, ranges: list[_Range], timeout: float | None, waits: bool) -> Steps:
-        call = RangeCall(ranges, timeout, waits, self.clip)
+        call = RangeCall(ranges, timeout, waits, self.clip, self.miss_fast)
         yield call
         message = call.message
         waited = waits and (timeout is None or timeout > 0)

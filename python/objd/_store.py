@@ -127,13 +127,15 @@ class Store(BaseStore):
         """Like get_many(), but returns what get_buffer() does. Never unpickles."""
         return [pin.view() for pin in _batches.pin_all(self, _several(keys), timeout, if_exists)]
 
-    def lookup(self, keys: Iterable[Key | Ticket], timeout: float | None = 10.0) -> list[Presence]:
+    def lookup(self, keys: Iterable[Key | Ticket], timeout: float | None = 10.0, *,
+               miss_fast: bool = False) -> list[Presence]:
         """Returns for each key whether and where its object exists in the cluster, and its size.
 
         Each answer also has the object's `version`. It moves no data and waits for no put.
-        `timeout` is for the directory's answer.
+        `timeout` is for the directory's answer. With `miss_fast`, an object is absent at once if
+        the directory is away, or if it is not kept and its holder is away.
         """
-        return _lookup.lookup(self, _several(keys), timeout)
+        return _lookup.lookup(self, _several(keys), timeout, miss_fast)
 
     def exists(self, key: Key) -> bool:
         """Returns whether any node has the object, as `store[key]` would find it."""
@@ -175,12 +177,15 @@ class Store(BaseStore):
     def read_ranges_into(self, ranges: Iterable[tuple[Key, int, Any]],
                          timeout: _ranges.Timeout = ..., *, return_exceptions: bool = False,
                          if_exists: bool = False, clip: bool = False,
-                         if_version: _ranges.Versions = None) -> list[Any]:
+                         if_version: _ranges.Versions = None,
+                         miss_fast: bool = False) -> list[Any]:
         """Like read_ranges(), but fills the writable buffer of each (key, offset, buffer).
 
         Returns the size of each range's object, which also tells where a clipped range has ended.
+        `miss_fast` is as for lookup(), and implies `if_exists`.
         """
-        read = _ranges.Read(timeout, return_exceptions, if_exists, clip, if_version)
+        read = _ranges.Read(timeout, return_exceptions, if_exists or miss_fast, clip, if_version,
+                            miss_fast)
         return _ranges.run(self, read.into(ranges))
 
     def allocate(self, size: int) -> memoryview:

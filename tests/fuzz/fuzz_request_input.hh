@@ -60,7 +60,7 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
       break;
     case kLookup:
       request.lookup = {static_cast<int32_t>(input.pick({0, 20, UINT32_MAX})), input.below(66),
-                        input.below(3), input.below(2)};
+                        input.below(3), input.below(2), input.below(2)};
       break;
     case kPin:
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;
@@ -68,7 +68,8 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
     case kViewVersion: request.view.pin = input.take<uint64_t>(); break;
     case kReadRanges:
       request.ranges = {static_cast<int32_t>(input.pick({0, 1, 20, UINT32_MAX})), input.below(5),
-                        static_cast<uint32_t>(input.pick({0, 1, 3, 256, 257})), input.below(3)};
+                        static_cast<uint32_t>(input.pick({0, 1, 3, 256, 257})), input.below(3),
+                        input.below(2)};
       break;
     case kForget:
     case kPush: request.push.node = input.below(3); break;

@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import uuid
 
 import numpy as np
@@ -62,6 +63,19 @@ def test_another_node_reads_pages_in_parts_and_keeps_no_copy(nodes, caches,  # n
     assert reader.errors == 0 and not nodes[1].list("kv/")
     # libobj refuses ranges that overlap only if objd itself would write them.
     assert reader.read(["a", "b"], [pages[0]] * 2).result() == [not is_registered] * 2
+
+
+def test_reads_go_on_while_all_reading_threads_are_busy(caches, monkeypatch):
+    reader, may_end = caches[1], threading.Event()
+    blocking = objd.Store.read_ranges_into
+    monkeypatch.setattr(objd.Store, "read_ranges_into", lambda *arguments, **options:
+                        may_end.wait(DEADLINE) and blocking(*arguments, **options))
+    busy = [reader.read(["a"], [bytearray(PAGE)]) for _ in range(8)]
+    pages = [bytearray(PAGE) for _ in range(3)]
+    assert reader.read(["b", "none", "c"], pages).result(DEADLINE / 2) == [True, False, True]
+    assert pages[::2] == PAGES[1:3] and not any(each.done() for each in busy)
+    may_end.set()
+    assert all(each.result() == [True] for each in busy)
 
 
 def test_a_page_is_stored_once_until_it_is_deleted(nodes, caches):  # noqa: F811
@@ -185,7 +199,8 @@ def test_a_silent_directory_is_a_miss_and_local_pages_still_work():
             PrefixCache("model", store.socket, lookup_timeout=0.5) as cache:
         pages = slots(cache.allocate(PAGE))
         assert support.status(store)["buffers"]["bytes"] == PAGE
-        assert cache.exists(["a"]).result() == [False] and cache.errors == 1
+        assert cache.exists(["a"]).result() == [False]
+        assert cache.read(["a"], pages).result() == [False] and cache.errors == 0
         wait_until(lambda: cache.write(["a"], PAGES[:1]).result() == [True])
         assert cache.read(["a"], pages).result() == [True] and pages == PAGES[:1]
 

@@ -85,9 +85,9 @@ class RandomClients {
     if (!site_.takes_calls(node)) return;
     const int32_t timeout_ms = dice_.chance(40) ? 100 : kTimeoutMs;
     const uint32_t roll = dice_.below(100);
-    if (roll < 15) return site_.calls.read_range(node, name, timeout_ms);
+    if (roll < 15) return site_.calls.read_range(node, name, timeout_ms, roll < 3);
     if (roll < 30) {
-      site_.calls.look_up({.node = node, .name = name}, timeout_ms);
+      site_.calls.look_up({.node = node, .name = name}, timeout_ms, roll < 18);
       return;
     }
     const uint32_t ticket = roll < 60 ? names_[name].last_writer : 0;

@@ -64,12 +64,14 @@ class RecordedCalls {
                       .hints = {.holder = call.ticket, .if_exists = if_exists}};
     return begin(call, {.request = get});
   }
-  const Call& look_up(Call call, int32_t timeout_ms) {
+  // A fast miss promises nothing, so it is recorded as a timeout.
+  const Call& look_up(Call call, int32_t timeout_ms, bool misses_fast = false) {
     call.kind = Call::Kind::kLookup;
-    return begin(call, {.request = op::Lookup{{whole_id(call.name)}, timeout_ms, 0, true}});
+    return begin(call,
+                 {.request = op::Lookup{{whole_id(call.name)}, timeout_ms, 0, true, misses_fast}});
   }
   // One round of obj_read_ranges(). It does nothing while the node's only lane is in use.
-  void read_range(uint32_t node, uint32_t name, int32_t timeout_ms) {
+  void read_range(uint32_t node, uint32_t name, int32_t timeout_ms, bool misses_fast = false) {
     const auto has_lane = [&](const Open& each) { return each.range && each.call->node == node; };
     if (std::ranges::any_of(open_, has_lane)) return;
     SharedLanes& lanes = cluster_.node(node).range_lanes;
@@ -77,7 +79,7 @@ class RecordedCalls {
     auto range = std::make_unique<Range>(name, deadline_after_ms(cluster_.now_ns(), timeout_ms));
     range->batch.fill(lanes[0], range->pieces);
     begin({.kind = Call::Kind::kRange, .node = node, .name = name},
-          {.request = op::ReadRanges{0, 1, timeout_ms}, .range = std::move(range)});
+          {.request = op::ReadRanges{0, 1, timeout_ms, 0, misses_fast}, .range = std::move(range)});
   }
   const Call& end_scope(uint32_t node, size_t job) {
     return begin({.kind = Call::Kind::kEndScope, .node = node, .job = job},
@@ -214,6 +216,14 @@ class RecordedCalls {
     } else if (open.range) {
       take_range(node.range_lanes[0], *open.range, call);
     }
+    const auto misses_fast = [](const auto& request) {
+      if constexpr (requires { request.misses_fast; }) return request.misses_fast;
+      return false;
+    };
+    if (call.is_called_absent && std::visit(misses_fast, open.request)) {
+      call.is_called_absent = false;
+      call.outcome = session::Outcome::kTimeout;
+    }
     return true;
   }
 
@@ -235,7 +245,7 @@ class RecordedCalls {
   }
   void take_range(const session::RangeLane& lane, Range& range, Call& read) {
     range.batch.copy(lane, range.pieces);
-    range.batch.take(&lane, range.pieces);
+    range.batch.take(lane.results, range.pieces);
     if (range.asked.status == OBJ_OK) return take_bytes(range.bytes, read);
     read.is_called_absent = range.asked.status == OBJ_ENOTFOUND;
     read.outcome = read.is_called_absent ? session::Outcome::kNotFound : session::Outcome::kTimeout;

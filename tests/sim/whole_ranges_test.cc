@@ -148,15 +148,15 @@ class Ranges : public ::testing::Test {
         batch.fill(reader().range_lanes[flight.lane], flight.pieces);
         const uint64_t left_ns =
             batch.deadline_ns() - std::min(batch.deadline_ns(), cluster.now_ns());
-        flight.tag =
-            reader().ask(op::ReadRanges{flight.lane, static_cast<uint32_t>(flight.pieces.size()),
-                                        static_cast<int32_t>(left_ns / kMs)});
+        flight.tag = reader().ask(op::ReadRanges{
+            flight.lane, static_cast<uint32_t>(flight.pieces.size()),
+            static_cast<int32_t>(left_ns / kMs), 0, (flags & OBJ_RANGE_MISS_FAST) != 0});
         continue;
       }
       const Flight& first = flights.front();
       const bool is_ok = await(reader(), first.tag).outcome == Outcome::kOk;
       if (is_ok) batch.copy(reader().range_lanes[first.lane], first.pieces);
-      batch.take(is_ok ? &reader().range_lanes[first.lane] : nullptr, first.pieces);
+      batch.take(is_ok ? reader().range_lanes[first.lane].results : nullptr, first.pieces);
       flights.pop_front();
       if (after_lane) after_lane();
     }
@@ -803,7 +803,7 @@ std::optional<int> end_after(const std::vector<RangeVerdict>& verdicts) {
     attempt.verdict = verdicts[std::min(round, verdicts.size() - 1)];
     lane->results[0] = std::bit_cast<session::RangeResult>(
         judge_range(std::bit_cast<session::RangeFailure>(lane->results[0]), attempt, now_ns));
-    batch.take(lane.get(), pieces);
+    batch.take(lane->results, pieces);
     if (!batch.has_open()) return range.status;
     batch.next_round(now_ns);
   }
@@ -842,6 +842,199 @@ TEST_F(Ranges, a_frozen_holder_costs_only_its_ranges_and_only_until_the_deadline
   EXPECT_EQ(got[0].status, OBJ_ETIMEOUT);
   EXPECT_EQ(got[1].status, OBJ_OK);
   EXPECT_EQ(status_of({1, 0, 1000}, 55'000), OBJ_EUNAVAILABLE);
+}
+
+TEST_F(Ranges, a_transfer_that_makes_progress_is_never_cut_off) {
+  start(kHolder);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  ASSERT_TRUE(cluster.settle());
+  cluster.fabric.slow_steps[kHolder] = 2 * RangeService::kStallNs / kMs;
+  const uint64_t reads_before = cluster.fabric.posted_reads;
+  expect_read({{1, 0, 1000}}, 50'000);
+  EXPECT_EQ(await(reader(), reader().ask(op::Get{whole_id(1), 50'000, 0})).outcome, Outcome::kOk);
+  EXPECT_EQ(cluster.fabric.posted_reads, reads_before + 2);
+}
+
+TEST_F(Ranges, a_timeout_at_a_slow_holder_cancels_nothing_until_that_falls_silent) {
+  start(kHolder);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  ASSERT_TRUE(cluster.settle());
+  cluster.fabric.slow_steps[kHolder] = 100'000;
+  EXPECT_EQ(status_of({1, 0, 1000}, 200), OBJ_ETIMEOUT);
+  cluster.run_ms(3000);
+  EXPECT_EQ(reader().ranges.remote_reads_in_flight(), 1U);
+  holder().freeze_reads(true);
+  cluster.run_ms(1100);
+  EXPECT_EQ(reader().ranges.remote_reads_in_flight(), 0U);
+}
+
+TEST_F(Ranges, a_location_that_stays_out_of_date_fails_as_soon_as_for_a_get) {
+  session::RangeFailure failure{};
+  const session::RangeResult moved{0, 0, 0, RangeVerdict::kMoved, {kHolder, 1}};
+  for (const uint64_t ms : {1U, 1000U, 1600U}) {
+    EXPECT_EQ(failure.flags, 0U);
+    failure = judge_range(failure, moved, ms * kMs);
+  }
+  EXPECT_EQ(failure.flags, session::kRangeIsFinal);
+}
+
+// Callers that each read one object again and again, and queue for lanes as in libobj.
+class SharedLanesTest : public Ranges {
+ protected:
+  struct Caller {
+    uint32_t id;
+    uint32_t reads = 0;
+    session::RangeResult last{};
+  };
+
+  SharedLanesTest() {
+    start(kHolder);
+    start(kThird);
+    start(kReader).range_lanes = std::make_shared<session::RangeLane[]>(session::kRangeLanesMax);
+    put(kHolder, 1, 1000);
+    put(kThird, 2, 1000);
+    EXPECT_TRUE(cluster.settle());
+  }
+  void run(std::vector<Caller>& callers, uint64_t ms) {
+    std::deque<Caller*> queue;
+    for (Caller& caller : callers) queue.push_back(&caller);
+    std::vector<std::pair<Caller*, uint32_t>> open(session::kRangeLanesMax);  // with its tag
+    for (const uint64_t end_ns = cluster.now_ns() + ms * kMs; cluster.now_ns() < end_ns;) {
+      for (uint32_t number = 0; number < open.size(); number++) {
+        auto& [caller, tag] = open[number];
+        session::RangeLane& lane = reader().range_lanes[number];
+        if (caller != nullptr && reader().answer(tag) == nullptr) continue;
+        if (caller != nullptr) {
+          const bool is_read = lane.results[0].verdict == RangeVerdict::kOk;
+          caller->reads += is_read ? 1 : 0;
+          caller->last = is_read ? session::RangeResult{} : lane.results[0];
+          queue.push_back(caller);
+        }
+        caller = queue.front();
+        queue.pop_front();
+        lane.requests[0] = {{}, 0, 1000, 0, {}, 0};
+        std::memcpy(lane.requests[0].id, whole_id(caller->id).bytes.data(), OBJ_ID_BYTES);
+        lane.results[0] = caller->last;
+        tag = reader().ask(op::ReadRanges{number, 1, -1});
+      }
+      cluster.step();
+    }
+  }
+};
+
+TEST_F(SharedLanesTest, a_frozen_holder_leaves_lanes_to_the_reads_from_another) {
+  holder().freeze_reads(true);
+  std::vector<Caller> callers(40, {1});
+  callers.push_back({2});
+  run(callers, 1000);
+  EXPECT_GE(callers.back().reads, 20U);
+}
+
+TEST_F(SharedLanesTest, a_slow_holder_leaves_lanes_too_and_serves_each_of_its_callers) {
+  cluster.fabric.slow_steps[kHolder] = 40;
+  std::vector<Caller> callers(24, {1});
+  callers.push_back({2});
+  run(callers, 2500);
+  EXPECT_GE(callers.back().reads, 100U);
+  for (const Caller& caller : callers) EXPECT_GE(caller.reads, 1U);
+}
+
+TEST_F(SharedLanesTest, a_fast_holder_makes_nobody_ask_twice) {
+  std::vector<Caller> callers(20, {1});
+  cluster.after_step = [&] {
+    for (const Caller& caller : callers) ASSERT_EQ(caller.last.verdict, RangeVerdict::kOk);
+  };
+  run(callers, 300);
+  cluster.after_step = nullptr;
+  for (const Caller& caller : callers) EXPECT_GE(caller.reads, 10U);
+}
+
+// Object 1 is a cache object, and 2 is kept.
+class FastMisses : public Ranges {
+ protected:
+  FastMisses() {
+    start(kReader);
+    start(kHolder);
+    put(kHolder, 1, 1000, 0, kCache);
+    put(kHolder, 2, 1000, 0, {.retention = Retention::kKeep});
+    EXPECT_TRUE(cluster.settle());
+    flags = OBJ_RANGE_MISS_FAST | OBJ_RANGE_NO_WAIT;
+    expect_read({{1, 0, 1000}, {2, 0, 1000}});
+  }
+  session::Place place_of(uint32_t id, bool misses_fast = true) {
+    const uint32_t tag = reader().ask(op::Lookup{{whole_id(id)}, 100, 0, false, misses_fast});
+    await(reader(), tag);
+    session::Presence found;
+    std::memcpy(static_cast<void*>(&found), reader().clients.results[{1, tag}].data(),
+                sizeof found);
+    return found.place;
+  }
+  void expect_miss(uint32_t id) {
+    EXPECT_EQ(place_of(id), session::Place::kNowhere);
+    EXPECT_EQ(place_of(id, false), session::Place::kUnknown);
+    EXPECT_EQ(status_of({id, 0, 10}, 100), OBJ_ENOTFOUND);
+  }
+  void expect_wait(uint32_t id) {
+    EXPECT_NE(place_of(id), session::Place::kNowhere);
+    EXPECT_EQ(status_of({id, 0, 10}, 300), OBJ_ETIMEOUT);
+  }
+
+  const Attributes kCache{.retention = Retention::kCache};
+};
+
+TEST_F(FastMisses, a_dead_holders_cache_object_is_absent_at_once_and_a_kept_one_is_not) {
+  cluster.kill_node(kHolder);
+  EXPECT_EQ(status_of({1, 0, 10}, 100), OBJ_ENOTFOUND) << "before the directory knows";
+  cluster.run_ms(1300);
+  expect_miss(1);
+  expect_wait(2);
+}
+
+TEST_F(FastMisses, the_next_put_of_a_dead_holders_cache_object_is_found_also_without_a_majority) {
+  start(kThird);
+  for (const uint32_t number : {4U, 5U, 6U}) start(number);
+  for (const uint32_t number : {kHolder, 4U, 5U, 6U}) cluster.kill_node(number);
+  cluster.run_ms(1300);
+  expect_miss(1);
+  put(kThird, 1, 1000, 1, kCache);
+  cluster.run_ms(10'000);
+  expect_wait(2);
+  expect_read({{1, 0, 1000}}, 100);
+}
+
+TEST_F(FastMisses, a_holder_that_does_not_answer_costs_only_the_first_read) {
+  holder().freeze_reads(true);
+  EXPECT_EQ(status_of({1, 0, 10}, 200), OBJ_ETIMEOUT);
+  EXPECT_EQ(status_of({1, 0, 10}, 100), OBJ_ENOTFOUND);
+  EXPECT_EQ(place_of(1), session::Place::kNowhere);
+  EXPECT_EQ(place_of(2), session::Place::kRemoteMemory);
+  holder().freeze_reads(false);
+  EXPECT_TRUE(cluster.run_until([&] { return place_of(1) != session::Place::kNowhere; }, 5000));
+  expect_read({{1, 0, 1000}}, 100);
+}
+
+TEST_F(FastMisses, all_is_absent_without_a_directory_also_for_a_call_that_is_under_way) {
+  cluster.freeze_directory(true);
+  const uint32_t lookup = reader().ask(op::Lookup{{whole_id(1)}, -1, 0, false, true});
+  cluster.after_step = [&, at_ns = cluster.now_ns() + 30 * kMs] {
+    if (cluster.now_ns() == at_ns) cluster.kill_directory();
+  };
+  EXPECT_EQ(status_of({1, 0, 10}, 200), OBJ_ENOTFOUND);
+  cluster.after_step = nullptr;
+  cluster.run_ms(30);
+  EXPECT_NE(reader().answer(lookup), nullptr);
+  expect_miss(1);
+}
+
+TEST_F(FastMisses, a_holder_that_has_announced_a_restart_is_waited_for) {
+  holder().objects.membership().announce_restart();
+  cluster.run_ms(20);
+  cluster.kill_node(kHolder);
+  expect_wait(1);
+  cluster.run_ms(1300);
+  expect_wait(1);
 }
 
 TEST_F(Ranges, a_lane_stays_mapped_until_its_reads_have_completed) {

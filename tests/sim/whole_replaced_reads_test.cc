@@ -151,7 +151,7 @@ class ReplacedReads : public ::testing::TestWithParam<std::tuple<bool, uint32_t>
       const Flight& first = flights.front();
       ASSERT_EQ(await_while_replacing(first.tag).outcome, Outcome::kOk);
       batch.copy(reader().range_lanes[first.lane], first.pieces);
-      batch.take(&reader().range_lanes[first.lane], first.pieces);
+      batch.take(reader().range_lanes[first.lane].results, first.pieces);
       flights.pop_front();
     }
   }
@@ -334,7 +334,7 @@ TEST(ReplacedRange, does_not_begin_with_a_replaced_value) {
   std::vector<RangeBatch::Piece> pieces;
   batch.fill(*lane, pieces);
   lane->results[0] = {bytes.size(), 1, 1, session::RangeVerdict::kReplaced, {}};
-  batch.take(lane.get(), pieces);
+  batch.take(lane->results, pieces);
   EXPECT_EQ(range.status, OBJ_ETIMEOUT);
   EXPECT_TRUE(batch.has_open());
 }

@@ -334,6 +334,10 @@ struct obj_range {
 #define OBJ_RANGE_CLIP 4u
 /* With OBJ_RANGE_NO_WAIT: a kept object whose last copy is gone is OBJ_ELOST, and not OBJ_ENOTFOUND. */
 #define OBJ_RANGE_TELL_LOSS 8u
+/* For caches. It implies OBJ_RANGE_NO_WAIT. A range is also OBJ_ENOTFOUND at once while the
+ * directory is away or rebuilds, or if its object is not kept and no holder can be reached. It
+ * still waits for a node that has announced a restart. */
+#define OBJ_RANGE_MISS_FAST 16u
 
 struct obj_ticket;
 
@@ -559,6 +563,14 @@ int obj_lookup(struct obj_client *client, const struct obj_id *ids, size_t count
  */
 int obj_lookup_versions(struct obj_client *client, const struct obj_id *ids, size_t count,
 			int32_t timeout_ms, struct obj_presence *found, uint64_t *versions);
+
+/* For caches: an object is OBJ_ENOTFOUND at once, where OBJ_RANGE_MISS_FAST would say so. */
+#define OBJ_LOOKUP_MISS_FAST 1u
+
+/* obj_lookup() with flags: OBJ_LOOKUP_MISS_FAST, or 0. With `versions`, obj_lookup_versions(). */
+int obj_lookup_with(struct obj_client *client, const struct obj_id *ids, size_t count,
+		    int32_t timeout_ms, uint32_t flags, struct obj_presence *found,
+		    uint64_t *versions);
 
 /*
  * Return OBJ_ENOTFOUND as soon as the directory says that no node has the object, instead of waiting
@@ -1067,6 +1079,9 @@ int obj_lookup_async(struct obj_client *client, const struct obj_id *ids, size_t
 int obj_lookup_versions_async(struct obj_client *client, const struct obj_id *ids, size_t count,
 			      int32_t timeout_ms, struct obj_presence *found, uint64_t *versions,
 			      struct obj_request **request);
+int obj_lookup_with_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+			  int32_t timeout_ms, uint32_t flags, struct obj_presence *found,
+			  uint64_t *versions, struct obj_request **request);
 int obj_read_ranges_async(struct obj_client *client, struct obj_range *ranges, size_t count,
 			  int32_t timeout_ms, const struct obj_range_options *options,
 			  struct obj_request **request);
