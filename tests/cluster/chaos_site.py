@@ -24,6 +24,7 @@ class Site(contextlib.ExitStack):
     def __init__(self, nodes, directories, has_etcd, has_storage):
         super().__init__()
         self.is_pooled = False
+        self.loss_s = LOSS_S
         self.nodes, self.hosts = range(nodes), range(nodes + directories)
         self.directories = self.hosts[nodes:]
         self.has_etcd, self.has_storage = has_etcd, has_storage
@@ -50,7 +51,7 @@ class Site(contextlib.ExitStack):
         if host in self.directories:
             store = ["--etcd", self.etcd.setting] if self.etcd else ["--state-directory", disk]
             return ["objdir", "--listen", f"{Hosts.address(host)}:7462", *store,
-                    "--node-loss-timeout-s", str(LOSS_S)]
+                    "--node-loss-timeout-s", str(self.loss_s)]
         directories = ",".join(f"{Hosts.address(each)}:7462" for each in self.directories)
         is_giver = self.is_pooled and host == 0
         return ["objd", "--socket", self.socket(host), "--node-id", str(host + 1),

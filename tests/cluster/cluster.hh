@@ -4,6 +4,8 @@
 
 #include <signal.h>
 
+#include <sys/wait.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <deque>
@@ -32,7 +34,12 @@ class ClusterNode {
   std::string directory_address() const { return cluster().at("directory"); }
   uint32_t number() const { return cluster().at("node"); }
   bool is_connected() const { return cluster().at("directory_connected"); }
-  void stop() const { signal(SIGSTOP); }
+  // Its threads run on for a moment after the signal.
+  void stop() const {
+    signal(SIGSTOP);
+    siginfo_t stopped{};
+    ::waitid(P_PID, static_cast<id_t>(objd->pid()), &stopped, WSTOPPED | WEXITED | WNOWAIT);
+  }
   void go_on() const { signal(SIGCONT); }
 
   std::unique_ptr<ObjdProcess> objd;

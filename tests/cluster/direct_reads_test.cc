@@ -3,9 +3,14 @@
 // Method: real daemons, and the reader's count of direct reads. tests/verbs/ runs this file over
 // RDMA too.
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <span>
 #include <string>
 #include <thread>
 #include <vector>
@@ -236,6 +241,7 @@ TEST_F(DirectReads, give_no_wrong_byte_while_the_holder_reuses_its_memory) {
     round += number != asked || got.size() == kBytes ? 1 : 0;
   }
   is_over = true;
+  EXPECT_GT(counts().at(kIsOverVerbs ? "verbs_bytes" : "tcp_bytes"), kBytes) << "none was direct";
 }
 
 TEST_F(DirectReads, of_a_frozen_holder_end_before_a_delete_that_skips_it) {
@@ -274,6 +280,53 @@ TEST_F(DirectReads, write_nothing_after_a_call_that_has_given_up) {
     connect();
     EXPECT_EQ(bytes, "?????");
   }
+}
+
+TEST_F(DirectReads, write_nothing_after_a_deadline_in_the_middle_of_their_bytes) {
+  constexpr size_t kBytes = 16 * kMiB;
+  ASSERT_THAT(put_with(holder().client, "x", std::string(kBytes, 'x')), Gives(OBJ_OK));
+  void* memory = nullptr;
+  ASSERT_THAT(obj_alloc(reader().client.get(), kBytes, &memory), Gives(OBJ_OK));
+  const std::span bytes(static_cast<char*>(memory), kBytes);
+  for (const int32_t timeout_ms : {1, 4, 40}) {
+    connect();
+    obj_range range{id_of("x"), 0, kBytes, memory, 0, 0, 0};
+    obj_read_ranges(reader().client.get(), &range, 1, timeout_ms, nullptr);
+    std::fill(bytes.rbegin(), bytes.rend(), '?');
+    connect();
+    EXPECT_EQ(std::ranges::count(bytes, '?'), kBytes);
+  }
+}
+
+TEST_F(DirectReads, need_locked_memory_only_over_verbs_and_are_otherwise_left_to_the_daemon) {
+  ASSERT_THAT(put_with(holder().client, "x", "bytes"), Gives(OBJ_OK));
+  rlimit locked{};
+  ::getrlimit(RLIMIT_MEMLOCK, &locked);
+  const rlimit none{0, locked.rlim_max};
+  ASSERT_EQ(::setrlimit(RLIMIT_MEMLOCK, &none), 0);
+  const bool was_root = ::geteuid() == 0 && ::seteuid(65534) == 0;
+  for (int i = 0; i < 50; i++) {
+    EXPECT_EQ(read(reader().client, "x"), "bytes");
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  EXPECT_TRUE(!was_root || ::seteuid(0) == 0);
+  ::setrlimit(RLIMIT_MEMLOCK, &locked);
+  EXPECT_GT(counts().at("granted"), 0);
+  if (kIsOverVerbs) {
+    EXPECT_EQ(direct_reads(), 0U);
+  }
+}
+
+TEST_F(DirectReads, end_with_a_reload_that_limits_the_bandwidth) {
+  ASSERT_THAT(put_with(holder().client, "x", "bytes"), Gives(OBJ_OK));
+  connect();
+  std::ofstream(std::filesystem::path(reader().objd->socket()).replace_filename("objd.conf"))
+      << "pull_bandwidth = 1G\n";
+  ::kill(reader().objd->pid(), SIGHUP);
+  ASSERT_TRUE(wait_until([&] { return counts().at("trouble").is_string(); }));
+  const uint64_t before = direct_reads();
+  EXPECT_EQ(read(reader().client, "x"), "bytes");
+  EXPECT_EQ(direct_reads(), before);
 }
 
 TEST_F(DirectReads, outlast_a_fork_and_a_restart_of_either_daemon) {

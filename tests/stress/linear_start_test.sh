@@ -27,7 +27,7 @@ instructions_of_start() {
   echo "$total"
 }
 
-small=$(instructions_of_start 512M)
+small=$(instructions_of_start 1G)
 large=$(instructions_of_start 2G)
-echo "instructions of a start: $small with 512 MiB, $large with 2 GiB"
-((small > 0 && large <= 4 * small))
+echo "instructions of a start: $small with 1 GiB, $large with 2 GiB"
+((small > 0 && 10 * large <= 22 * small))

@@ -5,10 +5,14 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <array>
+#include <chrono>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 
 #include "tests/cluster/slow_pull.hh"
 #include "tests/loopback/support/program.hh"
@@ -52,6 +56,84 @@ TEST(VerbsCluster, reads_over_verbs_by_itself_where_a_port_is_there) {
   EXPECT_EQ(text.find("verbs over "), 0u) << text;
   const auto traffic = cluster[1].cluster().at("traffic");
   EXPECT_GE(traffic.at("verbs").at("received_bytes"), 3'000'000) << traffic;
+}
+
+uint64_t number_in(const std::string& path, const std::string& label = "") {
+  std::ifstream file(path);
+  for (std::string word; !label.empty() && file >> word && word != label;) {
+  }
+  uint64_t number = 0;
+  file >> number;
+  return number;
+}
+
+// Soft-RoCE rings a doorbell by write(2), and sends two packets for a small READ. The device also
+// carries the daemons' probes, so the least of several reads counts.
+TEST(VerbsCluster, a_direct_read_takes_few_reads_and_doorbells) {
+  TestCluster cluster(2, {"--transport", "verbs"});
+  const auto direct_reads = [&]() -> uint64_t {
+    return cluster[1].cluster().at("direct").at("reads");
+  };
+  const auto read = [&](const std::string& name) {
+    std::string bytes(5, '?');
+    obj_range range{id_of(name), 0, bytes.size(), bytes.data(), 0, 0, 0};
+    EXPECT_THAT(obj_read_ranges(cluster[1].client.get(), &range, 1, kPatienceMs, nullptr),
+                Gives(OBJ_OK));
+    EXPECT_EQ(bytes, "bytes");
+  };
+  for (const char* const name : {"a", "b", "c", "d", "e", "first"}) {
+    ASSERT_THAT(put(cluster[0].client, id_of(name), "bytes"), Gives(OBJ_OK));
+  }
+  ASSERT_TRUE(wait_until([&] {
+    read("first");
+    return direct_reads() >= 4;
+  }));
+  using Counts = std::pair<uint64_t, uint64_t>;
+  const auto count = [] {
+    return Counts(number_in("/sys/class/infiniband/rxe0/ports/1/hw_counters/rcvd_pkts") / 2,
+                  number_in("/proc/thread-self/io", "syscw:"));
+  };
+  const auto cost_of = [&](const std::string& name) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(30));  // the kernel caches the counter
+    const Counts before = count();
+    read(name);
+    std::this_thread::sleep_for(std::chrono::milliseconds(30));
+    const Counts after = count();
+    return Counts(after.first - before.first, after.second - before.second);
+  };
+  std::vector<Counts> first;
+  std::vector<Counts> again;
+  for (const char* const name : {"a", "b", "c", "d", "e"}) {
+    const uint64_t before = direct_reads();
+    const std::array costs{cost_of(name), cost_of(name)};
+    if (direct_reads() != before + 2) continue;
+    first.push_back(costs[0]);
+    again.push_back(costs[1]);
+  }
+  ASSERT_FALSE(first.empty());
+  EXPECT_EQ(std::ranges::min(first), Counts(5, 3));
+  EXPECT_EQ(std::ranges::min(again), Counts(2, 1));
+}
+
+TEST(VerbsCluster, the_directorys_messages_travel_over_ucx_on_the_device) {
+  const std::string packets = "/sys/class/infiniband/rxe0/ports/1/hw_counters/rcvd_pkts";
+  ::setenv("UCX_IB_GID_INDEX", "0", 1);
+  TestCluster cluster(2, {"--transport", "ucx", "--ucx-transports", "rc_verbs", "--listen",
+                          "10.99.0.1:0", "--net-devices", "rxe0:1"});
+  ::unsetenv("UCX_IB_GID_INDEX");
+  const obj_id id = id_of("a");
+  ASSERT_THAT(put(cluster[0].client, id, "bytes"), Gives(OBJ_OK));
+  obj_presence found{};
+  const auto is_found = [&] {
+    return obj_lookup(cluster[1].client.get(), &id, 1, kPatienceMs, &found) == OBJ_OK &&
+           found.status == OBJ_OK;
+  };
+  ASSERT_TRUE(wait_until(is_found));
+  constexpr uint64_t kLookups = 100;
+  const uint64_t before = number_in(packets);
+  for (uint64_t i = 0; i < kLookups; i++) ASSERT_TRUE(is_found());
+  EXPECT_GE(number_in(packets) - before, 2 * kLookups);
+  expect_content(cluster[1].client, id, "bytes");
 }
 
 TEST(VerbsCluster, reads_ranges_over_verbs_and_keeps_no_copy) {
