@@ -14,7 +14,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "docs" / "peers.svg"
-TABLES = ["figures", "verbs", "peers", "instructions", "adapters"]
+TABLES = ["figures", "verbs", "peers", "instructions", "scale", "trouble", "adapters"]
 # The README's figures, each with plain words for itself and for its baseline.
 HEADLINES = {
     "local_get_hit_10k": ("local get and release, 1 KiB", "a round trip through shared memory"),
@@ -86,11 +86,15 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
         text = output(arguments.hosts_python, ROOT / "bench/adapters/measure.py", "--build",
                       arguments.build, "--plot", plot)
         return f"![The speed-ups of the table below]({plot.name})\n\n{text}"
+    if table == "scale":
+        return output(f"{arguments.build}/bench/directory/bench_directory_scale", "100", "10000")
     tools = f"{arguments.build}/tools"
-    path = f"{tools}/objd:{tools}/objdir:{arguments.build}/bench/python:{os.environ['PATH']}"
-    return "".join(output("env", f"PATH={path}",
-                          f"PYTHONPATH={arguments.build}/python", ROOT / "bench/python" / script)
-                   for script in ("instructions.py", "direct_counts.py"))
+    path = ":".join([*(f"{tools}/{name}" for name in ("objd", "objdir", "objctl")),
+                     f"{arguments.build}/bench/python", os.environ["PATH"]])
+    scripts = (["tests/cluster/trouble_test.py"] if table == "trouble"
+               else ["bench/python/instructions.py", "bench/python/direct_counts.py"])
+    return "".join(output("env", f"PATH={path}", f"PYTHONPATH={arguments.build}/python",
+                          ROOT / script) for script in scripts)
 
 
 def publish(table: str, text: str) -> None:

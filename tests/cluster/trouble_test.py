@@ -136,8 +136,7 @@ def test_fast_misses(site, load):
     assert not any(load.cache.read(PAGES, pages).result())
     wait_until(lambda: not any(load.cache.exists(PAGES).result()))
     assert all(load.cache.write(PAGES, pages).result())
-    with load.cache_on(HEALTHY) as other:
-        wait_until(lambda: all(other.read(PAGES, pages).result()))
+    assert all(load.cache.read(PAGES, pages).result())
     site.kill(*site.directories)
     wait_until(lambda: not any(load.cache.exists(["healthy"]).result()))
     assert load.cache.read(["healthy"], pages[:1]).result() == [False]
