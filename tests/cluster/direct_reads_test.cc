@@ -222,12 +222,16 @@ TEST_F(DirectReads, give_no_wrong_byte_while_the_holder_reuses_its_memory) {
   constexpr size_t kBytes = 4 * kMiB;  // so that the holder sends it without a pin
   std::atomic<int> number = 0;
   std::atomic<bool> is_over = false;
+  std::atomic<uint64_t> direct_bytes = 0;
   std::jthread writer([&] {
     for (int next = 1; !is_over; next++) {
       put_with(holder().client, std::to_string(next), std::string(kBytes, static_cast<char>(next)));
       number = next;
       std::this_thread::sleep_for(
           std::chrono::microseconds(next % 8 * next % 8 * 1000 * (kIsOverVerbs ? 10 : 1)));
+      // One object outlasts a direct read, however slow the build is.
+      while (next == 8 && direct_bytes <= kBytes && !is_over)
+        std::this_thread::sleep_for(std::chrono::milliseconds(1));
       const obj_id id = id_of(std::to_string(next));
       obj_delete(holder().client.get(), &id);
     }
@@ -239,9 +243,10 @@ TEST_F(DirectReads, give_no_wrong_byte_while_the_holder_reuses_its_memory) {
     for (int i = 0; i < 3; i++)
       read(reader().client, "first of " + std::to_string(holder().number()));
     round += number != asked || got.size() == kBytes ? 1 : 0;
+    direct_bytes = counts().at(kIsOverVerbs ? "verbs_bytes" : "tcp_bytes").get<uint64_t>();
   }
   is_over = true;
-  EXPECT_GT(counts().at(kIsOverVerbs ? "verbs_bytes" : "tcp_bytes"), kBytes) << "none was direct";
+  EXPECT_GT(direct_bytes, kBytes) << "none was direct";
 }
 
 TEST_F(DirectReads, of_a_frozen_holder_end_before_a_delete_that_skips_it) {
