@@ -8,17 +8,35 @@
 
 namespace obj {
 
-uint64_t HandoverRoom::mean_name_bytes() const {
-  return store_.names().name_bytes() / std::max<uint64_t>(store_.names().size(), 1);
+HandoverRoom::HandoverRoom(const MemoryLimit& limit, MemoryGovernor& governor,
+                           const ObjectStore& store, uint64_t table_bytes)
+    : limit_(limit),
+      governor_(governor),
+      store_(store),
+      table_bytes_(table_bytes),
+      other_bytes_(std::max(limit.used_bytes(), heap_bytes()) - heap_bytes()) {}
+
+uint64_t HandoverRoom::heap_bytes() const {
+  constexpr uint64_t kObjectBytesMin = 64;
+  constexpr uint64_t kAttributesBytesMin = 80;
+  return (store_.table().slots_taken() * kObjectBytesMin) +
+         (store_.names().size() * kAttributesBytesMin) + store_.names().name_bytes();
 }
 
 uint64_t HandoverRoom::manifest_bytes() const {
   constexpr uint64_t kEntryBytes = 128;
-  return store_.table().slots_taken() * (kEntryBytes + mean_name_bytes());
+  return (store_.table().slots_taken() * kEntryBytes) + store_.names().name_bytes();
 }
 
-uint64_t HandoverRoom::peak_bytes() const {
-  return limit_.used_bytes() + table_bytes_ + manifest_bytes();
+// The manifest lies first beside this program's heap, and then beside the successor's and its
+// table.
+uint64_t HandoverRoom::peak_bytes(double share) const {
+  const auto share_of = [share](uint64_t bytes) {
+    return static_cast<uint64_t>(share * static_cast<double>(bytes));
+  };
+  const uint64_t used_bytes = limit_.used_bytes();
+  const uint64_t successor_bytes = std::min(used_bytes, other_bytes_ + share_of(heap_bytes()));
+  return std::max(used_bytes, successor_bytes + table_bytes_) + share_of(manifest_bytes());
 }
 
 std::string HandoverRoom::why_short() const {
@@ -29,12 +47,10 @@ std::string HandoverRoom::why_short() const {
 }
 
 bool HandoverRoom::may_fit() const {
-  // An object frees at most this much, and its name in the heap and in the manifest.
-  constexpr uint64_t kObjectBytesMax = 512;
-  const uint64_t objects = governor_.objects();
-  const uint64_t droppable = objects - std::min(objects, store_.ledger().kept.objects);
-  return peak_bytes() <=
-         limit_.limit_bytes() + droppable * (kObjectBytesMax + 2 * mean_name_bytes());
+  const uint64_t objects = std::max<uint64_t>(governor_.objects(), 1);
+  const uint64_t kept = std::min(objects, store_.ledger().kept.objects);
+  return peak_bytes(static_cast<double>(kept) / static_cast<double>(objects)) <=
+         limit_.limit_bytes();
 }
 
 bool HandoverRoom::evict_some() {

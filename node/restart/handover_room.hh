@@ -11,12 +11,15 @@
 
 namespace obj {
 
+// The gauge hardly falls when objects go, but the successor starts with a new heap. Its memory is
+// therefore computed: what was used at the construction, less what evicted objects are sure to
+// save.
+//
 // Lifetime: all parts must outlive it.  Threads: the reactor thread.
 class HandoverRoom {
  public:
   HandoverRoom(const MemoryLimit& limit, MemoryGovernor& governor, const ObjectStore& store,
-               uint64_t table_bytes)
-      : limit_(limit), governor_(governor), store_(store), table_bytes_(table_bytes) {}
+               uint64_t table_bytes);
 
   // An estimate.
   [[nodiscard]] uint64_t manifest_bytes() const;
@@ -29,13 +32,16 @@ class HandoverRoom {
   bool evict_some();
 
  private:
-  [[nodiscard]] uint64_t mean_name_bytes() const;
-  [[nodiscard]] uint64_t peak_bytes() const;
+  // The least that the objects take of the heap.
+  [[nodiscard]] uint64_t heap_bytes() const;
+  // If this share of the present objects stays.
+  [[nodiscard]] uint64_t peak_bytes(double share = 1) const;
 
   const MemoryLimit& limit_;
   MemoryGovernor& governor_;
   const ObjectStore& store_;
   uint64_t table_bytes_;
+  uint64_t other_bytes_;  // what was used beside heap_bytes()
 };
 
 }  // namespace obj

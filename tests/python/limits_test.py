@@ -149,6 +149,20 @@ def test_a_full_cache_makes_way_for_a_restart():
         assert store.get("kept") == 1 and name(end - 1) in store
 
 
+def test_a_cache_of_short_names_keeps_a_third_although_its_heap_does_not_shrink():
+    with objd.start("64M", memory_limit="160M", huge_pages="off") as store:
+        for first in range(0, 200_000, 10_000):
+            store.put_buffers({f"{first + each:073}": [b"x"] for each in range(10_000)},
+                              cache=True, timeout=support.DEADLINE)
+        assert support.status(store)["memory"]["evicted_objects"] > 0
+        before = support.status(store)["table"]["objects"]
+        subprocess.run(["objctl", "--socket", store.socket, "restart"], check=True,
+                       timeout=support.DEADLINE)
+        report = support.status(store)
+        assert before / 3 < report["table"]["objects"] < before
+        assert report["memory"]["used_bytes"] < 160 * MIB
+
+
 def test_a_limit_that_leaves_no_room_is_refused_at_the_start():
     with pytest.raises(objd.Error, match="memory_limit is 64.*lower object_store_memory"):
         support.start("48M", memory_limit="64M")
