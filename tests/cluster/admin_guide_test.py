@@ -56,7 +56,10 @@ class Machine:
         elif re.fullmatch(r"(export )?\w+=\S+", command):
             self.assignments += self.localised(command) + "\n"
         elif command.startswith(PATIENT):
-            wait_until(lambda: self.run(command) == 0)
+            try:
+                wait_until(lambda: self.run(command) == 0)
+            except TimeoutError:
+                self.case.fail(f"{command}: {self.printed}")
         else:
             self.case.assertEqual(self.run(command), 0, self.printed)
 
