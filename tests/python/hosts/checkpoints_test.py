@@ -208,6 +208,7 @@ def before_each_change(patch, action):
 def test_a_save_that_is_cut_short_at_any_call_harms_nothing(node, is_killed):
     def interrupt(count):
         if count == step:
+            signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
             signal.raise_signal(signal.SIGKILL if is_killed else signal.SIGINT)
 
     def attempt():
