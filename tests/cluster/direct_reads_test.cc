@@ -4,6 +4,7 @@
 // RDMA too.
 #include <gtest/gtest.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <atomic>
@@ -367,19 +368,35 @@ TEST_F(DirectReads, keep_their_objects_from_eviction) {
   EXPECT_FALSE(contains(holder().client, id_of("filler 0")));
 }
 
+int internet_sockets_of_this_process() {
+  int count = 0;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+    int domain = 0;
+    socklen_t size = sizeof domain;
+    ::getsockopt(std::stoi(entry.path().filename()), SOL_SOCKET, SO_DOMAIN, &domain, &size);
+    count += domain == AF_INET || domain == AF_INET6 ? 1 : 0;
+  }
+  return count;
+}
+
+// The daemon's count of grants will not do: it includes those that a client has given up.
 TEST_F(DirectReads, are_bounded_for_a_process) {
   if (kIsOverVerbs) return;
+  const int before = internet_sockets_of_this_process();
   ASSERT_THAT(put_with(holder().client, "x", pattern(kMiB, 1)), Gives(OBJ_OK));
   std::vector<Client> clients;
   obj_open_options small = OBJ_OPEN_OPTIONS_INIT;
   small.requests_max = 16;
   small.pins_max = 16;
-  for (int i = 0; i < 66; i++) {
-    clients.push_back(reader().objd->open(small));
-    EXPECT_EQ(read(clients.back(), "x", kMiB).size(), kMiB);
-  }
-  EXPECT_TRUE(wait_until([&] { return counts().at("granted") >= 60; })) << counts();
-  EXPECT_LE(counts().at("granted"), 64);
+  clients.reserve(66);
+  for (int i = 0; i < 66; i++) clients.push_back(reader().objd->open(small));
+  int rounds = 0;
+  EXPECT_TRUE(wait_until([&] {
+    for (const Client& client : clients) EXPECT_EQ(read(client, "x", kMiB).size(), kMiB);
+    const int held = internet_sockets_of_this_process() - before;
+    EXPECT_LE(held, 64);
+    return ++rounds >= 3 && held >= 60;
+  })) << counts();
 }
 
 TEST(DirectReadSettings, keep_clients_from_connections_and_say_so) {
