@@ -27,10 +27,8 @@ verbs_dep = declare_dependency(link_with: verbs_lib,
   dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm, dl])
 
 # What libobj loads for direct reads over verbs; client/meson.build puts it beside that.
-verbs_plugin_sources = files(
+verbs_channel_sources = files('plugin/card.cc', 'plugin/client_queue.cc', 'plugin/verbs_channel.cc')
+verbs_plugin_sources = verbs_channel_sources + files(
   'device/queue_states.cc',
   'device/status.cc',
-  'plugin/card.cc',
-  'plugin/client_queue.cc',
-  'plugin/plugin.cc',
-  'plugin/verbs_channel.cc')
+  'plugin/plugin.cc')
