@@ -74,7 +74,8 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
                  if f"`{name}`" not in on_host]
         if not names:
             return "This machine has an RDMA device, so the first table has these figures."
-        lines = output(ROOT / "ci/rxe/run", *markdown, *names).splitlines()
+        limit = f"GUEST_LIMIT_S={600 * arguments.repeat}"
+        lines = output("env", limit, ROOT / "ci/rxe/run", *markdown, *names).splitlines()
         print(*(line for line in lines if not line.startswith("|")), sep="\n", file=sys.stderr)
         return "\n".join(line for line in lines if line.startswith("|"))
     if table == "peers":
