@@ -59,7 +59,7 @@ def reads(page: str) -> str:
 def output(*command: str | pathlib.Path) -> str:
     done = subprocess.run(command, stdout=subprocess.PIPE, text=True)
     if done.returncode != 0:
-        sys.exit(f"publish.py: {command[0]} failed, so its table stays as it is")
+        sys.exit(f"{done.stdout}publish.py: {command[0]} failed, so its table stays as it is")
     return done.stdout
 
 
