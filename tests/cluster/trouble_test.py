@@ -139,7 +139,8 @@ def test_fast_misses(site, load):
     assert all(load.cache.read(PAGES, pages).result())
     site.kill(*site.directories)
     wait_until(lambda: not any(load.cache.exists(["healthy"]).result()))
-    assert load.cache.read(["healthy"], pages[:1]).result() == [False]
+    # A direct read still hits until the node's next tick revokes the connection.
+    wait_until(lambda: load.cache.read(["healthy"], pages[:1]).result() == [False])
     assert load.cache.errors == 0
 
 
