@@ -24,6 +24,7 @@ DirectGrants::DirectGrants(DirectReadsMode mode, NodeParts& parts, RemoteObjects
       objects_(objects),
       plane_(plane),
       is_neighbour_(std::move(is_neighbour)),
+      verbs_check_(parts.timers, std::bind_front(&DirectGrants::revoke_where_verbs_is_back, this)),
       closings_(parts.workers.open(JobKind::kMayHang, 8)) {}
 
 Result<UniqueFd> DirectGrants::request(uint32_t node) {
@@ -64,6 +65,9 @@ void DirectGrants::on_found(const std::shared_ptr<Request>& request,
     static_assert(sizeof *path <= sizeof grant.path);
     std::memcpy(grant.path, &*path, sizeof *path);
     grant.is_for_verbs = 1;
+  } else if (mode_ == DirectReadsMode::kAll && plane_.verbs() != nullptr) {
+    downgraded_.insert(holder);
+    verbs_check_.fire_by(monotonic_ns() + kVerbsCheckNs);
   }
   plane_.direct().dial(holder, answer->info.address,
                        grant.is_for_verbs != 0 ? direct::Role::kVerbsClient : direct::Role::kClient,
@@ -86,6 +90,16 @@ void DirectGrants::on_dialled(const Request& request, session::DirectGrant grant
   last_refusal_.clear();
   closings_->post([own = std::move(*socket)]() mutable { own = UniqueFd(-1); },
                   [counted = request.counted] {});
+}
+
+// A client keeps a connection that works, so it would stay on TCP for good.
+void DirectGrants::revoke_where_verbs_is_back(uint64_t now_ns) {
+  std::erase_if(downgraded_, [this](SourceNode holder) {
+    if (plane_.reads_over_tcp(holder)) return false;
+    objects_.direct_rules().revoke(holder.node);
+    return true;
+  });
+  if (!downgraded_.empty()) verbs_check_.fire_by(now_ns + kVerbsCheckNs);
 }
 
 void DirectGrants::refuse(uint32_t node, const std::string& why) {

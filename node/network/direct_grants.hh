@@ -6,8 +6,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 
+#include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
 #include "base/os/unique_fd.hh"
 #include "base/result.hh"
@@ -18,7 +20,7 @@
 
 namespace obj {
 
-// It keeps nothing of a connection after the grant.
+// It keeps nothing of a connection after the grant, except that TCP stands in for verbs.
 //
 // Lifetime: the constructor's arguments must outlive it, but `objects` and `plane` must not call
 //           back afterwards.
@@ -43,6 +45,7 @@ class DirectGrants {
   static constexpr long kOpenMax = 64;
   // Above this, the two copies through a neighbour's memory are faster than TCP.
   static constexpr uint64_t kNeighbourBytesMax = 256 << 10;
+  static constexpr uint64_t kVerbsCheckNs = 1'000'000'000;
 
   struct Request {
     uint32_t node;
@@ -54,6 +57,7 @@ class DirectGrants {
                 const Result<directory::NodeAnswer>& answer);
   void on_dialled(const Request& request, session::DirectGrant grant, Result<UniqueFd> socket);
   void refuse(uint32_t node, const std::string& why);
+  void revoke_where_verbs_is_back(uint64_t now_ns);
 
   const DirectReadsMode mode_;
   NodeParts& parts_;
@@ -65,6 +69,8 @@ class DirectGrants {
   uint64_t granted_verbs_ = 0;
   uint64_t refused_ = 0;
   std::string last_refusal_;
+  std::set<SourceNode> downgraded_;  // holders that clients read over TCP while verbs is down
+  Timer verbs_check_;
   // A client can make the last close() of a socket hang, with SO_LINGER.
   const std::unique_ptr<JobQueue> closings_;
 };

@@ -88,6 +88,24 @@ TEST_F(DeviceRemoval, a_port_that_is_down_at_the_start_is_used_when_it_comes_up)
   EXPECT_TRUE(wait_until(is_read_over_verbs, 60'000)) << nodes_of(cluster[1].client);
 }
 
+TEST_F(DeviceRemoval, a_client_that_reads_directly_over_tcp_moves_to_verbs_when_the_port_comes_up) {
+  ASSERT_EQ(shell("ip link set rdma0 down").exit_code, 0);
+  TestCluster cluster(2, {"--transport", "auto"});
+  EXPECT_THAT(put(cluster[0].client, id_of("a"), "bytes"), Gives(OBJ_OK));
+  const auto has_read_directly = [&](const char* counter) {
+    std::string bytes(5, '?');
+    obj_range range{id_of("a"), 0, bytes.size(), bytes.data(), 0, 0, 0};
+    EXPECT_THAT(obj_read_ranges(cluster[1].client.get(), &range, 1, kPatienceMs, nullptr),
+                Gives(OBJ_OK));
+    EXPECT_EQ(bytes, "bytes");
+    return cluster[1].cluster().at("direct").at(counter) > 0;
+  };
+  EXPECT_TRUE(wait_until([&] { return has_read_directly("tcp_bytes"); }));
+  ASSERT_EQ(shell("ip link set rdma0 up").exit_code, 0);
+  EXPECT_TRUE(wait_until([&] { return has_read_directly("verbs_bytes"); }, 60'000))
+      << cluster[1].cluster().at("direct");
+}
+
 TEST_F(DeviceRemoval, ends_the_get_with_an_error_where_ucx_may_not_be_used) {
   TestCluster cluster(2, {"--transport", "verbs", "--pull-bandwidth", "3M"});
   obj_view view{};
