@@ -44,15 +44,14 @@ bool ClientQueue::add(const MemoryLayout& remote, uint64_t offset, std::span<std
     if (works_.size() == kWorksMax && !run(limits)) return false;
     const uint64_t size_bytes =
         std::min<uint64_t>(local.size(), remote.piece_bytes - offset % remote.piece_bytes);
-    ibv_send_wr work{};
+    ibv_send_wr& work = works_.emplace_back();
     work.sg_list = &pieces_.emplace_back(
         ibv_sge{reinterpret_cast<uintptr_t>(local.data()), static_cast<uint32_t>(size_bytes), key});
     work.num_sge = 1;
     work.opcode = IBV_WR_RDMA_READ;
-    work.send_flags = is_fenced && !works_.empty() ? unsigned{IBV_SEND_FENCE} : 0;
+    work.send_flags = is_fenced && works_.size() > 1 ? unsigned{IBV_SEND_FENCE} : 0;
     work.wr.rdma.remote_addr = remote.address + offset;
     work.wr.rdma.rkey = remote.key_at(offset);
-    works_.push_back(work);
     bytes_ += size_bytes;
     offset += size_bytes;
     local = local.subspan(size_bytes);

@@ -66,6 +66,7 @@ VerbsChannel::State VerbsChannel::connect() {
 bool VerbsChannel::finish(ReadLimits& limits) {
   static_assert(sizeof(Scratch) <= kScratchBytes);
   now_ns_ = monotonic_ns();
+  last_buffer_ = nullptr;  // it may have been freed since the last call
   bounce_ = card_.take_bounce();
   bool is_done = bounce_ != nullptr;
   for (std::span rest = reads_; is_done && !rest.empty();) {
@@ -157,8 +158,7 @@ bool VerbsChannel::locate(std::span<const Read> reads, ReadLimits& limits) {
 
 bool VerbsChannel::add_data(const Read& read, const Location& location, ReadLimits& limits) {
   const direct::Extent extent = direct::extent_of(read.ask, location.data_bytes);
-  const std::optional<uint32_t> key =
-      read.buffer.empty() ? std::nullopt : card_.key_of(read.buffer);
+  const std::optional<uint32_t> key = key_of(read.buffer);
   for (uint64_t done = 0; done < extent.size_bytes;) {
     if (bounced_bytes_ == kRunBytesMax && !run(limits)) return false;
     const size_t size_bytes = std::min(extent.size_bytes - done, kRunBytesMax - bounced_bytes_);
@@ -174,6 +174,13 @@ bool VerbsChannel::add_data(const Read& read, const Location& location, ReadLimi
     done += size_bytes;
   }
   return true;
+}
+
+// The card takes a lock that all threads share, and the reads of a call mostly have one buffer.
+std::optional<uint32_t> VerbsChannel::key_of(std::span<std::byte> buffer) {
+  if (buffer.empty()) return std::nullopt;
+  if (std::exchange(last_buffer_, buffer.data()) != buffer.data()) last_key_ = card_.key_of(buffer);
+  return last_key_;
 }
 
 bool VerbsChannel::add_slot(size_t index, uint32_t slot, ReadLimits& limits, bool is_fenced) {

@@ -79,6 +79,7 @@ class VerbsChannel final : public direct::Channel {
 
   [[nodiscard]] Scratch& scratch() const { return *reinterpret_cast<Scratch*>(bounce_->data()); }
   [[nodiscard]] Location location_in(size_t index, uint32_t slot) const;
+  std::optional<uint32_t> key_of(std::span<std::byte> buffer);
   KnownLocation& known(const ObjectId& id);
   void tell_uses();
 
@@ -101,6 +102,8 @@ class VerbsChannel final : public direct::Channel {
   uint64_t now_ns_ = 0;
   std::unique_ptr<Bounce> bounce_;
   size_t bounced_bytes_ = 0;
+  const std::byte* last_buffer_ = nullptr;
+  std::optional<uint32_t> last_key_;
   std::vector<Copy> copies_;  // out of it, after the next run
   std::array<KnownLocation, kGroupMax> found_{};
 
