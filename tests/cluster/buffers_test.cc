@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <csignal>
 #include <cstring>
 #include <span>
@@ -94,7 +95,8 @@ TEST(Buffers, get_huge_pages_as_the_arena_does_and_their_small_ones_are_counted)
   EXPECT_EQ(registered(client, "small_page_bytes"), 5000U);
   EXPECT_THAT(obj_free(client.get(), tiny), Gives(OBJ_OK));
   const OwnFile own;
-  ASSERT_EQ(::madvise(own.bytes, kBytes, MADV_NOHUGEPAGE), 0);
+  // A kernel without huge pages does not know this advice.
+  ASSERT_TRUE(::madvise(own.bytes, kBytes, MADV_NOHUGEPAGE) == 0 || errno == EINVAL);
   ASSERT_THAT(own.register_with(client), Gives(OBJ_OK));
   EXPECT_EQ(registered(client, "small_page_bytes"), kBytes);
   if (status_of(client).at("arena").at("small_page_bytes") != 0) return;

@@ -111,8 +111,12 @@ TEST(VerbsCluster, a_direct_read_takes_few_reads_and_doorbells) {
     again.push_back(costs[1]);
   }
   ASSERT_FALSE(first.empty());
-  EXPECT_EQ(std::ranges::min(first), Counts(5, 3));
-  EXPECT_EQ(std::ranges::min(again), Counts(2, 1));
+  EXPECT_EQ(std::ranges::min(first).first, 5U);
+  EXPECT_EQ(std::ranges::min(again).first, 2U);
+  // User-Mode Linux counts no system calls, so the test also runs in QEMU.
+  if (!std::filesystem::exists("/proc/thread-self/io")) return;
+  EXPECT_EQ(std::ranges::min(first).second, 3U);
+  EXPECT_EQ(std::ranges::min(again).second, 1U);
 }
 
 TEST(VerbsCluster, the_directorys_messages_travel_over_ucx_on_the_device) {
@@ -192,7 +196,7 @@ ProgramEnd doctor_peer(const ClusterNode& node, const ClusterNode& peer) {
 
 // The reader has a registered buffer, which its successor must give to the card again.
 void read_across_restarts(const char* transport) {
-  TestCluster cluster(2, {"--transport", transport});
+  TestCluster cluster(2, {"--transport", transport, "--direct-reads", "off"});
   const std::string data = pattern(100'000, 3);
   ASSERT_THAT(put(cluster[0].client, id_of("a"), data), Gives(OBJ_OK));
   obj_client* const reader = cluster[1].client.get();

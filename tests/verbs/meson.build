@@ -18,6 +18,7 @@ verbs_test = executable('verbs_test',
   dependencies: verbs_deps)
 foreach name, options : {
   'cluster': {},
+  'cluster_short': {'suite': 'rxe_cross', 'args': ['--file=verbs/cluster', '--gtest_filter=*and_doorbells']},
   'cluster_buffer_fences': over_verbs + {'args': '--file=cluster/buffer_fences'},
   'cluster_buffers': over_verbs + {'args': '--file=cluster/buffers'},
   'cluster_direct_reads': over_verbs + {'args': '--file=cluster/direct_reads', 'timeout': 600},
