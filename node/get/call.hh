@@ -153,6 +153,7 @@ struct Call {
   bool is_changed = false;       // it is in the loader's list of changed calls
   bool has_new_holders = false;  // some member has, since the claim timer last started
   bool has_progressed = false;   // a member was located or has arrived since then
+  uint64_t claim_delay_ns = 0;
   uint64_t claim_at_ns = 0;
   TreeHook claim_hook;
 

@@ -348,9 +348,13 @@ void CallLoader::start_claim_timer(Call& call) {
   constexpr uint64_t kDelayNsPerObject = 16'000;
   call.has_new_holders = false;
   if (call.claim_hook.is_linked() || call.kind == Call::Kind::kPrefetch) return;
+  call.claim_delay_ns = kDelayNs + (call.missing() + call.remote()) * kDelayNsPerObject;
+  set_claim_timer(call);
+}
+
+void CallLoader::set_claim_timer(Call& call) {
   call.has_progressed = false;
-  call.claim_at_ns =
-      parts_.now_ns + kDelayNs + (call.missing() + call.remote()) * kDelayNsPerObject;
+  call.claim_at_ns = parts_.now_ns + call.claim_delay_ns;
   claims_.insert(claims_.end(), call);
 }
 
@@ -366,10 +370,13 @@ void CallLoader::claim_overdue() {
       wants += member.is_linked() ? 1U : 0U;
       bytes += member.is_linked() ? member.arena_bytes : 0;
     }
-    const bool skips_claims = call.has_progressed && bytes <= wants * PullOptions{}.small_bytes_max;
-    bool looks_again = skips_claims;
+    if (call.has_progressed && bytes <= wants * PullOptions{}.small_bytes_max) {
+      set_claim_timer(call);  // the delay does not shrink, since each look goes over all members
+      continue;
+    }
+    bool looks_again = false;
     for (const CallMember& member : call.members) {
-      if (skips_claims || !member.is_linked()) continue;
+      if (!member.is_linked()) continue;
       looks_again |= !parts_.cluster->driver().claim_copy(member, parts_.now_ns);
     }
     if (looks_again) start_claim_timer(call);

@@ -154,6 +154,7 @@ class CallLoader final : public WantListener {
   void set_state(CallMember& member, State state, uint64_t arena_bytes);
   void find_here(CallMember& member);
   void load(CallMember& member);
+  void set_claim_timer(Call& call);
   void release_hold(CallMember& member);
 
   NodeParts& parts_;
