@@ -34,6 +34,12 @@ std::string refusal_in(const s3::HttpAnswer& answer, const Json& body) {
          (text.empty() ? "" : ": " + std::string(text.substr(0, text.find_first_of("\r\n"))));
 }
 
+// A member may hang after it has compacted the history or revoked a lease. All others then refuse
+// to do it again.
+bool is_refused_by_all(std::string_view why) {
+  return why.contains("has been compacted") || why.contains("lease not found");
+}
+
 }  // namespace
 
 std::string advice_for(std::string_view causes) {
@@ -100,9 +106,10 @@ Answer<Json> HttpGateway::call(std::string_view path, const Json& request) {
   const size_t first = preferred_;
   answer_.reset();
   failures_.clear();
+  is_settled_ = false;
   size_t asked = 0;
   uint64_t ask_next_ns = 0;
-  while (!answer_ && failures_.size() < urls_.size() && !is_interrupted_) {
+  while (!is_settled_ && failures_.size() < urls_.size() && !is_interrupted_) {
     const uint64_t now_ns = monotonic_ns();
     if (asked < urls_.size() && (asked == failures_.size() || now_ns >= ask_next_ns)) {
       const size_t member = (first + asked++) % urls_.size();
@@ -125,12 +132,13 @@ Answer<Json> HttpGateway::call(std::string_view path, const Json& request) {
 }
 
 void HttpGateway::on_http_done(uint64_t cookie, const Result<s3::HttpAnswer>& answer) {
-  if (answer_) return;
+  if (is_settled_) return;
   Json body = answer ? Json::parse(answer->text, nullptr, false) : Json();
   const std::string why = answer ? refusal_in(*answer, body) : answer.error().where;
+  is_settled_ = why.empty() || is_refused_by_all(why);
+  if (is_settled_) preferred_ = cookie;
   if (why.empty()) {
     answer_ = std::move(body);
-    preferred_ = cookie;
   } else {
     failures_.push_back(urls_[cookie] + ": " + why);
   }

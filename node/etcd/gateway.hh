@@ -60,8 +60,8 @@ inline std::string value_key(uint64_t number) {
 }
 
 // A call asks the member that answered last. If that one fails or is slow, the call also asks the
-// next one, and takes the first success. So a hung member costs one short delay, and an etcd that
-// is slow as a whole still gets its time.
+// next one, and takes the first success, or a refusal that all members would give. So a hung member
+// costs one short delay, and an etcd that is slow as a whole still gets its time.
 //
 // Threads: call() on one at a time; set_interrupted() from any.
 class HttpGateway : public Gateway, private s3::HttpCompletions {
@@ -92,6 +92,7 @@ class HttpGateway : public Gateway, private s3::HttpCompletions {
   // Of the running call. A request's cookie is the index of its member.
   std::optional<Json> answer_;
   std::vector<std::string> failures_;
+  bool is_settled_ = false;  // no other member could change the result
 };
 
 }  // namespace obj::etcd

@@ -50,7 +50,7 @@ gtest_programs += {
 gtest_programs += {
   'folder': 'node',
   'name': 'decision_stores',
-  'tests': ['etcd_election', 'file_decision_store', 'journal_decision_store', 'packed_log'],
+  'tests': ['etcd_election', 'etcd_gateway', 'file_decision_store', 'journal_decision_store', 'packed_log'],
   'dependencies': [journal_dep, etcd_dep, directory_dep],
   'options': {'suite': 'unit', 'timeout': 120},
   'options_of': {
