@@ -140,6 +140,36 @@ TEST_F(DirectReads, bring_many_ranges_from_several_holders_into_any_memory) {
   EXPECT_THAT(obj_free(reader().client.get(), registered), Gives(OBJ_OK));
 }
 
+TEST_F(DirectReads, fill_several_registered_buffers_and_other_memory_in_one_call) {
+  constexpr size_t kPartBytes = 100'000;
+  const std::string data = pattern(6 * kPartBytes, 3);
+  ASSERT_THAT(put_with(holder().client, "x", data), Gives(OBJ_OK));
+  connect();
+  std::string ordinary(data.size(), '?');
+  std::vector<void*> buffers{nullptr, nullptr, ordinary.data()};
+  for (void*& each : std::span(buffers).first(2)) {
+    ASSERT_THAT(obj_alloc(reader().client.get(), data.size(), &each), Gives(OBJ_OK));
+  }
+  std::vector<obj_range> ranges;
+  for (const size_t buffer : {0U, 0U, 1U, 2U, 1U, 0U}) {
+    const size_t offset = ranges.size() * kPartBytes;
+    void* const into = static_cast<char*>(buffers[buffer]) + offset;
+    ranges.push_back({id_of("x"), offset, kPartBytes, into, 0, 0, 0});
+  }
+  EXPECT_TRUE(is_direct(ranges.size(), [&] {
+    for (void* const each : buffers) std::memset(each, '?', data.size());
+    EXPECT_THAT(
+        obj_read_ranges(reader().client.get(), ranges.data(), ranges.size(), 20'000, nullptr),
+        Gives(OBJ_OK));
+    for (const obj_range& each : ranges) {
+      EXPECT_EQ(std::memcmp(each.buffer, &data[each.offset], kPartBytes), 0) << each.offset;
+    }
+  }));
+  for (void* const each : std::span(buffers).first(2)) {
+    EXPECT_THAT(obj_free(reader().client.get(), each), Gives(OBJ_OK));
+  }
+}
+
 TEST_F(DirectReads, leave_every_failure_to_the_daemon) {
   ASSERT_THAT(put_with(holder().client, "x", "12345"), Gives(OBJ_OK));
   connect();
