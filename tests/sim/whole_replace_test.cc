@@ -608,20 +608,38 @@ TEST_F(Replace, a_node_that_hides_a_newer_put_takes_no_replica_that_its_restart_
 }
 
 TEST_F(Replace, a_failed_put_does_not_make_a_silent_nodes_other_put_absent) {
-  start_and_settle({1, 2, 3});
+  start_and_settle({1, 2, 3, 4});
   cluster.run_ms(3000);
   Attributes kept;
   kept.retention = Retention::kKeep;
   Attributes demanding = kept;
-  demanding.replicas = 3;
-  demanding.is_durable = true;
-  const uint32_t failing = start_put(node(3), 1, 1, demanding, {}, 3000);
+  demanding.replicas = 4;
+  const uint32_t failing = start_put(node(3), 1, 1, demanding, {}, 4000);
   cluster.step();  // so it has the lower version, and hides the other put
   ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
   cluster.run_ms(200);
   node(2).freeze(true);
   ASSERT_NE(await(3, failing), Outcome::kOk);
   cluster.run_ms(100);
+  EXPECT_EQ(await(1, node(1).ask(get_if_exists(1))), Outcome::kTimeout) << why;
+}
+
+TEST_F(Replace, a_put_that_outlives_a_holder_does_not_make_a_silent_nodes_other_put_absent) {
+  start_and_settle({1, 3});
+  Attributes kept;
+  kept.retention = Retention::kKeep;
+  Attributes expiring = kept;
+  expiring.replicas = 2;
+  expiring.ttl_ms = 7000;
+  ASSERT_EQ(put(3, 1, expiring), Outcome::kOk) << why;
+  start_and_settle({2, 4});
+  cluster.run_ms(3000);
+  ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
+  for (const uint32_t silent : {2U, 3U}) {
+    cluster.run_ms(200);
+    node(silent).freeze(true);
+  }
+  cluster.run_ms(4000);  // the first put expires
   EXPECT_EQ(await(1, node(1).ask(get_if_exists(1))), Outcome::kTimeout) << why;
 }
 
@@ -636,25 +654,41 @@ TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_ticket_has_brought) 
   EXPECT_EQ(read(3), 1U) << why;
 }
 
-TEST_F(Replace, a_removal_waits_for_a_put_that_only_a_promoted_copy_shows) {
-  start_and_settle({1, 2, 3});
-  const std::array<std::pair<uint32_t, bool>, 3> removals{{{2, true}, {3, true}, {3, false}}};
-  for (const auto& [at, is_delete] : removals) {
+// Only the promoted copy on node 2 shows the put of node 1, whose report is late. Each case has its
+// own cluster, because a node that has looked for the id before would get the order anyway.
+class PromotedCopy : public Replace {
+ protected:
+  void SetUp() override {
+    start_and_settle({1, 2, 3});
     mute(1, true);
     ASSERT_EQ(put(1, 7, {}), Outcome::kOk);
     ASSERT_EQ(read(2, 1), 7U);
     ASSERT_TRUE(cluster.run_until(
         [&] { return node(2).store.look_up(whole_id(1))->placement.role == CopyRole::kPrimary; }));
     cluster.run_ms(50);
-    const uint32_t tag =
-        is_delete ? node(at).ask(op::Delete{whole_id(1)}) : start_put(node(at), 1, 8, replacing());
-    cluster.run_ms(200);
-    EXPECT_EQ(node(at).answer(tag), nullptr) << "node " << at << ", delete: " << is_delete;
-    mute(1, false);
-    ASSERT_EQ(await(at, tag), Outcome::kOk) << why;
-    EXPECT_EQ(read(1), is_delete ? 0U : 8U);
-    ASSERT_TRUE(cluster.settle());
   }
+
+  void expect_to_wait_for_the_put(uint32_t at, uint32_t tag) {
+    cluster.run_ms(200);
+    EXPECT_EQ(node(at).answer(tag), nullptr);
+    mute(1, false);
+    EXPECT_EQ(await(at, tag), Outcome::kOk) << why;
+  }
+};
+
+TEST_F(PromotedCopy, a_delete_on_its_node_waits_for_the_put) {
+  expect_to_wait_for_the_put(2, node(2).ask(op::Delete{whole_id(1)}));
+  EXPECT_EQ(read(1), 0U);
+}
+
+TEST_F(PromotedCopy, a_delete_on_a_third_node_waits_for_the_put) {
+  expect_to_wait_for_the_put(3, node(3).ask(op::Delete{whole_id(1)}));
+  EXPECT_EQ(read(1), 0U);
+}
+
+TEST_F(PromotedCopy, a_replace_waits_for_the_put) {
+  expect_to_wait_for_the_put(3, start_put(node(3), 1, 8, replacing()));
+  EXPECT_EQ(read(1), 8U);
 }
 
 TEST_F(Replace, a_delete_that_waits_for_a_flush_spares_the_put_for_which_it_has_made_room) {
@@ -951,19 +985,53 @@ TEST_F(Replace, a_delete_that_is_repeated_spares_a_put_that_built_on_its_first_t
   expect_everywhere(2);
 }
 
-TEST_F(Replace, a_delete_that_is_repeated_spares_such_a_put_on_a_node_that_the_leader_has_not_met) {
-  start_and_settle({1, 2, 3});
-  ASSERT_EQ(put(2, 1), Outcome::kOk);
-  cluster.run_ms(3000);  // no directory is rebuilding any more
-  cluster.network.set_dropping("directory:1", address_of(1), true);
-  const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
-  cluster.run_ms(50);
-  ASSERT_EQ(put(3, 2, exclusive()), Outcome::kOk) << why;
-  cut_off(3, true);
-  cluster.start_directory();
-  cluster.network.set_dropping("directory:1", address_of(1), false);
-  ASSERT_EQ(await(1, removal), Outcome::kOk) << why;
+// Node 1's delete takes effect, and its answer is lost with the leader. Node 3's put builds on it.
+class RepeatedDelete : public Replace {
+ protected:
+  void SetUp() override {
+    start_and_settle({1, 2, 3, 4});
+    ASSERT_EQ(put(2, 1), Outcome::kOk);
+    cluster.run_ms(3000);  // no directory is rebuilding any more
+    cluster.network.set_dropping("directory:1", address_of(1), true);
+    removal_ = node(1).ask(op::Delete{whole_id(1)});
+    cluster.run_ms(50);
+    ASSERT_EQ(put(3, 2, exclusive()), Outcome::kOk) << why;
+    cut_off(1, true);
+    cut_off(3, true);
+    cluster.start_directory();
+    cluster.network.silent_steps_max = 50;  // node 1 gives up the link that holds the answer
+    cluster.run_ms(300);
+    cluster.network.silent_steps_max = 0;
+    cluster.network.set_dropping("directory:1", address_of(1), false);
+    cluster.run_ms(50);
+  }
+
+  void repeat_the_delete() {
+    ASSERT_EQ(node(1).answer(removal_), nullptr);
+    cut_off(1, false);
+    ASSERT_EQ(await(1, removal_), Outcome::kOk) << why;
+  }
+
+  uint32_t removal_ = 0;
+};
+
+TEST_F(RepeatedDelete, spares_a_later_put_on_a_node_that_the_leader_has_not_met) {
+  repeat_the_delete();
   cut_off(3, false);
+  ASSERT_TRUE(cluster.settle());
+  expect_everywhere(2);
+}
+
+TEST_F(RepeatedDelete, spares_a_later_put_on_a_node_that_is_joining_again) {
+  const directory::Members& members = cluster.directory_state().members();
+  ASSERT_TRUE(cluster.run_until([&] { return members.is_absent(3); }));
+  cut_off(3, false);
+  ASSERT_TRUE(cluster.run_until([&] { return members.find(3)->is_linked(); }));
+  node(3).freeze(true);
+  repeat_the_delete();
+  ASSERT_TRUE(members.find(3)->is_linked());
+  ASSERT_TRUE(cluster.run_until([&] { return !members.find(3)->is_linked(); }));
+  node(3).freeze(false);
   ASSERT_TRUE(cluster.settle());
   expect_everywhere(2);
 }
