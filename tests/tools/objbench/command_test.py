@@ -10,6 +10,7 @@ import json
 import mmap
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import sys
@@ -214,6 +215,18 @@ class Measuring(unittest.TestCase):
                 self.assertGreater(figure["yardstick_value"], 0)
                 if name == "local_put_64m":
                     self.assertNotIn("hugetlb", figure["note"])
+
+    def test_a_baseline_whose_listener_dies_is_started_again(self):
+        with Scratch() as scratch:
+            wrapper = scratch.path / "ucx_perftest"
+            wrapper.write_text('#!/bin/sh\nif [ "$1" = -p ] && mkdir "$0.died"; then exit 1; fi\n'
+                               f'exec {shutil.which("ucx_perftest")} "$@"\n')
+            wrapper.chmod(0o755)
+            done = scratch.run("figures", "directory_round_trip", "--repeat", "1", "--json",
+                               PATH=f"{scratch.path}:{os.environ['PATH']}")
+            self.assertTrue(wrapper.with_suffix(".died").exists())
+        figure = json.loads(done.out)
+        self.assertIsNotNone(figure["holds"], figure["note"])
 
     def test_remote_reports_what_readers_got_and_nothing_is_left(self):
         with Scratch() as scratch:

@@ -12,6 +12,7 @@
 #include <array>
 #include <cstdio>
 #include <cstdlib>
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -86,9 +87,23 @@ std::vector<std::string> arguments_of(const IbReadSpec& spec, uint16_t port) {
   return arguments;
 }
 
+// Returns what the connector has printed. A listener ends with its first connector, or at once if
+// its port has been taken, so a pair that fails starts once more.
+Outcome<std::string> run_pair(const std::function<PairedProgram(uint16_t)>& program_on_port) {
+  const auto run_once = [&]() -> Outcome<std::string> {
+    OBJ_TRY(const uint16_t port, free_port());
+    const PairedProgram program = program_on_port(port);
+    std::optional<CpuPlace> place(std::in_place, 0);
+    OBJ_TRY(const ChildProcess listener, start_listener(program));
+    place.emplace(1);
+    return run_connector(program);
+  };
+  const Outcome<std::string> text = run_once();
+  return text ? text : run_once();
+}
+
 Outcome<std::string> run_ib_program(IbTest test, const IbReadSpec& spec) {
-  OBJ_TRY(const uint16_t port, free_port());
-  return run_pair(ib_program(test, spec, "127.0.0.1", port));
+  return run_pair([&](uint16_t port) { return ib_program(test, spec, "127.0.0.1", port); });
 }
 
 }  // namespace
@@ -126,13 +141,6 @@ Outcome<std::string> run_connector(const PairedProgram& program) {
   }
 }
 
-Outcome<std::string> run_pair(const PairedProgram& program) {
-  std::optional<CpuPlace> place(std::in_place, 0);
-  OBJ_TRY(const ChildProcess listener, start_listener(program));
-  place.emplace(1);
-  return run_connector(program);
-}
-
 Outcome<uint16_t> free_port() {
   const obj::UniqueFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   OBJ_TRY(const sockaddr_in address, bind_to_loopback(socket));
@@ -149,12 +157,14 @@ std::string first_words_of(const std::string& command) {
 }
 
 Outcome<PerftestResult> run_perftest(const PerftestSpec& spec) {
-  OBJ_TRY(const uint16_t port, free_port());
-  OBJ_TRY(const std::string text, run_pair({.name = "ucx_perftest",
-                                            .package = "ucx-utils",
-                                            .listener_arguments = {"-p", std::to_string(port)},
-                                            .connector_arguments = client_arguments(spec, port),
-                                            .environment = {"UCX_TLS=" + spec.transports}}));
+  const auto program_on_port = [&](uint16_t port) {
+    return PairedProgram{.name = "ucx_perftest",
+                         .package = "ucx-utils",
+                         .listener_arguments = {"-p", std::to_string(port)},
+                         .connector_arguments = client_arguments(spec, port),
+                         .environment = {"UCX_TLS=" + spec.transports}};
+  };
+  OBJ_TRY(const std::string text, run_pair(program_on_port));
   return perftest_result(text);
 }
 

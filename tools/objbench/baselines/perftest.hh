@@ -24,11 +24,8 @@ struct PairedProgram {
   std::vector<std::string> environment = {};  // NAME=value
 };
 
-// What the connecting process printed, once it has exited with status 0.
-Outcome<std::string> run_pair(const PairedProgram& program);
-
-// The two halves of run_pair(), for two hosts.
 Outcome<ChildProcess> start_listener(const PairedProgram& program);
+// What the connecting process printed, once it has exited with status 0.
 Outcome<std::string> run_connector(const PairedProgram& program);
 
 // A program's path in $PATH, or which package to install.
