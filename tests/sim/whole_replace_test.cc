@@ -668,27 +668,26 @@ class PromotedCopy : public Replace {
     cluster.run_ms(50);
   }
 
-  void expect_to_wait_for_the_put(uint32_t at, uint32_t tag) {
+  void expect_to_wait_for_the_put(uint32_t at, uint32_t tag, uint32_t number_after) {
     cluster.run_ms(200);
     EXPECT_EQ(node(at).answer(tag), nullptr);
     mute(1, false);
-    EXPECT_EQ(await(at, tag), Outcome::kOk) << why;
+    ASSERT_EQ(await(at, tag), Outcome::kOk) << why;
+    EXPECT_EQ(read(1), number_after);
+    ASSERT_TRUE(cluster.settle());
   }
 };
 
 TEST_F(PromotedCopy, a_delete_on_its_node_waits_for_the_put) {
-  expect_to_wait_for_the_put(2, node(2).ask(op::Delete{whole_id(1)}));
-  EXPECT_EQ(read(1), 0U);
+  expect_to_wait_for_the_put(2, node(2).ask(op::Delete{whole_id(1)}), 0);
 }
 
 TEST_F(PromotedCopy, a_delete_on_a_third_node_waits_for_the_put) {
-  expect_to_wait_for_the_put(3, node(3).ask(op::Delete{whole_id(1)}));
-  EXPECT_EQ(read(1), 0U);
+  expect_to_wait_for_the_put(3, node(3).ask(op::Delete{whole_id(1)}), 0);
 }
 
 TEST_F(PromotedCopy, a_replace_waits_for_the_put) {
-  expect_to_wait_for_the_put(3, start_put(node(3), 1, 8, replacing()));
-  EXPECT_EQ(read(1), 8U);
+  expect_to_wait_for_the_put(3, start_put(node(3), 1, 8, replacing()), 8);
 }
 
 TEST_F(Replace, a_delete_that_waits_for_a_flush_spares_the_put_for_which_it_has_made_room) {
