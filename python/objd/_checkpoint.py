@@ -9,19 +9,18 @@ import logging
 import operator
 import os
 import threading
-from typing import Any
+from typing import Any, NamedTuple
 
 import torch
 from torch.distributed.checkpoint import StorageWriter, staging
-from torch.distributed.checkpoint.planner import WriteItemType
 from torch.distributed.checkpoint.storage import WriteResult
 
-from objd import _buffers, _naming
+from objd import _naming, _planners
 from objd._core import PutOptions
 from objd._errors import Error
 from objd._naming import Name, StoreLike
 from objd._packs import Packer
-from objd._saves import Save, Saves, count_objects
+from objd._saves import Save, Saves, count_objects, give_up
 
 _log = logging.getLogger("objd")
 
@@ -58,6 +57,14 @@ class _Order:
     def __setstate__(self, state: dict[str, Any]) -> None:
         vars(self).update(state)
         _thread.order = self
+
+
+class _Written(NamedTuple):
+    """What a rank tells the coordinator about a shard."""
+
+    key: str
+    offset: int
+    dtype: Any  # None unless it is a tensor with elements
 
 
 class _Staged(dict[str, Any]):
@@ -159,27 +166,33 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
         saves, results = self._of(order.name), []
         with saves.writing(order.save) as member:
             packer = Packer(saves, order.save, order.rank, member)
-            for item in plan.items:
-                data = planner.resolve_data(item)
-                data = _buffers.source(data.getbuffer() if item.type == WriteItemType.BYTE_IO
-                                       else data)
-                results.append(WriteResult(item.index, data.nbytes, packer.add(data)))
+            for item, data, dtype in _planners.resolve(planner, plan.items):
+                written = _Written(*packer.add(data), dtype if data.nbytes else None)
+                results.append(WriteResult(item.index, data.nbytes, written))
             packer.flush()
         _thread.order = order  # for finish(), also if the planner has made a save of its own
         return finished(results)
 
     def finish(self, metadata: Any, results: list[list[Any]]) -> None:
         order = _thread.order
-        places = {each.index: (*each.storage_data, each.size_in_bytes)
-                  for part in results for each in part}
+        shards = [(each.index, each.storage_data, each.size_in_bytes)
+                  for part in results for each in part]
+        places = {index: (written.key, written.offset, size) for index, written, size in shards}
         keys = {key for key, _, _ in places.values()}
         if order is None or any(order.save.scope not in key for key in keys):
             raise Error("the ranks have written different saves: give each of the saves that "
                         "overlap a process group of its own", self._saves.name)
         save = dataclasses.replace(order.save, objects=count_objects(keys),
                                    size=sum(size for _, _, size in places.values()))
-        # A planner that caches plans passes the same metadata to saves that overlap.
-        self._of(order.name).commit(save, dataclasses.replace(metadata, storage_data=places))
+        saves = self._of(order.name)
+        dtypes = [(index.fqn, written.dtype) for index, written, _ in shards if written.dtype]
+        try:
+            # A planner that caches plans passes the same metadata to saves that overlap.
+            own = _planners.with_dtypes(metadata, dtypes)
+        except TypeError:
+            give_up(saves.store, save)
+            raise
+        saves.commit(save, dataclasses.replace(own, storage_data=places))
         metadata.storage_data = places
 
     def _of(self, name: str) -> Saves:

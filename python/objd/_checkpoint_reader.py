@@ -15,7 +15,7 @@ from typing import Any
 import torch.distributed as dist
 import torch.distributed.checkpoint as dcp
 
-from objd import _export, _naming, _reports
+from objd import _export, _naming, _planners, _reports
 from objd._checkpoint import finished
 from objd._errors import Error, NotFoundError, NotFoundInTimeError
 from objd._naming import Name, StoreLike
@@ -146,7 +146,8 @@ class CheckpointReader(dcp.StorageReader):
     def read_data(self, plan: Any, planner: Any) -> Any:
         try:
             with self._saves.reading(self._save):
-                self._reads(plan).run(planner, plan.storage_data or {})
+                self._reads(plan).run(planner, plan.storage_data or {},
+                                      in_place=_planners.loads_in_place(planner))
         finally:
             self._end_load()
         return finished(None)

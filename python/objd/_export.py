@@ -88,7 +88,7 @@ class Source:
         return self._read([whole], _Target())
 
     def _read(self, items: list[Any], target: _Target) -> Any:
-        ShardReads(self.store, self.metadata, items, self.timeout).run(target, {})
+        ShardReads(self.store, self.metadata, items, self.timeout).run(target, {}, in_place=True)
         return target.value
 
 

@@ -151,8 +151,7 @@ class Saves:
                 member.scope(save.scope, grace=self.grace)
                 yield member
             except BaseException:
-                with contextlib.suppress(Error):
-                    member._end_scope(save.scope)
+                give_up(member, save)
                 raise
 
     def commit(self, save: Save, metadata: object) -> None:
@@ -366,8 +365,7 @@ class Saves:
                            timeout=self.timeout, **self.put_options(save))
             except Exception as error:
                 if not getattr(error, "outcome_unknown", False):
-                    with contextlib.suppress(Error):
-                        member._end_scope(save.scope)
+                    give_up(member, save)
                 raise
 
     def _enter(self, save: Save, member: Store) -> None:
@@ -431,6 +429,12 @@ class Saves:
                     member.scope(save.scope, lasting=False, grace=0)
                 else:
                     member._end_scope(save.scope)
+
+
+def give_up(store: Store, save: Save) -> None:
+    """Frees what all ranks have written. REQUIRES: the save has no commit."""
+    with contextlib.suppress(Error):
+        store._end_scope(save.scope)
 
 
 def count_objects(keys: Iterable[str]) -> list[int]:

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import torch
 from torch.distributed.checkpoint.planner import LoadItemType
 
-from objd import _reports
+from objd import _reports, _tensors
 from objd._errors import Error, NotFoundError, TimedOutError
 from objd._store import Store
 
@@ -69,15 +69,19 @@ class ShardReads:
         for item in items:
             part = _locate(metadata, item)
             self._parts[part.key].append(part)
-        self._ranges: list[tuple[_Part, Any, Any]] = []  # with the target, and where they arrive
+        # Each with its target, or None until that is resolved, and where its bytes arrive.
+        self._ranges: list[tuple[_Part, Any, Any]] = []
         self._staged_bytes = 0
 
     def demand(self) -> dict[str, int]:
         """Returns for each object the bytes that range reads would move."""
         return {key: sum(part.size or 0 for part in parts) for key, parts in self._parts.items()}
 
-    def run(self, planner: Any, node_demand: dict[str, int]) -> None:
-        """`node_demand` is the sum of demand() over the ranks of this node."""
+    def run(self, planner: Any, node_demand: dict[str, int], *, in_place: bool) -> None:
+        """`node_demand` is the sum of demand() over the ranks of this node.
+
+        Without `in_place`, each tensor is committed before the next one is resolved.
+        """
         rest = dict(self._parts)
         for window in self._windows(node_demand):
             seconds = _FETCH_SECONDS + sum(window.values()) / _SLOW_BYTES_PER_SECOND
@@ -86,10 +90,10 @@ class ShardReads:
                 with contextlib.suppress(Error):  # the range reads raise if the cause lasts
                     pins = self._store.get_buffers(window, min(seconds, self._timeout or seconds),
                                                    if_exists=True)
-                self._fill({key: rest.pop(key) for key in window}, planner)
+                self._fill({key: rest.pop(key) for key in window}, planner, in_place)
             finally:
                 pins.clear()  # a stored traceback must not hold pins
-        self._fill(rest, planner)
+        self._fill(rest, planner, in_place)
 
     def _windows(self, node_demand: dict[str, int]) -> Iterator[dict[str, int]]:
         """Yields the objects to fetch whole, with their sizes, in the same order on all ranks."""
@@ -112,26 +116,24 @@ class ShardReads:
         if window:
             yield window
 
-    def _fill(self, objects: dict[str, list[_Part]], planner: Any) -> None:
+    def _fill(self, objects: dict[str, list[_Part]], planner: Any, in_place: bool) -> None:
         for key, parts in objects.items():
-            with_gaps = []
+            to_copy = []
             for part in parts:
                 if part.item.type == LoadItemType.BYTE_IO:
                     data = self._store.read_range(key, part.offset, part.size, self._timeout,
                                                   if_exists=True, clip=part.size is None)
                     planner.load_bytes(part.item, io.BytesIO(data))
                     continue
-                target = planner.resolve_tensor(part.item).detach()
-                if target.shape != part.item.lengths:
-                    raise ValueError(f"{part.item.dest_index.fqn} has the shape {target.shape}, "
-                                     f"but the stored part has {part.item.lengths}")
-                if part.size and (part.size, part.dtype) == (target.nbytes, target.dtype) \
-                        and target.is_contiguous() and target.is_cpu:
+                target = _resolve(part, planner) if in_place else None
+                if not part.size:
+                    _finish(part, target, planner, torch.empty(0, dtype=part.dtype, device="cpu"))
+                elif in_place and _has_layout_of(part, target):
                     self._ranges.append((part, target, target))
-                elif part.size:
-                    with_gaps.append((part, target))
-            if with_gaps:
-                self._copy(key, with_gaps, planner)
+                else:
+                    to_copy.append((part, target))
+            if to_copy:
+                self._copy(key, to_copy, planner)
         self._read_ranges(planner)
 
     def _copy(self, key: str, parts: list[tuple[_Part, Any]], planner: Any) -> None:
@@ -158,7 +160,24 @@ class ShardReads:
             _finish(part, target, planner, into)
 
 
+def _resolve(part: _Part, planner: Any) -> Any:
+    target = planner.resolve_tensor(part.item).detach()
+    if target.shape != part.item.lengths:
+        raise ValueError(f"{part.item.dest_index.fqn} has the shape {target.shape}, but the stored "
+                         f"part has {part.item.lengths}")
+    return target
+
+
+def _has_layout_of(part: _Part, target: Any) -> bool:
+    return bool(_tensors.is_ordinary(target) and target.is_cpu and target.is_contiguous()
+                and (target.nbytes, target.dtype) == (part.size, part.dtype))
+
+
 def _finish(part: _Part, target: Any, planner: Any, elements: Any) -> None:
+    if target is None:
+        target = _resolve(part, planner)
     if elements is not target:
         target.copy_(elements.as_strided(part.item.lengths, part.strides))
+    elif not target.is_inference():
+        torch.autograd.graph.increment_version(target)  # PyTorch has not seen the write
     planner.commit_tensor(part.item, target)
