@@ -17,6 +17,7 @@ import pytest
 import safetensors.torch
 import torch
 import torch.distributed.checkpoint as dcp
+from torch.distributed.checkpoint.staging import DefaultStager, StagingOptions
 from torch.distributed.checkpoint.state_dict_saver import AsyncCheckpointerType
 from torch.distributed.tensor import Replicate, Shard
 
@@ -91,8 +92,10 @@ PLANNER_OPTIONS = [{}, {"enable_plan_caching": True}, {"flatten_state_dict": Fal
 
 
 def save_and_load_series(store, options, save_call, ranks=1):
-    """PyTorch caches plans by the name of the planner's class."""
-    planner = type(uuid.uuid4().hex, (dcp.DefaultSavePlanner,), {})
+    """PyTorch caches plans by the name of the planner's class, which a process must import."""
+    planner = dcp.DefaultSavePlanner
+    if save_call is not save_in_process:
+        planner = type(uuid.uuid4().hex, (planner,), {})
     for step, name in enumerate(["run"] * 4 + ["other"] * 2):
         whole = torch.arange(35.0).view(5, 7) + step
         state = state_of(step, rows=spread(whole, Shard(0)) if ranks > 1 else whole)
@@ -109,16 +112,35 @@ def save_in_thread(state, **options):
     dcp.async_save(state, **options).result()
 
 
+def save_with_stager(state, **options):
+    in_background = StagingOptions(use_pinned_memory=False, use_non_blocking_copy=False)
+    with contextlib.closing(DefaultStager(in_background)) as stager:
+        dcp.async_save(state, async_stager=stager, **options).upload_completion.result()
+
+
+def save_in_process(state, **options):
+    dcp.async_save(state, async_checkpointer_type=AsyncCheckpointerType.PROCESS, **options).result()
+
+
+def end_saving_process():
+    torch.distributed.checkpoint._async_process_executor._CHECKPOINT_PROCESS = None
+
+
 @pytest.mark.parametrize("ranks", [1, 2])
 def test_each_planner_option_with_each_kind_of_save(nodes, ranks):
+    calls = [dcp.save, save_in_thread, save_with_stager]
+    if ranks > 1:  # it needs a process group
+        calls.append(save_in_process)
+
     def run(rank):
-        for options, call in itertools.product(PLANNER_OPTIONS, (dcp.save, save_in_thread)):
+        for options, call in itertools.product(PLANNER_OPTIONS, calls):
             save_and_load_series(nodes[rank], options, call, ranks)
             if rank == 0:
                 CheckpointWriter(nodes[0], "other").delete()
                 [kept] = CheckpointReader(nodes[0], "run").checkpoints()
                 assert (kept.step, kept.copies) == (3, 1)
                 CheckpointWriter(nodes[0], "run").delete()
+        end_saving_process()
 
     if ranks == 1:
         run(0)
@@ -137,7 +159,7 @@ def test_saves_in_a_process_keep_their_order_also_with_cached_plans(nodes):
             if step == 0:  # this one ends while the process is still starting
                 save(nodes[rank], 50, keep=9)
             future.result()
-        torch.distributed.checkpoint._async_process_executor._CHECKPOINT_PROCESS = None
+        end_saving_process()
 
     run_ranks(1, run)
     assert [loaded(nodes[1], back=back) for back in range(5)] == [3, 2, 1, 50, 0]
