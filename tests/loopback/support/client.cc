@@ -7,8 +7,6 @@
 namespace obj {
 
 Client open_client(const std::string& socket, obj_open_options options) {
-  // In an emulated guest on a busy machine, a daemon starts more slowly than the default allows.
-  if (options.timeout_ms == 0) options.timeout_ms = 60'000;
   obj_client* client = nullptr;
   EXPECT_THAT(obj_open(socket.c_str(), &options, &client), Gives(OBJ_OK)) << socket;
   return Client(client);

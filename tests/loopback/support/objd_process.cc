@@ -66,6 +66,14 @@ ObjdProcess::~ObjdProcess() {
   if (testing::Test::HasFailure()) std::cerr << "---- output of objd\n" << output();
 }
 
+Client ObjdProcess::open(obj_open_options options) const {
+  // objd listens before it is ready. In an emulated guest on a busy machine, the rest of its start
+  // takes longer than the default timeout.
+  const std::string ready = "event=ready socket=" + socket_ + " pid=" + std::to_string(pid_);
+  if (options.timeout_ms == 0 && !output().contains(ready)) options.timeout_ms = 60'000;
+  return open_client(socket_, options);
+}
+
 void ObjdProcess::restart() {
   OBJ_CHECK(pid_ < 0);
   pid_ = start_program(argv_, dir_.file("output"), environment_);

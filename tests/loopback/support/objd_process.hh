@@ -30,9 +30,7 @@ class ObjdProcess {
   pid_t pid() const { return pid_; }
   std::string output() const;
   bool has_ended() const;  // by itself or by a signal
-  Client open(obj_open_options options = OBJ_OPEN_OPTIONS_INIT) const {
-    return open_client(socket_, options);
-  }
+  Client open(obj_open_options options = OBJ_OPEN_OPTIONS_INIT) const;
 
   // Starts it again on the same socket. REQUIRES: it has ended.
   void restart();
