@@ -582,14 +582,17 @@ void GetService::on_deleted(const ObjectId& id, bool is_replaced) {
   });
 }
 
-void GetService::on_lost(const ObjectId& id, const std::string& why) {
-  if (parts_.store.look_up(id)) return;  // a client of this node is putting it again
+bool GetService::on_lost(const ObjectId& id, const std::string& why) {
+  // A pull from the lost holder may still have its memory.
+  const auto here = parts_.store.look_up(id);
+  if (here && here->creator != kPullSession) return false;
   calls_.for_each_member(id, [&](CallMember& member) {
     if (member.state != CallMember::State::kMissing || !member.call->has_client()) return;
     parts_.counters.remote_failures++;
     loader_.fail(member, Outcome::kLost, why);
   });
   settle();
+  return true;
 }
 
 void GetService::on_nowhere(const ObjectId& id, uint64_t last_get) {

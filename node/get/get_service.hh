@@ -99,7 +99,8 @@ class GetService : public RestoreListener {
   // The batch of pulled copies is over. Clients need not wait for the bookkeeping that follows.
   void on_pulled_batch() { parts_.answers.flush(); }
   // The last copy of a kept object is gone, and nobody is going to put it again.
-  void on_lost(const ObjectId& id, const std::string& why);
+  // False: the object is being put again on this node, so its calls go on waiting.
+  bool on_lost(const ObjectId& id, const std::string& why);
   // No node has the requested object. This holds for the gets whose number from
   // ClusterLocator::follow() is at most `last_get`. Never called from inside a call to the cluster.
   void on_nowhere(const ObjectId& id, uint64_t last_get);

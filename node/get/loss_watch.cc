@@ -97,14 +97,15 @@ LossState LossWatch::state_of(const ObjectId& id) const {
 std::string LossWatch::explain(const ObjectId& id) const {
   const auto found = states_.find(id);
   if (found == states_.end()) return "";
-  const auto [state, node] = found->second;
+  const LossState state = found->second.state;
   const directory::Located* const located = directory_.known(id);
   if (state == LossState::kSilent && located != nullptr && !located->copies.empty()) return "";
-  return explain_absence(status_of(state), node);
+  return explain_absence(status_of(state), found->second.node);
 }
 
 void LossWatch::confirm_later(const ObjectId& id, uint64_t now_ns) {
   failing_.push_back({id, now_ns + kConfirmNs});
+  states_.at(id).last_due_ns = failing_.back().due_ns;
   timer_.fire_by(failing_.front().due_ns);
 }
 
@@ -112,7 +113,8 @@ void LossWatch::step(uint64_t now_ns) {
   while (!failing_.empty() && failing_.front().due_ns <= now_ns) {
     const ObjectId id = failing_.front().id;
     failing_.pop_front();
-    if (is_lost(id)) events_.on_lost(id, explain(id));
+    if (!is_lost(id) || events_.on_lost(id, explain(id))) continue;
+    if (states_.at(id).last_due_ns <= now_ns) confirm_later(id, now_ns);
   }
   if (!failing_.empty()) timer_.fire_by(failing_.front().due_ns);
   deliver(now_ns);

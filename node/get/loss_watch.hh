@@ -31,8 +31,9 @@ class LossWatch : private directory::TopicListener {
   struct Events {
     // is_expected() or may_return() may have changed.
     std::function<void(const ObjectId&)> on_changed;
-    // Requests that wait for the object must fail.
-    std::function<void(const ObjectId&, const std::string& why)> on_lost;
+    // Requests that wait for the object must fail. False: a new put may still serve them, so the
+    // event comes again.
+    std::function<bool(const ObjectId&, const std::string& why)> on_lost;
   };
   // False: it has no room now, and gets the same event again later. It must not call LossWatch.
   using Subscriber = std::function<bool(const directory::Loss&)>;
@@ -70,6 +71,7 @@ class LossWatch : private directory::TopicListener {
   struct State {
     directory::LossState state;
     directory::NodeId node;
+    uint64_t last_due_ns = 0;  // of its entries in failing_
   };
   struct Subscription {
     ScopeId scope = kNoScope;

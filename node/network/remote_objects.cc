@@ -74,7 +74,7 @@ LossWatch::Events RemoteObjects::loss_events() {
                 if (directory_.subscriptions().is_nowhere(id)) locator_.on_no_copies(id);
               },
           .on_lost = [this](const ObjectId& id,
-                            const std::string& why) { parts_.gets->on_lost(id, why); }};
+                            const std::string& why) { return parts_.gets->on_lost(id, why); }};
 }
 
 void RemoteObjects::step(uint64_t now_ns) {

@@ -125,6 +125,31 @@ TEST_F(WholeLosses, gets_fail_after_the_loss_timeout_and_name_the_node) {
   EXPECT_LE(ms_since(asked_ns), 500U);
 }
 
+TEST_F(WholeLosses, a_get_whose_holder_freezes_during_the_read_fails_at_the_loss) {
+  put(2, 1, kept());
+  ASSERT_TRUE(cluster.node(2).put(whole_id(2), whole_content(2, 200'000), kept()));
+  ASSERT_TRUE(cluster.settle());
+  cluster.node(2).freeze(true);
+  const uint64_t frozen_ns = cluster.now_ns();
+  for (const uint32_t tag : {start_get(1, 1), start_get(1, 2)}) {
+    EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kLost);
+  }
+  EXPECT_LE(ms_since(frozen_ns), kLossMs + 500);
+}
+
+TEST_F(WholeLosses, a_get_fails_when_the_new_put_of_a_lost_object_is_given_up) {
+  constexpr SessionId kWriter = 2;
+  put(2, 1, kept());
+  cluster.kill_node(2);
+  const uint32_t waiting = start_get(1, 1);
+  cluster.run_ms(kLossMs / 2);
+  cluster.node(1).ask(op::Create{whole_id(1), 100, 0, 1000}, kWriter);
+  cluster.run_ms(2 * kLossMs);
+  ASSERT_EQ(cluster.node(1).answer(waiting), nullptr);
+  cluster.node(1).service.end_session(kWriter);
+  EXPECT_EQ(await(1, waiting).completion.outcome, Outcome::kLost);
+}
+
 TEST_F(WholeLosses, a_node_that_restarts_without_its_object_has_lost_it) {
   put(2, 1, kept());
   cluster.start_node(2);
