@@ -312,7 +312,8 @@ void Pull::check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t no
 // ---- broadcasts ---------------------------------------------------------------------------------
 
 // The directory assigns a sender when it learns of the copy, so only nodes with memory get
-// children.
+// children. A large pull that begins alone reports its copy at once too. A later reader would
+// otherwise become the head, and both would read from the holder.
 void Pull::join_broadcast(Actions& out) {
   if (state_ != State::kReading || std::exchange(is_shown_, true) || is_outdated()) return;
   out.emplace_back(pull_action::ShowReady{key_, id_, 0});
@@ -458,7 +459,8 @@ void Pull::move_on(uint64_t now_ns, Actions& out) {
   if (!running()) return;
   ask_for_memory(now_ns, out);
   ask_to_restore(now_ns, out);
-  if (is_broadcast_) join_broadcast(out);
+  const bool is_large = shape_.transfer_bytes >= options_.first_window_bytes;
+  if (is_broadcast_ || (is_large && has_whole_source())) join_broadcast(out);
   finish();
   release_if_parked(out);
   post_checks(now_ns, out);

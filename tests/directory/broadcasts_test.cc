@@ -8,6 +8,7 @@
 #include <random>
 #include <string>
 
+#include "base/attributes.hh"
 #include "directory/server/table/directory_state.hh"
 #include "tests/seed.hh"
 
@@ -20,7 +21,8 @@ constexpr NodeId kHolder = 1;
 // A directory whose peers have the numbers of their nodes, and what each has been told.
 class Audience : private DirectoryListener {
  public:
-  Audience(uint32_t nodes, uint64_t size_bytes) : shape_{.data_bytes = size_bytes, .origin = 1} {
+  Audience(uint32_t nodes, uint64_t size_bytes, const Attributes& attributes = {})
+      : shape_{.data_bytes = size_bytes, .origin = 1, .attributes = AttributesRef(attributes)} {
     for (NodeId node = 1; node <= nodes; node++) {
       const NodeInfo info{{node, 1}, "node:" + std::to_string(node), 2 * kLargeBytes};
       EXPECT_TRUE(state.register_node(node, info));
@@ -269,12 +271,14 @@ void end_round(Audience& audience, std::mt19937_64& random) {
 }
 
 TEST(Broadcasts, every_reader_is_fed_by_a_whole_copy_whatever_happens) {
-  constexpr uint32_t kNodes = 20;
   std::mt19937_64 random(test_seed());
-  for (int run = 0; run < 30; run++) {
-    Audience audience(kNodes, kLargeBytes);
+  for (int run = 0; run < 60; run++) {
+    // Among few nodes, a scope's tree often starts with a reader that leaves.
+    const bool is_job = run >= 30;
+    const uint32_t nodes = is_job ? 2 : 20;
+    Audience audience(nodes, kLargeBytes, {.scope = is_job ? scope_id_of("job") : kNoScope});
     for (int step = 0; step < 400; step++) {
-      const auto node = static_cast<NodeId>(1 + random() % kNodes);
+      const auto node = static_cast<NodeId>(1 + random() % nodes);
       const uint64_t dice = random() % 100;
       if (dice < 20) {
         audience.subscribe(node);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 
+#include "base/attributes.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
@@ -45,6 +46,19 @@ class WholeBroadcast : public ::testing::Test {
   void put() {
     ASSERT_TRUE(cluster_.node(kHolder).put(id_, whole_content(1, bytes_)));
     ASSERT_TRUE(cluster_.settle());
+  }
+  // Node 2 has finished its get afterwards.
+  void put_in_scope_and_get() {
+    WholeNode& holder = cluster_.node(kHolder);
+    const AttributesRef attributes({.scope = scope_id_of("job")});
+    const uint32_t create = holder.ask(op::Create{id_, bytes_, 0, kPatienceMs, attributes, "job"});
+    ASSERT_TRUE(cluster_.run_until([&] { return holder.answer(create) != nullptr; }));
+    const auto created = holder.answer(create)->completion;
+    holder.fill(created.offset, whole_content(1, bytes_));
+    holder.ask(op::Seal{{created.slot, created.generation}});
+    ASSERT_TRUE(cluster_.settle());
+    get(2);
+    expect_all_get_it(kRepairMs);
   }
   // The holder has it only in storage afterwards.
   void put_and_spill() {
@@ -196,6 +210,37 @@ TEST_F(WholeBroadcast, a_single_reader_stripes_over_the_whole_copies) {
   expect_all_get_it(kRepairMs);
   EXPECT_GT(received(3, kHolder), kBytes / 16);
   EXPECT_GT(received(3, 2), kBytes / 16);
+}
+
+TEST_F(WholeBroadcast, ranks_that_follow_each_other_spare_the_holder_of_a_scopes_object) {
+  start();
+  put_in_scope_and_get();
+  for (uint32_t reader = 3; reader <= kLast; reader++) {
+    cluster_.run_ms(300);
+    get(reader);
+    expect_all_get_it(kRepairMs);
+  }
+  EXPECT_EQ(sent_by(kHolder), bytes_);
+}
+
+TEST_F(WholeBroadcast, a_much_later_reader_of_a_scopes_object_stripes) {
+  start();
+  put_in_scope_and_get();
+  cluster_.run_ms(2'000);
+  get(3);
+  expect_all_get_it(kRepairMs);
+  EXPECT_GT(received(3, kHolder), kBytes / 16);
+  EXPECT_GT(received(3, 2), kBytes / 16);
+}
+
+TEST_F(WholeBroadcast, a_rank_does_not_wait_for_the_dead_node_that_it_follows) {
+  start();
+  put_in_scope_and_get();
+  cluster_.run_ms(300);
+  cluster_.kill_node(2);
+  gets_.erase(2);
+  get(3);
+  expect_all_get_it(kRepairMs);
 }
 
 TEST_F(WholeBroadcast, a_spilled_object_is_read_from_storage_once) {

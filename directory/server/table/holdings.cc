@@ -680,6 +680,10 @@ bool Holdings::start_broadcast(ObjectRecord& record) {
   });
   const size_t subscribers_min = secondaries < kEarlierReaders ? 2 : 1;
   if (subscribers_min > 1 && subscriptions_[record.watches].next == 0) return false;
+  return start_tree(record, subscribers_min);
+}
+
+bool Holdings::start_tree(ObjectRecord& record, size_t subscribers_min) {
   std::vector<Broadcasts::Subscriber> subscribers;
   subscriptions_.for_each(record, [&](PeerId peer) {
     const NodeEntry* const node = nodes_.find_by_peer(peer);
@@ -699,6 +703,21 @@ bool Holdings::joins_broadcast(PeerId peer, ObjectRecord& record) {
   if (!broadcasts_.has(record.id)) return start_broadcast(record);
   broadcasts_.on_subscribed(record.id, {peer, node->info.node.node});
   return true;
+}
+
+// The ranks of a job often get one object together, but the first may finish before the second has
+// asked. So the copy that it has made of a scope's object starts a tree, which waits for the
+// others.
+void Holdings::leave_broadcast(PeerId peer, ObjectRecord& record) {
+  if (broadcasts_.has(record.id)) return broadcasts_.on_unsubscribed(record.id, peer);
+  if (record.attributes->scope == kNoScope || record.attributes->replicas > 1) return;
+  const NodeEntry* const reader = nodes_.find_by_peer(peer);
+  if (reader == nullptr) return;
+  bool has_copy = false;
+  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+    has_copy |= !entry.is_kept() && location(entry).node == reader->info.node;
+  });
+  if (has_copy) start_tree(record, 0);
 }
 
 // Replaces what a tree has told the nodes.
@@ -801,7 +820,7 @@ void Holdings::unsubscribe(PeerId peer, std::span<const ObjectId> ids) {
     const uint32_t number = objects_.find(id, objects_.hash_of(id));
     if (number == 0) continue;
     subscriptions_.remove(peer, objects_[number], number);
-    if (broadcasts_.is_large(objects_[number].data_bytes)) broadcasts_.on_unsubscribed(id, peer);
+    if (broadcasts_.is_large(objects_[number].data_bytes)) leave_broadcast(peer, objects_[number]);
     erase_if_unused(number);
   }
 }

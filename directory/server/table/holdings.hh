@@ -269,7 +269,9 @@ class Holdings {
   void tell_copies(PeerId peer, ObjectRecord& record, bool complete);
 
   bool start_broadcast(ObjectRecord& record);
+  bool start_tree(ObjectRecord& record, size_t subscribers_min);
   bool joins_broadcast(PeerId peer, ObjectRecord& record);
+  void leave_broadcast(PeerId peer, ObjectRecord& record);
   bool tell_broadcast(ObjectRecord& record, const LocationChange& change);
   void tell_copies_to_all(ObjectRecord& record);
 

@@ -103,6 +103,22 @@ struct Driven {
 
 // ---- the straight way ---------------------------------------------------------------------------
 
+// The first copy that the directory hears of becomes the head of a broadcast.
+TEST(Pull, shows_a_large_copy_before_its_first_read) {
+  const uint64_t large_bytes = small_options().first_window_bytes;
+  for (const uint64_t bytes : {large_bytes - 1, large_bytes}) {
+    Driven driven(bytes);
+    driven.give_sources({source_at(1, bytes)});
+    EXPECT_FALSE(driven.took<pull_action::ShowReady>());
+    driven.pull.on_granted(driven.now_ns, driven.actions);
+    EXPECT_EQ(driven.took<pull_action::ShowReady>().has_value(), bytes == large_bytes);
+  }
+  // Empty copies must not keep each other, and so a lost object, in the directory.
+  Driven orphan(large_bytes);
+  orphan.start({source_at(1, kChunk)});
+  EXPECT_FALSE(orphan.took<pull_action::ShowReady>());
+}
+
 TEST(Pull, is_sealed_only_after_every_chunk_and_then_the_check) {
   Driven driven(250);
   driven.start({source_at(1, 250)});
