@@ -88,6 +88,18 @@ def test_a_lost_object_fails_gets_unless_its_scope_has_a_subscriber(cluster):
         head.get(unnamed, DEADLINE)
 
 
+def test_a_get_from_a_holder_that_has_just_frozen_fails_at_the_loss(cluster):
+    head, start = cluster
+    with start(node_id=75, same_host="off") as victim:
+        victim.put("frozen", bytes(support.MIB), visible=True)
+        support.stop(pid := support.status(victim)["pid"])
+        try:
+            with pytest.raises(objd.LostError, match="node 75"):
+                head.get("frozen", DEADLINE)
+        finally:
+            os.kill(pid, signal.SIGKILL)
+
+
 def test_a_subscription_ends_with_its_daemon():
     with contextlib.ExitStack() as stack:
         store = stack.enter_context(support.start())

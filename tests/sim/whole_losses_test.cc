@@ -125,15 +125,16 @@ TEST_F(WholeLosses, gets_fail_after_the_loss_timeout_and_name_the_node) {
   EXPECT_LE(ms_since(asked_ns), 500U);
 }
 
+// A real transport needs seconds to end a read from a frozen node, and the pull keeps its memory
+// until then. The fake one ends it at once, so the test takes that memory itself.
 TEST_F(WholeLosses, a_get_whose_holder_freezes_during_the_read_fails_at_the_loss) {
   put(2, 1, kept());
-  ASSERT_TRUE(cluster.node(2).put(whole_id(2), whole_content(2, 200'000), kept()));
-  ASSERT_TRUE(cluster.settle());
   cluster.node(2).freeze(true);
   const uint64_t frozen_ns = cluster.now_ns();
-  for (const uint32_t tag : {start_get(1, 1), start_get(1, 2)}) {
-    EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kLost);
-  }
+  cluster.run_ms(kLossMs / 2);
+  ASSERT_TRUE(cluster.node(1).store.create(
+      {.id = whole_id(1), .data_bytes = 100, .metadata_bytes = 0, .creator = kPullSession}));
+  EXPECT_EQ(get(1, 1), Outcome::kLost);
   EXPECT_LE(ms_since(frozen_ns), kLossMs + 500);
 }
 
