@@ -4,6 +4,7 @@ import contextlib
 import gc
 import itertools
 import json
+import logging
 import os
 import random
 import signal
@@ -269,6 +270,7 @@ def test_ctrl_c_at_any_moment_leaves_nothing_in_a_living_process(node):
     save(node, 0)
     seconds, cut = time.monotonic() - began, 0
     before = signal.signal(signal.SIGALRM, interrupt)
+    logging.disable()  # an interrupt in pytest's handler can leave its lock held for later tests
     try:
         for step in range(1, 100):
             try:
@@ -281,6 +283,7 @@ def test_ctrl_c_at_any_moment_leaves_nothing_in_a_living_process(node):
     finally:
         signal.setitimer(signal.ITIMER_REAL, 0)
         signal.signal(signal.SIGALRM, before)
+        logging.disable(logging.NOTSET)
     gc.collect()
     assert cut > 0
     assert_only_checkpoints_stay(node, 1 + CheckpointReader(node, "run", back=1).exists())
