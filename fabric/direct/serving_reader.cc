@@ -2,6 +2,7 @@
 #include "fabric/direct/serving_reader.hh"
 
 #include "fabric/probe_object.hh"
+#include "store/shared/read_rule.hh"
 
 namespace obj::direct {
 namespace {
@@ -10,6 +11,14 @@ namespace {
 constexpr uint64_t kOneReadBytes = 1 << 20;
 // A core that sleeps collects none, and then the older half is dropped.
 constexpr size_t kTouchesMax = 65536;
+
+Head head_of(const SlotLine& line, uint32_t slot, uint64_t version) {
+  return {.data_bytes = line.data_bytes,
+          .version = version,
+          .generation = line.generation(),
+          .slot = slot,
+          .metadata_bytes = line.metadata_bytes};
+}
 
 }  // namespace
 
@@ -31,52 +40,42 @@ void ServingReader::find(Role role, std::span<const Ask> asks, std::span<Head> h
 
 std::span<const std::byte> ServingReader::find_put(const Ask& ask, Head& head) const {
   const TableView& table = memory_.table;
-  const auto seen = table.is_served() ? table.find_sealed(ask.id) : std::nullopt;
-  // An object in the fallback file has an offset beyond the arena.
-  if (!seen || !lies_in_arena(seen->offset, seen->data_bytes)) return {};
-  // Acquire, as is the next load; the last one shows that both belong to this generation.
-  const uint64_t version = shown_version(memory_.marks[seen->slot].load(std::memory_order_acquire));
-  const bool is_linked = table.slot(seen->slot).is_unlinked.load(std::memory_order_acquire) == 0;
-  const bool is_allowed = version != 0 || (ask.flags & kByTicket) != 0;
-  if (!is_linked || !is_allowed || !table.still(seen->slot, seen->control)) return {};
-  head = {.data_bytes = seen->data_bytes,
-          .version = version,
-          .generation = control_generation(seen->control),
-          .slot = seen->slot,
-          .metadata_bytes = seen->metadata_bytes};
-  const Extent extent = extent_of(ask, seen->data_bytes);
-  return memory_.arena.subspan(seen->offset + extent.offset, extent.size_bytes);
+  if (!table.is_served()) return {};
+  SlotAsk wanted{AskKind::kBegun, ask.id, ask.generation};
+  uint32_t slot = ask.slot;
+  if ((ask.flags & kHasBegun) == 0) {
+    const auto seen = table.find_sealed(ask.id);
+    if (!seen) return {};
+    wanted.kind = (ask.flags & kByTicket) != 0 ? AskKind::kByTicket : AskKind::kById;
+    wanted.generation = control_generation(seen->control);
+    slot = seen->slot;
+  }
+  if (slot >= table.slot_count()) return {};
+  // Acquire; the line after it shows that the mark belongs to this generation.
+  const uint64_t mark = memory_.marks[slot].load(std::memory_order_acquire);
+  const SlotLine line = SlotLine::of(table.slot(slot));
+  if (!may_read(line, wanted, memory_.arena.size(), mark) || line.data_bytes > line.ready_bytes) {
+    return {};
+  }
+  head = head_of(line, slot, shown_version(mark));
+  const Extent extent = extent_of(ask, line.data_bytes);
+  return memory_.arena.subspan(line.offset + extent.offset, extent.size_bytes);
 }
 
-// The pin protocol covers only sealed objects. A partial or staged copy goes only to a reader that
-// checks it afterwards, and the core answers that check.
+// A partial copy cannot be pinned, so its bytes go only to a reader that checks them afterwards.
 std::span<const std::byte> ServingReader::find_copy(const Ask& ask, Head& head) const {
   if (is_probe(ask.slot, ask.generation) && ask.size_bytes == kProbeBytes) {
     head = {.data_bytes = kProbeBytes, .generation = kProbeGeneration, .slot = kProbeSlot};
     return probe_content();
   }
   if (ask.slot >= memory_.table.slot_count()) return {};
-  // Acquire throughout, as in TableView::find_sealed().
-  constexpr auto kOrder = std::memory_order_acquire;
-  const Slot& slot = memory_.table.slot(ask.slot);
-  const ControlWord control = slot.control.load(kOrder);
-  const IdWords id{slot.id_words[0].load(kOrder), slot.id_words[1].load(kOrder)};
-  const uint64_t offset = slot.offset.load(kOrder);
-  const uint64_t ready_bytes = slot.ready_bytes.load(kOrder);
-  const Head found{.data_bytes = slot.data_bytes.load(kOrder),
-                   .generation = control_generation(control),
-                   .slot = ask.slot,
-                   .metadata_bytes = slot.metadata_bytes.load(kOrder)};
-  const bool is_readable =
-      (ask.flags & kIsChecked) != 0
-          ? control_state(control) != SlotState::kFree
-          : control_state(control) == SlotState::kSealed && slot.is_unlinked.load(kOrder) == 0;
-  const bool is_it = found.generation == ask.generation && id == IdWords::of(ask.id) &&
-                     memory_.table.still(ask.slot, control);
-  const bool is_ready = ask.offset <= ready_bytes && ask.size_bytes <= ready_bytes - ask.offset;
-  if (!is_readable || !is_it || !is_ready || !lies_in_arena(offset, ready_bytes)) return {};
-  head = found;
-  return memory_.arena.subspan(offset + ask.offset, ask.size_bytes);
+  const SlotLine line = SlotLine::of(memory_.table.slot(ask.slot));
+  const AskKind kind = (ask.flags & kHasBegun) != 0 ? AskKind::kBegun : AskKind::kByLocation;
+  const bool is_ready =
+      ask.offset <= line.ready_bytes && ask.size_bytes <= line.ready_bytes - ask.offset;
+  if (!is_ready || !may_read(line, {kind, ask.id, ask.generation}, memory_.arena.size())) return {};
+  head = head_of(line, ask.slot, 0);
+  return memory_.arena.subspan(line.offset + ask.offset, ask.size_bytes);
 }
 
 // One seq_cst store publishes all cells. It takes the place of the client's store to its cell in

@@ -58,9 +58,6 @@ class ServingReader {
   // Both return the bytes to send, and set the head of a hit.
   std::span<const std::byte> find_put(const Ask& ask, Head& head) const;
   std::span<const std::byte> find_copy(const Ask& ask, Head& head) const;
-  [[nodiscard]] bool lies_in_arena(uint64_t offset, uint64_t size_bytes) const {
-    return offset <= memory_.arena.size() && size_bytes <= memory_.arena.size() - offset;
-  }
   void note_uses(std::span<const Head> heads);
 
   const ServedMemory& memory_;

@@ -31,7 +31,10 @@ struct BatchHeader {
 inline constexpr uint32_t kByTicket = 1;
 // The reader checks the generation after the bytes have arrived, so the holder needs no pin.
 inline constexpr uint32_t kIsChecked = 2;
-// Sending without a copy saves more than the round trip of that check from this size on.
+// The ask names the slot and generation of a read that has begun, or of a staged put. A holder of
+// release 0.3 takes it for a new read, so a client must compare the head with the copy it named.
+inline constexpr uint32_t kHasBegun = 4;
+// Sending without a copy saves more than the round trip of a check from this size on.
 inline constexpr uint64_t kCheckedBytesMin = 256 << 10;
 
 // A client asks by id. Its range is cut to the object's data, and a negative offset counts from the

@@ -118,14 +118,16 @@ TEST_F(Serving, only_a_daemon_that_checks_reads_a_copy_that_is_unsealed_or_unlin
   Ask wanted{numbered_id(1), 0, 60, staged.generation, staged.slot, kByTicket | kIsChecked};
   EXPECT_FALSE(ask(wanted).is_hit());
   connect(Role::kDaemon);
+  EXPECT_FALSE(ask(wanted).is_hit());
+  wanted.flags |= kHasBegun;
   EXPECT_EQ(ask(wanted).size_bytes, 60U);
-  for (const Ask& wrong :
-       {Ask{numbered_id(1), 0, 61, staged.generation, staged.slot, kIsChecked},
-        Ask{numbered_id(1), 0, 60, staged.generation + 1, staged.slot, kIsChecked},
-        Ask{numbered_id(2), 0, 60, staged.generation, staged.slot, kIsChecked},
-        Ask{numbered_id(1), UINT64_MAX, 2, staged.generation, staged.slot, kIsChecked},
-        Ask{numbered_id(1), 0, 60, staged.generation, 1 << 30, kIsChecked},
-        Ask{numbered_id(1), 0, 60, staged.generation, staged.slot, 0}}) {
+  for (Ask wrong : {Ask{numbered_id(1), 0, 61, staged.generation, staged.slot, kIsChecked},
+                    Ask{numbered_id(1), 0, 60, staged.generation + 1, staged.slot, kIsChecked},
+                    Ask{numbered_id(2), 0, 60, staged.generation, staged.slot, kIsChecked},
+                    Ask{numbered_id(1), UINT64_MAX, 2, staged.generation, staged.slot, kIsChecked},
+                    Ask{numbered_id(1), 0, 60, staged.generation, 1 << 30, kIsChecked},
+                    Ask{numbered_id(1), 0, 60, staged.generation, staged.slot, 0}}) {
+    wrong.flags |= kHasBegun;
     EXPECT_FALSE(ask(wrong).is_hit());
   }
 }
