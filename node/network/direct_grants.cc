@@ -27,7 +27,8 @@ DirectGrants::DirectGrants(DirectReadsMode mode, NodeParts& parts, RemoteObjects
       verbs_check_(parts.timers, std::bind_front(&DirectGrants::revoke_where_verbs_is_back, this)),
       closings_(parts.workers.open(JobKind::kMayHang, 8)) {}
 
-Result<UniqueFd> DirectGrants::request(uint32_t node) {
+Result<UniqueFd> DirectGrants::request(uint64_t argument) {
+  const auto node = static_cast<uint32_t>(argument);
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends.data()) != 0) {
     return std::unexpected(Error{ErrorCode::kSystem, errno, "socketpair"});

@@ -32,7 +32,7 @@ class DirectGrants {
                std::function<bool(SourceNode)> is_neighbour);
 
   // Returns the client's end of a socket that brings a session::DirectGrant, or ends. kSystem.
-  Result<UniqueFd> request(uint32_t node);
+  Result<UniqueFd> request(uint64_t argument);
 
   [[nodiscard]] uint64_t granted() const { return granted_; }
   [[nodiscard]] uint64_t granted_verbs() const { return granted_verbs_; }  // of those
