@@ -92,7 +92,8 @@ MAY_INCLUDE = {
 FOLDERS = {key.split("/")[0] for key in MAY_INCLUDE}
 # A foreign API stays behind one folder, so that replacing or faking it touches one folder.
 ONLY_IN = {
-    r"infiniband/": ["fabric/verbs", "tests/fabric/verbs", "bench/node/instant_device.cc"],
+    r"infiniband/": ["fabric/verbs", "tests/fabric/verbs", "tests/cards",
+                     "bench/node/instant_device.cc"],
     r"rdma/": ["fabric/verbs", "tests/fabric/verbs"],
     r"uc[pst]/": ["fabric/ucx"],
     r"openssl/": ["fabric/ucx", "node/etcd", "spill/s3", "tools/objrun/meeting_key.cc"],

@@ -27,8 +27,8 @@ test_main_dep = declare_dependency(
 gtest_programs = []
 with_threads = {'suite': ['unit', 'threads']}
 
-folders = ['base', 'meta', 'store', 'client', 'fabric', 'directory', 'spill', 'node', 'sim', 'loopback', 'cluster', 'verbs',
-           'tools', 'languages', 'fault', 'stress', 'rxe', 'fuzz', 'python', 'debian', 'bench']
+folders = ['base', 'meta', 'cards', 'store', 'client', 'fabric', 'directory', 'spill', 'node', 'sim', 'loopback',
+           'cluster', 'verbs', 'tools', 'languages', 'fault', 'stress', 'rxe', 'fuzz', 'python', 'debian', 'bench']
 foreach folder : folders
   subdir(folder)
 endforeach
