@@ -25,7 +25,7 @@ MAY_INCLUDE = {
     "base": [],
     "store/shared": ["base"],
     "store": ["base"],
-    "fabric": ["base"],
+    "fabric": ["base", "store/shared/read_rule.hh"],
     # Reads the object table of another daemon on this host.
     "fabric/shm": ["base", "fabric", "store/shared"],
     # These read this daemon's table on threads of their own, and another node's from a client.

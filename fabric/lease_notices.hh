@@ -35,13 +35,15 @@ class LeaseNotices {
   static constexpr size_t kCopiesMax = 256;
 
   void on_read(const ReadOrder& order, uint64_t now_ns) {
-    if (!order.is_part) return;
+    if (order.is_part) add(order.copy, now_ns);
+  }
+  void add(const RemoteCopy& read, uint64_t now_ns) {
     if (now_ns - begun_ns_ >= kRenewNs) {
       begun_ns_ = now_ns;
       told_.clear();
       untold_.clear();  // nobody asked: no read went out
     }
-    const LeasedCopy copy{order.copy.slot, order.copy.generation};
+    const LeasedCopy copy{read.slot, read.generation};
     if (told_.size() < kCopiesMax && told_.insert(copy).second) untold_.push_back(copy);
   }
 

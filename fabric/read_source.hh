@@ -10,6 +10,7 @@
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "fabric/pull/source.hh"
+#include "fabric/read_transport.hh"
 #include "fabric/record_source.hh"
 
 namespace obj {
@@ -24,10 +25,10 @@ class ReadSource {
 
   virtual ~ReadSource() = default;
 
-  // The copy of `id` in this slot and generation, sealed or still being filled. Until the
+  // The copy, sealed or still being filled; its node and offset are ignored. Until the
   // let_go() that answers it, its memory is not given to anything else; holds of one copy add up.
-  // kStale: it is not there (any more).
-  virtual Result<Held> hold(const ObjectId& id, uint32_t slot, uint64_t generation) = 0;
+  // kStale: may_read() refuses it.
+  virtual Result<Held> hold(const RemoteCopy& copy) = 0;
   virtual void let_go(uint32_t slot, uint64_t generation) = 0;
 
   // Somebody says that it is reading this copy in several reads, which we do not see: evict others
@@ -35,7 +36,9 @@ class ReadSource {
   virtual void lease(uint32_t slot, uint64_t generation) = 0;
 
   // The same look without a hold.
-  virtual Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) = 0;
+  virtual Result<SlotSighting> look(const RemoteCopy& copy) = 0;
+  // For readers of release 0.3, which do not say that they fetch a staged put.
+  virtual bool is_staged(const RemoteCopy& /*copy*/) const { return false; }
 
   // Serves the copies that are outside the arena. Null: there are none.
   virtual RecordSource* records() { return nullptr; }

@@ -14,6 +14,7 @@
 #include "base/result.hh"
 #include "fabric/pull/pull.hh"
 #include "fabric/pull/source.hh"
+#include "store/shared/read_rule.hh"
 
 namespace obj {
 
@@ -36,13 +37,24 @@ struct RemoteCopy {
   ObjectId id;
   uint32_t slot = 0;
   uint64_t generation = 0;
-  uint64_t offset = 0;  // of the extent, in the holder's arena; of a record: the pass
+  uint64_t offset = 0;     // of the extent, in the holder's arena; of a record: the pass
+  bool has_begun = false;  // as in Source
 
   bool is_record() const { return slot == kRecordSlot; }
+
+  // What the line of its slot shows of it. kStale: it may not be read.
+  Result<SlotSighting> seen_in(const SlotLine& line, uint64_t arena_bytes) const {
+    const AskKind kind = has_begun ? AskKind::kBegun : AskKind::kByLocation;
+    if (!may_read(line, {kind, id, generation}, arena_bytes)) {
+      return std::unexpected(Error{ErrorCode::kStale, 0, "the holder's slot shows no such copy"});
+    }
+    return SlotSighting{
+        id, generation, line.offset, line.data_bytes, line.metadata_bytes, line.ready_bytes};
+  }
 };
 
 inline RemoteCopy remote_copy(const ObjectId& id, const Source& source) {
-  return {source.node, id, source.slot, source.generation, source.offset};
+  return {source.node, id, source.slot, source.generation, source.offset, source.has_begun};
 }
 
 // The directory or the holder must have shown the range as ready before the post: a look after a

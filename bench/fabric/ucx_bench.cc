@@ -31,14 +31,12 @@ constexpr size_t kArenaBytes = 256 << 20;
 class Arena : public ReadSource {
  public:
   explicit Arena(size_t size_bytes) : bytes_(size_bytes, std::byte{1}) {}
-  Result<Held> hold(const ObjectId&, uint32_t, uint64_t generation) override {
-    return Held{bytes_, sighting(generation)};
+  Result<Held> hold(const RemoteCopy& copy) override {
+    return Held{bytes_, sighting(copy.generation)};
   }
   void lease(uint32_t, uint64_t) override {}
   void let_go(uint32_t, uint64_t) override {}
-  Result<SlotSighting> look(const ObjectId&, uint32_t, uint64_t generation) override {
-    return sighting(generation);
-  }
+  Result<SlotSighting> look(const RemoteCopy& copy) override { return sighting(copy.generation); }
 
  private:
   SlotSighting sighting(uint64_t generation) const {

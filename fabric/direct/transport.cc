@@ -264,7 +264,8 @@ bool Transport::send_flight(Holder& holder, Connection& connection) {
                                     .size_bytes = order.size_bytes,
                                     .generation = order.copy.generation,
                                     .slot = order.copy.slot,
-                                    .flags = is_checked(order) ? kIsChecked : 0},
+                                    .flags = (is_checked(order) ? kIsChecked : 0) |
+                                             (order.copy.has_begun ? kHasBegun : 0)},
                             .destination = order.destination});
   }
   connection.asked += flight.reads.size();
@@ -317,7 +318,7 @@ void Transport::after_turn(const std::shared_ptr<Connection>& connection) {
       const Head& head = flight->reads[i].head;
       (was_in_job ? payload_.worker_bytes : payload_.core_bytes) += head.size_bytes;
       const bool is_read = head.size_bytes == order.size_bytes && has_stated_sizes(order, head);
-      const ReadProof proof = is_checked(order) ? ReadProof::kNone : ReadProof::kSameGeneration;
+      const ReadProof proof = is_checked(order) ? ReadProof::kAccepted : ReadProof::kSameGeneration;
       end(order, is_read ? std::optional(proof) : std::nullopt);
     }
   }

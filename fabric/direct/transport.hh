@@ -34,7 +34,7 @@ struct TransportParts {
 };
 
 // A read here can only succeed; all others are passed on. It carries no checks and no records.
-// A large part is sent without a pin, and completes with ReadProof::kNone.
+// A large part is sent without a pin, and completes with ReadProof::kAccepted.
 //
 // The core receives from a holder while little is under way, and workers do so otherwise.
 //

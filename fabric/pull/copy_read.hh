@@ -13,6 +13,7 @@ namespace obj {
 // What the data plane says of a read that succeeded.
 enum class ReadProof : uint8_t {
   kNone,            // the bytes arrived
+  kAccepted,        // and the holder showed the copy after the post, so the read has begun
   kSameGeneration,  // and all were taken while the source held that copy fast, as it told us itself
 };
 

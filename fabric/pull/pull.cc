@@ -181,8 +181,11 @@ void Pull::on_read_done(uint32_t part, const Result<ReadProof>& result, uint64_t
     note_progress(source, now_ns);
   } else {
     chunks_.lose(part);
-    if (running() && !result && !was_cancelled) note_failure(source, result.error(), now_ns, out);
+    // A holder refuses new reads of a replaced put. That says nothing of those it has accepted.
+    const bool is_expected = was_cancelled || put_ == Put::kOutdated;
+    if (running() && !result && !is_expected) note_failure(source, result.error(), now_ns, out);
   }
+  if (result && *result != ReadProof::kNone) note_served();
   move_on(now_ns, out);
 }
 
@@ -197,6 +200,11 @@ void Pull::part_done(PullSource& source, uint64_t now_ns) {
   source.parts_in_flight--;
   parts_in_flight_--;
   if (source.parts_in_flight == 0) source.parts_cancelled = false;
+}
+
+// The checks of an outdated pull pass whether or not the holder showed the put at the time.
+void Pull::note_served() {
+  served_bytes_ = std::max({served_bytes_, uint64_t{1}, is_outdated() ? 0 : verified_bytes()});
 }
 
 void Pull::show_ready(Actions& out) {
@@ -240,6 +248,7 @@ void Pull::post_checks(uint64_t now_ns, Actions& out) {
     if (!wants_check(source)) continue;
     chunks_.move(source.unverified, source.under_check);
     part_posted(source, now_ns);
+    source.source.has_begun = is_outdated() && served_bytes_ > 0;
     out.emplace_back(pull_action::PostCheck{{key_, kCheckPart + index}, id_, source.address()});
   }
 }
@@ -296,6 +305,7 @@ void Pull::check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t no
   if (grew) source.source.ready_bytes = std::min(ready_bytes, shape_.transfer_bytes);
   const bool verified = source.under_check.count > 0 || chunks_.count() == 0;
   chunks_.verify(source.under_check);
+  if (verified_bytes() > 0) note_served();
   source.checks_failed = 0;
   presence_checked_ = true;
   if (verified || grew) {
@@ -432,6 +442,12 @@ void Pull::outdate(uint64_t now_ns, Actions& out) {
     const bool is_gone =
         entry.state == PullSource::State::kEmpty || entry.state == PullSource::State::kDead;
     if (is_gone || entry.source.ready_bytes < shape_.transfer_bytes) continue;
+    if (!entry.source.is_record()) {
+      Source& slot = keepers_.emplace_back(entry.source);
+      slot.use = SourceUse::kAny;
+      slot.has_begun = true;
+    }
+    // For a copy that has moved, and for a holder of release 0.3.
     keepers_.push_back(replaced_put_at(entry.source.node, shape_.origin, shape_.transfer_bytes));
   }
   on_sources({}, std::nullopt, now_ns, out);
@@ -610,6 +626,7 @@ bool Pull::merge_source(const Source& source) {
   const uint64_t ready_bytes = std::min(source.ready_bytes, shape_.transfer_bytes);
   known->source.ready_bytes = std::max(known->source.ready_bytes, ready_bytes);
   known->source.use = source.use;
+  known->source.has_begun = source.has_begun;
   const bool is_back =
       known->state == PullSource::State::kWithdrawn || known->state == PullSource::State::kDead;
   if (!is_back) return false;

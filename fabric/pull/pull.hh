@@ -173,6 +173,9 @@ class Pull {
   uint64_t in_flight_bytes() const { return chunks_.in_flight_bytes(); }
   uint64_t missing_bytes() const { return chunks_.missing_bytes(); }
   uint64_t verified_bytes() const { return chunks_.verified_bytes(); }
+  // What holders have delivered while they showed the put; at least 1 once they have accepted a
+  // read.
+  uint64_t served_bytes() const { return served_bytes_; }
   uint64_t next_deadline_ns() const;
 
  private:
@@ -216,6 +219,7 @@ class Pull {
   void check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t now_ns, Actions& out);
   bool wants_check(const PullSource& source);
   bool wants_probe(const PullSource& source);
+  void note_served();
   void show_ready(Actions& out);
 
   // What follows from the state as it is: memory, checks, restore, giving up, the end.
@@ -256,6 +260,7 @@ class Pull {
   uint64_t progress_at_ns_ = 0;   // 0: none yet
   uint32_t parts_in_flight_ = 0;  // reads and checks
   uint64_t shown_bytes_ = 0;
+  uint64_t served_bytes_ = 0;
   ChunkMap chunks_;
   std::vector<PullSource> sources_;  // entries keep their index
   std::vector<Source> keepers_;      // of an outdated pull: its holders of whole copies

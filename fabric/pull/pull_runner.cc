@@ -256,7 +256,8 @@ uint64_t PullRunner::asked_bytes(PullKey key) const {
   const RunningPull& asked = running(key);
   if (asked.pull == nullptr) return asked.posted_ns == kForeverNs ? 0 : asked.shape.transfer_bytes;
   if (asked.is_outdated()) return Want::kTooLate;
-  return asked.shape.transfer_bytes - asked.pull->missing_bytes();
+  return std::max(asked.shape.transfer_bytes - asked.pull->missing_bytes(),
+                  asked.pull->served_bytes());
 }
 
 // An outdated pull that cannot go on is cancelled, and the next one reads the new put.
@@ -264,7 +265,7 @@ void PullRunner::review_outdated(Pull& pull, const WantedObject& object, uint64_
   const bool turns = pull.awaits_keepers();
   bool has_reader = false;
   for (Want* want = object.wants; want != nullptr; want = want->next_want) {
-    if (turns && want->joined_at_bytes >= pull.verified_bytes()) {
+    if (turns && want->joined_at_bytes >= pull.served_bytes()) {
       want->joined_at_bytes = Want::kTooLate;
     }
     has_reader = has_reader || want->may_take_replaced();

@@ -53,6 +53,7 @@ struct Source {
   uint64_t offset = 0;       // of the extent, in the holder's arena
   uint64_t ready_bytes = 0;  // valid from the start: transfer_bytes once the copy is whole
   SourceUse use = SourceUse::kAny;
+  bool has_begun = false;  // set by the reader: it asks as AskKind::kBegun
 
   bool is_standby() const { return use == SourceUse::kStandby; }
   bool is_record() const { return slot == kRecordSlot; }

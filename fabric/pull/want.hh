@@ -35,8 +35,8 @@ struct Want {
 
   // The pull manager's.
   bool is_pulling = false;
-  // How much the object's pull had asked for when the want was linked. Once the pull has verified
-  // more, a holder has served that put after the call began.
+  // How much the object's pull had asked for when the want was linked. Once
+  // Pull::served_bytes() is more, a holder has shown that put after the call began.
   uint64_t joined_at_bytes = 0;
   WantedObject* object = nullptr;
   Want* next_want = nullptr;

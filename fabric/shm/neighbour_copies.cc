@@ -6,8 +6,6 @@
 #include <utility>
 #include <variant>
 
-#include "base/clock.hh"
-
 namespace obj {
 namespace {
 
@@ -19,8 +17,6 @@ constexpr uint64_t kLargeReadBytes = 64 << 10;
 constexpr uint64_t kHandOverBytes = 1 << 20;
 // About a millisecond.
 constexpr uint64_t kBatchBytesMax = 8 << 20;
-// A copy that is about to go is gone, or stays after all, within one turn of its owner.
-constexpr uint64_t kUnsettledNs = 10'000'000;
 
 constexpr Error kNoMemory{ErrorCode::kDisconnected, 0,
                           "same host: the memory of this node is not mapped (any more)"};
@@ -91,16 +87,7 @@ uint64_t NeighbourCopies::advance(Copy& copy, uint64_t bytes_max) {
   copy.memory->copy(order, copy.done_bytes, size_bytes);
   copy.done_bytes += size_bytes;
   if (left_bytes(copy) > 0) return size_bytes;
-
-  using Still = NeighbourMemory::Still;
-  const Still still = copy.memory->still(order.copy);
-  if (still == Still::kUnsettled) {
-    // Evicted or deleted: it comes back at once, or never.
-    const uint64_t now_ns = monotonic_ns();
-    if (copy.settled_by_ns == 0) copy.settled_by_ns = now_ns + kUnsettledNs;
-    if (now_ns < copy.settled_by_ns) return size_bytes;
-  }
-  copy.outcome = still == Still::kSame ? Result<void>{} : std::unexpected(kMovedOn);
+  copy.outcome = copy.memory->still(order.copy) ? Result<void>{} : std::unexpected(kMovedOn);
   return size_bytes;
 }
 
@@ -156,8 +143,6 @@ uint32_t NeighbourCopies::run_small(uint32_t events_max) {
     }
     if (finish(copy)) {
       done++;
-    } else if (copy.settled_by_ns != 0) {
-      small_.push_back(std::move(copy));  // others need not wait for it
     } else {
       small_.push_front(std::move(copy));
     }
@@ -202,7 +187,7 @@ void NeighbourCopies::after_job(Batches::iterator job) {
   payload_.worker_bytes += job->copied_bytes;
   for (Copy& copy : job->copies) {
     if (finish(copy)) continue;
-    if (left_bytes(copy) == 0 || copy.is_cancelled) {
+    if (copy.is_cancelled) {
       small_.push_back(copy);
     } else {
       large_bytes_ += left_bytes(copy);

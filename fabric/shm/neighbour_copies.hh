@@ -59,7 +59,6 @@ class NeighbourCopies {
     bool is_cancelled = false;  // only the core uses it, also during a job
     Memory memory{};            // during a turn of the core, or a job
     uint64_t done_bytes = 0;
-    uint64_t settled_by_ns = 0;  // 0: nothing unsettled was seen
     std::optional<Result<void>> outcome{};
   };
   struct Batch {

@@ -56,35 +56,12 @@ Result<NeighbourMemory> NeighbourMemory::map(const UniqueFd& control, const Uniq
 
 Result<SlotSighting> NeighbourMemory::look(const RemoteCopy& copy) const {
   if (copy.slot >= table_.slot_count()) return std::unexpected(kStaleCopy);
-  const Slot& slot = table_.slot(copy.slot);
-  constexpr auto kAcquire = std::memory_order_acquire;
-  const ControlWord control = slot.control.load(kAcquire);
-  if (control_generation(control) != copy.generation ||
-      control_state(control) == SlotState::kFree) {
-    return std::unexpected(kStaleCopy);
-  }
-  const IdWords id{slot.id_words[0].load(kAcquire), slot.id_words[1].load(kAcquire)};
-  const SlotSighting sighting{.id = id.id(),
-                              .generation = copy.generation,
-                              .offset = slot.offset.load(kAcquire),
-                              .data_bytes = slot.data_bytes.load(kAcquire),
-                              .metadata_bytes = slot.metadata_bytes.load(kAcquire),
-                              .ready_bytes = slot.ready_bytes.load(kAcquire)};
-  // The state may move on within a generation; the fields then stay, and ready_bytes only grows.
-  if (control_generation(slot.control.load(kAcquire)) != copy.generation ||
-      sighting.id != copy.id) {
-    return std::unexpected(kStaleCopy);
-  }
-  return sighting;
+  return copy.seen_in(SlotLine::of(table_.slot(copy.slot)), arena_.bytes().size());
 }
 
 Result<void> NeighbourMemory::may_read(const ReadOrder& order) const {
   OBJ_TRY(const SlotSighting sighting, look(order.copy));
-  const uint64_t arena_bytes = arena_.bytes().size();
-  // The owner's word about its own arena is input.
-  const bool is_inside =
-      sighting.offset <= arena_bytes && sighting.ready_bytes <= arena_bytes - sighting.offset;
-  if (!is_inside || !order.is_covered_by(sighting)) return std::unexpected(kStaleCopy);
+  if (!order.is_covered_by(sighting)) return std::unexpected(kStaleCopy);
   return {};
 }
 
@@ -93,11 +70,10 @@ void NeighbourMemory::copy(const ReadOrder& order, uint64_t begin, size_t size_b
   streaming_copy(order.destination + begin, arena_.bytes().data() + from, size_bytes);
 }
 
-NeighbourMemory::Still NeighbourMemory::still(const RemoteCopy& copy) const {
+bool NeighbourMemory::still(const RemoteCopy& copy) const {
   load_barrier();
-  const ControlWord control = table_.slot(copy.slot).control.load(std::memory_order_seq_cst);
-  if (control_generation(control) != copy.generation) return Still::kGone;
-  return control_state(control) == SlotState::kEvicting ? Still::kUnsettled : Still::kSame;
+  return obj::may_read(SlotLine::of(table_.slot(copy.slot)),
+                       {AskKind::kBegun, copy.id, copy.generation}, arena_.bytes().size());
 }
 
 }  // namespace obj

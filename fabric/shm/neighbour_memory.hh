@@ -14,7 +14,7 @@
 
 namespace obj {
 
-// The owner changes both while we look: what is copied counts only if still() says kSame after it.
+// The owner changes both while we look: what is copied counts only if still() is true after it.
 // See "Reading without a pin" in docs/internals/same_host.md. The owner may be stopped or dead:
 // the memory stays until this is destroyed.
 //
@@ -35,12 +35,8 @@ class NeighbourMemory {
   // Whether all that is ordered is final, and where the order says. kStale: not so.
   Result<void> may_read(const ReadOrder& order) const;
 
-  enum class Still : uint8_t {
-    kSame,       // what was copied before this call are the bytes of that copy
-    kUnsettled,  // likewise, but it is about to go, unless a reader of its node still holds it
-    kGone,       // what was copied may be anything
-  };
-  Still still(const RemoteCopy& copy) const;
+  // Whether what was copied before this call are the bytes of that copy.
+  bool still(const RemoteCopy& copy) const;
 
  private:
   NeighbourMemory(Mapping control, Mapping arena, const TableView& table)

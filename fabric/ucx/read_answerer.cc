@@ -100,11 +100,17 @@ void ReadAnswerer::answer(PeerId peer, Reader& reader, const OrderRecord& order)
   const bool is_record = order.slot == kRecordSlot && order.generation < 2 * kReplacedPut;
   if (is_record && source_.records() != nullptr) return ask_record(peer, reader, order);
   if (order.kind == OrderKind::kRead) return answer_read(peer, reader, order);
-  answer_check(peer, order);
+  answer_check(peer, reader, order);
+}
+
+inline RemoteCopy ReadAnswerer::copy_of(const Reader& reader, const OrderRecord& order) const {
+  RemoteCopy copy{.node = {}, .id = order.id, .slot = order.slot, .generation = order.generation};
+  copy.has_begun = reader.says_begun ? order.has_begun != 0 : source_.is_staged(copy);
+  return copy;
 }
 
 void ReadAnswerer::answer_read(PeerId peer, Reader& reader, const OrderRecord& order) {
-  const auto held = source_.hold(order.id, order.slot, order.generation);
+  const auto held = source_.hold(copy_of(reader, order));
   if (!held) {
     flush_unless_room(peer, 0);
     return answers_.add_answer(order.number, AnswerKind::kStale);
@@ -206,9 +212,9 @@ void ReadAnswerer::on_bulk_sent(PeerId peer, uint64_t token) {
   reader->second.bulk_bytes -= sent.size_bytes;
 }
 
-void ReadAnswerer::answer_check(PeerId peer, const OrderRecord& order) {
+void ReadAnswerer::answer_check(PeerId peer, const Reader& reader, const OrderRecord& order) {
   flush_unless_room(peer, sizeof(SightingRecord));
-  if (const auto sighting = source_.look(order.id, order.slot, order.generation)) {
+  if (const auto sighting = source_.look(copy_of(reader, order))) {
     answers_.add_sighting(order.number, *sighting);
   } else {
     answers_.add_answer(order.number, AnswerKind::kStale);

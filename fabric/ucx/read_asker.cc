@@ -96,6 +96,7 @@ void ReadAsker::post(const ReadOrder& order, const PendingRead& read) {
   if (!places_.empty()) OBJ_CHECK(places_.emplace(read.cookie, Place{&link, number}).second);
   link.unsent.push_back({.number = number,
                          .kind = read.is_check() ? OrderKind::kCheck : OrderKind::kRead,
+                         .has_begun = copy.has_begun,
                          .reserved = {},
                          .id = copy.id,
                          .slot = copy.slot,
@@ -179,7 +180,9 @@ uint32_t ReadAsker::flush(Link& link) {
   while (begun < link.unsent.size() && may_flush(link)) {
     orders_.clear();
     while (begun < link.unsent.size() && orders_.has_room(sizeof(OrderRecord))) {
-      const OrderRecord& order = link.unsent[begun++];
+      OrderRecord& order = link.unsent[begun++];
+      if (order.has_begun != 0 && !fabric_.has_feature(link.peer, kFeatureBegunReads))
+        order.has_begun = 0;
       PendingRead* const read = link.pending.find(order.number);
       if (read == nullptr) continue;  // hurried, or answered before it could be
       if (read->state == PendingRead::State::kUnsent) {

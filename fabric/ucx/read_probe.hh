@@ -34,8 +34,8 @@ class ProbeSource final : public ReadSource {
  public:
   explicit ProbeSource(ReadSource& objects) : objects_(objects) {}
 
-  Result<Held> hold(const ObjectId& id, uint32_t slot, uint64_t generation) override {
-    if (!is_probe(slot, generation)) return objects_.hold(id, slot, generation);
+  Result<Held> hold(const RemoteCopy& copy) override {
+    if (!is_probe(copy.slot, copy.generation)) return objects_.hold(copy);
     return Held{probe_content(), {}};
   }
   void let_go(uint32_t slot, uint64_t generation) override {
@@ -44,8 +44,9 @@ class ProbeSource final : public ReadSource {
   void lease(uint32_t slot, uint64_t generation) override { objects_.lease(slot, generation); }
   RecordSource* records() override { return objects_.records(); }
   void on_sent(uint64_t size_bytes) override { objects_.on_sent(size_bytes); }
-  Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) override {
-    if (!is_probe(slot, generation)) return objects_.look(id, slot, generation);
+  bool is_staged(const RemoteCopy& copy) const override { return objects_.is_staged(copy); }
+  Result<SlotSighting> look(const RemoteCopy& copy) override {
+    if (!is_probe(copy.slot, copy.generation)) return objects_.look(copy);
     return SlotSighting{};
   }
 

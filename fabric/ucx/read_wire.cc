@@ -9,7 +9,7 @@
 namespace obj::ucx {
 namespace {
 
-bool is_zero(const uint8_t (&reserved)[3]) {
+bool is_zero(std::span<const uint8_t> reserved) {
   return std::ranges::all_of(reserved, [](uint8_t byte) { return byte == 0; });
 }
 
@@ -20,7 +20,7 @@ uint32_t take_header(ByteReader& in, ReadMessageType type) {
 }
 
 bool is_valid(const OrderRecord& order) {
-  if (!is_zero(order.reserved) || order.reserved1 != 0) return false;
+  if (!is_zero(order.reserved) || order.reserved1 != 0 || order.has_begun > 1) return false;
   switch (order.kind) {
     case OrderKind::kRead: return order.size_bytes > 0;
     case OrderKind::kCheck:

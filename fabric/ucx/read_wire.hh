@@ -28,7 +28,8 @@ enum class OrderKind : uint8_t { kRead = 1, kCheck, kHurry };
 struct OrderRecord {
   uint32_t number;
   OrderKind kind;
-  uint8_t reserved[3];
+  uint8_t has_begun = 0;  // 0 or 1, as in Source
+  uint8_t reserved[2];
   ObjectId id;
   uint32_t slot;
   uint32_t size_bytes;  // > 0 if a read, else 0

@@ -61,8 +61,7 @@ struct NodeMemory {
   friend bool operator==(const NodeMemory&, const NodeMemory&) = default;
 };
 
-// Where the slots lie in the control segment. Of what is in a slot fabric/ knows nothing: see
-// SharedTable.
+// Where the slots lie in the control segment.
 struct TableShape {
   uint32_t version = 0;  // of the layout of header and slots
   uint32_t slot_count = 0;
@@ -113,8 +112,8 @@ constexpr Part next_part(uint64_t local, uint64_t local_piece, uint64_t remote,
 // Only its aligned 64-bit words are whole.
 using Line = std::span<const std::byte, kSlotBytes>;
 
-// Seam: the memory that others read, and what a slot of it says. The layout of a slot is the
-// store's, so node/ implements this.
+// Seam: the memory that others read. The layout of the table is the store's, so node/ implements
+// this.
 class SharedTable {
  public:
   virtual ~SharedTable() = default;
@@ -128,10 +127,6 @@ class SharedTable {
   // This is the beginning of the control segment of that life of that node: no other process's
   // memory.
   virtual bool is_start_of(Line line, SourceNode node) const = 0;
-
-  // kStale: the slot is free or not a slot at all. Otherwise what its words say, each from some
-  // instant during the READ. See "The check" in docs/internals/verbs.md for why that is enough.
-  virtual Result<SlotSighting> sighting(Line line) const = 0;
 };
 
 }  // namespace obj::verbs

@@ -17,6 +17,9 @@ struct Destination;
 struct Lane;
 struct Link;
 
+// Names one operation, and nothing once that has ended.
+using OperationName = uint64_t;
+
 struct Operation {
   enum class Kind : uint8_t {
     kPart,        // data that the poster checks
@@ -24,6 +27,7 @@ struct Operation {
     kCheck,
     kProbe,
     kTest,
+    kLook,   // at the slot of a slow read, which has begun if that shows its copy
     kStripe  // a part of the data of another operation
   };
   static constexpr uint32_t kNoCell = UINT32_MAX;
@@ -31,18 +35,23 @@ struct Operation {
   // A ReadTransport call made it, so it has a cookie.
   bool has_poster() const { return kind <= Kind::kCheck; }
   // Its next READs include object bytes.
-  bool needs_data() const { return kind != Kind::kCheck && !is_striped; }
+  bool needs_data() const { return kind != Kind::kCheck && kind != Kind::kLook && !is_striped; }
 
-  ReadOrder order;  // of a check: without size and destination; of a probe: unused
+  ReadOrder order;  // of a check: without size and destination; of a look: likewise, and the cookie
+                    // names its read; of a probe: unused
   Kind kind = Kind::kPart;
   bool is_used = false;
-  bool is_ending = false;        // its lane has let go of it, and its completion is on the way
-  bool is_striped = false;       // stripes read its data
-  uint32_t cell = kNoCell;       // where the slot's line goes, from when that READ is posted
-  Link* link = nullptr;          // whom it is asked of
-  Lane* lane = nullptr;          // null: it waits for a lane
-  uint64_t hurry_ns = 0;         // it must end by then; 0: no hurry
-  std::optional<Error> error{};  // if it is the one that broke its lane
+  bool is_ending = false;    // its lane has let go of it, and its completion is on the way
+  bool is_striped = false;   // stripes read its data
+  bool has_look = false;     // a kLook for it is under way
+  bool has_arrived = false;  // it waits only for that
+  uint32_t serial = 0;
+  uint32_t cell = kNoCell;             // where the slot's line goes, from when that READ is posted
+  Link* link = nullptr;                // whom it is asked of
+  Lane* lane = nullptr;                // null: it waits for a lane
+  uint64_t remote_bytes = 0;           // of the owner's memory that it reads
+  uint64_t hurry_ns = 0;               // it must end by then; 0: no hurry
+  std::optional<Error> error{};        // if it is the one that broke its lane
   Destination* destination = nullptr;  // null: the arena, or it has not been looked up
   uint32_t stripes = 0;                // that have not ended
   OperationIndex whole = 0;            // of a stripe
@@ -58,7 +67,7 @@ class Operations {
     }
     const OperationIndex index = free_.back();
     free_.pop_back();
-    all_[index] = {.order = order, .kind = kind, .is_used = true};
+    all_[index] = {.order = order, .kind = kind, .is_used = true, .serial = ++last_serial_};
     if (!all_[index].has_poster()) return index;
     with_poster_++;
     if (!by_cookie_.empty()) by_cookie_[order.cookie] = index;
@@ -69,6 +78,15 @@ class Operations {
   Operation& at(OperationIndex index) {
     OBJ_CHECK(all_[index].is_used);
     return all_[index];
+  }
+  OperationName name_of(OperationIndex index) const {
+    return uint64_t{all_[index].serial} << 32 | index;
+  }
+  // `name` may be a peer's input.
+  std::optional<OperationIndex> named(OperationName name) const {
+    const auto index = static_cast<OperationIndex>(name);
+    const bool is_open = index < all_.size() && all_[index].is_used && name_of(index) == name;
+    return is_open ? std::optional(index) : std::nullopt;
   }
   void remove(OperationIndex index) {
     Operation& operation = at(index);
@@ -107,6 +125,7 @@ class Operations {
  private:
   std::vector<Operation> all_;
   std::vector<OperationIndex> free_;
+  uint32_t last_serial_ = 0;
   size_t with_poster_ = 0;
   FlatMap<ReadCookie, OperationIndex> by_cookie_;  // empty, or complete
 };

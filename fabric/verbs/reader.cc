@@ -75,11 +75,13 @@ Reader::Reader(const ReaderParts& parts, IdentityOf identity, const ReaderOption
 void Reader::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   if (!hurried_.empty() && now_ns >= hurried_.front().until_ns) check_hurried();
+  slow_.step(operations_, now_ns, [this](OperationIndex index) { on_slow(index); });
   links_.step(now_ns);
 }
 
 uint64_t Reader::next_step_ns() const {
-  return std::min(links_.next_step_ns(), hurried_.empty() ? kForeverNs : hurried_.front().until_ns);
+  return std::min({links_.next_step_ns(), slow_.next_step_ns(),
+                   hurried_.empty() ? kForeverNs : hurried_.front().until_ns});
 }
 
 std::string Reader::trouble(SourceNode node) const {
@@ -171,11 +173,15 @@ void Reader::assign(Link& link, OperationIndex index) {
   if ((has_data && !has_range(lane, order)) || (has_check && !has_slot(lane, order.copy.slot))) {
     return end_early(index, kOutside);
   }
+  if (operation.has_poster() && (order.is_part || size_bytes > kSmallReadBytesMax)) {
+    slow_.watch(operations_.name_of(index), now_ns_);
+  }
   if (is_outside && !prepare_destination(link, index)) return;
   if (has_data) add_data(lane, index, order, has_check ? Role::kData : Role::kLastData);
   if (has_check) add_line(lane, index, slot_offset(lane, order.copy.slot));
   mark_dirty(lane);
   operation.lane = &lane;
+  operation.remote_bytes = lane.memory->arena.size_bytes;
   parts_.rails[lane.rail].on_post(size_bytes, now_ns_);
 }
 
@@ -360,6 +366,31 @@ void Reader::tell_leases(Link& link) {
   if (!sent) log::debug("verbs_lease", {{"node", link.node.node}, {"error", sent.error()}});
 }
 
+// The check behind the data may come after the next replace. So the holder is asked to keep the
+// copy, and a look overtakes the data. A pull needs that only for its first chunk.
+void Reader::on_slow(OperationIndex index) {
+  Operation& read = operations_.at(index);
+  Link& link = *read.link;
+  const RemoteCopy copy = read.order.copy;
+  link.leases.add(copy, now_ns_);
+  tell_leases(link);
+  const bool is_first = read.order.object_offset == 0 || read.destination != nullptr;
+  if (!is_first || copy.has_begun || !link.has_lane_up() || std::exchange(read.has_look, true))
+    return;
+  post(Kind::kLook, {.cookie = operations_.name_of(index), .copy = copy});
+}
+
+void Reader::on_looked(OperationIndex look, bool shows_it) {
+  const auto index = operations_.named(operations_.at(look).order.cookie);
+  leave_lane(operations_.at(look), shows_it);
+  remove(look);
+  if (!index) return;
+  Operation& read = operations_.at(*index);
+  read.order.copy.has_begun = shows_it;
+  read.has_look = false;
+  if (read.has_arrived) on_arrived(*index);
+}
+
 // ---- completing ---------------------------------------------------------------------------------
 
 void Reader::on_work_done(uint64_t tag, const Result<void>& result) {
@@ -390,23 +421,28 @@ void Reader::on_arrived(OperationIndex index) {
   switch (operation.kind) {
     case Kind::kPart:
     case Kind::kProvenRead: {
+      leave_lane(operation, true);
+      operation.has_arrived = true;
+      if (operation.has_look) return;
       const bool is_part = operation.kind == Kind::kPart;
+      const ReadProof unchecked =
+          operation.order.copy.has_begun ? ReadProof::kAccepted : ReadProof::kNone;
       const bool is_stale = !is_part && !shows_copy(operation);
       if (operation.destination != nullptr && !is_stale) {
         destinations_.count_arrived(*operation.destination, operation.order.size_bytes);
       }
-      leave_lane(operation, true);
       remove(index);
       if (is_stale) return parts_.completions.on_read_done(cookie, std::unexpected(kOtherCopy));
       return parts_.completions.on_read_arrived(
-          cookie, is_part ? ReadProof::kNone : ReadProof::kSameGeneration, ReadVia::kVerbs);
+          cookie, is_part ? unchecked : ReadProof::kSameGeneration, ReadVia::kVerbs);
     }
     case Kind::kCheck: {
-      const Result<SlotSighting> seen = parts_.table.sighting(parts_.cells.line(operation.cell));
+      const Result<SlotSighting> seen = sighting(operation);
       leave_lane(operation, true);
       remove(index);
       return parts_.completions.on_check_done(cookie, seen);
     }
+    case Kind::kLook: return on_looked(index, sighting(operation).has_value());
     case Kind::kStripe: return on_stripe_ended(index, std::nullopt);
     case Kind::kProbe: {
       Lane& lane = *operation.lane;
@@ -441,6 +477,7 @@ void Reader::on_stripe_ended(OperationIndex index, const std::optional<Error>& e
 void Reader::on_failed(OperationIndex index, const Error& why) {
   const Operation operation = operations_.at(index);
   if (operation.kind == Kind::kStripe) return on_stripe_ended(index, why);
+  if (operation.kind == Kind::kLook) return on_looked(index, false);
   if (operation.has_poster()) leave_lane(operations_.at(index), false);
   remove(index);
   if (operation.kind == Kind::kTest) tests_.extract(index).mapped()(std::unexpected(why));
@@ -456,8 +493,13 @@ void Reader::on_failed(OperationIndex index, const Error& why) {
   parts_.completions.on_read_done(order.cookie, std::unexpected(why));
 }
 
+Result<SlotSighting> Reader::sighting(const Operation& operation) const {
+  return operation.order.copy.seen_in(SlotLine::of(parts_.cells.line(operation.cell)),
+                                      operation.remote_bytes);
+}
+
 bool Reader::shows_copy(const Operation& operation) const {
-  const Result<SlotSighting> seen = parts_.table.sighting(parts_.cells.line(operation.cell));
+  const Result<SlotSighting> seen = sighting(operation);
   return seen && operation.order.is_covered_by(*seen);
 }
 
@@ -541,7 +583,8 @@ void Reader::check_hurried() {
     if (!found) return true;
     Operation& operation = operations_.at(*found);
     // The cookie may be in use again for another read.
-    if (operation.hurry_ns != one.until_ns || operation.is_ending) return true;
+    if (operation.hurry_ns != one.until_ns || operation.is_ending || operation.has_arrived)
+      return true;
     operation.error = kHurried;
     const std::vector<OperationIndex> posted =
         operation.stripes > 0 ? operations_.stripes_of(*found) : std::vector{*found};

@@ -17,6 +17,7 @@
 #include "fabric/verbs/cells.hh"
 #include "fabric/verbs/destinations.hh"
 #include "fabric/verbs/links.hh"
+#include "fabric/verbs/slow_reads.hh"
 
 namespace obj::verbs {
 
@@ -139,6 +140,9 @@ class Reader final : public ReadTransport {
   void tell_leases(Link& link);
   void on_arrived(OperationIndex index);
   void on_failed(OperationIndex index, const Error& why);
+  void on_slow(OperationIndex index);
+  void on_looked(OperationIndex look, bool shows_it);
+  Result<SlotSighting> sighting(const Operation& operation) const;
   bool shows_copy(const Operation& operation) const;
   void leave_lane(Operation& operation, bool is_good);
   void remove(OperationIndex index);
@@ -157,6 +161,7 @@ class Reader final : public ReadTransport {
   Links links_;
 
   Operations operations_;
+  SlowReads slow_;
   std::map<OperationIndex, TestDone> tests_;
   std::vector<Early> early_;
   std::vector<Dropped> dropped_;

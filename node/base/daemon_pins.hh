@@ -32,6 +32,8 @@ class DaemonPins {
     return true;
   }
   bool holds(ObjectRef ref) const { return pins_.contains(make_pin(ref.slot, ref.generation)); }
+  // REQUIRES: it is pinned.
+  uint32_t count(ObjectRef ref) const { return pins_.at(make_pin(ref.slot, ref.generation)); }
   size_t size() const { return pins_.size(); }
 
   void collect(std::vector<HeldPin>& pins) const {

@@ -28,7 +28,9 @@ void StagedFetches::start(const directory::commits::Stage& order) {
                         .version = put.version,
                         .attributes = put.attributes};
   const directory::Copy& copy = location.copy;
-  const Source source{location.node, copy.slot, copy.generation, copy.offset, shape.transfer_bytes};
+  const Source source{
+      location.node,   copy.slot, copy.generation, copy.offset, shape.transfer_bytes,
+      SourceUse::kAny, true};
   const uint64_t now_ns = parts_.store.clock().now_ns();
   fetches_.emplace(++last_fetch_, Fetch{{order.id, put.version},
                                         shape,

@@ -34,6 +34,7 @@ bool RangeTask::set_put(const ObjectShape& shape) {
 
 RangeTask::Next RangeTask::use(const Source& source) {
   read_ = {.source = source};
+  read_.source.has_begun = has_begun() && begun_ == shape_.origin;
   return read_.needs_pass(shape_) ? Next::kPostCheck : Next::kPostRead;
 }
 
@@ -65,6 +66,7 @@ RangeTask::Next RangeTask::on_read_done(const Result<ReadProof>& result) {
   if (source().is_replaced_put())
     return end_replaced(result && *result == ReadProof::kSameGeneration);
   if (!result) return fail(fault_of(result.error(), source().is_record()));
+  read_.source.has_begun |= *result == ReadProof::kAccepted;
   return read_.is_proven(result, shape_) ? succeed() : Next::kPostCheck;
 }
 

@@ -13,6 +13,7 @@
 #include "node/base/daemon_pins.hh"
 #include "node/serve/read_leases.hh"
 #include "store/object_store.hh"
+#include "store/shared/table_view.hh"
 
 namespace obj {
 
@@ -30,10 +31,13 @@ class HeldCopies : public ReadSource {
         arena_(arena),
         on_unheld_(std::move(on_unheld)) {}
 
-  Result<Held> hold(const ObjectId& id, uint32_t slot, uint64_t generation) override;
+  Result<Held> hold(const RemoteCopy& copy) override;
   void let_go(uint32_t slot, uint64_t generation) override;
   void lease(uint32_t slot, uint64_t generation) override { leases_.add({slot, generation}); }
-  Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) override;
+  Result<SlotSighting> look(const RemoteCopy& copy) override;
+  bool is_staged(const RemoteCopy& copy) const override {
+    return store_.look_staged({copy.slot, copy.generation}).has_value();
+  }
   RecordSource* records() override { return &records_; }
   void on_used(uint32_t slot, uint64_t generation) override {
     store_.uses().refresh({slot, generation});
@@ -48,6 +52,7 @@ class HeldCopies : public ReadSource {
   static constexpr uint64_t kOneReadBytes = 1 << 20;
 
   ObjectStore& store_;
+  const TableView table_ = TableView::over(store_.table().segment()).value();
   DaemonPins& pins_;
   ReadLeases& leases_;
   RecordSource& records_;

@@ -34,19 +34,4 @@ bool ReadableMemory::is_start_of(verbs::Line line, SourceNode node) const {
          word_at<uint64_t>(line, offsetof(ControlHeader, incarnation)) == node.incarnation;
 }
 
-Result<SlotSighting> ReadableMemory::sighting(verbs::Line line) const {
-  const auto control = word_at<ControlWord>(line, offsetof(Slot, control));
-  const uint64_t state = control & 0xffff;  // bits 8 to 15 are zero in a slot of ours
-  const bool is_held = state >= static_cast<uint64_t>(SlotState::kCreating) &&
-                       state <= static_cast<uint64_t>(SlotState::kMoving) &&
-                       word_at<uint32_t>(line, offsetof(Slot, is_unlinked)) == 0;
-  if (!is_held) return std::unexpected(Error{ErrorCode::kStale, 0, "look at a slot over RDMA"});
-  return SlotSighting{.id = word_at<ObjectId>(line, offsetof(Slot, id_words)),
-                      .generation = control_generation(control),
-                      .offset = word_at<uint64_t>(line, offsetof(Slot, offset)),
-                      .data_bytes = word_at<uint64_t>(line, offsetof(Slot, data_bytes)),
-                      .metadata_bytes = word_at<uint32_t>(line, offsetof(Slot, metadata_bytes)),
-                      .ready_bytes = word_at<uint64_t>(line, offsetof(Slot, ready_bytes))};
-}
-
 }  // namespace obj

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/serve/readable_memory.hh -- this node's memory as others read it over RDMA, and what the
-// lines of theirs say.
+// node/serve/readable_memory.hh -- this node's memory as others read it over RDMA.
 #pragma once
 
 #include <span>
@@ -21,7 +20,6 @@ class ReadableMemory final : public verbs::SharedTable {
   std::span<std::byte> marks() const override { return std::as_writable_bytes(table_.marks()); }
   verbs::TableShape shape() const override;
   bool is_start_of(verbs::Line line, SourceNode node) const override;
-  Result<SlotSighting> sighting(verbs::Line line) const override;
 
  private:
   std::span<std::byte> arena_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/serve/replaced_copies.hh"
 
+#include <algorithm>
 #include <cstddef>
 #include <iterator>
 
@@ -46,13 +47,22 @@ bool ReplacedCopies::drop_all() {
   return has_any;
 }
 
+// One of its pins is this class's own.
+bool ReplacedCopies::is_being_read(ObjectRef ref) const {
+  return parts_.leases.contains(ref) || parts_.pins.count(ref) > 1;
+}
+
 void ReplacedCopies::step(uint64_t now_ns) {
   if (parts_.admission.is_create_stuck() || parts_.admission.is_load_stuck()) drop_all();
   if (now_ns >= sweep_at_ns_) {
     sweep_at_ns_ = now_ns + kIdleNs / 8;
     const size_t count = copies_.size();
     for (auto copy = copies_.begin(); copy != copies_.end();) {
-      copy = copy->second.expires_ns <= now_ns ? erase(copy) : std::next(copy);
+      Kept& kept = copy->second;
+      if (is_being_read(kept.placement.ref)) {
+        kept.expires_ns = std::max(kept.expires_ns, now_ns + kIdleNs - ReadLeases::kLeaseNs);
+      }
+      copy = kept.expires_ns <= now_ns ? erase(copy) : std::next(copy);
     }
     if (copies_.size() < count) parts_.store.reaper().reap();
   }

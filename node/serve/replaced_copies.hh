@@ -41,6 +41,7 @@ class ReplacedCopies {
   using Copies = std::map<std::pair<ObjectId, uint32_t>, Kept>;  // by id and origin
 
   [[nodiscard]] std::optional<Placement> find_indexed(const ObjectId& id) const;
+  [[nodiscard]] bool is_being_read(ObjectRef ref) const;
   void step(uint64_t now_ns);
   Copies::iterator erase(Copies::iterator copy);
 

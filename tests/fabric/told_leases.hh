@@ -12,12 +12,12 @@ namespace obj {
 
 class ToldLeases : public ReadSource {
  public:
-  Result<Held> hold(const ObjectId&, uint32_t, uint64_t) override {
+  Result<Held> hold(const RemoteCopy&) override {
     return std::unexpected(Error{ErrorCode::kStale, 0, "test"});
   }
   void let_go(uint32_t, uint64_t) override {}
   void lease(uint32_t slot, uint64_t generation) override { told.push_back({slot, generation}); }
-  Result<SlotSighting> look(const ObjectId&, uint32_t, uint64_t) override {
+  Result<SlotSighting> look(const RemoteCopy&) override {
     return std::unexpected(Error{ErrorCode::kStale, 0, "test"});
   }
 

@@ -70,7 +70,7 @@ TEST_F(NeighbourMemoryTest, shows_an_object_and_its_bytes) {
   ASSERT_TRUE(memory->may_read(order));
   memory->copy(order, 0, 60'000);
   memory->copy(order, 60'000, 40'000);
-  EXPECT_EQ(memory->still(copy), NeighbourMemory::Still::kSame);
+  EXPECT_TRUE(memory->still(copy));
   EXPECT_EQ(bytes, data);
 }
 
@@ -96,7 +96,7 @@ TEST_F(NeighbourMemoryTest, refuses_what_the_copy_is_not) {
   owner_.evict(copy.slot);
   EXPECT_FALSE(may_read(copy, 0));
   EXPECT_EQ(memory->look(copy).error().code, ErrorCode::kStale);
-  EXPECT_EQ(memory->still(copy), NeighbourMemory::Still::kGone);
+  EXPECT_FALSE(memory->still(copy));
 }
 
 TEST_F(NeighbourMemoryTest, reads_no_more_of_a_partial_copy_than_is_ready) {
@@ -130,9 +130,9 @@ TEST_F(NeighbourMemoryTest, a_deleted_object_that_is_still_viewed_is_unsettled) 
   const auto memory = map(owner_.files());
   ASSERT_TRUE(memory);
   owner_.table().begin_eviction(copy.slot);
-  EXPECT_EQ(memory->still(copy), NeighbourMemory::Still::kUnsettled);
+  EXPECT_TRUE(memory->still(copy));
   owner_.table().cancel_eviction(copy.slot);
-  EXPECT_EQ(memory->still(copy), NeighbourMemory::Still::kSame);
+  EXPECT_TRUE(memory->still(copy));
 }
 
 TEST_F(NeighbourMemoryTest, does_not_map_files_that_can_shrink_or_are_not_memory) {
@@ -197,7 +197,7 @@ TEST_F(NeighbourMemoryTest, memory_that_is_reused_under_a_reader_is_never_believ
     // At times for so long that the owner goes on, also where both share one core.
     if (random() % 4 == 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
     memory->copy(order, first, kBytes - first);
-    const bool is_believed = memory->still(copy) != NeighbourMemory::Still::kGone;
+    const bool is_believed = memory->still(copy);
     const auto value = static_cast<std::byte>(copy.generation & 0xff);
     const bool is_whole = bytes[0] == value && std::memcmp(&bytes[0], &bytes[1], kBytes - 1) == 0;
     is_believed ? believed++ : caught++;

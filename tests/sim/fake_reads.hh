@@ -6,6 +6,7 @@
 // different steps, whatever is there, as by a network card; only a check tells what they were. A
 // frozen owner of the first kind answers nothing; one that died breaks the connection.
 // A read over a link that drops packets in either direction stalls until its timeout.
+// A slow read has begun once its first bytes travel. The owner's ReadSource applies may_read().
 // Leases arrive at once, or never. Records are always served by their owner's process.
 #pragma once
 
@@ -134,7 +135,7 @@ class FakeReads : public ReadTransport {
 
   bool is_on_slow_link(Flight& flight, std::set<uint32_t>& busy_links) {
     const SourceNode holder = flight.copy().node;
-    const FakeReads* const owner = fabric_.at(holder);
+    FakeReads* const owner = fabric_.at(holder);
     auto link = fabric_.slow_steps.find(holder.node);
     if (link == fabric_.slow_steps.end()) link = fabric_.slow_steps.find(self_.node);
     if (link == fabric_.slow_steps.end() || flight.slow_steps >= link->second || flight.is_check ||
@@ -143,9 +144,16 @@ class FakeReads : public ReadTransport {
     }
     if (busy_links.insert(link->first).second) {
       flight.slow_steps++;
+      accept(flight.read.copy, *owner);
       completions_->on_bytes_arriving(holder, flight.copy().is_record());
     }
     return true;
+  }
+
+  void accept(RemoteCopy& copy, FakeReads& owner) const {
+    if (copy.is_record() || is_cut_off_ || owner.is_cut_off_ || !owner.source_->look(copy)) return;
+    copy.has_begun = owner.has_event = true;
+    if (fabric_.tells_leases) owner.source_->lease(copy.slot, copy.generation);
   }
 
   // True: it completed.
@@ -221,10 +229,11 @@ class FakeReads : public ReadTransport {
   bool finish_read(const Flight& flight, FakeReads& owner) {
     const ReadOrder& read = flight.read;
     if (!fabric_.proves) {
-      completions_->on_read_done(read.cookie, ReadProof::kNone);
+      completions_->on_read_done(read.cookie,
+                                 read.copy.has_begun ? ReadProof::kAccepted : ReadProof::kNone);
       return true;
     }
-    const auto held = owner.source_->hold(read.copy.id, read.copy.slot, read.copy.generation);
+    const auto held = owner.source_->hold(read.copy);
     if (!held) return complete(flight, held.error().code);
     const bool is_there = read.is_covered_by(held->sighting);
     if (is_there) {
@@ -238,8 +247,7 @@ class FakeReads : public ReadTransport {
 
   bool finish_check(const Flight& flight, FakeReads& owner) {
     const CheckOrder& check = flight.check;
-    completions_->on_check_done(
-        check.cookie, owner.source_->look(check.copy.id, check.copy.slot, check.copy.generation));
+    completions_->on_check_done(check.cookie, owner.source_->look(check.copy));
     return true;
   }
 

@@ -30,7 +30,8 @@ class TestSource : public ReadSource {
   }
 
   // One extent, the whole arena, in slot 0; in slot s > 0 it begins s * 4096 bytes later.
-  Result<Held> hold(const ObjectId&, uint32_t slot, uint64_t generation) override {
+  Result<Held> hold(const RemoteCopy& copy) override {
+    const auto [slot, generation] = std::pair(copy.slot, copy.generation);
     if (generation != kGeneration || slot * 4096ull > arena.size()) return stale();
     held[slot]++;
     return Held{std::span(arena).subspan(slot * 4096ull), sighting(slot)};
@@ -42,7 +43,8 @@ class TestSource : public ReadSource {
     EXPECT_GT(held[slot], 0);
     held[slot]--;
   }
-  Result<SlotSighting> look(const ObjectId&, uint32_t slot, uint64_t generation) override {
+  Result<SlotSighting> look(const RemoteCopy& copy) override {
+    const auto [slot, generation] = std::pair(copy.slot, copy.generation);
     if (generation != kGeneration) return stale();
     return sighting(slot);
   }

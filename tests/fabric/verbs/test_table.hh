@@ -72,29 +72,10 @@ class TestTable : public verbs::SharedTable {
                 sizeof incarnation);
     return magic == kControlMagic && incarnation == node.incarnation;
   }
-  Result<SlotSighting> sighting(verbs::Line line) const override {
-    Word control, offset, data_bytes, ready_bytes;
-    SlotSighting seen;
-    std::memcpy(&control, line.data() + offsetof(Slot, control), 8);
-    std::memcpy(&offset, line.data() + offsetof(Slot, offset), 8);
-    std::memcpy(&data_bytes, line.data() + offsetof(Slot, data_bytes), 8);
-    std::memcpy(&ready_bytes, line.data() + offsetof(Slot, ready_bytes), 8);
-    std::memcpy(&seen.id, line.data() + offsetof(Slot, id_words), sizeof seen.id);
-    seen.generation = control_generation(control);
-    seen.offset = offset;
-    seen.data_bytes = data_bytes;
-    seen.ready_bytes = ready_bytes;
-    if (control_state(control) == SlotState::kFree) {
-      return std::unexpected(Error{ErrorCode::kStale, 0, "test"});
-    }
-    return seen;
-  }
 
   uint32_t version_offset = 0;  // as another version would say
 
  private:
-  using Word = uint64_t;
-
   Mapping arena_;
   Mapping segment_;
   ObjectTable objects_;
