@@ -35,6 +35,10 @@ class ReadSource {
   // first for a while. Promises nothing. Any slot, any generation, any thread.
   virtual void lease(uint32_t slot, uint64_t generation) = 0;
 
+  // The copy was replaced, and its memory stays for the reads that have begun. A pin that was
+  // stored before a call that returns true is valid. Any thread.
+  virtual bool is_kept(uint32_t /*slot*/, uint64_t /*generation*/) { return false; }
+
   // The same look without a hold.
   virtual Result<SlotSighting> look(const RemoteCopy& copy) = 0;
   // For readers of release 0.3, which do not say that they fetch a staged put.

@@ -920,7 +920,7 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
     case StatusTopic::kControlSegment: return lines_.at(session)->answer_with(table_.file().get());
     case StatusTopic::kDirectConnection:
       return lines_.at(session)->answer_with(
-          cluster_ ? cluster_->direct_grants().request(session::argument_of<uint32_t>(query))
+          cluster_ ? cluster_->direct_grants().request(session::argument_of<uint64_t>(query))
                    : std::unexpected(Error{ErrorCode::kNotFound, ENOTSUP, "cluster"}));
     case StatusTopic::kWhere:
       return report_locations(cluster_.get(), object_of(query), now_ns, answer);

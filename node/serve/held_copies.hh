@@ -38,6 +38,9 @@ class HeldCopies : public ReadSource {
   bool is_staged(const RemoteCopy& copy) const override {
     return store_.look_staged({copy.slot, copy.generation}).has_value();
   }
+  bool is_kept(uint32_t slot, uint64_t generation) override {
+    return leases_.is_kept({slot, generation});
+  }
   RecordSource* records() override { return &records_; }
   void on_used(uint32_t slot, uint64_t generation) override {
     store_.uses().refresh({slot, generation});

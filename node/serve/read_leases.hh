@@ -20,17 +20,29 @@ namespace obj {
 // A lease lasts from kLeaseNs to twice that, and is renewed by adding it again. There are two sets
 // by age and no deadline of each, so that nobody must wake up for one to end.
 //
-// Threads: the reactor thread; add() also the serving threads.
-// Limits:  2 * kLeasesMax; beyond it the later ones are not kept.
+// Threads: the reactor thread; add() and is_kept() also the serving threads.
+// Limits:  2 * kLeasesMax; beyond it only replaced copies get one.
 class ReadLeases {
  public:
   static constexpr uint64_t kLeaseNs = 1'000'000'000;
-  static constexpr size_t kLeasesMax = 1024;
+  static constexpr size_t kLeasesMax = 16'384;
 
   // Anything at all: only what is in the store counts.
   void add(ObjectRef ref) {
     const std::scoped_lock lock(mutex_);
-    if (young_.size() < kLeasesMax) young_.insert(make_pin(ref.slot, ref.generation));
+    const uint64_t word = make_pin(ref.slot, ref.generation);
+    if (young_.size() < kLeasesMax || kept_.contains(word)) young_.insert(word);
+  }
+
+  // Whether ReplacedCopies pins the copy.
+  void set_kept(ObjectRef ref, bool is_kept) {
+    const std::scoped_lock lock(mutex_);
+    kept_.erase(make_pin(ref.slot, ref.generation));
+    if (is_kept) kept_.insert(make_pin(ref.slot, ref.generation));
+  }
+  bool is_kept(ObjectRef ref) const {
+    const std::scoped_lock lock(mutex_);
+    return kept_.contains(make_pin(ref.slot, ref.generation));
   }
 
   bool contains(ObjectRef ref) const {
@@ -55,9 +67,10 @@ class ReadLeases {
   }
 
  private:
-  mutable std::mutex mutex_;  // guards both sets
+  mutable std::mutex mutex_;  // guards the sets
   std::unordered_set<uint64_t> young_;
   std::unordered_set<uint64_t> old_;
+  std::unordered_set<uint64_t> kept_;
   uint64_t aged_ns_ = 0;
 };
 

@@ -21,7 +21,9 @@ void ReplacedCopies::keep(const ObjectId& id) {
   if (!copy || !parts_.leases.contains(copy->ref)) return;
   const std::pair key(id, shape_of(*copy, parts_.self).origin);
   const uint64_t expires_ns = parts_.store.clock().now_ns() + kIdleNs;
-  if (copies_.emplace(key, Kept{*copy, expires_ns}).second) parts_.pins.add(copy->ref);
+  if (!copies_.emplace(key, Kept{*copy, expires_ns}).second) return;
+  parts_.pins.add(copy->ref);
+  parts_.leases.set_kept(copy->ref, true);
   timer_.wake();
 }
 
@@ -72,6 +74,7 @@ void ReplacedCopies::step(uint64_t now_ns) {
 }
 
 ReplacedCopies::Copies::iterator ReplacedCopies::erase(Copies::iterator copy) {
+  parts_.leases.set_kept(copy->second.placement.ref, false);
   parts_.pins.remove(copy->second.placement.ref);
   parts_.admission.wake();
   return copies_.erase(copy);

@@ -471,7 +471,7 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
 
 TEST(GoldenMessages, reads) {
   ucx::ReadMessageWriter orders(ucx::ReadMessageType::kOrders);
-  orders.add({1, ucx::OrderKind::kHurry, {}, kId, 2, 4, 5, 6, 7, 8, 9});
+  orders.add({1, ucx::OrderKind::kHurry, 0, {}, kId, 2, 4, 5, 6, 7, 8, 9});
   expect_bytes(orders.message(),
                "01000100000000000100000003000000a1a200000000000000000000000000000200000004000000"
                "05000000000000000600000000000000070000000000000008000000000000000900000000000000");
