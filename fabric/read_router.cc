@@ -39,7 +39,8 @@ inline ReadTransport& ReadRouter::choose(const RemoteCopy& copy, uint32_t size_b
                                          size_t first_route) {
   const ReadRoute* route = &routes_[first_route];
   for (const ReadRoute* const last = &routes_.back(); route != last; route++) {
-    if (size_bytes < route->bytes_min || (copy.is_record() && !route->carries_records)) continue;
+    if (size_bytes < route->bytes_min) continue;
+    if (copy.is_record() && (!route->carries_records || size_bytes == 0)) continue;
     if (!route->reaches || route->reaches(copy.node)) break;
     if (route->why_unreachable) note_diverted(copy.node);
   }

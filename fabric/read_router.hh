@@ -41,9 +41,9 @@ struct ReadRoute {
   // Set for the one route that fails over to the next (verbs, with `transport = auto`): why it does
   // not reach the node, if that is known. The router must be its transport's ReadFailover.
   std::function<std::string(SourceNode)> why_unreachable{};
-  bool is_lazy = false;  // connected to a node only when a read needs it
-  bool carries_records = false;
-  uint32_t bytes_min = 0;  // of a read; a check has none
+  bool is_lazy = false;          // connected to a node only when a read needs it
+  bool carries_records = false;  // their reads; only the last route carries their checks
+  uint32_t bytes_min = 0;        // of a read; a check has none
 };
 
 // A read and its check may take different routes: both speak of the same slot and generation.

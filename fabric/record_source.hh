@@ -42,6 +42,21 @@ struct RecordReply {
   SlotSighting sighting{};             // of a check
 };
 
+// The errors of a RecordSource. A transport carries only their kind.
+enum class RecordFault : uint8_t { kMissing, kDamaged, kUnreadable, kLast = kUnreadable };
+constexpr RecordFault record_fault_of(const Error& error) {
+  if (error.code == ErrorCode::kStale || error.code == ErrorCode::kNotFound)
+    return RecordFault::kMissing;
+  return error.code == ErrorCode::kInvalid ? RecordFault::kDamaged : RecordFault::kUnreadable;
+}
+constexpr Error error_of(RecordFault fault) {
+  if (fault == RecordFault::kMissing)
+    return {ErrorCode::kStale, 0, "the holder has no such record"};
+  if (fault == RecordFault::kDamaged)
+    return {ErrorCode::kInvalid, 0, "its record in storage is damaged"};
+  return {ErrorCode::kTimeout, 0, "the holder's storage does not answer or cannot read it"};
+}
+
 // Threads: the reactor thread.
 class RecordSource {
  public:

@@ -26,9 +26,6 @@ constexpr Error kStaleCopy{ErrorCode::kStale, 0,
                            "reads: the owner has no such copy, or it is not "
                            "as long as asked for"};
 constexpr Error kRefusedOrder{ErrorCode::kInvalid, 0, "reads: the owner refuses the order"};
-constexpr Error kDamagedRecord{ErrorCode::kInvalid, 0, "its record in storage is damaged"};
-constexpr Error kUnreadableRecord{ErrorCode::kTimeout, 0,
-                                  "the holder's storage does not answer or cannot read it"};
 constexpr Error kWrongAnswer{ErrorCode::kInvalid, 0, "reads: the peer answered what was not asked"};
 constexpr Error kNoHurry{ErrorCode::kTimeout, 0,
                          "reads: the owner neither answers nor cancels a read; connection broken "
@@ -310,8 +307,8 @@ inline void ReadAsker::complete(Link& link, uint32_t number, const Answer& answe
     case AnswerKind::kStale: return fail(read, kStaleCopy);
     case AnswerKind::kRefused: return fail(read, kRefusedOrder);
     case AnswerKind::kCancelled: return fail(read, kHurried);
-    case AnswerKind::kDamaged: return fail(read, kDamagedRecord);
-    case AnswerKind::kUnreadable: return fail(read, kUnreadableRecord);
+    case AnswerKind::kDamaged: return fail(read, error_of(RecordFault::kDamaged));
+    case AnswerKind::kUnreadable: return fail(read, error_of(RecordFault::kUnreadable));
   }
 }
 

@@ -10,8 +10,10 @@
 namespace obj::verbs {
 namespace {
 
-// The longest message is an answer. No struct in it has more than 64 bytes beside the keys.
-static_assert(64 * (2 + kLanesMax) + 2 * kMemoriesMax * (64 + kPiecesMax * sizeof(uint32_t)) <=
+// The longest message is an answer. No struct in it has more than 64 bytes beside the keys, and a
+// window has no more with them.
+static_assert(64 * (2 + kLanesMax + kMemoriesMax) +
+                  2 * kMemoriesMax * (64 + kPiecesMax * sizeof(uint32_t)) <=
               MessageTransport::kMessageBytesMax);
 
 bool is_printable(char letter) { return letter >= ' ' && letter <= '~'; }
@@ -40,6 +42,7 @@ bool Answer::is_valid() const {
   // Slots are read at these offsets, so they must lie in the segment.
   const auto is_valid_memory = [&](const NodeMemory& memory) {
     return memory.arena.is_possible() && memory.table.is_possible() &&
+           (memory.window.size_bytes == 0 || memory.window.is_possible()) &&
            memory.table.holds(table.slots_offset, uint64_t{table.slot_count} * kSlotBytes);
   };
   return table.slots_offset % kSlotBytes == 0 && table.slot_count > 0 &&

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,6 +18,7 @@
 
 #include "base/protocol.hh"
 #include "fabric/lease_notices.hh"
+#include "fabric/record_source.hh"
 #include "fabric/verbs/device/adapter.hh"
 #include "fabric/verbs/memory_layout.hh"
 
@@ -26,6 +28,8 @@ inline constexpr Protocol kExchangeProtocol{.oldest = 4, .newest = 4, .features 
 inline constexpr uint8_t kLanesMax = 17;     // queue pairs from one reader to one owner
 inline constexpr uint8_t kMemoriesMax = 16;  // ports of one node
 inline constexpr size_t kReasonBytesMax = 512;
+inline constexpr size_t kLoansMax = 512;  // of one reader at one owner; they fit one message
+inline constexpr uint32_t kLoanBytesMax = 1 << 20;
 
 // One lane of the reader's that is to be connected; it replaces an earlier one of that index.
 struct OfferedLane {
@@ -105,7 +109,64 @@ struct Recall {
   friend bool operator==(const Recall&, const Recall&) = default;
 };
 
-using ExchangeMessage = std::variant<Offer, Answer, Refusal, Reading, Recall>;
+// To an owner that has a NodeMemory::window. A loan is open from its ask until it is named as
+// ended.
+struct Borrow {
+  // As RecordRequest.
+  struct Ask {
+    uint64_t number = 0;
+    ObjectId id{};
+    uint64_t origin = 0;
+    uint64_t pass = 0;
+    uint64_t offset = 0;
+    uint32_t size_bytes = 0;
+    uint64_t data_bytes = 0;
+    uint32_t metadata_bytes = 0;
+
+    static auto fields(auto& m) {
+      return std::tie(m.number, m.id, m.origin, m.pass, m.offset, m.size_bytes, m.data_bytes,
+                      m.metadata_bytes);
+    }
+    bool is_valid() const {
+      return size_bytes > 0 && size_bytes <= kLoanBytesMax && origin < 2 * kReplacedPut;
+    }
+    friend bool operator==(const Ask&, const Ask&) = default;
+  };
+
+  std::vector<uint64_t> ended{};
+  std::vector<Ask> asks{};
+
+  static auto fields(auto& m) { return std::tie(m.ended, m.asks); }
+  friend bool operator==(const Borrow&, const Borrow&) = default;
+};
+
+// Answers asks of Borrow, in any order.
+struct Lent {
+  // In the window, which begins with its slots.
+  struct Place {
+    uint32_t slot = 0;
+    uint64_t generation = 0;
+    uint64_t offset = 0;
+
+    static auto fields(auto& m) { return std::tie(m.slot, m.generation, m.offset); }
+    friend bool operator==(const Place&, const Place&) = default;
+  };
+  struct Entry {
+    uint64_t number = 0;
+    std::optional<Place> place{};
+    RecordFault fault = RecordFault::kMissing;  // if it has none
+
+    static auto fields(auto& m) { return std::tie(m.number, m.place, m.fault); }
+    friend bool operator==(const Entry&, const Entry&) = default;
+  };
+
+  std::vector<Entry> loans{};
+
+  static auto fields(auto& m) { return std::tie(m.loans); }
+  friend bool operator==(const Lent&, const Lent&) = default;
+};
+
+using ExchangeMessage = std::variant<Offer, Answer, Refusal, Reading, Recall, Borrow, Lent>;
 
 // REQUIRES: counts within the limits above. A reason that is longer than kReasonBytesMax or not
 // printable is cut or replaced.

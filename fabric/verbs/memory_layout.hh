@@ -52,12 +52,13 @@ struct MemoryLayout {
   friend bool operator==(const MemoryLayout&, const MemoryLayout&) = default;
 };
 
-// Both memories of a node that reads go to, as registered with one port.
+// The memories of a node that reads go to, as registered with one port.
 struct NodeMemory {
   MemoryLayout arena;
-  MemoryLayout table;  // the control segment
+  MemoryLayout table;     // the control segment
+  MemoryLayout window{};  // for records; a node before release 0.4 has none
 
-  static auto fields(auto& m) { return std::tie(m.arena, m.table); }
+  static auto fields(auto& m) { return std::tie(m.arena, m.table, m.window); }
   friend bool operator==(const NodeMemory&, const NodeMemory&) = default;
 };
 
@@ -121,7 +122,8 @@ class SharedTable {
   // Ours, for others to read. Both are registered as they are and must stay.
   virtual std::span<std::byte> arena() const = 0;
   virtual std::span<const std::byte> table() const = 0;
-  virtual std::span<std::byte> marks() const { return {}; }  // see docs/internals/direct.md
+  virtual std::span<std::byte> marks() const { return {}; }   // see docs/internals/direct.md
+  virtual std::span<std::byte> window() const { return {}; }  // see RecordLender
   virtual TableShape shape() const = 0;
 
   // This is the beginning of the control segment of that life of that node: no other process's

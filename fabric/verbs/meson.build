@@ -21,6 +21,7 @@ verbs_lib = static_library('verbs',
   'read_owner.cc',
   'read_window.cc',
   'reader.cc',
+  'record_lender.cc',
   'verbs_reads.cc',
   dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm, dl])
 verbs_dep = declare_dependency(link_with: verbs_lib,

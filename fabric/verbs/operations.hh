@@ -8,6 +8,7 @@
 
 #include "base/check.hh"
 #include "base/containers/flat_map.hh"
+#include "fabric/message_transport.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/read_window.hh"
 
@@ -27,13 +28,17 @@ struct Operation {
     kCheck,
     kProbe,
     kTest,
-    kLook,   // at the slot of a slow read, which has begun if that shows its copy
-    kStripe  // a part of the data of another operation
+    kLook,    // at the slot of a slow read, which has begun if that shows its copy
+    kStripe,  // a part of the data of another operation
+    kLoan     // the same of a record, with its check; its order names the owner's window once it is
+              // lent
   };
   static constexpr uint32_t kNoCell = UINT32_MAX;
 
   // A ReadTransport call made it, so it has a cookie.
   bool has_poster() const { return kind <= Kind::kCheck; }
+  bool is_stripe() const { return kind >= Kind::kStripe; }
+  bool awaits_loan() const { return kind == Kind::kLoan && lane == nullptr && !is_ending; }
   // Its next READs include object bytes.
   bool needs_data() const { return kind != Kind::kCheck && kind != Kind::kLook && !is_striped; }
 
@@ -55,6 +60,7 @@ struct Operation {
   Destination* destination = nullptr;  // null: the arena, or it has not been looked up
   uint32_t stripes = 0;                // that have not ended
   OperationIndex whole = 0;            // of a stripe
+  PeerId lender = 0;                   // of a loan
 };
 
 // Limits: none of its own; what is posted is bounded by the poster.
@@ -110,16 +116,18 @@ class Operations {
     return found->second;
   }
 
-  // Only a cancel needs this, too.
-  std::vector<OperationIndex> stripes_of(OperationIndex whole) const {
-    std::vector<OperationIndex> stripes;
+  // Only a cancel or a failure needs these two.
+  template <class Predicate>
+  std::vector<OperationIndex> all_that(Predicate matches) const {
+    std::vector<OperationIndex> found;
     for (OperationIndex i = 0; i < all_.size(); i++) {
-      const Operation& each = all_[i];
-      if (each.is_used && each.kind == Operation::Kind::kStripe && each.whole == whole) {
-        stripes.push_back(i);
-      }
+      if (all_[i].is_used && matches(all_[i])) found.push_back(i);
     }
-    return stripes;
+    return found;
+  }
+  std::vector<OperationIndex> stripes_of(OperationIndex whole) const {
+    return all_that(
+        [whole](const Operation& each) { return each.is_stripe() && each.whole == whole; });
   }
 
  private:

@@ -20,6 +20,8 @@ constexpr Error kOtherCopy{ErrorCode::kStale, 0,
 constexpr Error kNoLane{ErrorCode::kDisconnected, 0, "verbs: the path broke while the read waited"};
 constexpr Error kUnregistered{ErrorCode::kInvalid, 0,
                               "verbs: the destination is not registered with every port"};
+constexpr Error kNoWindow{ErrorCode::kDisconnected, 0, "verbs: the owner lends no records"};
+constexpr Error kLoanEnded{ErrorCode::kDisconnected, 0, "verbs: the owner took a lent record back"};
 constexpr Error kHurried{ErrorCode::kCancelled, 0, "verbs: hurried"};
 constexpr Error kHurryBroke{ErrorCode::kTimeout, 0,
                             "verbs: a read that was hurried did not end; queue pair broken off"};
@@ -30,6 +32,7 @@ constexpr uint32_t kSmallReadBytesMax = 64 << 10;
 constexpr uint64_t kSmallLaneFullBytes = 1 << 20;
 // As the default chunk of a pull, which cuts its reads into the arena by itself.
 constexpr uint32_t kStripeBytes = 1 << 20;
+static_assert(kStripeBytes <= kLoanBytesMax);
 
 using Kind = Operation::Kind;
 using Role = ReadWindow::Role;
@@ -38,25 +41,32 @@ uint32_t bytes_of(const Operation& operation) {
   return operation.needs_data() ? operation.order.size_bytes : kSlotBytes;
 }
 
+const MemoryLayout& data_of(const Lane& lane, Kind kind) {
+  return kind == Kind::kLoan ? lane.memory->window : lane.memory->arena;
+}
+
 // A location is a claim: what is not in the memory that the owner told costs no queue pair.
-bool has_range(const Lane& lane, const ReadOrder& order) {
-  const MemoryLayout& remote = lane.memory->arena;
+bool has_range(const MemoryLayout& remote, const ReadOrder& order) {
   return remote.holds(order.object_offset, order.size_bytes) &&
          remote.holds(order.copy.offset, order.object_offset + order.size_bytes);
 }
 
-uint64_t slot_offset(const Lane& lane, uint32_t slot) {
-  return lane.table.slots_offset + uint64_t{slot} * kSlotBytes;
-}
+struct RemoteLine {
+  const MemoryLayout& memory;
+  uint64_t offset;
+};
 
-bool has_slot(const Lane& lane, uint32_t slot) {
-  return slot < lane.table.slot_count &&
-         lane.memory->table.holds(slot_offset(lane, slot), kSlotBytes);
+// Of a slot that does not exist, the offset lies outside the memory.
+RemoteLine slot_of(const Lane& lane, const Operation& operation) {
+  const uint64_t slot = operation.order.copy.slot;
+  if (operation.kind == Kind::kLoan) return {lane.memory->window, slot * kSlotBytes};
+  return {lane.memory->table,
+          slot < lane.table.slot_count ? lane.table.slots_offset + slot * kSlotBytes : UINT64_MAX};
 }
 
 // A line of the owner's table is aligned and smaller than a piece, so it is never cut.
-void add_line(Lane& lane, OperationIndex index, uint64_t offset) {
-  const MemoryLayout& remote = lane.memory->table;
+void add_line(Lane& lane, OperationIndex index, const RemoteLine& line) {
+  const auto& [remote, offset] = line;
   lane.window->add({.remote_address = remote.address + offset,
                     .key = remote.key_at(offset),
                     .size_bytes = kSlotBytes,
@@ -93,7 +103,7 @@ std::string Reader::trouble(SourceNode node) const {
 
 void Reader::post_read(const ReadOrder& order) {
   OBJ_CHECK(order.size_bytes > 0 && order.destination != nullptr);
-  post(order.is_part ? Kind::kPart : Kind::kProvenRead, order);
+  post(order.is_part || order.copy.is_record() ? Kind::kPart : Kind::kProvenRead, order);
 }
 
 void Reader::post_check(const CheckOrder& order) {
@@ -107,7 +117,7 @@ void Reader::post(Kind kind, const ReadOrder& order) {
   operations_.at(index).link = link;
   link->operations++;
   link->used_ns = now_ns_;
-  link->leases.on_read(order, now_ns_);
+  if (!order.copy.is_record()) link->leases.on_read(order, now_ns_);
   if (link->has_lane_up()) return assign(*link, index);
   link->waiting.push_back(index);
   links_.hasten(*link);
@@ -119,12 +129,17 @@ void Reader::on_link_up(Link& link) {
 
 void Reader::on_link_failed(Link& link, const Error& why) {
   for (const OperationIndex index : std::exchange(link.waiting, {})) end_early(index, why);
+  if (link.operations == 0) return;
+  const auto waits = [&link](const Operation& each) {
+    return each.link == &link && each.awaits_loan();
+  };
+  for (const OperationIndex index : operations_.all_that(waits)) end_early(index, why);
 }
 
 void Reader::on_lane_connected(Lane& lane) {
   const OperationIndex index = operations_.add(Kind::kProbe, {});
   operations_.at(index).lane = &lane;
-  add_line(lane, index, 0);
+  add_line(lane, index, {lane.memory->table, 0});
   mark_dirty(lane);
 }
 
@@ -170,7 +185,15 @@ void Reader::assign(Link& link, OperationIndex index) {
   }
   Lane& lane = has_check && size_bytes <= kSmallReadBytesMax ? lane_for_small(link)
                                                              : lane_for_large(link, operation);
-  if ((has_data && !has_range(lane, order)) || (has_check && !has_slot(lane, order.copy.slot))) {
+  if (operation.kind == Kind::kPart && order.copy.is_record()) [[unlikely]] {
+    if (lane.memory->window.size_bytes == 0) return pass_on(index, kNoWindow);
+    if (!is_outside || prepare_destination(link, index)) assign_stripes(link, index);
+    return;
+  }
+  const MemoryLayout& remote = data_of(lane, operation.kind);
+  const RemoteLine slot = slot_of(lane, operation);
+  if ((has_data && !has_range(remote, order)) ||
+      (has_check && !slot.memory.holds(slot.offset, kSlotBytes))) {
     return end_early(index, kOutside);
   }
   if (operation.has_poster() && (order.is_part || size_bytes > kSmallReadBytesMax)) {
@@ -178,10 +201,10 @@ void Reader::assign(Link& link, OperationIndex index) {
   }
   if (is_outside && !prepare_destination(link, index)) return;
   if (has_data) add_data(lane, index, order, has_check ? Role::kData : Role::kLastData);
-  if (has_check) add_line(lane, index, slot_offset(lane, order.copy.slot));
+  if (has_check) add_line(lane, index, slot);
   mark_dirty(lane);
   operation.lane = &lane;
-  operation.remote_bytes = lane.memory->arena.size_bytes;
+  operation.remote_bytes = remote.size_bytes;
   parts_.rails[lane.rail].on_post(size_bytes, now_ns_);
 }
 
@@ -200,14 +223,20 @@ bool Reader::prepare_destination(Link& link, OperationIndex index) {
   } else if (destination != nullptr && destinations_.is_reachable(*destination)) {
     if (order.size_bytes <= kStripeBytes) return true;
     assign_stripes(link, index);
-  } else if (bypass_) {
-    destinations_.count_bypassed(order.size_bytes);
-    remove(index);
-    bypass_(order);
   } else {
-    end_early(index, kUnregistered);
+    if (bypass_) destinations_.count_bypassed(order.size_bytes);
+    pass_on(index, kUnregistered);
   }
   return false;
+}
+
+// A loan comes here if a port has returned since its read was posted.
+void Reader::pass_on(OperationIndex index, const Error& why) {
+  if (operations_.at(index).is_stripe()) return end_early(index, kNoLane);
+  if (!bypass_) return end_early(index, why);
+  const ReadOrder order = operations_.at(index).order;
+  remove(index);
+  bypass_(order);
 }
 
 void Reader::assign_registered() {
@@ -224,17 +253,40 @@ void Reader::assign_stripes(Link& link, OperationIndex whole) {
   ReadOrder rest = operations_.at(whole).order;
   while (rest.size_bytes > 0) {
     const uint32_t size_bytes = std::min(rest.size_bytes, kStripeBytes);
-    const OperationIndex index = operations_.add(Kind::kStripe, rest);
+    const OperationIndex index =
+        operations_.add(rest.copy.is_record() ? Kind::kLoan : Kind::kStripe, rest);
     Operation& stripe = operations_.at(index);
     stripe.order.size_bytes = size_bytes;
     stripe.link = &link;
     stripe.whole = whole;
     link.operations++;
     operations_.at(whole).stripes++;
-    assign(link, index);
+    stripe.lender = link.peer;
+    stripe.kind == Kind::kLoan ? borrower_.ask(link.peer, operations_.name_of(index), stripe.order)
+                               : assign(link, index);
     rest.object_offset += size_bytes;
     rest.destination += size_bytes;
     rest.size_bytes -= size_bytes;
+  }
+}
+
+// A loan that has ended here may still be answered.
+void Reader::on_lent(PeerId peer, const Lent& lent) {
+  for (const auto& [number, place, fault] : lent.loans) {
+    const auto index = operations_.named(number);
+    if (!index) continue;
+    Operation& loan = operations_.at(*index);
+    if (!loan.awaits_loan() || loan.lender != peer) continue;
+    if (!place || !loan.link->has_lane_up()) {
+      end_early(*index, place ? kNoLane : error_of(fault));
+      continue;
+    }
+    const ReadOrder asked = loan.order;
+    loan.order = {.copy = {asked.copy.node, asked.copy.id, place->slot, place->generation,
+                           place->offset, true},
+                  .size_bytes = asked.size_bytes,
+                  .destination = asked.destination};
+    assign(*loan.link, *index);
   }
 }
 
@@ -281,13 +333,13 @@ uint32_t Reader::far_ends(const Lane& lane, const Operation& operation) const {
       outside != nullptr ? outside->regions[lane.rail].get() : nullptr;
   const MemoryLayout& own =
       region != nullptr ? region->layout() : parts_.rails[lane.rail].adapter->memory().arena;
-  return (lane.memory->arena.is_far(order.copy.offset + order.object_offset) ? 1U : 0U) +
+  return (data_of(lane, operation.kind).is_far(order.copy.offset + order.object_offset) ? 1U : 0U) +
          (own.is_far(reinterpret_cast<uintptr_t>(order.destination) - own.address) ? 1U : 0U);
 }
 
 void Reader::add_data(Lane& lane, OperationIndex index, const ReadOrder& order, Role last) {
   const Adapter& adapter = *parts_.rails[lane.rail].adapter;
-  const MemoryLayout& remote = lane.memory->arena;
+  const MemoryLayout& remote = data_of(lane, operations_.at(index).kind);
   const Destination* const outside = operations_.at(index).destination;
   const LocalRegion* const region =
       outside != nullptr ? outside->regions[lane.rail].get() : nullptr;
@@ -330,6 +382,7 @@ uint32_t Reader::work() {
     if (Lane* const lane = links_.lane_of(dirty_[i])) flush(*lane);
   }
   dirty_.clear();
+  if (borrower_.has_work()) borrower_.flush();
   if (!dropped_.empty()) end_released();
   if (early_.empty()) return done;
   const std::vector<Early> early = std::exchange(early_, {});
@@ -425,16 +478,17 @@ void Reader::on_arrived(OperationIndex index) {
       operation.has_arrived = true;
       if (operation.has_look) return;
       const bool is_part = operation.kind == Kind::kPart;
-      const ReadProof unchecked =
-          operation.order.copy.has_begun ? ReadProof::kAccepted : ReadProof::kNone;
+      // Each loan of a record has had its own check.
+      const RemoteCopy& copy = operation.order.copy;
+      const ReadProof unchecked = copy.has_begun ? ReadProof::kAccepted : ReadProof::kNone;
+      const ReadProof proof = is_part && !copy.is_record() ? unchecked : ReadProof::kSameGeneration;
       const bool is_stale = !is_part && !shows_copy(operation);
       if (operation.destination != nullptr && !is_stale) {
         destinations_.count_arrived(*operation.destination, operation.order.size_bytes);
       }
       remove(index);
       if (is_stale) return parts_.completions.on_read_done(cookie, std::unexpected(kOtherCopy));
-      return parts_.completions.on_read_arrived(
-          cookie, is_part ? unchecked : ReadProof::kSameGeneration, ReadVia::kVerbs);
+      return parts_.completions.on_read_arrived(cookie, proof, ReadVia::kVerbs);
     }
     case Kind::kCheck: {
       const Result<SlotSighting> seen = sighting(operation);
@@ -444,6 +498,9 @@ void Reader::on_arrived(OperationIndex index) {
     }
     case Kind::kLook: return on_looked(index, sighting(operation).has_value());
     case Kind::kStripe: return on_stripe_ended(index, std::nullopt);
+    case Kind::kLoan:
+      return on_stripe_ended(index,
+                             shows_copy(operation) ? std::nullopt : std::optional(kLoanEnded));
     case Kind::kProbe: {
       Lane& lane = *operation.lane;
       if (lane.has_short_probe) {
@@ -476,7 +533,7 @@ void Reader::on_stripe_ended(OperationIndex index, const std::optional<Error>& e
 
 void Reader::on_failed(OperationIndex index, const Error& why) {
   const Operation operation = operations_.at(index);
-  if (operation.kind == Kind::kStripe) return on_stripe_ended(index, why);
+  if (operation.is_stripe()) return on_stripe_ended(index, why);
   if (operation.kind == Kind::kLook) return on_looked(index, false);
   if (operation.has_poster()) leave_lane(operations_.at(index), false);
   remove(index);
@@ -514,6 +571,7 @@ void Reader::remove(OperationIndex index) {
   const Operation& operation = operations_.at(index);
   if (operation.cell != Operation::kNoCell) parts_.cells.give_back(operation.cell);
   if (operation.destination != nullptr) destinations_.let_go(*operation.destination);
+  if (operation.kind == Kind::kLoan) borrower_.end(operation.lender, operations_.name_of(index));
   Link* const link = operation.link;
   if (link != nullptr && --link->operations == 0 && link->is_forgotten) links_.touch();
   operations_.remove(index);
@@ -569,6 +627,7 @@ void Reader::hurry(ReadCookie cookie) {
 // False if the card has a part of it.
 bool Reader::withdraw(OperationIndex index) {
   const Operation& operation = operations_.at(index);
+  if (operation.awaits_loan()) end_early(index, kHurried);
   if (operation.is_ending || !operation.lane->window) return true;
   if (!operation.lane->window->withdraw(index)) return false;
   mark_dirty(*operation.lane);

@@ -17,6 +17,7 @@
 #include "fabric/verbs/cells.hh"
 #include "fabric/verbs/destinations.hh"
 #include "fabric/verbs/links.hh"
+#include "fabric/verbs/record_borrower.hh"
 #include "fabric/verbs/slow_reads.hh"
 
 namespace obj::verbs {
@@ -69,17 +70,18 @@ class Reader final : public ReadTransport {
   // Is offered the reads and checks that break with their path. Without one they fail.
   void set_failover(ReadFailover& failover) { failover_ = &failover; }
 
-  // Gets the reads whose destination the cards cannot reach. Without one they fail.
+  // Gets the reads whose destination or record the cards cannot reach. Without one they fail.
   void set_bypass(std::function<void(const ReadOrder&)> bypass) { bypass_ = std::move(bypass); }
 
   Destinations& destinations() { return destinations_; }
   Links& links() { return links_; }
   void on_work_done(uint64_t tag, const Result<void>& result);
+  void on_lent(PeerId peer, const Lent& lent);
 
   // Posts what was assigned, tells what completed meanwhile. Returns how much.
   uint32_t work();
   bool has_work() const {
-    return has_settled_ || !dirty_.empty() || !early_.empty() ||
+    return has_settled_ || borrower_.has_work() || !dirty_.empty() || !early_.empty() ||
            (!starved_.empty() && parts_.cells.free() > 0);
   }
   void step(uint64_t now_ns);
@@ -128,6 +130,7 @@ class Reader final : public ReadTransport {
   void assign(Link& link, OperationIndex index);
   bool is_in_arena(const std::byte* address) const;
   bool prepare_destination(Link& link, OperationIndex index);
+  void pass_on(OperationIndex index, const Error& why);
   void assign_registered();
   void assign_stripes(Link& link, OperationIndex whole);
   void on_stripe_ended(OperationIndex index, const std::optional<Error>& error);
@@ -162,6 +165,7 @@ class Reader final : public ReadTransport {
 
   Operations operations_;
   SlowReads slow_;
+  RecordBorrower borrower_{parts_.messages};
   std::map<OperationIndex, TestDone> tests_;
   std::vector<Early> early_;
   std::vector<Dropped> dropped_;

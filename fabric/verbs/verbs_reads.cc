@@ -35,8 +35,8 @@ std::optional<std::string> shortage(const verbs::SharedTable& table,
                                     const VerbsReadsOptions& options, size_t ports) {
   const uint64_t scratch_bytes = uint64_t{options.checks_max} * verbs::kSlotBytes +
                                  verbs::Cells::kSinkBytes + verbs::CompletionQueues::kBytesMax;
-  const uint64_t bytes =
-      table.arena().size() + table.table().size() + table.marks().size() + scratch_bytes;
+  const uint64_t bytes = table.arena().size() + table.table().size() + table.marks().size() +
+                         table.window().size() + scratch_bytes;
   return verbs::locked_memory_shortage(verbs::LockedMemory::read(), bytes, ports);
 }
 
@@ -90,8 +90,8 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
     const auto port = verbs::choose_again(verbs::list_devices(), ports[rail]);
     if (!port) return std::unexpected(port.error());
     return verbs::IbvAdapter::open(
-        *port, {table.arena(), table.table(), scratch, too_little, table.marks()}, adapter, events,
-        workers);
+        *port, {table.arena(), table.table(), scratch, too_little, table.marks(), table.window()},
+        adapter, events, workers);
   };
   auto reads = create_over(options, std::move(rails), open, messages, std::move(identity), table,
                            completions, workers);
@@ -107,6 +107,7 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create_over(
   if (!cells) return std::unexpected("memory for checks: " + log::Field("", cells.error()).value);
   std::unique_ptr<VerbsReads> reads(
       new VerbsReads(messages, std::move(*cells), std::move(open), workers, options.seed));
+  reads->window_ = table.window();
   reads->rails_ = std::move(rails);
   std::string failure;
   for (uint8_t i = 0; i < reads->rails_.size(); i++) {
@@ -136,6 +137,12 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create_over(
 
 VerbsReads::~VerbsReads() = default;
 
+void VerbsReads::attach(ReadSource& source) {
+  source_ = &source;
+  if (source.records() != nullptr && !window_.empty())
+    lender_.emplace(messages_, *source.records(), window_);
+}
+
 Result<void> VerbsReads::add_to(Reactor& reactor) {
   for (const verbs::Rail& rail : rails_) {
     const auto woken = rail.is_open() ? rail.adapter->wake(reactor) : Result<void>();
@@ -151,11 +158,12 @@ uint32_t VerbsReads::progress(uint32_t events_max) {
     if (rail.is_open()) handled += rail.adapter->progress(events_max);
   }
   if (clients_) handled += clients_->work();
+  if (lender_) handled += lender_->work(now_ns_);
   return handled + reader_->work() + owner_->work();
 }
 
 bool VerbsReads::arm() {
-  bool may_sleep = !reader_->has_work() && !owner_->has_work();
+  bool may_sleep = !reader_->has_work() && !owner_->has_work() && !(lender_ && lender_->has_work());
   for (const verbs::Rail& rail : rails_) may_sleep &= !rail.is_open() || rail.adapter->arm();
   return may_sleep;
 }
@@ -174,6 +182,7 @@ uint64_t VerbsReads::next_step_ns() const {
 void VerbsReads::look_for_rails() {
   look_at_ns_ = now_ns_ + kLookNs;
   owner_->step(now_ns_);
+  if (lender_) lender_->drop_late(now_ns_);
   for (uint8_t i = 0; i < rails_.size(); i++) {
     if (!rails_[i].is_open()) {
       reopen_rail(i);
@@ -256,6 +265,7 @@ void VerbsReads::on_peer_up(PeerId peer, bool is_ours) {
 
 void VerbsReads::on_peer_down(PeerId peer, const Error& why) {
   owner_->on_peer_down(peer);
+  if (lender_) lender_->on_peer_down(peer);
   reader_->links().on_peer_down(peer, why);
 }
 
@@ -275,7 +285,13 @@ void VerbsReads::on_exchange(PeerId peer, const verbs::ExchangeMessage& message)
   if (const auto* const reading = std::get_if<verbs::Reading>(&message)) {
     return is_ours ? on_garbage(peer) : on_reading(*reading);
   }
+  if (const auto* const borrow = std::get_if<verbs::Borrow>(&message)) {
+    if (is_ours || !lender_ || !lender_->on_borrow(peer, *borrow)) on_garbage(peer);
+    return;
+  }
   if (!is_ours) return on_garbage(peer);
+  if (const auto* const lent = std::get_if<verbs::Lent>(&message))
+    return reader_->on_lent(peer, *lent);
   if (const auto* const answer = std::get_if<verbs::Answer>(&message)) {
     return reader_->links().on_answer(peer, *answer);
   }

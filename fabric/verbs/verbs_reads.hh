@@ -25,6 +25,7 @@
 #include "fabric/verbs/rails.hh"
 #include "fabric/verbs/read_owner.hh"
 #include "fabric/verbs/reader.hh"
+#include "fabric/verbs/record_lender.hh"
 #include "fabric/verbs/reopening.hh"
 #include "fabric/verbs/memory_layout.hh"
 
@@ -45,7 +46,8 @@ struct VerbsReadsOptions {
 };
 
 // Nobody at the owner holds the copy while it is read, so each read needs a later look at the slot.
-// A part completes with ReadProof::kNone, and its poster looks. Any other read includes the look.
+// A part completes without a proof of its generation, and its poster looks. Any other read includes
+// the look.
 //
 // Threads:  the reactor thread.
 // Lifetime: what is passed to create() outlives it. Destruction destroys all queue pairs, so the
@@ -72,8 +74,8 @@ class VerbsReads final : public EventSource, public MessageHandler {
       ReadCompletions& completions, Workers& workers);
   ~VerbsReads() override;
 
-  // Is told what others say that they read here. Without it nobody is.
-  void attach(ReadSource& source) { source_ = &source; }
+  // Is told what others say that they read here, and serves the records. Once.
+  void attach(ReadSource& source);
   void set_failover(ReadFailover& failover) { reader_->set_failover(failover); }
   // Adds itself, and drives its adapters. Once; the reactor outlives it.
   Result<void> add_to(Reactor& reactor);
@@ -154,6 +156,8 @@ class VerbsReads final : public EventSource, public MessageHandler {
 
   MessageTransport& messages_;
   ReadSource* source_ = nullptr;
+  std::span<std::byte> window_;
+  std::optional<verbs::RecordLender> lender_;
   std::string why_ports_;  // these ports
   uint64_t now_ns_ = 0;
   uint64_t look_at_ns_ = 0;

@@ -79,10 +79,9 @@ class DataPlane::Impl {
     return {};
   }
 
-  // Records go over UCX whatever the transport, because only the holder's process can read them.
   void add_routes() {
     if (verbs_ != nullptr) {
-      ReadRoute route{.transport = &verbs_->transport()};
+      ReadRoute route{.transport = &verbs_->transport(), .carries_records = true};
       if (transport_ == Transport::kAuto) {
         const verbs::Reader& reader = verbs_->reader();
         route.reaches = [&reader](SourceNode node) {

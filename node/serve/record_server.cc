@@ -13,15 +13,11 @@ namespace {
 static_assert(kVerifiedRecordBytes == kPieceBytes && kRecordSlot == directory::kSpilledSlot);
 static_assert(kRecordReadBytesMax + 2 * kPieceBytes <= RecordWindow::kBytes);
 
-constexpr Error kNoSuchRecord{ErrorCode::kStale, 0, "the holder has no such record"};
-constexpr Error kRecordDamaged{ErrorCode::kInvalid, 0, "its record in storage is damaged"};
-constexpr Error kRecordUnreadable{ErrorCode::kTimeout, 0,
-                                  "the holder's storage does not answer or cannot read it"};
+constexpr Error kNoSuchRecord = error_of(RecordFault::kMissing);
+constexpr Error kRecordDamaged = error_of(RecordFault::kDamaged);
+constexpr Error kRecordUnreadable = error_of(RecordFault::kUnreadable);
 
-Error for_reader(const Error& error) {
-  if (error.code == ErrorCode::kStale || error.code == ErrorCode::kNotFound) return kNoSuchRecord;
-  return error.code == ErrorCode::kInvalid ? kRecordDamaged : kRecordUnreadable;
-}
+Error for_reader(const Error& error) { return error_of(record_fault_of(error)); }
 
 RecordWindow::Range::From copy_for(const RecordPasses::Pass& pass) {
   using enum RecordWindow::Range::From;

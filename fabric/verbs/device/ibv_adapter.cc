@@ -327,11 +327,14 @@ Result<void> IbvAdapter::register_all(const AdapterMemory& memory, uint64_t piec
             Registration::create(*domain_, memory.marks,
                                  IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_READ, piece_bytes_max));
   }
+  if (!memory.window.empty()) {
+    OBJ_TRY(window_, Registration::create(*domain_, memory.window, access, piece_bytes_max));
+  }
   OBJ_TRY(scratch_,
           Registration::create(*domain_, memory.scratch, IBV_ACCESS_LOCAL_WRITE, piece_bytes_max));
   regions_ =
       std::make_shared<LocalRegions>(*domain_, access & ~IBV_ACCESS_REMOTE_READ, piece_bytes_max);
-  memory_ = {arena_->layout(), table_->layout()};
+  memory_ = {arena_->layout(), table_->layout(), window_ ? window_->layout() : MemoryLayout{}};
   return {};
 }
 
@@ -365,6 +368,7 @@ void IbvAdapter::close() {
   }
   completions_.reset();
   scratch_.reset();
+  window_.reset();
   marks_.reset();
   table_.reset();
   arena_.reset();

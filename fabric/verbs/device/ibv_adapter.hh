@@ -48,6 +48,7 @@ struct AdapterMemory {
   std::span<std::byte> scratch;      // our reads write it
   std::string shortage{};            // the error to give if the kernel refuses to lock so much
   std::span<std::byte> marks{};      // others may read it; it may be empty, or start anywhere
+  std::span<std::byte> window{};     // likewise
 };
 
 // Wakes the reactor by its completion channel, and hears of the device's own events.
@@ -121,6 +122,7 @@ class IbvAdapter final : public Adapter, FdHandler {
   std::optional<Registration> arena_;
   std::optional<Registration> table_;
   std::optional<Registration> marks_;
+  std::optional<Registration> window_;
   std::optional<Registration> scratch_;
   std::shared_ptr<LocalRegions> regions_;
   std::unique_ptr<CompletionQueues> completions_;

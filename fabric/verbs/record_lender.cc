@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fabric/verbs/record_lender.hh"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "base/cpu/memory_barrier.hh"
+#include "base/log.hh"
+#include "store/shared/read_rule.hh"
+
+namespace obj::verbs {
+
+static_assert(kLoanBytesMax <= kRecordReadBytesMax && kLoanBytesMax <= RecordLender::kShareBytes);
+
+bool RecordLender::on_borrow(PeerId peer, const Borrow& borrow) {
+  Borrower& borrower = borrowers_[peer];
+  for (const uint64_t number : borrow.ended) end(borrower, number);
+  for (const Borrow::Ask& ask : borrow.asks) {
+    if (borrower.loans.size() == kLoansMax || borrower.loans.contains(ask.number)) return false;
+    Loan& loan = borrower.loans[ask.number];
+    loan.id = ask.id;
+    loan.ticket = records_.request(
+        {peer, ask.id, ask.origin, ask.pass, ask.offset, ask.size_bytes, ask.data_bytes,
+         ask.metadata_bytes},
+        [this, &borrower, &loan, number = ask.number](const Result<RecordReply>& reply) {
+          loan.reply = reply;
+          borrower.replied.push_back(number);
+          has_work_ = true;
+        });
+  }
+  if (borrower.loans.empty()) borrowers_.erase(peer);
+  return true;
+}
+
+void RecordLender::on_peer_down(PeerId peer) {
+  Borrower& borrower = borrowers_[peer];
+  while (!borrower.loans.empty()) end(borrower, borrower.loans.begin()->first);
+  borrowers_.erase(peer);
+}
+
+// A reader's card may still read the bytes, so the slot changes before they do.
+void RecordLender::end(Borrower& borrower, uint64_t number) {
+  const auto ended = borrower.loans.extract(number);
+  if (ended.empty()) return;
+  const Loan& loan = ended.mapped();
+  has_work_ = true;
+  if (loan.reply) std::erase(borrower.replied, number);
+  if (loan.ticket) records_.release(*loan.ticket);
+  if (loan.unit == 0) return;
+  std::memset(&window_[uint64_t{loan.unit} * kSlotBytes], 0, kSlotBytes);
+  store_barrier();
+  borrower.units -= taken_.extract(loan.unit).mapped();
+}
+
+// A turn copies at most one reader's share. Nobody passes a reader that waits for room, or small
+// loans could starve a large one.
+uint32_t RecordLender::work(uint64_t now_ns) {
+  if (!std::exchange(has_work_, false)) return 0;
+  for (size_t left = borrowers_.size(); left > 0; left--) {
+    const auto next = borrowers_.lower_bound(turn_);
+    auto& [peer, borrower] = next != borrowers_.end() ? *next : *borrowers_.begin();
+    Lent answer;
+    const bool has_room = serve(borrower, answer, now_ns);
+    turn_ = peer;
+    if (!has_room && answer.loans.empty()) break;
+    turn_++;
+    if (answer.loans.empty()) continue;
+    if (!messages_.send(peer, encode(std::move(answer)))) messages_.hang_up(peer);
+    has_work_ = true;
+    return 1;
+  }
+  return 0;
+}
+
+// False: the window has no room for its next loan.
+bool RecordLender::serve(Borrower& borrower, Lent& answer, uint64_t now_ns) {
+  for (; !borrower.replied.empty(); borrower.replied.pop_front()) {
+    Lent::Entry entry{.number = borrower.replied.front()};
+    Loan& loan = borrower.loans.at(entry.number);
+    if (const Result<RecordReply>& reply = loan.reply.value()) {
+      const auto units = static_cast<uint32_t>((reply->bytes.size() + kUnitBytes - 1) / kUnitBytes);
+      if (borrower.units + units > kShareBytes / kUnitBytes) break;
+      const std::optional<uint32_t> unit = find_room(units);
+      if (!unit) return false;
+      taken_[*unit] = units;
+      borrower.units += units;
+      loan.unit = *unit;
+      loan.ends_ns = now_ns + kLoanNs;
+      entry.place = fill(*unit, loan.id, reply->bytes);
+    } else {
+      entry.fault = record_fault_of(reply.error());
+    }
+    answer.loans.push_back(entry);
+    loan.reply.reset();
+    records_.release(std::exchange(loan.ticket, std::nullopt).value());
+  }
+  return true;
+}
+
+std::optional<uint32_t> RecordLender::find_room(uint32_t units) const {
+  uint32_t free = 0;
+  for (const auto& [first, count] : taken_) {
+    if (first - free >= units) break;
+    free = first + count;
+  }
+  return kUnits - free >= units ? std::optional(free) : std::nullopt;
+}
+
+// Nobody knows the generation before the answer, so the order of these stores does not matter.
+Lent::Place RecordLender::fill(uint32_t unit, const ObjectId& id,
+                               std::span<const std::byte> bytes) {
+  SlotLine line{};
+  line.control = make_control(SlotState::kSealed, ++generation_);
+  line.id = id;
+  line.offset = unit * kUnitBytes;
+  line.data_bytes = line.ready_bytes = bytes.size();
+  std::memcpy(&window_[line.offset], bytes.data(), bytes.size());
+  std::memcpy(&window_[uint64_t{unit} * kSlotBytes], &line, sizeof line);
+  store_barrier();
+  return {.slot = unit, .generation = generation_, .offset = line.offset};
+}
+
+void RecordLender::drop_late(uint64_t now_ns) {
+  const auto is_late = [now_ns](const auto& loan) { return loan.second.ends_ns <= now_ns; };
+  for (const auto& [peer, borrower] : borrowers_) {
+    if (std::ranges::none_of(borrower.loans, is_late)) continue;
+    log::warn("verbs_loan_late",
+              {{"peer", peer}, {"why", "it does not read the record it asked for"}});
+    messages_.hang_up(peer);
+  }
+}
+
+}  // namespace obj::verbs

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/verbs/record_lender.hh -- the holder's side of reads of records: it puts their bytes where
+// the reader's card can read them. See "Records" in docs/internals/verbs.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <span>
+
+#include "base/clock.hh"
+#include "fabric/message_transport.hh"
+#include "fabric/record_source.hh"
+#include "fabric/verbs/exchange_wire.hh"
+
+namespace obj::verbs {
+
+// The window consists of units. It begins with a slot for each, which describes the loan that
+// starts there.
+//
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+class RecordLender {
+ public:
+  // Far more than storage delivers in the round trip of a message.
+  static constexpr uint64_t kWindowBytes = 8 << 20;
+  static constexpr uint64_t kShareBytes = kWindowBytes / 4;  // of one reader
+  // A reader that keeps a loan for longer loses its connection. It gives a source as long.
+  static constexpr uint64_t kLoanNs = 10'000'000'000;
+
+  // REQUIRES: `window` has kWindowBytes of zeros.
+  RecordLender(MessageTransport& messages, RecordSource& records, std::span<std::byte> window)
+      : messages_(messages), records_(records), window_(window) {}
+
+  // False: the reader has broken the protocol.
+  [[nodiscard]] bool on_borrow(PeerId peer, const Borrow& borrow);
+  void on_peer_down(PeerId peer);
+
+  // Lends some of what storage has delivered. Returns how many readers it has answered.
+  uint32_t work(uint64_t now_ns);
+  [[nodiscard]] bool has_work() const { return has_work_; }
+  // About once a second.
+  void drop_late(uint64_t now_ns);
+
+ private:
+  static constexpr uint64_t kUnitBytes = 16 << 10;
+  static constexpr uint32_t kUnits = kWindowBytes / kUnitBytes;
+
+  struct Loan {
+    ObjectId id{};
+    std::optional<RecordSource::Ticket> ticket{};  // until it is answered
+    std::optional<Result<RecordReply>> reply{};    // likewise
+    uint32_t unit = 0;                             // its first; 0: it has none
+    uint64_t ends_ns = kForeverNs;
+  };
+  struct Borrower {
+    std::map<uint64_t, Loan> loans;  // by the reader's number
+    std::deque<uint64_t> replied;    // of those, in their order
+    uint32_t units = 0;
+  };
+
+  bool serve(Borrower& borrower, Lent& answer, uint64_t now_ns);
+  [[nodiscard]] std::optional<uint32_t> find_room(uint32_t units) const;
+  Lent::Place fill(uint32_t unit, const ObjectId& id, std::span<const std::byte> bytes);
+  void end(Borrower& borrower, uint64_t number);
+
+  MessageTransport& messages_;
+  RecordSource& records_;
+  const std::span<std::byte> window_;
+  std::map<PeerId, Borrower> borrowers_;
+  // The number of units by the first one. The slots come first.
+  std::map<uint32_t, uint32_t> taken_{{0, uint64_t{kUnits} * kSlotBytes / kUnitBytes}};
+  uint64_t generation_ = 0;  // of the last loan
+  PeerId turn_ = 0;          // the first borrower from this one on is served next
+  bool has_work_ = false;
+};
+
+}  // namespace obj::verbs
