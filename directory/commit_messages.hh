@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <tuple>
 #include <variant>
 
@@ -45,8 +46,9 @@ struct Staged {
   PutName put{};
   uint64_t number = 0;
   replication::Reply reply = replication::Reply::kDone;
+  std::string why{};  // as in OrderEnded
 
-  static auto fields(auto& m) { return std::tie(m.put, m.number, m.reply); }
+  static auto fields(auto& m) { return std::tie(m.put, m.number, m.reply, m.why); }
 };
 
 // The writer's own copy is complete, and it has heard that the others are.

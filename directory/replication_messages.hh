@@ -22,8 +22,10 @@ namespace obj::replication {
 using directory::NodeId;
 
 inline constexpr size_t kDomainBytesMax = 63;
-// A batch that has reached this size must be sent. No message takes 256 bytes.
-inline constexpr size_t kBatchBytes = directory::kTopicMessageBytesMax - 256;
+// A batch that has reached this size must be sent. No message takes 512 bytes.
+inline constexpr size_t kBatchBytes = directory::kTopicMessageBytesMax - 512;
+// Of the sentence in which a node says why it has failed.
+inline constexpr size_t kWhyBytesMax = 300;
 // A release order is void after this time, because the other copies may have gone meanwhile.
 inline constexpr uint64_t kReleaseValidNs = 1'000'000'000;
 
@@ -136,8 +138,9 @@ struct OrderEnded {
   ObjectId id;
   uint64_t number = 0;
   Reply reply = Reply::kDone;
+  std::string why{};  // of kFailed
 
-  static auto fields(auto& m) { return std::tie(m.id, m.number, m.reply); }
+  static auto fields(auto& m) { return std::tie(m.id, m.number, m.reply, m.why); }
 };
 
 // Answered by one MemberInfo for each member, and a last one whose node is 0.
@@ -188,9 +191,13 @@ struct Answer {
   uint32_t possible = 0;   // nodes that keep it, or could
   NodeId node = 0;         // kCopyFailed: one that could not fetch it. kRival: the rival
   bool is_copied = false;  // an heir had no primary copy before
+  std::string why{};       // kCopyFailed: what that node has said
 
+  // A node or leader before release 0.4 gives none.
+  std::string cause() const { return why.empty() ? "see its log" : why; }
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.purpose, m.code, m.wanted, m.possible, m.node, m.is_copied);
+    return std::tie(m.id, m.origin, m.purpose, m.code, m.wanted, m.possible, m.node, m.is_copied,
+                    m.why);
   }
 };
 

@@ -121,6 +121,7 @@ class PullManager final : private PullListener {
 
   // `seed`: for jitter and the choice among many sources; different on each node.
   PullManager(const PullOptions& options, WantListener& listener, uint64_t seed);
+  const PullOptions& options() const { return options_; }
   ~PullManager() override {
     objects_.for_each([](WantedObject& object) { delete &object; });
   }

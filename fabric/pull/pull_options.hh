@@ -37,6 +37,8 @@ struct PullOptions {
   uint64_t prefetch_bytes_in_flight_max = 8ull << 20;
   uint32_t small_bytes_max = 64u << 10;  // up to this size, an object takes a single read
   uint32_t starts_at_once = 64;          // pulls that begin at one time: see StartQueue
+
+  constexpr uint64_t pull_timeout_ns() const { return uint64_t{pull_timeout_ms} * 1'000'000; }
 };
 
 }  // namespace obj

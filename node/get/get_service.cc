@@ -478,9 +478,11 @@ void GetService::count_get(Outcome outcome) {
       has_failed ? std::nullopt : peek_sealed(parts_.store, member);
   const ObjectId id = member.id;
   const Outcome outcome = has_failed ? member.outcome : Outcome::kOk;
+  const std::string why = member.reason != 0 ? call.reasons[member.reason - 1] : "";
   discard(call);
   if (kind == Call::Kind::kPrefetch) on_prefetch_ended_(copy ? &*copy : nullptr);
-  if (kind == Call::Kind::kReplica) parts_.cluster->replication().keeper().on_fetched(id, outcome);
+  if (kind == Call::Kind::kReplica)
+    parts_.cluster->replication().keeper().on_fetched(id, outcome, why);
 }
 
 inline void GetService::answer(RequestId request, const CallMember& member) {

@@ -58,6 +58,7 @@ class PullDriver : public directory::LocationListener,
   }
   const PullManager& pulls() const { return manager_; }
   const ClaimSender& claims() const { return claims_; }
+  const PullOptions& options() const { return manager_.options(); }
   PeerTable& peers() { return peers_; }
   const PeerTable& peers() const { return peers_; }
 

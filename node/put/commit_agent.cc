@@ -113,20 +113,23 @@ void CommitAgent::on_removal(const directory::Tombstone& tombstone) {
 void CommitAgent::take(const commits::Stage& order) {
   const directory::ObjectShape& shape = order.source.shape;
   const PutName put{order.id, shape.version};
-  const auto reply = [&](Reply how) { send(commits::Staged{put, order.number, how}); };
+  const auto reply = [&](Reply how, const std::string& why = {}) {
+    answer(put, order.number, how, why);
+  };
   const std::optional<LocalPut> current = parts_.puts.current(put.id);
   const bool is_writer = order.source.location.node.node == parts_.self.node;
   if (current && current->origin == shape.origin && current->version == put.version) {
     return reply(current->is_primary ? Reply::kDone : Reply::kOtherPut);
   }
   if (parts_.puts.withheld(put.id, put.version)) return reply(Reply::kOtherPut);
-  if (shape.attributes.is_durable() && parts_.storage == nullptr) return reply(Reply::kFailed);
+  if (shape.attributes.is_durable() && parts_.storage == nullptr)
+    return reply(Reply::kFailed, "it has no storage");
   if (!is_writer && (replication_.is_draining() || directory_.is_deleting(put.id))) {
     return reply(Reply::kNotNow);
   }
   unsettled_.erase(put);
   if (parts_.staged.find(put) != nullptr) return confirm(put, order.number);
-  if (is_writer) return reply(Reply::kFailed);
+  if (is_writer) return reply(Reply::kFailed, "it has dropped its own put");
   if (replication_.host().is_closed() || !parts_.admission.budget().takes_objects()) {
     return reply(Reply::kNoRoom);
   }
@@ -141,19 +144,23 @@ void CommitAgent::take(const commits::Drop& drop) {
   parts_.staged.drop(drop.put);
 }
 
-void CommitAgent::on_fetched(const PutName& put, Reply reply) {
+void CommitAgent::on_fetched(const PutName& put, Reply reply, const std::string& why) {
   const uint64_t number = fetching_.extract(put).mapped();
-  reply == Reply::kDone ? confirm(put, number) : send(commits::Staged{put, number, reply});
+  reply == Reply::kDone ? confirm(put, number) : answer(put, number, reply, why);
+}
+
+void CommitAgent::answer(const PutName& put, uint64_t number, Reply reply, const std::string& why) {
+  send(commits::Staged{put, number, reply, note_copy_failure(put.id, reply, why)});
 }
 
 void CommitAgent::confirm(const PutName& put, uint64_t number) {
   if (!parts_.staged.find(put)->attributes.is_durable()) return send(commits::Staged{put, number});
-  parts_.staged.store(put, [this, put, number, connection = connection_](
-                               const Result<void>& result, const std::string& /*why*/) {
+  parts_.staged.store(put, [this, put, number, connection = connection_](const Result<void>& result,
+                                                                         const std::string& why) {
     if (connection != connection_) return;
     if (result) return send(commits::Staged{put, number});
     const bool is_full = result.error().code == ErrorCode::kLimit;
-    send(commits::Staged{put, number, is_full ? Reply::kNoRoom : Reply::kFailed});
+    answer(put, number, is_full ? Reply::kNoRoom : Reply::kFailed, why);
   });
 }
 

@@ -54,7 +54,9 @@ class CommitAgent : private directory::TopicListener {
   void take(const directory::commits::Settled& settled);
   void take(const directory::commits::Drop& drop);
 
-  void on_fetched(const PutName& put, replication::Reply reply);
+  void on_fetched(const PutName& put, replication::Reply reply, const std::string& why);
+  void answer(const PutName& put, uint64_t number, replication::Reply reply,
+              const std::string& why);
   void confirm(const PutName& put, uint64_t number);
   [[nodiscard]] bool is_needless(const directory::commits::Publish& publish) const;
   void send_mail();

@@ -88,6 +88,7 @@ void StagedFetches::on_check_done(ReadCookie cookie, const Result<SlotSighting>&
 
 void StagedFetches::on_fault(Fetch& fetch, const Error& error) {
   if (fetch.end || std::exchange(fetch.must_repeat, true)) return;
+  fetch.last_fault = error;
   driver_.peers().on_failed(fetch.copy.source.node, error, timer_.now_ns());
   fetch.resume_ns = timer_.now_ns() + kCheckEveryNs;
   const ReadFault fault = fault_of(error, fetch.copy.source.is_record());
@@ -114,7 +115,8 @@ void StagedFetches::advance(uint64_t number, Fetch& fetch, uint64_t now_ns) {
   if (fetch.posts == 0) fetch.progress_ns = now_ns;
   fetch.progress_ns = driver_.peers().failed_paths().quiet_since_ns(
       fetch.copy.source.node.node, fetch.copy.source.is_record(), fetch.progress_ns);
-  if (now_ns >= fetch.progress_ns + kStallNs) return stop(number, fetch, Reply::kFailed);
+  if (now_ns >= fetch.progress_ns + options_.pull_timeout_ns())
+    return stop(number, fetch, Reply::kFailed);
   if (now_ns < fetch.resume_ns) return timer_.fire_by(fetch.resume_ns);
   if (fetch.must_repeat) {
     if (fetch.posts > 0) return;
@@ -129,8 +131,8 @@ void StagedFetches::advance(uint64_t number, Fetch& fetch, uint64_t now_ns) {
          fetch.posted_bytes < fetch.shape.transfer_bytes) {
     const uint64_t turn_ns = std::min(paid_at_ns_, scheduler.ready_at_ns(fetch.pull_class));
     if (turn_ns > now_ns) return timer_.fire_by(turn_ns);
-    const auto size_bytes = static_cast<uint32_t>(
-        std::min<uint64_t>(kChunkBytes, fetch.shape.transfer_bytes - fetch.posted_bytes));
+    const auto size_bytes = static_cast<uint32_t>(std::min<uint64_t>(
+        options_.object_chunk_size, fetch.shape.transfer_bytes - fetch.posted_bytes));
     scheduler.charge(fetch.pull_class, size_bytes, now_ns);
     paid_at_ns_ = scheduler.ready_at_ns(fetch.pull_class);
     post(number, fetch, size_bytes);
@@ -174,7 +176,9 @@ void StagedFetches::finish(const Fetch& fetch) {
     (void)parts_.store.abort(fetch.room->ref, kStagedSession);
     parts_.admission.wake();
   }
-  if (!fetch.is_cancelled) on_ended_(fetch.put, *fetch.end);
+  if (fetch.is_cancelled) return;
+  const PullFailure failure{.error = fetch.last_fault, .node = fetch.copy.source.node};
+  on_ended_(fetch.put, *fetch.end, fetch.end == Reply::kFailed ? to_text(failure) : "");
 }
 
 }  // namespace obj

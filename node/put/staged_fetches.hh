@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <string>
 
 #include "base/loop/timer_queue.hh"
 #include "directory/commit_messages.hh"
@@ -23,7 +24,8 @@ namespace obj {
 class StagedFetches : private ReadCompletions, private AdmissionListener {
  public:
   // After kDone, the put is in StagedPuts. Never called from inside a call of this class.
-  using OnEnded = std::function<void(const directory::PutName&, replication::Reply)>;
+  using OnEnded =
+      std::function<void(const directory::PutName&, replication::Reply, const std::string& why)>;
 
   StagedFetches(NodeParts& parts, PullDriver& driver, OnEnded on_ended);
 
@@ -34,11 +36,9 @@ class StagedFetches : private ReadCompletions, private AdmissionListener {
   [[nodiscard]] size_t reads_in_flight() const { return posts_.size(); }
 
  private:
-  static constexpr uint32_t kChunkBytes = 1 << 20;
   static constexpr size_t kPostsMax = 8;  // of one fetch
   static constexpr uint64_t kCheckEveryNs = 100'000'000;
   static constexpr uint64_t kMemoryNs = 3'000'000'000;  // without a spill that will make room
-  static constexpr uint64_t kStallNs = 10'000'000'000;
   // A connection may break, and a holder may be busy. The reconciler tries other nodes after so
   // many.
   static constexpr uint32_t kFaultsMax = 10;
@@ -55,6 +55,7 @@ class StagedFetches : private ReadCompletions, private AdmissionListener {
     bool is_verified = true;  // all that has arrived
     bool must_repeat = false;
     uint32_t faults = 0;
+    Error last_fault{ErrorCode::kTimeout, 0, "no byte came within pull_timeout_ms"};
     uint64_t resume_ns = 0;
     std::optional<replication::Reply> end{};  // it waits for its posts
     bool is_cancelled = false;
@@ -84,6 +85,7 @@ class StagedFetches : private ReadCompletions, private AdmissionListener {
 
   NodeParts& parts_;
   PullDriver& driver_;
+  const PullOptions& options_ = driver_.options();
   const OnEnded on_ended_;
   std::map<uint64_t, Fetch> fetches_;  // by a number of their own
   std::map<ReadCookie, Post> posts_;

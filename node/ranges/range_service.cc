@@ -10,7 +10,10 @@ namespace obj {
 
 using session::kLaneRangesMax;
 
-void RangeService::attach(RemoteObjects& cluster) { cluster.driver().peers().attach_ranges(*this); }
+void RangeService::attach(RemoteObjects& cluster) {
+  cluster.driver().peers().attach_ranges(*this);
+  stall_ns_ = cluster.driver().options().pull_timeout_ns();
+}
 
 // A client reuses a lane with an open request only when it has given up on that request.
 void RangeService::read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
@@ -121,13 +124,13 @@ void RangeService::advance(Lane& lane, uint64_t now_ns) {
   const uint64_t ends_ns = open.terms.is_local ? kForeverNs : open.deadline_ns;
   if (job.is_done() || now_ns >= ends_ns) return end(lane, session::Outcome::kOk);
   if (job.take_progress() || job.is_crowded()) lane.progress_ns = now_ns;
-  if (now_ns >= lane.progress_ns + kStallNs)
+  if (now_ns >= lane.progress_ns + stall_ns_)
     lane.progress_ns = job.quiet_since_ns(lane.progress_ns);
-  if (now_ns >= lane.progress_ns + kStallNs) {
+  if (now_ns >= lane.progress_ns + stall_ns_) {
     lane.progress_ns = now_ns;
     job.give_up_waiting();
   }
-  const uint64_t stalls_at_ns = lane.progress_ns + kStallNs;
+  const uint64_t stalls_at_ns = lane.progress_ns + stall_ns_;
   timer.fire_by(job.has_work() || job.is_done() ? 0 : std::min(ends_ns, stalls_at_ns));
   if (job.is_crowded() || job.watches_directory()) timer.fire_by(now_ns + LaneShares::kPatienceNs);
   if (!job.is_throttled()) return;

@@ -26,9 +26,6 @@ namespace obj {
 // the last call. Threads:  the reactor thread.
 class RangeService : private ReadCompletions {
  public:
-  // If nothing arrives for a request for so long, it tries its next sources.
-  static constexpr uint64_t kStallNs = 10'000'000'000;
-
   RangeService(Answers& answers, const BufferTable& buffers, NodeParts& parts)
       : answers_(answers), buffers_(buffers), parts_(parts) {}
 
@@ -89,6 +86,8 @@ class RangeService : private ReadCompletions {
   Answers& answers_;
   const BufferTable& buffers_;
   NodeParts& parts_;
+  // If nothing arrives for a request for so long, it tries its next sources.
+  uint64_t stall_ns_ = PullOptions().pull_timeout_ns();
   std::unique_ptr<RangeSources> sources_;
   std::vector<std::unique_ptr<Lane>> lanes_;  // by the number in their cookies
   std::vector<Lane*> busy_;                   // with a request, or with reads in flight

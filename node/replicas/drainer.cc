@@ -43,8 +43,8 @@ std::pair<Outcome, std::string> drain_failure(const replication::Answer& answer,
                                          "drop those that are not kept with --evict"};
     case AnswerCode::kCopyFailed:
       return {Outcome::kUnavailable, "node " + std::to_string(answer.node) +
-                                         " could not fetch or store " + object +
-                                         " (see its log), and no other node can take it"};
+                                         " could not fetch or store " + object + " (" +
+                                         answer.cause() + "), and no other node can take it"};
     case AnswerCode::kDamaged:
     case AnswerCode::kOtherPut:
     case AnswerCode::kRival:

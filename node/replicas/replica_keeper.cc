@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/log.hh"
 #include "node/get/get_service.hh"
 #include "node/network/remote_objects.hh"
 #include "node/replicas/replication.hh"
@@ -37,6 +38,12 @@ bool withholds_newer(const NodeParts& parts, const ObjectId& id, Version put) {
 }
 
 }  // namespace
+
+std::string note_copy_failure(const ObjectId& id, Reply reply, const std::string& why) {
+  if (reply != Reply::kFailed) return {};
+  log::warn("replica_failed", {{"id", to_hex(id)}, {"why", why}});
+  return why.substr(0, replication::kWhyBytesMax);
+}
 
 ReplicaKeeper::ReplicaKeeper(NodeParts& parts, PullDriver& driver, Replication& link,
                              PutDigests& digests)
@@ -97,7 +104,8 @@ void ReplicaKeeper::keep(const replication::Order& order) {
   if (is_draining_) return reply(order, Reply::kNotNow);
   PoolHost& host = link_.host();
   if (host.is_closed()) return reply(order, Reply::kNoRoom);
-  if (order.terms.must_store && parts_.storage == nullptr) return reply(order, Reply::kFailed);
+  if (order.terms.must_store && parts_.storage == nullptr)
+    return reply(order, Reply::kFailed, "it has no storage");
   if (order.action == Action::kConfirm || parts_.held_origin(order.id)) {
     return check_put(order, false);
   }
@@ -124,17 +132,18 @@ void ReplicaKeeper::start_pull(const Fetch& fetch) {
     driver_.locate(order.id, {order.source->shape, 1, {order.source->location}}, now_ns());
 }
 
-void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome) {
+void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome,
+                               const std::string& why) {
   const Fetch fetch = pulls_.extract(id).mapped();
   driver_.set_displacing(fetch.order.id, false);
-  if (outcome != session::Outcome::kOk) return reply(fetch.order, reply_for(outcome));
+  if (outcome != session::Outcome::kOk) return reply(fetch.order, reply_for(outcome), why);
   fetch.is_guest ? take_guest(fetch) : check_put(fetch.order, true);
 }
 
 // This node may have a put of its own, or the id was deleted and put again since the order.
 void ReplicaKeeper::check_put(const replication::Order& order, bool is_fetched) {
   const auto put = parts_.held_put(order.id);
-  if (!put) return reply(order, Reply::kFailed);
+  if (!put) return reply(order, Reply::kFailed, "its copy was removed meanwhile");
   if (withholds_newer(parts_, order.id, put->version)) return reply(order, Reply::kOtherPut);
   const auto& likeness = order.terms.likeness;
   if (!likeness && put->origin == order.origin) return keep_here(order, is_fetched);
@@ -147,7 +156,8 @@ void ReplicaKeeper::check_put(const replication::Order& order, bool is_fetched) 
                     since = forgotten_](const std::optional<ObjectId>& digest) {
                      if (since != forgotten_) return;
                      if (digest == wanted) return keep_here(own, is_fetched);
-                     reply(own, digest ? Reply::kOtherPut : Reply::kFailed);
+                     reply(own, digest ? Reply::kOtherPut : Reply::kFailed,
+                           "it cannot read its own put of this id");
                    });
 }
 
@@ -169,16 +179,18 @@ void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) 
 }
 
 void ReplicaKeeper::store(const replication::Order& order, bool is_unreported) {
-  parts_.storage->spiller().request(order.id, [this, order, is_unreported, since = forgotten_](
-                                                  const Result<void>& result, const std::string&) {
-    const SpilledObject* const record = parts_.storage->find(order.id);
-    const bool is_stored = record != nullptr && record->copy.origin == order.origin;
-    if (is_unreported) settle_promotion(order, is_stored);
-    if (since != forgotten_) return;
-    if (is_stored) return reply(order, Reply::kDone);
-    const bool is_full = !result && result.error().code == ErrorCode::kLimit;
-    reply(order, is_full ? Reply::kNoRoom : Reply::kFailed);
-  });
+  parts_.storage->spiller().request(
+      order.id, [this, order, is_unreported, since = forgotten_](const Result<void>& result,
+                                                                 const std::string& why) {
+        const SpilledObject* const record = parts_.storage->find(order.id);
+        const bool is_stored = record != nullptr && record->copy.origin == order.origin;
+        if (is_unreported) settle_promotion(order, is_stored);
+        if (since != forgotten_) return;
+        if (is_stored) return reply(order, Reply::kDone);
+        const bool is_full = !result && result.error().code == ErrorCode::kLimit;
+        reply(order, is_full ? Reply::kNoRoom : Reply::kFailed,
+              result ? "its record was removed meanwhile" : why);
+      });
 }
 
 // A copy that has left memory meanwhile was reported then.
@@ -242,8 +254,12 @@ void ReplicaKeeper::check_pulls() {
     if (has_stalled(fetch, has_pulled)) stalled.push_back(fetch.order);
   }
   for (const replication::Order& order : stalled) {
+    const WantedObject* const object = driver_.manager().find_wanted(order.id);
+    const bool lacks_source = object != nullptr && object->is_stalled;
+    const uint32_t holder = lacks_source ? object->last_holder.node : 0;
     stop_pull(order.id);
-    reply(order, Reply::kNoRoom);
+    reply(order, lacks_source ? Reply::kFailed : Reply::kNoRoom,
+          "no byte comes from node " + std::to_string(holder) + ": run `objctl doctor` on both");
   }
 }
 
@@ -268,9 +284,10 @@ void ReplicaKeeper::stop_pull(const ObjectId& id) {
   parts_.gets->cancel_replica(stopped.key());
 }
 
-void ReplicaKeeper::reply(const replication::Order& order, Reply reply) {
+void ReplicaKeeper::reply(const replication::Order& order, Reply reply, const std::string& why) {
   if (reply != Reply::kDone && reply != Reply::kNotNow) counters_.refused++;
-  link_.send(replication::OrderEnded{order.id, order.number, reply});
+  link_.send(replication::OrderEnded{order.id, order.number, reply,
+                                     note_copy_failure(order.id, reply, why)});
 }
 
 void ReplicaKeeper::count_copy(Action action) {

@@ -15,6 +15,9 @@
 
 namespace obj {
 
+// Logs why this node could not make a copy, and returns that as the leader takes it.
+std::string note_copy_failure(const ObjectId& id, replication::Reply reply, const std::string& why);
+
 class Replication;
 
 // Counted since the start.
@@ -36,7 +39,7 @@ class ReplicaKeeper {
   void on_order(const replication::GuestOrder& order);
   bool is_fetching() const { return !pulls_.empty(); }
   // GetService calls this when a fetch_replica() has ended. With kOk, the object is on this node.
-  void on_fetched(const ObjectId& id, session::Outcome outcome);
+  void on_fetched(const ObjectId& id, session::Outcome outcome, const std::string& why);
   // A draining node ends its pulls and refuses to keep anything.
   void set_draining(bool is_draining);
   // Ends all orders without a reply.
@@ -70,7 +73,8 @@ class ReplicaKeeper {
   void check_pulls();
   bool has_stalled(Fetch& fetch, bool has_pulled) const;
   void stop_pull(const ObjectId& id);
-  void reply(const replication::Order& order, replication::Reply reply);
+  void reply(const replication::Order& order, replication::Reply reply,
+             const std::string& why = {});
 
   NodeParts& parts_;
   PullDriver& driver_;

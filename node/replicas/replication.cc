@@ -43,9 +43,8 @@ PutNews news_of(const replication::Answer& answer) {
       return {Outcome::kOutOfMemory, wanted + "only " + possible + " had room for one", true};
     case AnswerCode::kCopyFailed:
       return {Outcome::kUnavailable,
-              wanted + node +
-                  " could not fetch or store a copy (see its log), and no "
-                  "other node can take its place",
+              wanted + node + " could not fetch or store a copy (" + answer.cause() +
+                  "), and no other node can take its place",
               true};
     case AnswerCode::kRival:
       return {Outcome::kExists,

@@ -436,7 +436,7 @@ TEST_F(Ranges, a_request_without_a_deadline_leaves_its_lane_to_a_silent_disk) {
   reader().range_lanes = {memory, new (memory->bytes().data()) session::RangeLane{}};
   reader().disk_completions_max = 0;
   const uint32_t tag = ask(1, 4096, -1);
-  cluster.run_ms(RangeService::kStallNs / kMs + 100);
+  cluster.run_ms(PullOptions().pull_timeout_ms + 100);
   ASSERT_NE(reader().answer(tag), nullptr);
   EXPECT_EQ(reader().answer(tag)->completion.state, session::kLaneIsBusy);
   EXPECT_EQ(verdict(), RangeVerdict::kUnreadable);
@@ -849,7 +849,7 @@ TEST_F(Ranges, a_transfer_that_makes_progress_is_never_cut_off) {
   start(kReader);
   put(kHolder, 1, 1000);
   ASSERT_TRUE(cluster.settle());
-  cluster.fabric.slow_steps[kHolder] = 2 * RangeService::kStallNs / kMs;
+  cluster.fabric.slow_steps[kHolder] = 2 * PullOptions().pull_timeout_ms;
   const uint64_t reads_before = cluster.fabric.posted_reads;
   expect_read({{1, 0, 1000}}, 50'000);
   EXPECT_EQ(await(reader(), reader().ask(op::Get{whole_id(1), 50'000, 0})).outcome, Outcome::kOk);

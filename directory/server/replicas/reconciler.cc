@@ -97,7 +97,9 @@ void Reconciler::take(NodeId from, const OrderEnded& ended) {
     order->done_ns = now_ns_;
   } else {
     job.orders.erase(order);
-    if (ended.reply != Reply::kNotNow) job.refusals.push_back({from, ended.reply, now_ns_});
+    if (ended.reply != Reply::kNotNow) {
+      job.refusals.push_back({from, ended.reply, now_ns_, ended.why.substr(0, kWhyBytesMax)});
+    }
   }
   // An order that came too early is repeated at the next periodic check.
   if (ended.reply != Reply::kNotNow) make_ready(job);
@@ -517,9 +519,11 @@ Answer Reconciler::name_shortage(const Job& job, const Constraints& constraints,
   if (rival != kNoNode) {
     return shortage(waiter.is_put() ? AnswerCode::kRival : AnswerCode::kOtherPut, possible, rival);
   }
-  const NodeId failed = refuser(job, Reply::kFailed);
-  return shortage(failed != kNoNode ? AnswerCode::kCopyFailed : AnswerCode::kNoRoom, possible,
-                  failed);
+  const auto failed = std::ranges::find(job.refusals, Reply::kFailed, &Refusal::reply);
+  if (failed == job.refusals.end()) return shortage(AnswerCode::kNoRoom, possible);
+  Answer answer = shortage(AnswerCode::kCopyFailed, possible, failed->node);
+  answer.why = failed->why;
+  return answer;
 }
 
 // The heirs' copies are a surplus again. Those that are on their way must arrive first, or their

@@ -118,6 +118,7 @@ class Reconciler {
     NodeId node;
     Reply reply;
     uint64_t at_ns;
+    std::string why;
   };
   // A job is in each queue at most once.
   enum Queue : uint8_t {

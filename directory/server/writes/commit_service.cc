@@ -52,7 +52,8 @@ void CommitService::take(NodeId from, const commits::Staged& staged) {
   if (found == staging_.end()) return;
   if (staged.reply == replication::Reply::kDone) found->second.confirmed.insert(from);
   parts_.replicas.reconciler().on_message(
-      from, replication::OrderEnded{staged_key(staged.put), staged.number, staged.reply});
+      from,
+      replication::OrderEnded{staged_key(staged.put), staged.number, staged.reply, staged.why});
 }
 
 // A writer whose put has ended otherwise has been told so.
