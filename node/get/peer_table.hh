@@ -129,7 +129,7 @@ class PeerTable final : public ReadCompletions {
     const auto has = [&](ReadVia via) { return received_bytes_.by_holder(via).contains(node); };
     return has(ReadVia::kUcx) && !has(ReadVia::kVerbs) && !has(ReadVia::kSharedMemory);
   }
-  // Only small deliveries that came in messages count.
+  // Only small deliveries from other hosts count.
   uint32_t guess() const { return guess_.node(); }
   void forget_guess() { guess_ = {}; }
   FailedPaths& failed_paths() { return paths_; }

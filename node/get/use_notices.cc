@@ -11,6 +11,9 @@ namespace obj {
 
 void UseNotices::note(uint32_t holder, const ObjectId& id, uint64_t batch) {
   if ((directory_.cluster_features() & directory::wire::kFeatureUses) == 0) return;
+  if (counted_.holder == holder && counted_.id == id &&
+      store_.clock().now_ns() < std::exchange(counted_, {}).until_ns)
+    return;
   Holder& to = holders_[holder];
   const bool follows = std::exchange(to.batch, batch) == batch && batch != 0;
   if (to.unsent.empty()) {

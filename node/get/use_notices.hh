@@ -42,6 +42,10 @@ class UseNotices {
 
   // Each use of a batch counts as earlier than the one noted before it. Batch 0: a use of its own.
   void note(uint32_t holder, const ObjectId& id, uint64_t batch);
+  // The holder has just counted a use, so the read that follows needs no notice.
+  void on_counted(uint32_t holder, const ObjectId& id) {
+    counted_ = {holder, id, store_.clock().now_ns() + kCountedNs};
+  }
   // Sends what was noted in this step.
   void flush();
 
@@ -51,7 +55,13 @@ class UseNotices {
  private:
   static constexpr size_t kUnsentMax = 65536;
   static constexpr uint64_t kDialPauseNs = 1'000'000'000;
+  static constexpr uint64_t kCountedNs = 20'000'000;
 
+  struct Counted {
+    uint32_t holder = 0;
+    ObjectId id{};
+    uint64_t until_ns = 0;
+  };
   struct Holder {
     std::optional<PeerId> peer;
     uint64_t next_dial_ns = 0;  // 0: it was never dialled
@@ -69,6 +79,7 @@ class UseNotices {
   MessageTransport& transport_;
   directory::DirectoryClient& directory_;
   Timer timer_;
+  Counted counted_;
   std::map<uint32_t, Holder> holders_;
   std::vector<uint32_t> sendable_;     // the holders with unsent uses
   std::map<PeerId, uint64_t> stamps_;  // of the last use that each reader has told

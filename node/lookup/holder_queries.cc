@@ -232,6 +232,11 @@ void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
     const ShownMark& mark = parts_.store.table().marks()[held->copy.slot];
     entry.is_shown = shown_version(mark.load(std::memory_order_relaxed)) != 0;
     add_bytes(entry, room_bytes);
+    // A use notice would cost a single get by RDMA as many packets as its query.
+    answer.has_counted = query.ids.size() == 1;
+    if (answer.has_counted || !entry.bytes.empty()) {
+      cluster_.read_source().on_used(held->copy.slot, held->copy.generation);
+    }
   }
   if (!transport_.send(peer, peer_wire::encode(std::move(answer)).bytes())) {
     transport_.hang_up(peer);
@@ -244,7 +249,6 @@ void HolderQueries::add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& roo
   if (size_bytes == 0 || size_bytes > room_bytes || copy.offset >= parts_.arena.size()) return;
   room_bytes -= size_bytes;
   entry.bytes.assign(reinterpret_cast<const char*>(&parts_.arena[copy.offset]), size_bytes);
-  cluster_.read_source().on_used(copy.slot, copy.generation);
   cluster_.read_source().on_sent(size_bytes);
 }
 
@@ -282,6 +286,7 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
     return start_timer(id);
   }
   query->stage = Stage::kHeld;
+  if (answer.has_counted) cluster_.uses().on_counted(answer.holder.node, id);
   // A delete that has overtaken the answer found no copy to remove. A read then finds it stale.
   const bool is_fresh = answer.tag >= query->number && query->removals == deletes_.removals();
   if (!directory.subscriptions().contains(id)) {

@@ -83,9 +83,10 @@ struct HolderAnswer {
   SourceNode holder{};
   Version clock = 0;
   std::vector<Entry> entries{};
+  bool has_counted = false;  // its only entry as a use
 
   static auto fields(auto& m) {
-    return std::tie(m.tag, m.holder.node, m.holder.incarnation, m.clock, m.entries);
+    return std::tie(m.tag, m.holder.node, m.holder.incarnation, m.clock, m.entries, m.has_counted);
   }
 };
 
