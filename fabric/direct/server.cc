@@ -19,6 +19,7 @@
 #include "base/log.hh"
 #include "base/loop/adaptive_spin.hh"
 #include "fabric/direct/served_connection.hh"
+#include "fabric/transport_trace.hh"
 
 namespace obj::direct {
 
@@ -104,6 +105,7 @@ class Server::Thread {
   size_t serve(Entry& entry, uint64_t now_ns) {
     const auto [needs, payload_bytes] = entry.connection.serve(reader_);
     entry.served_ns = now_ns;
+    if (payload_bytes > 0) trace_transport(ReadVia::kUcx);
     const uint32_t events = needs == Needs::kRoom ? EPOLLOUT : EPOLLIN;
     if (needs == Needs::kEnd || (std::exchange(entry.needs, needs) != needs &&
                                  !control(EPOLL_CTL_MOD, entry.connection.fd(), events, &entry))) {
