@@ -3,6 +3,7 @@
 import contextlib
 import datetime
 import json
+import os
 import pathlib
 import re
 import signal
@@ -12,6 +13,7 @@ import time
 
 from etcd_members import EtcdMembers, Hosts
 
+TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "ucx")
 LOSS_S = 3
 GRACE_S = 1
 RESTART_S = 120  # only a failing test waits that long
@@ -44,28 +46,36 @@ class Site(contextlib.ExitStack):
     def socket(self, node):
         return self.folder / f"{node}.sock"
 
+    def on(self, host):
+        return Hosts.on(host)
+
+    def address(self, host):
+        return f"{Hosts.address(host)}:{7461 if host in self.nodes else 7462}"
+
+    def node_options(self, node):
+        is_giver = self.is_pooled and node == 0
+        return ["--object-store-memory", "4M" if is_giver else "64M", "--transport", TRANSPORT]
+
     def command(self, host):
         disk = self.folder / (f"pooled{host}" if self.is_pooled and host in self.nodes
                               else f"disk{host}")
         disk.mkdir(exist_ok=True)
         if host in self.directories:
             store = ["--etcd", self.etcd.setting] if self.etcd else ["--state-directory", disk]
-            return ["objdir", "--listen", f"{Hosts.address(host)}:7462", *store,
+            return ["objdir", "--listen", self.address(host), *store,
                     "--node-loss-timeout-s", str(self.loss_s)]
-        directories = ",".join(f"{Hosts.address(each)}:7462" for each in self.directories)
-        is_giver = self.is_pooled and host == 0
+        directories = ",".join(map(self.address, self.directories))
         return ["objd", "--socket", self.socket(host), "--node-id", str(host + 1),
-                "--listen", f"{Hosts.address(host)}:7461", "--directory", directories,
+                "--listen", self.address(host), "--directory", directories,
                 "--spill-directory" if self.has_storage else "--state-directory", disk,
-                "--object-store-memory", "4M" if is_giver else "64M",
                 "--objects-max", "16384", "--huge-pages", "off",
-                "--same-host", "off", "--transport", "ucx"]
+                "--same-host", "off", *self.node_options(host)]
 
     def start(self, *hosts):
         for host in hosts:
             with (self.folder / f"{host}.log").open("ab") as log:
                 self.processes[host] = subprocess.Popen(
-                    [*Hosts.on(host), *self.command(host), "--config", "/dev/null"],
+                    [*self.on(host), *self.command(host), "--config", "/dev/null"],
                     stdout=log, stderr=log)
 
     def start_pooled(self):

@@ -549,6 +549,13 @@ def test_the_pool(site, seed, seconds):
         sys.exit("too few objects have moved to show anything")
 
 
+def chosen_seed():
+    given = os.environ.get("OBJ_SEED", "2718281828")
+    seed = random.getrandbits(32) if given == "random" else int(given, 0)
+    print(f"OBJ_SEED={seed}")
+    return seed
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--nodes", type=int, default=3)
@@ -559,9 +566,7 @@ def main():
                         help="go on after the first four faults until this time has passed")
     arguments = parser.parse_args()
     enter_namespaces(needs_etcd=arguments.etcd)
-    given = os.environ.get("OBJ_SEED", "2718281828")
-    seed = random.getrandbits(32) if given == "random" else int(given, 0)
-    print(f"OBJ_SEED={seed}")
+    seed = chosen_seed()
     with Site(arguments.nodes, arguments.directories, arguments.etcd, arguments.storage) as site:
         site.open()
         test_the_checks(site)

@@ -6,7 +6,10 @@ endif
 other_kernel = shared_module('other_kernel', 'other_kernel.c')
 python_test_env = environment({'OTHER_KERNEL': other_kernel.full_path(),
                                'PYTHONPATH': meson.project_build_root() / 'python',
-                               'PYTHONDONTWRITEBYTECODE': '1', 'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'})
+                               'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'})
+foreach name, value : cards_env
+  python_test_env.set(name, value)
+endforeach
 foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
@@ -30,3 +33,15 @@ test('python/kernels', package_python,
 # Its clients use the package. The tier `chaos` runs it for longer, and with other set-ups.
 test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), '--storage'],
   env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)
+
+# These need RDMA devices, and run both on mock cards and in guests.
+over_rdma = {'env': python_test_env, 'timeout': 900,
+             'depends': [python_package, objd, objdir, objctl, verbs_plugin, mock_cards]}
+each_transfer = files('../verbs/each_transfer_test.py')
+rdma_chaos = files('../cluster/rdma_chaos_test.py')
+test('cards/each_transfer', on_cards, args: [package_python.full_path(), each_transfer],
+  suite: 'cluster', kwargs: over_rdma)
+test('cards/chaos', on_cards, args: ['--cards', '400,400', package_python.full_path(), rdma_chaos],
+  suite: 'cluster', kwargs: over_rdma)
+test('verbs/each_transfer', package_python, args: each_transfer, suite: ['rxe', 'rxe_cross'], kwargs: over_rdma)
+test('verbs/chaos', package_python, args: rdma_chaos, suite: 'rxe_wire', kwargs: over_rdma)

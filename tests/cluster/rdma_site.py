@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Daemons on one host that read over two RDMA devices, and the faults of the link between those."""
+import collections
+import json
+import os
+import pathlib
+import socket
+import subprocess
+import tempfile
+
+from chaos_site import Site
+
+
+class SoftRoceLink:
+    """The wire of `ci/rxe/run --two-devices`."""
+    devices = "rxa", "rxb"
+    # How each begins and ends.
+    faults = {
+        "down": ("ip link set va down",
+                 "ip link set va up && ip route replace 10.77.0.2 dev va src 10.77.0.1"),
+        "silent": ("tc qdisc add dev vb root netem loss 100%", "tc qdisc delete dev vb root"),
+        "poor": ("tc qdisc add dev vb root netem loss 1%", "tc qdisc delete dev vb root")}
+
+    def set_fault(self, kind, is_on):
+        assert "OBJ_RXE_GUEST" in os.environ, "only a guest's interfaces may be changed"
+        subprocess.run(self.faults[kind][not is_on], shell=True, check=True)
+
+    @staticmethod
+    def resources(_):
+        devices = json.loads(subprocess.check_output(["rdma", "--json", "resource"]))
+        return {kind: sum(each[kind] for each in devices) for kind in ("qp", "mr", "cq", "ctx")}
+
+
+class MockLink:
+    """Below `on-cards --cards 400,400`."""
+    devices = "mock0", "mock1"
+    faults = {"down": ("down", 0b01), "silent": ("silent", 0b10), "poor": ("delay_us", 20_000)}
+
+    def __init__(self):
+        import mock_cards
+        self.cards = mock_cards
+
+    def set_fault(self, kind, is_on):
+        name, value = self.faults[kind]
+        self.cards.set_conditions(**{name: value * is_on})
+
+    def resources(self, pids):
+        return {kind: sum(self.cards.count(kind, pid) for pid in pids)
+                for kind in ("pairs", "pinned_bytes", "devices")}
+
+
+class RdmaSite(Site):
+    """Three small nodes with storage and transport auto. Messages use the loopback."""
+
+    def __init__(self, link):
+        super().__init__(nodes=3, directories=1, has_etcd=False, has_storage=True)
+        self.link = link
+        self.link_faults = set()
+        self.addresses = []
+
+    def open(self):
+        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
+        for _ in self.hosts:
+            # A socket that never listens keeps the port from others while its daemon is dead.
+            keeper = self.enter_context(socket.socket())
+            keeper.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            keeper.bind(("127.0.0.1", 0))
+            self.addresses.append(f"127.0.0.1:{keeper.getsockname()[1]}")
+        self.callback(self.mend_link)
+        self.callback(lambda: self.kill(*self.processes))
+        self.start(*reversed(self.hosts))
+
+    def on(self, host):
+        return []
+
+    def address(self, host):
+        return self.addresses[host]
+
+    def node_options(self, node):
+        return ["--object-store-memory", "12M", "--rdma-device", self.link.devices[node > 0],
+                "--net-devices", "lo", "--poll-us", "0", "--local-fs-capacity-threshold", "1"]
+
+    def break_link(self, kind):
+        self.link.set_fault(kind, True)
+        self.link_faults.add(kind)
+
+    def mend_link(self):
+        while self.link_faults:
+            self.link.set_fault(self.link_faults.pop(), False)
+
+    def heal(self):
+        self.mend_link()
+        super().heal()
+
+    def received_bytes(self, node):
+        cluster = json.loads(subprocess.check_output(
+            ["objctl", "--socket", self.socket(node), "status", "--json"]))["cluster"]
+        return collections.Counter(
+            {way: each["received_bytes"] for way, each in cluster["traffic"].items()},
+            direct=cluster["direct"]["verbs_bytes"])
+
+    def resources(self):
+        """Of the nodes and of this process."""
+        pids = [os.getpid(), *(self.processes[node].pid for node in self.nodes)]
+        return collections.Counter(self.link.resources(pids))
