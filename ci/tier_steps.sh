@@ -97,7 +97,39 @@ run_tests() {
   return "$code"
 }
 
-# in_guest NAME SUITE OPTION...: a suite of the optimised build in a guest of ci/rxe/run with these options;
+# run_on_cards DIR PATIENCE PATTERN...: the tests with two nodes once more, over verbs on mock cards.
+run_on_cards() {
+  local dir=$1 patience=$2 code=0 log=$1/meson-logs/cards.json
+  shift 2
+  tests/transports/run built --jobs "$jobs" --patience "$patience" --log "$log" "$dir" "$@" || code=$?
+  python3 ci/outcomes.py "$log" | sed 's/ / cards:/' >> "$CI_RESULTS"
+  return "$code"
+}
+
+# on_both_transports NAME COMMAND...: reports the command as a test case, and again on mock cards if
+# tests/transports/two_nodes.txt lists NAME.
+on_both_transports() {
+  local name=$1 output
+  shift
+  output=$(mktemp)
+  check "$name" tests/transports/traced "$@" 2>&1 | tee "$output"
+  if tests/transports/run lists "$name"; then
+    check "cards:$name" tests/transports/run one "$name" "$@"
+  elif grep -q ' moves objects over ' "$output"; then
+    echo "fail cards:$name has two nodes: add it to tests/transports/two_nodes.txt" >> "$CI_RESULTS"
+  fi
+  rm "$output"
+}
+
+# use_built_suites SUITE...: builds them in $release, unless OBJ_TODAYS_BUILD names a finished build.
+use_built_suites() {
+  release=${OBJ_TODAYS_BUILD:-$release}
+  if [ -n "${OBJ_TODAYS_BUILD:-}" ]; then return 0; fi
+  configure_release
+  build_suites "$release" "$@"
+}
+
+# in_guest NAME SUITE OPTION...: a suite of ci/rxe/suite in a guest of ci/rxe/run with these options;
 # its cases are reported as NAME:TEST. Fails if a test fails, none runs, or the guest's kernel complains.
 in_guest() {
   local name=$1 suite=$2 code=0 logs outcomes
@@ -105,7 +137,8 @@ in_guest() {
   echo "== $name"
   logs=$(mktemp -d)
   # Well within a tier's limit, so that what is too slow is named.
-  GUEST_LIMIT_S=900 ci/rxe/run "$@" --out "$logs" ci/rxe/suite "$release" "$suite" "$logs/log" || code=$?
+  GUEST_LIMIT_S=${GUEST_LIMIT_S:-900} ci/rxe/run "$@" --out "$logs" \
+    ci/rxe/suite "$release" "$suite" "$logs/log" || code=$?
   touch "$logs/log"
   outcomes=$(python3 ci/outcomes.py "$logs/log" | sed "s/^\([a-z]*\) /\1 $name:/")
   rm -rf "$logs"

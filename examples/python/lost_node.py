@@ -25,7 +25,7 @@ def sum_of_squares(part: int) -> int:
 def start_nodes(stack: contextlib.ExitStack) -> list[objd.Store]:
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
-    start = functools.partial(objd.start, "32M", listen="127.0.0.1:0", transport="ucx",
+    start = functools.partial(objd.start, "32M", listen="127.0.0.1:0", same_host="off",
                               net_devices="lo")
     head = stack.enter_context(start(directory_listen=directory, node_loss_timeout_s=2))
     return [head, *(stack.enter_context(start(directory=directory)) for _ in range(2))]

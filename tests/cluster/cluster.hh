@@ -24,11 +24,22 @@ using Flags = std::vector<std::string>;
 // Longer than a directory that was started just now takes to be sure that nobody has an object.
 inline constexpr int32_t kSureMs = 5'000;
 
+// tests/transports/run chooses the transport, and the tier rxe may also choose that of messages.
+inline Flags with_test_transport(Flags flags) {
+  if (const char* const transport = std::getenv("OBJ_TEST_TRANSPORT")) {
+    flags.insert(flags.begin(), {"--transport", transport});
+  }
+  if (const char* const messages = std::getenv("OBJ_TEST_MESSAGES")) {
+    flags.insert(flags.end(), {"--ucx-transports", messages, "--net-devices", "lo,rxe0:1"});
+  }
+  return flags;
+}
+
 // A node: its process and a client of it.
 class ClusterNode {
  public:
   explicit ClusterNode(const Flags& flags)
-      : objd(std::make_unique<ObjdProcess>(flags)), client(objd->open()) {}
+      : objd(std::make_unique<ObjdProcess>(with_test_transport(flags))), client(objd->open()) {}
 
   nlohmann::json cluster() const { return status_of(client).at("cluster"); }
   std::string directory_address() const { return cluster().at("directory"); }
@@ -79,10 +90,6 @@ class TestCluster {
   Flags node_flags(const std::string& directory) const {
     Flags flags;
     if (!directory.empty()) flags.insert(flags.end(), {"--directory", directory});
-    // Where tests/verbs/ runs the same tests over RDMA.
-    if (const char* const transport = std::getenv("OBJ_TEST_TRANSPORT")) {
-      flags.insert(flags.end(), {"--transport", transport});
-    }
     flags.insert(flags.end(), flags_.begin(), flags_.end());
     set_unless_given(flags, "--listen", "127.0.0.1:0");
     set_unless_given(flags, "--net-devices", "lo");

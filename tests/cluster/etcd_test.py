@@ -282,7 +282,8 @@ class Node:
         self.process = case.spawn(
             host, OBJD, "--config", "/dev/null", "--socket", self.socket, "--log-level", "warn",
             "--listen", f"{Hosts.address(host)}:7461", "--object-store-memory", "16M",
-            "--objects-max", "1024", "--huge-pages", "off", "--same-host", "off", *flags)
+            "--objects-max", "1024", "--huge-pages", "off", "--same-host", "off",
+            "--transport", os.environ.get("OBJ_TEST_TRANSPORT", "auto"), *flags)
 
     def run(self, *arguments, timeout_ms=1000, text=""):
         return subprocess.run([OBJCTL, "--socket", self.socket, "--timeout", str(timeout_ms),

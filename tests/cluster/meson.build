@@ -2,9 +2,6 @@
 # Several objd processes on this machine, over UCX on the loopback device.
 cluster_lib = static_library('cluster_support', 'cluster.cc', dependencies: loopback_deps)
 cluster_deps = loopback_deps + [declare_dependency(link_with: cluster_lib)]
-# tests/verbs/ runs these once more, with every read over verbs.
-cluster_transport_tests = files('buffer_fences_test.cc', 'buffers_test.cc',
-  'direct_reads_test.cc', 'faults_test.cc', 'remote_get_test.cc')
 
 gtest_programs += {
   'folder': 'cluster',

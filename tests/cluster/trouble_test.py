@@ -13,7 +13,7 @@ import subprocess
 import time
 
 import objd
-from chaos_site import Site
+from chaos_site import TRANSPORT, Site
 from etcd_members import Hosts, enter_namespaces, wait_until
 from objd.kv import PrefixCache
 
@@ -28,7 +28,13 @@ PAGES = [f"page{number}" for number in range(8)]
 fresh = (f"fresh{number}" for number in itertools.count())
 
 
-def set_rate(host, rate):
+def set_rate(site, host, kbit):
+    """Of the host's interface and of its mock card. 0: unlimited."""
+    if TRANSPORT == "verbs":
+        import mock_cards
+        mock_cards.set_conditions(site.processes[host].pid,
+                                  us_per_mib=kbit and (8000 << 20) // kbit)
+    rate = kbit and f"{kbit}kbit"
     change = ["add", "dev", "eth0", "root", "tbf", "rate", rate, "burst", "32k", "latency", "200ms"]
     change = change if rate else ["delete", "dev", "eth0", "root"]
     subprocess.run([*Hosts.on(host), "tc", "qdisc", *change], check=True)
@@ -108,10 +114,10 @@ def test_isolation(site, load):
     print("|---|---|---|---|---|")
     bad = load.measure("undisturbed")
 
-    set_rate(TROUBLED, "4mbit")
+    set_rate(site, TROUBLED, 4000)
     reads = load.read_troubled()
     bad += load.measure("slowed to 4 Mbit/s", reads)
-    set_rate(TROUBLED, None)
+    set_rate(site, TROUBLED, 0)
     assert has_all(reads)
 
     site.pause(TROUBLED)
@@ -157,7 +163,7 @@ def test_slow_transfers(site, load):
             store.get("in memory")
     assert [each.place for each in load.store.lookup(["in memory", "stored"], LONG_S)] == \
         ["remote memory", "remote storage"]
-    set_rate(TROUBLED, "380kbit")
+    set_rate(site, TROUBLED, 380)
     for name in ("stored", "in memory"):
         for read in (functools.partial(load.store.read_range, name, 0, len(BLOCK), 40),
                      functools.partial(load.store.get, name, 40)):

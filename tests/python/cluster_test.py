@@ -16,7 +16,7 @@ from support import DEADLINE, MIB, wait_until
 def nodes():
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
-    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
+    options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with contextlib.ExitStack() as stack:
         first = stack.enter_context(support.start(directory_listen=directory, **options))
         second = stack.enter_context(support.start(directory=directory, **options))

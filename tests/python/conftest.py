@@ -1,10 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
+import os
+
 import pytest
 
 import support
 
 
 @pytest.fixture
-def store():
+def store(request):
+    trace = os.environ.get("OBJD_TRANSPORT_TRACE", os.devnull)
+    traced_bytes = os.path.getsize(trace)
     with support.start() as started:
         yield started
+    assert {"node", "nodes"} & {*request.fixturenames} or os.path.getsize(trace) == traced_bytes, \
+        "runs over verbs leave out cases with this fixture; call support.start() instead"

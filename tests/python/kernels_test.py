@@ -50,7 +50,9 @@ with support.start(spill_directory=sys.argv[1], **network) as first:
 
 @pytest.fixture(params=KERNELS)
 def kernel(request):
-    return dict(os.environ, LD_PRELOAD=os.environ["OTHER_KERNEL"], **KERNELS[request.param])
+    preloaded = f"{os.environ['OTHER_KERNEL']} {os.environ.get('LD_PRELOAD', '')}"
+    # To install its hooks, UCX would protect pretended pages, and with them other libraries' data.
+    return dict(os.environ, LD_PRELOAD=preloaded, UCX_MEM_EVENTS="n", **KERNELS[request.param])
 
 
 @pytest.mark.parametrize("same_host", ["off", "auto"])

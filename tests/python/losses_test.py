@@ -17,7 +17,7 @@ import support
 from support import DEADLINE, wait_until
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-OPTIONS = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
+OPTIONS = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
 
 
 @pytest.fixture(scope="module")

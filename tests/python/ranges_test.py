@@ -29,7 +29,7 @@ def cluster(same_host="off", of_reader=None, **settings):
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
     options = {"listen": "127.0.0.1:0", "net_devices": "lo", "same_host": same_host,
-               "transport": os.environ.get("OBJ_TEST_TRANSPORT", "ucx")}
+               "transport": support.TRANSPORT}
     with (support.start(directory_listen=directory, **options, **settings) as holder,
           support.start("4M", directory=directory, **options, **(of_reader or {})) as reader):
         holder.put("large", LARGE)

@@ -89,7 +89,7 @@ def test_a_put_batch_larger_than_the_arena_keeps_its_head(node):
 def test_uses_on_another_node_count(way, same_host):
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
-    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo",
+    options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo",
                "same_host": same_host, "pool": "off"}
     with contextlib.ExitStack() as stack:
         holder = stack.enter_context(support.start("8M", directory_listen=directory, **options))

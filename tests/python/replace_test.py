@@ -19,7 +19,7 @@ from support import MIB
 def nodes():
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
-    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
+    options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with (support.start(directory_listen=directory, **options) as first,
           support.start(directory=directory, **options) as second):
         first.put("joined", 1)
@@ -202,7 +202,8 @@ def test_a_counter_of_two_nodes_loses_no_step(nodes):
 def test_a_replace_in_the_fallback_file_gets_its_replica(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
-    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo", "pool": "off"}
+    options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo",
+               "pool": "off"}
     value = os.urandom(9 * MIB)
     with (support.start("16M", directory_listen=directory, fallback_directory=tmp_path,
                         fallback_capacity="64M", oom_grace_period_s=0,

@@ -20,7 +20,7 @@ import pytest
 
 import objd
 import support
-from support import DEADLINE, MIB, Background, wait_until
+from support import DEADLINE, DEFAULT_TRANSPORT, MIB, Background, wait_until
 
 OBJD = shutil.which("objd")
 GUIDE = pathlib.Path(__file__).parents[2] / "docs" / "upgrading.md"
@@ -89,6 +89,8 @@ def start(tmp_path):
     daemons = []
 
     def start_one(*arguments, **settings):
+        if DEFAULT_TRANSPORT == "verbs" and "listen" not in settings:
+            pytest.skip("a node without a network has no transport")
         daemons.append(Daemon(tmp_path / str(len(daemons)), *arguments, **settings))
         return daemons[-1]
 
@@ -100,7 +102,8 @@ def start(tmp_path):
 
 def start_cluster(start, count=2, **settings):
     """The kernel chooses the ports, which a restart must keep."""
-    common = {"listen": "127.0.0.1:0", "net_devices": "lo", **settings}
+    common = {"listen": "127.0.0.1:0", "net_devices": "lo", "transport": DEFAULT_TRANSPORT,
+              **settings}
     first = start(**common)
     directory = first.report("status")["cluster"]["directory"]
     return [first] + [start(directory=directory, **common) for _ in range(count - 1)]

@@ -15,10 +15,15 @@ import objd
 
 DEADLINE = 30
 MIB = 1 << 20
+# tests/transports/run sets it to "verbs". Otherwise a test has TCP, or objd's own choice.
+TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "ucx")
+DEFAULT_TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "auto")
 
 
 def start(memory="32M", **settings):
     settings.setdefault("stop_timeout_s", 0)  # or its objects would move to a shared node
+    if "listen" in settings:
+        settings.setdefault("transport", DEFAULT_TRANSPORT)
     return objd.start(memory, objects_max=65536, huge_pages="off", **settings)
 
 

@@ -12,7 +12,8 @@ import objd
 import support
 from support import DEADLINE, objctl, wait_until
 
-OPTIONS = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo", "same_host": "off"}
+OPTIONS = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo",
+           "same_host": "off"}
 
 
 @contextlib.contextmanager

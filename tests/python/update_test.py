@@ -16,7 +16,7 @@ import support
 def nodes():
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
-    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
+    options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with (support.start(directory_listen=directory, **options) as first,
           support.start(directory=directory, **options) as second):
         second.put("joined", 1, exclusive=True, timeout=support.DEADLINE)

@@ -15,7 +15,7 @@ refuses() {
 is_draining() { on "$1" status | grep -q DRAINING; }
 
 start_nodes "$objd" "$folder" 3 --config /dev/null --object-store-memory 8M --failure-domain rack-7 \
-    --pull-bandwidth-prefetch 1M
+    --pull-bandwidth-prefetch 1M --transport "${OBJ_TEST_TRANSPORT:-auto}"
 wait_for_nodes "$objctl"
 head -c 100000 /dev/urandom > "$folder/small"
 head -c 5000000 /dev/urandom > "$folder/large"

@@ -10,6 +10,7 @@ import sys
 import time
 import unittest
 
+from loopback_nodes import load_tests  # noqa: F401
 from loopback_nodes import Node, spawn, wait_until
 
 OBJD, OBJCTL = sys.argv[1:]

@@ -20,7 +20,8 @@ ip link set lo up
 ip link set other up
 ip link set one up
 
-flags=(--config /dev/null --object-store-memory 64M --huge-pages off --transport ucx --same-host off)
+flags=(--config /dev/null --object-store-memory 64M --huge-pages off --same-host off
+  --transport "${OBJ_TEST_TRANSPORT:-ucx}")
 mkdir "$folder/one" "$folder/two"
 start_objd "$objd" "$folder/one" "${flags[@]}" --listen '[fd00::7]:7461'
 node_pids=("$objd_pid") node_sockets=("$OBJD_SOCKET")

@@ -1,11 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """Daemons on the loopback device that end with the test case that started them."""
+import fnmatch
 import json
+import os
 import pathlib
 import subprocess
 import tempfile
 import time
+import unittest
 import urllib.parse
+
+TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "auto")
+
+
+def load_tests(_loader, classes, _pattern):
+    """unittest calls this in a file that imports it. It drops what two_nodes.txt leaves out."""
+    patterns = os.environ.get("OBJ_TEST_LEFT_OUT", "").split()
+    return unittest.TestSuite(case for cases in classes for case in cases if not any(
+        fnmatch.fnmatchcase(case.id(), f"*.{pattern}") for pattern in patterns))
 
 
 def wait_until(condition):
@@ -41,11 +53,12 @@ class Node:
         if first:
             directory = ["--directory", first.status()["cluster"]["directory"]]
         storage = ["--spill-directory", self.folder / "spill"] if has_storage else []
+        transport = [] if "--transport" in options else ["--transport", TRANSPORT]
         self.command = [objd, "--config", "/dev/null", "--socket", self.socket, "--log-level",
                         "warn", "--object-store-memory", memory, "--objects-max", "1024",
                         "--listen", "127.0.0.1:0", *storage,
                         "--local-fs-capacity-threshold", "1", "--huge-pages", "off",
-                        *directory, *options]
+                        *directory, *transport, *options]
         self.start()
 
     def start(self):

@@ -11,7 +11,7 @@
 copies() { on 1 where "$1" | grep -c "$2" || true; }
 has_copies() { [ "$(copies "$1" sealed)" -eq "$2" ]; }
 
-start_nodes "$objd" "$folder" 3 --config /dev/null --object-store-memory 64M
+start_nodes "$objd" "$folder" 3 --config /dev/null --object-store-memory 64M --transport "${OBJ_TEST_TRANSPORT:-auto}"
 wait_for_nodes "$objctl"
 [ "$(on 2 nodes | grep -c 'this node$')" -eq 1 ] || fail "nodes marks not exactly one node as this one"
 

@@ -11,7 +11,7 @@ import sys
 import time
 import unittest
 
-from loopback_nodes import new_folder, spawn, wait_until
+from loopback_nodes import TRANSPORT, new_folder, spawn, wait_until
 
 OBJD, OBJCTL = sys.argv[1:3]
 
@@ -38,6 +38,7 @@ class Daemon:
             OBJD, "--config", "/dev/null", "--socket", self.folder / "objd.sock", "--log-level",
             "warn", "--object-store-memory", "16M", "--objects-max", "1024", "--huge-pages", "off",
             "--local-fs-capacity-threshold", "1", *(["--spill-directory", spill] if spill else []),
+            *(["--transport", TRANSPORT] if "--listen" in (*self.options, *options) else []),
             *self.options, *options])
         wait_until(lambda: self.process.poll() is not None or self.works("status"))
         self.case.assertIsNone(self.process.poll(), "objd has ended")

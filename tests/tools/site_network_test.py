@@ -74,7 +74,7 @@ class Daemon:
         if command[0] == OBJD:
             command += ["--socket", self.folder / "socket", "--object-store-memory", "32M",
                         "--objects-max", "100", "--huge-pages", "off", "--same-host", "off",
-                        "--transport", "ucx"]
+                        "--transport", os.environ.get("OBJ_TEST_TRANSPORT", "ucx")]
         with (self.folder / "log").open("w") as log:
             self.process = subprocess.Popen([*self.enter, *command, "--config", "/dev/null"],
                                             stderr=log, env={**os.environ, **variables})

@@ -13,7 +13,7 @@ def cluster(*settings):
     """Starts a node with each of the settings. The first runs the directory."""
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
-    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
+    options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(support.start(
             **{"directory" if number else "directory_listen": directory}, **options, **each))

@@ -38,7 +38,7 @@ def test_the_example_resumes_after_the_loss_of_a_node():
     example = SOURCE / "examples/python/training.py"
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
-    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
+    options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with contextlib.ExitStack() as stack:
         head = stack.enter_context(support.start(directory_listen=directory, **options))
         lost, other = (stack.enter_context(support.start(directory=directory, **options))
