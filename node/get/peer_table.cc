@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "base/log.hh"
+#include "fabric/transport_trace.hh"
 #include "node/network/peer_wire.hh"
 
 namespace obj {
@@ -58,6 +59,7 @@ void PeerTable::on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes) 
   suspects_.remove(node);
   if (size_bytes == 0) return;
   received_bytes_.add(via, node.node, size_bytes);
+  trace_transport(via);
   paths_.forget(node.node);
   const bool is_small = via != ReadVia::kSharedMemory && size_bytes <= peer_wire::kCarriedBytesMax;
   guess_.note(is_small ? node.node : 0);
