@@ -11,9 +11,8 @@ namespace obj::verbs {
 namespace {
 
 // The longest message is an answer. No struct in it has more than 64 bytes beside the keys, and a
-// window has no more with them.
-static_assert(64 * (2 + kLanesMax + kMemoriesMax) +
-                  2 * kMemoriesMax * (64 + kPiecesMax * sizeof(uint32_t)) <=
+// NodeMemory has 128 beside those of its arena and table.
+static_assert(64 * (2 + kLanesMax) + kMemoriesMax * (128 + 2 * kPiecesMax * sizeof(uint32_t)) <=
               MessageTransport::kMessageBytesMax);
 
 bool is_printable(char letter) { return letter >= ' ' && letter <= '~'; }
