@@ -85,15 +85,15 @@ MAY_INCLUDE = {
     # Sizes the arena by the cgroup limits that objd itself reads.
     "tools/objrun": [*TOOLS, "store/host/system_memory.hh"],
     "examples": [],
-    "bench": ["base", "store", "fabric", "directory", "spill", "node", "client"],
+    "bench": ["base", "store", "fabric", "directory", "spill", "node", "client",
+              "tests/cards/mock_cards.h"],
     "tests": ["base", "store", "fabric", "directory", "spill", "node", "client", "tools"],
 }
 # Nothing else may look into these.
 FOLDERS = {key.split("/")[0] for key in MAY_INCLUDE}
 # A foreign API stays behind one folder, so that replacing or faking it touches one folder.
 ONLY_IN = {
-    r"infiniband/": ["fabric/verbs", "tests/fabric/verbs", "tests/cards",
-                     "bench/node/instant_device.cc"],
+    r"infiniband/": ["fabric/verbs", "tests/fabric/verbs", "tests/cards"],
     r"rdma/": ["fabric/verbs", "tests/fabric/verbs"],
     r"uc[pst]/": ["fabric/ucx"],
     r"openssl/": ["fabric/ucx", "node/etcd", "spill/s3", "tools/objrun/meeting_key.cc"],

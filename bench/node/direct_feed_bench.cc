@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Direct reads of 4 KiB a second that a client's threads could ask of an RDMA card, to set beside
 // the daemon's figure in verbs_feed_bench.cc. Each thread has the plug-in's own channel, over
-// instant_device.cc, and reads into a registered buffer. No id is read twice in a row, so each is
-// searched in the holder's table. libobj's part of the call and its lookup are left out.
+// an instant mock card, and reads into a registered buffer. No id is read twice in a row, so each
+// is searched in the holder's table. libobj's part of the call and its lookup are left out.
 #include <benchmark/benchmark.h>
 #include <sys/socket.h>
 
@@ -15,6 +15,7 @@
 #include "base/clock.hh"
 #include "fabric/verbs/plugin/verbs_channel.hh"
 #include "store/object_table.hh"
+#include "tests/cards/mock_cards.h"
 
 namespace obj {
 namespace {
@@ -43,11 +44,11 @@ verbs::MemoryLayout one_piece(const void* start, uint64_t size_bytes) {
   return {reinterpret_cast<uintptr_t>(start), size_bytes, size_bytes, {1}};
 }
 
-// The holder's end of the socket is closed, so the channel's samples of its uses are dropped.
-std::unique_ptr<direct::Channel> channel_to(const ObjectTable& table, verbs::Card& card) {
+std::unique_ptr<direct::Channel> channel_to(const ObjectTable& table, UniqueFd& holders_end,
+                                            const std::shared_ptr<verbs::Card>& card) {
   std::array<int, 2> ends{};
   OBJ_CHECK(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()) == 0);
-  const UniqueFd holders_end(ends[1]);
+  holders_end = UniqueFd(ends[1]);
   verbs::ClientAnswer answer{.holder = kAnyQueue,
                              .memory = {one_piece(nullptr, kHeldObjects * kHeldBytes),
                                         one_piece(table.segment().data(), table.segment_bytes())},
@@ -56,17 +57,22 @@ std::unique_ptr<direct::Channel> channel_to(const ObjectTable& table, verbs::Car
   OBJ_CHECK(verbs::send_record(holders_end.get(), answer));
   verbs::ClientPath path{};
   path.address = kAnyQueue;
+  path.settings.port = 1;
   path.has_fences = true;
-  auto channel = std::make_unique<verbs::VerbsChannel>(card, UniqueFd(ends[0]),
-                                                       verbs::ClientQueue::create(card, path, 0));
+  auto channel = verbs::VerbsChannel::open(card, UniqueFd(ends[0]), path);
   OBJ_CHECK(channel->connect() == direct::Channel::State::kReady);
   return channel;
 }
 
 void direct_feed_4k(benchmark::State& state) {
   static const ObjectTable table = held_table();
-  static const std::unique_ptr<verbs::Card> card = verbs::Card::open("instant0");
-  const std::unique_ptr<direct::Channel> channel = channel_to(table, *card);
+  static const std::shared_ptr<verbs::Card> card = [] {
+    mock_cards_make_instant(verbs::kSlotBytes);
+    return verbs::Card::open("mock0", true);
+  }();
+  UniqueFd holders_end(-1);
+  std::vector<std::byte> uses(1 << 20);
+  const std::unique_ptr<direct::Channel> channel = channel_to(table, holders_end, card);
   std::vector<direct::Read> reads(static_cast<size_t>(state.range(0)));
   std::vector<std::byte> buffer(reads.size() * kHeldBytes);
   uint64_t next = 0;
@@ -76,9 +82,12 @@ void direct_feed_4k(benchmark::State& state) {
                   .destination = &buffer[i * kHeldBytes],
                   .buffer = buffer};
     }
-    direct::ReadLimits limits(monotonic_ns(), UINT64_MAX, nullptr, nullptr);
-    OBJ_CHECK(channel->start(reads) && channel->finish(limits));
+    direct::CallClock clock{monotonic_ns(), UINT64_MAX};
+    OBJ_CHECK(channel->start(reads, clock));
+    while (channel->advance(clock, false).state == direct::Channel::State::kBusy) {
+    }
     for (const direct::Read& read : reads) OBJ_CHECK(read.head.size_bytes == kHeldBytes);
+    if (next % 4096 == 0) ::recv(holders_end.get(), uses.data(), uses.size(), MSG_DONTWAIT);
   }
   card->forget(buffer.data());
   state.SetItemsProcessed(state.iterations() * state.range(0));

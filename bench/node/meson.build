@@ -3,7 +3,8 @@ executable('bench_node_storage', 'storage_bench.cc',
   dependencies: [bench_deps, node_dep],
   build_by_default: true)
 
-executable('bench_node_verbs_feed', 'verbs_feed_bench.cc', 'direct_feed_bench.cc', 'instant_device.cc',
-  verbs_channel_sources,
-  dependencies: [bench_deps, node_dep],
+# The clients' part runs on the tests' mock cards.
+executable('bench_node_verbs_feed', 'verbs_feed_bench.cc',
+  get_option('tests') ? ['direct_feed_bench.cc', verbs_channel_sources] : [],
+  dependencies: [get_variable('mock_cards_dep', []), bench_deps, node_dep],
   build_by_default: true)

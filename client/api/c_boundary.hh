@@ -91,6 +91,7 @@ inline Client& session_of(obj_client* client, const obj_request* request) {
 template <class Call>
 int start(obj_client* client, obj_request** request, Call&& call) {
   return with(client, [&](Client& session) -> int {
+    session.direct().connections.keep_house();
     const OrStatus<obj_request*> started = call(session);
     if (!started) return started.error();
     *request = *started;

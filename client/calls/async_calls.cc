@@ -152,6 +152,7 @@ OrStatus<obj_request*> start_view_version(Client& client, const obj_view& view, 
 Status run_batch(Client& client, std::unique_ptr<Batch> batch,
                  const std::function<bool()>& is_cancelled) {
   constexpr uint64_t kCancelCheckNs = 50'000'000;
+  client.direct().connections.keep_house();
   const auto started = client.progress().start_batch(batch);
   if (!started) {
     batch->stop(started.error());

@@ -21,6 +21,7 @@ OrStatus<Finished> await_end(Client& client, const Order& order, const Progress:
   stage(order, admitted);
   Waiter waiter;
   progress.post(operation, &waiter, Progress::Send::kNow);
+  client.direct().connections.keep_house();
   if (!progress.wait(waiter, gives_up_ns) && progress.abandon(operation)) {
     return std::unexpected(report_silence(order));
   }

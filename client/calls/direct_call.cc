@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/clock.hh"
+#include "base/put_origin.hh"
 #include "client/api/ticket.hh"
 #include "client/calls/async_calls.hh"
 #include "client/calls/get_calls.hh"
@@ -20,12 +21,14 @@ using direct::Read;
 
 // A lookup waits for a silent node, and then so would the ids that have a holder.
 constexpr uint64_t kLookupNsMax = 20'000'000;
+// Of a call's time, a quarter and at most this is kept for the ids that objd may have to read.
+constexpr uint64_t kDaemonShareNsMax = 2'000'000'000;
 
 Read read_of(const obj_range& range, bool is_by_ticket, const BufferUse* use) {
   return {.ask = {.id = id_of(range.id),
                   .offset = range.offset,
                   .size_bytes = range.size_bytes,
-                  .flags = is_by_ticket ? direct::kByTicket : 0},
+                  .flags = direct::kWantsOrigin | (is_by_ticket ? direct::kByTicket : 0)},
           .destination = static_cast<std::byte*>(range.buffer),
           .buffer = use != nullptr ? use->memory : std::span<std::byte>()};
 }
@@ -45,7 +48,9 @@ DirectCall::DirectCall(Client& client, std::span<obj_range> ranges,
       options_(options),
       now_ns_(now_ns),
       deadline_ns_(deadline_ns),
-      limits_(now_ns, deadline_ns, options.is_cancelled, options.context) {}
+      transfers_(now_ns, deadline_ns, options.is_cancelled, options.context) {
+  direct_.connections.keep_house(now_ns);
+}
 
 void DirectCall::read_only_range() {
   obj_range* const range = ranges_.data();
@@ -55,8 +60,10 @@ void DirectCall::read_only_range() {
   find_holders({&group, 1});
   if (group.node == 0) return;
   Read read = read_of(*range, group.is_by_ticket, use ? &*use : nullptr);
-  DirectConnections::Loan loan = start(group.node, {&read, 1});
-  if (loan) finish(loan, {&group, 1}, {&read, 1});
+  Transfer transfer{direct_.connections.borrow(group.node, now_ns_), {&read, 1}};
+  transfers_.start(transfer);
+  transfers_.run({&transfer, 1}, deadline_ns_);
+  finish(transfer, {&group, 1});
 }
 
 void DirectCall::read(std::span<obj_range* const> misses, std::span<const BufferUse> uses) {
@@ -80,31 +87,28 @@ void DirectCall::read(std::span<obj_range* const> misses, std::span<const Buffer
     std::ranges::stable_sort(groups, {}, &Group::node);
   }
 
-  struct Part {
-    DirectConnections::Loan loan;
-    std::span<const Group> groups;
-    std::span<const Read> reads;
-  };
   std::vector<Read> reads;
   reads.reserve(misses.size());
-  std::vector<Part> parts;
+  std::vector<Transfer> all;
+  std::vector<std::span<const Group>> groups_of;  // each transfer
   for (auto begin = groups.begin(), end = begin; begin != groups.end(); begin = end) {
     end = std::ranges::upper_bound(groups, begin->node, {}, &Group::node);
     if (begin->node == 0) continue;
+    DirectConnections::Loan loan = direct_.connections.borrow(begin->node, now_ns_);
+    if (!loan) continue;
     const size_t first = reads.size();
     for (const Group& group : std::span(begin, end)) {
       for (const obj_range* const range : group.ranges) {
         reads.push_back(read_of(*range, group.is_by_ticket, use_of(range)));
       }
     }
-    const std::span<Read> its = std::span(reads).subspan(first);
-    DirectConnections::Loan loan = start(begin->node, its);
-    if (loan) parts.push_back({std::move(loan), {begin, end}, its});
+    all.push_back({std::move(loan), std::span(reads).subspan(first)});
+    groups_of.emplace_back(begin, end);
+    transfers_.set_time(monotonic_ns());
+    transfers_.start(all.back());
   }
-  for (Part& part : parts) {
-    limits_.restart(monotonic_ns());
-    finish(part.loan, part.groups, part.reads);
-  }
+  run(all, reads.size() == misses.size());
+  for (size_t i = 0; i < all.size(); i++) finish(all[i], groups_of[i]);
 }
 
 // ---- finding the holders ------------------------------------------------------------------------
@@ -113,23 +117,21 @@ void DirectCall::find_holders(std::span<Group> groups) {
   const bool may_guess = direct_.connections.mode() == DirectMode::kOn;
   size_t unknown = 0;
   uint64_t unknown_bytes = 0;
-  direct_.with_hints([&](const HolderHints& hints) {
-    for (Group& group : groups) {
-      const obj_range& first = *group.ranges.front();
-      if (options_.tickets != nullptr) {
-        const auto bytes = std::bit_cast<Ticket::Bytes>(options_.tickets[index_of(&first)]);
-        const std::optional<Ticket> ticket = Ticket::decode(bytes);
-        group.node = may_guess && ticket && ticket->node != client_.node() ? ticket->node : 0;
-        group.is_by_ticket = group.node != 0;
-      }
-      if (group.node == 0 && may_guess) group.node = hints.holder_of(id_of(first.id));
-      if (group.node != 0) continue;
-      unknown++;
-      for (const obj_range* const range : group.ranges) {
-        unknown_bytes = plus(unknown_bytes, range->size_bytes);
-      }
+  for (Group& group : groups) {
+    const obj_range& first = *group.ranges.front();
+    if (options_.tickets != nullptr) {
+      const auto bytes = std::bit_cast<Ticket::Bytes>(options_.tickets[index_of(&first)]);
+      const std::optional<Ticket> ticket = Ticket::decode(bytes);
+      group.node = may_guess && ticket && ticket->node != client_.node() ? ticket->node : 0;
+      group.is_by_ticket = group.node != 0;
     }
-  });
+    if (group.node == 0 && may_guess) group.node = direct_.hints.holder_of(id_of(first.id));
+    if (group.node != 0) continue;
+    unknown++;
+    for (const obj_range* const range : group.ranges) {
+      unknown_bytes = plus(unknown_bytes, range->size_bytes);
+    }
+  }
   if (unknown >= kLookupIdsMin || unknown_bytes >= kLookupBytesMin) look_up(groups);
 }
 
@@ -151,64 +153,90 @@ void DirectCall::find_holders(std::span<Group> groups) {
   for (Group& group : groups) {
     if (group.node == 0) group.node = *holder++;
   }
-  limits_.restart(monotonic_ns());
+  transfers_.set_time(monotonic_ns());
 }
 
 // ---- reading ------------------------------------------------------------------------------------
 
-DirectConnections::Loan DirectCall::start(uint32_t node, std::span<Read> reads) {
-  DirectConnections::Loan loan = direct_.connections.borrow(node, now_ns_);
-  if (!loan) return {};
-  uint64_t size_bytes = 0;
-  for (const Read& read : reads) size_bytes = plus(size_bytes, read.ask.size_bytes);
-  if (size_bytes > loan.grant().call_bytes_max) {
-    loan.keep();
-    return {};
+// A slow holder must not use up the time of the ids that it does not deliver.
+void DirectCall::run(std::span<Transfer> all, bool has_all_ids) {
+  const uint64_t time_ns = deadline_ns_ - std::min(now_ns_, deadline_ns_);
+  transfers_.run(all, deadline_ns_ - std::min(time_ns / 4, kDaemonShareNsMax));
+  if (!has_all_ids || !transfers_.has_open()) return;
+  for (const Transfer& each : all) {
+    const Read* first = nullptr;
+    for (const Read& read : each.reads) {
+      if (first == nullptr || first->ask.id != read.ask.id) first = &read;
+      if (!first->head.is_hit() || (!each.loan && !read.is_done)) return;
+    }
   }
-  if (!loan.channel().start(reads)) return {};
-  return loan;
+  transfers_.run(all, deadline_ns_);
 }
 
-void DirectCall::finish(DirectConnections::Loan& loan, std::span<const Group> groups,
-                        std::span<const Read> reads) {
-  if (!loan.channel().finish(limits_)) return;
-  session::DirectCounts& counts =
-      loan.grant().is_for_verbs != 0 ? direct_.segment.direct_verbs : direct_.segment.direct_tcp;
-  loan.keep();
+void DirectCall::finish(Transfer& transfer, std::span<const Group> groups) {
+  transfer.loan.close();
+  HolderHints& hints = direct_.hints;
+  std::span<const Read> reads = transfer.reads;
   uint64_t count = 0;
   uint64_t size_bytes = 0;
-  direct_.with_hints([&](HolderHints& hints) {
-    for (const Group& group : groups) {
-      const std::span<const Read> its = reads.first(group.ranges.size());
-      reads = reads.subspan(its.size());
-      const Read& first = its.front();
-      first.head.is_hit() ? hints.on_hit(group.node) : hints.on_miss(first.ask.id);
-      if (!is_whole(group, its) || !hints.accepts(first.ask.id, first.head.version)) continue;
-      for (obj_range* const range : group.ranges) {
-        range->status = OBJ_OK;
-        range->object_bytes = first.head.data_bytes;
-      }
-      count += its.size();
-      for (const Read& read : its) size_bytes += read.head.size_bytes;
+  for (const Group& group : groups) {
+    const std::span<const Read> its = reads.first(group.ranges.size());
+    reads = reads.subspan(its.size());
+    const Read& first = its.front();
+    if (!first.head.is_hit()) {
+      if (first.is_done) hints.on_miss(first.ask.id);
+      continue;
     }
-  });
+    hints.on_hit(group.node);
+    if (!hints.accepts(first.ask.id, first.head.version)) continue;
+    if (!is_whole(group, its)) {
+      note_begun(transfer, group, its);
+      continue;
+    }
+    for (obj_range* const range : group.ranges) {
+      range->status = OBJ_OK;
+      range->object_bytes = first.head.data_bytes;
+    }
+    count += its.size();
+    for (const Read& read : its) size_bytes += read.head.size_bytes;
+  }
+  session::DirectCounts& counts =
+      transfer.is_over_verbs ? direct_.segment.direct_verbs : direct_.segment.direct_tcp;
   client_.reader().touches().count_ranges(session::RangePlace::kElsewhere,
                                           static_cast<uint32_t>(count));
   counts.reads.fetch_add(count, std::memory_order_relaxed);
   counts.bytes.fetch_add(size_bytes, std::memory_order_relaxed);
 }
 
+[[gnu::noinline]] void DirectCall::note_begun(const Transfer& transfer, const Group& group,
+                                              std::span<const Read> reads) {
+  const direct::Head& head = reads.front().head;
+  const uint64_t life = transfer.holder_incarnation;
+  const auto takes = [&](const obj_range* range) { return takes_version(range, head.version); };
+  if (life == 0 || head.version == 0 || std::ranges::all_of(reads, &Read::is_done) ||
+      !std::ranges::all_of(group.ranges, takes)) {
+    return;
+  }
+  const uint32_t origin = head.metadata_bytes != 0  // see direct::kWantsOrigin
+                              ? head.metadata_bytes
+                              : put_origin(group.node, life, head.slot, head.generation);
+  begun_.push_back({group.ranges.front(),
+                    head.data_bytes,
+                    head.version,
+                    origin,
+                    {group.node, static_cast<uint32_t>(life)}});
+}
+
 // All ranges of the id have what they asked for, from one copy.
 [[gnu::always_inline]] inline bool DirectCall::is_whole(const Group& group,
                                                         std::span<const Read> reads) const {
   const direct::Head& first = reads.front().head;
-  if (!first.is_hit()) return false;
   for (size_t i = 0; i < reads.size(); i++) {
     const obj_range* const range = group.ranges[i];
     const direct::Head& head = reads[i].head;
-    const uint64_t version =
-        options_.if_versions != nullptr ? options_.if_versions[index_of(range)] : 0;
-    if (!head.has_copy_of(first) || (version != 0 && version != head.version)) return false;
+    if (!reads[i].is_done || !head.has_copy_of(first) || !takes_version(range, first.version)) {
+      return false;
+    }
     const std::optional<Window> window = window_of(*range, first.data_bytes, options_.flags);
     if (!window || window->size_bytes != head.size_bytes) return false;
   }

@@ -7,10 +7,12 @@
 
 #include <cstdint>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "client/api/client.hh"
-#include "fabric/direct/channel.hh"
+#include "client/calls/range_batch.hh"
+#include "client/direct/transfers.hh"
 
 namespace obj::client {
 
@@ -26,7 +28,9 @@ class DirectCall {
   void read_only_range();
   // `misses` are grouped by id. `uses`: as RangeMisses::uses.
   void read(std::span<obj_range* const> misses, std::span<const BufferUse> uses);
-  [[nodiscard]] bool was_cancelled() const { return limits_.was_cancelled(); }
+  [[nodiscard]] bool was_cancelled() const { return transfers_.was_cancelled(); }
+  // The puts with which objd must go on.
+  std::vector<BegunPut> take_begun() { return std::move(begun_); }
 
  private:
   // Calls above this size into registered buffers stay with objd, which has several connections
@@ -48,9 +52,15 @@ class DirectCall {
   }
   void find_holders(std::span<Group> groups);
   void look_up(std::span<Group> groups);
-  DirectConnections::Loan start(uint32_t node, std::span<direct::Read> reads);
-  void finish(DirectConnections::Loan& loan, std::span<const Group> groups,
-              std::span<const direct::Read> reads);
+  void run(std::span<Transfer> all, bool has_all_ids);
+  void finish(Transfer& transfer, std::span<const Group> groups);
+  void note_begun(const Transfer& transfer, const Group& group,
+                  std::span<const direct::Read> reads);
+  [[nodiscard]] bool takes_version(const obj_range* range, uint64_t version) const {
+    const uint64_t wanted =
+        options_.if_versions != nullptr ? options_.if_versions[index_of(range)] : 0;
+    return wanted == 0 || wanted == version;
+  }
   [[nodiscard]] bool is_whole(const Group& group, std::span<const direct::Read> reads) const;
 
   Client& client_;
@@ -59,7 +69,8 @@ class DirectCall {
   const obj_range_options& options_;
   const uint64_t now_ns_;
   const uint64_t deadline_ns_;
-  direct::ReadLimits limits_;
+  Transfers transfers_;
+  std::vector<BegunPut> begun_;
 };
 
 }  // namespace obj::client

@@ -65,6 +65,15 @@ struct BufferPlace {
   uint64_t offset = 0;
 };
 
+// A put that a direct read has begun and not finished.
+struct BegunPut {
+  const obj_range* range;  // the first of its id
+  uint64_t object_bytes;
+  uint64_t version;
+  uint32_t origin;
+  session::RangeHolder holder;
+};
+
 // A *round* asks once for all that is missing of each open range, in pieces that fit a lane. A
 // range whose piece fails continues in the next round, unless objd calls the failure final. If a
 // piece is from another put than an earlier piece of its id, all ranges of that id start again. A
@@ -101,6 +110,11 @@ class RangeBatch {
   // Before the first fill(). The range's status is OBJ_ETIMEOUT until more is known.
   // REQUIRES: the ranges of one id are added one after the other.
   void add(obj_range& range, BufferPlace place = {}, uint64_t if_version = 0);
+  // The id of the last add() goes on with that put.
+  void resume(const BegunPut& begun) {
+    objects_.back().put = Put{begun.object_bytes, begun.version, begun.origin};
+    objects_.back().holder = begun.holder;
+  }
   size_t object_count() const { return objects_.size(); }
   bool has_unsent() const { return next_ < round_.size(); }
   // Writes the next requests of this round to the lane, and their pieces to `pieces`.

@@ -193,6 +193,7 @@ Status read_remote_range(Client& client, obj_range& range, int32_t timeout_ms,
   if (!has_failed(range)) return OBJ_OK;
   if (direct.was_cancelled()) return cancel_ranges(ranges);
   RangeMisses misses = read_what_is_local(client, ranges, options);
+  misses.begun = direct.take_begun();
   return read_by_daemon(client, ranges, std::move(misses), deadline_ns, false, options);
 }
 
@@ -216,6 +217,7 @@ Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_
     if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
     if (direct.was_cancelled()) return cancel_ranges(ranges);
     std::erase_if(misses.ranges, [](const obj_range* range) { return !has_failed(*range); });
+    misses.begun = direct.take_begun();
   }
   return read_by_daemon(client, ranges, std::move(misses), deadline_ns, timeout_ms == 0, options);
 }
@@ -239,11 +241,14 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
       uses_(std::move(misses.uses)),
       batch_(deadline_ns(), is_local, options.flags, client.has(session::kFeatureJudgedRanges)),
       is_over_(misses.ranges.empty()) {
+  std::ranges::sort(misses.begun, {}, &BegunPut::range);
   for (obj_range* const range : misses.ranges) {
     const BufferUse* const use =
         uses_.empty() ? nullptr : &uses_[static_cast<size_t>(range - ranges.data())];
     batch_.add(*range, use != nullptr ? BufferPlace{use->number, use->offset} : BufferPlace{},
                version_for(range, ranges, options));
+    const auto begun = std::ranges::lower_bound(misses.begun, range, {}, &BegunPut::range);
+    if (begun != misses.begun.end() && begun->range == range) batch_.resume(*begun);
   }
   if (batch_.object_count() > 1) number_ = next_batch_number();
   // next() must not allocate, and a long range in a buffer is several pieces of one lane.

@@ -25,6 +25,7 @@ namespace obj::client {
 struct RangeMisses {
   std::vector<obj_range*> ranges;  // grouped by id
   std::vector<BufferUse> uses;     // of all ranges, in their order; empty if none is in a buffer
+  std::vector<BegunPut> begun{};
 };
 
 // The nodes from which objd has read for a call, with the bytes of each.

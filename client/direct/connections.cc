@@ -2,6 +2,8 @@
 #include "client/direct/connections.hh"
 
 #include <dlfcn.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <string>
@@ -20,6 +22,11 @@ constexpr uint64_t kSetUpNs = 10'000'000'000;
 // A process without the plug-in, the device or locked memory seldom gains them.
 constexpr uint64_t kWithoutCardsNs = 60'000'000'000;
 
+constexpr uint64_t kSweepNs = 100'000'000;
+
+// Where this thread's last search has ended. Threads thus keep to connections of their own.
+[[gnu::tls_model("initial-exec")]] constinit thread_local uint32_t last_borrowed = 0;
+
 // The process's fork epoch, and its connections in the low byte. A child thus starts from none.
 constinit std::atomic<uint64_t> process_connections{0};
 
@@ -36,25 +43,37 @@ direct::Cards* load_cards() {
   return symbol != nullptr ? reinterpret_cast<direct::OpenCards*>(symbol)(OBJ_VERSION) : nullptr;
 }
 
+uint32_t numa_node_plus_1() {
+  unsigned node = 0;
+  return ::syscall(SYS_getcpu, nullptr, &node, nullptr) == 0 ? node + 1 : 0;
+}
+
 }  // namespace
 
+// Acquire; pairs with DirectRules::revoke(), which precedes every delete that skips the holder.
+inline bool DirectConnections::is_revoked(const Connection& connection, uint32_t node) const {
+  const ControlHeader& header = table_.header();
+  return header.holder_epochs[node % kHolderEpochs].load(std::memory_order_acquire) !=
+             connection.grant.epoch ||
+         header.incarnation != connection.grant.incarnation;
+}
+
 DirectConnections::Loan DirectConnections::borrow(uint32_t node, uint64_t now_ns) {
-  for (Connection& connection : connections_) {
-    if (connection.node.load(std::memory_order_relaxed) != node || !take(connection)) continue;
-    if (connection.node.load(std::memory_order_relaxed) != node) {
+  for (uint32_t i = 0; i < kCountMax; i++) {
+    const uint32_t place = (last_borrowed + i) % kCountMax;
+    Connection& connection = connections_[place];
+    if (nodes_[place].load(std::memory_order_relaxed) != node || !take(connection)) continue;
+    if (nodes_[place].load(std::memory_order_relaxed) != node) {
       Loan(*this, connection).keep();
       continue;
     }
     if (!connection.is_ready && !set_up(connection, now_ns)) continue;
-    // Acquire; pairs with DirectRules::revoke(), which precedes every delete that skips the holder.
-    const ControlHeader& header = table_.header();
-    if (header.holder_epochs[node % kHolderEpochs].load(std::memory_order_acquire) !=
-            connection.grant.epoch ||
-        header.incarnation != connection.grant.incarnation) {
+    if (is_revoked(connection, node)) {
       close(connection, 0);
       continue;
     }
     connection.used_ns.store(now_ns, std::memory_order_relaxed);
+    last_borrowed = place;
     return {*this, connection};
   }
   return {};
@@ -63,7 +82,7 @@ DirectConnections::Loan DirectConnections::borrow(uint32_t node, uint64_t now_ns
 bool DirectConnections::set_up(Connection& connection, uint64_t now_ns) {
   using enum direct::Channel::State;
   if (connection.channel == nullptr && !take_grant(connection)) return false;
-  const auto state = connection.channel != nullptr ? connection.channel->connect() : kConnecting;
+  const auto state = connection.channel != nullptr ? connection.channel->connect() : kBusy;
   connection.is_ready = state == kReady;
   if (connection.is_ready) return true;
   if (state == kFailed || now_ns > connection.used_ns.load(std::memory_order_relaxed) + kSetUpNs) {
@@ -84,15 +103,34 @@ bool DirectConnections::take_grant(Connection& connection) {
     close(connection, kPauseNs);
     return false;
   }
+  if (is_revoked(connection, node_of(connection))) {
+    close(connection, 0);
+    return false;
+  }
   UniqueFd& socket = packet->fds.front();
-  if (connection.grant.is_for_verbs == 0) {
-    connection.channel = std::make_unique<TcpChannel>(std::move(socket), spin_ns_);
+  const session::DirectGrant& grant = connection.grant;
+  connection.spin = AdaptiveSpin(spin_ns_);
+  if (grant.is_for_verbs == 0) {
+    connection.channel = std::make_unique<TcpChannel>(std::move(socket));
   } else if (direct::Cards* const found = cards()) {
-    connection.channel = found->open(std::move(socket), connection.grant.path, spin_ns_);
+    connection.channel = found->open(std::move(socket), grant.path,
+                                     (grant.is_for_verbs & session::kGrantsRelaxedOrdering) != 0);
+    if (connection.channel != nullptr) sweep_ns_ = 0;
   }
   if (connection.channel != nullptr) return true;
-  close(connection, kWithoutCardsNs);
+  close(connection, sweep_ns_ == kForeverNs ? kWithoutCardsNs : kPauseNs);
   return false;
+}
+
+void DirectConnections::sweep(uint64_t now_ns) {
+  sweep_ns_ = now_ns + kSweepNs;
+  for (Connection& connection : connections_) {
+    if (node_of(connection) == 0 || !take(connection)) continue;
+    const bool stays =
+        connection.channel == nullptr ||
+        (!is_revoked(connection, node_of(connection)) && connection.channel->keep_house(now_ns));
+    stays ? Loan(*this, connection).keep() : close(connection, 0);
+  }
 }
 
 direct::Cards* DirectConnections::cards() {
@@ -112,18 +150,19 @@ void DirectConnections::on_read_by_daemon(uint32_t node, bool is_heavy, uint64_t
   if (!is_heavy && (read_ns == 0 || now_ns > read_ns + kPauseNs)) return;
   if (now_ns < demand.paused_until_ns.load(std::memory_order_relaxed)) return;
   // A further connection serves only a thread that finds the others taken.
-  const bool has_one = std::ranges::any_of(connections_, [node](const Connection& each) {
-    return each.node.load(std::memory_order_relaxed) == node &&
+  const bool has_one = std::ranges::any_of(connections_, [&](const Connection& each) {
+    return node_of(each).load(std::memory_order_relaxed) == node &&
            !each.is_taken.load(std::memory_order_relaxed);
   });
   Connection* const connection = has_one ? nullptr : find_place(now_ns);
   if (connection == nullptr) return;
   count_.fetch_add(1, std::memory_order_relaxed);
-  connection->node.store(node, std::memory_order_relaxed);
+  node_of(*connection).store(node, std::memory_order_relaxed);
   connection->used_ns.store(now_ns, std::memory_order_relaxed);
   Loan loan(*this, *connection);
-  auto request =
-      daemon_.subscribe(session::query_with(session::StatusTopic::kDirectConnection, node), kAskNs);
+  auto request = daemon_.subscribe(session::query_with(session::StatusTopic::kDirectConnection,
+                                                       std::array{node, numa_node_plus_1()}),
+                                   kAskNs);
   if (!request) return;
   connection->request = std::move(*request);
   loan.keep();
@@ -132,8 +171,8 @@ void DirectConnections::on_read_by_daemon(uint32_t node, bool is_heavy, uint64_t
 // Returns a free place, taken and counted for the process.
 DirectConnections::Connection* DirectConnections::find_place(uint64_t now_ns) {
   if (!change_process_count(1)) {
-    Connection& oldest = *std::ranges::min_element(connections_, {}, [](const Connection& each) {
-      const bool is_free = each.node.load(std::memory_order_relaxed) == 0;
+    Connection& oldest = *std::ranges::min_element(connections_, {}, [&](const Connection& each) {
+      const bool is_free = node_of(each).load(std::memory_order_relaxed) == 0;
       return is_free ? kForeverNs : each.used_ns.load(std::memory_order_relaxed);
     });
     if (now_ns < oldest.used_ns.load(std::memory_order_relaxed) + kPauseNs || !take(oldest)) {
@@ -143,8 +182,8 @@ DirectConnections::Connection* DirectConnections::find_place(uint64_t now_ns) {
     if (!change_process_count(1)) return nullptr;
   }
   for (Connection& connection : connections_) {
-    if (connection.node.load(std::memory_order_relaxed) != 0 || !take(connection)) continue;
-    if (connection.node.load(std::memory_order_relaxed) == 0) return &connection;
+    if (node_of(connection).load(std::memory_order_relaxed) != 0 || !take(connection)) continue;
+    if (node_of(connection).load(std::memory_order_relaxed) == 0) return &connection;
     Loan(*this, connection).keep();
   }
   change_process_count(-1);
@@ -164,7 +203,7 @@ bool DirectConnections::change_process_count(int change) const {
 
 // REQUIRES: the caller has taken it.
 void DirectConnections::close(Connection& connection, uint64_t pause_ns) {
-  if (const uint32_t node = connection.node.exchange(0, std::memory_order_relaxed); node != 0) {
+  if (const uint32_t node = node_of(connection).exchange(0, std::memory_order_relaxed); node != 0) {
     connection.channel.reset();
     connection.request = UniqueFd(-1);
     connection.is_ready = false;

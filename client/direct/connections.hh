@@ -10,6 +10,8 @@
 #include <mutex>
 #include <utility>
 
+#include "base/clock.hh"
+#include "base/loop/adaptive_spin.hh"
 #include "base/os/unique_fd.hh"
 #include "client/connect/status_channel.hh"
 #include "client/fork_guard.hh"
@@ -38,13 +40,15 @@ class DirectConnections {
     Loan(Loan&& other) noexcept
         : owner_(other.owner_), connection_(std::exchange(other.connection_, nullptr)) {}
     Loan& operator=(Loan&&) = delete;
-    ~Loan() {
-      if (connection_ != nullptr) owner_->close(*connection_, kPauseNs);
-    }
+    ~Loan() { close(); }
 
     explicit operator bool() const { return connection_ != nullptr; }
     [[nodiscard]] direct::Channel& channel() const { return *connection_->channel; }
     [[nodiscard]] const session::DirectGrant& grant() const { return connection_->grant; }
+    [[nodiscard]] AdaptiveSpin& spin() const { return connection_->spin; }
+    void close() {
+      if (connection_ != nullptr) owner_->close(*std::exchange(connection_, nullptr), kPauseNs);
+    }
     // Gives it back for later calls.
     void keep() {
       std::exchange(connection_, nullptr)->is_taken.store(false, std::memory_order_release);
@@ -75,6 +79,15 @@ class DirectConnections {
   // this asks for a connection, and does not wait for it.
   void on_read_by_daemon(uint32_t node, bool is_heavy, uint64_t now_ns);
 
+  // Closes the idle connections that are revoked or have lost their device, so that the device can
+  // go. It looks ten times a second at most, and only in a client that has used one.
+  void keep_house(uint64_t now_ns) {
+    if (now_ns >= sweep_ns_.load(std::memory_order_relaxed)) sweep(now_ns);
+  }
+  void keep_house() {
+    if (!empty()) keep_house(monotonic_ns());
+  }
+
   // The buffer that begins there is no longer registered.
   void forget_buffer(const void* buffer);
   // Closes all connections that no call has.
@@ -88,12 +101,12 @@ class DirectConnections {
   // Whoever sets `is_taken` (acquire) owns the other fields.
   struct alignas(64) Connection {
     std::atomic<bool> is_taken = false;
-    std::atomic<uint32_t> node = 0;  // 0: the place is free
     std::atomic<uint64_t> used_ns = 0;
     UniqueFd request{-1};  // until the grant has come
     session::DirectGrant grant{};
     std::unique_ptr<direct::Channel> channel;
     bool is_ready = false;
+    AdaptiveSpin spin{0};
   };
   // By a node's number, modulo their count.
   struct Demand {
@@ -104,6 +117,11 @@ class DirectConnections {
   static bool take(Connection& connection) {
     return !connection.is_taken.exchange(true, std::memory_order_acquire);
   }
+  std::atomic<uint32_t>& node_of(const Connection& connection) {
+    return nodes_[static_cast<size_t>(&connection - connections_.data())];
+  }
+  [[nodiscard]] bool is_revoked(const Connection& connection, uint32_t node) const;
+  void sweep(uint64_t now_ns);
   // These two return false if they have closed the connection or given it back.
   bool set_up(Connection& connection, uint64_t now_ns);
   bool take_grant(Connection& connection);
@@ -121,6 +139,10 @@ class DirectConnections {
   bool has_looked_for_cards_ = false;     // guarded by mutex_
   std::unique_ptr<direct::Cards> cards_;  // likewise, and then constant
   std::atomic<uint32_t> count_ = 0;
+  std::atomic<uint64_t> sweep_ns_ = kForeverNs;  // until a card has been opened
+  // Of each connection; 0: its place is free. Apart, so that a search reads no line that the calls
+  // of other threads write.
+  std::array<std::atomic<uint32_t>, kCountMax> nodes_{};
   std::array<Connection, kCountMax> connections_;
   std::array<Demand, 251> demands_;
 };

@@ -14,7 +14,7 @@ namespace obj::client {
 
 // Threads: any.
 struct DirectReads {
-  // Calls `use` with the hints, under their lock.
+  // Calls `use` with the hints, as their only writer.
   template <class Use>
   auto with_hints(Use use) {
     const std::lock_guard lock(mutex);

@@ -9,102 +9,129 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/clock.hh"
-
 namespace obj::client {
+namespace {
 
 using direct::Read;
-using direct::ReadLimits;
 
-// A receive that blocks saves the system call of a poll(2).
-TcpChannel::TcpChannel(UniqueFd socket, uint64_t spin_ns)
-    : socket_(std::move(socket)), spin_(spin_ns) {
-  constexpr timeval kLook{.tv_sec = 0, .tv_usec = ReadLimits::kLookNs / 1000};
-  can_wait_ = ::setsockopt(socket_.get(), SOL_SOCKET, SO_RCVTIMEO, &kLook, sizeof kLook) == 0 &&
-              ::fcntl(socket_.get(), F_SETFL, 0) == 0;
+void name_copy(direct::Ask& ask, const direct::Head& head) {
+  ask.slot = head.slot;
+  ask.generation = head.generation;
+  ask.flags |= direct::kHasBegun;
 }
 
-bool TcpChannel::start(std::span<Read> reads) {
-  reads_ = reads;
+}  // namespace
+
+TcpChannel::State TcpChannel::connect() {
+  constexpr timeval kBlock{.tv_sec = 0, .tv_usec = kBlockNs / 1000};
+  const bool can_block =
+      ::setsockopt(socket_.get(), SOL_SOCKET, SO_RCVTIMEO, &kBlock, sizeof kBlock) == 0 &&
+      ::fcntl(socket_.get(), F_SETFL, 0) == 0;
+  return can_block ? State::kReady : State::kFailed;
+}
+
+bool TcpChannel::start(std::span<Read> reads, direct::CallClock& /*clock*/) {
   uint64_t large_bytes = 0;
   for (const Read& read : reads) {
     if (read.ask.size_bytes < direct::kCheckedBytesMin) continue;
     large_bytes += std::min(read.ask.size_bytes, kCheckedCallBytesMin);
   }
   is_checked_ = large_bytes >= kCheckedCallBytesMin;
-  for (Read& read : is_checked_ ? reads : std::span<Read>()) {
-    if (read.ask.size_bytes >= direct::kCheckedBytesMin) read.ask.flags |= direct::kIsChecked;
-  }
-  return send(reads);
-}
-
-bool TcpChannel::finish(ReadLimits& limits) {
-  return receive_all(limits) && (!is_checked_ || check_generations(limits));
-}
-
-bool TcpChannel::send(std::span<Read> reads) {
   unsent_ = reads;
+  first_ = nullptr;
   sent_ = received_ = 0;
   return send_more();
 }
 
+TcpChannel::Progress TcpChannel::advance(direct::CallClock& /*clock*/, bool blocks) {
+  Flight& flight = flights_[received_ % flights_.size()];
+  const Result<size_t> bytes = flight.batch.receive(socket_.get(), blocks ? 0 : MSG_DONTWAIT);
+  if (!bytes) return {State::kFailed, 0};
+  flight.payload_bytes += static_cast<int64_t>(*bytes);
+  if (flight.sequel.empty()) settle(flight);
+  if (!flight.batch.is_complete()) return {State::kBusy, *bytes};
+  received_++;
+  if (flight.sequel.empty()) {
+    open_batches_--;
+  } else {
+    settle_sequel(flight);
+  }
+  const bool is_sent = (unproven_.empty() || send_sequel()) && (unsent_.empty() || send_more());
+  return {!is_sent ? State::kFailed : received_ < sent_ ? State::kBusy : State::kReady, *bytes};
+}
+
+bool TcpChannel::arm(std::span<pollfd, 2> waits) {
+  waits[0] = {socket_.get(), POLLIN, 0};
+  waits[1] = {-1, 0, 0};
+  return true;
+}
+
+[[gnu::always_inline]] inline bool TcpChannel::send(std::span<Read> reads) {
+  const bool is_alone = unsent_.empty() && sent_ == received_;
+  Flight& flight = flights_[sent_++ % flights_.size()];
+  flight.unsettled = reads;
+  flight.payload_bytes = -static_cast<int64_t>(reads.size() * sizeof(direct::Head));
+  return flight.batch.send(socket_.get(), reads, is_alone).has_value();
+}
+
 bool TcpChannel::send_more() {
-  while (!unsent_.empty() && sent_ - received_ < batches_.size()) {
-    const auto some = unsent_.first(std::min<size_t>(unsent_.size(), direct::kAsksMax));
-    unsent_ = unsent_.subspan(some.size());
-    if (!batches_[sent_++ % 2].send(socket_.get(), some, unsent_.empty())) return false;
-  }
-  return true;
-}
-
-bool TcpChannel::receive_all(ReadLimits& limits) {
-  while (received_ < sent_) {
-    if (!receive(batches_[received_ % 2], limits)) return false;
-    received_++;
-    if (!send_more()) return false;
-  }
-  return true;
-}
-
-bool TcpChannel::receive(direct::Batch& batch, ReadLimits& limits) {
-  uint64_t now_ns = monotonic_ns();
-  spin_.on_activity(now_ns);
-  for (;;) {
-    const uint64_t wait_ns = limits.wait_ns(now_ns);
-    if (wait_ns == 0) return false;
-    const bool polls = spin_.should_spin(now_ns);
-    const bool blocks = !polls && wait_ns == ReadLimits::kLookNs;
-    if (!polls && !blocks) {
-      pollfd readable{socket_.get(), POLLIN, 0};
-      const timespec wait{.tv_sec = 0, .tv_nsec = static_cast<long>(wait_ns)};
-      ::ppoll(&readable, 1, &wait, nullptr);
+  for (; !unsent_.empty() && open_batches_ < 2; open_batches_++) {
+    size_t count = std::min<size_t>(unsent_.size(), direct::kAsksMax);
+    for (size_t i = 0, bytes = 0; is_checked_ && i < count; i++) {
+      direct::Ask& ask = unsent_[i].ask;
+      if (ask.size_bytes < direct::kCheckedBytesMin) continue;
+      ask.flags |= direct::kIsChecked;
+      bytes += std::min(ask.size_bytes, kCheckedBatchBytes);
+      if (bytes >= kCheckedBatchBytes) count = i + 1;
     }
-    const Result<size_t> bytes = batch.receive(socket_.get(), blocks ? 0 : MSG_DONTWAIT);
-    if (!bytes) return false;
-    limits.on_received(*bytes);
-    if (polls && batch.is_complete()) return true;
-    now_ns = polls && *bytes == 0 ? spin_.pause(now_ns) : monotonic_ns();
-    if (*bytes > 0) polls ? spin_.on_activity(now_ns) : spin_.on_wake(now_ns);
-    if (batch.is_complete()) return true;
+    const std::span<Read> some = std::exchange(unsent_, unsent_.subspan(count)).first(count);
+    for (Read& read : some) {
+      if (first_ == nullptr || !first_->head.is_hit() || read.ask.id != first_->ask.id) break;
+      name_copy(read.ask, first_->head);
+    }
+    if (!send(some)) return false;
+  }
+  return true;
+}
+
+// Goes over the reads whose bytes are all here.
+[[gnu::always_inline]] inline void TcpChannel::settle(Flight& flight) {
+  for (; !flight.unsettled.empty(); flight.unsettled = flight.unsettled.subspan(1)) {
+    Read& read = flight.unsettled.front();
+    if (std::cmp_less(flight.payload_bytes, read.head.size_bytes)) return;
+    flight.payload_bytes -= static_cast<int64_t>(read.head.size_bytes);
+    if (first_ == nullptr || read.ask.id != first_->ask.id) first_ = &read;
+    const bool is_proven = (read.ask.flags & direct::kIsChecked) == 0 &&
+                           (first_ == &read || read.head.has_copy_of(first_->head));
+    read.is_done = is_proven || !first_->head.is_hit();
+    if (read.is_done) continue;
+    name_copy(read.ask, first_->head);
+    unproven_.push_back(&read);
   }
 }
 
-// All bytes are here. If the holder still has the same generation, it has not reused their memory.
-bool TcpChannel::check_generations(ReadLimits& limits) {
-  const auto needs_check = [](const Read& read) {
-    return (read.ask.flags & direct::kIsChecked) != 0 && read.head.is_hit();
-  };
-  checks_.clear();
-  for (const Read& read : reads_) {
-    if (!needs_check(read)) continue;
-    checks_.push_back({.ask = {.id = read.ask.id, .flags = read.ask.flags & direct::kByTicket}});
+// If the holder still has the generation after its bytes have arrived, it has not reused them.
+[[gnu::noinline]] bool TcpChannel::send_sequel() {
+  Flight& flight = flights_[sent_ % flights_.size()];
+  flight.originals.swap(unproven_);
+  for (const Read* const read : flight.originals) {
+    direct::Ask& ask = flight.sequel.emplace_back(*read).ask;
+    ask.flags &= ~direct::kIsChecked;
+    if (read->head.generation == ask.generation && read->head.slot == ask.slot) ask.size_bytes = 0;
   }
-  if (!send(checks_) || !receive_all(limits)) return false;
-  auto check = checks_.begin();
-  for (Read& read : reads_) {
-    if (needs_check(read) && !(check++)->head.has_copy_of(read.head)) read.head = {};
+  return send(flight.sequel);
+}
+
+[[gnu::noinline]] void TcpChannel::settle_sequel(Flight& flight) {
+  for (size_t i = 0; i < flight.sequel.size(); i++) {
+    const Read& again = flight.sequel[i];
+    Read& read = *flight.originals[i];
+    read.is_done =
+        again.head.generation == again.ask.generation && again.head.slot == again.ask.slot;
+    if (read.is_done && !read.head.has_copy_of(again.head)) read.head = again.head;
   }
-  return true;
+  flight.sequel.clear();
+  flight.originals.clear();
 }
 
 }  // namespace obj::client

@@ -4,6 +4,7 @@
 // See docs/internals/buffers.md.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -17,6 +18,7 @@
 #include "base/os/mapping.hh"
 #include "base/os/unique_fd.hh"
 #include "client/last_error.hh"
+#include "client/session/layout.hh"
 
 namespace obj::client {
 
@@ -65,12 +67,26 @@ class RegisteredBuffers {
   std::vector<std::shared_ptr<Buffer>> all();
 
  private:
+  // A buffer as the threads of one lane use it. Its own cache line has the count of those uses.
+  struct alignas(64) Share {
+    std::shared_ptr<Buffer> buffer;
+  };
+  // Each lane lists all buffers, so that threads share neither a lock nor a count.
+  struct alignas(64) Lane {
+    std::mutex mutex;  // after mutex_ in the lock order
+    std::map<uintptr_t, std::shared_ptr<Share>> shares;
+  };
+
+  using LaneLocks = std::array<std::unique_lock<std::mutex>, session::kTouchLanes>;
+
+  LaneLocks lock_lanes();
   std::optional<BufferUse> find(const void* address, size_t size_bytes);
-  void erase(uintptr_t start);
+  void erase(uintptr_t start);  // REQUIRES: all locks are held
 
   std::atomic<bool> is_empty_ = true;
   std::mutex mutex_;
   std::map<uintptr_t, std::shared_ptr<Buffer>> buffers_;  // guarded by mutex_
+  std::vector<Lane> lanes_ = std::vector<Lane>(session::kTouchLanes);
 };
 
 }  // namespace obj::client

@@ -103,7 +103,8 @@ enum class StatusTopic : uint32_t {
   kResume = 22,   // `id` is the ClientName of a client that has reconnected; the answer is empty
   kRestart = 23,  // answered with a socket that brings one RestartReply
   kControlSegment = 24,  // answered with that descriptor
-  // `id` begins with a node's number. Answered with a socket that brings a DirectGrant, or ends.
+  // `id` begins with a node's number, and the caller's NUMA node + 1 or 0, 32 bits each. Answered
+  // with a socket that brings a DirectGrant, or ends.
   kDirectConnection = 25,
 };
 constexpr bool is_known(StatusTopic topic) {
@@ -171,12 +172,14 @@ static_assert(sizeof(BufferReply) == 256);
 // Comes with a TCP socket to the holder that has passed its handshake. See
 // docs/internals/direct.md.
 struct DirectGrant {
-  uint64_t incarnation;     // 0: of the table whose ControlHeader has the epoch
-  uint64_t call_bytes_max;  // 8: objd reads more than that faster
-  uint32_t epoch;           // 16
-  uint32_t is_for_verbs;    // 20: 1: the socket only sets up a queue pair
-  std::byte path[104];      // 24: then a verbs::ClientPath, which only the plug-in reads
+  uint64_t incarnation;         // 0: of the table whose ControlHeader has the epoch
+  uint64_t call_bytes_max;      // 8: objd reads more than that faster
+  uint32_t epoch;               // 16
+  uint32_t is_for_verbs;        // 20: not 0: the socket only sets up a queue pair
+  std::byte path[96];           // 24: then a verbs::ClientPath, which only the plug-in reads
+  uint64_t holder_incarnation;  // 120: 0 from release 0.3
 };
+inline constexpr uint32_t kGrantsRelaxedOrdering = 2;  // a further bit of `is_for_verbs`
 static_assert(sizeof(DirectGrant) == 128);
 
 enum class RestartStatus : uint32_t { kDone, kRefused, kNotAllowed };

@@ -28,7 +28,7 @@ Result<size_t> bytes_moved(ssize_t result) {
 }  // namespace
 
 // A turn receives once. What has come meanwhile makes the socket readable again.
-ServedConnection::Turn ServedConnection::serve(ServingReader& reader) {
+ServedConnection::Turn ServedConnection::serve(ServingReader& reader, uint64_t now_ns) {
   payload_bytes_ = 0;
   bool has_received = false;
   while (payload_bytes_ < kTurnBytes) {
@@ -46,7 +46,21 @@ ServedConnection::Turn ServedConnection::serve(ServingReader& reader) {
     if (!sent) return {Needs::kEnd, payload_bytes_};
     if (*sent == 0) break;
   }
+  keep_leases(reader, now_ns);
   return {Needs::kRoom, payload_bytes_};
+}
+
+// An answer that has to wait may take long, however small its objects are.
+void ServedConnection::keep_leases(const ServingReader& reader, uint64_t now_ns) {
+  if (next_ == items_.size()) return;
+  if (now_ns >= renew_ns_) {
+    renew_ns_ = now_ns + kRenewLeaseNs;
+    for (const std::vector<Head>& heads : earlier_heads_) reader.lease(heads);
+    reader.lease(heads_);
+  } else if (!has_leases_) {
+    reader.lease(std::span(heads_).subspan(items_[next_].ask));
+  }
+  has_leases_ = true;
 }
 
 Result<bool> ServedConnection::receive() {
@@ -73,6 +87,9 @@ Result<bool> ServedConnection::begin_answer(ServingReader& reader) {
   inbox_bytes_ -= batch_bytes;
   std::memmove(inbox_.data(), inbox_.data() + batch_bytes, inbox_bytes_);
 
+  earlier_heads_[0].swap(earlier_heads_[1]);
+  earlier_heads_[1].swap(heads_);
+  has_leases_ = false;
   heads_.resize(header.count);
   items_.clear();
   next_ = 0;

@@ -2,6 +2,7 @@
 // fabric/direct/served_connection.hh -- the holder's end of one direct connection.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -36,7 +37,7 @@ class ServedConnection {
 
   [[nodiscard]] int fd() const { return socket_.get(); }
   // Receives and answers what it can without waiting.
-  Turn serve(ServingReader& reader);
+  Turn serve(ServingReader& reader, uint64_t now_ns = 0);
 
  private:
   [[nodiscard]] bool is_answering() const {
@@ -48,6 +49,7 @@ class ServedConnection {
   Result<size_t> send(ServingReader& reader);
   ssize_t copy_some(ServingReader& reader);
   void advance(size_t bytes);
+  void keep_leases(const ServingReader& reader, uint64_t now_ns);
 
   UniqueFd socket_;
   const Role role_;
@@ -63,6 +65,11 @@ class ServedConnection {
   bool is_splicing_ = false;      // that item has begun to go through the pipe
   std::optional<PagePipe> pipe_;  // until the connection waits for asks
   size_t payload_bytes_ = 0;      // of this turn
+  bool has_leases_ = false;       // for its unsent items
+
+  // A reader's checks and further ranges of these answers may wait behind the present one.
+  std::array<std::vector<Head>, 2> earlier_heads_;
+  uint64_t renew_ns_ = 0;
 };
 
 }  // namespace obj::direct

@@ -103,7 +103,7 @@ class Server::Thread {
   }
 
   size_t serve(Entry& entry, uint64_t now_ns) {
-    const auto [needs, payload_bytes] = entry.connection.serve(reader_);
+    const auto [needs, payload_bytes] = entry.connection.serve(reader_, now_ns);
     entry.served_ns = now_ns;
     if (payload_bytes > 0) trace_transport(ReadVia::kUcx);
     const uint32_t events = needs == Needs::kRoom ? EPOLLOUT : EPOLLIN;

@@ -35,7 +35,17 @@ void ServingReader::find(Role role, std::span<const Ask> asks, std::span<Head> h
     items.push_back({bytes, control, head.slot, i});
     if (head.data_bytes > kOneReadBytes || !needs_pin) memory_.lease(head.slot, head.generation);
   }
+  // The ranges of the last id may go on in the next batch.
+  const bool may_go_on = asks.size() == kAsksMax || (asks.back().flags & kHasBegun) != 0;
+  if (may_go_on && asks.back().size_bytes > 0) lease(heads.last(1));
   note_uses(heads);
+}
+
+void ServingReader::lease(std::span<const Head> heads) const {
+  for (size_t i = 0; i < heads.size(); i++) {
+    const bool is_repeated = i > 0 && heads[i].has_copy_of(heads[i - 1]);
+    if (heads[i].is_hit() && !is_repeated) memory_.lease(heads[i].slot, heads[i].generation);
+  }
 }
 
 std::span<const std::byte> ServingReader::find_put(const Ask& ask, Head& head) const {
@@ -58,6 +68,7 @@ std::span<const std::byte> ServingReader::find_put(const Ask& ask, Head& head) c
     return {};
   }
   head = head_of(line, slot, shown_version(mark));
+  if ((ask.flags & kWantsOrigin) != 0) head.metadata_bytes = line.origin;
   const Extent extent = extent_of(ask, line.data_bytes);
   return memory_.arena.subspan(line.offset + extent.offset, extent.size_bytes);
 }
@@ -79,7 +90,8 @@ std::span<const std::byte> ServingReader::find_copy(const Ask& ask, Head& head) 
 }
 
 // One seq_cst store publishes all cells. It takes the place of the client's store to its cell in
-// the proof of "Pins" in docs/internals/pin_protocol.md.
+// the proof of "Pins" in docs/internals/pin_protocol.md. A replaced copy that the core still keeps
+// after that store is pinned as well, because the scan that could free it comes later.
 size_t ServingReader::pin(std::span<const Item> items) {
   for (size_t i = 0; i < items.size(); i++) {
     const Item& item = items[i];
@@ -89,7 +101,9 @@ size_t ServingReader::pin(std::span<const Item> items) {
   }
   cells_used_.store(static_cast<uint32_t>(items.size()), std::memory_order_seq_cst);
   for (size_t i = 0; i < items.size(); i++) {
-    if (items[i].control != 0 && !memory_.table.still(items[i].slot, items[i].control)) return i;
+    const Item& item = items[i];
+    if (item.control == 0 || memory_.table.still(item.slot, item.control)) continue;
+    if (!memory_.is_kept(item.slot, control_generation(item.control))) return i;
   }
   return items.size();
 }

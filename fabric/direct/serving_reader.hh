@@ -25,6 +25,10 @@ struct ServedMemory {
   std::span<const std::byte> arena;
   // A reader is in the middle of this copy. Any thread may call it.
   std::function<void(uint32_t slot, uint64_t generation)> lease;
+  // Whether the core has a pin on this copy for the readers that have begun it. Any thread.
+  std::function<bool(uint32_t slot, uint64_t generation)> is_kept = [](uint32_t, uint64_t) {
+    return false;
+  };
 };
 
 // The bytes that one hit still has to send.
@@ -43,6 +47,8 @@ class ServingReader {
 
   // Writes the head of each ask, and appends an item for each hit that has bytes.
   void find(Role role, std::span<const Ask> asks, std::span<Head> heads, std::vector<Item>& items);
+
+  void lease(std::span<const Head> heads) const;
 
   // Pins the items, and returns how many of them, from the first on, are still there. They stay in
   // place until unpin(). REQUIRES: at most kAsksMax.

@@ -34,8 +34,14 @@ inline constexpr uint32_t kIsChecked = 2;
 // The ask names the slot and generation of a read that has begun, or of a staged put. A holder of
 // release 0.3 takes it for a new read, so a client must compare the head with the copy it named.
 inline constexpr uint32_t kHasBegun = 4;
+// The head has Slot::origin in place of the metadata's size. A holder of release 0.3 sends the
+// size, which as an origin names no put.
+inline constexpr uint32_t kWantsOrigin = 8;
 // Sending without a copy saves more than the round trip of a check from this size on.
 inline constexpr uint64_t kCheckedBytesMin = 256 << 10;
+
+// A read lease lasts for at least twice as long.
+inline constexpr uint64_t kRenewLeaseNs = 500'000'000;
 
 // A client asks by id. Its range is cut to the object's data, and a negative offset counts from the
 // end. A daemon also names the copy, and its range must lie within the bytes that are ready.
@@ -56,7 +62,7 @@ struct Head {
   uint64_t version = 0;         // 16: 0 unless the directory shows the put
   uint64_t generation = 0;      // 24
   uint32_t slot = 0;            // 32
-  uint32_t metadata_bytes = 0;  // 36
+  uint32_t metadata_bytes = 0;  // 36: see kWantsOrigin
 
   [[nodiscard]] bool is_hit() const { return generation != 0; }
   [[nodiscard]] bool has_copy_of(const Head& other) const {
@@ -84,6 +90,7 @@ struct Read {
   std::byte* destination = nullptr;  // takes ask.size_bytes
   std::span<std::byte> buffer{};     // the registered one in which that lies, if any
   Head head{};
+  bool is_done = false;  // of a client: the head is final, and the bytes of a hit are proven
 };
 
 }  // namespace obj::direct

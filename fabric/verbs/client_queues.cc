@@ -76,20 +76,10 @@ bool ClientQueues::answer(Client& client) {
 }
 
 bool ClientQueues::take_uses(Client& client) {
-  std::array<std::byte, 256 * sizeof(UsedCopy)> bytes;
-  const size_t known = client.inbox.size();
-  std::ranges::copy(client.inbox, bytes.begin());
-  const ssize_t result =
-      ::recv(client.socket.get(), &bytes[known], bytes.size() - known, MSG_DONTWAIT);
-  if (result <= 0) return result < 0 && (errno == EAGAIN || errno == EINTR);
-  std::span rest = std::span(bytes).first(known + static_cast<size_t>(result));
-  for (; rest.size() >= sizeof(UsedCopy); rest = rest.subspan(sizeof(UsedCopy))) {
-    UsedCopy used{};
-    std::memcpy(&used, rest.data(), sizeof used);
-    source_.on_used(static_cast<uint32_t>(used.slot), used.generation);
-  }
-  client.inbox.assign(rest.begin(), rest.end());
-  return true;
+  return receive_uses(client.socket.get(), client.inbox, [this](const UsedCopy& used) {
+    if ((used.flags & kWantsLease) != 0) source_.lease(used.slot, used.generation);
+    source_.on_used(used.slot, used.generation);
+  });
 }
 
 void ClientQueues::on_rail_lost(uint8_t rail) {

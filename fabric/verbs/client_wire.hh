@@ -12,6 +12,7 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstddef>
@@ -64,8 +65,33 @@ struct ClientAnswer {
 // The holder sees no READ, so the client tells it what counts for the order of eviction.
 struct UsedCopy {
   uint64_t generation;
-  uint64_t slot;
+  uint32_t slot;
+  uint32_t flags = 0;  // the holder ignores those that it does not know; release 0.3 knows none
+
+  friend bool operator==(const UsedCopy&, const UsedCopy&) = default;
 };
+static_assert(sizeof(UsedCopy) == 16);
+// The client is in the middle of the copy.
+inline constexpr uint32_t kWantsLease = 1;
+
+// Never waits. Calls `take` with each UsedCopy that has come, and keeps a part of one in `inbox`.
+// False: the connection has ended.
+template <class Take>
+bool receive_uses(int socket, std::vector<std::byte>& inbox, Take take) {
+  std::array<std::byte, 1024 * sizeof(UsedCopy)> bytes;
+  const size_t known = inbox.size();
+  std::ranges::copy(inbox, bytes.begin());
+  const ssize_t result = ::recv(socket, &bytes[known], bytes.size() - known, MSG_DONTWAIT);
+  if (result <= 0) return result < 0 && (errno == EAGAIN || errno == EINTR);
+  std::span rest = std::span(bytes).first(known + static_cast<size_t>(result));
+  for (; rest.size() >= sizeof(UsedCopy); rest = rest.subspan(sizeof(UsedCopy))) {
+    UsedCopy used{};
+    std::memcpy(&used, rest.data(), sizeof used);
+    take(used);
+  }
+  inbox.assign(rest.begin(), rest.end());
+  return true;
+}
 
 // Never waits. False: the socket has not taken all of it.
 template <class Record>

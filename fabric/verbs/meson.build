@@ -3,6 +3,7 @@ dl = dependency('dl')
 verbs_lib = static_library('verbs',
   'cells.cc',
   'client_queues.cc',
+  'client_routes.cc',
   'destinations.cc',
   'device/completion_queues.cc',
   'device/device_list.cc',
@@ -28,7 +29,8 @@ verbs_dep = declare_dependency(link_with: verbs_lib,
   dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm, dl])
 
 # What libobj loads for direct reads over verbs; client/meson.build puts it beside that.
-verbs_channel_sources = files('plugin/card.cc', 'plugin/client_queue.cc', 'plugin/verbs_channel.cc')
+verbs_channel_sources = files('plugin/card.cc', 'plugin/client_queue.cc', 'plugin/object_reads.cc',
+  'plugin/read_targets.cc', 'plugin/verbs_channel.cc')
 verbs_plugin_sources = verbs_channel_sources + files(
   'device/queue_states.cc',
   'device/status.cc',

@@ -240,23 +240,6 @@ std::string VerbsReads::ports_text() const {
 
 bool VerbsReads::has_port() const { return std::ranges::any_of(rails_, &verbs::Rail::is_usable); }
 
-std::optional<verbs::ClientPath> VerbsReads::client_path(SourceNode holder) {
-  const verbs::Link* const link = reader_->links().find(holder);
-  if (link == nullptr) return std::nullopt;
-  const size_t count = link->lanes.size();
-  for (size_t i = 0; i < count; i++) {
-    const verbs::Lane& lane = *link->lanes[++client_turn_ % count];
-    if (!lane.state.is_up()) continue;
-    const verbs::AdapterFacts& facts = rails_[lane.rail].adapter->facts();
-    verbs::ClientPath path{
-        {}, lane.queue->path(), lane.queue->address(), lane.owner.gid, facts.has_fences};
-    path.address.mtu_bytes = lane.mtu_bytes();
-    facts.name.copy(path.device.data(), std::min(facts.name.rfind(':'), path.device.size() - 1));
-    return path;
-  }
-  return std::nullopt;
-}
-
 // ---- messages -----------------------------------------------------------------------------------
 
 void VerbsReads::on_peer_up(PeerId peer, bool is_ours) {

@@ -20,6 +20,7 @@
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/cells.hh"
 #include "fabric/verbs/client_queues.hh"
+#include "fabric/verbs/client_routes.hh"
 #include "fabric/verbs/device/ibv_adapter.hh"
 #include "fabric/verbs/rail_tester.hh"
 #include "fabric/verbs/rails.hh"
@@ -85,8 +86,10 @@ class VerbsReads final : public EventSource, public MessageHandler {
                                           ReadSource& source) {
     return clients_.emplace(reactor, rails_, table, source);
   }
-  // For a client of this node. The lanes that are up take turns, and so do their rails.
-  std::optional<verbs::ClientPath> client_path(SourceNode holder);
+  // For a client of this node; see verbs::best_routes().
+  std::vector<verbs::ClientRoute> client_routes(SourceNode holder, int numa_node) {
+    return verbs::best_routes(reader_->links().find(holder), rails_, numa_node);
+  }
 
   ReadTransport& transport() { return *reader_; }
   verbs::Reader& reader() { return *reader_; }
@@ -170,7 +173,6 @@ class VerbsReads final : public EventSource, public MessageHandler {
   std::unique_ptr<verbs::ReadOwner> owner_;  // these two have queues of the rails' adapters
   std::unique_ptr<verbs::Reader> reader_;
   std::optional<verbs::ClientQueues> clients_;  // and so has this
-  size_t client_turn_ = 0;
   std::unique_ptr<verbs::RailTester> tester_;
   std::vector<verbs::Reopening> reopenings_;  // one a rail; last, for it waits for its jobs
 };

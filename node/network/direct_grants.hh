@@ -5,22 +5,26 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
 #include "base/os/unique_fd.hh"
 #include "base/result.hh"
 #include "client/session/hello.hh"
+#include "fabric/verbs/client_routes.hh"
 #include "node/base/config.hh"
 #include "node/network/data_plane.hh"
 #include "node/network/remote_objects.hh"
 
 namespace obj {
 
-// It keeps nothing of a connection after the grant, except that TCP stands in for verbs.
+// It keeps nothing of a connection after the grant, except its route.
 //
 // Lifetime: the constructor's arguments must outlive it, but `objects` and `plane` must not call
 //           back afterwards.
@@ -32,6 +36,7 @@ class DirectGrants {
                std::function<bool(SourceNode)> is_neighbour);
 
   // Returns the client's end of a socket that brings a session::DirectGrant, or ends. kSystem.
+  // `argument`: that of StatusTopic::kDirectConnection.
   Result<UniqueFd> request(uint64_t argument);
 
   [[nodiscard]] uint64_t granted() const { return granted_; }
@@ -45,10 +50,13 @@ class DirectGrants {
   static constexpr long kOpenMax = 64;
   // Above this, the two copies through a neighbour's memory are faster than TCP.
   static constexpr uint64_t kNeighbourBytesMax = 256 << 10;
+  // Above this, several rails save more than the way through objd costs.
+  static constexpr uint64_t kOneRailBytesMax = 8 << 20;
   static constexpr uint64_t kVerbsCheckNs = 1'000'000'000;
 
   struct Request {
     uint32_t node;
+    int numa_node;  // of the client; -1: unknown
     UniqueFd reply;
     std::shared_ptr<const char> counted;
   };
@@ -57,7 +65,8 @@ class DirectGrants {
                 const Result<directory::NodeAnswer>& answer);
   void on_dialled(const Request& request, session::DirectGrant grant, Result<UniqueFd> socket);
   void refuse(uint32_t node, const std::string& why);
-  void revoke_where_verbs_is_back(uint64_t now_ns);
+  bool choose_route(SourceNode holder, int numa_node, session::DirectGrant& grant);
+  void revoke_worse_routes(uint64_t now_ns);
 
   const DirectReadsMode mode_;
   NodeParts& parts_;
@@ -70,6 +79,9 @@ class DirectGrants {
   uint64_t refused_ = 0;
   std::string last_refusal_;
   std::set<SourceNode> downgraded_;  // holders that clients read over TCP while verbs is down
+  // Those that were granted, by holder and the client's NUMA node.
+  std::map<std::pair<SourceNode, int>, std::vector<verbs::ClientRoute>> routes_;
+  size_t turn_ = 0;
   Timer verbs_check_;
   // A client can make the last close() of a socket hang, with SO_LINGER.
   const std::unique_ptr<JobQueue> closings_;

@@ -26,7 +26,8 @@ direct::ServedMemory served_memory(const DataPlaneParts& parts) {
   return {.table = TableView::over(parts.table.segment()).value(),
           .marks = parts.table.marks(),
           .arena = parts.arena,
-          .lease = std::bind_front(&ReadSource::lease, &parts.source)};
+          .lease = std::bind_front(&ReadSource::lease, &parts.source),
+          .is_kept = std::bind_front(&ReadSource::is_kept, &parts.source)};
 }
 
 }  // namespace

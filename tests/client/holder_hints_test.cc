@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "fabric/direct/channel.hh"
+#include "client/direct/transfers.hh"
 #include "tests/store/test_segment.hh"
 
 namespace obj::client::holder_hints_test {
@@ -35,15 +35,15 @@ TEST(HolderHints, refuse_the_put_before_a_replace_also_when_its_hint_is_displace
   EXPECT_TRUE(hints.accepts(id, 100));
 }
 
-TEST(ReadLimits, end_a_read_that_trickles_and_keep_half_of_a_short_timeout) {
+TEST(Pace, ends_a_read_that_trickles_and_keeps_half_of_a_short_timeout) {
   constexpr uint64_t kMs = 1'000'000;
-  direct::ReadLimits limits(0, 10'000 * kMs, nullptr, nullptr);
+  Pace limits(0, 10'000 * kMs, 0);
   limits.on_received(1 << 20);
   EXPECT_GT(limits.wait_ns(200 * kMs), 0U);
   limits.on_received(1000);
   EXPECT_GT(limits.wait_ns(399 * kMs), 0U);
   EXPECT_EQ(limits.wait_ns(400 * kMs), 0U);
-  EXPECT_EQ(direct::ReadLimits(0, 20 * kMs, nullptr, nullptr).wait_ns(kMs), 9 * kMs);
+  EXPECT_EQ(Pace(0, 20 * kMs, 0).wait_ns(kMs), 9 * kMs);
 }
 
 }  // namespace obj::client::holder_hints_test

@@ -129,14 +129,16 @@ class ServingQueue {
 };
 
 struct AdapterFacts {
-  std::string name;                  // "rxe0:1"
-  std::vector<GidEntry> gids;        // best first; not empty
-  uint32_t works_max = 0;            // of one queue
-  uint32_t read_bytes_max = 0;       // of one work
-  std::string obstacle{};            // why the port cannot be used now; empty: it can
-  std::string settings{};            // partition, service level and traffic class, for people
-  bool has_fences = false;           // the device is known to honour ReadWork::is_fenced
-  std::vector<GidPrefix> subnets{};  // as in PortInfo
+  std::string name;                   // "rxe0:1"
+  std::vector<GidEntry> gids;         // best first; not empty
+  uint32_t works_max = 0;             // of one queue
+  uint32_t read_bytes_max = 0;        // of one work
+  std::string obstacle{};             // why the port cannot be used now; empty: it can
+  std::string settings{};             // partition, service level and traffic class, for people
+  bool has_fences = false;            // the device is known to honour ReadWork::is_fenced
+  std::vector<GidPrefix> subnets{};   // as in PortInfo
+  bool has_relaxed_ordering = false;  // for the bytes of objects
+  int numa_node = -1;                 // -1: unknown
 };
 
 class AdapterEvents {

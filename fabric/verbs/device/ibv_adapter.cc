@@ -284,6 +284,8 @@ Result<void> IbvAdapter::start(const AdapterMemory& memory, Workers& workers) {
     return std::unexpected(verbs_error(error, "ibv_query_device"));
   }
   facts_.name = chosen_.name();
+  facts_.has_relaxed_ordering = options_.has_relaxed_ordering;
+  facts_.numa_node = numa_node_of(*context_->device);
   utsname system{};
   ::uname(&system);
   facts_.has_fences = honours_fences(device.vendor_id, system.release);

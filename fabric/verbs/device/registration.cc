@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "base/os/pages.hh"
-#include "fabric/verbs/device/newer_calls.hh"
+#include "fabric/verbs/device/register_region.hh"
 #include "fabric/verbs/device/status.hh"
 #include "fabric/verbs/memory_layout.hh"
 
@@ -24,28 +24,19 @@ uint32_t threads_for(uint64_t size_bytes) {
   return static_cast<uint32_t>(std::min<uint64_t>({useful, cpus, kThreadsMax}));
 }
 
-// ibv_reg_mr_iova2() drops optional flags on kernels that lack them; some drivers refuse them.
-// Other cards have no strict ordering, and refuse a registration without the flag.
-ibv_mr* register_piece(ibv_pd& domain, std::span<std::byte> memory, int access) {
-  const auto attempt = [&](int flags) {
-    return newer_calls().register_region(&domain, memory.data(), memory.size(),
-                                         reinterpret_cast<uintptr_t>(memory.data()),
-                                         static_cast<unsigned>(flags));
-  };
-  ibv_mr* const region = attempt(access);
-  const bool is_relaxed = (access & IBV_ACCESS_RELAXED_ORDERING) != 0;
-  if (region != nullptr || (is_relaxed ? errno == ENOMEM : errno != EOPNOTSUPP)) return region;
-  return attempt(access ^ IBV_ACCESS_RELAXED_ORDERING);
-}
-
-// The file is missing for a software device, and holds -1 if the firmware does not say.
 uint64_t regions_far_from_device(const ibv_device& device, std::span<const std::byte> memory) {
-  int node = -1;
-  std::ifstream(std::string(device.ibdev_path) + "/device/numa_node") >> node;
+  const int node = numa_node_of(device);
   return node < 0 ? 0 : regions_far_from(node, memory);
 }
 
 }  // namespace
+
+// The file is missing for a software device, and holds -1 if the firmware does not say.
+int numa_node_of(const ibv_device& device) {
+  int node = -1;
+  std::ifstream(std::string(device.ibdev_path) + "/device/numa_node") >> node;
+  return node;
+}
 
 Result<Registration> Registration::create(ibv_pd& domain, std::span<std::byte> memory, int access,
                                           uint64_t piece_bytes_max) {
@@ -66,7 +57,7 @@ Result<Registration> Registration::create(ibv_pd& domain, std::span<std::byte> m
          (i = next_piece.fetch_add(1, std::memory_order_relaxed)) < result.pieces_.size();) {
       const uint64_t from = i * piece_bytes;
       const uint64_t bytes = std::min(piece_bytes, memory.size() - from);
-      ibv_mr* const region = register_piece(domain, memory.subspan(from, bytes), access);
+      ibv_mr* const region = register_region(domain, memory.subspan(from, bytes), access);
       if (region == nullptr) return failure.store(errno, std::memory_order_relaxed);
       result.pieces_[i].reset(region);
     }

@@ -14,6 +14,9 @@
 
 namespace obj::verbs {
 
+// -1: unknown.
+int numa_node_of(const ibv_device& device);
+
 // Registering pins pages: 500 GB took others 49 s in one thread and 12 s in many.
 inline constexpr uint64_t kPieceLeastBytes = uint64_t{1} << 30;
 

@@ -1,60 +1,75 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/verbs/plugin/client_queue.hh -- a client's queue pair: collects READs, posts them with one
-// doorbell, and waits for them on the calling thread.
+// doorbell, and counts those that have completed.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
-#include <span>
 #include <vector>
 
-#include "base/loop/adaptive_spin.hh"
-#include "fabric/direct/channel.hh"
 #include "fabric/verbs/client_wire.hh"
 #include "fabric/verbs/device/handles.hh"
 #include "fabric/verbs/plugin/card.hh"
+#include "fabric/verbs/plugin/read_targets.hh"
 
 namespace obj::verbs {
 
+// READs are numbered from 1, and complete in that order. None writes after the destruction.
+//
 // Lifetime: the card must outlive it.  Threads: one at a time.
 class ClientQueue {
  public:
-  static constexpr size_t kWorksMax = 256;
+  // It has failed if the device has no more queue pairs.
+  ClientQueue(Card& card, const ClientPath& path);
+  ~ClientQueue();
+  ClientQueue(const ClientQueue&) = delete;
+  ClientQueue& operator=(const ClientQueue&) = delete;
 
-  // Null: the device has no more queue pairs.
-  static std::unique_ptr<ClientQueue> create(Card& card, const ClientPath& path, uint64_t spin_ns);
-  ClientQueue(const ClientPath& path, uint64_t spin_ns)
-      : path_(path), address_(path.address), spin_(spin_ns) {}
-  ~ClientQueue() { stop(); }
-
-  [[nodiscard]] const QueueAddress& address() const { return address_; }
+  [[nodiscard]] bool has_failed() const { return has_failed_; }
+  void fail() { has_failed_ = true; }
+  [[nodiscard]] const ClientPath& path() const { return path_; }
   bool connect(const QueueAddress& holder);
 
-  // Adds READs of `local.size()` bytes from that offset, one for each piece of `remote`. With
-  // `is_fenced`, they start only when all earlier ones have completed. Beyond kWorksMax, or for a
-  // fence that the device lacks, it first runs what it has. False: as run().
-  // REQUIRES: remote.holds() the range, and it is not above 1 GiB.
-  bool add(const MemoryLayout& remote, uint64_t offset, std::span<std::byte> local, uint32_t key,
-           direct::ReadLimits& limits, bool is_fenced = false);
-  // Posts the READs, and waits for all of them. False: the queue pair has been destroyed.
-  bool run(direct::ReadLimits& limits);
+  [[nodiscard]] bool has_room() const { return added_ - completed_ < kWorksMax; }
+  [[nodiscard]] uint64_t added() const { return added_; }
+  [[nodiscard]] uint64_t completed() const { return completed_; }
+  [[nodiscard]] uint64_t completed_bytes() const { return completed_bytes_; }
+  [[nodiscard]] uint64_t open_bytes() const { return added_bytes_ - completed_bytes_; }
 
+  // Returns the READ's number. With `is_fenced`, neither it nor a later one starts before all
+  // earlier ones have completed. REQUIRES: has_room(), and remote.holds() the bytes.
+  uint64_t add(const MemoryLayout& remote, uint64_t offset, ReadTarget target,
+               bool is_fenced = false);
+  void post();
+  // Takes a few completions, so that the card has work while the caller copies their bytes.
+  void poll();
+
+  // Returns a descriptor that a later completion makes readable. Call take_event() then.
+  int arm();
+  void take_event();
   void leave_in_child() const;
 
  private:
-  bool await_completion(direct::ReadLimits& limits);
-  void stop();
+  static constexpr size_t kWorksMax = 256;
+  // A completion is signalled after so much, and after the last READ of a doorbell.
+  static constexpr uint64_t kSignalBytes = 256 << 10;
+  static constexpr size_t kSignalWorks = 64;
 
-  const ClientPath path_;
-  QueueAddress address_;
-  AdaptiveSpin spin_;
+  Card& card_;
+  ClientPath path_;  // with the numbers of this queue pair
   ChannelHandle events_;
   CompletionQueueHandle completions_;
   ibv_qp* pair_ = nullptr;
-  std::vector<ibv_send_wr> works_;
-  std::vector<ibv_sge> pieces_;  // one for each
-  uint64_t bytes_ = 0;           // of those
+  bool has_failed_ = true;
+  bool is_armed_ = false;
+  std::vector<ibv_send_wr> works_;  // not posted yet
+  std::vector<ibv_sge> pieces_;     // one for each
+  uint64_t added_ = 0;
+  uint64_t completed_ = 0;
+  uint64_t added_bytes_ = 0;
+  uint64_t completed_bytes_ = 0;
+  std::array<uint64_t, kWorksMax> bytes_up_to_{};  // by the number of an open READ
 };
 
 }  // namespace obj::verbs

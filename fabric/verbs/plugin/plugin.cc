@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "base/clock.hh"
 #include "fabric/direct/channel.hh"
 #include "fabric/verbs/plugin/card.hh"
 #include "fabric/verbs/plugin/verbs_channel.hh"
@@ -18,35 +19,33 @@ namespace {
 class OpenedCards final : public direct::Cards {
  public:
   std::unique_ptr<direct::Channel> open(UniqueFd socket, std::span<const std::byte> bytes,
-                                        uint64_t spin_ns) override {
+                                        bool is_relaxed) override {
     ClientPath path{};
     std::memcpy(&path, bytes.data(), sizeof path);
     path.device.back() = '\0';
-    Card* const card = find(path.device.data());
-    auto queue = card != nullptr ? ClientQueue::create(*card, path, spin_ns) : nullptr;
-    if (queue == nullptr) return nullptr;
-    // If this fails, the channel finds its socket closed or gets no answer.
-    send_record(socket.get(), ClientOffer{queue->address(), path.holder_gid});
-    return std::make_unique<VerbsChannel>(*card, std::move(socket), std::move(queue));
+    std::shared_ptr<Card> card = find(path.device.data(), is_relaxed);
+    return card != nullptr ? VerbsChannel::open(std::move(card), std::move(socket), path) : nullptr;
   }
 
   void forget(const void* buffer) override {
     const std::lock_guard lock(mutex_);
-    for (const auto& [name, card] : cards_) {
-      if (card != nullptr) card->forget(buffer);
+    for (const auto& [name, each] : cards_) {
+      if (const std::shared_ptr<Card> card = each.lock()) card->forget(buffer);
     }
   }
 
  private:
-  Card* find(const std::string& name) {
+  // A lost card stays listed while it has channels, since it must still forget buffers.
+  std::shared_ptr<Card> find(const std::string& name, bool is_relaxed) {
     const std::lock_guard lock(mutex_);
-    std::unique_ptr<Card>& card = cards_[name];
-    if (card == nullptr) card = Card::open(name);
-    return card.get();
+    std::shared_ptr<Card> card = cards_[name].lock();
+    if (card != nullptr) return card->is_lost(monotonic_ns()) ? nullptr : card;
+    cards_[name] = card = Card::open(name, is_relaxed);
+    return card;
   }
 
   std::mutex mutex_;
-  std::map<std::string, std::unique_ptr<Card>> cards_;  // guarded by mutex_
+  std::map<std::string, std::weak_ptr<Card>> cards_;  // guarded by mutex_
 };
 
 }  // namespace
