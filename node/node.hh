@@ -73,6 +73,7 @@ class Node : private HelloHandler, private LineEvents {
   const NodeConfig& config() const { return config_; }
   // Null: this node is alone.
   const Cluster* cluster() const { return cluster_.get(); }
+  Cluster* cluster() { return cluster_.get(); }
 
  private:
   Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, ListeningSocket socket,

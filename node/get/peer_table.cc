@@ -60,6 +60,7 @@ void PeerTable::on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes) 
   if (size_bytes == 0) return;
   received_bytes_.add(via, node.node, size_bytes);
   trace_transport(via);
+  if (via == ReadVia::kUcx && on_tcp_bytes_) on_tcp_bytes_(node);
   paths_.forget(node.node);
   const bool is_small = via != ReadVia::kSharedMemory && size_bytes <= peer_wire::kCarriedBytesMax;
   guess_.note(is_small ? node.node : 0);

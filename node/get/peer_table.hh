@@ -135,6 +135,8 @@ class PeerTable final : public ReadCompletions {
   FailedPaths& failed_paths() { return paths_; }
   // Whether they were needed in the end or not.
   const ReceivedBytes& received_bytes() const { return received_bytes_; }
+  // `watcher` hears of each delivery with ReadVia::kUcx. It may be null.
+  void watch_tcp(std::function<void(SourceNode)> watcher) { on_tcp_bytes_ = std::move(watcher); }
 
   // The node may have died: the directory is asked about it for a while, or until it is heard from.
   void suspect(SourceNode node, uint64_t now_ns) {
@@ -185,6 +187,7 @@ class PeerTable final : public ReadCompletions {
   Suspects suspects_;
   WarmUp warm_up_;
   ReceivedBytes received_bytes_;
+  std::function<void(SourceNode)> on_tcp_bytes_;
   direct::HolderGuess guess_;
   Timer timer_;
 };

@@ -13,18 +13,20 @@
 
 namespace obj {
 
-void notify_manager(std::string_view assignment) {
-  const char* const variable = std::getenv("NOTIFY_SOCKET");
+void notify_socket(const char* name, std::string_view text, int send_flags) {
+  const char* const variable = std::getenv(name);
   const std::string_view path = variable != nullptr ? variable : "";
   sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
   if (path.empty() || path.size() >= sizeof address.sun_path) return;
   std::ranges::copy(path, address.sun_path);
   if (path.front() == '@') address.sun_path[0] = '\0';  // an abstract name
   const UniqueFd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  ::sendto(socket.get(), assignment.data(), assignment.size(), MSG_NOSIGNAL,
+  ::sendto(socket.get(), text.data(), text.size(), MSG_NOSIGNAL | send_flags,
            reinterpret_cast<const sockaddr*>(&address),
            static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size()));
 }
+
+void notify_manager(std::string_view assignment) { notify_socket("NOTIFY_SOCKET", assignment); }
 
 void ServiceStatus::change(std::string& part, const std::string& text) {
   if (std::exchange(part, text) == text) return;

@@ -8,6 +8,9 @@
 
 namespace obj {
 
+// Sends one datagram to the socket that the environment variable `name` names, if it is set.
+void notify_socket(const char* name, std::string_view text, int send_flags = 0);
+
 // Sends an assignment of sd_notify(3), such as "READY=1". It does nothing without a manager.
 void notify_manager(std::string_view assignment);
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objd/main.cc -- the daemon: configuration, signals, readiness; node/ does the work.
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -16,6 +17,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "node/late_parts.hh"
+#include "node/network/tcp_warning.hh"
 #include "node/node.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
@@ -100,6 +102,17 @@ class TroubleWatch {
   Timer timer_;
 };
 
+// For objrun and objd.start(), whose users do not see the log. Null if there is nothing to watch.
+std::unique_ptr<TcpWarning> watch_for_tcp(Node& node, Transport transport) {
+  static constexpr const char* kVariable = "OBJD_WARNING_SOCKET";
+  const bool may_fall_back = node.cluster() != nullptr && transport == Transport::kAuto;
+  if (!may_fall_back || std::getenv(kVariable) == nullptr) return nullptr;
+  TcpWarning::Starter starter{
+      .tell = [](const std::string& text) { notify_socket(kVariable, text, MSG_DONTWAIT); },
+      .is_restarting = [&node] { return node.restart().is_due(); }};
+  return std::make_unique<TcpWarning>(*node.cluster(), node.timers(), std::move(starter));
+}
+
 int run(const ObjdCommand& command, int argc, char** argv,
         std::unique_ptr<Inheritance> inheritance) {
   const WayBack* const returned = inheritance ? inheritance->returned() : nullptr;
@@ -117,7 +130,8 @@ int run(const ObjdCommand& command, int argc, char** argv,
   ExitDeadline exit_deadline;  // it outlives the node
   std::expected<std::unique_ptr<Node>, std::string> node;
   if (inheritance) node = take_over(command.node, std::move(inheritance));
-  if (*node == nullptr) {
+  const bool is_successor = *node != nullptr;
+  if (!is_successor) {
     const auto why_not = [&] { return why_too_early(command.node); };
     if (const auto end = wait_until_ready("objd", command.start_wait_s, why_not)) return *end;
     ask_for_time(start_seconds_max(command.node.object_store_memory_bytes));
@@ -131,6 +145,8 @@ int run(const ObjdCommand& command, int argc, char** argv,
   }
   ServiceStatus status;
   TroubleWatch trouble_watch(**node, status);
+  const auto tcp_warning = watch_for_tcp(**node, command.node.cluster.transport);
+  if (tcp_warning && !is_successor) tcp_warning->check_start(command.node.cluster);
   (*node)->restart().enable(successor, [&] {
     notify_manager("RELOADING=1");
     exit_deadline.start(command.node.object_store_memory_bytes);
