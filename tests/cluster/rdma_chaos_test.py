@@ -6,7 +6,6 @@ fault, and must return to verbs after it. Planted faults first make each check f
 Usage: rdma_chaos_test.py [FAULT...], below `ci/rxe/run --two-devices` or with two mock cards
 """
 import collections
-import contextlib
 import functools
 import itertools
 import os
@@ -110,25 +109,30 @@ class RdmaRun(chaos_test.Run):
                 reader.kill()
         return super().inject(kind, self.random.choice(self.site.nodes))
 
-    def is_on_verbs(self, holder, reader):
-        """Both a client's direct reads and its daemon's pull."""
+    def path_fault(self, holder, reader):
+        """None if both a client's direct reads and its daemon's pull go over verbs."""
         name, data = f"path{next(Client.numbers)}", NOISE[:50_000]
-        with contextlib.suppress(objd.Error):
+        try:
             holder.connected().put(name, data, visible=True, ttl=5)
             before = self.site.received_bytes(reader.node)
             for read in [reader.connected().read] * 4 + [reader.connected().get]:
                 assert read(name, 5) == data
-            grown = self.site.received_bytes(reader.node) - before
-            return grown["verbs"] > grown["direct"] > 0 == grown["ucx"]
-        return False
+        except objd.Error as error:
+            return repr(error)
+        grown = self.site.received_bytes(reader.node) - before
+        if grown["verbs"] > grown["direct"] > 0 == grown["ucx"]:
+            return None
+        return f"{grown}; {self.site.report(reader.node)['direct']}"
 
     def check_paths(self, patience_s=PATIENCE_S):
         for holder, reader in itertools.permutations(self.auditors, 2):
-            try:
-                wait_until(functools.partial(self.is_on_verbs, holder, reader), patience_s)
-            except TimeoutError:
-                self.found.append(Violation(BACK_ON_VERBS, None, f"{holder.node} to {reader.node}"))
-                return
+            deadline = time.monotonic() + patience_s
+            while fault := self.path_fault(holder, reader):
+                if time.monotonic() > deadline:
+                    self.found.append(Violation(
+                        BACK_ON_VERBS, None, f"node {reader.node} from {holder.node}: {fault}"))
+                    return
+                time.sleep(0.05)
 
     def idle_resources(self):
         self.buffers.clear()
@@ -148,7 +152,14 @@ class RdmaRun(chaos_test.Run):
         goal = self.checked.total() + 20
         wait_until(lambda: self.checked.total() >= goal, 3 * PATIENCE_S)
 
+    def delete_rivals(self, calls):
+        """A node allows no direct reads while it stores a put that another node's put hides."""
+        for name in {call.name for call in calls if call.kind == "put"}:
+            self.auditors[0].audit(name)
+            self.auditors[1].delete(name)
+
     def round(self, kind, workers):
+        earlier_calls = len(self.history.calls)
         self.stop.clear()
         threads = [threading.Thread(target=self.work, args=each, daemon=True) for each in workers]
         for thread in threads:
@@ -162,6 +173,7 @@ class RdmaRun(chaos_test.Run):
         if any(thread.is_alive() for thread in threads):
             self.found.append(Violation(SERVICE, None, "a call has no answer"))
         elif self.recover():
+            self.delete_rivals(self.history.calls[earlier_calls:])
             self.check_paths()
 
     def any_small(self, client, dice):

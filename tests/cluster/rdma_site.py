@@ -92,9 +92,12 @@ class RdmaSite(Site):
         self.mend_link()
         super().heal()
 
-    def received_bytes(self, node):
-        cluster = json.loads(subprocess.check_output(
+    def report(self, node):
+        return json.loads(subprocess.check_output(
             ["objctl", "--socket", self.socket(node), "status", "--json"]))["cluster"]
+
+    def received_bytes(self, node):
+        cluster = self.report(node)
         return collections.Counter(
             {way: each["received_bytes"] for way, each in cluster["traffic"].items()},
             direct=cluster["direct"]["verbs_bytes"])
