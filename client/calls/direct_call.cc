@@ -52,7 +52,8 @@ DirectCall::DirectCall(Client& client, std::span<obj_range> ranges,
   direct_.connections.keep_house(now_ns);
 }
 
-void DirectCall::read_only_range() {
+// Inlined here, the loops over ids and holders fold away.
+[[gnu::flatten]] void DirectCall::read_only_range() {
   obj_range* const range = ranges_.data();
   const std::optional<BufferUse> use = client_.buffers().use(range->buffer, range->size_bytes);
   if (use && range->size_bytes > kRegisteredBytesMax) return;

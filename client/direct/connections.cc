@@ -79,7 +79,7 @@ DirectConnections::Loan DirectConnections::borrow(uint32_t node, uint64_t now_ns
   return {};
 }
 
-bool DirectConnections::set_up(Connection& connection, uint64_t now_ns) {
+[[gnu::noinline]] bool DirectConnections::set_up(Connection& connection, uint64_t now_ns) {
   using enum direct::Channel::State;
   if (connection.channel == nullptr && !take_grant(connection)) return false;
   const auto state = connection.channel != nullptr ? connection.channel->connect() : kBusy;
@@ -122,7 +122,7 @@ bool DirectConnections::take_grant(Connection& connection) {
   return false;
 }
 
-void DirectConnections::sweep(uint64_t now_ns) {
+[[gnu::noinline]] void DirectConnections::sweep(uint64_t now_ns) {
   sweep_ns_ = now_ns + kSweepNs;
   for (Connection& connection : connections_) {
     if (node_of(connection) == 0 || !take(connection)) continue;
@@ -202,7 +202,7 @@ bool DirectConnections::change_process_count(int change) const {
 }
 
 // REQUIRES: the caller has taken it.
-void DirectConnections::close(Connection& connection, uint64_t pause_ns) {
+[[gnu::noinline]] void DirectConnections::close(Connection& connection, uint64_t pause_ns) {
   if (const uint32_t node = node_of(connection).exchange(0, std::memory_order_relaxed); node != 0) {
     connection.channel.reset();
     connection.request = UniqueFd(-1);

@@ -65,11 +65,13 @@ class HolderHints {
   }
   // The result of a direct read from that node. Threads that stay with one node write nothing.
   void on_hit(uint32_t node) {
+    const auto steady = std::bit_cast<uint64_t>(std::array{node, node});
+    if (guess_[0] == steady && guess_[1] == steady) return;
     direct::HolderGuess next = guess();
     next.note(node);
     const auto words = std::bit_cast<Words>(next);
     for (size_t i = 0; i < words.size(); i++) {
-      if (guess_[i] != words[i]) guess_[i].store(words[i], std::memory_order_relaxed);
+      guess_[i].store(words[i], std::memory_order_relaxed);
     }
   }
   void on_miss(const ObjectId& id) {
