@@ -39,6 +39,14 @@ gtest_programs += {
   'dependencies': client_test_dep,
   'options': {'suite': ['unit', 'threads'], 'timeout': 120},
 }
+# These have a holder's code beside the client's.
+gtest_programs += {
+  'folder': 'client',
+  'name': 'client_direct',
+  'tests': ['tcp_channel', 'use_outbox'],
+  'dependencies': [obj_static_dep, direct_dep, store_dep],
+  'options': {'suite': 'unit', 'timeout': 120},
+}
 # This test replaces operator new, so it has a program of its own.
 gtest_programs += {
   'folder': 'client',

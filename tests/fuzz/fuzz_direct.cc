@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <functional>
 #include <span>
 #include <vector>
@@ -75,6 +76,16 @@ std::function<bool()> as_verbs(int socket) {
   };
 }
 
+// The records are the bytes that were sent, in whatever pieces those come.
+std::function<bool()> as_holder_of_uses(int socket, std::span<const uint8_t> sent) {
+  return [socket, sent, inbox = std::vector<std::byte>()]() mutable {
+    return verbs::receive_uses(socket, inbox, [&sent](const verbs::UsedCopy& used) {
+      OBJ_CHECK(sent.size() >= sizeof used && std::memcmp(&used, sent.data(), sizeof used) == 0);
+      sent = sent.subspan(sizeof used);
+    });
+  };
+}
+
 }  // namespace
 }  // namespace obj::direct
 
@@ -87,11 +98,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const UniqueFd ours(ends[0]);
   UniqueFd theirs(ends[1]);
   std::function<bool()> take;
-  const int side = data[0] % 6;
+  const int side = data[0] % 7;
   if (side < 2) {
     take = as_holder(std::move(theirs), side == 0 ? Role::kClient : Role::kDaemon);
   } else if (side < 4) {
     take = std::bind_front(&Reader::take, std::make_shared<Reader>(ends[1], side == 2 ? 1 : 4));
+  } else if (side == 6) {
+    take = as_holder_of_uses(ends[1], std::span(data, size).subspan(2));
   } else {
     take =
         side == 4 ? as_verbs<verbs::ClientOffer>(ends[1]) : as_verbs<verbs::ClientAnswer>(ends[1]);
