@@ -530,14 +530,19 @@ bool RangeJob::cancel_reads(bool is_urgent) {
 }
 
 // The holder sees a two-sided read, but not its place in a batch.
-void RangeJob::note_uses(uint64_t batch) {
+void RangeJob::note_uses(uint64_t batch, const Uses& later, Uses* deferred) {
   if (sources_.cluster == nullptr) return;
   UseNotices& uses = sources_.cluster->uses();
+  const auto note = [&](uint32_t holder, const ObjectId& id) {
+    if (deferred == nullptr) return uses.note(holder, id, batch);
+    deferred->emplace_back(holder, id);
+  };
   for (Entry& entry : std::span(entries_).first(terms_.count)) {
     const bool is_news = entry.via && (entry.via != ReadVia::kUcx || batch != 0);
     const Source& copy = entry.task.source();
-    if (is_news && !copy.is_record()) uses.note(copy.node.node, entry.task.id(), batch);
+    if (is_news && !copy.is_record()) note(copy.node.node, entry.task.id());
   }
+  for (const auto& [holder, id] : later) note(holder, id);
   if (batch != 0) uses.flush();
 }
 

@@ -94,7 +94,9 @@ class RangeJob {
   // Writes the results to the lane. REQUIRES: stop() was called, and !fills_buffer().
   void write_results();
   // Tells the holders of the objects that it has read. `batch`: see batch_of().
-  void note_uses(uint64_t batch);
+  // The uses `later` follow this job's. With `deferred`, all are appended there instead.
+  using Uses = std::vector<std::pair<uint32_t, ObjectId>>;  // each with its holder
+  void note_uses(uint64_t batch, const Uses& later, Uses* deferred);
   // A transport may still write to a registered buffer.
   bool fills_buffer() const { return is_reading() && !buffers_.empty(); }
   // REQUIRES: !is_reading().

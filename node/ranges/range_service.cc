@@ -33,6 +33,9 @@ void RangeService::read(RequestId request, const op::ReadRanges& read, const Sha
                    read.session_lanes,
                    deadline_after_ms(now_ns, read.timeout_ms),
                    batch_of(request.session, read.batch)};
+  if (const Open* const last = request_before(lane.open->batch, UINT64_MAX)) {
+    lane.open->place = last->place + 1;
+  }
   advance(lane, now_ns);
 }
 
@@ -50,6 +53,16 @@ RangeService::Lane& RangeService::lane_for(SessionId session, uint32_t number) {
   lane.session = session;
   lane.number = number;
   return lane;
+}
+
+RangeService::Open* RangeService::request_before(uint64_t batch, uint64_t place) const {
+  if (batch == 0) return nullptr;
+  Open* nearest = nullptr;
+  for (Lane* const lane : busy_) {
+    if (!lane->open || lane->open->batch != batch || lane->open->place >= place) continue;
+    if (nearest == nullptr || lane->open->place > nearest->place) nearest = &*lane->open;
+  }
+  return nearest;
 }
 
 void RangeService::cancel(RequestId request) {
@@ -153,6 +166,8 @@ void RangeService::count_shares(const Lane& asker) {
 }
 
 void RangeService::end(Lane& lane, session::Outcome outcome) {
+  // libobj has fewer requests of a call in flight; another client must not fill the memory.
+  constexpr size_t kDeferredUsesMax = 8 * kLaneRangesMax;
   Open& open = *lane.open;
   if (open.is_begun) {
     if (!open.outcome) lane.job.stop();
@@ -160,7 +175,10 @@ void RangeService::end(Lane& lane, session::Outcome outcome) {
     if (lane.job.fills_buffer()) return;
     if (outcome == session::Outcome::kOk) {
       lane.job.write_results();
-      lane.job.note_uses(open.batch);
+      Open* const earlier = request_before(open.batch, open.place);
+      const bool defers = earlier != nullptr &&
+                          earlier->later_uses.size() + open.later_uses.size() < kDeferredUsesMax;
+      lane.job.note_uses(open.batch, open.later_uses, defers ? &earlier->later_uses : nullptr);
     }
   }
   answer(lane, outcome);

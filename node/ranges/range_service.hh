@@ -56,6 +56,9 @@ class RangeService : private ReadCompletions {
     uint64_t batch;  // see batch_of()
     bool is_begun = false;
     std::optional<session::Outcome> outcome{};  // it has ended, and waits for its reads
+    uint64_t place = 0;                         // among the open requests of its batch
+    // Of the requests that have overtaken it. Holders evict by the order of a batch's uses.
+    RangeJob::Uses later_uses{};
   };
   struct Lane {
     Lane(RangeSources& sources, ReadCookie first_cookie) : job(sources, first_cookie) {}
@@ -69,6 +72,7 @@ class RangeService : private ReadCompletions {
   };
 
   Lane& lane_for(SessionId session, uint32_t number);
+  Open* request_before(uint64_t batch, uint64_t place) const;
   void advance(uint64_t now_ns);
   void advance(Lane& lane, uint64_t now_ns);
   void count_shares(const Lane& asker);
