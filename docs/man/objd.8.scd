@@ -167,6 +167,10 @@ counted in *lines_dropped*. An exit or a restart waits up to 1 s for the reader.
 	Set by *systemd*(1) for services of Type=notify. objd reports when it is ready and when it stops. It extends
 	the unit's timeout while it populates a large arena or drains to storage. See *sd_notify*(3).
 
+*OBJD_TRANSPORT_TRACE*
+	A file to which objd appends "objd[_PID_] moves objects over _NAME_" when the transport shm, ucx or verbs first carries
+	bytes of an object. Unlike the counters, the line outlasts a kill.
+
 *OBJD_WARNING_SOCKET*
 	The path of a Unix datagram socket, set by *objrun*(1) and by Python's objd.start(). With transport = auto on a host
 	that has an RDMA device, objd sends one text there when it first has to read over TCP. It has the cause and the fix.

@@ -25,6 +25,10 @@ No program starts before the daemons of all hosts are ready. The daemons run unt
 host has ended. Then they stop, and their objects are gone. If a rank's script calls objrun twice, the second
 call waits until all ranks have finished the first, and gets a new store.
 
+If a host has an RDMA device but its daemon reads over TCP, one rank prints the host, the cause and the fix to standard
+error. That happens once for a job: at its start, or when a port or a path fails later. *--set transport=ucx* chooses TCP
+without a warning, and with *--set transport=verbs* the job does not start without RDMA.
+
 # OPTIONS
 
 Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first rank's options count.

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 
 from objd import _fork
 from objd._errors import StartError
+from objd._tcp_warning import TcpWarning
 
 # A shell supervises the daemon. Its input ends when the owner stops the daemon or dies, even by
 # SIGKILL; it then stops its process group and removes the folder. PR_SET_PDEATHSIG would fire when
@@ -62,6 +63,7 @@ class PrivateDaemon:
 
     def __init__(self, settings: Mapping[str, object]) -> None:
         self._supervisor: subprocess.Popen[bytes] | None = None
+        self.tcp_warning = TcpWarning()
         self._lifeline, supervisor_input = socket.socketpair()
         _fork.register(self)
         try:
@@ -88,7 +90,8 @@ class PrivateDaemon:
                         ["/bin/sh", "-c", _SUPERVISOR, "objd-supervisor", folder, program,
                          *_options(settings)],
                         stdin=supervisor_input.fileno(), stdout=subprocess.PIPE, stderr=log,
-                        env={**os.environ, "NOTIFY_SOCKET": str(folder / "notify")},
+                        env={**os.environ, "NOTIFY_SOCKET": str(folder / "notify"),
+                             **self.tcp_warning.bind(folder)},
                         start_new_session=True)
             except BaseException:
                 shutil.rmtree(folder, ignore_errors=True)
@@ -107,12 +110,14 @@ class PrivateDaemon:
         self._lifeline.close()
         if self._supervisor is not None:
             self._supervisor.wait()
+        self.tcp_warning.close()
 
     def __del__(self) -> None:
         if hasattr(self, "_lifeline"):
             self.stop()
 
     def _after_fork(self) -> None:
+        self.tcp_warning.leave_to_parent()
         self._lifeline.close()
         if self._supervisor is not None:
             self._supervisor.returncode = 0  # it is not a child of this process

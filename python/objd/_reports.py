@@ -25,6 +25,7 @@ class Node:
         cluster = report.get("cluster") or {}
         self._storage = (report.get("storage") or {}).get("directories", [])
         self.id: int | None = cluster.get("node")  # None without a cluster
+        self.uses_rdma: bool = cluster.get("transport", "").startswith("verbs")
         self.capacity_bytes: int = report["arena"]["capacity_bytes"]
         self.kept_bytes: int = sum(report["ledger"].get(kind, {}).get("bytes", 0)
                                    for kind in ("kept", "owner_pinned"))

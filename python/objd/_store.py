@@ -8,7 +8,7 @@ from typing import Any, TypeVar, cast
 
 from objd import (
     _batches, _core, _encoding, _filling, _listing, _lookup, _ranges, _rebuild, _registered,
-    _updates, _writes)
+    _reports, _updates, _writes)
 from objd._async_store import AsyncStore
 from objd._base_store import BaseStore, Key
 from objd._batches import several as _several
@@ -331,12 +331,15 @@ def start(memory: str | int = "10%", **settings: object) -> Store:
 
     `memory` is a number of bytes, a size such as "1G", or a share of the machine's memory. Other
     keywords are settings of objd.conf(5), such as spill_directory="/scratch/spill". The daemon ends
-    when the store is closed or dropped, or when this process ends in any way.
+    when the store is closed or dropped, or when this process ends in any way. If a node of a
+    cluster reads over TCP although its host has an RDMA device, the logger "objd" warns once.
     """
     given = {name: value for name, value in settings.items() if value is not None}
     daemon = PrivateDaemon({"object_store_memory": memory, **given})
     try:
         store = connect(daemon.socket)
+        if "listen" in given or "config" in given:  # otherwise it has no cluster
+            daemon.tcp_warning.listen(_reports.Node(store).uses_rdma)
     except BaseException:
         daemon.stop()
         raise

@@ -45,3 +45,7 @@ test('cards/chaos', on_cards, args: ['--cards', '400,400', package_python.full_p
   suite: 'cluster', kwargs: over_rdma)
 test('verbs/each_transfer', package_python, args: each_transfer, suite: ['rxe', 'rxe_cross'], kwargs: over_rdma)
 test('verbs/chaos', package_python, args: rdma_chaos, suite: 'rxe_wire', kwargs: over_rdma)
+
+test('cards/tcp_warning', on_cards,
+  args: [package_python.full_path(), '-m', 'pytest', '-q', '-p', 'no:cacheprovider', files('tcp_warning_test.py')],
+  env: python_test_env, depends: [python_package, objd, objctl, objrun, mock_cards], suite: 'python', timeout: 400)

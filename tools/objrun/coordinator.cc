@@ -11,6 +11,8 @@ bool Coordinator::on_message(PeerId peer, const Message& message) {
   if (phase_ == Phase::kOver) return true;
   if (message.verb == "ready") {
     on_ready(peer, message.field(0));
+  } else if (message.verb == "warn") {
+    on_warning(peer, message);
   } else if (phase_ == Phase::kForming) {
     if (message.verb == "fail") end_with(message);
     if (message.verb == "more" && count_arrivals(found->second, 1)) run_if_ready();
@@ -99,6 +101,15 @@ void Coordinator::on_ready(PeerId peer, const std::string& directory) {
     }
   }
   run_if_ready();
+}
+
+// An idle host may have no wrapper left that could print it.
+void Coordinator::on_warning(PeerId peer, const Message& warning) {
+  if (std::exchange(has_warned_, true)) return;
+  const auto busy =
+      std::ranges::find(members_, false, [](const auto& entry) { return entry.second.is_idle; });
+  const bool needs_other = members_.at(peer).is_idle && busy != members_.end();
+  deliveries_.push_back({needs_other ? busy->first : peer, warning});
 }
 
 void Coordinator::run_if_ready() {

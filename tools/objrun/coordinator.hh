@@ -50,6 +50,7 @@ class Coordinator {
   bool admit(PeerId peer, const Message& hello);
   bool count_arrivals(const Member& member, uint32_t ranks);
   void on_ready(PeerId peer, const std::string& directory);
+  void on_warning(PeerId peer, const Message& warning);
   void run_if_ready();
   void stop_if_idle();
   void end_with(const Message& message);
@@ -61,6 +62,7 @@ class Coordinator {
   uint32_t nodes_ = 0;
   uint64_t arrived_ranks_ = 0;
   std::string directory_;
+  bool has_warned_ = false;
   std::vector<Delivery> deliveries_;
 };
 

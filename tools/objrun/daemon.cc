@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <obj/obj.h>
 #include <signal.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 
 #include <algorithm>
@@ -90,10 +92,22 @@ std::string status_text(obj_client* client) {
   return text;
 }
 
-[[noreturn]] void become_objd(const std::vector<std::string>& command, int log) {
+Outcome<obj::UniqueFd> bind_datagram_socket(const std::string& path) {
+  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
+  path.copy(address.sun_path, sizeof address.sun_path - 1);
+  obj::UniqueFd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
+    return system_failure("cannot create " + path);
+  }
+  return socket;
+}
+
+[[noreturn]] void become_objd(const std::vector<std::string>& command, int log,
+                              const std::string& warning_path) {
   ::dup2(log, STDOUT_FILENO);
   ::dup2(log, STDERR_FILENO);
   ::unsetenv("NOTIFY_SOCKET");
+  ::setenv("OBJD_WARNING_SOCKET", warning_path.c_str(), 1);
   // Slurm sends the signals that are meant for the program to every process of the step. objd
   // then takes SIGTERM and SIGINT from this process only.
   for (const int signal : {SIGUSR1, SIGUSR2, SIGALRM, SIGQUIT, SIGTERM}) ::signal(signal, SIG_IGN);
@@ -150,8 +164,8 @@ Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan) {
   return arguments;
 }
 
-Outcome<void> Daemon::start(const std::vector<std::string>& arguments,
-                            const std::string& log_path) {
+Outcome<void> Daemon::start(const std::vector<std::string>& arguments, const std::string& log_path,
+                            const std::string& warning_path) {
   const auto program = objtool::find_own_program("objd");
   if (!program) {
     const std::string here = std::filesystem::path(objtool::own_binary()).parent_path();
@@ -163,10 +177,18 @@ Outcome<void> Daemon::start(const std::vector<std::string>& arguments,
   const obj::UniqueFd log(
       ::open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (log.get() < 0) return system_failure("cannot create " + log_path);
-  const auto body = [&]() -> int { become_objd(command, log.get()); };
+  OBJ_TRY(warnings_, bind_datagram_socket(warning_path));
+  const auto body = [&]() -> int { become_objd(command, log.get(), warning_path); };
   OBJ_TRY(auto process, objtool::ChildProcess::fork(body, "cannot start objd"));
   process_.emplace(std::move(process));
   return {};
+}
+
+std::optional<std::string> Daemon::take_warning() {
+  char text[8192];
+  const ssize_t size = ::recv(warnings_.get(), text, sizeof text, 0);
+  if (size <= 0) return std::nullopt;
+  return std::string(text, static_cast<size_t>(size));
 }
 
 std::optional<Daemon::Status> Daemon::status(const std::string& socket) {

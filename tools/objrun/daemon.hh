@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/os/unique_fd.hh"
 #include "tools/child_process.hh"
 #include "tools/outcome.hh"
 
@@ -44,7 +45,13 @@ class Daemon {
   };
 
   // Takes the objd beside this program, or else the one on PATH.
-  Outcome<void> start(const std::vector<std::string>& arguments, const std::string& log_path);
+  Outcome<void> start(const std::vector<std::string>& arguments, const std::string& log_path,
+                      const std::string& warning_path);
+
+  // The daemon's warning that it reads without RDMA, if one has come. warning_fd() is then
+  // readable.
+  std::optional<std::string> take_warning();
+  int warning_fd() const { return warnings_.get(); }
 
   // Empty until the daemon answers on `socket`.
   static std::optional<Status> status(const std::string& socket);
@@ -60,6 +67,7 @@ class Daemon {
  private:
   std::optional<objtool::ChildProcess> process_;
   std::string log_path_;
+  obj::UniqueFd warnings_{-1};
 };
 
 }  // namespace objrun

@@ -51,6 +51,8 @@ void HostState::on_coordinator_message(const Message& message) {
   if (message.verb == "go") {
     has_started_ = true;
     may_run_ = !is_idle_;
+  } else if (message.verb == "warn") {
+    warning_ = message;
   } else if (message.verb == "wait") {
     are_others_busy_ = true;
   } else if (message.verb == "stop" || message.verb == "fail" || message.verb == "missing") {
@@ -77,6 +79,7 @@ void HostState::on_error(const std::string& text) {
 }
 
 void HostState::settle(uint64_t now_ns) {
+  pass_warning_on();
   if (ending_) return;
   const bool is_active =
       std::ranges::any_of(wrappers_, [](const auto& entry) { return entry.second.is_active(); });
@@ -110,6 +113,12 @@ std::vector<PeerId> HostState::waiting_wrappers() const {
     if (wrapper.stage == Stage::kWaiting) waiting.push_back(id);
   }
   return waiting;
+}
+
+void HostState::pass_warning_on() {
+  if (!warning_ || wrappers_.empty()) return;
+  deliveries_.push_back({wrappers_.begin()->first, *warning_});
+  warning_.reset();
 }
 
 void HostState::start_waiting_wrappers() {

@@ -58,6 +58,7 @@ class HostState {
   };
 
   void on_rank(PeerId wrapper, const std::string& job_id, uint32_t rank);
+  void pass_warning_on();
   void start_waiting_wrappers();
   void release_leaving_wrappers();
   void refuse_deferred_wrappers();
@@ -75,6 +76,7 @@ class HostState {
   bool are_others_busy_ = false;  // its answer to the last "idle"
   bool has_coordinator_ = true;
   bool may_ranks_come_ = true;
+  std::optional<Message> warning_;  // until a wrapper is there to print it
   std::optional<Message> ending_;
   std::vector<Delivery> deliveries_;
 };

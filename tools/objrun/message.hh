@@ -11,7 +11,8 @@
 //   supervisor to wrapper
 //     run SOCKET                 start the program
 //     later                      this rank has run before: ask again when the connection closes
-//     note TEXT                  print this
+//     note TEXT                  print this error
+//     warn TEXT                  print this; the store goes on
 //     bye                        you may exit
 //     fail [TEXT], missing ...   the job cannot start; without TEXT another wrapper has said why
 //   supervisor to coordinator
@@ -19,6 +20,7 @@
 //     more                       one more rank has come than this host has reported
 //     ready DIRECTORY            the daemon serves, and uses this directory
 //     idle | busy                no rank runs or is expected here; one has come after all
+//     warn TEXT                  the daemon reads without RDMA
 //     fail TEXT
 //   coordinator to supervisor
 //     welcome [SALT]             with --coordinator the daemons' secret is derived from SALT
@@ -26,6 +28,7 @@
 //     go                         all hosts are ready; also the answer to busy
 //     wait                       the answer to idle while another host is busy
 //     stop                       all hosts are idle
+//     warn TEXT                  the job's first warning, for one wrapper to print
 //     fail TEXT
 //     missing COUNT HOSTS RANKS  COUNT ranks did not arrive; those that did, one rank of each host
 #pragma once

@@ -133,7 +133,9 @@ class Supervisor {
   }
 
   void sleep() {
-    std::vector<pollfd> watched{{signals_.get(), POLLIN, 0}, {listener_.get(), POLLIN, 0}};
+    std::vector<pollfd> watched{{signals_.get(), POLLIN, 0},
+                                {listener_.get(), POLLIN, 0},
+                                {daemon_.warning_fd(), POLLIN, 0}};
     const Channel& coordinator = membership_.coordinator();
     if (!coordinator.is_closed()) watched.push_back({coordinator.fd(), POLLIN, 0});
     for (const auto& [id, wrapper] : wrappers_) watched.push_back({wrapper.fd(), POLLIN, 0});
@@ -211,10 +213,13 @@ class Supervisor {
     }
     OBJ_TRY(const auto arguments, daemon_arguments(plan));
     is_first_host_ = plan.directory.empty();
-    return daemon_.start(arguments, path_of("objd.log"));
+    return daemon_.start(arguments, path_of("objd.log"), path_of("warning"));
   }
 
   void watch_daemon(uint64_t now_ns) {
+    if (const auto warning = daemon_.take_warning()) {
+      membership_.coordinator().send({"warn", {"host " + launch_.job.host + ": " + *warning}});
+    }
     if (const auto fate = daemon_.reap()) state_.on_error(*fate);
     if (!state_.has_started() && now_ns > start_deadline_ns_) {
       state_.on_error("the job did not start in time; try a longer --timeout");

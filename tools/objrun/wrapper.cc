@@ -89,7 +89,7 @@ Outcome<std::string> ask_for_store(const Launch& launch, Channel& supervisor,
     if (!answer) continue;
     if (answer->verb == "run") return answer->field(0);
     if (answer->verb == "later") is_deferred = true;
-    if (answer->verb == "note") complain(answer->field(0));
+    if (answer->verb == "note" || answer->verb == "warn") complain(answer->field(0));
     if (answer->verb != "fail" && answer->verb != "missing") continue;
     // Printed while the connection is open: the host's other ranks exit when it closes.
     if (answer->verb == "missing") {
@@ -158,7 +158,7 @@ void await_program(const Launch& launch, Program& program, Channel& supervisor) 
     const bool was_connected = !supervisor.is_closed();
     while (const auto note = supervisor.receive()) {
       complain(note->field(0));
-      was_told = true;
+      was_told |= note->verb == "note";
     }
     if (was_connected && supervisor.is_closed() && !was_told && !program.wait_status()) {
       complain("host " + launch.job.host + ": the supervisor has ended, and objd with it");
@@ -176,8 +176,12 @@ void await_release(const Launch& launch, Program& program, Channel& supervisor) 
   // The launcher must learn of a failure at once: the other ranks may wait for this one forever.
   const bool lingers = launch.job.ranks_must_linger() && program.wait_status() == 0;
   supervisor.send({lingers ? "linger" : "end"});
-  while (supervisor.receive() != Message{"bye"} && !supervisor.is_closed()) {
-    if (program.take_signals() || launch.launcher.has_ended()) return;
+  while (true) {
+    while (const auto message = supervisor.receive()) {
+      if (message->verb == "bye") return;
+      if (message->verb == "warn") complain(message->field(0));
+    }
+    if (supervisor.is_closed() || program.take_signals() || launch.launcher.has_ended()) return;
     await_news(program, supervisor);
   }
 }

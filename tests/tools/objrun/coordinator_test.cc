@@ -41,6 +41,13 @@ TEST_F(CoordinatorTest, stops_only_when_all_hosts_are_idle_at_once) {
   EXPECT_EQ(tell(1, {"idle"}), (Deliveries{{1, {"stop"}}, {2, {"stop"}}}));
 }
 
+TEST_F(CoordinatorTest, gives_the_first_warning_to_a_host_whose_ranks_still_run) {
+  form();
+  tell(1, {"idle"});
+  EXPECT_EQ(tell(1, {"warn", {"first"}}), (Deliveries{{2, {"warn", {"first"}}}}));
+  EXPECT_EQ(tell(2, {"warn", {"second"}}), Deliveries{});
+}
+
 TEST_F(CoordinatorTest, takes_a_lost_host_for_ended) {
   form();
   tell(1, {"idle"});

@@ -44,6 +44,13 @@ TEST_F(HostStateTest, waits_for_a_late_rank_but_not_forever) {
   EXPECT_EQ(settle(100), "0:idle ");
 }
 
+TEST_F(HostStateTest, keeps_a_warning_for_the_next_rank) {
+  start_first();
+  tell(1, {"end"});
+  EXPECT_EQ(tell(0, {"warn", {"text"}}), "");
+  EXPECT_EQ(tell(2, {"rank", {"job", "1"}}), "2:warn 2:run ");
+}
+
 TEST_F(HostStateTest, expects_no_rank_from_a_dead_launcher) {
   start_first();
   tell(1, {"end"});
