@@ -79,19 +79,25 @@ libobj = shared_library('obj',
   install: not is_wheel)
 obj_dep = declare_dependency(link_with: libobj, include_directories: obj_headers)
 
-if is_wheel
-  # pip decides how far a wheel's programs are from its libraries, so the programs contain libobj.
-  obj_dep = obj_static_dep
-  subdir_done()
-endif
-
 # Apart from libobj, which thus needs no libibverbs.
 verbs_plugin = shared_module('obj-verbs', verbs_plugin_sources,
   cpp_args: obj_version_arg,
   dependencies: [base_dep, ibverbs],
   link_args: ['-Wl,-soname,libobj-verbs.so', '-Wl,--exclude-libs,ALL', own_runtime],
   gnu_symbol_visibility: 'hidden',
-  install: true)
+  install: not is_wheel)
+
+if is_wheel
+  # pip decides how far a wheel's programs are from its libraries, so the programs contain libobj.
+  # They search the plug-in where pip puts the package: with --target, and below a prefix.
+  python_folder = 'python' + import('python').find_installation().language_version()
+  plugin_search = ['-Wl,-rpath,$ORIGIN/../objd']
+  foreach packages : ['lib/@0@/site-packages', 'lib64/@0@/site-packages', 'lib/@0@/dist-packages']
+    plugin_search += '-Wl,-rpath,$ORIGIN/..' / packages.format(python_folder) / 'objd'
+  endforeach
+  obj_dep = declare_dependency(dependencies: obj_static_dep, link_args: plugin_search)
+  subdir_done()
+endif
 
 # The loader finds a library in /usr/local only once its cache has it. Where others than root install to,
 # it would not look anyway.

@@ -62,6 +62,13 @@ class Wheel:
         search_in(module, ["$ORIGIN/lib"])
         self.add_libraries_of(module)
 
+    def add_plugin(self) -> None:
+        """It runs in users' processes, beside NCCL or MPI, so only the host's rdma-core will do."""
+        file = "lib/libobj-verbs.so"
+        plugin = self.copy(self.environment / file, self.package / file)
+        search_in(plugin, ["$ORIGIN", *HOST_FOLDERS])
+        self.add_libraries_of(plugin)
+
     def add_programs(self) -> None:
         launcher = "#!python\n" + (HERE / "launcher.py").read_text()
         for file in self.objd["files"]:
@@ -141,6 +148,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as root:
         wheel = Wheel(Path(sys.argv[1]).resolve(), Path(root))
         wheel.add_python_package()
+        wheel.add_plugin()
         wheel.add_programs()
         wheel.add_metadata()
         print(wheel.pack(Path(sys.argv[2])))

@@ -43,7 +43,9 @@ foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft
 endforeach
 
 if is_wheel
-  # A wheel has no symbolic links, so the library goes in under its soname.
-  custom_target(input: libobj, output: 'libobj.so.0', command: ['cp', '@INPUT@', '@OUTPUT@'],
-    install: true, install_dir: package_dir)
+  # A wheel has no symbolic links, so libobj goes in under its soname. Its plug-in lies beside it.
+  foreach name, library : {'libobj.so.0': libobj, 'libobj-verbs.so': verbs_plugin}
+    custom_target(input: library, output: name, command: ['cp', '@INPUT@', '@OUTPUT@'],
+      install: true, install_dir: package_dir)
+  endforeach
 endif
