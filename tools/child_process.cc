@@ -133,6 +133,8 @@ Outcome<void> ChildProcess::join(int timeout_ms) {
   return {};
 }
 
-void ChildProcess::signal(int number) const { ::kill(pid_, number); }
+void ChildProcess::signal(int number) const {
+  if (!wait_status_) ::kill(pid_, number);  // afterwards the number may be another process's
+}
 
 }  // namespace objtool

@@ -537,6 +537,13 @@ ring in which each reads from the one before it, all at the same time. Each host
 . *ib_read_bw* and *ib_read_lat* on each working rail, if perftest is installed. They listen on TCP ports that the
   system chooses, and get three tries to print a finite number. Their failure is reported and does not fail the test, nor does a low rate.
 . A check that at least 99% of the bytes came by RDMA.
+. Each kind of transfer: reads of a spilled object, a broadcast, reads from all hosts at once, a put with two replicas, and
+  its replace. All bytes are compared, and all must come by RDMA.
+. The same with messages over RDMA (*ucx_transports* = rc). A failure, crash or hang here does not fail the test. The
+  summary advises that setting if all transfers passed, and if lookups left TCP and became faster.
+
+For each of the last two steps, each host starts a second daemon with the job's network settings. Its arena has 32 MiB,
+and 0.5 MiB more for each host, and it spills below TMPDIR.
 
 Rank 0 prints a summary. It writes the report after each step, so a killed job leaves a part of it.
 
@@ -550,9 +557,11 @@ Rank 0 prints a summary. It writes the report after each step, so a killed job l
 	Rounds of the reuse test, and reads of each latency test and of *ib_read_bw*: 16 to 10000. Default: 1000.
 
 *--timeout* _SECONDS_
-	How long a rank waits for another at each step before it counts that one as dead. Default: 120.
+	How long a rank waits for another at each step before it counts that one as dead. In the last two steps it
+	waits 90 s longer, and each call has a quarter of this time. Default: 120.
 
-The report is one JSON object with version, verdict ("passed", "failed" or "unfinished"), failures and hosts. It holds
+The report is one JSON object with version, verdict ("passed", "failed" or "unfinished"), failures, hosts and
+messages_over_rdma, which has the advice in turn_on and why. It holds
 host names, addresses and paths. It does not hold the cluster's secret, the environment, or a password in a URL. Each host
 has those of these members that it reached:
 
@@ -574,7 +583,11 @@ reuse
 	another object arrived and objd refused them.
 
 rates, perftest, verbs_share
-	The results of steps 3 to 5. objd uses all rails together, and perftest one at a time.
+	The results of steps 3 to 6. objd uses all rails together, and perftest one at a time.
+
+transfers, transfers_with_rc
+	The results of steps 7 and 8. received_bytes has the bytes of each kind of transfer by transport. The last host has
+	lookup, with p50_us and the tcp_packets that the host sent for each. A step that ended early has failure and log.
 
 # EXIT STATUS
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`objbench accept` under objrun. Slurm's variables make several hosts of this machine.
 
-Usage: accept_test.py BUILD_FOLDER IS_TIMED OverTcp|OverVerbs
+Usage: accept_test.py BUILD_FOLDER IS_TIMED OverTcp|OnCards|OverVerbs
 """
 import json
 import os
@@ -17,6 +17,8 @@ IS_TIMED = sys.argv[2] == "true"
 OBJBENCH = BUILD / "tools/objbench/objbench"
 FAULTS = BUILD / "tests/tools/objbench/libplanted_faults.so"
 DEADLINE_S = 240
+CARDS = {name: value for name, value in os.environ.items()
+         if name.startswith(("OBJ_CARDS_", "OBJD_TRANSPORT_TRACE", "UCX_IB_", "LD_PRELOAD"))}
 # $0 is the rank's faults. The job's secret lies beside the socket.
 RANK = 'cp "${OBJD_SOCKET%/*}/secret" secret$OBJRUN_RANK 2> /dev/null; exec env $0 "$@"'
 
@@ -29,7 +31,7 @@ class Job(unittest.TestCase):
 
     def start(self, hosts, rank, options, fault):
         names = sorted(set(hosts))
-        env = {"PATH": os.environ["PATH"], "HOME": self.folder, "TMPDIR": self.folder,
+        env = {"PATH": os.environ["PATH"], "HOME": self.folder, "TMPDIR": self.folder, **CARDS,
                "SLURM_JOB_ID": self.folder.name, "SLURM_STEP_ID": 0, "SLURM_PROCID": rank,
                "SLURM_STEP_NUM_TASKS": len(hosts), "SLURM_NODEID": names.index(hosts[rank]),
                "SLURM_STEP_NODELIST": ",".join(names),
@@ -74,6 +76,19 @@ class Job(unittest.TestCase):
         self.assertEqual([each["threads"] for each in rates["direct_reads"]][:2], [1, 2])
         self.assertGreater(min(each["direct_share"] for each in rates["direct_reads"]), 0, rates)
 
+    def expect_transfers(self, host, transport):
+        kinds = host["transfers"]["received_bytes"]
+        self.assertEqual(set(kinds),
+                         {"spilled_reads", "broadcast", "all_hosts", "replicas", "replaces"})
+        for kind, counts in kinds.items():
+            used = [] if (kind, host["rank"]) == ("broadcast", 0) else [transport]
+            self.assertEqual([name for name, count in counts.items() if count], used, kinds)
+
+    def expect_no_messages_over_rdma(self, pattern):
+        advice = self.report("passed")["messages_over_rdma"]
+        self.assertFalse(advice["turn_on"])
+        self.assertRegex(advice["why"], pattern)
+
 
 class OverTcp(Job):
     objrun_options = ["--interface", "lo", "--set", "transport=ucx",
@@ -87,6 +102,7 @@ class OverTcp(Job):
                          [(0, 3), (1, 0), (3, 1)])
         for host in report["hosts"]:
             self.expect_measured(host)
+            self.expect_transfers(host, "ucx")
             self.assertEqual(host["status"]["version"], report["version"])
             self.assertEqual(host["status"]["config"]["transport"]["value"], "ucx")
             self.assertIn("read", [finding["check"] for finding in host["doctor_peer"]])
@@ -104,6 +120,7 @@ class OverTcp(Job):
         outputs = self.run_job("ab", [], [1, 1])
         self.assertIn("--allow-tcp", outputs[0])
         self.expect_failure("on rank 1: 100% of the bytes did not come by RDMA")
+        self.expect_failure(r"on rank 1: spilled_reads: \d+ bytes did not come by RDMA")
         self.expect_measured(self.report("failed")["hosts"][1])
 
     def test_a_wrong_byte_of_a_get_fails_it(self):
@@ -113,6 +130,21 @@ class OverTcp(Job):
     def test_a_wrong_byte_of_a_range_fails_it(self):
         self.run_job("ab", ["--allow-tcp"], [1, 1], {1: "FLIP_AT_SEAL=6"})
         self.expect_failure("on rank 0: .*obj_read_ranges gave a WRONG BYTE at offset 1234567")
+
+    def test_a_wrong_byte_of_a_spilled_object_or_a_replace_fails_it(self):
+        for number, kind in (1, "spilled_reads"), (5, "replaces"):
+            self.run_job("ab", ["--allow-tcp"], [1, 1], {0: f"FLIP_AT_PUT={number}"})
+            self.expect_failure(f"on rank 1: {kind}: a WRONG BYTE at offset 123456 of rank 0")
+
+    def test_a_crash_with_messages_over_rdma_only_decides_the_advice(self):
+        outputs = self.run_job("ab", ["--allow-tcp"], [0, 0], {0: "KILL_AT_PUT=7"})
+        self.assertIn("Do not turn on messages over RDMA", outputs[0])
+        self.expect_no_messages_over_rdma("on rank 0: broadcast: .*killed by signal 9")
+
+    def test_so_does_a_hang(self):
+        self.run_job("ab", ["--allow-tcp", "--timeout", "20"], [0, 0], {1: "STOP_AT_PUT=6"})
+        self.expect_no_messages_over_rdma("on rank 1: all_hosts: ")
+        self.assertEqual(list(self.folder.glob("objbench*")), [])
 
     def test_a_dead_rail_fails_it(self):
         self.run_job("ab", ["--allow-tcp"], [1, 1], {1: "DEAD_RAIL=1"})
@@ -144,6 +176,18 @@ class OverTcp(Job):
         self.assertEqual(list(self.folder.iterdir()), [])
 
 
+class OnCards(Job):
+    objrun_options = ["--interface", "lo"]
+
+    def test_each_kind_of_transfer_uses_rdma_and_messages_that_cannot_are_noticed(self):
+        output = self.run_job("abc", [], [0, 0, 0])[0]
+        self.assertRegex(output, r"spilled_reads +5.00 MB by RDMA, 0.00 over TCP")
+        for host in self.report("passed")["hosts"]:
+            self.expect_measured(host)
+            self.expect_transfers(host, "verbs")
+        self.expect_no_messages_over_rdma("UCX did not use RDMA")
+
+
 class OverVerbs(Job):
     # A guest on a busy host can stall for seconds.
     objrun_options = ["--set", "heartbeat_ms=2000"]
@@ -153,6 +197,7 @@ class OverVerbs(Job):
         for host in self.report("passed")["hosts"]:
             print(host["reuse"], host["verbs_share"], host["perftest"])
             self.expect_measured(host)
+            self.expect_transfers(host, "verbs")
             self.assertGreater(host["verbs_share"], 0.99)
             self.assertIn("rail", [finding["check"] for finding in host["doctor_peer"]])
             rail = host["perftest"][0]

@@ -9,6 +9,7 @@ gtest_programs += {
     'figure_output',
     'ib_perftest_output',
     'latency_histogram',
+    'message_advice',
     'percentiles',
     'perftest_output',
     'rdma_device',
@@ -37,4 +38,6 @@ if not is_sanitized
     dependencies: [obj_dep.partial_dependency(includes: true), dependency('dl')])
   test('tools/objbench/accept', find_program('python3'), args: accept_args + ['OverTcp'],
     depends: [objbench, objrun, objd, objctl, planted_faults], suite: 'tools', timeout: 400)
+  test('cards/accept', on_cards, args: ['python3', accept_args, 'OnCards'], env: cards_env,
+    depends: [objbench, objrun, objd, objctl, mock_cards, verbs_plugin], suite: 'tools', timeout: 300)
 endif

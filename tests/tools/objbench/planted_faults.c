@@ -5,6 +5,9 @@
  *   FLIP_AT_SEAL=N  the Nth sealed object has one wrong byte
  *   DIE_AT_SEAL=N   the process is killed there instead
  *   DEAD_RAIL=1     each test of a peer has a rail that does not work
+ *   FLIP_AT_PUT=N   the Nth put into a daemon that the test has started has one wrong byte
+ *   KILL_AT_PUT=N   that daemon is killed before it
+ *   STOP_AT_PUT=N   or frozen
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -15,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static long number_in(const char *variable)
 {
@@ -35,6 +39,38 @@ int obj_seal(struct obj_client *client, struct obj_buffer *buffer)
 	if (seals == number_in("FLIP_AT_SEAL"))
 		((unsigned char *)buffer->data)[1234567] ^= 1;
 	return real(client, buffer);
+}
+
+static pid_t last_child;
+
+pid_t fork(void)
+{
+	pid_t (*real)(void);
+
+	*(void **)&real = dlsym(RTLD_NEXT, "fork");
+	last_child = real();
+	return last_child;
+}
+
+int obj_put_with(struct obj_client *client, const struct obj_id *id, const void *data,
+		 uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
+		 int32_t timeout_ms, const struct obj_put_options *options)
+{
+	static long count;
+	__typeof__(obj_put_with) *real;
+
+	*(void **)&real = dlsym(RTLD_NEXT, "obj_put_with");
+	/* Only those puts set a scope, to stay out of the job's. */
+	if (options && options->scope && last_child > 0) {
+		count++;
+		if (count == number_in("FLIP_AT_PUT"))
+			((unsigned char *)data)[123456] ^= 1;
+		if (count == number_in("KILL_AT_PUT"))
+			kill(last_child, SIGKILL);
+		if (count == number_in("STOP_AT_PUT"))
+			kill(last_child, SIGSTOP);
+	}
+	return real(client, id, data, data_bytes, metadata, metadata_bytes, timeout_ms, options);
 }
 
 int obj_test_peer(struct obj_client *client, const char *address, char *text, size_t capacity,

@@ -11,6 +11,7 @@
 
 #include "base/clock.hh"
 #include "base/parse.hh"
+#include "tools/objbench/accept/message_advice.hh"
 #include "tools/objbench/accept/ring.hh"
 #include "tools/objbench/accept/steps.hh"
 #include "tools/objbench/commands.hh"
@@ -65,6 +66,12 @@ void print_summary(const nlohmann::json& part) {
     print(fmt::format(kRow, "perftest on " + rail.value("port", ""),
                       figure_text(rail, "/bytes_per_second", 1e9),
                       figure_text(rail, "/p50_us", 1)));
+  }
+  const auto kinds = part.value("/transfers/received_bytes"_json_pointer, nlohmann::json::object());
+  for (const auto& [kind, bytes] : kinds.items()) {
+    print(fmt::format("  {:<28} {:>8} MB by RDMA, {} over TCP, {} by shared memory\n", kind,
+                      figure_text(bytes, "/verbs", 1e6), figure_text(bytes, "/ucx", 1e6),
+                      figure_text(bytes, "/shm", 1e6)));
   }
 }
 
@@ -129,7 +136,33 @@ class Acceptance {
     OBJ_DO(keep("reuse", test_reuse(ring_, options_.rounds)));
     OBJ_DO(keep("rates", measure_rates(ring_, options_.rounds)));
     OBJ_DO(keep("perftest", measure_perftest(ring_, part_["path"], options_.rounds)));
-    return check_transport();
+    OBJ_DO(check_transport());
+    OBJ_DO(keep("transfers", run_trial(ring_, "")));
+    if (!check_transfers(part_["transfers"])) return {};
+    return keep("transfers_with_rc", run_trial(ring_, "rc"));
+  }
+
+  // False on all members if the trial has ended early.
+  bool check_transfers(const nlohmann::json& trial) {
+    const auto kinds = trial.value("received_bytes", nlohmann::json::object());
+    for (const auto& [kind, bytes] : kinds.items()) {
+      const double others = bytes.value("ucx", 0.0) + bytes.value("shm", 0.0);
+      if (others == 0 || options_.allows_tcp) continue;
+      add_failure(fmt::format("{}: {:.0f} bytes did not come by RDMA; the transport is {}", kind,
+                              others, trial.value("transport", "")));
+    }
+    if (trial.contains("failure")) add_failure(trial.value("failure", ""));
+    return !trial.contains("failure");
+  }
+
+  // Empty unless the last member has ended both trials.
+  [[nodiscard]] std::optional<MessageAdvice> advice() const {
+    for (const nlohmann::json& part : other_parts_) {
+      if (part["rank"] != ring_.members().back().rank || !part.contains("transfers_with_rc"))
+        continue;
+      return advise_on_messages(part["transfers"], part["transfers_with_rc"]);
+    }
+    return std::nullopt;
   }
 
   Outcome<void> keep(const char* step, const Outcome<nlohmann::json>& result) {
@@ -223,6 +256,10 @@ class Acceptance {
     if (const auto saved = save(verdict); !saved) return fail(kFailed, saved.error());
     print_summary(part_);
     for (const nlohmann::json& part : other_parts_) print_summary(part);
+    if (const auto given = advice()) {
+      print(fmt::format("{} messages over RDMA (ucx_transports = rc): {}.\n",
+                        given->turn_on ? "Turn on" : "Do not turn on", given->why));
+    }
     for (const std::string& failure : failures_) print(fmt::format("FAILED {}\n", failure));
     print(fmt::format("The test {}. The report is {}.\n", verdict, options_.report));
     return failures_.empty() ? 0 : kFailed;
@@ -232,10 +269,13 @@ class Acceptance {
     if (ring_.rank() != 0) return {};
     auto hosts = nlohmann::json::array({part_});
     for (const nlohmann::json& part : other_parts_) hosts.push_back(part);
-    const nlohmann::json report{{"version", obj_version()},
-                                {"verdict", verdict},
-                                {"failures", failures_},
-                                {"hosts", hosts}};
+    nlohmann::json report{{"version", obj_version()},
+                          {"verdict", verdict},
+                          {"failures", failures_},
+                          {"hosts", hosts}};
+    if (const auto given = advice()) {
+      report["messages_over_rdma"] = {{"turn_on", given->turn_on}, {"why", given->why}};
+    }
     std::ofstream file(options_.report);
     file << without_passwords(json_text(report, 1)) << '\n';
     file.close();

@@ -69,16 +69,15 @@ std::set<std::string> libraries_of(int64_t pid) {
   return names;
 }
 
-// objrun keeps the daemon's log beside the socket.
-std::vector<std::string> log_of(const std::filesystem::path& socket) {
+}  // namespace
+
+std::vector<std::string> log_beside(const std::filesystem::path& socket) {
   std::vector<std::string> lines = lines_of_file(socket.parent_path() / "objd.log");
   if (lines.size() > kLogLinesMax) {
     lines.erase(lines.begin() + kLogLinesMax / 2, lines.end() - kLogLinesMax / 2);
   }
   return lines;
 }
-
-}  // namespace
 
 Outcome<nlohmann::json> doctor_findings(const std::vector<std::string>& arguments) {
   const auto objctl = objtool::find_own_program("objctl");
@@ -110,7 +109,7 @@ nlohmann::json host_facts(const nlohmann::json& status) {
           {"os_release", release},
           {"cards", card_facts()},
           {"libraries", libraries_of(status.value("pid", int64_t{0}))},
-          {"log", log_of(status.value("socket", ""))}};
+          {"log", log_beside(status.value("socket", ""))}};
 }
 
 }  // namespace objbench

@@ -71,14 +71,16 @@ Outcome<nlohmann::json> Ring::await(const std::string& topic, uint32_t rank,
   return note;
 }
 
-Outcome<nlohmann::json> Ring::await_or_stop(const std::string& topic, uint32_t rank) const {
+Outcome<nlohmann::json> Ring::await_or_stop(const std::string& topic, uint32_t rank,
+                                            int32_t extra_ms) const {
+  const int32_t wait_ms = timeout_ms_ + extra_ms;
   const std::array ids{id_of(topic, rank), id_of(kStopTopic, 0)};
   std::array<uint8_t, 2> is_here{};
   size_t count = 0;
-  const auto waited = succeeded(
-      obj_wait(client_.get(), ids.data(), ids.size(), 1, timeout_ms_, is_here.data(), &count),
-      "obj_wait");
-  if (!waited) return no_note(rank, timeout_ms_, waited.error());
+  const auto waited =
+      succeeded(obj_wait(client_.get(), ids.data(), ids.size(), 1, wait_ms, is_here.data(), &count),
+                "obj_wait");
+  if (!waited) return no_note(rank, wait_ms, waited.error());
   if (is_here[0] != 0) return await(topic, rank, timeout_ms_);
   OBJ_TRY(const nlohmann::json reason, await(kStopTopic, 0, timeout_ms_));
   return std::unexpected(reason.is_string() ? reason.get<std::string>() : json_text(reason));
@@ -105,6 +107,17 @@ Outcome<Ring::Neighbours> Ring::exchange(const nlohmann::json& note) {
   OBJ_TRY(nlohmann::json of_source, await_or_stop(topic, source().rank));
   OBJ_TRY(nlohmann::json of_reader, await_or_stop(topic, after(1).rank));
   return Neighbours{std::move(of_source), std::move(of_reader)};
+}
+
+Outcome<nlohmann::json> Ring::gather(const nlohmann::json& note) {
+  constexpr int32_t kHungDaemonMs = 90'000;  // PrivateDaemon waits less for a stop and a start
+  const std::string topic = fmt::format("exchange {}", exchanges_++);
+  OBJ_DO(post(topic, note));
+  auto notes = nlohmann::json::array();
+  for (const RingMember& member : members_) {
+    OBJ_TRY(notes.emplace_back(), await_or_stop(topic, member.rank, kHungDaemonMs));
+  }
+  return notes;
 }
 
 uint64_t Ring::object_bytes(uint64_t wanted_bytes) const {

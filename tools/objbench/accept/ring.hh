@@ -36,7 +36,10 @@ class Ring {
   Outcome<void> meet(const nlohmann::json& status);
   // Gives `note` to both neighbours and waits for theirs. All members call it equally often.
   Outcome<Neighbours> exchange(const nlohmann::json& note = {});
-  // Makes meet() and exchange() fail on all ranks.
+  // The same with all members, whose notes it returns in their order. It waits longer, because a
+  // member may first wait for a daemon that hangs at its start.
+  Outcome<nlohmann::json> gather(const nlohmann::json& note);
+  // Makes meet(), exchange() and gather() fail on all ranks.
   void stop(const std::string& reason) const;
 
   Outcome<void> post(const std::string& topic, const nlohmann::json& note) const;
@@ -59,7 +62,8 @@ class Ring {
  private:
   [[nodiscard]] size_t place() const;
   [[nodiscard]] const RingMember& after(size_t steps) const;
-  Outcome<nlohmann::json> await_or_stop(const std::string& topic, uint32_t rank) const;
+  Outcome<nlohmann::json> await_or_stop(const std::string& topic, uint32_t rank,
+                                        int32_t extra_ms = 0) const;
 
   const Client& client_;
   const uint32_t rank_;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
@@ -24,6 +25,13 @@ Outcome<nlohmann::json> measure_perftest(Ring& ring, const nlohmann::json& path,
 // In each round a member reads an object of its source, which meanwhile deletes it and writes the
 // next one. A read must bring the right bytes or find no object. Returns the counts of the report.
 Outcome<nlohmann::json> test_reuse(Ring& ring, uint32_t rounds);
+
+// Each kind of transfer, in a second cluster whose daemons have these `ucx_transports`. If that
+// fails on any member, the result of each has "failure". An error means that the ring is broken.
+Outcome<nlohmann::json> run_trial(Ring& ring, const std::string& ucx_transports);
+
+// The first and last lines of a daemon's log, which objrun and objbench keep beside its socket.
+[[nodiscard]] std::vector<std::string> log_beside(const std::filesystem::path& socket);
 
 // The findings of `objctl doctor` with these arguments.
 Outcome<nlohmann::json> doctor_findings(const std::vector<std::string>& arguments);

@@ -160,6 +160,8 @@ void PrivateDaemon::begin_stop() {
   if (process_.pid() != 0 && !std::exchange(is_stopping_, true)) process_.signal(SIGTERM);
 }
 
+void PrivateDaemon::kill() const { process_.signal(SIGKILL); }
+
 PrivateDaemon::~PrivateDaemon() {
   if (process_.pid() == 0) return;
   begin_stop();

@@ -41,6 +41,7 @@ class PrivateDaemon {
   pid_t pid() const { return process_.pid(); }
   // Sends SIGTERM, once. The destructor waits for the end.
   void begin_stop();
+  void kill() const;
 
   // Why it is gone: its fate and last words. Empty if it still runs after the time given.
   std::string obituary(int timeout_ms);
