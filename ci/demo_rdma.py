@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The part of `ci/demo --rdma` that runs in the guest: moves a file between two nodes over verbs.
+"""The part of `ci/demo --rdma` that runs in the guest.
 
+It moves a file between two nodes, replaces it with two replicas, kills the writer's node, and
+reads the file back on a third.
 The working directory holds objd, objctl, libobj.so.0 and its plug-in. Exits with 1 unless the
 checksums agree and the counters of objd and of the device show that one-sided reads moved
 every byte.
@@ -15,6 +17,7 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
@@ -219,24 +222,77 @@ def timed_get(source: Node, reader: Node) -> Transfer:
         return Transfer(seconds, source_s, reader_s, packets_sent() - packets, digest.hexdigest())
 
 
-def check_counters(reader: Node, transfer: Transfer, size: int) -> None:
-    cluster = report(reader, "status")["cluster"]
+def check_sum(transfer: Transfer, sha256: str) -> None:
+    note(f"    sha256 of the file       {sha256}",
+         f"    sha256 of the object     {transfer.sha256}")
+    if transfer.sha256 != sha256:
+        raise Failure("the checksums differ")
+    note("The checksums are equal.")
+
+
+def check_counters(node: Node, packets: int, size: int, earlier_bytes: int = 0) -> int:
+    """Returns all bytes that the node has received, of which `earlier_bytes` are of other steps."""
+    cluster = report(node, "status")["cluster"]
     downgrades = cluster["downgrades"]
-    note("reader$ objctl status --json",
+    verbs, tcp = (int(cluster["traffic"][way]["received_bytes"]) for way in ("verbs", "ucx"))
+    note(f"{pathlib.Path(node.socket).stem}$ objctl status --json",
          f"    transport                {cluster['transport']}",
-         f"    bytes pulled             {cluster['pulled_bytes']} (the file has {size})",
+         f"    new bytes by RDMA        {verbs - earlier_bytes} (the file has {size})",
+         f"    bytes over TCP           {tcp}",
          f"    reads that fell back     {downgrades['diverted'] + downgrades['asked_again']}",
          f"    bytes by shared memory   {cluster['same_host']['read_bytes']}",
-         f"{DEVICE} itself counted {transfer.packets} packets of up to {PACKET_BYTES} bytes.")
+         f"{DEVICE} itself counted {packets} packets of up to {PACKET_BYTES} bytes.")
     if reason := demo_transport.why_not_verbs(cluster):
         raise Failure(f"the bytes did not all go over verbs: {reason}")
-    if min(cluster["pulled_bytes"], transfer.packets * PACKET_BYTES) < size:
-        raise Failure("the counters do not account for the whole file")
+    if tcp > 0 or min(verbs - earlier_bytes, packets * PACKET_BYTES) < size:
+        raise Failure("the counters do not show that one-sided reads moved the whole file")
+    return verbs
+
+
+def put(source: Node, file: pathlib.Path, *options: str) -> None:
+    words = ["put", "--no-progress", "--name", OBJECT_NAME, *options]
+    note(f"source$ objctl {shlex.join([*words, file.name])}")
+    output_of("./objctl", "--socket", source.socket, *words,
+              "--timeout", str(STEP_LIMIT_S * 1000), str(file))
+
+
+def second_version(file: pathlib.Path, folder: pathlib.Path) -> pathlib.Path:
+    """A line in front moves each byte, so that no part of the first version passes for it."""
+    path = folder / "second-version"
+    with file.open("rb") as old, path.open("wb") as new:
+        new.write(b"second version\n")
+        shutil.copyfileobj(old, new)
+    return path
+
+
+def arena_mib_for(size: int) -> int:
+    return size * 9 // 8 // MIB + 16
+
+
+def outlive_the_writer(source: Node, reader: Node, file: pathlib.Path, earlier_bytes: int) -> None:
+    size = file.stat().st_size
+    with file.open("rb") as content:
+        sha256 = hashlib.file_digest(content, "sha256").hexdigest()
+    say("5. The source replaces the file, with two replicas")
+    packets = packets_sent()
+    put(source, file, "--replace", "--replicas", "2")
+    note("The put has returned, so the reader's node has fetched the second replica.")
+    check_counters(reader, packets_sent() - packets, size, earlier_bytes)
+
+    say("6. The source dies, and a third node reads the new version")
+    note("$ kill -KILL SOURCE")
+    os.kill(source.pid, signal.SIGKILL)
+    os.waitid(os.P_PID, source.pid, os.WEXITED | os.WNOWAIT)
+    packets = packets_sent()
+    with started_node(file.parent / "third", arena_mib_for(size),
+                      "--directory", reader.directory) as third:
+        check_sum(timed_get(reader, third), sha256)
+        check_counters(third, packets_sent() - packets, size)
 
 
 def move(file: pathlib.Path, sha256: str, folder: pathlib.Path) -> Transfer:
     size = file.stat().st_size
-    arena_mib = size * 9 // 8 // MIB + 16
+    arena_mib = arena_mib_for(2 * size)  # a replace needs room for both versions
     say(f"1. Two nodes on the soft-RoCE device {DEVICE}")
     # The reader runs the directory, whose thread would otherwise count as the source's CPU time.
     runs_directory = ["--directory-listen", f"{ADDRESS}:0"]
@@ -244,22 +300,17 @@ def move(file: pathlib.Path, sha256: str, folder: pathlib.Path) -> Transfer:
           started_node(folder / "source", arena_mib, "--directory", reader.directory) as source):
         wait_for_verbs(reader)
         say("2. A client reads from the source while both daemons are stopped")
-        put = ["put", "--no-progress", "--name", OBJECT_NAME]
-        note(f"source$ objctl {shlex.join([*put, file.name])}")
-        output_of("./objctl", "--socket", source.socket, *put, str(file))
+        put(source, file)
         if size > 0:
             with file.open("rb") as content:
                 read_directly(source, reader, content.read(PACKET_BYTES))
         say("3. The reader gets the whole file")
         note("reader: obj_get() reads it from the source's arena straight into the reader's arena.")
         transfer = timed_get(source, reader)
-        note(f"    sha256 of the file       {sha256}",
-             f"    sha256 on the reader     {transfer.sha256}")
-        if transfer.sha256 != sha256:
-            raise Failure("the checksums differ")
-        note("The checksums are equal.")
+        check_sum(transfer, sha256)
         say("4. The counters show that verbs moved the bytes")
-        check_counters(reader, transfer, size)
+        received = check_counters(reader, transfer.packets, size)
+        outlive_the_writer(source, reader, second_version(file, folder), received)
     return transfer
 
 
@@ -304,7 +355,7 @@ def main() -> int:
     try:
         with tempfile.TemporaryDirectory(dir="/run") as folder:
             transfer = move(file, sha256, pathlib.Path(folder))
-            say("5. The rate, beside ib_read_bw on the same device")
+            say("7. The rate of step 3, beside ib_read_bw on the same device")
             print_rates(transfer, size, ib_read_bw(size, pathlib.Path(folder)))
     except Failure as failure:
         print(f"ci/demo --rdma failed: {failure}", file=sys.stderr)

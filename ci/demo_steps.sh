@@ -146,7 +146,7 @@ rdma_in_guest() {
   local build=$1 file=$2 run=$PWD/ci/rxe/run name size_mib guest_mib free_mib sha256
   name=files/${file##*/}
   size_mib=$(($(stat -L -c %s "$file") >> 20))
-  guest_mib=$((1024 + size_mib * 5 / 2))  # two arenas hold the file
+  guest_mib=$((1024 + size_mib * 6))  # two arenas hold two versions, and /run holds one
   free_mib=$(awk '/^MemAvailable:/ { print int($2 / 1024) }' /proc/meminfo)
   if [ "$guest_mib" -gt "$free_mib" ]; then
     echo "ci/demo: the guest needs $guest_mib MiB of memory for $file, and $free_mib MiB are available." \
@@ -163,11 +163,12 @@ rdma_in_guest() {
   say "A guest with an RDMA device"
   note "QEMU boots Debian's kernel, whose soft-RoCE driver is an RDMA device in software. The file to move is"
   note "$file ($(stat -c %s "$scratch/$name") bytes)."
-  (cd "$scratch" && GUEST_MEMORY=${guest_mib}M GUEST_LIMIT_S=${GUEST_LIMIT_S:-$((900 + size_mib))} \
+  (cd "$scratch" && GUEST_MEMORY=${guest_mib}M GUEST_LIMIT_S=${GUEST_LIMIT_S:-$((900 + 3 * size_mib))} \
     exec "$run" --qemu --out . python3 -B demo_rdma.py "$name" "${sha256%% *}") &
   guest_pid=$!  # in the background, so that a signal reaches the caller's traps at once
   wait "$guest_pid" || { guest_pid=; return 1; }
   guest_pid=
   say "The end"
-  note "The file moved by one-sided RDMA reads, and the guest is gone. Next: docs/internals/verbs.md and docs/internals/rxe.md."
+  note "The file moved, was replaced and outlived its writer, all by one-sided RDMA reads. The guest is gone."
+  note "Next: docs/internals/verbs.md and docs/internals/rxe.md."
 }
