@@ -61,9 +61,9 @@ unpack_commit() {
   mv "$old/unpacking" "$old/source"
 }
 
-# build_product DIR: the daemons, objctl, libobj and the Python package, if DIR is configured with it.
+# build_product DIR: the daemons, objctl, libobj with its plug-in, and the Python package, as far as DIR has them.
 build_product() {
-  ninja -C "$1" -t targets all | sed -n 's,^\(python/objd/[^/:]*\):.*,\1,p' \
+  ninja -C "$1" -t targets all | sed -n 's,^\(python/objd/[^/:]*\|client/libobj-verbs.so\):.*,\1,p' \
     | xargs ninja -C "$1" -j "$jobs" tools/objd/objd tools/objdir/objdir tools/objctl/objctl
 }
 

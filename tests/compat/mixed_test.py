@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes and directories of release 0.2 in one cluster with today's.
+"""Nodes and directories of release 0.2 or 0.3 in one cluster with today's.
 
 All clients are today's. Run by ci/tiers/39-upgrade."""
 import itertools
@@ -8,7 +8,7 @@ import signal
 import pytest
 
 import objd
-from releases import NEW, OLD, Cluster
+from releases import NEW, OLD, OVER_VERBS, Cluster, is_old_release
 from restart_test import content
 from support import DEADLINE, MIB, Background, wait_until
 
@@ -27,7 +27,7 @@ def cluster(tmp_path):
                 ids=lambda param: "_".join(param) + "_leads")
 def nodes(request, tmp_path_factory):
     """Two nodes of each release. Beside an objdir that leads, one of the other release stands by,
-    and the nodes read over TCP. Otherwise they read each other's memory."""
+    and the nodes read over TCP. Otherwise they read each other's memory. On cards all use verbs."""
     leader, kind = request.param
     with Cluster(tmp_path_factory.mktemp("mixed")) as cluster:
         releases = [leader, OTHER[leader]]
@@ -138,6 +138,7 @@ def test_a_scope_lives_until_its_last_member_leaves(nodes):
 @pytest.mark.parametrize("leader", [OLD, NEW])
 def test_a_node_serves_its_storage_to_the_other_release_and_drains_into_it(cluster, leader,
                                                                            release):
+    cluster.may_use_tcp = True  # old nodes send and fetch spilled bytes only so
     cluster.add_directory(leader)
     source = cluster.add(release, has_storage=True, object_store_memory="4M")
     heir = cluster.add(OTHER[release], has_storage=True)
@@ -171,6 +172,7 @@ def test_an_old_node_is_upgraded_by_a_stop_and_applies_the_deletes_that_it_misse
     other.store.delete("goes")
     node.install_today()
     node.start()
+    cluster.await_verbs()
     assert other.store.get("stays", DEADLINE) == content("stays")
     wait_until(lambda: holders(cluster.nodes, "goes") == [])
 
@@ -199,7 +201,11 @@ def test_other_replaces_work_or_change_nothing_until_all_are_upgraded(cluster, l
             except objd.Error as error:
                 # A node of 0.2 has no such message, so the leader's log has it.
                 told = leader.log() if writer.release == OLD else str(error)
-                assert may_fail and "upgrade" in told, (writer, options, error)
+                # Over verbs, a node of 0.3 cannot fetch the replica of a replace.
+                is_unfetched = (OVER_VERBS and "replicas" in options
+                                and (writer.release, other.release) == (NEW, OLD))
+                is_expected = "upgrade" in told if is_old_release("0.2") else is_unfetched
+                assert may_fail and is_expected, (writer, options, error)
                 assert writer.release == OLD or not error.outcome_unknown
             for node in cluster.nodes:
                 assert node.store.get("key", DEADLINE) == expected, (writer, options, node)
@@ -214,6 +220,7 @@ def test_other_replaces_work_or_change_nothing_until_all_are_upgraded(cluster, l
     if laggard == "node":
         other.install_today()
         other.restart()
+        cluster.await_verbs()
     else:
         leader.upgrade()
     for node in cluster.nodes:  # an exclusive put returns once its node has joined
@@ -225,10 +232,14 @@ def test_a_get_with_a_version_needs_only_its_own_node_upgraded(cluster):
     old, new = cluster.add(OLD), cluster.add(NEW)
     old.store.put("key", 1, visible=True)
     assert new.store.update("key", lambda value: value + 1) == 2
-    with pytest.raises(objd.RefusedError, match="upgrade and restart objd"):
-        old.store.get_versioned("key", DEADLINE)
+    if is_old_release("0.2"):
+        with pytest.raises(objd.RefusedError, match="upgrade and restart objd"):
+            old.store.get_versioned("key", DEADLINE)
+    else:
+        assert old.store.get_versioned("key", DEADLINE) == new.store.get_versioned("key")
     old.install_today()
     old.restart()
+    cluster.await_verbs()
     assert old.store.get_versioned("key") == new.store.get_versioned("key")
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# The clients of an old release work with today's objd. Daemons of 0.1 are refused with the cause.
+# The clients of an old release work with today's objd, over TCP and over verbs on mock cards.
+# Daemons of 0.1 are refused with the cause.
 # Run by ci/tiers/39-compat from the root of the project.
 # Usage: old_release.sh RELEASE ITS_SOURCE ITS_PREFIX TODAYS_BUILD
 set -euo pipefail
@@ -18,6 +19,16 @@ check() {
   echo "== $name"
   "$@" || { outcome=fail; failures=$((failures + 1)); }
   echo "$outcome $name" >> "${CI_RESULTS:-/dev/stdout}"
+}
+
+# check_python NAME NAME_IN_TWO_NODES_TXT ARGUMENT...: pytest, and again over verbs if the test has two nodes.
+check_python() {
+  local name=$1 listed=$2 run=$tests/../transports/run
+  local pytest=(/usr/bin/python3 -m pytest -q -p no:cacheprovider "${@:3}")
+  check "$name" "${pytest[@]}"
+  if "$run" lists "$listed"; then
+    PYTHONPATH=$PYTHONPATH:$tests check "cards:$name" "$run" one "$listed" "${pytest[@]}" -p over_verbs
+  fi
 }
 
 if [ "$release" = 0.1 ]; then check daemons python3 tests/compat/daemons_test.py "$prefix/bin" "$build"; fi
@@ -44,11 +55,11 @@ unset OBJD_SOCKET
 
 # An installed package finds objd without PATH, so this test fails with any daemon.
 left_out='not a_missing_program'
-# This one expects a stop to lose an object, which the node now hands on.
+# Before 0.3, this one expects a stop to lose an object, which the node now hands on.
 left_out+=' and not stops_with_objects_in_memory_leaves_and_they_are_lost'
 if [ "$release" = 0.1 ]; then
-  check restart env OBJ_TODAYS_BUILD="$build" PYTHONPATH="$PYTHONPATH:$source/tests/python" \
-    /usr/bin/python3 -m pytest -q -p no:cacheprovider "$tests/first_clients_test.py"
+  OBJ_TODAYS_BUILD=$build PYTHONPATH=$PYTHONPATH:$source/tests/python \
+    check_python restart python/restart "$tests/first_clients_test.py"
   # This one expects one node of two to free the scope of the other, which needs a majority.
   left_out+=' and not counts_until_that_node_is_lost'
 else
@@ -56,6 +67,6 @@ else
   cc -D_GNU_SOURCE -shared -fPIC tests/python/other_kernel.c -o "$OTHER_KERNEL"
 fi
 for test in tests/python/*_test.py; do
-  check "$test" /usr/bin/python3 -m pytest -q -p no:cacheprovider "$test" -k "$left_out"
+  check_python "$test" "python/$(basename "$test" _test.py)" "$test" -k "$left_out"
 done
 [ "$failures" -eq 0 ]

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters of two releases. The build OBJ_OLD_BUILD has the old one, and PATH finds today's."""
+"""Clusters of two releases. The build OBJ_OLD_BUILD has the old one, and PATH finds today's.
+
+On the mock cards, a cluster fails at its end if objects went over TCP, unless `may_use_tcp` is set.
+"""
 import contextlib
 import os
 import pathlib
@@ -13,12 +16,17 @@ from restart_test import Daemon
 from support import DEADLINE, wait_until
 
 OLD, NEW = "old", "new"
+OVER_VERBS = "OBJ_CARDS_FOLDER" in os.environ
 
 
 def program(release, name):
     if release == OLD:
         return pathlib.Path(os.environ["OBJ_OLD_BUILD"], "tools", name, name).resolve()
     return pathlib.Path(shutil.which(name)).resolve()
+
+
+def is_old_release(number):
+    return f" {number}." in subprocess.check_output([program(OLD, "objd"), "--version"], text=True)
 
 
 def free_address():
@@ -85,6 +93,10 @@ class Node(Daemon):
     def cluster(self):
         return self.report("status")["cluster"]
 
+    def transports(self):
+        """Those that have brought it bytes of objects."""
+        return {name for name, each in self.cluster()["traffic"].items() if each["received_bytes"]}
+
 
 class Cluster(contextlib.ExitStack):
     """Without an objdir, the first node runs the directory. Otherwise the first objdir leads."""
@@ -92,6 +104,13 @@ class Cluster(contextlib.ExitStack):
     def __init__(self, folder):
         super().__init__()
         self.folder, self.directories, self.nodes = folder, [], []
+        self.may_use_tcp = not OVER_VERBS
+
+    def __exit__(self, *failure):
+        with contextlib.ExitStack() as ends:
+            ends.callback(super().__exit__, *failure)
+            for node in [] if self.may_use_tcp or any(failure) else self.nodes:
+                assert node.process.poll() is not None or node.transports() <= {"verbs"}, node
 
     def add_directory(self, release):
         folder = self.folder / f"directory{len(self.directories)}"
@@ -99,6 +118,8 @@ class Cluster(contextlib.ExitStack):
         return self.directories[-1]
 
     def add(self, release, **settings):
+        if OVER_VERBS:
+            settings["same_host"] = "off"
         if self.directories:
             settings["directory"] = ",".join(each.address for each in self.directories)
         elif self.nodes:
@@ -111,6 +132,16 @@ class Cluster(contextlib.ExitStack):
         node.store.put("joined", 0, exclusive=True, timeout=DEADLINE)  # needs the leader
         node.store.delete("joined")
         return node
+
+    def await_verbs(self):
+        """After a restart, reads go over TCP until the queue pairs are connected again."""
+        def paths_of(node):
+            report = node.report("nodes")
+            return [each["transport"] for each in report.get("nodes", [])].count("verbs")
+
+        if OVER_VERBS:
+            wait_until(lambda: all(paths_of(node) == len(self.nodes) - 1
+                                   for node in self.nodes))
 
     def end_at_exit(self, daemon):
         self.callback(lambda: print(f"== {daemon.folder}\n{daemon.log()}"))

@@ -9,7 +9,7 @@ import re
 
 import pytest
 
-from releases import NEW, OLD, Cluster, program
+from releases import NEW, OLD, OVER_VERBS, Cluster, program
 from restart_test import GUIDE, content, exchange, load
 from support import DEADLINE, MIB, churn, wait_until
 
@@ -94,7 +94,7 @@ def workers_of(jobs):
         yield exchange(other.store, job.store, f"twice {job.name}", size, replicas=2)
 
 
-@pytest.mark.parametrize("same_host", ["auto", "off"])
+@pytest.mark.parametrize("same_host", ["off"] if OVER_VERBS else ["auto", "off"])
 @pytest.mark.parametrize("leader", ["first node", "last node", "objdir first", "objdir last"])
 def test_no_object_is_lost_and_no_call_fails(tmp_path, leader, same_host):
     """`leader` says where the directory runs, and when it has its turn."""
@@ -108,9 +108,12 @@ def test_no_object_is_lost_and_no_call_fails(tmp_path, leader, same_host):
         turns = cluster.directories + nodes
         with load(*map(rounds.of, workers_of(jobs))):
             rounds.await_more()
+            cluster.may_use_tcp = True  # while a node restarts
             for daemon in turns if "first" in leader else reversed(turns):
                 upgrade_node(daemon) if daemon in nodes else daemon.upgrade()
                 rounds.await_more()
+                if OVER_VERBS:
+                    check_back_on_verbs(cluster, rounds)
 
         for job in jobs:
             churn(job.store)
@@ -128,6 +131,18 @@ def test_no_object_is_lost_and_no_call_fails(tmp_path, leader, same_host):
         for job in jobs:
             job.scope.close()
         wait_until(lambda: not any(key in job.store for job in jobs for key in job.objects))
+
+
+def check_back_on_verbs(cluster, rounds):
+    def tcp_bytes():
+        return [node.cluster()["traffic"]["ucx"]["received_bytes"] for node in cluster.nodes]
+
+    def do_rounds_avoid_tcp():
+        before = tcp_bytes()
+        rounds.await_more()
+        return tcp_bytes() == before
+
+    wait_until(do_rounds_avoid_tcp)
 
 
 def upgrade_node(node):
