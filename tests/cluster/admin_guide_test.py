@@ -78,7 +78,8 @@ class Machine:
         # The test wants a smaller arena than the guide, and may run on a full disk.
         command = [OBJD, "--config", self.root / "etc/objd/objd.conf", "--log-level", "warn",
                    "--object-store-memory", "16M", "--objects-max", "1024", "--same-host", "off",
-                   "--local-fs-capacity-threshold", "1"]
+                   "--local-fs-capacity-threshold", "1",
+                   "--transport", os.environ.get("OBJ_TEST_TRANSPORT", "auto")]
         environment = self.environment
         if service == "etcd":
             command = ["etcd", "--data-dir", f"/run/etcd{self.host}", "--logger", "zap",

@@ -19,6 +19,7 @@ def name(number):
 
 
 def limited(limit=96, **settings):
+    support.skip_if_alone_over_verbs(settings)
     return support.start("8M", memory_limit=f"{limit}M", **settings)
 
 
@@ -79,10 +80,10 @@ def test_kept_puts_are_refused_with_the_cause_and_survive_a_restart(tmp_path):
 
 
 def test_a_node_refuses_puts_that_the_directory_of_another_has_no_room_for():
-    with limited(128, listen="127.0.0.1:0") as host:
+    with limited(128, listen="127.0.0.1:0", transport=support.DEFAULT_TRANSPORT) as host:
         directory = support.status(host)["cluster"]["directory"]
         with objd.start("16M", objects_max=250_000, huge_pages="off", listen="127.0.0.1:0",
-                        directory=directory) as writer:
+                        directory=directory, transport=support.DEFAULT_TRANSPORT) as writer:
             support.wait_until(lambda: len(support.objctl(host, "nodes").splitlines()) > 2)
             stored, error = fill_with_kept(writer)
             assert "directory is at its memory_limit" in str(error)

@@ -20,7 +20,8 @@ import pytest
 
 import objd
 import support
-from support import DEADLINE, DEFAULT_TRANSPORT, MIB, Background, wait_until
+from support import (DEADLINE, DEFAULT_TRANSPORT, MIB, Background, skip_if_alone_over_verbs,
+                     wait_until)
 
 OBJD = shutil.which("objd")
 GUIDE = pathlib.Path(__file__).parents[2] / "docs" / "upgrading.md"
@@ -89,8 +90,7 @@ def start(tmp_path):
     daemons = []
 
     def start_one(*arguments, **settings):
-        if DEFAULT_TRANSPORT == "verbs" and "listen" not in settings:
-            pytest.skip("a node without a network has no transport")
+        skip_if_alone_over_verbs(settings)
         daemons.append(Daemon(tmp_path / str(len(daemons)), *arguments, **settings))
         return daemons[-1]
 

@@ -10,6 +10,7 @@ import textwrap
 import threading
 import time
 import traceback
+import unittest
 
 import objd
 
@@ -18,6 +19,11 @@ MIB = 1 << 20
 # tests/transports/run sets it to "verbs". Otherwise a test has TCP, or objd's own choice.
 TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "ucx")
 DEFAULT_TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "auto")
+
+
+def skip_if_alone_over_verbs(settings):
+    if TRANSPORT == "verbs" and "listen" not in settings:
+        raise unittest.SkipTest("a node without a network has no transport")
 
 
 def start(memory="32M", **settings):

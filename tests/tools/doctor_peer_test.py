@@ -80,8 +80,7 @@ class Case(unittest.TestCase):
 
 class Loopback(Case):
     def node(self, *flags):
-        return Node(self, "--transport", os.environ.get("OBJ_TEST_TRANSPORT", "ucx"),
-                    *flags).joined()
+        return Node(self, "--transport", "ucx", *flags).joined()
 
     def test_measures_the_path_to_an_empty_member_by_any_of_its_names(self):
         first = self.node()

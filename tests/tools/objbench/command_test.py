@@ -18,6 +18,9 @@ import tempfile
 import time
 import unittest
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from loopback_nodes import load_tests  # noqa: E402, F401
+
 OBJBENCH, MAY_REPORT = sys.argv[1], sys.argv[2] == "true"
 DEADLINE_S = 120
 
