@@ -187,6 +187,31 @@ TEST(ClientSockets, read_a_healthy_holder_while_another_is_silent) {
   }
 }
 
+// The holder is stopped at first, so that the call looks for a cancel before any byte has come.
+TEST(ClientSockets, finish_a_replaced_put_themselves_or_through_objd) {
+  for (const bool gives_up : {false, true}) {
+    Site site(1, {"--direct-reads", "tcp"});
+    const ClusterNode& holder = site.nodes[1];
+    site.set.add(holder, "x", 48 * kMiB, 384);  // pinned, and more than the sockets hold
+    ASSERT_TRUE(site.set.becomes_direct());
+    const auto sent = [&] { return holder.cluster().at("traffic").at("ucx").at("sent_bytes"); };
+    const auto sent_before = sent();
+    const uint64_t before = site.set.direct_reads();
+    int looks = 0;
+    holder.stop();
+    const size_t read = site.set.read(60'000, [&] {
+      if (looks % 16 == 0) holder.go_on();
+      if (looks++ > 0) return false;
+      wait_until([&] { return sent() != sent_before; });
+      RangeSet::write(holder, "x", "new", OBJ_PUT_REPLACE);
+      if (gives_up) holder.stop();
+      return false;
+    });
+    EXPECT_EQ(read, site.set.ranges.size()) << gives_up;
+    EXPECT_TRUE(!gives_up || site.set.direct_reads() == before);
+  }
+}
+
 // The read lasts longer than one lease and the time for which a replaced copy is kept.
 TEST(ClientCards, finish_a_long_read_however_often_it_is_replaced) {
   for (const size_t parts : {1U, 2048U}) {
