@@ -82,7 +82,7 @@ obj_dep = declare_dependency(link_with: libobj, include_directories: obj_headers
 # Apart from libobj, which thus needs no libibverbs.
 verbs_plugin = shared_module('obj-verbs', verbs_plugin_sources,
   cpp_args: obj_version_arg,
-  dependencies: [base_dep, ibverbs],
+  dependencies: [base_dep, ibverbs, dl],
   link_args: ['-Wl,-soname,libobj-verbs.so', '-Wl,--exclude-libs,ALL', own_runtime],
   gnu_symbol_visibility: 'hidden',
   install: not is_wheel)

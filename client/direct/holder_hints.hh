@@ -121,7 +121,7 @@ class HolderHints {
   SeededIdHash hash_;
   std::vector<Entry> storage_;  // empty until the first hint
   std::atomic<Entry*> entries_ = nullptr;
-  alignas(64) std::array<std::atomic<uint64_t>, 2> guess_{};
+  std::array<std::atomic<uint64_t>, 2> guess_{};
 };
 
 }  // namespace obj::client

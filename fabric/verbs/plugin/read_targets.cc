@@ -43,7 +43,8 @@ ReadTarget ReadTargets::in_buffer(const direct::Read& read, std::span<std::byte>
   const auto offset = static_cast<size_t>(wanted.data() - read.buffer.data());
   const size_t inside = offset % Card::kPieceBytes;
   Card::Piece& piece = pieces[offset / Card::kPieceBytes];
-  if (!piece.is_tried && (piece.bounced_bytes += wanted.size()) >= kWorthRegisteringBytes &&
+  if (!piece.is_tried) piece.bounced_bytes += wanted.size();
+  if (!piece.is_tried && piece.bounced_bytes >= kWorthRegisteringBytes &&
       clock.registering_ns < kRegisteringNsMax &&
       clock.now_ns + kRegisteringMarginNs < clock.deadline_ns) {
     const uint64_t began_ns = monotonic_ns();
