@@ -62,6 +62,8 @@ void Membership::step(uint64_t now_ns) {
   }
   if (is_reviewed || (stage_ >= Stage::kListing && has_hidden_copies() != told_hidden_))
     send_ready();
+  // The leader may have acknowledged a put before its time was noted, and does not do so again.
+  if (stage_ == Stage::kAdmitted) puts_.confirm(reported_put_);
   if (now_ns >= save_ns()) save(record_.store, puts_.first());
   if (now_ns >= save_mark_ns()) save(record_.store, record_.unconfirmed_from);
   timer_.fire_by(

@@ -503,7 +503,8 @@ def test_the_checks(site):
             # An exception may apply by chance, on a machine that stalls.
             while promise not in {each.promise for each in run.violations()}:
                 if time.monotonic() > deadline:
-                    sys.exit(f"a planted fault was not found: {promise}")
+                    sys.exit(f"a planted fault was not found: {promise}\n"
+                             f"{run.history.calls[-1]}\n{site.log(0)[-3000:]}")
                 plant(run, f"planted{next(Client.numbers)}")
             print(f"found the planted fault: {promise}")
     site.kill(0)
