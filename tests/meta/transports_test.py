@@ -31,10 +31,11 @@ class Transports(unittest.TestCase):
         for name, command, status in (("tools/nodes", daemon("ucx"), 0),
                                       ("tools/new", daemon("ucx"), 1),
                                       ("tools/new", daemon("shm"), 1),
-                                      ("cards/new", daemon("ucx", "verbs"), 0),
+                                      ("verbs/new", daemon("ucx", "verbs"), 0),
                                       ("tools/nodes", daemon(), 1)):
             with self.subTest((name, command)):
-                log = json.dumps({"name": name, "stderr": call("traced", *command).stderr})
+                log = json.dumps({"name": name, "command": command,
+                                  "stderr": call("traced", *command).stderr})
                 self.assertEqual(call("run", "unlisted", "-", input=log).returncode, status)
 
     def test_the_wrapper_keeps_the_exit_status(self):

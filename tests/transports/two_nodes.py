@@ -42,7 +42,7 @@ def runs(test, place):
 
 
 def is_unlisted(test, output):
-    """A test that brings cards of its own needs no second run."""
+    """A test that has used a real device needs no second run."""
     transports = TRACED.findall(output)
     is_listed = "" in cases_of(test, "run", "quiet", "never")
     return bool(transports) and "verbs" not in transports and not is_listed
