@@ -199,13 +199,17 @@ def test_other_replaces_work_or_change_nothing_until_all_are_upgraded(cluster, l
                 writer.store.put("key", expected + 1, replace=True, timeout=5, **options)
                 expected += 1
             except objd.Error as error:
+                # On an idle node of 0.3, a durable replace takes effect but may get no answer.
+                is_unanswered = (writer.release == OLD and "durable" in options
+                                 and "it is replaced on this node" in str(error))
+                expected += is_unanswered
                 # A node of 0.2 has no such message, so the leader's log has it.
                 told = leader.log() if writer.release == OLD else str(error)
                 # Over verbs, a node of 0.3 cannot fetch the replica of a replace.
                 is_unfetched = (OVER_VERBS and "replicas" in options
                                 and (writer.release, other.release) == (NEW, OLD))
                 is_expected = "upgrade" in told if is_old_release("0.2") else is_unfetched
-                assert may_fail and is_expected, (writer, options, error)
+                assert may_fail and (is_expected or is_unanswered), (writer, options, error)
                 assert writer.release == OLD or not error.outcome_unknown
             for node in cluster.nodes:
                 assert node.store.get("key", DEADLINE) == expected, (writer, options, node)

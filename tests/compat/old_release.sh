@@ -26,8 +26,10 @@ check_python() {
   local name=$1 listed=$2 run=$tests/../transports/run
   local pytest=(/usr/bin/python3 -m pytest -q -p no:cacheprovider "${@:3}")
   check "$name" "${pytest[@]}"
-  if "$run" lists "$listed"; then
-    PYTHONPATH=$PYTHONPATH:$tests check "cards:$name" "$run" one "$listed" "${pytest[@]}" -p over_verbs
+  # Old tests of other kernels replace LD_PRELOAD, and so lose the cards. An old example asks for TCP.
+  if [ "$listed" != python/kernels ] && "$run" lists "$listed"; then
+    PYTHONPATH=$PYTHONPATH:$tests check "cards:$name" "$run" one "$listed" "${pytest[@]}" -p over_verbs \
+      --deselect tests/python/losses_test.py::test_the_example_loses_a_node_and_finishes
   fi
 }
 
