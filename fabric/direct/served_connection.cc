@@ -55,12 +55,10 @@ void ServedConnection::keep_leases(const ServingReader& reader, uint64_t now_ns)
   if (next_ == items_.size()) return;
   if (now_ns >= renew_ns_) {
     renew_ns_ = now_ns + kRenewLeaseNs;
-    for (const std::vector<Head>& heads : earlier_heads_) reader.lease(heads);
-    reader.lease(heads_);
-  } else if (!has_leases_) {
-    reader.lease(std::span(heads_).subspan(items_[next_].ask));
+    for (const std::vector<Head>& heads : awaited_) reader.lease(heads);
+    has_leases_ = false;
   }
-  has_leases_ = true;
+  if (!std::exchange(has_leases_, true)) reader.lease(std::span(heads_).subspan(items_[next_].ask));
 }
 
 Result<bool> ServedConnection::receive() {
@@ -87,13 +85,16 @@ Result<bool> ServedConnection::begin_answer(ServingReader& reader) {
   inbox_bytes_ -= batch_bytes;
   std::memmove(inbox_.data(), inbox_.data() + batch_bytes, inbox_bytes_);
 
-  earlier_heads_[0].swap(earlier_heads_[1]);
-  earlier_heads_[1].swap(heads_);
   has_leases_ = false;
   heads_.resize(header.count);
   items_.clear();
   next_ = 0;
   reader.find(role_, asks_, heads_, items_);
+  std::vector<Head>& awaited = awaited_[answers_++ % awaited_.size()];
+  awaited.clear();
+  for (const Item& item : items_) {
+    if (item.control == 0 || item.ask + 1 == header.count) awaited.push_back(heads_[item.ask]);
+  }
   unsent_head_bytes_ = header.count * sizeof(Head);
   return true;
 }

@@ -67,8 +67,10 @@ class ServedConnection {
   size_t payload_bytes_ = 0;      // of this turn
   bool has_leases_ = false;       // for its unsent items
 
-  // A reader's checks and further ranges of these answers may wait behind the present one.
-  std::array<std::vector<Head>, 2> earlier_heads_;
+  // Of the last answers, the copies that the reader may name again: those that it checks, and the
+  // last one, whose ranges may go on. Such asks can wait behind the present answer.
+  std::array<std::vector<Head>, 4> awaited_;
+  size_t answers_ = 0;
   uint64_t renew_ns_ = 0;
 };
 

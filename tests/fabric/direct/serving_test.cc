@@ -97,6 +97,13 @@ TEST_F(Serving, a_batch_gets_its_hits_cut_to_their_objects) {
   std::vector<uint32_t> touches;
   reader_.collect_touches(touches);
   EXPECT_EQ(touches.size(), 4U);
+}
+
+TEST_F(Serving, an_answer_that_does_not_wait_leases_only_a_large_object) {
+  holder_.put(1, 0, 1000);
+  holder_.put(2, 4096, 3 * kMiB);
+  send({{numbered_id(1), 0, 20}, {numbered_id(2), 0, 20}, {numbered_id(1), 20, 20}});
+  ASSERT_TRUE(finish());
   EXPECT_EQ(holder_.leases, 1U);
 }
 
