@@ -8,25 +8,22 @@ import glob
 import json
 import os
 import random
-import subprocess
 import sys
 import tempfile
 import time
 import unittest
 
 import objd
+from objd._core import read_report
 
 KIB, MIB = 1 << 10, 1 << 20
 PATIENCE_S = 120
 BROADCAST_BYTES = 4 * MIB  # the least for which the directory makes a tree
 
 
-def objctl(node, *arguments):
-    return subprocess.check_output(["objctl", "--socket", node.socket, "--json", *arguments])
-
-
 def report(node):
-    return json.loads(objctl(node, "status"))["cluster"]
+    """Not by objctl, whose start takes seconds in QEMU."""
+    return json.loads(read_report(node, 0))["cluster"]
 
 
 class EachTransfer(unittest.TestCase):
