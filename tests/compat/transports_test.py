@@ -20,7 +20,7 @@ FASTEST = "verbs" if OVER_VERBS else "ucx"
 def pair(request, tmp_path):
     """A node that writes, and one that reads from it."""
     with Cluster(tmp_path) as cluster:
-        cluster.may_use_tcp = OLD in request.param  # each test says for what
+        cluster.may_use_tcp |= OLD in request.param  # each test says for what
         yield [cluster.add(release, has_storage=True, same_host="off", pool="off")
                for release in request.param]
 
