@@ -57,9 +57,11 @@ class Server::Thread {
  private:
   using Needs = ServedConnection::Needs;
   struct Entry {
-    Entry(UniqueFd socket, Role role) : connection(std::move(socket), role) {}
+    Entry(UniqueFd socket, Role role)
+        : connection(std::move(socket), role), is_client(role == Role::kClient) {}
 
     ServedConnection connection;
+    bool is_client;  // a daemon traces its reads itself, and its probes are no objects
     std::list<Entry>::iterator place{};
     Needs needs = Needs::kAsks;
     uint64_t served_ns = 0;
@@ -105,7 +107,7 @@ class Server::Thread {
   size_t serve(Entry& entry, uint64_t now_ns) {
     const auto [needs, payload_bytes] = entry.connection.serve(reader_, now_ns);
     entry.served_ns = now_ns;
-    if (payload_bytes > 0) trace_transport(ReadVia::kUcx);
+    if (entry.is_client && payload_bytes > 0) trace_transport(ReadVia::kUcx);
     const uint32_t events = needs == Needs::kRoom ? EPOLLOUT : EPOLLIN;
     if (needs == Needs::kEnd || (std::exchange(entry.needs, needs) != needs &&
                                  !control(EPOLL_CTL_MOD, entry.connection.fd(), events, &entry))) {
