@@ -7,6 +7,7 @@ Usage: rdma_chaos_test.py [FAULT...], below `ci/rxe/run --two-devices` or with t
 """
 import collections
 import functools
+import gc
 import itertools
 import os
 import random
@@ -139,6 +140,7 @@ class RdmaRun(chaos_test.Run):
         self.close()
         for auditor in self.auditors:
             auditor.close()
+        gc.collect()  # a traceback may still hold a buffer, and that its closed client
         time.sleep(0.5)  # a larger count would only hide a leak
         return self.site.resources()
 
