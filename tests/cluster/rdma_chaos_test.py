@@ -184,6 +184,7 @@ class RdmaRun(chaos_test.Run):
 
     def run_faults(self, kinds):
         self.recover()
+        self.auditors[0].connected().delete_prefix("planted")  # they include rivals
         self.check_paths()
         idle = self.idle_resources()
         for name, auditor in zip(LARGE, itertools.cycle(self.auditors)):
