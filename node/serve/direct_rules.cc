@@ -48,7 +48,9 @@ void DirectRules::keep_house() {
   if (std::exchange(has_leader_, directory_.has_leader()) && !has_leader_) revoke_all();
   if (hidden_outside_.empty()) return;
   // One that is still here is enough to forbid guesses.
-  const auto is_gone = [this](const ObjectId& id) { return !parts_.held_origin(id); };
+  const auto is_gone = [this](const auto& put) {
+    return parts_.held_origin(put.first) != put.second;
+  };
   while (!hidden_outside_.empty() && is_gone(*hidden_outside_.begin())) {
     hidden_outside_.erase(hidden_outside_.begin());
   }
@@ -82,7 +84,7 @@ void DirectRules::on_acknowledged(std::span<const directory::CopyReport> reports
 
 void DirectRules::on_hidden(const ObjectId& id, const directory::Copy& copy) {
   if (copy.state == directory::CopyState::kSpilled) {
-    if (parts_.held_origin(id) == copy.generation) hidden_outside_.insert(id);
+    if (parts_.held_origin(id) == copy.generation) hidden_outside_.emplace(id, copy.generation);
     publish_mode();
   } else if (table_.is_linked({copy.slot, copy.generation})) {
     table_.marks()[copy.slot].store(kMarkHidden, std::memory_order_release);

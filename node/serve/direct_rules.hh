@@ -65,7 +65,7 @@ class DirectRules {
   bool has_leader_ = false;  // at the last tick
   // Hidden puts in this node's storage or fallback file. Its clients must go on reading those, and
   // do not see them in the table.
-  std::set<ObjectId> hidden_outside_;
+  std::set<std::pair<ObjectId, uint32_t>> hidden_outside_;  // each with its origin
 };
 
 }  // namespace obj
