@@ -13,3 +13,11 @@ cards_env = {'OBJ_CARDS_LIBRARY': mock_cards.full_path(), 'PYTHONDONTWRITEBYTECO
 
 test('cards/mock_cards', on_cards, env: cards_env, suite: 'unit',
   args: executable('mock_cards_test', 'mock_cards_test.cc', dependencies: [test_deps, test_main_dep, mock_cards_dep]))
+
+gtest_programs += {
+  'folder': 'cards',
+  'tests': ['read_contract'],
+  'sources': verbs_channel_sources,
+  'dependencies': [mock_cards_dep, node_dep],
+  'options': {'suite': ['loopback', 'threads'], 'env': {'UCX_MODULES': '^ib,rdmacm'}, 'timeout': 120},
+}

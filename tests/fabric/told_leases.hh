@@ -7,6 +7,7 @@
 
 #include "fabric/lease_notices.hh"
 #include "fabric/read_source.hh"
+#include "tests/fabric/manual_records.hh"
 
 namespace obj {
 
@@ -20,8 +21,10 @@ class ToldLeases : public ReadSource {
   Result<SlotSighting> look(const RemoteCopy&) override {
     return std::unexpected(Error{ErrorCode::kStale, 0, "test"});
   }
+  RecordSource* records() override { return &manual_records; }
 
   std::vector<LeasedCopy> told;
+  ManualRecords manual_records;
 };
 
 }  // namespace obj

@@ -161,8 +161,11 @@ TEST(GoldenMessages, replicas_to_the_directory) {
   all.expect(replication::Request{kId, 9, replication::Purpose::kTakeBack, true, 2, false, kTerms},
              "013900a1a2000000000000000000000000000009000000030102001f000100011a00a1a200000000"
              "0000000000000000000007000000000000000001");
-  all.expect(replication::OrderEnded{kId, 1, replication::Reply::kOtherPut},
-             "021900a1a20000000000000000000000000000010000000000000005");
+  all.expect(replication::OrderEnded{kId, 1, replication::Reply::kOtherPut, "why"},
+             "021e00a1a200000000000000000000000000000100000000000000050300776879");
+  expect_older<replication::ToDirectory>(
+      replication::OrderEnded{kId, 1, replication::Reply::kOtherPut},
+      "021900a1a20000000000000000000000000000010000000000000005");
   all.expect(replication::ListMembers{}, "030000");
   all.expect(kVacancy,
              "043c0001000000000000000200000000000000030000000000000010000400000000000000050000"
@@ -182,9 +185,14 @@ TEST(GoldenMessages, replicas_from_the_directory) {
              "001f000100011a00a1a2000000000000000000000000000007000000000000000001040000000000"
              "00000600000000000000013b00010000000000000002000000030000000500000000000000000006"
              "0000000700000000000000080000000000000009000000000000000a00000001");
-  all.expect(replication::Answer{kId, 9, replication::Purpose::kDrain,
-                                 replication::AnswerCode::kRival, 2, 3, 4, true},
-             "012300a1a2000000000000000000000000000009000000010802000000030000000400000001");
+  all.expect(
+      replication::Answer{kId, 9, replication::Purpose::kDrain, replication::AnswerCode::kRival, 2,
+                          3, 4, true, "why"},
+      "012800a1a20000000000000000000000000000090000000108020000000300000004000000010300776879");
+  expect_older<replication::ToNode>(
+      replication::Answer{kId, 9, replication::Purpose::kDrain, replication::AnswerCode::kRival, 2,
+                          3, 4, true},
+      "012300a1a2000000000000000000000000000009000000010802000000030000000400000001");
   all.expect(replication::HeirLost{}, "020000");
   all.expect(replication::Summary{2, 3, true}, "0311000200000000000000030000000000000001");
   all.expect(replication::MemberInfo{2, "rack", true}, "040b000200000004007261636b01");
@@ -210,8 +218,12 @@ TEST(GoldenMessages, commits) {
       commits::Begin{kId, sample_source()},
       "014d00a1a200000000000000000000000000003b0001000000000000000200000003000000050000"
       "00000000000000060000000700000000000000080000000000000009000000000000000a00000001");
-  to_leader.expect(commits::Staged{put, 1, replication::Reply::kOtherPut},
-                   "0223001800a1a200000000000000000000000000000500000000000000010000000000000005");
+  to_leader.expect(
+      commits::Staged{put, 1, replication::Reply::kOtherPut, "why"},
+      "0228001800a1a2000000000000000000000000000005000000000000000100000000000000050300776879");
+  expect_older<commits::ToLeader>(
+      commits::Staged{put, 1, replication::Reply::kOtherPut},
+      "0223001800a1a200000000000000000000000000000500000000000000010000000000000005");
   to_leader.expect(commits::Commit{put},
                    "031a001800a1a200000000000000000000000000000500000000000000");
   to_leader.expect(commits::Abort{put},
@@ -507,10 +519,15 @@ TEST(GoldenMessages, same_host) {
 
 // tests/fabric/verbs/exchange_wire_test.cc has the other three.
 TEST(GoldenMessages, verbs_refusal_and_reading) {
-  static_assert(std::variant_size_v<verbs::ExchangeMessage> == 5);
+  static_assert(std::variant_size_v<verbs::ExchangeMessage> == 7);
   Goldens<verbs::ExchangeMessage> some;
   some.expect(verbs::Refusal{1, "why"}, "020900010000000300776879");
   some.expect(verbs::Reading{{{1, 2}}}, "03100001000c00010000000200000000000000");
+  some.expect(verbs::Borrow{{1}, {{2, kId, 3, 4, 5, 6, 7, 8}}},
+              "054e0001000100000000000000010040000200000000000000a1a2000000000000000000000000000003"
+              "000000000000000400000000000000050000000000000006000000070000000000000008000000");
+  some.expect(verbs::Lent{{{1, verbs::Lent::Place{3, 4, 5}, RecordFault::kUnreadable}}},
+              "062400010020000100000000000000011400030000000400000000000000050000000000000002");
 }
 
 }  // namespace

@@ -125,14 +125,15 @@ TEST_F(NeighbourMemoryTest, an_owner_that_lies_about_its_arena_is_not_followed) 
   }
 }
 
-TEST_F(NeighbourMemoryTest, a_deleted_object_that_is_still_viewed_is_unsettled) {
+TEST_F(NeighbourMemoryTest, a_deleted_object_that_is_still_viewed_keeps_its_bytes) {
   const RemoteCopy copy = owner_.put(kOwner, kId, 0, filled(1000, 7));
   const auto memory = map(owner_.files());
   ASSERT_TRUE(memory);
   owner_.table().begin_eviction(copy.slot);
   EXPECT_TRUE(memory->still(copy));
-  owner_.table().cancel_eviction(copy.slot);
+  owner_.table().unlink(copy.slot);
   EXPECT_TRUE(memory->still(copy));
+  EXPECT_FALSE(memory->look(copy));
 }
 
 TEST_F(NeighbourMemoryTest, does_not_map_files_that_can_shrink_or_are_not_memory) {

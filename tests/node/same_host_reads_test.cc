@@ -265,28 +265,18 @@ TEST_F(SameHostReadsTest, a_copy_reused_between_two_turns_of_its_read_is_stale) 
   EXPECT_EQ(reader_->completions.reads.at(1).error().code, ErrorCode::kStale);
 }
 
-TEST_F(SameHostReadsTest, a_copy_that_is_about_to_go_is_waited_for_and_holds_up_nobody) {
+TEST_F(SameHostReadsTest, a_victim_of_an_eviction_is_read_and_a_deleted_copy_is_not) {
   start_and_connect();
   const RemoteCopy stays = owner_->memory->put(kOwner, kId, 0, Bytes(100));
-  const ObjectId other = object_id_from_name("other");
-  const RemoteCopy plain = owner_->memory->put(kOwner, other, 4096, Bytes(100));
   owner_->memory->table().begin_eviction(stays.slot);
-  Bytes bytes(100), more(100);
+  Bytes bytes(100);
   reader_->reads.post_read(order_of(stays, 1, bytes));
-  reader_->reads.post_read(order_of(plain, 2, more));
-  reader_->reads.progress(64);
-  EXPECT_FALSE(reader_->completions.reads.contains(1));
-  EXPECT_TRUE(reader_->completions.reads.at(2).has_value());
-  owner_->memory->table().cancel_eviction(stays.slot);
   reader_->reads.progress(64);
   EXPECT_TRUE(reader_->completions.reads.at(1).has_value());
-  // Deleted, and held by a view of its own node: not for long.
-  owner_->memory->table().begin_eviction(stays.slot);
+  // Deleted, and held by a view of its own node.
+  owner_->memory->table().unlink(stays.slot);
   reader_->reads.post_read(order_of(stays, 3, bytes));
-  const uint64_t until_ns = monotonic_ns() + kSecondNs;
-  while (!reader_->completions.reads.contains(3) && monotonic_ns() < until_ns) {
-    reader_->reads.progress(64);
-  }
+  reader_->reads.progress(64);
   EXPECT_EQ(reader_->completions.reads.at(3).error().code, ErrorCode::kStale);
 }
 

@@ -428,6 +428,20 @@ TEST_F(Ranges, damaged_records_give_no_bytes) {
   while (--id > 0) EXPECT_EQ(status_of({id, 9000, 10}), OBJ_EDAMAGED) << id;
 }
 
+TEST_F(Ranges, a_silent_holder_is_given_up_after_the_configured_time) {
+  store(disks[kHolder], 1, 512 * kKiB);
+  start(kHolder, 64 * kKiB, &disks[kHolder]);
+  cluster.start_node(kReader, {.pull = {.pull_timeout_ms = 500}});
+  ASSERT_TRUE(cluster.settle());
+  reader().range_lanes = std::make_shared<session::RangeLane[]>(1);
+  cluster.fabric.dropping.emplace(kReader, kHolder);
+  const uint32_t tag = ask(1, 4096, -1);
+  cluster.run_ms(400);
+  EXPECT_EQ(reader().answer(tag), nullptr);
+  cluster.run_ms(200);
+  EXPECT_NE(reader().answer(tag), nullptr);
+}
+
 TEST_F(Ranges, a_request_without_a_deadline_leaves_its_lane_to_a_silent_disk) {
   store(disks[kReader], 1, 512 * kKiB).has_block_sums = true;
   start(kReader, 64 * kKiB, &disks[kReader]);

@@ -1281,5 +1281,33 @@ TEST_F(AfterLookup, shared_storage_does_not_bring_the_old_value) {
   EXPECT_NE(read(1), 1U);
 }
 
+TEST(FailedReplica, says_why_in_the_callers_error) {
+  for (const bool is_replacing : {false, true}) {
+    Site site;
+    site.options[2].pull.pull_timeout_ms = 300;
+    site.start_and_settle({1, 2});
+    Attributes attributes = replacing(2);
+    attributes.is_replacing = is_replacing;
+    site.cluster.fabric.failures_per_1000 = 1000;
+    EXPECT_EQ(site.await(1, start_put(site.node(1), 1, 1, attributes, {}, 5000)),
+              Outcome::kUnavailable);
+    EXPECT_TRUE(site.why.contains("node 2 could not") && site.why.contains("fake read (node 1"))
+        << site.why;
+
+    site.cluster.fabric.dropping.emplace(1, 2);
+    EXPECT_EQ(site.await(1, start_put(site.node(1), 2, 1, attributes, {}, 5000)),
+              Outcome::kUnavailable);
+    EXPECT_TRUE(site.why.contains("no byte") && site.why.contains("node 1")) << site.why;
+  }
+}
+
+TEST(StagedFetch, reads_in_chunks_of_the_configured_size) {
+  Site site;
+  site.options[2].pull.object_chunk_size = 1;
+  site.start_and_settle({1, 2});
+  EXPECT_EQ(site.await(1, start_put(site.node(1), 1, 1, replacing(2))), Outcome::kOk);
+  EXPECT_EQ(site.cluster.fabric.posted_reads, transfer_bytes(sizeof(uint32_t), 0));
+}
+
 }  // namespace
 }  // namespace obj::sim::whole_replace_test

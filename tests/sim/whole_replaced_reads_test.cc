@@ -159,7 +159,7 @@ class ReplacedReads : public ::testing::TestWithParam<std::tuple<bool, uint32_t>
   void expect_that_the_memory_returns() {
     reader().release(0);
     reader().release(1);
-    cluster_.run_ms(3000);
+    cluster_.run_ms(3500);  // a lease lasts for up to 2 s, and the copy for one more
     for (const uint32_t number : {kHolder, kReader, kThird}) {
       ObjectStore& store = cluster_.node(number).store;
       store.reaper().reap();
@@ -323,6 +323,21 @@ TEST_P(ReplacedReads, a_range_begins_although_each_turn_takes_longer_than_a_valu
   ASSERT_EQ(value_for(get(0, 2)), 1U);
   EXPECT_NE(read_range(false), kNoValue);
   EXPECT_NE(read_range(true), kNoValue);
+}
+
+// Each chunk takes longer than a value lasts, so no check ever sees its slot linked.
+TEST_P(ReplacedReads, reads_over_a_slow_link_finish_after_one_transfer) {
+  start();
+  reader().objects.driver().manager().set_pull_bandwidth(0, cluster_.now_ns());
+  cluster_.fabric.slow_steps[kReader] = 450;
+  const uint32_t tag = get();
+  await_while_replacing(tag);
+  EXPECT_EQ(value_for(tag), 1U);
+  EXPECT_EQ(reader().objects.pulled_bytes(), kBytes);
+  replace_at_ns_ = 0;
+  const uint32_t current = latest_;
+  EXPECT_EQ(read_range(false), current);
+  expect_that_the_memory_returns();
 }
 
 TEST(ReplacedRange, does_not_begin_with_a_replaced_value) {

@@ -607,6 +607,29 @@ TEST_F(WholeSmallGets, take_two_messages_by_ticket_or_guess) {
   EXPECT_EQ(cluster.fabric.posted_reads, reads_before);
 }
 
+TEST_F(WholeSmallGets, take_two_messages_beside_a_one_sided_read) {
+  cluster.fabric.via = ReadVia::kVerbs;
+  put(2, 3);
+  ASSERT_TRUE(cluster.settle());
+  node(1).objects.driver().peers().forget_guess();
+  ASSERT_TRUE(reads(1, 3, {}));
+  warm_up();
+  for (const uint32_t id : {1U, 2U}) put(2, id);
+  ASSERT_TRUE(cluster.settle());
+  cluster.freeze_directory(true);
+  const uint64_t reads_before = cluster.fabric.posted_reads;
+  int messages = 0;
+  cluster.network.on_send = [&](const std::string& from, std::span<const std::byte>) {
+    if (from == address_of(1) || from == address_of(2)) messages++;
+  };
+  EXPECT_TRUE(reads(1, 1, {.holder = 2}));
+  EXPECT_TRUE(reads(1, 2, {}));
+  cluster.run_ms(3);
+  cluster.network.on_send = nullptr;
+  EXPECT_EQ(messages, 4);
+  EXPECT_EQ(cluster.fabric.posted_reads, reads_before + 2);
+}
+
 TEST_F(WholeSmallGets, a_guess_gives_no_put_that_the_directory_hides) {
   put(3, 1, 1);
   ASSERT_TRUE(cluster.settle());

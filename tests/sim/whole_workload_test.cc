@@ -45,7 +45,7 @@ class RandomRun {
         }) {
     FakeFabric& fabric = site_.cluster.fabric;
     fabric.proves = dice_.chance(50);
-    fabric.via = ReadVia::kUcx;
+    fabric.via = fabric.proves ? ReadVia::kUcx : ReadVia::kVerbs;
     fabric.steps_max = dice_.one_of(std::array<uint32_t, 3>{4, 20, 60});
     const Time commit_delay = dice_.one_of(std::array<Time, 3>{0, 20 * kMs, 150 * kMs});
     for (size_t index = 0; index < shape_.directories; index++) {

@@ -120,7 +120,8 @@ class ReuseRun {
     if (owner_at_work.joinable()) owner_at_work.join();
     if (when == When::kInFlightProven) return count_proven(content, landing, tally);
     if (when == When::kBeforeCheck && delay % 2 == 0) recycler_->recycle();
-    reader_->transport().post_check({kReads, {.node = kOwner, .id = {}, .slot = ref.slot}});
+    reader_->transport().post_check(
+        {kReads, {.node = kOwner, .id = {}, .slot = ref.slot, .generation = ref.generation}});
     ASSERT_TRUE(wait_for(kReads + 1));
     count(ref, content, landing, tally);
   }

@@ -196,7 +196,8 @@ TEST(VerbsReads, a_key_that_the_owner_lied_about_costs_one_queue_pair_which_is_r
       << reader.completions.reads.at(1).error().where;
   EXPECT_EQ(reader.path().lanes_up, 2u);
   EXPECT_TRUE(run_until({&liar, &reader}, [&] { return reader.path().lanes_up == 3; }));
-  reader.transport().post_check({2, {.node = kOwner, .id = {}, .slot = ref.slot}});
+  reader.transport().post_check(
+      {2, {.node = kOwner, .id = {}, .slot = ref.slot, .generation = ref.generation}});
   ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.completions.done == 2; }));
   EXPECT_TRUE(reader.completions.checks.at(2).has_value());
 }

@@ -112,7 +112,7 @@ TEST_P(DirectTransport, brings_exactly_the_bytes_asked_for) {
   EXPECT_TRUE(passed_.empty());
   for (const auto& [cookie, result] : results_) {
     const bool is_unpinned = cookie >= 700 && cookie % 2 == 0;
-    EXPECT_EQ(result.value(), is_unpinned ? ReadProof::kNone : ReadProof::kSameGeneration);
+    EXPECT_EQ(result.value(), is_unpinned ? ReadProof::kAccepted : ReadProof::kSameGeneration);
     EXPECT_TRUE(TestHolder::is_of(1, offsets[cookie], buffers_[cookie])) << cookie;
   }
   EXPECT_EQ(transport_.payload().worker_bytes > 0, GetParam() > 0);

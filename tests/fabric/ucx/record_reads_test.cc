@@ -9,25 +9,13 @@
 #include <utility>
 #include <vector>
 
+#include "tests/fabric/manual_records.hh"
 #include "tests/fabric/ucx/read_peer.hh"
 
 namespace obj::record_reads_test {
 namespace {
 
 constexpr SourceNode kHolder{1, 10};
-
-// Replies when the test says so.
-class ManualRecords : public RecordSource {
- public:
-  Ticket request(const RecordRequest& request, Done done) override {
-    open[++last] = {request, std::move(done)};
-    return last;
-  }
-  void release(Ticket ticket) override { EXPECT_EQ(open.erase(ticket), 1U); }
-
-  std::map<Ticket, std::pair<RecordRequest, Done>> open;
-  Ticket last = 0;
-};
 
 class RecordReads : public testing::Test {
  protected:

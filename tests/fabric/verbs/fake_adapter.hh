@@ -66,6 +66,7 @@ class FakeAdapter final : public Adapter {
               .read_bytes_max = 3000,
               .has_fences = wire.has_fences};
     memory_ = {layout_of(table.arena()), layout_of(table.table())};
+    if (!table.window().empty()) memory_.window = layout_of(table.window());
   }
 
   const AdapterFacts& facts() const override { return facts_; }

@@ -38,8 +38,8 @@ class OnceCompletions : public ReadCompletions {
 
 struct FakeNode {
   FakeNode(FakeWire& wire, SourceNode self, const ReaderOptions& options = {},
-           uint32_t checks_max = 1024, uint64_t arena_bytes = 1 << 20)
-      : table(self, arena_bytes), messages(self) {
+           uint32_t checks_max = 1024, uint64_t arena_bytes = 1 << 20, uint64_t window_bytes = 0)
+      : table(self, arena_bytes, window_bytes), messages(self) {
     const auto open = [this, &wire](uint8_t, std::span<std::byte>,
                                     AdapterEvents& events) -> OpenedAdapter {
       if (!has_device) return std::unexpected("test");

@@ -13,6 +13,7 @@ gtest_programs += {
     'port_choice',
     'proven_reads',
     'read_window',
+    'record_loans',
     'reopening',
     'verbs_reads',
   ],

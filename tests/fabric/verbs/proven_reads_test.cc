@@ -240,4 +240,30 @@ TEST(ProvenReads, that_break_go_to_the_failover_once_the_device_has_let_go_unles
   EXPECT_EQ(failover.taken, (std::vector<ReadCookie>{2, 4}));
 }
 
+// The device takes 3000 bytes in a READ, so these reads last for many turns.
+TEST(ProvenReads, a_slow_read_outlasts_a_replace_unless_that_came_first) {
+  constexpr uint32_t kBytes = 500'000;
+  for (const bool is_part : {false, true}) {
+    TwoNodes nodes;
+    const ObjectRef ref = nodes.owner.table.add({}, 0, kBytes);
+    ReadOrder order = nodes.order(0, ref);
+    order.data_bytes = order.size_bytes = kBytes;
+    order.is_part = is_part;
+    nodes.reader.transport().post_read(order);
+    ASSERT_FALSE(nodes.run_until([&] { return nodes.reader.completions.done() > 0; }, 18));
+    EXPECT_EQ(nodes.owner.leases.told, (std::vector<LeasedCopy>{{ref.slot, ref.generation}}));
+    nodes.owner.table.withdraw(ref);
+    nodes.now_ns += LeaseNotices::kRenewNs;
+    ASSERT_TRUE(nodes.completes(1));
+    EXPECT_EQ(nodes.owner.leases.told.size(), 2U);
+    const auto& reads = nodes.reader.completions.reads;
+    EXPECT_EQ(reads.at(0), is_part ? ReadProof::kAccepted : ReadProof::kSameGeneration);
+
+    order.cookie = 1;
+    nodes.reader.transport().post_read(order);
+    ASSERT_TRUE(nodes.completes(2));
+    EXPECT_EQ(reads.at(1).value_or(ReadProof::kNone), ReadProof::kNone);
+  }
+}
+
 }  // namespace obj::verbs::proven_reads_test

@@ -38,8 +38,9 @@ class TestTable : public verbs::SharedTable {
  public:
   static constexpr uint32_t kSlots = 64;
 
-  explicit TestTable(SourceNode node, uint64_t arena_bytes = 1 << 20)
+  explicit TestTable(SourceNode node, uint64_t arena_bytes = 1 << 20, uint64_t window_bytes = 0)
       : arena_(test_memory(arena_bytes)),
+        window_(window_bytes > 0 ? test_memory(window_bytes) : Mapping()),
         segment_(test_memory((ObjectTable::segment_bytes_for(kSlots) + 4095) / 4096 * 4096)),
         objects_(ObjectTable::over(
             segment_.bytes(),
@@ -53,14 +54,18 @@ class TestTable : public verbs::SharedTable {
     objects_.seal(ref.slot);
     return ref;
   }
-  void remove(ObjectRef ref) {
+  void withdraw(ObjectRef ref) {
     objects_.begin_eviction(ref.slot);
     objects_.unlink(ref.slot);
+  }
+  void remove(ObjectRef ref) {
+    withdraw(ref);
     objects_.release(ref.slot);
   }
 
   std::span<std::byte> arena() const override { return arena_.bytes(); }
   std::span<const std::byte> table() const override { return segment_.bytes(); }
+  std::span<std::byte> window() const override { return window_.bytes(); }
   verbs::TableShape shape() const override {
     const ControlHeader& header = objects_.header();
     return {header.version + version_offset, header.slot_count, header.slots_offset};
@@ -77,6 +82,7 @@ class TestTable : public verbs::SharedTable {
 
  private:
   Mapping arena_;
+  Mapping window_;
   Mapping segment_;
   ObjectTable objects_;
 };

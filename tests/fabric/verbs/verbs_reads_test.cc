@@ -472,7 +472,8 @@ TEST_F(VerbsReadsOnFakes, an_answer_that_nobody_asked_for_moves_no_slot) {
   ASSERT_TRUE(owner.messages.send(owner.messages.peers().front(), encode(lie)));
   for (int i = 0; i < 5; i++) turn();
   for (const uint32_t slot : {ref.slot, TestTable::kSlots}) {
-    reader.transport().post_check({slot, {.node = kOwner, .id = {}, .slot = slot}});
+    reader.transport().post_check(
+        {slot, {.node = kOwner, .id = {}, .slot = slot, .generation = ref.generation}});
   }
   ASSERT_TRUE(run_until([&] { return reader.completions.done() == 2; }));
   const auto seen = reader.completions.checks.at(ref.slot);
