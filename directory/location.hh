@@ -9,6 +9,7 @@
 
 #include "base/attributes.hh"
 #include "base/object_id.hh"
+#include "base/put_origin.hh"
 #include "base/version_clock.hh"
 #include "directory/tombstone.hh"
 #include "fabric/source_node.hh"
@@ -184,12 +185,7 @@ struct NodeInfo {
 
 // Names a put by its first copy. 32 bits: two puts of the *same* id share it with odds of 2^-32.
 inline uint32_t origin_of(const NodeRef& node, uint32_t slot, uint64_t generation) {
-  uint64_t mixed = node.incarnation * 0x9e3779b97f4a7c15 + node.node;
-  for (const uint64_t part : {uint64_t{slot}, generation}) {
-    mixed = (mixed ^ mixed >> 29) * 0xbf58476d1ce4e5b9 + part;
-  }
-  mixed = (mixed ^ mixed >> 32) * 0x94d049bb133111eb;
-  return static_cast<uint32_t>(mixed >> 32);
+  return put_origin(node.node, node.incarnation, slot, generation);
 }
 
 // The subscriptions of one client. The directory hangs up on a client with more, so the client
