@@ -358,7 +358,8 @@ Lists
 	The maximum total size of this node's outstanding reads. Default: 256M.
 
 *pull_timeout_ms* = _MILLISECONDS_
-	A pull switches to another source if one delivers nothing for this long. Default: 10000.
+	A pull or a read of byte ranges switches to another source if one delivers nothing for this long, and the
+	fetch of a replica gives up. Default: 10000.
 
 *pull_bandwidth* = _SIZE_
 	The limit in bytes per second for all pulls to this node together, including byte ranges that it reads
