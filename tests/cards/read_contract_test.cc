@@ -316,7 +316,7 @@ class ReadContractOverVerbs : public ReadContract {
   }
   // The slot enters `later` as soon as the read has begun.
   bool reads(direct::Channel& channel, uint32_t flags, const State* later = nullptr) {
-    direct::Read read{{.id = kId, .size_bytes = kBytes, .flags = flags}, destination().data()};
+    direct::Read read{{.id = kId, .size_bytes = size_bytes_, .flags = flags}, destination().data()};
     direct::CallClock clock{1, kForeverNs};
     EXPECT_TRUE(channel.start({&read, 1}, clock));
     run_until([&] {
@@ -327,6 +327,7 @@ class ReadContractOverVerbs : public ReadContract {
     return read.is_done && read.head.is_hit();
   }
 
+  uint32_t size_bytes_ = kBytes;
   Node far_{kOwner, holder_, done_};
   Node near_{kReader, reader_, done_};
   verbs::ClientQueues& queues_ = far_.reads->open_client_queues(reactor_, far_.memory, held_);
@@ -349,12 +350,15 @@ TEST_F(ReadContractOverVerbs, holds_for_a_client) {
 
 // The client remembers the mark too, for a second.
 TEST_F(ReadContractOverVerbs, holds_for_a_remembered_location) {
-  expect(AskKind::kByTicket, kBytes, [&](const State& state) {
-    const auto client = new_client();
-    EXPECT_TRUE(reads(*client, 0));
-    enter(state);
-    return reads(*client, 0);
-  });
+  for (const uint32_t size_bytes : {100U, kBytes}) {
+    size_bytes_ = size_bytes;
+    expect(AskKind::kByTicket, size_bytes, [&](const State& state) {
+      const auto client = new_client();
+      EXPECT_TRUE(reads(*client, 0));
+      enter(state);
+      return reads(*client, 0);
+    });
+  }
 }
 
 }  // namespace

@@ -95,6 +95,7 @@ class ReuseRun {
   void round(When when, uint64_t delay, Tally& tally) {
     const ObjectRef ref = recycler_->current();
     const std::byte content = recycler_->content();
+    const ObjectId id = recycler_->id();
     const auto landing =
         buffer_.bytes().empty() ? reader_->landing().first(bytes_) : buffer_.bytes();
     reader_->completions.clear();
@@ -103,7 +104,7 @@ class ReuseRun {
       ReadOrder order =
           reader_->order(kOwner, i, uint64_t{i} * part, landing.subspan(i * part, part));
       order.is_part = when != When::kInFlightProven;
-      order.copy.id = recycler_->id();
+      order.copy.id = id;
       order.copy.slot = ref.slot;
       order.copy.generation = ref.generation;
       reader_->transport().post_read(order);
@@ -121,7 +122,7 @@ class ReuseRun {
     if (when == When::kInFlightProven) return count_proven(content, landing, tally);
     if (when == When::kBeforeCheck && delay % 2 == 0) recycler_->recycle();
     reader_->transport().post_check(
-        {kReads, {.node = kOwner, .id = {}, .slot = ref.slot, .generation = ref.generation}});
+        {kReads, {.node = kOwner, .id = id, .slot = ref.slot, .generation = ref.generation}});
     ASSERT_TRUE(wait_for(kReads + 1));
     count(ref, content, landing, tally);
   }

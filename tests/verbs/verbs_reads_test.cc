@@ -151,9 +151,9 @@ TEST(VerbsReads, looks_at_slots_as_they_are_now) {
   owner.table.remove(ref);
   check(2);
   EXPECT_EQ(reader.completions.checks.at(2).error().code, ErrorCode::kStale);
-  owner.table.add(object_id_from_name("b"), 8192, 7);
+  owner.table.add(id, 8192, 7);
   check(3);
-  EXPECT_EQ(reader.completions.checks.at(3)->generation, ref.generation + 1);
+  EXPECT_EQ(reader.completions.checks.at(3).error().code, ErrorCode::kStale);
 }
 
 TEST(VerbsReads, a_location_outside_of_the_owners_memory_costs_nothing_but_itself) {
