@@ -819,7 +819,7 @@ TEST_F(WholeClusterTest, what_is_sent_keeps_its_memory_though_deleted_while_it_i
   }));
   const ObjectRef ref = node.store.look_up(whole_id(7))->placement.ref;
   ReadSource& source = node.objects.read_source();
-  const auto held = source.hold(whole_id(7), ref.slot, ref.generation);
+  const auto held = source.hold({{}, whole_id(7), ref.slot, ref.generation});
   ASSERT_TRUE(held.has_value());
   cluster_.kill_directory();
   node.ask(op::Delete{whole_id(7)});
@@ -841,7 +841,7 @@ TEST_F(WholeClusterTest, a_deleted_object_stays_while_its_owner_sends_it) {
   WholeNode& owner = cluster_.node(1);
   const ObjectRef ref = owner.store.look_up(whole_id(7))->placement.ref;
   ReadSource& source = owner.objects.read_source();
-  const auto held = source.hold(whole_id(7), ref.slot, ref.generation);
+  const auto held = source.hold({{}, whole_id(7), ref.slot, ref.generation});
   ASSERT_TRUE(held);
   EXPECT_EQ(outcome(1, owner.ask(op::Delete{whole_id(7)})), Outcome::kOk);
   const auto fill = [&](uint32_t first_id) {  // more than the arena has
