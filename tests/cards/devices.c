@@ -54,6 +54,7 @@ static void find_cards(void)
 		card->node_type = IBV_NODE_CA;
 		card->transport_type = IBV_TRANSPORT_IB;
 		snprintf(card->name, sizeof(card->name), "mock%u", card_count);
+		snprintf(card->dev_path, IBV_SYSFS_PATH_MAX, "/"); /* objd tests that it exists */
 		if (!folder)
 			continue;
 		snprintf(card->ibdev_path, IBV_SYSFS_PATH_MAX, "%s/mock%u", folder, card_count);

@@ -20,6 +20,7 @@
 #include "fabric/verbs/plugin/verbs_channel.hh"
 #include "node/serve/held_copies.hh"
 #include "node/serve/readable_memory.hh"
+#include "tests/cards/mock_cards.h"
 #include "tests/fabric/manual_records.hh"
 #include "tests/fabric/verbs/fake_node.hh"
 #include "tests/node/same_host_memory.hh"
@@ -314,13 +315,19 @@ class ReadContractOverVerbs : public ReadContract {
     run_until([&] { return channel->connect() == direct::Channel::State::kReady; });
     return channel;
   }
-  // The slot enters `later` as soon as the read has begun.
+  // The slot enters `later` once the client has seen it linked, and has asked for the data.
   bool reads(direct::Channel& channel, uint32_t flags, const State* later = nullptr) {
     direct::Read read{{.id = kId, .size_bytes = size_bytes_, .flags = flags}, destination().data()};
     direct::CallClock clock{1, kForeverNs};
+    const int64_t reads_before = mock_cards_count(0, "reads");
     EXPECT_TRUE(channel.start({&read, 1}, clock));
     run_until([&] {
-      if (later != nullptr && read.head.is_hit()) enter(*std::exchange(later, nullptr));
+      // The chain's head and the slot have come. The mark has not, so it stays.
+      if (later != nullptr && mock_cards_count(0, "reads") == reads_before + 2) {
+        State next = *std::exchange(later, nullptr);
+        next.mark = kShown;
+        enter(next);
+      }
       return channel.advance(clock, false).state == direct::Channel::State::kReady;
     });
     EXPECT_EQ(later, nullptr);
@@ -344,20 +351,23 @@ TEST_F(ReadContractOverVerbs, holds_for_a_client) {
       return reads(*new_client(), kind == AskKind::kById ? 0 : direct::kByTicket);
     });
   }
-  expect(AskKind::kBegun, kBytes,
-         [&](const State& state) { return reads(*new_client(), 0, &state); });
+  // A slot's ready bytes never shrink, so no read meets an unfilled slot after it has begun.
+  expect(AskKind::kBegun, kBytes, [&](const State& state) {
+    return state.ready_bytes > 0 && reads(*new_client(), 0, &state);
+  });
 }
 
-// The client remembers the mark too, for a second.
+// A short read remembers the mark too, for a second.
 TEST_F(ReadContractOverVerbs, holds_for_a_remembered_location) {
   for (const uint32_t size_bytes : {100U, kBytes}) {
     size_bytes_ = size_bytes;
-    expect(AskKind::kByTicket, size_bytes, [&](const State& state) {
-      const auto client = new_client();
-      EXPECT_TRUE(reads(*client, 0));
-      enter(state);
-      return reads(*client, 0);
-    });
+    expect(size_bytes == kBytes ? AskKind::kById : AskKind::kByTicket, size_bytes,
+           [&](const State& state) {
+             const auto client = new_client();
+             EXPECT_TRUE(reads(*client, 0));
+             enter(state);
+             return reads(*client, 0);
+           });
   }
 }
 

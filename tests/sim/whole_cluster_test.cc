@@ -897,6 +897,7 @@ TEST_F(WholeClusterTest, an_owner_under_pressure_spares_what_is_read_if_it_is_to
   options.pull.max_bytes_in_flight = 1'000;
   cluster_.fabric.carries_claims = false;
   start(2, options);
+  cluster_.node(2).objects.direct_rules().allow_clients(false);  // a guess would count as a use
   // The first read of all waits until the owner's address is known, and its lease with it.
   put(1, 1, 100);
   get_and_check(2, 1);

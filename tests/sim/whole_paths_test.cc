@@ -32,6 +32,7 @@ class Paths : public ::testing::TestWithParam<Call> {
       options.pull.object_chunk_size = 1024;
       cluster_.start_node(number, options);
     }
+    reader().objects.direct_rules().allow_clients(false);  // a guess stays with one holder
     reader().range_lanes = std::make_shared<session::RangeLane[]>(1);
     EXPECT_TRUE(cluster_.settle());
     for (uint32_t id = 1; id <= kObjects; id++) {
