@@ -324,7 +324,7 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
                                                       SourceRank::kSharedStorage)) {
     entry.path = Path::kOtherNode;
     const Next next = task.use(*best);
-    std::erase(untried, task.source());
+    std::erase_if(untried, [&](const Source& each) { return each.same_copy(task.source()); });
     if (!terms_.misses_fast || shape->attributes.is_kept() ||
         !paths.is_avoided(task.source().node)) {
       return next;
