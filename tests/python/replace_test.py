@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -212,3 +213,13 @@ def test_a_replace_in_the_fallback_file_gets_its_replica(tmp_path):
         writer.put("k", bytes(9 * MIB), replicas=2, timeout=support.DEADLINE)
         writer.put("k", value, replace=True, replicas=2, timeout=support.DEADLINE)
         assert (other.get("k", 0) == value) is True
+
+
+def test_a_durable_replace_returns_on_a_node_that_has_been_idle(tmp_path):
+    with support.start(listen="127.0.0.1:0", spill_directory=tmp_path,
+                       local_fs_capacity_threshold=1) as store:
+        for number in range(3):
+            store.put(f"before {number}", 0, exclusive=True, timeout=support.DEADLINE)
+            time.sleep(0.7)  # after 0.5 s, the journal notes a put that seems unconfirmed
+            store.put("k", number, replace=True, durable=True, timeout=10)
+            assert store.get("k") == number
