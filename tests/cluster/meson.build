@@ -2,6 +2,8 @@
 # Several objd processes on this machine, over UCX on the loopback device.
 cluster_lib = static_library('cluster_support', 'cluster.cc', dependencies: loopback_deps)
 cluster_deps = loopback_deps + [declare_dependency(link_with: cluster_lib)]
+# tests/verbs/ runs some of its cases in QEMU.
+cluster_direct_reads_test = files('direct_reads_test.cc')
 
 gtest_programs += {
   'folder': 'cluster',

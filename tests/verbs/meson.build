@@ -14,7 +14,7 @@ verbs_test = executable('verbs_test',
   'device_removal_test.cc',
   'reuse_test.cc',
   'verbs_reads_test.cc',
-  '../cluster/direct_reads_test.cc',
+  cluster_direct_reads_test,
   dependencies: verbs_deps)
 foreach name, options : {
   'cluster': {},
