@@ -10,6 +10,7 @@
 #include "base/containers/flat_map.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/read_transport.hh"
+#include "fabric/verbs/memory_layout.hh"
 #include "fabric/verbs/read_window.hh"
 
 namespace obj::verbs {
@@ -41,6 +42,7 @@ struct Operation {
   bool awaits_loan() const { return kind == Kind::kLoan && lane == nullptr && !is_ending; }
   // Its next READs include object bytes.
   bool needs_data() const { return kind != Kind::kCheck && kind != Kind::kLook && !is_striped; }
+  uint32_t size_bytes() const { return needs_data() ? order.size_bytes : kSlotBytes; }
 
   ReadOrder order;  // of a check: without size and destination; of a look: likewise, and the cookie
                     // names its read; of a probe: unused

@@ -2,7 +2,6 @@
 #include "fabric/verbs/reader.hh"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "base/check.hh"
@@ -26,24 +25,14 @@ constexpr Error kHurried{ErrorCode::kCancelled, 0, "verbs: hurried"};
 constexpr Error kHurryBroke{ErrorCode::kTimeout, 0,
                             "verbs: a read that was hurried did not end; queue pair broken off"};
 
-// A small read takes about as long as a round trip at 200 Gbit/s. The lane for them is full with
-// more than a fast link has in flight.
+// A small read takes about as long as a round trip at 200 Gbit/s.
 constexpr uint32_t kSmallReadBytesMax = 64 << 10;
-constexpr uint64_t kSmallLaneFullBytes = 1 << 20;
 // As the default chunk of a pull, which cuts its reads into the arena by itself.
 constexpr uint32_t kStripeBytes = 1 << 20;
 static_assert(kStripeBytes <= kLoanBytesMax);
 
 using Kind = Operation::Kind;
 using Role = ReadWindow::Role;
-
-uint32_t bytes_of(const Operation& operation) {
-  return operation.needs_data() ? operation.order.size_bytes : kSlotBytes;
-}
-
-const MemoryLayout& data_of(const Lane& lane, Kind kind) {
-  return kind == Kind::kLoan ? lane.memory->window : lane.memory->arena;
-}
 
 // A location is a claim: what is not in the memory that the owner told costs no queue pair.
 bool has_range(const MemoryLayout& remote, const ReadOrder& order) {
@@ -178,19 +167,20 @@ void Reader::assign(Link& link, OperationIndex index) {
   const ReadOrder& order = operation.order;
   const bool has_check = operation.kind != Kind::kPart && operation.kind != Kind::kStripe;
   const bool has_data = operation.needs_data();
-  const uint32_t size_bytes = bytes_of(operation);
+  const uint32_t size_bytes = operation.size_bytes();
   const bool is_outside = has_data && !is_in_arena(order.destination);
   if (is_outside && operation.destination == nullptr) {
     operation.destination = destinations_.hold({order.destination, order.size_bytes});
   }
-  Lane& lane = has_check && size_bytes <= kSmallReadBytesMax ? lane_for_small(link)
-                                                             : lane_for_large(link, operation);
+  Lane& lane = has_check && size_bytes <= kSmallReadBytesMax
+                   ? lanes_.for_small(link)
+                   : lanes_.for_large(link, operation, now_ns_);
   if (operation.kind == Kind::kPart && order.copy.is_record()) [[unlikely]] {
     if (lane.memory->window.size_bytes == 0) return pass_on(index, kNoWindow);
     if (!is_outside || prepare_destination(link, index)) assign_stripes(link, index);
     return;
   }
-  const MemoryLayout& remote = data_of(lane, operation.kind);
+  const MemoryLayout& remote = data_of(lane, operation);
   const RemoteLine slot = slot_of(lane, operation);
   if ((has_data && !has_range(remote, order)) ||
       (has_check && !slot.memory.holds(slot.offset, kSlotBytes))) {
@@ -290,56 +280,9 @@ void Reader::on_lent(PeerId peer, const Lent& lent) {
   }
 }
 
-// The lane for small reads, unless it is down or full; then the one with the least to do.
-Lane& Reader::lane_for_small(const Link& link) const {
-  Lane* best = link.small_lane->state.is_up() ? link.small_lane : nullptr;
-  if (best != nullptr && best->window->bytes() < kSmallLaneFullBytes) return *best;
-  for (const auto& lane : link.lanes) {
-    if (!lane->state.is_up()) continue;
-    // Spares come last, and count only if no other lane is up.
-    const bool is_spare = parts_.rails[lane->rail].is_spare;
-    if (is_spare && best != nullptr && !parts_.rails[best->rail].is_spare) break;
-    if (best == nullptr || lane->window->bytes() < best->window->bytes()) best = lane.get();
-  }
-  OBJ_CHECK(best != nullptr);
-  return *best;
-}
-
-// The lane for small reads counts only if no regular lane is up, and a spare if neither is.
-Lane& Reader::lane_for_large(const Link& link, const Operation& operation) const {
-  std::array<LaneLoad, kLanesMax> loads;
-  bool has_regular = false;
-  for (size_t i = 0; i < link.lanes.size(); i++) {
-    const Lane& lane = *link.lanes[i];
-    const Rail& rail = parts_.rails[lane.rail];
-    const bool is_reserve = rail.is_spare || &lane == link.small_lane;
-    loads[i] = {.is_up = lane.state.is_up() && !(is_reserve && has_regular),
-                .lane_bytes = lane.window ? lane.window->bytes() : 0,
-                .rail_bytes = rail.bytes,
-                .rail_bytes_per_s = rail.meter.bytes_per_s(now_ns_),
-                .far_ends = lane.state.is_up() ? far_ends(lane, operation) : 0};
-    has_regular |= lane.state.is_up() && !rail.is_spare;
-  }
-  const auto best = choose_lane(std::span(loads).first(link.lanes.size()), bytes_of(operation));
-  OBJ_CHECK(best.has_value());
-  return *link.lanes[*best];
-}
-
-// REQUIRES: the lane is up.
-uint32_t Reader::far_ends(const Lane& lane, const Operation& operation) const {
-  const ReadOrder& order = operation.order;
-  const Destination* const outside = operation.destination;
-  const LocalRegion* const region =
-      outside != nullptr ? outside->regions[lane.rail].get() : nullptr;
-  const MemoryLayout& own =
-      region != nullptr ? region->layout() : parts_.rails[lane.rail].adapter->memory().arena;
-  return (data_of(lane, operation.kind).is_far(order.copy.offset + order.object_offset) ? 1U : 0U) +
-         (own.is_far(reinterpret_cast<uintptr_t>(order.destination) - own.address) ? 1U : 0U);
-}
-
 void Reader::add_data(Lane& lane, OperationIndex index, const ReadOrder& order, Role last) {
   const Adapter& adapter = *parts_.rails[lane.rail].adapter;
-  const MemoryLayout& remote = data_of(lane, operations_.at(index).kind);
+  const MemoryLayout& remote = data_of(lane, operations_.at(index));
   const Destination* const outside = operations_.at(index).destination;
   const LocalRegion* const region =
       outside != nullptr ? outside->regions[lane.rail].get() : nullptr;
@@ -563,7 +506,7 @@ bool Reader::shows_copy(const Operation& operation) const {
 void Reader::leave_lane(Operation& operation, bool is_good) {
   Lane* const lane = std::exchange(operation.lane, nullptr);
   if (lane == nullptr) return;
-  parts_.rails[lane->rail].on_complete(bytes_of(operation), is_good, now_ns_);
+  parts_.rails[lane->rail].on_complete(operation.size_bytes(), is_good, now_ns_);
   if (is_good) lane->state.on_progress();
 }
 
@@ -653,32 +596,6 @@ void Reader::check_hurried() {
     }
     return true;
   });
-}
-
-std::optional<size_t> choose_lane(std::span<const LaneLoad> lanes, uint32_t size_bytes) {
-  uint64_t fastest = 0;
-  for (const LaneLoad& lane : lanes) {
-    if (lane.is_up) fastest = std::max(fastest, lane.rail_bytes_per_s);
-  }
-  const auto seconds = [&](const LaneLoad& lane) {
-    const uint64_t known = lane.rail_bytes_per_s != 0 ? lane.rail_bytes_per_s : fastest;
-    const double rate = known != 0 ? static_cast<double>(known) : 1.0;
-    return static_cast<double>((lane.rail_bytes + size_bytes) * (1 + lane.far_ends)) / rate;
-  };
-  std::optional<size_t> best;
-  for (size_t i = 0; i < lanes.size(); i++) {
-    if (!lanes[i].is_up) continue;
-    if (!best) {
-      best = i;
-      continue;
-    }
-    const double mine = seconds(lanes[i]);
-    const double others = seconds(lanes[*best]);
-    const bool is_better =
-        mine < others || (mine == others && lanes[i].lane_bytes < lanes[*best].lane_bytes);
-    if (is_better) best = i;
-  }
-  return best;
 }
 
 }  // namespace obj::verbs

@@ -16,27 +16,12 @@
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/cells.hh"
 #include "fabric/verbs/destinations.hh"
+#include "fabric/verbs/lane_choice.hh"
 #include "fabric/verbs/links.hh"
 #include "fabric/verbs/record_borrower.hh"
 #include "fabric/verbs/slow_reads.hh"
 
 namespace obj::verbs {
-
-// What is known of a lane when a read is to be posted.
-struct LaneLoad {
-  bool is_up = false;
-  uint64_t lane_bytes = 0;        // under way on this lane
-  uint64_t rail_bytes = 0;        // under way on all lanes of its rail, to all peers
-  uint64_t rail_bytes_per_s = 0;  // as measured; 0: not known
-  uint32_t far_ends =
-      0;  // how many of source and destination lie on another NUMA node than their port
-};
-
-// The lane whose rail would finish first; on one rail the lane with the least to do. A rail of
-// unknown speed is taken for as fast as the fastest known one, so that it gets its share and
-// becomes known. Each far end counts the rail's time once more, so a far rail helps out only when
-// the near ones have twice its backlog. Nothing: no lane is up.
-std::optional<size_t> choose_lane(std::span<const LaneLoad> lanes, uint32_t size_bytes);
 
 // What a reader works on. All outlive it.
 struct ReaderParts {
@@ -134,9 +119,6 @@ class Reader final : public ReadTransport {
   void assign_registered();
   void assign_stripes(Link& link, OperationIndex whole);
   void on_stripe_ended(OperationIndex index, const std::optional<Error>& error);
-  Lane& lane_for_small(const Link& link) const;
-  Lane& lane_for_large(const Link& link, const Operation& operation) const;
-  uint32_t far_ends(const Lane& lane, const Operation& operation) const;
   void add_data(Lane& lane, OperationIndex index, const ReadOrder& order, ReadWindow::Role last);
   void mark_dirty(Lane& lane);
   void flush(Lane& lane);
@@ -162,6 +144,7 @@ class Reader final : public ReadTransport {
   uint64_t now_ns_ = 0;  // of the last step
   Destinations destinations_{parts_.rails, [this] { has_settled_ = true; }};
   Links links_;
+  const LaneChoice lanes_{parts_.rails};
 
   Operations operations_;
   SlowReads slow_;

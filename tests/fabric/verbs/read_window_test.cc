@@ -8,7 +8,7 @@
 #include <random>
 #include <string>
 
-#include "fabric/verbs/reader.hh"
+#include "fabric/verbs/lane_choice.hh"
 #include "fabric/verbs/memory_layout.hh"
 #include "tests/seed.hh"
 
