@@ -11,8 +11,9 @@ namespace obj::ucx {
 namespace {
 
 AnswerKind answer_of(const Error& record_error) {
-  if (record_error.code == ErrorCode::kStale) return AnswerKind::kStale;
-  return record_error.code == ErrorCode::kInvalid ? AnswerKind::kDamaged : AnswerKind::kUnreadable;
+  const RecordFault fault = record_fault_of(record_error);
+  if (fault == RecordFault::kMissing) return AnswerKind::kStale;
+  return fault == RecordFault::kDamaged ? AnswerKind::kDamaged : AnswerKind::kUnreadable;
 }
 
 }  // namespace
