@@ -74,12 +74,17 @@ class HonestWitness : public testing::Test {
   }
 
   // The field `reason` of the log's session_end for a session of this process; empty: none.
+  // A thread writes the log, so the line can follow the end of the session.
   std::string end_reason(uint32_t session) const {
     const std::regex line("event=session_end session=" + std::to_string(session) +
                           " pid=" + std::to_string(::getpid()) + R"( .*reason=("[^"]+"|[^" ]+))");
-    const std::string log = objd_.output();
+    std::string log;
     std::smatch match;
-    return std::regex_search(log, match, line) ? match[1].str() : "";
+    const bool is_logged = wait_until([&] {
+      log = objd_.output();
+      return std::regex_search(log, match, line);
+    });
+    return is_logged ? match[1].str() : "";
   }
 
   ObjdProcess objd_;

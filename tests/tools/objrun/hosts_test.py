@@ -37,7 +37,9 @@ class OpenMpi(jobs.SeveralHosts, jobs.JobTest):
         self.await_clean()
 
     def test_hosts_that_share_no_folder_name_each_other(self):
-        script = self.script(f'exec objrun {SMALL} --timeout 2 --rendezvous "$(hostname)" true')
+        # Open MPI 4.1 can hang in its abort if ranks of two hosts fail at the same moment.
+        script = self.script(f"""timeout=$((rank < 2 ? 2 : 60))
+            exec objrun {SMALL} --timeout $timeout --rendezvous "$(hostname)" true""")
         output = self.run_job(f"{self.launch} {script}", 125)
         self.assertRegex(
             output, r"host host(\d) did not arrive within 2 s; only host host(?!\1)")
