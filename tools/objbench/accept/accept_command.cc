@@ -259,6 +259,10 @@ class Acceptance {
     if (const auto given = advice()) {
       print(fmt::format("{} messages over RDMA (ucx_transports = rc): {}.\n",
                         given->turn_on ? "Turn on" : "Do not turn on", given->why));
+      if (given->turn_on) {
+        print(
+            "Stop all nodes and directories first: those with and without it refuse each other.\n");
+      }
     }
     for (const std::string& failure : failures_) print(fmt::format("FAILED {}\n", failure));
     print(fmt::format("The test {}. The report is {}.\n", verdict, options_.report));
