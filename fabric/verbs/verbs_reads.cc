@@ -84,18 +84,22 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
   verbs::raise_locked_memory_limit();
   const auto usable = static_cast<size_t>(std::ranges::count_if(rails, &verbs::Rail::is_open));
   const std::string too_little = shortage(table, options, usable).value_or("");
-  const auto open = [&table, &workers, too_little, ports = *ports, adapter = options.adapter](
-                        uint8_t rail, std::span<std::byte> scratch,
-                        AdapterEvents& events) -> verbs::OpenedAdapter {
+  // Only records need the window, so it gives way to the arena.
+  const std::span<std::byte> window = too_little.empty() ? table.window() : std::span<std::byte>();
+  const auto open = [&table, &workers, too_little, window, ports = *ports,
+                     adapter = options.adapter](uint8_t rail, std::span<std::byte> scratch,
+                                                AdapterEvents& events) -> verbs::OpenedAdapter {
     const auto port = verbs::choose_again(verbs::list_devices(), ports[rail]);
     if (!port) return std::unexpected(port.error());
     return verbs::IbvAdapter::open(
-        *port, {table.arena(), table.table(), scratch, too_little, table.marks(), table.window()},
-        adapter, events, workers);
+        *port, {table.arena(), table.table(), scratch, too_little, table.marks(), window}, adapter,
+        events, workers);
   };
   auto reads = create_over(options, std::move(rails), open, messages, std::move(identity), table,
                            completions, workers);
-  if (reads) (*reads)->why_ports_ = ports->front().why;
+  if (!reads) return reads;
+  (*reads)->why_ports_ = ports->front().why;
+  if (!too_little.empty()) log::warn("verbs_spilled_over_tcp", {{"why", too_little}});
   return reads;
 }
 

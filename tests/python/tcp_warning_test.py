@@ -55,6 +55,19 @@ def test_start_names_the_limit_of_locked_memory_on_standard_error():
     assert done.stderr.count(WARNING) == 1 and "ulimit -l" in done.stderr
 
 
+def test_a_limit_that_only_lacks_the_room_for_records_keeps_rdma():
+    mock_cards.set_conditions(limits_memory=1)
+    program = """if True:
+        import objd, support
+        store = objd.start('4M', objects_max=1000, listen='127.0.0.1:0')
+        print(support.status(store)['cluster']['transport'])"""
+    unprivileged = ["setpriv", "--bounding-set=-ipc_lock"] if os.geteuid() == 0 else []
+    done = subprocess.run(["prlimit", f"--memlock={8 * MIB}", *unprivileged, sys.executable, "-c",
+                           program], check=True, capture_output=True, text=True,
+                          cwd=os.path.dirname(__file__))
+    assert done.stdout.startswith("verbs") and WARNING not in done.stderr
+
+
 def test_start_names_a_port_that_is_down_wherever_the_log_goes(caplog):
     mock_cards.set_conditions(down=1)
     with support.start(**NODE, log_level="error", log_file=os.devnull):
