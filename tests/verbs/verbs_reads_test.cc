@@ -186,7 +186,8 @@ TEST(VerbsReads, a_key_that_the_owner_lied_about_costs_one_queue_pair_which_is_r
   VerbsPeer::Options lies;
   lies.lies_about_keys = true;
   VerbsPeer liar(kOwner, lies), reader(kReader);
-  const ObjectRef ref = liar.table.add(object_id_from_name("a"), 0, 10);
+  const ObjectId id = object_id_from_name("a");
+  const ObjectRef ref = liar.table.add(id, 0, 10);
   reader.connect(liar);
   ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.path().lanes_up == 3; }));
   reader.read(kOwner, 1, 0, reader.landing().first(64));
@@ -197,7 +198,7 @@ TEST(VerbsReads, a_key_that_the_owner_lied_about_costs_one_queue_pair_which_is_r
   EXPECT_EQ(reader.path().lanes_up, 2u);
   EXPECT_TRUE(run_until({&liar, &reader}, [&] { return reader.path().lanes_up == 3; }));
   reader.transport().post_check(
-      {2, {.node = kOwner, .id = {}, .slot = ref.slot, .generation = ref.generation}});
+      {2, {.node = kOwner, .id = id, .slot = ref.slot, .generation = ref.generation}});
   ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.completions.done == 2; }));
   EXPECT_TRUE(reader.completions.checks.at(2).has_value());
 }
