@@ -142,11 +142,11 @@ struct Borrow {
 
 // Answers asks of Borrow, in any order.
 struct Lent {
-  // In the window, which begins with its slots.
+  // In the window, which begins with its slots. Clang cannot emplace it if it has default values.
   struct Place {
-    uint32_t slot = 0;
-    uint64_t generation = 0;
-    uint64_t offset = 0;
+    uint32_t slot;
+    uint64_t generation;
+    uint64_t offset;
 
     static auto fields(auto& m) { return std::tie(m.slot, m.generation, m.offset); }
     friend bool operator==(const Place&, const Place&) = default;
