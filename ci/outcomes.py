@@ -64,8 +64,9 @@ def gtest_cases(output):
 
 
 def complaint(record):
-    """Why a test failed: a script's line "FAILED: ...", or else the end of its standard error."""
-    said = re.findall(r"^FAILED: (.*)", record.get("stdout", ""), re.MULTILINE)
+    """Why a test failed: the line in which a script, pytest or unittest says so, or else the end of
+    its standard error."""
+    said = re.findall(r"^(?:FAILED:?|FAIL:|ERROR:?) (.*)", record.get("stdout", ""), re.MULTILINE)
     return " ".join((said[0] if said else record.get("stderr", "")).split())[-REASON_MAX:]
 
 

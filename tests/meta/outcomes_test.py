@@ -54,6 +54,8 @@ class MesonLog(unittest.TestCase):
     def test_says_in_one_line_why_a_script_failed(self):
         self.assertEqual(meson("FAIL", "FAILED: no replica\na log\n", "noise\n")[0].reason,
                          "fail: no replica")
+        self.assertEqual(meson("FAIL", "FAILED a_test.py::test_b - assert 1 == 2\n")[0].reason,
+                         "fail: a_test.py::test_b - assert 1 == 2")
         self.assertEqual(meson("FAIL", "a log\n", "objctl: put:\n  no room\n")[0].reason,
                          "fail: objctl: put: no room")
 
