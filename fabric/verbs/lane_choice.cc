@@ -6,6 +6,7 @@
 
 #include "base/check.hh"
 #include "fabric/verbs/destinations.hh"
+#include "fabric/verbs/exchange_wire.hh"
 
 namespace obj::verbs {
 namespace {
