@@ -88,11 +88,13 @@ int64_t waits_of(RangeSet& set) {
 }
 
 TEST(ClientCards, wait_for_all_holders_together) {
-  Site site(64, {"--object-store-memory", "4M", "--objects-max", "1024", "--workers", "1",
-                 "--rdma-device", "mock2"});
+  // More sanitized daemons than that overload two cores.
+  constexpr uint32_t kHolders = OBJ_TEST_IS_SANITIZED ? 8 : 64;
+  Site site(kHolders, {"--object-store-memory", "4M", "--objects-max", "1024", "--workers", "1",
+                       "--rdma-device", "mock2"});
   std::vector<int64_t> waits;
   for (size_t key = 0; key < 128; key++) {
-    site.set.add(site.nodes[1 + key / 2], std::to_string(key), kPage);
+    site.set.add(site.nodes[1 + key / 2 % kHolders], std::to_string(key), kPage);
     if (key == 1 || key == 7 || key == 127) waits.push_back(waits_of(site.set));
   }
   RecordProperty("waits", testing::PrintToString(waits));

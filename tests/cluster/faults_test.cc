@@ -194,11 +194,16 @@ TEST(ClusterFaults, no_wrong_byte_when_memory_is_reused_under_a_puller_that_stan
   EXPECT_GE(lost, 5u) << "memory was hardly ever reused under a pull";
 }
 
+// A node that only runs a directory.
+std::unique_ptr<ObjdProcess> start_directory(const std::string& address = "127.0.0.1:0") {
+  return std::make_unique<ObjdProcess>(
+      with_test_transport({"--listen", "127.0.0.1:0", "--directory-listen", address}));
+}
+
 TEST(ClusterFaults, a_directory_that_dies_and_returns_learns_everything_again) {
   TestCluster cluster(1);
   // A directory of its own, so that it can die alone.
-  auto directory = std::make_unique<ObjdProcess>(
-      Flags{"--listen", "127.0.0.1:0", "--directory-listen", "127.0.0.1:0"});
+  auto directory = start_directory();
   Client to_directory = directory->open();
   const std::string address = status_of(to_directory).at("cluster").at("directory");
   const Flags flags{"--listen", "127.0.0.1:0", "--directory", address};
@@ -215,15 +220,14 @@ TEST(ClusterFaults, a_directory_that_dies_and_returns_learns_everything_again) {
   obj_view view{};
   EXPECT_THAT(get(two.client, id_of("before"), view, 200), Gives(OBJ_ETIMEOUT));
   AsyncGet waiting(two.client, id_of("meanwhile"));
-  directory = std::make_unique<ObjdProcess>(
-      Flags{"--listen", "127.0.0.1:0", "--directory-listen", address});
+  directory = start_directory(address);
   EXPECT_EQ(waiting.finish(), OBJ_OK) << waiting.reason();
   ASSERT_THAT(get(two.client, id_of("before"), view, kPatienceMs), Gives(OBJ_OK));
   EXPECT_TRUE(data_of(view) == data);
 }
 
 TEST(ClusterFaults, a_frozen_directory_stops_nobody_who_has_what_he_needs) {
-  auto directory = std::make_unique<ObjdProcess>(Flags{"--listen", "127.0.0.1:0"});
+  auto directory = start_directory();
   const Client to_directory = directory->open();
   const std::string address = status_of(to_directory).at("cluster").at("directory");
   ClusterNode one({"--listen", "127.0.0.1:0", "--directory", address});
@@ -238,11 +242,10 @@ TEST(ClusterFaults, a_frozen_directory_stops_nobody_who_has_what_he_needs) {
 }
 
 TEST(ClusterFaults, with_two_directories_nothing_is_missed_while_one_is_away) {
-  const Flags runs_one{"--listen", "127.0.0.1:0", "--directory-listen", "127.0.0.1:0"};
   std::vector<std::unique_ptr<ObjdProcess>> directories;
   std::vector<std::string> addresses;
   for (int i = 0; i < 2; i++) {
-    directories.push_back(std::make_unique<ObjdProcess>(runs_one));
+    directories.push_back(start_directory());
     const Client client = directories.back()->open();
     addresses.push_back(status_of(client).at("cluster").at("directory"));
   }
@@ -272,8 +275,7 @@ TEST(ClusterFaults, with_two_directories_nothing_is_missed_while_one_is_away) {
   EXPECT_THAT(obj_delete(two.client.get(), &deleted), Gives(OBJ_EUNAVAILABLE));
 
   // The first one is back, knows all by itself, and the second freezes.
-  directories[0] = std::make_unique<ObjdProcess>(
-      Flags{"--listen", "127.0.0.1:0", "--directory-listen", addresses[0]});
+  directories[0] = start_directory(addresses[0]);
   ASSERT_TRUE(wait_until([&] { return both_connected(one) && both_connected(two); }));
   EXPECT_THAT(obj_delete(two.client.get(), &deleted), Gives(OBJ_OK));
   EXPECT_THAT(get(one.client, deleted, view, kSureMs), Gives(OBJ_ENOTFOUND));
