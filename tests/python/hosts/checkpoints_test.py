@@ -309,8 +309,9 @@ def test_a_checkpoint_that_is_out_of_reach_or_lost_raises_with_the_way_back():
         run_ranks(2, lambda rank: save([victim, survivor][rank], 2, step=2,
                                        more={f"own{rank}": torch.ones(MIB // 4)}))
         save(victim, 7, "alone")
-        with stopped(victim), pytest.raises(dcp.CheckpointException, match="reach.*back=1"):
-            loaded(survivor, timeout=0.5)
+        if support.TRANSPORT != "verbs":  # the card of a stopped node goes on answering
+            with stopped(victim), pytest.raises(dcp.CheckpointException, match="reach.*back=1"):
+                loaded(survivor, timeout=0.5)
         assert loaded(survivor) == 2
         kill(victim)
         with pytest.raises(dcp.CheckpointException, match=r"\(step 2\) is lost.*back=1"):
