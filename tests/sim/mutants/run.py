@@ -116,6 +116,8 @@ def escape(build, mutant):
         return "it does not compile or link"
     # Only the usual seeds are known to catch it.
     environment = {name: value for name, value in os.environ.items() if name != "OBJ_SEED"}
+    # The program lies outside the build, so its own search path does not find the mock cards.
+    environment["LD_LIBRARY_PATH"] = str(build.folder / "tests/cards")
     began = time.monotonic()
     try:
         ran = subprocess.run([program, *mutant.arguments()], env=environment, timeout=RUN_LIMIT_S,
