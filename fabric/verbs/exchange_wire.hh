@@ -140,7 +140,7 @@ struct Borrow {
   friend bool operator==(const Borrow&, const Borrow&) = default;
 };
 
-// Answers asks of Borrow, in any order.
+// Answers asks of Borrow, in any order. An empty one says that they wait for room in the window.
 struct Lent {
   // In the window, which begins with its slots. Clang cannot emplace it if it has default values.
   struct Place {

@@ -41,6 +41,12 @@ struct Lane {
 
   // Of its queue pair. REQUIRES: the owner has answered.
   uint32_t mtu_bytes() const { return std::min(owner.mtu_bytes, queue->address().mtu_bytes); }
+  // A READ shows nothing until its end, but a queue pair fails by itself if its packets stop. So
+  // its bytes are arriving, unless even 64 kbit/s would have brought them all: then the card hangs.
+  bool is_receiving(uint64_t now_ns) const {
+    constexpr uint64_t kNsPerByteMax = 125'000;
+    return window && now_ns < waits_since_ns + (window->posted_bytes() * kNsPerByteMax);
+  }
 
   Link& link;
   const uint8_t index;
@@ -60,6 +66,7 @@ struct Lane {
   bool has_short_probe = false;                // it came, and the probe of full packets is due
   uint32_t mtu_bytes_max = UINT32_MAX;         // less once larger packets were lost
   uint64_t recalled_ns = kForeverNs;           // the latest time for offering it anew
+  uint64_t waits_since_ns = 0;                 // for its next completion
   std::string tried{};  // candidates in vain, since it was last up, for people
 };
 

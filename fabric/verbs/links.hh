@@ -67,6 +67,7 @@ class Links {
     return last_found_->is_forgotten ? nullptr : last_found_;
   }
   const Link* find(SourceNode node) const { return const_cast<Links*>(this)->find(node); }
+  Link* link_of(PeerId peer);
   // Returns null if that queue pair was dropped.
   Lane* lane_of(uint32_t serial);
   // A read waits for this link, so its next attempt comes soon.
@@ -102,7 +103,6 @@ class Links {
   std::vector<PathReport> paths() const;
 
  private:
-  Link* link_of(PeerId peer);
   void dial_due();
   void dial(Link& link);
   // `detail` is the text for operators, where there is more to say than `why` does.

@@ -118,7 +118,8 @@ class Operations {
     return found->second;
   }
 
-  // Only a cancel or a failure needs these two.
+  bool has_posters() const { return with_poster_ > 0; }
+  // These two look at every operation, so they are not for the path of a read.
   template <class Predicate>
   std::vector<OperationIndex> all_that(Predicate matches) const {
     std::vector<OperationIndex> found;

@@ -124,6 +124,7 @@ class ReadWindow {
 
   bool empty() const { return waiting_.empty() && checks_.empty() && posted_.empty(); }
   uint64_t bytes() const { return bytes_; }  // waiting and posted
+  uint64_t posted_bytes() const { return posted_bytes_; }
 
  private:
   struct Posted {

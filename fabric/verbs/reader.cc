@@ -30,6 +30,8 @@ constexpr uint32_t kSmallReadBytesMax = 64 << 10;
 // As the default chunk of a pull, which cuts its reads into the arena by itself.
 constexpr uint32_t kStripeBytes = 1 << 20;
 static_assert(kStripeBytes <= kLoanBytesMax);
+// Well within the second after which a pull counts as stalled.
+constexpr uint64_t kReportNs = 250'000'000;
 
 using Kind = Operation::Kind;
 using Role = ReadWindow::Role;
@@ -75,11 +77,13 @@ void Reader::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   if (!hurried_.empty() && now_ns >= hurried_.front().until_ns) check_hurried();
   slow_.step(operations_, now_ns, [this](OperationIndex index) { on_slow(index); });
+  if (now_ns >= report_at_ns_) report_progress();
   links_.step(now_ns);
 }
 
 uint64_t Reader::next_step_ns() const {
   return std::min({links_.next_step_ns(), slow_.next_step_ns(),
+                   operations_.has_posters() ? report_at_ns_ : kForeverNs,
                    hurried_.empty() ? kForeverNs : hurried_.front().until_ns});
 }
 
@@ -262,6 +266,8 @@ void Reader::assign_stripes(Link& link, OperationIndex whole) {
 
 // A loan that has ended here may still be answered.
 void Reader::on_lent(PeerId peer, const Lent& lent) {
+  const Link* const link = links_.link_of(peer);
+  if (link != nullptr && lent.loans.empty()) parts_.completions.on_bytes_arriving(link->node, true);
   for (const auto& [number, place, fault] : lent.loans) {
     const auto index = operations_.named(number);
     if (!index) continue;
@@ -336,6 +342,7 @@ uint32_t Reader::work() {
 // A check takes its cell only here, so that any number of reads can wait in the windows.
 void Reader::flush(Lane& lane) {
   lane.is_dirty = false;
+  if (lane.window->posted_bytes() == 0) lane.waits_since_ns = now_ns_;
   batch_.clear();
   lane.window->take_batch(batch_, parts_.cells.free());
   if (lane.window->can_post() && std::ranges::count(starved_, lane.serial) == 0) {
@@ -360,6 +367,22 @@ void Reader::tell_leases(Link& link) {
   if (copies.empty() || link.state != Link::State::kUp) return;
   const auto sent = parts_.messages.send(link.peer, encode(Reading{copies}));
   if (!sent) log::debug("verbs_lease", {{"node", link.node.node}, {"error", sent.error()}});
+}
+
+// On a slow link, neither the poster of a read nor the lender of a record must give up.
+void Reader::report_progress() {
+  report_at_ns_ = now_ns_ + kReportNs;
+  if (!operations_.has_posters()) return;
+  const auto is_arriving = [this](const Operation& each) {
+    return each.link != nullptr && each.lane != nullptr && !each.is_ending &&
+           each.lane->is_receiving(now_ns_);
+  };
+  for (const OperationIndex index : operations_.all_that(is_arriving)) {
+    const Operation& operation = operations_.at(index);
+    const bool is_loan = operation.kind == Kind::kLoan;
+    if (is_loan) borrower_.renew(operation.lender);
+    parts_.completions.on_bytes_arriving(operation.link->node, is_loan);
+  }
 }
 
 // The check behind the data may come after the next replace. So the holder is asked to keep the
@@ -404,6 +427,7 @@ void Reader::on_work_done(uint64_t tag, const Result<void>& result) {
   std::vector<OperationIndex> ended = std::exchange(ended_, {});
   ended.clear();
   lane.window->on_done(tag, ended);
+  lane.waits_since_ns = now_ns_;
   mark_dirty(lane);
   if (failover_ != nullptr && lane.state.is_up()) failover_->on_answered(lane.link.node);
   for (const OperationIndex index : ended) on_arrived(index);

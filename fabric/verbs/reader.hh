@@ -125,6 +125,7 @@ class Reader final : public ReadTransport {
   void tell_leases(Link& link);
   void on_arrived(OperationIndex index);
   void on_failed(OperationIndex index, const Error& why);
+  void report_progress();
   void on_slow(OperationIndex index);
   void on_looked(OperationIndex look, bool shows_it);
   Result<SlotSighting> sighting(const Operation& operation) const;
@@ -142,6 +143,7 @@ class Reader final : public ReadTransport {
   const uint64_t hurry_ns_;
   const std::span<const std::byte> arena_ = parts_.table.arena();
   uint64_t now_ns_ = 0;  // of the last step
+  uint64_t report_at_ns_ = 0;
   Destinations destinations_{parts_.rails, [this] { has_settled_ = true; }};
   Links links_;
   const LaneChoice lanes_{parts_.rails};

@@ -40,6 +40,8 @@ class RecordBorrower {
     if (holder.unsent.erase(number) == 0) holder.ended.push_back(number);
     due_.insert(peer);
   }
+  // Any message renews all loans at that holder. REQUIRES: one of them is open.
+  void renew(PeerId peer) { due_.insert(peer); }
 
   [[nodiscard]] bool has_work() const { return !due_.empty(); }
   void flush() {
@@ -51,7 +53,6 @@ class RecordBorrower {
         borrow.asks.push_back(holder.unsent.extract(holder.unsent.begin()).mapped());
       }
       if (holder.open == 0) holders_.erase(peer);
-      if (borrow.ended.empty() && borrow.asks.empty()) continue;
       if (!messages_.send(peer, encode(std::move(borrow)))) messages_.hang_up(peer);
     }
   }

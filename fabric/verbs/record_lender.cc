@@ -13,8 +13,9 @@ namespace obj::verbs {
 
 static_assert(kLoanBytesMax <= kRecordReadBytesMax && kLoanBytesMax <= RecordLender::kShareBytes);
 
-bool RecordLender::on_borrow(PeerId peer, const Borrow& borrow) {
+bool RecordLender::on_borrow(PeerId peer, const Borrow& borrow, uint64_t now_ns) {
   Borrower& borrower = borrowers_[peer];
+  borrower.ends_ns = now_ns + kLoanNs;
   for (const uint64_t number : borrow.ended) end(borrower, number);
   for (const Borrow::Ask& ask : borrow.asks) {
     if (borrower.loans.size() == kLoansMax || borrower.loans.contains(ask.number)) return false;
@@ -84,9 +85,9 @@ bool RecordLender::serve(Borrower& borrower, Lent& answer, uint64_t now_ns) {
       const std::optional<uint32_t> unit = find_room(units);
       if (!unit) return false;
       taken_[*unit] = units;
+      if (borrower.units == 0) borrower.ends_ns = now_ns + kLoanNs;
       borrower.units += units;
       loan.unit = *unit;
-      loan.ends_ns = now_ns + kLoanNs;
       entry.place = fill(*unit, loan.id, reply->bytes);
     } else {
       entry.fault = record_fault_of(reply.error());
@@ -121,13 +122,15 @@ Lent::Place RecordLender::fill(uint32_t unit, const ObjectId& id,
   return {.slot = unit, .generation = generation_, .offset = line.offset};
 }
 
-void RecordLender::drop_late(uint64_t now_ns) {
-  const auto is_late = [now_ns](const auto& loan) { return loan.second.ends_ns <= now_ns; };
+void RecordLender::step(uint64_t now_ns) {
   for (const auto& [peer, borrower] : borrowers_) {
-    if (std::ranges::none_of(borrower.loans, is_late)) continue;
-    log::warn("verbs_loan_late",
-              {{"peer", peer}, {"why", "it does not read the record it asked for"}});
-    messages_.hang_up(peer);
+    if (borrower.units > 0 && now_ns >= borrower.ends_ns) {
+      log::warn("verbs_loan_late",
+                {{"peer", peer}, {"why", "it does not read the record it asked for"}});
+      messages_.hang_up(peer);
+    } else if (borrower.units == 0 && !borrower.replied.empty()) {
+      if (!messages_.send(peer, encode(Lent{}))) messages_.hang_up(peer);
+    }
   }
 }
 

@@ -10,7 +10,6 @@
 #include <optional>
 #include <span>
 
-#include "base/clock.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/record_source.hh"
 #include "fabric/verbs/exchange_wire.hh"
@@ -26,7 +25,7 @@ class RecordLender {
   // Far more than storage delivers in the round trip of a message.
   static constexpr uint64_t kWindowBytes = 8 << 20;
   static constexpr uint64_t kShareBytes = kWindowBytes / 4;  // of one reader
-  // A reader that keeps a loan for longer loses its connection. It gives a source as long.
+  // A reader that has loans and is silent for longer loses its connection.
   static constexpr uint64_t kLoanNs = 10'000'000'000;
 
   // REQUIRES: `window` has kWindowBytes of zeros.
@@ -34,14 +33,14 @@ class RecordLender {
       : messages_(messages), records_(records), window_(window) {}
 
   // False: the reader has broken the protocol.
-  [[nodiscard]] bool on_borrow(PeerId peer, const Borrow& borrow);
+  [[nodiscard]] bool on_borrow(PeerId peer, const Borrow& borrow, uint64_t now_ns);
   void on_peer_down(PeerId peer);
 
   // Lends some of what storage has delivered. Returns how many readers it has answered.
   uint32_t work(uint64_t now_ns);
   [[nodiscard]] bool has_work() const { return has_work_; }
-  // About once a second.
-  void drop_late(uint64_t now_ns);
+  // About once a second. Drops silent readers, and tells those that wait for room to go on waiting.
+  void step(uint64_t now_ns);
 
  private:
   static constexpr uint64_t kUnitBytes = 16 << 10;
@@ -52,12 +51,12 @@ class RecordLender {
     std::optional<RecordSource::Ticket> ticket{};  // until it is answered
     std::optional<Result<RecordReply>> reply{};    // likewise
     uint32_t unit = 0;                             // its first; 0: it has none
-    uint64_t ends_ns = kForeverNs;
   };
   struct Borrower {
     std::map<uint64_t, Loan> loans;  // by the reader's number
     std::deque<uint64_t> replied;    // of those, in their order
     uint32_t units = 0;
+    uint64_t ends_ns = 0;  // of its loans, if it has units
   };
 
   bool serve(Borrower& borrower, Lent& answer, uint64_t now_ns);

@@ -186,7 +186,7 @@ uint64_t VerbsReads::next_step_ns() const {
 void VerbsReads::look_for_rails() {
   look_at_ns_ = now_ns_ + kLookNs;
   owner_->step(now_ns_);
-  if (lender_) lender_->drop_late(now_ns_);
+  if (lender_) lender_->step(now_ns_);
   for (uint8_t i = 0; i < rails_.size(); i++) {
     if (!rails_[i].is_open()) {
       reopen_rail(i);
@@ -273,7 +273,7 @@ void VerbsReads::on_exchange(PeerId peer, const verbs::ExchangeMessage& message)
     return is_ours ? on_garbage(peer) : on_reading(*reading);
   }
   if (const auto* const borrow = std::get_if<verbs::Borrow>(&message)) {
-    if (is_ours || !lender_ || !lender_->on_borrow(peer, *borrow)) on_garbage(peer);
+    if (is_ours || !lender_ || !lender_->on_borrow(peer, *borrow, now_ns_)) on_garbage(peer);
     return;
   }
   if (!is_ours) return on_garbage(peer);

@@ -30,10 +30,15 @@ class OnceCompletions : public ReadCompletions {
   void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override {
     EXPECT_TRUE(checks.emplace(cookie, result).second) << "completed twice";
   }
+  void on_bytes_arriving(SourceNode /*node*/, bool may_be_record) override {
+    (may_be_record ? record_reports : memory_reports)++;
+  }
   size_t done() const { return reads.size() + checks.size(); }
 
   std::map<ReadCookie, Result<ReadProof>> reads;
   std::map<ReadCookie, Result<SlotSighting>> checks;
+  uint32_t memory_reports = 0;
+  uint32_t record_reports = 0;
 };
 
 struct FakeNode {
@@ -71,13 +76,14 @@ struct FakeNode {
   void turn(uint64_t now_ns) {
     messages.deliver();
     workers.step();
-    adapter().carry_out();
+    if (!is_card_stuck) adapter().carry_out();
     reads->progress(64);
     reads->step(now_ns);
   }
   FakeAdapter& adapter() const { return *newest; }
   PathState path() const { return *reads->reader().path_state(kOwner); }
 
+  bool is_card_stuck = false;  // its READs neither complete nor fail
   FakeWorkers workers;
   TestTable table;
   OnceCompletions completions;

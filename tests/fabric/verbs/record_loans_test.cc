@@ -48,6 +48,9 @@ class RecordLoans : public testing::Test {
     }
     return is_done();
   }
+  void run_for(int ms) {
+    run_until([] { return false; }, ms);
+  }
   // The cookie is the offset.
   void read(FakeNode& reader, uint64_t offset, uint32_t size_bytes) {
     std::vector<std::byte>& buffer = buffers_[offset];
@@ -110,7 +113,7 @@ TEST_F(RecordLoans, bring_each_error_of_storage) {
 
 TEST_F(RecordLoans, do_not_count_bytes_of_a_loan_that_has_ended) {
   FakeNode& reader = add_reader(holder_);
-  run_until([] { return false; }, 100);  // the probes of all lanes
+  run_for(100);  // the probes of all lanes
   wire_.after_work = [this] { std::memset(holder_.table.window().data(), 0, kMiB); };
   read(reader, 0, 10'000);
   EXPECT_EQ(outcome(reader, 0), "verbs: the owner took a lent record back");
@@ -152,6 +155,39 @@ TEST_F(RecordLoans, of_frozen_readers_take_only_their_shares_and_expire) {
   read(reader, 1, kMiB);
   EXPECT_EQ(outcome(reader, 1), "open");
   EXPECT_EQ(outcome(reader, 1), "read");
+}
+
+// The last reader finds the window full.
+TEST_F(RecordLoans, outlast_a_slow_link_and_show_progress_meanwhile) {
+  constexpr uint32_t kReaders = 5;
+  for (uint32_t i = 0; i < kReaders; i++) {
+    FakeNode& reader = add_reader(holder_);
+    run_for(100);  // the probes of all lanes
+    reader.is_card_stuck = true;
+    read(reader, i, 2 * kMiB);
+  }
+  for (int seconds = 0; seconds < 24; seconds += 2) {
+    run_for(2000);
+    for (FakeNode& reader : readers_) {
+      ASSERT_GT(std::exchange(reader.completions.record_reports, 0), 0U) << seconds;
+    }
+  }
+  for (FakeNode& reader : readers_) reader.is_card_stuck = false;
+  for (uint32_t i = 0; i < kReaders; i++) EXPECT_EQ(outcome(readers_[i], i), "read");
+}
+
+TEST_F(RecordLoans, show_no_progress_while_storage_is_silent_or_the_card_hangs) {
+  FakeNode& reader = add_reader(holder_);
+  run_for(100);
+  storage_ = nullptr;
+  reader.is_card_stuck = true;
+  read(reader, 0, kMiB);
+  reader.read(1, 0, reader.landing().first(16'000));  // 2 s at the lowest rate
+  run_for(2100);
+  EXPECT_GE(std::exchange(reader.completions.memory_reports, 0), 7U);
+  run_for(2000);
+  EXPECT_EQ(reader.completions.memory_reports, 0U);
+  EXPECT_EQ(reader.completions.record_reports, 0U);
 }
 
 TEST_F(RecordLoans, each_end_once_under_faults_and_leave_nothing_behind) {
