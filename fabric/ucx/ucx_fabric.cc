@@ -10,6 +10,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/parse.hh"
+#include "fabric/ucx/workarounds/late_requests.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
 #include "fabric/ucx/handshake.hh"
 
@@ -141,6 +142,13 @@ void UcxFabric::close_all() {
 // UCX 1.13 may take them apart twice otherwise, when they hang up while the worker is destroyed.
 void UcxFabric::end_silent_diallers() {
   const uint64_t until_ns = monotonic_ns() + kDestroyNsMax;
+  const ucx::SocketAddress address = ucx::parse_socket_address(listener_->address()).value();
+  ucx::clear_port(ucx::port_of(address.storage), [&] {
+    worker_->progress();
+    for (ucp_conn_request_h request : listener_->take_requests()) listener_->reject(request);
+    std::this_thread::yield();
+    return monotonic_ns() < until_ns;
+  });
   while (silent_->end_all() > 0 && monotonic_ns() < until_ns) {
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }

@@ -4,12 +4,17 @@
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
+#include <malloc.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 
+#include <atomic>
 #include <csignal>
+#include <deque>
+#include <thread>
 
 #include "base/os/unique_fd.hh"
+#include "fabric/listening_port.hh"
 #include "fabric/ucx/workarounds/own_sockets.hh"
 #include "tests/fabric/ucx/test_node.hh"
 
@@ -99,6 +104,50 @@ TEST(SilentDiallers, lose_their_places_at_once_when_descriptors_run_out) {
   ::kill(crowd, SIGKILL);
   ::waitpid(crowd, nullptr, 0);
   ::setrlimit(RLIMIT_NOFILE, &files);
+}
+
+// The first message of a real dialler.
+std::string recorded_request() {
+  const ListeningPort port =
+      listen_within({}, ucx::parse_socket_address("127.0.0.1:0").value()).value();
+  TestNode client({}, false);
+  client.dial("127.0.0.1:" + std::to_string(port.port));
+  UniqueFd socket(-1);
+  std::string request(4096, '\0');
+  ssize_t size = 0;
+  EXPECT_TRUE(run_until({&client}, [&] {
+    if (socket.get() < 0) socket = UniqueFd(::accept(port.socket.get(), nullptr, nullptr));
+    size = ::recv(socket.get(), request.data(), request.size(), MSG_DONTWAIT);
+    return size > 0;
+  }));
+  return request.substr(0, static_cast<size_t>(size));
+}
+
+// Some have connected at any moment, and have yet to send their requests.
+TEST(SilentDiallers, that_speak_while_the_node_ends_do_not_crash_it) {
+  ::mallopt(M_PERTURB, 0x5a);  // so that a freed listener is of no use
+  const std::string request = recorded_request();
+  for (int round = 0; round < 100; round++) {
+    TestNode server;
+    const in_port_t port =
+        htons(ucx::parse_socket_address(server.fabric->listen_address()).value().port());
+    std::atomic<size_t> dialled = 0;
+    const std::jthread diallers([&](const std::stop_token& stop) {
+      constexpr size_t kSilent = 3;
+      constexpr size_t kOpenMax = 50;
+      for (std::deque<UniqueFd> open; !stop.stop_requested(); dialled++) {
+        open.push_front(connected_to(port));
+        if (open.size() > kOpenMax) open.pop_back();
+        if (open.size() > kSilent) {
+          ::send(open[kSilent].get(), request.data(), request.size(), MSG_NOSIGNAL);
+        }
+        std::this_thread::sleep_for(std::chrono::microseconds(50));
+      }
+    });
+    while (dialled < 6) std::this_thread::yield();
+    server.fabric.reset();
+    EXPECT_LT(connected_to(port).get(), 0);
+  }
 }
 
 }  // namespace
