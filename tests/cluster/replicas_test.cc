@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdlib>
 #include <deque>
 #include <fstream>
 #include <string>
@@ -31,6 +32,11 @@ int put_replicated(const Client& client, uint32_t number, uint32_t replicas) {
   return obj_put_with(client.get(), &id, data.data(), data.size(), nullptr, 0, kGetMs, &options);
 }
 
+// Six readers must leave some of a guest's one CPU, or its kernel reports a soft lockup.
+std::chrono::milliseconds pause_between_reads() {
+  return std::chrono::milliseconds(std::getenv("OBJ_RXE_GUEST") != nullptr ? 150 : 10);
+}
+
 // A node with a client that reads all objects, round and round.
 class ReadingNode {
  public:
@@ -47,7 +53,7 @@ class ReadingNode {
         EXPECT_TRUE(data_of(view) == contents[number]) << number;
         obj_release(client.get(), &view);
         reads++;
-        std::this_thread::sleep_for(std::chrono::milliseconds(10));
+        std::this_thread::sleep_for(pause_between_reads());
       }
     });
   }
