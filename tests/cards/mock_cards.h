@@ -43,7 +43,8 @@ int64_t mock_cards_bytes(pid_t pid, int card);
  *   delay_us              before each READ by or from the process completes
  *   us_per_mib            further time of such READs, one after another on a queue pair
  *   register_us_per_mib   the time that a registration takes
- *   limits_memory         1: registrations obey RLIMIT_MEMLOCK, also those of root
+ *   limits_memory         1: registrations obey RLIMIT_MEMLOCK, also those of root; otherwise
+ *                         getrlimit() shows no such limit, and only prlimit() does
  *   silent                a bit for each card that loses all packets
  *   down                  a bit for each card whose port is down; a change causes an event
  *   removed               a bit for each card that is gone, only with pid 0; its users get

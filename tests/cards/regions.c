@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 enum { REMOTE_KEY_BIT = 1 << 30 };
@@ -50,15 +51,24 @@ int ibv_dealloc_pd(struct ibv_pd *pd)
 	return 0;
 }
 
+/* objd plans its registrations by this limit, so it must hear the one that the cards obey. */
+int getrlimit64(__rlimit_resource_t resource, struct rlimit64 *limit)
+{
+	int result = syscall(SYS_prlimit64, 0, resource, NULL, limit);
+
+	if (resource == RLIMIT_MEMLOCK && !condition_of(own_process(), LIMITS_MEMORY))
+		limit->rlim_cur = RLIM64_INFINITY;
+	return result;
+}
+
 static int pin(const struct region *region)
 {
-	struct rlimit limit = { .rlim_cur = RLIM_INFINITY };
+	struct rlimit64 limit;
 	int64_t time_us = condition_of(own_process(), REGISTER_US_PER_MIB) * region->pages_bytes >> 20;
 
 	if (msync(region->pages, region->pages_bytes, MS_ASYNC)) /* fails for unmapped pages */
 		return errno = EFAULT;
-	if (condition_of(own_process(), LIMITS_MEMORY))
-		getrlimit(RLIMIT_MEMLOCK, &limit);
+	getrlimit64(RLIMIT_MEMLOCK, &limit);
 	if ((rlim_t)count(PINNED_BYTES, region->pages_bytes) > limit.rlim_cur) {
 		count(PINNED_BYTES, -region->pages_bytes);
 		return errno = ENOMEM;

@@ -319,7 +319,7 @@ TEST(ClientCards, read_large_objects_of_several_holders_with_little_locked_memor
     site.set.add(site.nodes[node], std::to_string(node), 3 * kMiB);
   site.set.ranges[0].buffer = site.allocate(3 * kMiB);
   rlimit locked{};
-  ::getrlimit(RLIMIT_MEMLOCK, &locked);
+  ::prlimit(0, RLIMIT_MEMLOCK, nullptr, &locked);
   const rlimit little{std::min<rlim_t>(kMiB, locked.rlim_max), locked.rlim_max};
   ASSERT_EQ(::setrlimit(RLIMIT_MEMLOCK, &little), 0);
   RangeSet first(site.client);

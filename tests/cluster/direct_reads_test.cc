@@ -2,6 +2,7 @@
 // Goal: a client reads straight from the holder, and gets what its daemon would have given it.
 // Method: real daemons, and the reader's count of direct reads. tests/verbs/ runs this file over
 // RDMA too.
+#include <dlfcn.h>
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -16,6 +17,7 @@
 #include <thread>
 #include <vector>
 
+#include "tests/cards/mock_cards.h"
 #include "tests/cluster/cluster.hh"
 #include "tests/loopback/support/child.hh"
 
@@ -334,19 +336,29 @@ TEST_F(DirectReads, write_nothing_after_a_deadline_in_the_middle_of_their_bytes)
   }
 }
 
+// False: there are no mock cards.
+bool let_mock_cards_limit_memory(bool limits) {
+  auto* const set =
+      reinterpret_cast<decltype(&mock_cards_set)>(::dlsym(RTLD_DEFAULT, "mock_cards_set"));
+  if (set != nullptr) set(::getpid(), "limits_memory", limits ? 1 : 0);
+  return set != nullptr;
+}
+
 TEST_F(DirectReads, need_locked_memory_only_over_verbs_and_are_otherwise_left_to_the_daemon) {
   ASSERT_THAT(put_with(holder().client, "x", "bytes"), Gives(OBJ_OK));
   rlimit locked{};
-  ::getrlimit(RLIMIT_MEMLOCK, &locked);
+  ::prlimit(0, RLIMIT_MEMLOCK, nullptr, &locked);
   const rlimit none{0, locked.rlim_max};
   ASSERT_EQ(::setrlimit(RLIMIT_MEMLOCK, &none), 0);
-  const bool was_root = ::geteuid() == 0 && ::seteuid(65534) == 0;
+  const bool was_root =
+      !let_mock_cards_limit_memory(true) && ::geteuid() == 0 && ::seteuid(65534) == 0;
   for (int i = 0; i < 50; i++) {
     EXPECT_EQ(read(reader().client, "x"), "bytes");
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   EXPECT_TRUE(!was_root || ::seteuid(0) == 0);
   ::setrlimit(RLIMIT_MEMLOCK, &locked);
+  let_mock_cards_limit_memory(false);
   EXPECT_GT(counts().at("granted"), 0);
   if (kIsOverVerbs) {
     EXPECT_EQ(direct_reads(), 0U);
