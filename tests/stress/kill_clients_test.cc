@@ -31,6 +31,11 @@ constexpr uint64_t kLifeUsMax = 30'000 * kSlowness;
 
 class KillClients : public testing::Test {
  protected:
+  void SetUp() override {
+    status_of(watcher_);  // objd has then finished with the hello
+    descriptors_ = objd_.descriptor_count();
+  }
+
   bool is_here(pid_t pid) {
     const nlohmann::json status = status_of(watcher_);
     return std::ranges::any_of(status["sessions"],
@@ -86,7 +91,7 @@ class KillClients : public testing::Test {
   // So little memory that clients also die while they wait for some.
   ObjdProcess objd_{{"--object-store-memory", "4M"}};
   Client watcher_ = objd_.open();
-  const size_t descriptors_ = objd_.descriptor_count();
+  size_t descriptors_ = 0;
   std::vector<double> delays_ms_;
 };
 
