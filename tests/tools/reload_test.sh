@@ -27,7 +27,7 @@ pull_ms() {  # pull_ms NAME: of 8 MiB from node 1
 }
 
 printf 'pull_bandwidth = "4M"\nobjects_max = "1000"\n' > "$folder/objd.conf"
-start_nodes "$objd" "$folder" 2 --config "$folder/objd.conf" --object-store-memory 64M
+start_nodes "$objd" "$folder" 2 --config "$folder/objd.conf" --object-store-memory 64M --transport "${OBJ_TEST_TRANSPORT:-auto}"
 wait_for_nodes "$objctl"
 
 # 8 MiB at 4 MiB/s take 2 s; a loaded machine takes longer, none takes less.
