@@ -32,7 +32,8 @@ def count_round(holder: objd.Store, reader: objd.Store, way: str) -> float:
         ["objctl", "--socket", reader.socket or "", "status", "--json"]))["pid"]
     keys = [objd.Id.random() for _ in range(GETS)]
     holder.put_many({key: bytes(4096) for key in keys}, visible=True)
-    wanted = [holder.ticket(key) if way == WAYS[0] else key for key in keys]
+    wanted: list[objd.Id | objd.Ticket] = [
+        holder.ticket(key) if way == WAYS[0] else key for key in keys]
     before = packets(pid)
     for each in wanted:
         reader.get(each, 60)
@@ -42,7 +43,7 @@ def count_round(holder: objd.Store, reader: objd.Store, way: str) -> float:
 
 def count(transport: str) -> list[float]:
     """The median round of each way."""
-    settings = {**SETTINGS, "transport": transport}
+    settings = dict(SETTINGS, transport=transport)
     with (directory_server() as directory,
           objd.start("256M", directory=directory, **settings) as holder,
           objd.start("256M", directory=directory, **settings) as reader):
