@@ -26,6 +26,8 @@ check_python() {
   local name=$1 listed=$2 run=$tests/../transports/run
   local pytest=(/usr/bin/python3 -m pytest -q -p no:cacheprovider "${@:3}")
   check "$name" "${pytest[@]}"
+  # Of the tests of scopes in 0.1, only one that is left out has two nodes.
+  if [ "$release:$listed" = 0.1:python/scopes ]; then return; fi
   # Old tests of other kernels replace LD_PRELOAD, and so lose the cards. An old example asks for TCP.
   if [ "$listed" != python/kernels ] && "$run" lists "$listed"; then
     PYTHONPATH=$PYTHONPATH:$tests check "cards:$name" "$run" one "$listed" "${pytest[@]}" -p over_verbs \
