@@ -359,7 +359,8 @@ Lists
 
 *pull_timeout_ms* = _MILLISECONDS_
 	A pull or a read of byte ranges switches to another source if one delivers nothing for this long, and the
-	fetch of a replica gives up. Default: 10000.
+	fetch of a replica gives up. An RDMA read counts as delivering until its queue pair fails, or until even
+	64 kbit/s would have completed it. Default: 10000.
 
 *pull_bandwidth* = _SIZE_
 	The limit in bytes per second for all pulls to this node together, including byte ranges that it reads
