@@ -18,7 +18,7 @@ hostNetwork: false
 allowedNetworks: []
 
 node:
-  memory: 4Gi  # the container's limit and request
+  memory: 4Gi  # the limit and request of objd's container; the pod has no limit
   arena: 70%   # the part for objects: a share of that, or a size
   cpu: 1       # the request
   # The interface or subnet on which nodes reach each other. Empty: the pod's IPv4 address.

@@ -5,6 +5,7 @@
 The tier "containers" builds the image, and runs this in the root of the source tree.
 Usage: chart_test.py [TEST]...
 """
+import itertools
 import json
 import pathlib
 import re
@@ -15,7 +16,8 @@ import tempfile
 import unittest
 
 from etcd_members import Certificate, EtcdMembers, Hosts, enter_namespaces, wait_until
-from kubernetes import Pod, output_of, resource, start_api_server
+from kubernetes import (GroupedPod, Pod, memory_limit_bytes, output_of, pod_memory_limit_bytes,
+                        resource, start_api_server)
 
 GUIDE = pathlib.Path("docs/guide/kubernetes.md").read_text()
 INSTALL = re.search(r"^    \$ (helm install .*)", GUIDE, re.MULTILINE)[1].split()
@@ -45,14 +47,27 @@ class Values(unittest.TestCase):
         self.assertNotEqual(done.returncode, 0, value)
         self.assertRegex(done.stderr, named or "[./]".join(path))
 
-    def defaults(self):
-        """The standard library reads no YAML, so a chart that prints its values does."""
+    def parse(self, *documents):
+        """The standard library reads no YAML, so a chart that prints it as JSON does."""
         chart = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in "Chart.yaml", "values.yaml":
-            (chart / name).write_text(pathlib.Path("deploy/chart", name).read_text())
+        (chart / "Chart.yaml").write_text(pathlib.Path("deploy/chart/Chart.yaml").read_text())
         (chart / "templates").mkdir()
-        (chart / "templates/values.yaml").write_text("{{ toJson .Values }}")
-        return json.loads(re.search(r"^\{.*", self.render({}, chart).stdout, re.MULTILINE)[0])
+        (chart / "templates/all.yaml").write_text(
+            "{{ range .Values.documents }}\n---\n{{ fromYaml . | toJson }}{{ end }}")
+        text = self.render({"documents": documents}, chart).stdout
+        return [json.loads(line) for line in re.findall(r"^\{.*", text, re.MULTILINE)]
+
+    def defaults(self):
+        return self.parse(pathlib.Path("deploy/chart/values.yaml").read_text())[0]
+
+    def rendered(self, **values):
+        """The resources by their kinds."""
+        done = self.render(values)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return {each["kind"]: each for each in self.parse(*done.stdout.split("\n---\n")) if each}
+
+    def node_spec(self, **node):
+        return self.rendered(node=node)["DaemonSet"]["spec"]["template"]["spec"]
 
     def test_each_value_of_another_type_is_refused_by_its_name(self):
         output_of("helm", "lint", "--strict", "deploy/chart")
@@ -70,6 +85,14 @@ class Values(unittest.TestCase):
         self.assert_refused(["directory", "replicas"], 3, "directory.etcd.urls")
         self.assert_refused(["hostNetwork"], True, "allowedNetworks")
 
+    def test_objd_has_a_memory_limit_and_its_pod_has_none(self):
+        for volume, devices in itertools.product([{}, {"emptyDir": {}}], [{}, {"rdma/hca": 1}]):
+            with self.subTest(volume=volume, devices=devices):
+                spec = self.node_spec(spill={"volume": volume}, rdma={"resources": devices})
+                self.assertEqual(memory_limit_bytes(spec["containers"][0]), 4 << 30)
+                self.assertIsNone(pod_memory_limit_bytes(spec))
+                self.assertNotIn("resources", spec)
+
 
 class Installed(unittest.TestCase):
     @classmethod
@@ -78,12 +101,16 @@ class Installed(unittest.TestCase):
         cls.names = cls.folder / "hosts"
         start_api_server(cls, cls.folder)
 
+    def setUp(self):
+        self.disks = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
     def install(self, values):
         output_of(*INSTALL, "--values", "-", data=json.dumps(values))
+        self.addCleanup(output_of, "helm", "uninstall", "objd")
         output_of("kubectl", "apply", "--filename", "-", data=CLIENT)
 
-    def pod(self, spec, host, disk):
-        return Pod(self, spec, host, self.folder / disk, self.names)
+    def pod(self, spec, host, disk, kind=Pod):
+        return kind(self, spec, host, self.disks / disk, self.names)
 
     def start_directories(self, *hosts):
         directories = resource("statefulset", "objd-directory")["spec"]
@@ -98,8 +125,8 @@ class Installed(unittest.TestCase):
         return [self.pod(directories["template"]["spec"], host, f"claim{index}").wait_until_ready()
                 for index, host in enumerate(hosts)]
 
-    def start_node(self, host, disk):
-        node = self.pod(resource("daemonset", "objd")["spec"]["template"]["spec"], host, disk)
+    def start_node(self, host, disk, kind=Pod):
+        node = self.pod(resource("daemonset", "objd")["spec"]["template"]["spec"], host, disk, kind)
         node.wait_until_ready()
         wait_until(lambda: self.status(node)["cluster"]["has_leader"])
         return node
@@ -107,12 +134,15 @@ class Installed(unittest.TestCase):
     def status(self, node):
         return json.loads(node.run("objctl", "status", "--json"))
 
-    def run_client(self, disk, script=None):
+    def start_client(self, disk, script=None):
         """The guide's pod, in a network of its own on the machine with this disk."""
         spec = resource("pod", "client")["spec"]
         if script:
             spec["containers"][0]["command"] = ["sh", "-e", "-c", script]
-        code, text = self.pod(spec, 5, disk).wait()
+        return self.pod(spec, 5, disk)
+
+    def run_client(self, disk, script=None):
+        code, text = self.start_client(disk, script).wait()
         self.assertEqual(code, 0, text)
         return text
 
@@ -182,6 +212,33 @@ class OneDirectory(Installed):
             self.assertGreater(status["arena"]["capacity_bytes"], LIMIT_MIB << 19)
             self.assertGreater(status["counters"]["evicted_objects"], 0)
             self.assertFalse(one.state()["OOMKilled"])
+
+    def test_objd_starts_again_after_a_crash_beside_an_idle_client(self):
+        # A second arena of this size does not fit into the limit of a small container beside objd.
+        # Pages of the kernel's pool would not be charged.
+        self.install({"node": {"memory": "1Gi", "settings": {"huge_pages": "transparent"}}})
+        self.start_directories(0)
+        node = self.start_node(1, "one", GroupedPod)
+        arena_bytes = self.status(node)["arena"]["capacity_bytes"]
+        # The get stays connected and makes no further call, because nobody empties its pipe.
+        client = self.start_client("one", "seq 200000 | objctl put --name lines -; objctl get "
+                                          "name:lines - | { read n; touch /tmp/idle; sleep 1d; }")
+        client.run("timeout", "60", "sh", "-c", "until [ -e /tmp/idle ]; do sleep 0.1; done")
+
+        node.crash()
+        objd = node.spec["containers"][0]
+        node.start(objd)
+        wait_until(lambda: node.passes(objd, objd["startupProbe"]) or not node.state()["Running"])
+        self.assertTrue(node.state()["Running"], node.state())
+        node.wait_until_ready()
+        self.assertIn("hello\n", self.run_client("one"))
+        status = self.status(node)
+        self.assertEqual(status["memory"]["limit_bytes"], 1 << 30)
+        self.assertEqual(status["arena"]["capacity_bytes"], arena_bytes)
+
+        self.assertGreater(node.charged_bytes(), 2 * arena_bytes)
+        client.remove()
+        wait_until(lambda: node.charged_bytes() < 2 * arena_bytes)
 
 
 class DirectoriesOnEtcd(Installed):

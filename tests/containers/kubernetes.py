@@ -11,6 +11,7 @@ import os
 import pathlib
 import re
 import subprocess
+import uuid
 
 from etcd_members import EtcdMembers, Hosts, wait_until
 
@@ -25,6 +26,24 @@ def succeeds(*command):
 
 def resource(kind, name):
     return json.loads(output_of("kubectl", "get", kind, name, "--output", "json"))
+
+
+def memory_limit_bytes(container):
+    if limit := container["resources"].get("limits", {}).get("memory"):
+        return int(limit[:-2]) << {"Mi": 20, "Gi": 30}[limit[-2:]]
+    return None
+
+
+def pod_memory_limit_bytes(spec):
+    """What the kubelet's ResourceConfigForPod() gives the pod's control group, or None.
+
+    An init container without a limit does not lift it here, since not every kubelet counts those.
+    """
+    limits = [memory_limit_bytes(each) for each in spec["containers"]]
+    if None in limits:
+        return None
+    return max([sum(limits),
+                *(memory_limit_bytes(each) or 0 for each in spec.get("initContainers", []))])
 
 
 def start_api_server(case, folder):
@@ -61,6 +80,9 @@ class Pod:
     The file `names` stands for the cluster's DNS.
     """
 
+    # A relative parent keeps the containers within the limits of the test itself.
+    cgroup_parent = "."
+
     def __init__(self, case, spec, host, disk, names):
         self.spec, self.host, self.disk, self.names = spec, host, disk, names
         self.address = Hosts.address(host)
@@ -69,16 +91,18 @@ class Pod:
         for container in spec.get("initContainers", []):
             output_of("podman", "run", "--rm", *self.arguments(container))
         for container in spec["containers"]:
-            self.ids[container["name"]] = output_of(
-                "podman", "run", "--detach", *self.arguments(container)).strip()
+            self.start(container)
+
+    def start(self, container):
+        self.ids[container["name"]] = output_of(
+            "podman", "run", "--detach", *self.arguments(container)).strip()
 
     def arguments(self, container):
         security = {**self.spec["securityContext"], **container.get("securityContext", {})}
         words = ["--pull=never", f"--network=ns:/run/netns/h{self.host}", "--no-hosts",
                  f"--volume={self.names}:/etc/hosts:ro", "--log-driver=k8s-file",
                  "--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096",
-                 # A relative parent keeps the container within the limits of the test itself.
-                 "--cgroups=no-conmon", "--cgroup-parent=.",
+                 "--cgroups=no-conmon", f"--cgroup-parent={self.cgroup_parent}",
                  f"--user={security['runAsUser']}:{security['runAsGroup']}"]
         words += [f"--group-add={group}" for group in security.get("supplementalGroups", [])]
         for verb, capabilities in security.get("capabilities", {}).items():
@@ -87,8 +111,8 @@ class Pod:
             words += ["--read-only", "--read-only-tmpfs=false"]
         if not security.get("allowPrivilegeEscalation", True):
             words += ["--security-opt=no-new-privileges"]
-        if limit := container["resources"].get("limits", {}).get("memory"):
-            words += [f"--{flag}={limit.removesuffix('i')}" for flag in ("memory", "memory-swap")]
+        if limit := memory_limit_bytes(container):
+            words += [f"--{flag}={limit}" for flag in ("memory", "memory-swap")]
         for mount in container["volumeMounts"]:
             mode = "ro" if mount.get("readOnly") else "rw"
             if folder := self.volume(mount["name"]):
@@ -183,3 +207,38 @@ class Pod:
             _, container = self.ids.popitem()
             subprocess.run(["podman", "logs", "--tail=30", container], check=False)
             output_of("podman", "rm", "--force", "--time=0", container)
+
+
+class GroupedPod(Pod):
+    """A pod with a control group above those of its containers, limited as by the kubelet."""
+
+    def __init__(self, case, *rest):
+        self.cgroup_parent = f"objd-pod-{uuid.uuid4().hex}"
+        case.addCleanup(self.remove_groups)
+        super().__init__(case, *rest)
+        # runc has made the group, in each hierarchy if they are of version 1.
+        self.usage_file, limit_file = next(
+            (group / usage, group / limit) for group in self.groups()
+            for usage, limit in [("memory.current", "memory.max"),
+                                 ("memory.usage_in_bytes", "memory.limit_in_bytes")]
+            if (group / limit).exists())
+        if limit := pod_memory_limit_bytes(self.spec):
+            limit_file.write_text(str(limit))
+
+    def groups(self):
+        return [pathlib.Path(parent, self.cgroup_parent)
+                for parent, folders, _ in os.walk("/sys/fs/cgroup")
+                if self.cgroup_parent in folders]
+
+    def remove_groups(self):
+        for group in self.groups():
+            group.rmdir()
+
+    def charged_bytes(self):
+        return int(self.usage_file.read_text())
+
+    def crash(self):
+        """Kills the first container. Its control group ends, and the pod's stays."""
+        first = next(iter(self.ids.values()))
+        output_of("podman", "kill", "--signal=KILL", first)
+        output_of("podman", "rm", "--force", "--time=0", first)

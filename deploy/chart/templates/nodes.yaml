@@ -80,7 +80,10 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+          # If every container had a memory limit, the pod would get their sum as its own. Clients
+          # keep the arena of a crashed objd charged to the pod, so the next objd would not fit.
+          # It is this container that has none, because not every kubelet counts init containers.
+          resources: {requests: {cpu: 10m, memory: 32Mi}}
           readinessProbe:
             httpGet: {path: /ready, port: metrics}
             periodSeconds: 10
