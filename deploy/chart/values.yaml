@@ -30,6 +30,9 @@ node:
   stopTimeoutSeconds: 20
   # The pause of a rolling update after each node, in which the cluster repairs its replicas.
   minReadySeconds: 30
+  # How many nodes may be away in a rolling update: a number, or a share such as 10%. Dead hosts
+  # count, so an update needs more than there are of those.
+  maxUnavailable: 1
   rdma:
     # What the cluster's device plugin offers, such as {rdma/hca_shared_devices_a: 1}.
     resources: {}
@@ -41,6 +44,7 @@ node:
   settings: {}  # further keys of objd.conf(5)
   nodeSelector: {}
   tolerations: []
+  # A class above that of the clients, such as system-node-critical, lets none of them preempt objd.
   priorityClassName: ""
 
 directory:
@@ -54,6 +58,9 @@ directory:
   storage:
     size: 1Gi
     className: ""  # empty: the default class
+  # With several replicas, evictions take one at a time. Turn it off if you have your own budget.
+  disruptionBudget:
+    enabled: true
   settings: {}  # further keys of objdir(8)
   nodeSelector: {}
   tolerations: []

@@ -24,6 +24,7 @@ INSTALL = re.search(r"^    \$ (helm install .*)", GUIDE, re.MULTILINE)[1].split(
 CLIENT = re.search(r"```yaml\n(.*?)```", GUIDE, re.DOTALL)[1]
 LIMIT_MIB = 320
 SMALL = {"memory": f"{LIMIT_MIB}Mi"}
+THREE = {"replicas": 3, "etcd": {"urls": ["http://etcd.example:2379"]}}
 
 
 def leaves(values, path=()):
@@ -84,6 +85,8 @@ class Values(unittest.TestCase):
         self.assert_refused(["node", "settings"], {"stop_timeout_s": 600}, "stop_timeout_s")
         self.assert_refused(["directory", "replicas"], 3, "directory.etcd.urls")
         self.assert_refused(["hostNetwork"], True, "allowedNetworks")
+        for count in 0, "0%", "101%", "2":
+            self.assert_refused(["node", "maxUnavailable"], count)
 
     def test_objd_has_a_memory_limit_and_its_pod_has_none(self):
         for volume, devices in itertools.product([{}, {"emptyDir": {}}], [{}, {"rdma/hca": 1}]):
@@ -92,6 +95,37 @@ class Values(unittest.TestCase):
                 self.assertEqual(memory_limit_bytes(spec["containers"][0]), 4 << 30)
                 self.assertIsNone(pod_memory_limit_bytes(spec))
                 self.assertNotIn("resources", spec)
+
+    def test_a_rollout_may_pass_dead_hosts(self):
+        # None removes the value, as `helm upgrade --reuse-values` from an older chart does.
+        for value, expected in (None, 1), (3, 3), ("10%", "10%"):
+            nodes = self.rendered(node={"maxUnavailable": value})["DaemonSet"]["spec"]
+            self.assertEqual(nodes["updateStrategy"]["rollingUpdate"], {"maxUnavailable": expected})
+
+    def test_the_autoscaler_is_asked_to_evict_nodes(self):
+        annotations = self.rendered()["DaemonSet"]["spec"]["template"]["metadata"]["annotations"]
+        self.assertEqual(annotations["cluster-autoscaler.kubernetes.io/enable-ds-eviction"], "true")
+
+    def test_nodes_and_directories_have_their_own_priority_classes(self):
+        found = self.rendered(node={"priorityClassName": "a"}, directory={"priorityClassName": "b"})
+        for kind, name in ("DaemonSet", "a"), ("StatefulSet", "b"):
+            self.assertEqual(found[kind]["spec"]["template"]["spec"]["priorityClassName"], name)
+
+    def test_only_several_directories_have_a_disruption_budget(self):
+        for directory in THREE, {**THREE, "disruptionBudget": None}:
+            found = self.rendered(directory=directory)
+            self.assertEqual(found["PodDisruptionBudget"]["spec"], {
+                "maxUnavailable": 1, "selector": found["StatefulSet"]["spec"]["selector"]})
+        for directory in {}, {**THREE, "disruptionBudget": {"enabled": False}}:
+            self.assertNotIn("PodDisruptionBudget", self.rendered(directory=directory))
+
+    def test_the_grace_periods_outlast_a_stop(self):
+        for seconds in 0, 20, 86400:
+            for volume, writing in ({}, 0), ({"emptyDir": {}}, 120):
+                spec = self.node_spec(stopTimeoutSeconds=seconds, spill={"volume": volume})
+                self.assertGreater(spec["terminationGracePeriodSeconds"], seconds + writing + 10)
+        spec = self.rendered()["StatefulSet"]["spec"]["template"]["spec"]
+        self.assertGreater(spec["terminationGracePeriodSeconds"], 20 + 10)
 
 
 class Installed(unittest.TestCase):

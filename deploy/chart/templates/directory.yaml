@@ -23,8 +23,8 @@ spec:
   serviceName: {{ $name }}
   replicas: {{ int $directory.replicas }}
   podManagementPolicy: Parallel
-  # A node that stops while no directory leads hands none of its objects on. An upgrade therefore
-  # must not replace the directories together with the first node.
+  # A stopping node needs a leader, and a directory's new pod may take longer to start than the node
+  # can wait. An upgrade therefore must not replace the directories together with the first node.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {{- include "objd.labels" . | nindent 6 }}
@@ -35,6 +35,8 @@ spec:
         app.kubernetes.io/component: directory
     spec:
       {{- include "objd.pod" (list . $directory) | nindent 6 }}
+      # A stopping leader serves the nodes that stop with it for up to 20 s.
+      terminationGracePeriodSeconds: 40
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:

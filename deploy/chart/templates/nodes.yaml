@@ -10,7 +10,9 @@ spec:
     matchLabels: {{- include "objd.labels" . | nindent 6 }}
       app.kubernetes.io/component: node
   minReadySeconds: {{ int $node.minReadySeconds }}
-  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: {{ $node.maxUnavailable | default 1 | toJson }}}
   template:
     metadata:
       labels: {{- include "objd.labels" . | nindent 8 }}
@@ -18,6 +20,9 @@ spec:
       annotations:
         checksum/config: {{ include "objd.objd.conf" . | sha256sum | quote }}
         kubectl.kubernetes.io/default-container: objd
+        # The autoscaler otherwise removes a host that has only pods of DaemonSets without stopping
+        # them, and the pool moves objects to just such idle hosts.
+        cluster-autoscaler.kubernetes.io/enable-ds-eviction: "true"
     spec:
       {{- include "objd.pod" (list . $node) | nindent 6 }}
       # A stop hands objects on, writes the rest to the spill volume, and leaves the cluster.
