@@ -21,6 +21,9 @@ node:
   memory: 4Gi  # the limit and request of objd's container; the pod has no limit
   arena: 70%   # the part for objects: a share of that, or a size
   cpu: 1       # the request
+  # The resource hugepages-2Mi for the arena and the object table, such as 3200Mi. Only hosts that
+  # have reserved as much then run a node. Empty: objd uses transparent huge pages.
+  hugePages2Mi: ""
   # The interface or subnet on which nodes reach each other. Empty: the pod's IPv4 address.
   network: ""
   # Folders on each host. Clients' pods mount the first, and the second keeps the node's identity.

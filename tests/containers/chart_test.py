@@ -85,6 +85,8 @@ class Values(unittest.TestCase):
         self.assert_refused(["node", "settings"], {"stop_timeout_s": 600}, "stop_timeout_s")
         self.assert_refused(["directory", "replicas"], 3, "directory.etcd.urls")
         self.assert_refused(["hostNetwork"], True, "allowedNetworks")
+        for size in "3Mi", "1G":
+            self.assert_refused(["node", "hugePages2Mi"], size)
         for count in 0, "0%", "101%", "2":
             self.assert_refused(["node", "maxUnavailable"], count)
 
@@ -126,6 +128,13 @@ class Values(unittest.TestCase):
                 self.assertGreater(spec["terminationGracePeriodSeconds"], seconds + writing + 10)
         spec = self.rendered()["StatefulSet"]["spec"]["template"]["spec"]
         self.assertGreater(spec["terminationGracePeriodSeconds"], 20 + 10)
+
+    def test_huge_pages_are_a_limit_beside_the_others(self):
+        for size, added in (None, {}), ("", {}), ("3Gi", {"hugepages-2Mi": "3Gi"}):
+            spec = self.node_spec(hugePages2Mi=size, rdma={"resources": {"rdma/hca": 1}})
+            self.assertEqual(spec["containers"][0]["resources"]["limits"],
+                             {"memory": "4Gi", "rdma/hca": 1, **added})
+            self.assertIsNone(pod_memory_limit_bytes(spec))
 
 
 class Installed(unittest.TestCase):
@@ -305,6 +314,7 @@ class DirectoriesOnEtcd(Installed):
             "directory": {"replicas": 3, "etcd": {"urls": [etcd.setting], "tlsSecret": "etcd"}},
             "node": {**SMALL, "arena": "64M", "network": "10.78.0.0/24",
                      "rdma": {"resources": {"rdma/hca": 1}},
+                     "hugePages2Mi": "128Mi", "maxUnavailable": "10%",
                      "spill": {"volume": {"hostPath": {"path": "/mnt/spill"}}},
                      "settings": {"objects_max": 1_048_576 // 16, "pool": "off",
                                   "local_fs_capacity_threshold": 1}}})

@@ -57,7 +57,9 @@ spec:
           ports: [{name: objd, containerPort: 7461}]
           resources:
             requests: {cpu: {{ quote $node.cpu }}, memory: {{ $node.memory }}}
-            limits: {{ merge (dict "memory" $node.memory) $node.rdma.resources | toJson }}
+            {{- $limits := dict "memory" $node.memory }}
+            {{- with $node.hugePages2Mi }}{{ $_ := set $limits "hugepages-2Mi" . }}{{ end }}
+            limits: {{ merge $limits $node.rdma.resources | toJson }}
           # A large arena takes minutes to fill. A kill loses it, so a silent objd gets minutes too.
           startupProbe:
             exec: {command: [objctl, status]}
