@@ -29,7 +29,7 @@ node:
   # Folders on each host. Clients' pods mount the first, and the second keeps the node's identity.
   socketFolder: /run/objd
   stateFolder: /var/lib/objd
-  # How long a stopping node hands its objects to other nodes.
+  # How long a stopping node hands its objects to other nodes. The pod's grace period follows it.
   stopTimeoutSeconds: 20
   # The pause of a rolling update after each node, in which the cluster repairs its replicas.
   minReadySeconds: 30
@@ -42,6 +42,9 @@ node:
   spill:
     # A volume for objects that leave memory, such as {hostPath: {path: /mnt/nvme/objd}}.
     volume: {}
+    # Whether the volume ends with the pod. A stop then hands the objects on it to other nodes too,
+    # within stopTimeoutSeconds. auto: true for the kinds emptyDir and ephemeral, else false.
+    ephemeral: auto
     # The time that a stop may take to write the arena to it.
     writeSeconds: 120
   settings: {}  # further keys of objd.conf(5)

@@ -76,7 +76,7 @@ class Values(unittest.TestCase):
         self.assertGreater(len(found), 30)
         for path, default in found.items():
             with self.subTest(path):
-                self.assert_refused(path, True if isinstance(default, str) else "many")
+                self.assert_refused(path, 1.5 if isinstance(default, str) else "many")
 
     def test_values_that_cannot_work_are_refused_by_their_names(self):
         self.assert_refused(["node", "memroy"], "1Gi", "memroy")
@@ -135,6 +135,18 @@ class Values(unittest.TestCase):
             self.assertEqual(spec["containers"][0]["resources"]["limits"],
                              {"memory": "4Gi", "rdma/hca": 1, **added})
             self.assertIsNone(pod_memory_limit_bytes(spec))
+
+    def test_objd_is_told_when_its_spill_volume_ends_with_the_pod(self):
+        empty, host = {"emptyDir": {}}, {"hostPath": {"path": "/mnt/spill"}}
+        claim = {"ephemeral": {"volumeClaimTemplate": {"spec": {}}}}
+        ends, lasts = {"spill_is_ephemeral = true"}, {"drain_to_disk = true"}
+        for volume, choice, expected in [
+                (empty, "auto", ends), (claim, "auto", ends), (host, "auto", lasts),
+                (empty, None, ends), (empty, False, lasts), (host, True, ends), ({}, True, set())]:
+            with self.subTest(volume=volume, choice=choice):
+                found = self.rendered(node={"spill": {"volume": volume, "ephemeral": choice}})
+                lines = set(found["ConfigMap"]["data"]["objd.conf"].splitlines())
+                self.assertEqual(lines & (ends | lasts), expected)
 
 
 class Installed(unittest.TestCase):
@@ -282,6 +294,30 @@ class OneDirectory(Installed):
         self.assertGreater(node.charged_bytes(), 2 * arena_bytes)
         client.remove()
         wait_until(lambda: node.charged_bytes() < 2 * arena_bytes)
+
+    def test_a_rolling_update_keeps_the_kept_objects_of_an_empty_dir(self):
+        self.install({"node": {**SMALL, "arena": "16M", "spill": {"volume": {"emptyDir": {}}},
+                               "settings": {"local_fs_capacity_threshold": 1}}})
+        self.start_directories(0)
+        disks = {1: "one", 2: "two", 3: "three"}
+        nodes = {host: self.start_node(host, disk) for host, disk in disks.items()}
+        # They exceed the arena, so some are only on the volume, and the last are only in memory.
+        self.run_client("one", "for n in $(seq 20); do "
+                               "seq $n 200000 | objctl put --keep --visible --name kept$n -; "
+                               "[ $n != 16 ] || objctl spill --all; done")
+        self.assertTrue(nodes[1].run("objctl", "ls", "--quiet", "--state", "spilled"))
+
+        output_of("helm", "upgrade", "objd", "deploy/chart", "--reuse-values",
+                  "--set", "node.stopTimeoutSeconds=30")
+        for host, disk in disks.items():
+            self.assertEqual(nodes[host].stop(), 0)
+            self.assertFalse((self.disks / disk / "spill").exists())
+            self.start_node(host, disk)
+
+        intact = self.run_client("three", "for n in $(seq 20); do "
+                                          '[ "$(objctl get name:kept$n - | cksum)" != '
+                                          '"$(seq $n 200000 | cksum)" ] || echo $n; done')
+        self.assertEqual(intact.split(), [str(n) for n in range(1, 21)])
 
 
 class DirectoriesOnEtcd(Installed):

@@ -10,6 +10,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import uuid
 
@@ -87,6 +88,8 @@ class Pod:
         self.spec, self.host, self.disk, self.names = spec, host, disk, names
         self.address = Hosts.address(host)
         self.ids = {}
+        self.empty_dirs = [self.volume(each["name"]) for each in spec["volumes"]
+                           if "emptyDir" in each]
         case.addCleanup(self.remove)
         for container in spec.get("initContainers", []):
             output_of("podman", "run", "--rm", *self.arguments(container))
@@ -143,7 +146,7 @@ class Pod:
             encoded = resource("secret", source["secret"]["secretName"])["data"]
             files = {key: base64.b64decode(value).decode() for key, value in encoded.items()}
             mode = source["secret"]["defaultMode"]
-        elif not source:
+        elif not source or "emptyDir" in source:
             os.chown(folder, 0, group)
             folder.chmod(0o2775)
         for key, text in files.items():
@@ -207,6 +210,8 @@ class Pod:
             _, container = self.ids.popitem()
             subprocess.run(["podman", "logs", "--tail=30", container], check=False)
             output_of("podman", "rm", "--force", "--time=0", container)
+        while self.empty_dirs:
+            shutil.rmtree(self.empty_dirs.pop())
 
 
 class GroupedPod(Pod):

@@ -91,7 +91,11 @@ command: [objd-setpriv, "--inh-caps={{ $raised }}", "--ambient-caps={{ $raised }
 {{- $_ := set $own "stop_timeout_s" $node.stopTimeoutSeconds -}}
 {{- if $node.spill.volume -}}
 {{- $_ := set $own "spill_directory" "/spill" -}}
-{{- $_ := set $own "drain_to_disk" true -}}
+{{- $ephemeral := $node.spill.ephemeral -}}
+{{- if not (kindIs "bool" $ephemeral) -}}
+{{- $ephemeral = or (hasKey $node.spill.volume "emptyDir") (hasKey $node.spill.volume "ephemeral") -}}
+{{- end -}}
+{{- $_ := set $own (ternary "spill_is_ephemeral" "drain_to_disk" $ephemeral) true -}}
 {{- end -}}
 {{- include "objd.file" (list . $own $node.settings) -}}
 {{- end -}}
