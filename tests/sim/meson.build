@@ -7,6 +7,7 @@ gtest_programs += {
   'name': 'sim_whole',
   'tests': [
     'promises',
+    'released_state',
     'shared_storage',
     'whole_admission',
     'whole_attributes',
@@ -40,7 +41,10 @@ gtest_programs += {
   ],
   'sources': files('promises.cc'),
   'dependencies': [sim_size_dep, node_dep, obj_static_dep, objbench_parts_dep],
-  'options_of': {'whole_scopes': {'env': {'SCOPE_JOURNALS': meson.current_source_dir() / 'scope_journals'}}},
+  'options_of': {
+    'released_state': {'env': {'RELEASE_0_3': meson.project_source_root() / 'tests/node/release_0_3'}},
+    'whole_scopes': {'env': {'SCOPE_JOURNALS': meson.current_source_dir() / 'scope_journals'}},
+  },
   'optimised': true,
   'options': {'suite': 'sim', 'timeout': 300},
 }
