@@ -172,10 +172,10 @@ ObjectRef Inventory::add_to_reserve(const CreateSpec& spec, uint64_t size_bytes)
   return enlist(spec, slot);
 }
 
-void Inventory::set_file_capacity(uint64_t capacity_bytes) {
+void Inventory::set_file_capacity(uint64_t capacity_bytes, bool takes_creates) {
   OBJ_CHECK(ledger_.fallback.objects == 0);
   file_room_ = FileRoom(capacity_bytes);
-  ledger_.fallback_capacity_bytes = file_room_.capacity_bytes();
+  ledger_.fallback_capacity_bytes = takes_creates ? file_room_.capacity_bytes() : 0;
 }
 
 std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t size_bytes,
@@ -264,6 +264,33 @@ void Inventory::move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin
   show_ready(slot, table_.transfer_bytes(slot));
   table_.end_move();
   file_room_.give_back(range);
+}
+
+std::optional<FileRange> Inventory::reserve_in_file(uint64_t size_bytes) {
+  const auto range = file_room_.allocate(size_bytes);
+  if (range) reserved_in_file_ += range->size_bytes;
+  return range;
+}
+
+void Inventory::cancel_in_file(const FileRange& range) {
+  reserved_in_file_ -= range.size_bytes;
+  file_room_.give_back(range);
+}
+
+void Inventory::move_to_file(uint32_t slot, const FileRange& range, uint32_t origin) {
+  ObjectEntry& entry = entries_[slot];
+  OBJ_CHECK(entry.place == Place::kKept && !puts_.is_held(slot));
+  reserved_in_file_ -= range.size_bytes;
+  leave(entry);
+  extents_.free(entry);
+  ledger_.free_bytes = extents_.free_bytes();
+  entry.is_in_file = true;
+  entry.offset = arena_bytes() + range.offset;
+  entry.size_bytes = range.size_bytes;
+  enter(entry, Place::kInFile);
+  begin_move(slot, origin);
+  show_ready(slot, table_.transfer_bytes(slot));
+  table_.end_move();
 }
 
 Placement Inventory::seal(uint32_t slot) {
@@ -547,7 +574,7 @@ Ledger Inventory::with_capacities(Ledger ledger) const {
   ledger.free_bytes = ledger.capacity_bytes - ledger.unsealed.bytes - ledger.sealed.bytes -
                       ledger.withdrawn.bytes - ledger.withheld.bytes;
   ledger.reserve_capacity_bytes = reserve_.capacity_bytes();
-  ledger.fallback_capacity_bytes = file_room_.capacity_bytes();
+  ledger.fallback_capacity_bytes = ledger_.fallback_capacity_bytes;
   return ledger;
 }
 
@@ -566,8 +593,8 @@ void Inventory::check_invariants() const {
   check_lists();
   OBJ_CHECK(recount() == ledger_);
   OBJ_CHECK(reserve_.capacity_bytes() == reserve_.free_bytes() + ledger_.reserve.bytes);
-  OBJ_CHECK(file_room_.capacity_bytes() ==
-            file_room_.free_bytes() + file_room_.dirty_bytes() + ledger_.fallback.bytes);
+  OBJ_CHECK(file_room_.capacity_bytes() == file_room_.free_bytes() + file_room_.dirty_bytes() +
+                                               ledger_.fallback.bytes + reserved_in_file_);
 }
 
 void Inventory::check_entry(uint32_t slot) const {

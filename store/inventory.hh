@@ -110,14 +110,20 @@ class Inventory {
   // The same in the reserve. REQUIRES: a slot is free, and the reserve has such an extent.
   ObjectRef add_to_reserve(const CreateSpec& spec, uint64_t size_bytes);
 
-  // The fallback file. REQUIRES: nothing is in it.
-  void set_file_capacity(uint64_t capacity_bytes);
+  // The fallback file. The ledger shows only the capacity of one that takes creates. REQUIRES:
+  // nothing is in it.
+  void set_file_capacity(uint64_t capacity_bytes, bool takes_creates);
   // Takes in a new object there; nothing if it has no clean room. REQUIRES: a free slot; as
   // ObjectTable::add().
   std::optional<ObjectRef> add_to_file(const CreateSpec& spec, uint64_t size_bytes, uint64_t end);
   // An object of the file takes the extent of an unlinked copy, which is filled. The copy is gone.
   // REQUIRES: as ObjectTable::begin_move(); no reader holds the object.
   void move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin);
+  // Sets room in the file aside, until one of the next two calls.
+  std::optional<FileRange> reserve_in_file(uint64_t size_bytes);
+  void cancel_in_file(const FileRange& range);
+  // A kept object of the arena takes that room, which is filled. REQUIRES: as move_to_arena().
+  void move_to_file(uint32_t slot, const FileRange& range, uint32_t origin);
 
   // Taking over the objects of a predecessor: see store/succession.hh.
   void populate_entries(uint32_t count) const { entries_.populate(count); }
@@ -221,6 +227,7 @@ class Inventory {
   ExtentAllocator reserve_;
   const uint32_t reserve_slots_;
   FileRoom file_room_;
+  uint64_t reserved_in_file_ = 0;
   Recency recency_;
   PlaceLists lists_;
   Ledger ledger_;

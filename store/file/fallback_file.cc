@@ -2,7 +2,9 @@
 #include "store/file/fallback_file.hh"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -10,6 +12,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <utility>
 
 #include "base/check.hh"
@@ -88,12 +91,47 @@ std::expected<FallbackFile, std::string> FallbackFile::create(const std::string&
   return FallbackFile(std::move(file), std::move(*read_only), size_bytes);
 }
 
+// A file in memory would make no room, and NFS gives an unlinked file a name.
+std::optional<FallbackFile> FallbackFile::create_sparse(std::span<const std::string> directories,
+                                                        uint64_t size_bytes) {
+  for (const std::string& directory : directories) {
+    struct statfs system{};
+    if (::statfs(directory.c_str(), &system) != 0 || system.f_type == TMPFS_MAGIC ||
+        system.f_type == RAMFS_MAGIC || system.f_type == NFS_SUPER_MAGIC) {
+      continue;
+    }
+    UniqueFd file = open_nameless(directory);
+    if (file.get() < 0) continue;
+    auto read_only = reopen_read_only(file);
+    if (read_only) return FallbackFile(std::move(file), std::move(*read_only), size_bytes, true);
+  }
+  return std::nullopt;
+}
+
+bool FallbackFile::can_grow(uint64_t bytes) const {
+  constexpr uint64_t kSpareShare = 20;
+  constexpr uint64_t kSpareBytesMax = uint64_t{4} << 30;
+  struct statvfs disk{};
+  if (!is_sparse_ || ::fstatvfs(read_write_file_.get(), &disk) != 0 || disk.f_blocks == 0)
+    return true;
+  const uint64_t spare_bytes =
+      std::min(disk.f_blocks * disk.f_frsize / kSpareShare, kSpareBytesMax);
+  return bytes + spare_bytes <= disk.f_bavail * disk.f_frsize;
+}
+
+std::string FallbackFile::directory() const {
+  std::error_code ignored;
+  const std::string link = "/proc/self/fd/" + std::to_string(read_write_file_.get());
+  return std::filesystem::read_symlink(link, ignored).parent_path();
+}
+
 Result<void> FallbackFile::zero(const FileRange& range) const {
-  const int mode = FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE;
+  const int mode = (is_sparse_ ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE) | FALLOC_FL_KEEP_SIZE;
   if (::fallocate(read_write_file_.get(), mode, static_cast<off_t>(range.offset),
                   static_cast<off_t>(range.size_bytes)) == 0) {
     return {};
   }
+  if (is_sparse_) return {};  // it takes no creates, which alone need the zeros
   // tmpfs and others cannot, or the call was interrupted: plain zeros do as well.
   static constexpr std::array<std::byte, 256 << 10> kZeros{};
   for (uint64_t at = range.offset;;) {
@@ -110,6 +148,7 @@ Result<void> FallbackFile::zero(const FileRange& range) const {
 }
 
 uint64_t FallbackFile::whole_bytes() const {
+  if (is_sparse_) return size_bytes_;
   struct stat status{};
   OBJ_CHECK(::fstat(read_write_file_.get(), &status) == 0);
   return std::min(static_cast<uint64_t>(status.st_size), size_bytes_);

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -30,18 +31,31 @@ class FallbackFile {
   static std::expected<FallbackFile, std::string> create(const std::string& directory,
                                                          uint64_t size_bytes);
 
-  // Of a file that create() has made, perhaps in a predecessor.
-  FallbackFile(UniqueFd read_write, UniqueFd read_only, uint64_t size_bytes)
+  // An empty file in the first of the directories that is on a local disk. It has only the blocks
+  // that are in use, so a write may find the disk full, and no client may write to it.
+  static std::optional<FallbackFile> create_sparse(std::span<const std::string> directories,
+                                                   uint64_t size_bytes);
+
+  // Of a file that one of these two has made, perhaps in a predecessor.
+  FallbackFile(UniqueFd read_write, UniqueFd read_only, uint64_t size_bytes, bool is_sparse = false)
       : read_write_file_(std::move(read_write)),
         read_only_file_(std::move(read_only)),
-        size_bytes_(size_bytes) {}
+        size_bytes_(size_bytes),
+        is_sparse_(is_sparse) {}
 
-  // From now on the range holds zeros; its blocks stay. kSystem: it is as it was, or in part.
+  // From now on the range holds zeros; only a sparse file frees its blocks. kSystem: it is as it
+  // was, or in part.
   Result<void> zero(const FileRange& range) const;
   // Fills `target` from `offset` on. kSystem; kNotFound: a client has cut it off.
   Result<void> read(uint64_t offset, std::span<std::byte> target) const;
   // kSystem: some of it may be there.
   Result<void> write(uint64_t offset, std::span<const std::byte> bytes) const;
+
+  bool is_sparse() const { return is_sparse_; }
+  // A sparse file leaves the last part of its disk to others.
+  bool can_grow(uint64_t bytes) const;
+  // For messages.
+  std::string directory() const;
 
   uint64_t size_bytes() const { return size_bytes_; }
   // How much of it is there: less than that once a client has cut it short.
@@ -58,6 +72,7 @@ class FallbackFile {
   UniqueFd read_write_file_;
   UniqueFd read_only_file_;
   uint64_t size_bytes_;
+  bool is_sparse_;
   uint64_t mends_ = 0;
 };
 

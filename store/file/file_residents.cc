@@ -73,6 +73,7 @@ void FileResidents::choose_unsafe(uint64_t size_bytes, size_t count_max,
 }
 
 std::vector<Placement> FileResidents::list_movable(size_t count_max) {
+  if (holds_back_) return {};
   // What storage has just goes, unless an owner keeps it here.
   list_unheld([this](const ObjectEntry& entry) {
     return entry.is_only_copy() ||
@@ -139,6 +140,36 @@ bool FileResidents::end_move(ObjectRef from, ObjectRef copy) {
   if (must_stay(from.slot)) inventory_.keep_for_owner(from.slot);
   mover_.announce(in_file);
   return true;
+}
+
+std::optional<FileResidents::Arrival> FileResidents::begin_arrival(const Placement& from) {
+  const auto range =
+      inventory_.reserve_in_file(transfer_bytes(from.data_bytes, from.metadata_bytes));
+  return range ? std::optional(Arrival{from, *range}) : std::nullopt;
+}
+
+// As in an eviction, new pins are stopped before the scan for the existing ones.
+void FileResidents::end_arrivals(const std::vector<Arrival>& arrivals, bool are_filled) {
+  slots_.clear();
+  held_.clear();
+  for (const Arrival& each : arrivals) {
+    const ObjectRef ref = each.from.ref;
+    if (!are_filled || !inventory_.table().holds(ref)) continue;
+    if (inventory_.entry(ref.slot).place != Place::kKept) continue;
+    inventory_.begin_eviction(inventory_.entry(ref.slot));
+    slots_.push_back(ref.slot);
+  }
+  if (!slots_.empty()) pins_.split(slots_, held_);
+  for (const uint32_t slot : held_) inventory_.give_back(slot);
+  std::ranges::sort(slots_);
+  for (const auto& [from, range] : arrivals) {
+    if (std::ranges::binary_search(slots_, from.ref.slot)) {
+      inventory_.move_to_file(from.ref.slot, range, mover_.origin_of(from));
+      mover_.announce(from);
+    } else {
+      inventory_.cancel_in_file(range);
+    }
+  }
 }
 
 }  // namespace obj

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// store/file/file_residents.hh -- how sealed objects leave the fallback file.
+// store/file/file_residents.hh -- how sealed objects enter and leave the fallback file.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,13 @@ class FileResidents {
       : inventory_(inventory), pins_(pins), owner_pins_(owner_pins), arena_(arena), mover_(mover) {}
 
   // From now on there is a file of so many bytes. REQUIRES: there was none.
-  void set_capacity(uint64_t capacity_bytes) { inventory_.set_file_capacity(capacity_bytes); }
+  void set_capacity(uint64_t capacity_bytes, bool takes_creates = true) {
+    inventory_.set_file_capacity(capacity_bytes, takes_creates);
+  }
+  // Some of its room is not free.
+  bool is_used() const {
+    return inventory_.file_room().free_bytes() != inventory_.file_room().capacity_bytes();
+  }
   // From now on the end of the file is for kSpillSession only: as much as an object of so many
   // bytes takes, at most half of the file, and nothing if it fits into the reserve.
   void keep_room(uint64_t size_bytes);
@@ -56,12 +62,27 @@ class FileResidents {
   // removed `from` meanwhile. Either way `copy` is gone. REQUIRES: no object is moving.
   bool end_move(ObjectRef from, ObjectRef copy);
 
+  // While this is set, list_movable() finds nothing.
+  void hold_back(bool holds) { holds_back_ = holds; }
+
+  // A kept object of the arena, and the room in the file that the caller fills with its bytes.
+  struct Arrival {
+    Placement from;
+    FileRange range;
+  };
+  // Nothing: the file has no room.
+  std::optional<Arrival> begin_arrival(const Placement& from);
+  // Moves those that nobody reads or has removed meanwhile. REQUIRES: no object is moving.
+  void end_arrivals(const std::vector<Arrival>& arrivals, bool are_filled);
+
   const Holding& evicted() const { return evicted_; }
 
- private:
+  // An owner has pinned it, or a call holds it.
   bool must_stay(uint32_t slot) const {
     return inventory_.puts().is_held(slot) || owner_pins_.count(slot) > 0;
   }
+
+ private:
   FileRange range_of(uint32_t slot) const {
     const Ledger& ledger = inventory_.ledger();
     const ObjectEntry& entry = inventory_.entry(slot);
@@ -83,6 +104,7 @@ class FileResidents {
   ArenaRoom& arena_;
   const ArenaMover& mover_;
   uint64_t kept_bytes_ = 0;  // at the end of the file, for kSpillSession
+  bool holds_back_ = false;
   Holding evicted_;
   std::vector<uint32_t> slots_;  // scratch: the answer of list_unheld()
   std::vector<uint32_t> held_;   // scratch
