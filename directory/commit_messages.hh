@@ -157,13 +157,14 @@ struct ClaimMessage {
   // has its version and that node, and each answer echoes the version. A node or leader that knows
   // only the first step supersedes at kDone.
   std::optional<Version> version{};
-  Access access{};           // kClaim of a replace: its client's
-  UserId owner = kNoUser;    // kNotOwner
-  bool is_replaced = false;  // kTaken: the object has replaced the version of the claim
+  Access access{};             // kClaim of a replace: its client's
+  UserId owner = kNoUser;      // kNotOwner
+  bool is_replaced = false;    // kTaken: the object has replaced the version of the claim
+  bool shows_replace = false;  // after a comparison: the object is a replace that stands
 
   static auto fields(auto& m) {
     return std::tie(m.kind, m.id, m.number, m.node, m.is_replacing, m.version, m.access, m.owner,
-                    m.is_replaced);
+                    m.is_replaced, m.shows_replace);
   }
 };
 

@@ -95,9 +95,10 @@ struct Forget {
 struct Confirm {
   uint64_t cookie = 0;
   std::vector<PutName> puts{};
+  bool is_stopping = false;  // so only present members count that are not stopping too
 
   bool is_valid() const { return puts.size() <= kListMax; }
-  static auto fields(auto& m) { return std::tie(m.cookie, m.puts); }
+  static auto fields(auto& m) { return std::tie(m.cookie, m.puts, m.is_stopping); }
 };
 
 // What a journal of release 0.1 says of a node.

@@ -92,8 +92,10 @@ struct Terms {
   bool must_store = false;
   bool must_keep = false;
   std::optional<Likeness> likeness{};  // any put of the id that is like this counts
+  // Its node stops without a drain. One that is not kept takes only free memory.
+  std::optional<Guest> guest{};
 
-  static auto fields(auto& m) { return std::tie(m.must_store, m.must_keep, m.likeness); }
+  static auto fields(auto& m) { return std::tie(m.must_store, m.must_keep, m.likeness, m.guest); }
 };
 
 // ---- from a node --------------------------------------------------------------------------------
@@ -108,11 +110,12 @@ struct NodeState {
   uint64_t storage_bytes = 0;    // that storage can still take
   uint64_t stamp_ns = 0;         // the node's monotonic clock
   bool has_storage = false;
+  bool is_stopping = false;  // it drains too, and has a deadline
 
   bool is_valid() const { return domain.size() <= kDomainBytesMax; }
   static auto fields(auto& m) {
     return std::tie(m.domain, m.is_draining, m.capacity_bytes, m.free_bytes, m.droppable_bytes,
-                    m.storage_bytes, m.stamp_ns, m.has_storage);
+                    m.storage_bytes, m.stamp_ns, m.has_storage, m.is_stopping);
   }
   friend bool operator==(const NodeState&, const NodeState&) = default;
 };
@@ -192,12 +195,13 @@ struct Answer {
   NodeId node = 0;         // kCopyFailed: one that could not fetch it. kRival: the rival
   bool is_copied = false;  // an heir had no primary copy before
   std::string why{};       // kCopyFailed: what that node has said
+  bool may_pass = false;   // a stop's shortage: a further node may take copies soon
 
   // A node or leader before release 0.4 gives none.
   std::string cause() const { return why.empty() ? "see its log" : why; }
   static auto fields(auto& m) {
     return std::tie(m.id, m.origin, m.purpose, m.code, m.wanted, m.possible, m.node, m.is_copied,
-                    m.why);
+                    m.why, m.may_pass);
   }
 };
 
@@ -211,8 +215,14 @@ struct Summary {
   uint64_t under_replicated = 0;  // objects, without puts in progress
   uint64_t repairs = 0;           // objects that are being repaired
   bool is_partial = false;        // more objects may lack replicas than were counted
+  uint64_t ids_with_two_puts = 0;
+  std::string two_puts_examples{};  // names, or else ids
+  bool is_gathering = false;        // the leader has just started, and members have yet to report
 
-  static auto fields(auto& m) { return std::tie(m.under_replicated, m.repairs, m.is_partial); }
+  static auto fields(auto& m) {
+    return std::tie(m.under_replicated, m.repairs, m.is_partial, m.ids_with_two_puts,
+                    m.two_puts_examples, m.is_gathering);
+  }
   friend bool operator==(const Summary&, const Summary&) = default;
 };
 

@@ -21,15 +21,17 @@ struct Guest {
   uint64_t age_ns = 0;  // since its last use
   bool is_kept = false;
   bool is_cache = false;
-  bool has_disk = false;    // it displaces nothing, for example because its node can spill it
-  bool is_rescued = false;  // its node stops, so it may use the share of the host's own clients
+  bool has_disk = false;  // it displaces nothing, for example because its node can spill it
+  // A node of release 0.3 stops, so the object may use the share of the host's own clients.
+  bool is_rescued = false;
   ScopeId scope = kNoScope;
   uint64_t quota_bytes = 0;  // of its scope, which the host may not know; 0: none
+  uint32_t giver = 0;        // 0: a node before release 0.4
 
   [[nodiscard]] bool is_valid() const { return std::max(bytes, age_ns) <= kPoolValueMax; }
   static auto fields(auto& m) {
     return std::tie(m.bytes, m.age_ns, m.is_kept, m.is_cache, m.has_disk, m.is_rescued, m.scope,
-                    m.quota_bytes);
+                    m.quota_bytes, m.giver);
   }
 };
 

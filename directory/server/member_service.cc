@@ -169,6 +169,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   const bool has_missed = link.is_stranger && (!has_all_removals() || !removals_.recent().empty());
   const uint64_t change = update(from, [&](Members::Entry& entry) {
     entry.stage = MemberStage::kOwing;
+    entry.is_stopping = false;
     entry.joined_at = state_.clock().now();
     entry.record.features = events_.features_of(from);
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
@@ -372,15 +373,19 @@ void MemberService::on_refused(NodeId node) {
 
 void MemberService::take(NodeId from, const membership::Confirm& confirm) {
   membership::Confirmed answer{.cookie = confirm.cookie};
+  if (confirm.is_stopping) members_.note_stopping(from);
+  const auto counts = [&](NodeId node) {
+    return !confirm.is_stopping || (members_.is_present(node) && !members_.find(node)->is_stopping);
+  };
   for (const PutName& put : confirm.puts) {
     bool is_held =
         state_.holdings().has_put(put.id, [&](NodeId holder, Version version, const Copy& copy) {
           // An absent member that lists its copies again may have the same doubt.
           const bool is_trusted = copy.state != CopyState::kPartial && !members_.is_absent(holder);
-          return holder != from && version == put.version && is_trusted;
+          return holder != from && version == put.version && is_trusted && counts(holder);
         });
     for (const auto& [node, held] : members_.silent_holders(put.id)) {
-      is_held = is_held || held.put == put.version;
+      is_held = is_held || (held.put == put.version && !confirm.is_stopping);
     }
     answer.answers.push_back(is_held ? 1 : 0);
   }
@@ -417,6 +422,7 @@ void MemberService::unlink(NodeId node) {
 
 void MemberService::take(NodeId from, const membership::Goodbye& goodbye) {
   log::info(goodbye.is_leaving ? "member_left" : "member_stopped", {{"node", from}});
+  members_.note_stopping(from);
   mark_absent(from);
   if (goodbye.is_leaving) replies_.push_back({from, membership::Left{}, remove(from)});
 }

@@ -73,6 +73,7 @@ class Members {
     MemberRecord record;
     MemberStage stage = MemberStage::kAway;
     bool are_copies_known = false;  // it has reported all that it holds, in this epoch
+    bool is_stopping = false;       // or it has stopped, if it is not linked
     uint64_t absent_since_ns = 0;   // or since when this directory leads
     Version joined_at = 0;          // the clock of its Welcome, which its later puts exceed
     // Its copies that left the table with its lease.
@@ -109,6 +110,14 @@ class Members {
   bool hears_half() const { return 2 * heard_ >= counted_; }
   bool is_any_expected() const { return expected_ > 0; }
   bool is_any_joining() const { return joining_ > 0; }
+  bool is_any_linked() const { return heard_ > 0; }
+  // Of the linked ones.
+  bool is_any_stopping() const { return stopping_ > 0; }
+  bool are_all_stopping() const { return stopping_ == heard_; }
+  // REQUIRES: it is a member.
+  void note_stopping(NodeId node) {
+    change(node, [](Entry& entry) { entry.is_stopping = true; });
+  }
 
   // Adds the member if it is new.
   template <class Change>
@@ -122,6 +131,7 @@ class Members {
     if (entry.is_linked() || !entry.record.is_lost) counted_++;
     if (entry.is_expected()) expected_++;
     if (entry.is_joining()) joining_++;
+    if (entry.is_linked() && entry.is_stopping) stopping_++;
     if (entry.record.is_absent) absent_.insert(node);
     if (!entry.are_copies_known) uncharted_.insert(node);
     if (entry.is_irregular() && entry.is_linked()) linked_irregular_.insert(node);
@@ -170,6 +180,7 @@ class Members {
     if (entry.is_linked() || !entry.record.is_lost) counted_--;
     if (entry.is_expected()) expected_--;
     if (entry.is_joining()) joining_--;
+    if (entry.is_linked() && entry.is_stopping) stopping_--;
     for (auto* const index : {&absent_, &uncharted_, &linked_irregular_, &holding_}) {
       index->erase(entry.record.node);
     }
@@ -184,6 +195,7 @@ class Members {
   size_t counted_ = 0;
   size_t expected_ = 0;
   size_t joining_ = 0;
+  size_t stopping_ = 0;
 };
 
 }  // namespace obj::directory

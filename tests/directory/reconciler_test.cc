@@ -98,6 +98,8 @@ class ReconcilerTest : public testing::Test, private ReconcilerHost {
   bool is_leading() const override { return true; }
   bool is_rebuilding() const override { return is_rebuilding_; }
   bool is_settled() const override { return is_settled_ && !is_rebuilding_; }
+  bool is_any_restarting() const override { return false; }
+  bool expects_nodes() override { return false; }
   bool is_sweeping() const override { return is_sweeping_; }
   bool is_alive(NodeId node) const override { return !dead_.contains(node); }
   bool is_lost(NodeId node) const override { return lost_.contains(node); }

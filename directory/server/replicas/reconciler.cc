@@ -303,7 +303,7 @@ void Reconciler::forget_outdated(Job& job, const std::optional<PutView>& put) {
   drop_orders(job, [&](const SentOrder& order) {
     const bool is_unreported = order.is_done() && now_ns_ > order.done_ns + kReportNs &&
                                (order.action == Action::kRelease || !is_confirmed(order, *put));
-    return is_unreported || !takes_copies(order.node);
+    return is_unreported || !stands(order);
   });
   if (!job.waiters.empty()) return;
   std::erase_if(job.refusals,
@@ -438,16 +438,32 @@ void Reconciler::secure(Job& job, const PutView& put, const Waiter& waiter) {
   if (job.terms.must_store && std::ranges::none_of(job.orders, stores)) drop_orders(job);
 
   const uint32_t replicas = std::max<uint32_t>(put.replicas, request.replicas);
-  const size_t takers = placement_.count_takers(put.is_durable);
-  const bool needs_all = waiter.is_put() || host_.is_rebuilding();
+  const auto is_leaving = [&](const SentOrder& order) { return !takes_copies(order.node); };
+  const size_t takers = placement_.count_takers(put.is_durable && job.terms.must_store) +
+                        static_cast<size_t>(std::ranges::count_if(job.orders, is_leaving));
+  const bool is_stop = is_for_stop(waiter);
+  const bool needs_all = waiter.is_put() || (host_.is_rebuilding() && !is_stop);
   const size_t wanted = needs_all ? replicas : std::clamp<size_t>(takers, 1, replicas);
   Constraints constraints = constraints_for(job, put);
   constraints.may_drop = waiter.is_put() || request.may_evict;
+  constraints.prefers_hosts = is_stop;
+  if (request.terms.guest && !put.is_managed()) constraints.guest = &*request.terms.guest;
   // A copy of the shown put is of no use once that has turned out to differ.
   constraints.may_copy = request.origin == put.origin || refuser(job, Reply::kOtherPut) == kNoNode;
   if (takers >= wanted) place(job, constraints, wanted, action);
-  if (job.orders.size() < wanted) return tell_shortage(job, constraints, waiter, wanted);
-  job.blocked_since_ns = kForeverNs;
+  if (job.orders.size() < wanted) {
+    if (takers >= wanted && placement_.may_find_room(constraints)) {
+      job.blocked_since_ns = kForeverNs;
+      return;
+    }
+    if (!is_stop) return tell_shortage(job, constraints, waiter, wanted);
+    // A stop settles for fewer replicas, and a repair adds the others.
+    if (job.orders.empty())
+      return tell_stop(job, name_shortage(job, constraints, waiter, 1), waiter);
+    if (waits_for_rivals(job, put)) return;
+  } else {
+    job.blocked_since_ns = kForeverNs;
+  }
 
   if (!std::ranges::all_of(job.orders,
                            [&](const SentOrder& order) { return is_confirmed(order, put); }))
@@ -462,12 +478,32 @@ void Reconciler::secure(Job& job, const PutView& put, const Waiter& waiter) {
                .is_copied = !job.heirs.empty()});
 }
 
+// A node that stops hands on the copy that it has confirmed for a put, and waits for that put.
+bool Reconciler::stands(const SentOrder& order) const {
+  return takes_copies(order.node) ||
+         (order.action == Action::kKeepForPut && order.is_done() && is_connected(order.node) &&
+          members_.at(order.node).state.is_stopping);
+}
+
+// The holders of a replaced put can take the new one in a moment.
+bool Reconciler::waits_for_rivals(Job& job, const PutView& put) const {
+  job.blocked_since_ns = std::min(job.blocked_since_ns, now_ns_);
+  return put.is_replacing && !put.rivals.empty() &&
+         now_ns_ < job.blocked_since_ns + kShortageDelayNs;
+}
+
+bool Reconciler::is_for_stop(const Waiter& waiter) const {
+  return !waiter.is_put() && members_.at(waiter.node).state.is_stopping;
+}
+
 // A confirmation must be younger than the request, and a background pull may have become urgent.
 void Reconciler::renew_orders(Job& job, Action action) {
   job.refusals.clear();
   job.surplus = kNoNode;
   job.blocked_since_ns = kForeverNs;
-  drop_orders(job, [](const SentOrder& order) { return order.action == Action::kRelease; });
+  drop_orders(job, [this](const SentOrder& order) {
+    return order.action == Action::kRelease || !takes_copies(order.node);
+  });
   for (SentOrder& order : job.orders) {
     order.action = action;
     send_order(job, order);
@@ -476,11 +512,6 @@ void Reconciler::renew_orders(Job& job, Action action) {
 
 void Reconciler::tell_shortage(Job& job, const Constraints& constraints, const Waiter& waiter,
                                size_t wanted) {
-  if (placement_.count_takers(constraints.put.is_durable) >= wanted &&
-      placement_.may_find_room(constraints)) {
-    job.blocked_since_ns = kForeverNs;
-    return;
-  }
   const Answer shortage = name_shortage(job, constraints, waiter, wanted);
   if (host_.is_rebuilding() || job.blocked_since_ns == kForeverNs) job.blocked_since_ns = now_ns_;
   // The draining node comes back with a digest.
@@ -494,6 +525,18 @@ void Reconciler::tell_shortage(Job& job, const Constraints& constraints, const W
   if (shortage.code != AnswerCode::kRival) return;
   answer(job, {.id = job.id, .code = AnswerCode::kOtherPut},
          [&](const Waiter& other) { return other.is_put() && !can_serve(other, constraints.put); });
+}
+
+// The node knows its deadline and what it would lose, so it decides whether to ask again.
+void Reconciler::tell_stop(Job& job, Answer shortage, const Waiter& waiter) {
+  // A durable put whose node keeps no record of it is better off in another node's memory.
+  if (job.terms.must_store && !waiter.request.terms.must_store) {
+    job.terms.must_store = false;
+    job.refusals.clear();
+    return make_ready(job);
+  }
+  shortage.may_pass = host_.expects_nodes();
+  finish(job, shortage);
 }
 
 Answer Reconciler::name_shortage(const Job& job, const Constraints& constraints,
@@ -570,7 +613,8 @@ void Reconciler::decline(Job& job, const Waiter& waiter) {
   if (!job.waiters.empty()) make_ready(job);
 }
 
-// A stopping node cannot wait for a repair, so its copy moves also if other replicas are missing.
+// A node of release 0.3 stops by offers. It cannot wait for a repair, so its copy moves also if
+// other replicas are missing.
 PutView Reconciler::as_it_stands(const Job& job, PutView put, NodeId giver) const {
   const auto others = std::ranges::count_if(put.primaries, [&](NodeId node) {
     return node != giver && takes_copies(node) &&
@@ -829,12 +873,13 @@ NodeId Reconciler::refuser(const Job& job, Reply reply) {
 
 // Operators restart the next node when they read 0, so that is told only when all are counted.
 void Reconciler::tell_summary() {
-  summary_.is_partial = host_.is_rebuilding();
+  summary_.is_partial = host_.is_rebuilding() || host_.is_any_restarting();
   const bool is_news = summary_ != told_ && now_ns_ >= tell_at_ns_;
   if (!is_news && untold_.empty()) return;
   // A newcomer hastens the news for all, but in a large cluster not by more than kSummaryEveryNs.
   if (summary_ != told_ && now_ns_ + kSummaryEveryNs < tell_at_ns_) return;
-  if (summary_ == Summary{} && (!ready_.empty() || host_.is_sweeping())) {
+  const bool is_zero = summary_.under_replicated == 0 && !summary_.is_partial;
+  if (is_zero && (!ready_.empty() || host_.is_sweeping())) {
     tell_at_ns_ = now_ns_ + kRecheckNs;
     return;
   }

@@ -12,7 +12,9 @@
 #include <functional>
 #include <optional>
 #include <set>
+#include <string>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/clock.hh"
@@ -37,6 +39,9 @@ class ReconcilerHost {
   virtual bool is_settled() const = 0;
   // The table has yet to tell of copies that went with a dead node.
   virtual bool is_sweeping() const = 0;
+  virtual bool is_any_restarting() const = 0;
+  // A node is joining or restarting, or it is silent and not lost yet.
+  virtual bool expects_nodes() = 0;
   virtual bool is_alive(NodeId node) const = 0;
   virtual bool is_lost(NodeId node) const = 0;
   // Messages arrive in order, or Reconciler::on_node_down() follows.
@@ -73,6 +78,15 @@ class Reconciler {
   uint64_t next_step_ns() const;
 
   const Summary& summary() const { return summary_; }
+  void set_disagreements(uint64_t ids, std::string examples) {
+    summary_.ids_with_two_puts = ids;
+    summary_.two_puts_examples = std::move(examples);
+  }
+  void set_gathering(bool is_gathering) { summary_.is_gathering = is_gathering; }
+  // The node has sent its state on this connection.
+  bool is_connected(NodeId node) const {
+    return members_.contains(node) && members_.at(node).is_connected;
+  }
   // Whether the summary counts the object as under-replicated.
   bool is_under_replicated(const ObjectId& id) const {
     const auto found = jobs_.find(id);
@@ -181,8 +195,12 @@ class Reconciler {
   void add_heir(NodeId node, NodeId heir);
   void answer_secondaries(Job& job, const PutView& put);
   void secure(Job& job, const PutView& put, const Waiter& waiter);
+  bool stands(const SentOrder& order) const;
+  bool waits_for_rivals(Job& job, const PutView& put) const;
+  bool is_for_stop(const Waiter& waiter) const;
   void renew_orders(Job& job, Action action);
   void tell_shortage(Job& job, const Constraints& constraints, const Waiter& waiter, size_t wanted);
+  void tell_stop(Job& job, Answer shortage, const Waiter& waiter);
   Answer name_shortage(const Job& job, const Constraints& constraints, const Waiter& waiter,
                        size_t wanted) const;
   void take_back(Job& job, const PutView& put, const Waiter& waiter);

@@ -12,8 +12,13 @@ namespace {
 // Sizes come from other nodes. Capped at 1 EiB, their sums cannot overflow.
 int64_t capped(uint64_t bytes) { return static_cast<int64_t>(std::min(bytes, uint64_t{1} << 60)); }
 
-bool has_room(const NodeState& state, const Constraints& constraints, uint64_t promised_bytes,
+bool has_room(const Member& member, const Constraints& constraints, uint64_t promised_bytes,
               bool may_drop) {
+  const NodeState& state = member.state;
+  if (constraints.guest != nullptr && !constraints.guest->is_kept) {
+    return constraints.may_copy && capped(constraints.guest->bytes) + capped(promised_bytes) <=
+                                       capped(member.vacancy.value_or(Vacancy{}).free_bytes);
+  }
   int64_t room = capped(state.storage_bytes) - capped(promised_bytes);
   if (constraints.storing != Storing::kRequired) {
     room += capped(state.free_bytes) + (may_drop ? capped(state.droppable_bytes) : 0);
@@ -23,6 +28,10 @@ bool has_room(const NodeState& state, const Constraints& constraints, uint64_t p
 }
 
 bool is_candidate(NodeId node, const Member& member, const Constraints& constraints) {
+  if (constraints.guest != nullptr && !member.vacancy && !has(constraints.put.primaries, node) &&
+      !has(constraints.put.rivals, node)) {
+    return false;
+  }
   return member.takes_copies() && !has(constraints.chosen, node) &&
          !has(constraints.excluded, node) &&
          (constraints.takes_rivals || !has(constraints.put.rivals, node)) &&
@@ -79,17 +88,18 @@ std::optional<Target> best_target(const Members& members, Nodes nodes,
                                   const Constraints& constraints) {
   const PutView& put = constraints.put;
   std::optional<Target> best;
-  std::tuple<bool, bool, bool, bool, bool, bool, int64_t, NodeId> best_merit;
+  std::tuple<bool, bool, bool, bool, bool, bool, bool, int64_t, NodeId> best_merit;
   for (const auto* const each : nodes) {
     const auto& [node, member] = *each;
     if (!is_candidate(node, member, constraints)) continue;
     const bool is_primary = has(put.primaries, node) || has(put.rivals, node);
     const bool is_there = is_primary || put.is_at(node);
     const uint64_t promised = member.promised_bytes;
-    if (!is_there && !has_room(member.state, constraints, promised, constraints.may_drop)) continue;
-    const bool fits = is_there || has_room(member.state, constraints, promised, false);
+    if (!is_there && !has_room(member, constraints, promised, constraints.may_drop)) continue;
+    const bool fits = is_there || has_room(member, constraints, promised, false);
     const std::tuple merit(
         is_primary, !has(constraints.last_resort, node),
+        constraints.prefers_hosts && member.vacancy,
         constraints.storing != Storing::kAny && member.state.has_storage,
         is_new_domain(members, member, constraints), fits, is_there,
         is_primary ? rank_of(node, put.origin) : capped(member.state.free_bytes) - capped(promised),
@@ -226,7 +236,7 @@ std::optional<Host> ReplicaPlacement::choose_host(const Constraints& constraints
 bool ReplicaPlacement::may_find_room(const Constraints& constraints) const {
   return std::ranges::any_of(takers_, [&](const auto* each) {
     return is_candidate(each->first, each->second, constraints) &&
-           has_room(each->second.state, constraints, 0, constraints.may_drop);
+           has_room(each->second, constraints, 0, constraints.may_drop);
   });
 }
 

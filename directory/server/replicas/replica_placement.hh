@@ -113,6 +113,8 @@ struct Constraints {
   bool may_copy = true;             // false: only a node that has the object will do
   bool may_drop = true;             // only copies that are not kept may make room
   bool takes_rivals = false;        // a rival's put counts as a primary copy
+  bool prefers_hosts = false;       // a node that takes no guests may be a job's, and end soon
+  const Guest* guest = nullptr;     // not null: a new primary needs a node that takes guests
 };
 
 struct Target {
@@ -141,9 +143,9 @@ class ReplicaPlacement {
     return with_storage ? with_storage_ : takers_.size();
   }
 
-  // Prefers, in this order: a node with a primary copy, no last resort, storage if that is
-  // preferred, a failure domain without a chosen node, room without dropping anything, a node with
-  // a secondary copy, and the most free memory.
+  // Prefers, in this order: a node with a primary copy, no last resort, a host and storage if those
+  // are preferred, a failure domain without a chosen node, room without dropping anything, a node
+  // with a secondary copy, and the most free memory.
   std::optional<Target> choose_target(const Constraints& constraints);
   // Whether a node might have room once the copies that it is fetching have arrived or failed.
   [[nodiscard]] bool may_find_room(const Constraints& constraints) const;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/server/replicas/replication_service.hh"
 
+#include <algorithm>
 #include <variant>
 
 #include "base/fields.hh"
@@ -27,6 +28,7 @@ bool ReplicationService::on_message(NodeId from, std::span<const std::byte> mess
   }
   if (!state_.is_leading() || !state_.members().is_present(from)) return true;
   state_.set_querying(from);  // only the leader gets this topic
+  if (std::get<replication::NodeState>(batch->front()).is_stopping) note_stop(from);
   for (const replication::ToDirectory& each : *batch) reconciler_.on_message(from, each);
   return true;
 }
@@ -56,6 +58,13 @@ void ReplicationService::step(uint64_t now_ns) {
   constexpr uint64_t kSliceNs = 1'000'000;
   const DirectoryOptions& options = state_.options();
   const uint64_t until_ns = options.work_clock_ns() + kSliceNs;
+  expects_nodes_.reset();
+  const Members& members = state_.members();
+  const bool goes_on = reconciler_.summary().is_gathering && members.is_any_joining();
+  reconciler_.set_gathering(state_.is_in_grace() && (members.is_any_expected() || goes_on));
+  if (auto count = disagreements_.step(now_ns)) {
+    reconciler_.set_disagreements(count->ids, std::move(count->examples));
+  }
   reconciler_.step(now_ns, [&] { return options.work_clock_ns() >= until_ns; });
   for (const auto& [node, batch] : batches_) {
     if (batch.size() > 0) channel_.send(node, Topic::kReplicas, batch.bytes());
@@ -94,6 +103,33 @@ std::optional<replication::PutView> ReplicationService::describe(const ObjectId&
     if (!put.source && copy.state == CopyState::kSealed) put.source = {located.shape, {node, copy}};
   }
   return put;
+}
+
+void ReplicationService::note_stop(NodeId node) {
+  constexpr uint64_t kTogetherNs = 1'000'000'000;
+  if (state_.members().find(node)->is_stopping) return;
+  state_.members().note_stopping(node);
+  const auto [other, began_ns] = std::exchange(last_stop_, {node, state_.now_ns()});
+  do_several_stop_ = other != kNoNode && other != node && state_.now_ns() < began_ns + kTogetherNs;
+}
+
+// A leader that has just started may have forgotten its members. A cluster that stops as a whole
+// waits only for a member that has just fallen silent, since that may be the one that is to stay.
+bool ReplicationService::expects_nodes() {
+  constexpr uint64_t kWholeStopNs = 3'000'000'000;
+  if (expects_nodes_) return *expects_nodes_;
+  const bool is_whole = do_several_stop_ && state_.members().are_all_stopping();
+  const uint64_t silence_ns =
+      std::min(to_ns(state_.options().loss_timeout_ms), is_whole ? kWholeStopNs : kForeverNs);
+  const auto may_come = [&](const auto& each) {
+    const auto& [node, entry] = each;
+    if (entry.is_stopping) return false;
+    if (entry.is_linked()) return !reconciler_.is_connected(node);
+    return !entry.record.is_lost && state_.now_ns() < entry.absent_since_ns + silence_ns;
+  };
+  return expects_nodes_.emplace(
+      (!is_whole && (state_.is_in_grace() || state_.is_any_restarting())) ||
+      std::ranges::any_of(state_.members().all(), may_come));
 }
 
 bool ReplicationService::is_alive(NodeId node) const {

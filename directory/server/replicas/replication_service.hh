@@ -13,6 +13,7 @@
 
 #include "base/byte_codec.hh"
 #include "directory/server/directory_service.hh"
+#include "directory/server/replicas/disagreements.hh"
 #include "directory/server/replicas/reconciler.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/server/table/object_observer.hh"
@@ -46,6 +47,7 @@ class ReplicationService : public DirectoryService,
   uint64_t next_deadline_ns() const override { return reconciler_.next_step_ns(); }
 
  private:
+  void note_stop(NodeId node);
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
 
   std::optional<replication::PutView> describe(const ObjectId& id) override;
@@ -54,6 +56,8 @@ class ReplicationService : public DirectoryService,
   bool is_rebuilding() const override { return state_.rebuilding(); }
   bool is_settled() const override { return state_.is_settled(); }
   bool is_sweeping() const override { return state_.has_retired_copies(); }
+  bool is_any_restarting() const override { return state_.is_any_restarting(); }
+  bool expects_nodes() override;
   bool is_alive(NodeId node) const override;
   bool is_lost(NodeId node) const override;
   void send(NodeId node, const replication::ToNode& message) override;
@@ -62,7 +66,11 @@ class ReplicationService : public DirectoryService,
   NodeChannel& channel_;
   replication::Reconciler reconciler_;
   Staging staging_;
-  std::map<NodeId, ByteWriter> batches_;  // sent at the end of the step
+  Disagreements disagreements_{state_.holdings()};
+  std::pair<NodeId, uint64_t> last_stop_{};  // the last member that began to stop, and when
+  bool do_several_stop_ = false;             // another one had begun just before it
+  std::optional<bool> expects_nodes_;        // in this step
+  std::map<NodeId, ByteWriter> batches_;     // sent at the end of the step
 };
 
 }  // namespace obj::directory

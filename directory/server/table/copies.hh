@@ -31,6 +31,13 @@ inline bool replaces(const ObjectShape& put, Version older) {
   return put.attributes.is_replacing() && older < put.version;
 }
 
+// Nodes read different puts of one id, and will go on doing so. Engines that serve the same prompt
+// put the same cache objects, which is no fault.
+inline bool disagree(const ObjectShape& a, const ObjectShape& b) {
+  return a.origin != b.origin && !(a.attributes.is_cache() && b.attributes.is_cache()) &&
+         !replaces(a, b.version) && !replaces(b, a.version);
+}
+
 // Threads: the reactor thread.
 class Copies {
  public:

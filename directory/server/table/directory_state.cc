@@ -54,6 +54,7 @@ bool DirectoryState::advance(uint64_t now_ns) {
   expired_.clear();
   nodes_.collect_expired(now_ns, expired_);
   for (NodeEntry* node : expired_) expire(*node);
+  while (!restarting_.empty() && restart_ns_left(restarting_.back()) == 0) restarting_.pop_back();
   const bool is_new_epoch = decisions_.advance(now_ns);
   if (is_new_epoch) removals_.on_epoch();
   note_rebuilt();
@@ -212,6 +213,8 @@ void DirectoryState::set_known_absentee(NodeId id, bool is_known) {
 
 void DirectoryState::expect_restart(NodeId id) {
   if (NodeEntry* const node = nodes_.find(id)) node->restart_until_ns = now_ns_ + kRestartNsMax;
+  std::erase(restarting_, id);
+  restarting_.push_back(id);
 }
 
 uint64_t DirectoryState::restart_ns_left(NodeId id) const {

@@ -152,6 +152,8 @@ class DirectoryState {
   static constexpr uint64_t kRestartNsMax = 30'000'000'000;
   // What is left of that time.
   uint64_t restart_ns_left(NodeId id) const;
+  // The table shows the copies of such a node, although it may have died.
+  bool is_any_restarting() const { return !restarting_.empty(); }
   // Hangs up on the node, if it is connected.
   void expel(NodeId id, const char* why);
   // Takes a dead node off the list. False: it is alive or unknown.
@@ -235,6 +237,7 @@ class DirectoryState {
   NodeRegistry nodes_;
   Holdings holdings_;
   std::vector<std::function<void(const Tombstone&)>> delete_observers_;
+  std::vector<NodeId> restarting_;   // the last one still is; others may have ended
   std::vector<NodeEntry*> expired_;  // scratch of advance()
 };
 

@@ -199,6 +199,9 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
     contradicts |= !entry.freeing() && shape.origin == report.shape.origin && shape != report.shape;
     has_rival |= shape.origin != report.shape.origin && !entry.freeing() &&
                  (needs_watching(shape) || needs_watching(report.shape));
+    if (disagree(shape, report.shape) && !entry.freeing() && on_disagreement_) {
+      on_disagreement_(record.id);
+    }
   });
   if (contradicts) return Outcome::kRefused;
   if (has_rival && on_rivals_) on_rivals_(record.id);

@@ -159,6 +159,10 @@ class Holdings {
   void set_on_rivals(std::function<void(const ObjectId&)> listener) {
     on_rivals_ = std::move(listener);
   }
+  // The same if the two puts disagree().
+  void set_on_disagreement(std::function<void(const ObjectId&)> listener) {
+    on_disagreement_ = std::move(listener);
+  }
 
   // The owner of a put of the id that `access` may not change; kNoUser if there is none.
   UserId foreign_owner(const ObjectId& id, const Access& access);
@@ -305,7 +309,8 @@ class Holdings {
   std::vector<ObjectObserver*> observers_;
   ObjectObserver* plain_observer_ = nullptr;
   MissingPuts* missing_ = nullptr;
-  std::function<void(const ObjectId&)> on_rivals_;  // may be empty
+  std::function<void(const ObjectId&)> on_rivals_;        // may be empty
+  std::function<void(const ObjectId&)> on_disagreement_;  // the same
 
   Rebuild rebuild_ = Rebuild::kAnyId;
   bool is_leading_ = true;

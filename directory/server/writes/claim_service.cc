@@ -153,13 +153,12 @@ ClaimMessage ClaimService::decide_replace(Queued& queued) {
   if (const NodeId rival = rival_of(queued)) return {.kind = kRetry, .node = rival};
   const UserId owner = deletes_.foreign_owner(id, queued.request.access);
   if (owner != kNoUser) return {.kind = kNotOwner, .owner = owner};
-  if (const std::optional<Version> wanted = queued.request.version) {
-    const ClaimMessage compared = compare(id, *wanted);
-    if (compared.kind != kGranted) return compared;
-  }
-  const ClaimMessage granted = grant(queued.node, id, true);
-  claims_.at(id).condition = queued.request.version;
-  return granted;
+  const std::optional<Version> wanted = queued.request.version;
+  const ClaimMessage compared = wanted ? compare(id, *wanted) : ClaimMessage{.kind = kGranted};
+  if (compared.kind != kGranted) return compared;
+  grant(queued.node, id, true);
+  claims_.at(id).condition = wanted;
+  return compared;
 }
 
 // The condition has held, so the put precedes a delete that comes now, which must remove it too.
@@ -213,10 +212,12 @@ ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
   if (missing != nullptr && missing->loss_number == 0 && missing->version > shown.version) {
     return {.kind = kRetry, .node = missing->node};
   }
-  if (shown.version == wanted) return {.kind = kGranted};
-  const bool is_replaced =
-      wanted != 0 && replaces(shown, wanted) && rivals_.is_committed(id, shown);
-  return {.kind = kTaken, .version = shown.version, .is_replaced = is_replaced};
+  const bool shows_replace = shown.attributes.is_replacing() && rivals_.is_committed(id, shown);
+  if (shown.version == wanted) return {.kind = kGranted, .shows_replace = shows_replace};
+  return {.kind = kTaken,
+          .version = shown.version,
+          .is_replaced = shows_replace && wanted != 0 && wanted < shown.version,
+          .shows_replace = shows_replace};
 }
 
 // ---- staged puts --------------------------------------------------------------------------------
