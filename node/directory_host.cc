@@ -134,18 +134,40 @@ DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, std::unique_pt
 }
 
 void DirectoryHost::run() {
+  while (!stop_bell_.is_stopped()) step_before(kForeverNs);
+}
+
+void DirectoryHost::step_before(uint64_t deadline_ns) {
   constexpr uint64_t kAskedNs = 2'000'000;
-  uint64_t asked_ns = 0;
-  while (!stop_bell_.is_stopped()) {
-    const uint64_t next_ns = std::min(server_.next_step_ns(), fabric_->next_step_ns());
-    fabric_->step(reactor_->run_before(next_ns));
-    // The lease is checked against a time after the last message came, even if this process was
-    // paused in between.
-    const uint64_t now_ns = monotonic_ns();
-    server_.step(now_ns);
-    // Reports come in batches that nobody waits for. Polling for them would take a client's CPU.
-    if (server_.take_asked()) asked_ns = now_ns;
-    if (now_ns - asked_ns > kAskedNs) reactor_->skip_polling();
+  fabric_->step(reactor_->run_before(
+      std::min({server_.next_step_ns(), fabric_->next_step_ns(), deadline_ns})));
+  // The lease is checked against a time after the last message came, even if this process was
+  // paused in between.
+  const uint64_t now_ns = monotonic_ns();
+  server_.step(now_ns);
+  // Reports come in batches that nobody waits for. Polling for them would take a client's CPU.
+  if (server_.take_asked()) asked_ns_ = now_ns;
+  if (now_ns - asked_ns_ > kAskedNs) reactor_->skip_polling();
+  const directory::Members& members = state().members();
+  has_members_.store(members.is_any_linked(), std::memory_order_relaxed);
+  if (members.is_any_stopping() != (member_stopped_ns_ == kForeverNs)) {
+    member_stopped_ns_ = members.is_any_stopping() ? kForeverNs : now_ns;
+  }
+}
+
+bool DirectoryHost::is_needed(uint64_t stop_ns) const {
+  // The signals of one command reach the nodes of a cluster with gaps below this.
+  constexpr uint64_t kTogetherNs = 300'000'000;
+  return has_members_ &&
+         monotonic_ns() - kTogetherNs < std::max(stop_ns, member_stopped_ns_.load());
+}
+
+void DirectoryHost::linger(const std::function<bool()>& may_go_on) {
+  constexpr uint64_t kLingerNsMax = 20'000'000'000;
+  constexpr uint64_t kLookEveryNs = 10'000'000;
+  const uint64_t stop_ns = monotonic_ns();
+  while (is_needed(stop_ns) && monotonic_ns() < stop_ns + kLingerNsMax && may_go_on()) {
+    step_before(monotonic_ns() + kLookEveryNs);
   }
 }
 

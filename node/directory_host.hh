@@ -3,8 +3,10 @@
 // what an objd embeds.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <future>
 #include <memory>
 #include <string>
@@ -43,6 +45,11 @@ class DirectoryHost {
   void run();
   void stop() { stop_bell_.stop(); }
   void request_stop() { stop_bell_.ring(); }
+  // Whether a directory that was told to stop at `stop_ns` should go on for nodes that stop with
+  // it. Without it they would wait for their whole timeout. Any thread may call this.
+  bool is_needed(uint64_t stop_ns) const;
+  // Serves after run() for as long as it is needed.
+  void linger(const std::function<bool()>& may_go_on);
 
   Reactor& reactor() { return *reactor_; }
   // "host:port", with the real port.
@@ -55,6 +62,8 @@ class DirectoryHost {
                 std::unique_ptr<WorkerPool> workers, std::unique_ptr<UcxFabric> fabric,
                 std::unique_ptr<directory::DecisionStore> store);
 
+  void step_before(uint64_t deadline_ns);
+
   // In the order of construction: the reactor polls the fabric, and the store wakes the reactor.
   std::unique_ptr<UcxFabric> fabric_;
   std::unique_ptr<Reactor> reactor_;
@@ -62,6 +71,9 @@ class DirectoryHost {
   std::unique_ptr<directory::DecisionStore> store_;
   directory::DirectoryServer server_;
   StopBell stop_bell_;
+  uint64_t asked_ns_ = 0;
+  std::atomic<bool> has_members_ = false;
+  std::atomic<uint64_t> member_stopped_ns_ = 0;  // kForeverNs: one is stopping now
 };
 
 // A directory on a thread of its own, so that its load does not delay the clients of this node.
@@ -73,6 +85,7 @@ class DirectoryThread {
   ~DirectoryThread();
 
   const std::string& address() const { return address_; }
+  bool is_needed(uint64_t stop_ns) const { return host_->is_needed(stop_ns); }
 
  private:
   using Started = std::expected<DirectoryHost*, std::string>;

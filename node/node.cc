@@ -30,6 +30,7 @@
 #include "node/network/numa_host.hh"
 #include "node/network/own_addresses.hh"
 #include "node/replicas/node_stop.hh"
+#include "node/replicas/stop_losses.hh"
 #include "node/restart/handover.hh"
 #include "node/restart/handover_room.hh"
 #include "node/status/cluster_report.hh"
@@ -272,6 +273,8 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   if (!watching) return fail(sentence("eventfd", watching.error()));
   if (config.fallback.is_wanted()) {
     if (auto started = node->start_fallback(inheritance); !started) return fail(started.error());
+  } else if (auto opened = node->open_guest_file(inheritance); !opened) {
+    return fail(opened.error());
   }
   if (config.spill.is_wanted()) {
     if (auto started = node->start_storage(); !started) return fail(started.error());
@@ -309,6 +312,33 @@ std::expected<void, std::string> Node::start_fallback(Inheritance* inheritance) 
   log::info("fallback_ready", {{"directory", config_.fallback.directory},
                                {"size", size_text(fallback_->size_bytes())}});
   core_.attach(*fallback_, config_.spill.oom_grace_period_s * kNsPerSecond);
+  return {};
+}
+
+// Clients get its descriptor when they connect, so the file is there from the start, but empty.
+std::expected<void, std::string> Node::open_guest_file(Inheritance* inheritance) {
+  const ClusterConfig& cluster = config_.cluster;
+  if (inheritance != nullptr && inheritance->daemon().guest_file.size_bytes > 0) {
+    OBJ_TRY(fallback_, inheritance->take_fallback());
+    last_without_guest_file_ = inheritance->daemon().last_without_guest_file;
+  } else if (!cluster.is_alone() && cluster.pool == PoolMode::kOn && !config_.spill.is_wanted()) {
+    const auto variable = [](const char* name) {
+      const char* const value = std::getenv(name);
+      return value != nullptr ? value : "";
+    };
+    const std::vector<std::string> directories{variable("TMPDIR"), "/var/tmp", "/tmp",
+                                               config_.state_directory,
+                                               variable("STATE_DIRECTORY")};
+    fallback_ = FallbackFile::create_sparse(
+        directories, arena_.bytes().size() + (table_.slot_count() * FileRoom::kGranuleBytes));
+    if (inheritance != nullptr) last_without_guest_file_ = inheritance->daemon().last_session;
+  }
+  if (fallback_) core_.attach(*fallback_, kForeverNs);
+  core_.parts().has_client_without_file = [this] {
+    return std::ranges::any_of(sessions_.living(), [this](const Session* session) {
+      return session->id() <= last_without_guest_file_;
+    });
+  };
   return {};
 }
 
@@ -458,28 +488,7 @@ bool Node::run(const std::function<bool()>& may_drain) {
     if (restart_.is_due()) [[unlikely]]
       hand_over();
   }
-  const StoredAtStop stored{.kept = config_.spill.drain_to_disk != SpillConfig::Drain::kNothing,
-                            .others = config_.spill.drain_to_disk == SpillConfig::Drain::kAll};
-  std::optional<NodeStop> stop;
-  if (cluster_) {
-    stop.emplace(core_.parts(), cluster_->objects(), stored,
-                 uint64_t{config_.cluster.stop_timeout_s} * 1000, monotonic_ns());
-    hand_on(*stop, may_drain);
-  }
-  end_range_reads();
-  end_connections();
-  if (cluster_) cluster_->objects().replication().stop();
-  if (cluster_) drain_cluster();
-  // After a drain the other nodes have all objects, and a record would keep this one a member.
-  const bool writes_all = storage_ && stored.others && !(stop && stop->is_after_drain());
-  if (storage_ && stored.kept) drain_storage(may_drain, writes_all ? Unsafe::kAll : Unsafe::kKept);
-  if (!writes_all) tell_losses();
-  if (!stop) return true;
-  stop->find_losses();
-  turn_cluster_until([&] { return !stop->is_finding_losses(); });
-  const bool has_lost_none = stop->log_losses();
-  say_goodbye(*stop);
-  return has_lost_none;
+  return shut_down(may_drain);
 }
 
 std::string Node::trouble() const {
@@ -488,15 +497,6 @@ std::string Node::trouble() const {
   const std::optional<Error>& trouble = directory.trouble();
   if (directory.connected() || !trouble) return "";
   return sentence("not connected to the directory", *trouble);
-}
-
-// Other nodes must still be able to read the table, so clients are served meanwhile too.
-void Node::hand_on(NodeStop& stop, const std::function<bool()>& may_go_on) {
-  const GiverCounters& counters = cluster_->objects().replication().giver().counters();
-  const uint64_t given_before = counters.given.objects;
-  while (stop.is_handing_on(monotonic_ns()) && may_go_on()) step_before(stop.deadline_ns());
-  if (counters.given.objects == given_before) return;
-  log::info("objects_handed_on", {{"objects", counters.given.objects - given_before}});
 }
 
 // ---- a restart ----------------------------------------------------------------------------------
@@ -629,23 +629,28 @@ manifest::Daemon Node::saved_daemon() {
     return manifest::Memory{ManifestFile::pass_on(part.read_write_file().get()),
                             ManifestFile::pass_on(part.read_only_file().get()), size_bytes};
   };
-  return {
-      .incarnation = incarnation_,
-      .node_id = config_.cluster.node_id,
-      .clock = core_.store().clock().now(),
-      .saved_ns = monotonic_ns(),
-      .last_session = sessions_.next_id(),
-      .listener = ManifestFile::pass_on(acceptor_.socket().fd()),
-      .lock = ManifestFile::pass_on(acceptor_.socket().lock_fd()),
-      .arena = memory_of(arena_, arena_.bytes().size()),
-      .reserve_bytes = arena_.reserve_bytes(),
-      .page_bytes = page_bytes(arena_.page_size()),
-      .pages_text = arena_.pages_text(),
-      .small_page_bytes = arena_.small_page_bytes(),
-      .fallback = fallback_ ? memory_of(*fallback_, fallback_->size_bytes()) : manifest::Memory{},
-      .slot_count = table_.slot_count(),
-      .hash_seed = table_.header().hash_seed,
-      .is_table_in_pool = table_pages_.starts_with("hugetlb")};
+  const auto file = [&](bool is_sparse) {
+    const bool is_it = fallback_ && fallback_->is_sparse() == is_sparse;
+    return is_it ? memory_of(*fallback_, fallback_->size_bytes()) : manifest::Memory{};
+  };
+  return {.incarnation = incarnation_,
+          .node_id = config_.cluster.node_id,
+          .clock = core_.store().clock().now(),
+          .saved_ns = monotonic_ns(),
+          .last_session = sessions_.next_id(),
+          .listener = ManifestFile::pass_on(acceptor_.socket().fd()),
+          .lock = ManifestFile::pass_on(acceptor_.socket().lock_fd()),
+          .arena = memory_of(arena_, arena_.bytes().size()),
+          .reserve_bytes = arena_.reserve_bytes(),
+          .page_bytes = page_bytes(arena_.page_size()),
+          .pages_text = arena_.pages_text(),
+          .small_page_bytes = arena_.small_page_bytes(),
+          .fallback = file(false),
+          .slot_count = table_.slot_count(),
+          .hash_seed = table_.header().hash_seed,
+          .is_table_in_pool = table_pages_.starts_with("hugetlb"),
+          .guest_file = file(true),
+          .last_without_guest_file = last_without_guest_file_};
 }
 
 std::expected<void, std::string> Node::adopt(Inheritance& inheritance) {
@@ -684,6 +689,52 @@ void Node::resume(Inheritance& inheritance) {
 }
 
 // ---- a stop -------------------------------------------------------------------------------------
+
+bool Node::shut_down(const std::function<bool()>& may_go_on) {
+  // So many lines take about two seconds. A node that hands nothing on, such as a job's, names
+  // fewer.
+  constexpr size_t kLossesNamedMax = 100'000;
+  constexpr size_t kExpectedLossesNamedMax = 1000;
+  const StoredAtStop stored{.kept = config_.spill.drain_to_disk != SpillConfig::Drain::kNothing,
+                            .others = config_.spill.drain_to_disk == SpillConfig::Drain::kAll,
+                            .is_ephemeral = storage_ && config_.spill.is_ephemeral};
+  const uint64_t began_ns = monotonic_ns();
+  const uint64_t timeout_ms = cluster_ ? uint64_t{config_.cluster.stop_timeout_s} * 1000 : 0;
+  std::optional<NodeStop> stop;
+  if (cluster_) {
+    stop.emplace(core_.parts(), cluster_->objects(), stored, timeout_ms, began_ns);
+    core_.step(
+        monotonic_ns());  // it tells the leader, and answers the replaces that it has aborted
+    // Other nodes must still be able to read the table, so clients are served meanwhile too.
+    while (stop->is_handing_on(monotonic_ns()) && may_go_on()) step_before(stop->deadline_ns());
+    stop->end_handing_on();
+  }
+  end_range_reads();
+  end_connections();
+  if (cluster_) drain_cluster();
+  // After a drain the other nodes have all objects, and a record would keep this one a member.
+  const bool is_after_drain = stop && stop->is_after_drain();
+  const bool writes_all = storage_ && stored.others && !is_after_drain;
+  const auto write = [&] {
+    if (storage_ && stored.kept)
+      drain_storage(may_go_on, writes_all ? Unsafe::kAll : Unsafe::kKept);
+    if (!writes_all) tell_losses();
+  };
+  if (!stored.is_ephemeral) write();
+  StopLosses losses(core_.parts(), is_after_drain, stored.is_ephemeral);
+  turn_cluster_until([&] { return !losses.is_asking(); });
+  const bool has_lost_none =
+      losses.log(timeout_ms > 0 ? kLossesNamedMax : kExpectedLossesNamedMax, [this] {
+        if (cluster_) turn_cluster(0);
+      });
+  if (stored.is_ephemeral) write();  // in case the volume stays after all
+  if (stop) say_goodbye(*stop);
+  while (stop && cluster_->is_directory_needed(began_ns) && monotonic_ns() < stop->deadline_ns() &&
+         may_go_on()) {
+    turn_cluster(1);
+  }
+  return has_lost_none;
+}
 
 void Node::step_before(uint64_t deadline_ns) {
   core_.step(reactor_.run_before(std::min(core_.next_deadline_ns(), deadline_ns)));
@@ -861,8 +912,8 @@ std::vector<int> Node::on_hello(const Hello& hello, const Peer& peer, Welcome& w
                        session->bell_to_daemon().get(), session->bell_to_client().get()};
   if (fallback_) {
     welcome.fallback_bytes = fallback_->size_bytes();
-    fds.push_back(peer.read_only ? fallback_->read_only_file().get()
-                                 : fallback_->read_write_file().get());
+    fds.push_back(peer.read_only || fallback_->is_sparse() ? fallback_->read_only_file().get()
+                                                           : fallback_->read_write_file().get());
   }
   welcoming_.emplace(session->id(), std::make_unique<Session>(std::move(*session)));
   return fds;

@@ -80,6 +80,7 @@ class Node : private HelloHandler, private LineEvents {
        Arena arena, ObjectTable table, std::unique_ptr<WorkerPool> workers);
 
   std::expected<void, std::string> start_fallback(Inheritance* inheritance);
+  std::expected<void, std::string> open_guest_file(Inheritance* inheritance);
   std::expected<void, std::string> start_storage();
   std::expected<void, std::string> start_cluster(const Inheritance* inheritance);
   void step_before(uint64_t deadline_ns);
@@ -97,6 +98,7 @@ class Node : private HelloHandler, private LineEvents {
   std::expected<void, std::string> adopt(Inheritance& inheritance);
   void resume(Inheritance& inheritance);
 
+  bool shut_down(const std::function<bool()>& may_go_on);
   void end_range_reads();
   void end_connections();
   void give_back_memory();
@@ -109,7 +111,6 @@ class Node : private HelloHandler, private LineEvents {
   void tell_losses() const;
   void hear_of_deletes(const Inheritance* inheritance);
   void say_goodbye(NodeStop& stop);
-  void hand_on(NodeStop& stop, const std::function<bool()>& may_go_on);
   void drain_cluster();
   void turn_cluster(int sleep_ms_max);
   void turn_cluster_until(const std::function<bool()>& is_done);  // for 3 s at most
@@ -146,6 +147,7 @@ class Node : private HelloHandler, private LineEvents {
   std::string table_pages_;
   NumaPlan numa_;
   std::optional<FallbackFile> fallback_;  // nothing: there is none
+  SessionId last_without_guest_file_ = 0;
   std::unique_ptr<WorkerPool> workers_;
   SessionSet sessions_;
   TimerQueue timers_;

@@ -30,8 +30,8 @@ NodeCore::NodeCore(const Setup& setup)
 
 void NodeCore::attach(FallbackFile& file, uint64_t grace_ns) {
   parts_.fallback = &file;
-  store_.file().set_capacity(file.size_bytes());
-  service_.set_fallback_grace(grace_ns);
+  store_.file().set_capacity(file.size_bytes(), !file.is_sparse());
+  if (!file.is_sparse()) service_.set_fallback_grace(grace_ns);
   const auto is_stored = [this](const Placement& placement) {
     return parts_.storage != nullptr && parts_.storage->outlives(placement);
   };
@@ -65,7 +65,7 @@ void NodeCore::load_returned_journal() {
 void NodeCore::step(uint64_t now_ns) {
   run_timers(now_ns);
   service_.advance(now_ns);
-  if (parts_.storage != nullptr || fallback_mover_) step_storage(now_ns);
+  if (parts_.storage != nullptr || store_.file().is_used()) step_storage(now_ns);
   parts_.answers.flush();
   if (parts_.cluster != nullptr) {
     parts_.cluster->flush();

@@ -55,7 +55,8 @@ class NodeCore {
   };
   explicit NodeCore(const Setup& setup);
 
-  // A create goes to the file after it has waited `grace_ns` for memory.
+  // A create goes to the file after it has waited `grace_ns` for memory. A sparse file takes only
+  // guests.
   void attach(FallbackFile& file, uint64_t grace_ns);
   void attach(Storage& storage, IoDriver& disks);
   void attach(RemoteObjects& cluster, IoDriver& network);

@@ -120,6 +120,7 @@ struct SpillConfig {
   // What a clean end writes to storage.
   enum class Drain : uint8_t { kNothing, kKept, kAll };
   Drain drain_to_disk = Drain::kKept;
+  bool is_ephemeral = false;  // the directories may end with this process
 
   bool is_wanted() const { return !directories.empty(); }
 };

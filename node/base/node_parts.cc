@@ -229,6 +229,9 @@ const std::string& NodeParts::memory_holders() {
     text += "; " + size_text(ledger.fallback.bytes) + " of " +
             size_text(ledger.fallback_capacity_bytes) + " in use in the fallback file";
   }
+  const std::string guests =
+      cluster != nullptr ? cluster->replication().giver().overflow().describe() : "";
+  if (!guests.empty()) text += "; " + guests;
   for (const Blocker& blocker : store.room().blockers(kNamedMax)) {
     text += "; " + size_text(blocker.held.bytes) + " in " + std::to_string(blocker.held.objects) +
             " " + blocker_text(blocker, *this);

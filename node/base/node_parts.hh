@@ -163,6 +163,8 @@ struct NodeParts {
   Storage* storage = nullptr;
   RemoteObjects* cluster = nullptr;
 
+  // Whether a client has connected before the node had its file for guests. It may be empty.
+  std::function<bool()> has_client_without_file{};
   Readers* serving_threads = nullptr;  // null unless the node takes direct connections
 
   ServiceCounters counters{};

@@ -22,7 +22,7 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
       timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
       saved_clock_(parts.store.clock(), parts.machine_clock, parts.journal),
       inherited_(parts.journal, *parts.tombstones, parts.self.node),
-      review_(parts, timer_, std::bind_front(&Membership::confirm, this)),
+      review_(parts, timer_, std::bind_front(&Membership::confirm, this, false)),
       had_records_(has_hidden_copies() || parts.store.table().first_unused() > 0),
       holds_inventory_(review_.is_starting()) {
   review_.set_policy(policy);
@@ -246,7 +246,7 @@ uint64_t Membership::save_mark_ns() const {
 }
 
 void Membership::save(uint64_t store, Version unconfirmed_from) {
-  const Record record{store, unconfirmed_from, directory_.mark()};
+  const Record record{store, unconfirmed_from, directory_.mark(), record_.drain};
   if (std::exchange(record_, record) == record || parts_.journal == nullptr) return;
   saved_ns_ = parts_.store.clock().now_ns();
   parts_.journal->put(JournalTable::kMembership, {}, encode_record(record).bytes());
@@ -254,7 +254,18 @@ void Membership::save(uint64_t store, Version unconfirmed_from) {
 
 // ---- going --------------------------------------------------------------------------------------
 
+// A node is often drained because its disk fails, so a journal that hangs must not hold that up.
+void Membership::save_drain(Drain drain) {
+  constexpr uint64_t kSyncNsMax = 1'000'000'000;
+  if (std::exchange(record_.drain, drain) == drain || parts_.journal == nullptr) return;
+  parts_.journal->put(JournalTable::kMembership, {}, encode_record(record_).bytes());
+  saving_drain_until_ns_ = timer_.now_ns() + kSyncNsMax;
+  parts_.journal->sync(
+      [this](const Result<void>&, const std::string&) { saving_drain_until_ns_ = 0; });
+}
+
 void Membership::say_goodbye(bool is_leaving) {
+  save_drain(Drain::kOff);
   is_stopping_ = true;
   save(record_.store, record_.unconfirmed_from);  // with the last mark
   send(membership::Goodbye{is_leaving});
@@ -298,9 +309,10 @@ void Membership::take(const Answer& answer) {
   if (asked_.find(answer.cookie) != nullptr) asked_.take(answer.cookie).done(&message);
 }
 
-void Membership::confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done) {
+void Membership::confirm(bool is_stopping, std::vector<directory::PutName> puts,
+                         ReturnReview::Confirmed done) {
   const size_t count = puts.size();
-  ask(membership::Confirm{asked_.next_tag(), std::move(puts)}, timer_.now_ns(),
+  ask(membership::Confirm{asked_.next_tag(), std::move(puts), is_stopping}, timer_.now_ns(),
       [count, done = std::move(done)](const membership::ToNode* message) {
         const auto* const answer = std::get_if<membership::Confirmed>(message);
         done(answer != nullptr && answer->answers.size() == count ? &answer->answers : nullptr);

@@ -90,6 +90,9 @@ class Membership : private directory::TopicListener {
     std::function<void(directory::NodeId, bool is_restarting)> on_restarting;
   };
 
+  // The journal stores these numbers.
+  enum class Drain : uint8_t { kOff, kOn, kEvicting, kLast = kEvicting };
+
   Membership(NodeParts& parts, directory::DirectoryClient& directory, UnconfirmedPolicy policy,
              Events events);
   ~Membership() override { parts_.tombstones->on_dropped(nullptr); }
@@ -119,6 +122,11 @@ class Membership : private directory::TopicListener {
   // See membership::FlushWanted.
   void want_flush();
 
+  // A drain outlasts a crash, and ends with say_goodbye().
+  Drain drain() const { return record_.drain; }
+  void save_drain(Drain drain);
+  bool is_saving_drain() const { return timer_.now_ns() < saving_drain_until_ns_; }
+
   // Tells the leader that this node stops serving. With `is_leaving`, it also ends its membership.
   void say_goodbye(bool is_leaving);
   // Makes other nodes wait for this node's objects. is_announcing() is true until the leader has
@@ -129,7 +137,8 @@ class Membership : private directory::TopicListener {
   void prepare_handover();
   bool has_left() const { return has_left_; }
   // Asks the leader which of at most kListMax puts another member has.
-  void confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done);
+  void confirm(bool is_stopping, std::vector<directory::PutName> puts,
+               ReturnReview::Confirmed done);
   // Removes a dead member. `done` is called once, never from inside this call.
   void forget(directory::NodeId node, uint64_t now_ns, DoneCallback done);
 
@@ -153,8 +162,9 @@ class Membership : private directory::TopicListener {
     uint64_t store = 0;
     Version unconfirmed_from = 0;  // 0: the leader has confirmed all puts, or is about to
     directory::StoreMark mark{};
+    Drain drain = Drain::kOff;
 
-    static auto fields(auto& m) { return std::tie(m.store, m.unconfirmed_from, m.mark); }
+    static auto fields(auto& m) { return std::tie(m.store, m.unconfirmed_from, m.mark, m.drain); }
     friend bool operator==(const Record&, const Record&) = default;
   };
   // A Forget or a Confirm. `done` gets null if no answer comes.
@@ -215,6 +225,7 @@ class Membership : private directory::TopicListener {
   size_t syncs_ = 0;          // of a record that confirms puts
   std::vector<std::function<void()>> waiting_;  // for that
   uint64_t saved_ns_ = 0;
+  uint64_t saving_drain_until_ns_ = 0;
   bool told_hidden_ = false;
   bool wants_flush_ = false;
 

@@ -223,6 +223,9 @@ const std::string& Cluster::address() const { return impl_->fabric_->listen_addr
 bool Cluster::is_guarded() const { return impl_->fabric_->is_guarded(); }
 const std::string& Cluster::directory_address() const { return impl_->directory_address_; }
 bool Cluster::has_directory() const { return impl_->directory_thread_ != nullptr; }
+bool Cluster::is_directory_needed(uint64_t stop_ns) const {
+  return has_directory() && impl_->directory_thread_->is_needed(stop_ns);
+}
 std::string Cluster::transport_text() const { return impl_->between_hosts_->text(); }
 SameHostCounts Cluster::same_host() const { return impl_->same_host_.counts(); }
 PayloadCounts Cluster::payload() const {

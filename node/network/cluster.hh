@@ -64,10 +64,11 @@ class Cluster : public IoDriver {
 
   // For people.
   SourceNode self() const;
-  const std::string& address() const;            // where other nodes reach this one
-  bool is_guarded() const;                       // whether strangers can do no harm there
-  const std::string& directory_address() const;  // as other nodes name it: one, or a list
-  bool has_directory() const;                    // this node runs it, or one of them
+  const std::string& address() const;                // where other nodes reach this one
+  bool is_guarded() const;                           // whether strangers can do no harm there
+  const std::string& directory_address() const;      // as other nodes name it: one, or a list
+  bool has_directory() const;                        // this node runs it, or one of them
+  bool is_directory_needed(uint64_t stop_ns) const;  // see DirectoryHost::is_needed()
   std::string transport_text() const;
   SameHostCounts same_host() const;
   PayloadCounts payload() const;

@@ -7,6 +7,7 @@
 #include "base/log.hh"
 #include "node/get/get_service.hh"
 #include "node/get/prefetcher.hh"
+#include "node/put/put_service.hh"
 
 namespace obj {
 
@@ -138,6 +139,7 @@ std::string RemoteObjects::url_of(const ObjectId& id, const directory::Location&
 }
 
 void RemoteObjects::on_conflict(const ObjectId& id) {
+  if (parts_.put_service->on_conflict(id)) return;
   if (directory_.is_deleting(id)) return;  // the other put is about to go
   // Engines that serve the same prompt put the same cache objects, which is no fault.
   const auto own = parts_.store.look_up(id);

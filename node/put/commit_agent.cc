@@ -93,6 +93,11 @@ void CommitAgent::cancel_fetches() {
   for (const auto& [put, number] : std::exchange(fetching_, {})) fetches_.cancel(put);
 }
 
+void CommitAgent::refuse_fetches() {
+  for (const auto& [put, number] : fetching_) send(commits::Staged{put, number, Reply::kNotNow});
+  cancel_fetches();
+}
+
 void CommitAgent::take(const directory::commits::Refused& refused) const {
   parts_.put_service->replacer().on_refused(refused);
 }
@@ -130,9 +135,7 @@ void CommitAgent::take(const commits::Stage& order) {
   unsettled_.erase(put);
   if (parts_.staged.find(put) != nullptr) return confirm(put, order.number);
   if (is_writer) return reply(Reply::kFailed, "it has dropped its own put");
-  if (replication_.host().is_closed() || !parts_.admission.budget().takes_objects()) {
-    return reply(Reply::kNoRoom);
-  }
+  if (!parts_.admission.budget().takes_objects()) return reply(Reply::kNoRoom);
   if (!fetching_.insert_or_assign(put, order.number).second) return;
   if (replication_.host().guests().objects > 0)
     replication_.host().give_way(shape_of(shape).extent_bytes);

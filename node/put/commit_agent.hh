@@ -41,6 +41,8 @@ class CommitAgent : private directory::TopicListener {
   // Ends all fetches without a reply.
   void cancel_fetches();
   [[nodiscard]] size_t reads_in_flight() const { return fetches_.reads_in_flight(); }
+  // The node stops, so it ends the stages that it has not confirmed.
+  void refuse_fetches();
 
  private:
   using PutName = directory::PutName;

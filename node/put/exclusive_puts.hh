@@ -41,9 +41,10 @@ inline std::string mismatch_text(Version found, Version wanted) {
 struct ClaimAnswer {
   Result<void> grant{};
   std::string why{};
-  uint32_t lost = 0;         // of an exclusive put: a lost node whose put it would supersede
-  Version shown = 0;         // of a comparison that has failed
-  bool is_replaced = false;  // the same: that put has replaced the version that was asked for
+  uint32_t lost = 0;           // of an exclusive put: a lost node whose put it would supersede
+  Version shown = 0;           // of a comparison that has failed
+  bool is_replaced = false;    // the same: that put has replaced the version that was asked for
+  bool shows_replace = false;  // of any comparison: the object is a replace that stands
 };
 // Returns the version that the put has taken, or 0.
 using ClaimCallback = std::function<Version(const ClaimAnswer&)>;

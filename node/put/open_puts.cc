@@ -103,6 +103,9 @@ std::optional<PutFailure> OpenPuts::overdue(const OpenPut& put) const {
   const uint32_t replicas = put.object.attributes->replicas;
   const std::string why =
       parts_.cluster != nullptr ? parts_.cluster->replication().why_no_leader() : "";
+  if (put.stage == OpenPut::Stage::kReporting && put.is_hidden && why.empty()) {
+    return PutFailure{Outcome::kExists, "another node has a put of this id, and may be silent"};
+  }
   if (put.stage == OpenPut::Stage::kReporting) {
     return PutFailure{Outcome::kUnavailable,
                       "other nodes cannot find it, because " +

@@ -77,6 +77,9 @@ struct OpenPut {
   bool is_cancelled = false;
   bool is_deleted = false;
   bool is_removal_open = false;
+  bool is_hidden = false;  // the leader has said so
+  // A visible put that may be hidden is looked up at this time. kForeverNs: that is under way.
+  std::optional<uint64_t> look_up_ns{};
   bool is_answered = false;  // it could not wait any longer, and goes on without its client
 
   uint32_t lost = 0;             // exclusive: see ClaimAnswer

@@ -14,6 +14,19 @@ namespace obj {
 
 using session::Outcome;
 
+namespace {
+
+// A sealed visible put that no claim and no replica has checked against other puts of its id.
+bool must_be_shown(const OpenPut& put) {
+  using enum OpenPut::Stage;
+  const Attributes& attributes = *put.object.attributes;
+  return (put.stage == kCopying || put.stage == kReporting) && !put.is_deleted &&
+         put.filled.terms.is_visible() && attributes.replicas == 1 && !attributes.is_exclusive &&
+         !attributes.is_replacing && attributes.retention != Retention::kCache;
+}
+
+}  // namespace
+
 void PutService::on_admitted() {
   puts_.for_each([this](const OpenPut& put) {
     if (put.awaits_replicas && !put.is_replacing())
@@ -161,17 +174,59 @@ void PutService::on_copied(OpenPut& put, const PutFailure& end) {
                                 : put.filled.terms.is_visible() || attributes.is_exclusive;
   if (!must_confirm || parts_.cluster == nullptr) return succeed(put);
   put.stage = Stage::kReporting;
+  confirm(put);
+}
+
+void PutService::confirm(OpenPut& put) {
   parts_.cluster->membership().when_confirmed([this, key = put.key] {
     OpenPut* const reported = puts_.find(key, Stage::kReporting);
-    if (reported != nullptr && !reported->is_cancelled) succeed(*reported);
+    if (reported == nullptr || reported->is_cancelled || reported->look_up_ns) return;
+    if (!must_be_shown(*reported) || !parts_.cluster->replication().is_leader_gathering()) {
+      return succeed(*reported);
+    }
+    reported->look_up_ns = 0;
   });
+}
+
+// The other put may have just ended with its scope or TTL, and the report of that be on its way. So
+// a later lookup decides.
+bool PutService::on_conflict(const ObjectId& id) {
+  constexpr uint64_t kReportNs = 50'000'000;
+  OpenPut* const put = puts_.find(id, must_be_shown);
+  if (put != nullptr && !put->look_up_ns) put->look_up_ns = parts_.now_ns + kReportNs;
+  if (put != nullptr) put->is_hidden = true;
+  return put != nullptr;
+}
+
+void PutService::look_up(OpenPut& put) {
+  directory::DirectoryClient& directory = parts_.cluster->directory();
+  const Replication& leader = parts_.cluster->replication();
+  if (!leader.is_connected() || leader.is_leader_gathering() || directory.is_deleting(put.id()))
+    return;
+  const auto done = [this, key = put.key](const Result<directory::Located>& shown) {
+    OpenPut* const hidden = puts_.find(key, Stage::kReporting);
+    if (hidden == nullptr || hidden->is_deleted) return;
+    hidden->look_up_ns = 0;
+    // While the other put's holder is silent, this one may yet be shown.
+    if (shown ? shown->copies.empty() : shown.error().code != ErrorCode::kNotFound) return;
+    if (shown && shown->shape.origin != hidden->object.origin) {
+      return fail(*hidden, {Outcome::kExists, "another node has a put of this id"});
+    }
+    hidden->look_up_ns.reset();
+    confirm(*hidden);
+  };
+  if (directory.lookup(put.id(), parts_.now_ns + directory::kQueryTimeoutNs, done)) {
+    put.look_up_ns = kForeverNs;
+  }
 }
 
 void PutService::check(OpenPut& put) {
   const bool is_late = parts_.now_ns >= put.deadline_ns;
   if (put.stage == Stage::kCopying || put.stage == Stage::kReporting) {
     if (put.is_deleted) return succeed(put);
-    if (auto failure = puts_.overdue(put)) fail(put, std::move(*failure));
+    if (auto failure = puts_.overdue(put)) return fail(put, std::move(*failure));
+    const bool is_due = parts_.now_ns >= put.look_up_ns.value_or(kForeverNs);
+    if (is_due && put.stage == Stage::kReporting) look_up(put);
   } else if (put.stage == Stage::kSuperseding && is_late) {
     finish(put.key);  // the put stands, since the leader may have acted
   } else if (put.stage == Stage::kRemoving) {

@@ -22,6 +22,8 @@ class PutService {
   Replacer& replacer() { return replacer_; }
   // This node's copy of the id was deleted.
   void on_deleted(const ObjectId& id);
+  // The leader shows another put of the id. True: this node's put is still open, and will fail.
+  bool on_conflict(const ObjectId& id);
   // Delivers news about a put's replicas: any number of shortages, and then the result. A failure
   // does not itself remove copies.
   void on_news(const ObjectId& id, uint32_t origin, const PutNews& news);
@@ -58,6 +60,8 @@ class PutService {
   void make_copies(OpenPut& put, uint32_t lost);
   [[nodiscard]] bool is_here(const OpenPut& put) const;
   void on_copied(OpenPut& put, const PutFailure& end);
+  void confirm(OpenPut& put);
+  void look_up(OpenPut& put);
   void check(OpenPut& put);
   void succeed(OpenPut& put);
   void fail(OpenPut& put, PutFailure failure);

@@ -5,12 +5,19 @@
 #include <functional>
 #include <utility>
 
+#include "base/log.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/network/remote_objects.hh"
 
 namespace obj {
 
 using session::Outcome;
+
+namespace {
+
+PutFailure stopping() { return {Outcome::kUnavailable, "this node is stopping: use another node"}; }
+
+}  // namespace
 
 void Replacer::on_stored(const PutName& name, const Result<void>& result, const std::string& why) {
   OpenPut* const put = find_staged(name);
@@ -78,7 +85,7 @@ Version Replacer::on_claimed(OpenPut& put, const ClaimAnswer& answer) {
   } else {
     put.is_answered = !parts_.permits(filled.request, filled.access, "replace", put.id());
     failure = objection(put);
-    if (!failure && !put.is_answered) failure = hide_later_put(put);
+    if (!failure && !put.is_answered) failure = hide_later_put(put, answer);
   }
   if (!failure && !put.is_answered) return stage(put);
   fail(put, failure.value_or(PutFailure{}));
@@ -90,7 +97,26 @@ void Replacer::correct_own_copy(const OpenPut& put, const ClaimAnswer& answer) {
   const Version own = parts_.deleter->own_copy(put.id()).put;
   if (answer.shown == 0 || own == 0 || own != put.filled.terms.condition()) return;
   if (answer.is_replaced) return parts_.deleter->delete_older({put.id(), answer.shown});
-  parts_.cluster->membership().review().hide({put.id(), own});
+  put_aside(put, own, answer.shows_replace);
+}
+
+// The comparison has failed on this node's put. A plain one behind a replace would never be the
+// object while that lives, and would then bring back a value that no step has built on. One behind
+// another plain put has as good a right as that, so it is only hidden.
+void Replacer::put_aside(const OpenPut& put, Version own, bool is_behind_replace) {
+  const std::optional<LocalPut> held = parts_.puts.current(put.id());
+  if (!is_behind_replace || !held || held->version != own || !held->is_primary ||
+      held->attributes.is_replacing() || held->attributes->is_exclusive ||
+      !put.filled.access.may_change(held->attributes->owner)) {
+    return parts_.cluster->membership().review().hide({put.id(), own});
+  }
+  log::warn("hidden_put_removed", {{"id", to_hex(put.id())},
+                                   {"name", held->attributes->name},
+                                   {"mend", "use a replace for every put of a key that changes"}});
+  const auto tombstone = directory::Tombstone::of_put(put.id(), own, held->origin);
+  parts_.deleter->delete_up_to(tombstone);
+  (void)parts_.cluster->deletes().remove_put(tombstone, parts_.now_ns,
+                                             [](const Result<void>&, const std::string&) {});
 }
 
 // This node's own put, or a plain one that a ticket has brought, if it is newer than the condition;
@@ -108,9 +134,10 @@ Version Replacer::later_put(const OpenPut& put) const {
 
 // A get that followed the client's lookup has read this node's plain put, if that came between.
 // Another comparison may have hidden that put since this one was called.
-std::optional<PutFailure> Replacer::hide_later_put(const OpenPut& put) {
+std::optional<PutFailure> Replacer::hide_later_put(const OpenPut& put, const ClaimAnswer& answer) {
   const Version visible = later_put(put);
-  if (visible != 0) parts_.cluster->membership().review().hide({put.id(), visible});
+  // The leader's word may be older than a put that has come since the call.
+  if (visible != 0) put_aside(put, visible, answer.shows_replace && visible == put.later);
   if (visible == 0 && put.later == 0) return std::nullopt;
   return PutFailure{Outcome::kExists, mismatch_text(std::max(visible, put.later),
                                                     put.filled.terms.condition().value_or(0))};
@@ -124,7 +151,7 @@ std::optional<PutFailure> Replacer::objection(const OpenPut& put) const {
     return PutFailure{Outcome::kNotFound};  // its scope has ended
   }
   if (parts_.cluster != nullptr && parts_.cluster->replication().is_closed()) {
-    return PutFailure{Outcome::kUnavailable, "this node is stopping: use another node"};
+    return stopping();
   }
   if (!parts_.store.staged().can_link(id))
     return PutFailure{Outcome::kLimit, "its index chain is full"};
@@ -226,6 +253,12 @@ void Replacer::on_new_connection() {
   });
 }
 
+void Replacer::abort_uncommitted() {
+  puts_.for_each([this](OpenPut& put) {
+    if (put.is_replacing() && put.stage <= Stage::kCopying) fail(put, stopping());
+  });
+}
+
 void Replacer::begin_again(OpenPut& put) {
   parts_.staged.take_back(put.name());
   put.awaits_replicas = put.awaits_storage = false;
@@ -246,6 +279,9 @@ void Replacer::on_published(const Placement& object, const directory::deletes::O
 void Replacer::on_dropped(const PutName& name) {
   OpenPut* const put = find_staged(name);
   if (put == nullptr) return;
+  if (put->stage == Stage::kCopying && put->filled.terms.condition()) {
+    return fail(*put, {Outcome::kExists, "another write of it came first"});
+  }
   if (put->stage == Stage::kCopying) {
     return fail(*put,
                 {Outcome::kUnavailable, "its copy was removed before it took effect: try again"});

@@ -28,6 +28,8 @@ class Replacer {
   void on_copied(OpenPut& put, const PutFailure& end);
   void on_refused(const directory::commits::Refused& refused);
   void on_new_connection();
+  // The node stops.
+  void abort_uncommitted();
   // StagedPuts calls these three. `replaced` is what this node had of the id.
   void on_stored(const PutName& name, const Result<void>& result, const std::string& why);
   void on_published(const Placement& object, const directory::deletes::OwnCopy& replaced);
@@ -44,7 +46,8 @@ class Replacer {
   Version on_claimed(OpenPut& put, const ClaimAnswer& answer);
   void correct_own_copy(const OpenPut& put, const ClaimAnswer& answer);
   [[nodiscard]] Version later_put(const OpenPut& put) const;
-  std::optional<PutFailure> hide_later_put(const OpenPut& put);
+  std::optional<PutFailure> hide_later_put(const OpenPut& put, const ClaimAnswer& answer);
+  void put_aside(const OpenPut& put, Version own, bool is_behind_replace);
   [[nodiscard]] std::optional<PutFailure> objection(const OpenPut& put) const;
   Version stage(OpenPut& put);
   void commit(OpenPut& put);

@@ -25,6 +25,11 @@ constexpr size_t kDrainWindowObjects = 1024;
 constexpr uint64_t kDrainWindowBytes = uint64_t{256} << 20;
 // A directory restarts, or a node fails over, within this time.
 constexpr uint64_t kDisconnectedDrainNs = 10'000'000'000;
+// The leader knows the room of a node with this delay.
+constexpr uint64_t kStaleRoomNs = 300'000'000;
+// A stop gives up on optional objects when none has left for so long, beyond 10 MB/s for one.
+constexpr uint64_t kOptionalNs = 2'000'000'000;
+constexpr uint64_t kOptionalNsEachByte = 100;
 
 std::pair<Outcome, std::string> drain_failure(const replication::Answer& answer, uint64_t bytes) {
   const std::string object = "object " + to_hex(answer.id) + " of " + size_text(bytes);
@@ -66,16 +71,25 @@ void Drainer::start(bool may_evict, uint64_t now_ns) {
   start_over();
 }
 
+void Drainer::resume(bool may_evict) {
+  log::warn("drain_resumed",
+            {{"note", "this node was draining before its crash, and takes no puts"},
+             {"mend", "if it should stay, run `objctl drain --cancel`"}});
+  may_evict_ = may_evict;
+  status_.stage = DrainStatus::Stage::kRunning;
+  connected_ns_ = kForeverNs;
+  timer_.wake();
+}
+
 void Drainer::cancel() {
   if (status_.stage != DrainStatus::Stage::kOff) stop(Outcome::kCancelled, "");
 }
 
-void Drainer::leave(std::function<void(const ObjectId&)> erase, uint64_t now_ns) {
-  erase_ = std::move(erase);
-  was_drained_ = !is_running();
-  may_evict_ = may_evict_ && !was_drained_;
-  status_.stage = DrainStatus::Stage::kRunning;
-  connected_ns_ = now_ns;
+void Drainer::on_new_session() {
+  // What has kept this node from its leader may have hit the others too.
+  if (std::exchange(has_had_session_, true) || is_leaving()) {
+    rejoining_until_ns_ = timer_.now_ns() + Replication::kRejoinNs;
+  }
   start_over();
 }
 
@@ -88,7 +102,11 @@ void Drainer::start_over() {
   status_ = {.stage = DrainStatus::Stage::kRunning};
   copied_ = 0;
   copied_before_ = UINT64_MAX;
-  list_objects(true);
+  if (is_leaving()) {
+    list_cursor_ = 0;
+  } else {
+    list_objects(true);
+  }
   timer_.wake();
   check_at_ns_ = 0;
 }
@@ -99,24 +117,34 @@ void Drainer::on_answer(const replication::Answer& answer) {
   const Item item = found->second;
   if (item.origin != answer.origin || item.purpose != answer.purpose) return;
   if (item.purpose == Purpose::kTakeBack || is_gone(item)) return close(item.id, true);
+  if (!item.is_optional || answer.code == AnswerCode::kSecured) progress_ns_ = timer_.now_ns();
+  const bool may_stand_in = !item.is_hashed && !(item.is_optional && stop_.makes_guests);
   if (answer.code == AnswerCode::kSecured) {
-    if (answer.possible < answer.wanted) status_.short_objects++;
-    if (answer.is_copied && item.is_droppable) copied_++;
-    if (erase_ && item.purpose == Purpose::kDrain) erase_(item.id);
-  } else if (answer.code == AnswerCode::kOtherPut && !item.is_hashed) {
+    note_secured(item, answer);
+  } else if (answer.code == AnswerCode::kOtherPut && may_stand_in && !is_winning(item)) {
     return ask_with_likeness(found->second);
+  } else if (is_leaving()) {
+    return on_refused_stop(item, answer);
   } else if (answer.code == AnswerCode::kOtherPut) {
     skip(item, Outcome::kExists,
          "another node has a put of its id with other bytes or a shorter life");
   } else if (answer.code == AnswerCode::kDamaged) {
     skip(item, Outcome::kDamaged, "its record in storage is damaged");
-  } else if (erase_) {
-    if (answer.code == AnswerCode::kTooFewNodes) queue_.clear();
   } else {
     const auto [outcome, why] = drain_failure(answer, item.bytes);
     return stop(outcome, why);
   }
   close(item.id, true);
+}
+
+void Drainer::note_secured(const Item& item, const replication::Answer& answer) {
+  if (answer.possible < answer.wanted) status_.short_objects++;
+  if (answer.is_copied && item.is_droppable) copied_++;
+  if (answer.is_copied && stop_.makes_guests) link_.giver().count_given(item.bytes);
+  const auto known = listed_.find(item.id);
+  if (known == listed_.end() || item.purpose != Purpose::kDrain) return;
+  known.value().is_secured = true;
+  if (is_leaving()) secured_.push_back(item.id);
 }
 
 // Another node has put the id too, which is enough if the bytes are equal.
@@ -151,9 +179,15 @@ void Drainer::skip(const Item& item, Outcome outcome, const char* why) {
 }
 
 void Drainer::step(uint64_t now_ns) {
+  constexpr size_t kListedAtOnce = 16'384;  // a few milliseconds
+  if (list_cursor_ && is_running()) {
+    progress_ns_ = now_ns;
+    list_some(*list_cursor_, kListedAtOnce, !stop_.makes_guests) ? list_cursor_.reset()
+                                                                 : timer_.fire_by(now_ns + 1);
+  }
   if (is_running() && now_ns >= check_at_ns_) check(now_ns);
   fill_window();
-  if (is_running() && open_.empty() && status_.why.empty() && !has_left_) finish_if_empty();
+  if (is_running() && open_.empty() && status_.why.empty() && !is_leaving()) finish_if_empty();
   status_.is_taking_back = !is_running() && !open_.empty() && link_.is_connected();
   if (is_running()) timer_.fire_by(check_at_ns_);
   if (status_.is_taking_back) timer_.watch();  // for the connection to end
@@ -162,12 +196,17 @@ void Drainer::step(uint64_t now_ns) {
 void Drainer::check(uint64_t now_ns) {
   check_at_ns_ = now_ns + Replication::kCheckEveryNs;
   status_.why.clear();
+  is_paused_ = false;
   for (auto next = open_.begin(); next != open_.end();) {
     const Item item = next++->second;
     if (is_gone(item)) close(item.id, false);
   }
   if (link_.is_connected()) connected_ns_ = now_ns;
-  if (now_ns >= connected_ns_ + kDisconnectedDrainNs && !erase_) {
+  if (is_leaving()) {
+    if (!stop_.makes_guests || open_.empty() || has_urgent()) return;
+    const uint64_t transfer_ns = open_bytes_ / open_.size() * kOptionalNsEachByte;
+    if (now_ns >= progress_ns_ + kOptionalNs + transfer_ns) give_up();
+  } else if (now_ns - std::min(now_ns, connected_ns_) >= kDisconnectedDrainNs) {
     stop(Outcome::kUnavailable, "the drain needs a leader, but " + link_.why_no_leader());
   }
 }
@@ -175,58 +214,79 @@ void Drainer::check(uint64_t now_ns) {
 // A secondary copy counts because the node with the primary may just have died. Later lists leave
 // secondaries out, since local readers would keep the drain from ending.
 void Drainer::list_objects(bool with_secondaries) {
-  constexpr size_t kChunk = 256;
-  std::vector<Placement> chunk(kChunk);
   uint32_t cursor = 0;
-  while (const size_t count = parts_.store.list_sealed(cursor, chunk)) {
-    for (const Placement& object : std::span(chunk).first(count)) {
-      const bool is_primary = object.role == CopyRole::kPrimary;
-      if (!is_primary && !with_secondaries) continue;
-      const bool is_kept = parts_.store.look(object.ref)->is_kept;
-      // The heirs were free to drop the others.
-      if (was_drained_ && !is_kept && parts_.find_record(object.id) == nullptr) continue;
-      add({object.id, shape_of(object, parts_.self).origin,
-           is_primary ? Purpose::kDrain : Purpose::kDrainSecondary,
-           object.data_bytes + object.metadata_bytes,
-           is_primary && object.attributes->retention == Retention::kDefault},
-          is_kept);
-    }
-  }
-  if (parts_.storage == nullptr) return;
-  for (const ObjectId& id : parts_.storage->list_cold()) {
-    const SpillCopy& copy = parts_.find_record(id)->copy;
-    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes, false}, false);
-  }
+  list_some(cursor, SIZE_MAX, with_secondaries);
 }
 
-// A stop may run out of time, so it begins with the kept objects in memory.
-void Drainer::add(const Item& item, bool is_kept) {
+// True: that was the rest.
+bool Drainer::list_some(uint32_t& cursor, size_t count_max, bool with_secondaries) {
+  constexpr size_t kChunk = 256;
+  std::vector<Placement> chunk(kChunk);
+  while (const size_t count = parts_.store.list_sealed(cursor, chunk)) {
+    for (const Placement& object : std::span(chunk).first(count)) {
+      if (object.role == CopyRole::kPrimary || with_secondaries)
+        add(parts_.store.look(object.ref).value());
+    }
+    count_max -= std::min(count, count_max);
+    if (count_max == 0) return false;
+  }
+  if (parts_.storage == nullptr || stop_.makes_guests) return true;
+  for (const ObjectId& id : parts_.storage->list_cold()) {
+    const SpillCopy& copy = parts_.find_record(id)->copy;
+    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes, false},
+        copy.attributes.is_kept());
+  }
+  return true;
+}
+
+void Drainer::add(const ObjectInfo& object) {
+  const Placement& copy = object.placement;
+  const bool is_primary = copy.role == CopyRole::kPrimary;
+  add({copy.id, shape_of(copy, parts_.self).origin,
+       is_primary ? Purpose::kDrain : Purpose::kDrainSecondary,
+       copy.data_bytes + copy.metadata_bytes,
+       is_primary && copy.attributes->retention == Retention::kDefault},
+      object.is_kept);
+}
+
+void Drainer::add(Item item, bool is_kept) {
   const bool is_primary = item.purpose == Purpose::kDrain;
   const auto known = listed_.find(item.id);
   if (known != listed_.end() && known->second.origin == item.origin &&
       (known->second.purpose == Purpose::kDrain || !is_primary)) {
     return;
   }
+  if (is_leaving()) {
+    const StopTerms::Need need = stop_.need_of(item.id, is_kept);
+    if (need == StopTerms::Need::kNone) return;
+    item.is_optional = need == StopTerms::Need::kOptional;
+  }
   listed_.insert_or_assign(item.id, item);
-  queue_.insert(is_kept && erase_ ? queue_.begin() : queue_.end(), item);
+  (item.is_optional ? optional_ : queue_).push_back(item);
   status_.total.objects++;
   status_.total.bytes += item.bytes;
 }
 
 void Drainer::fill_window() {
+  if (!is_paused_ && send_from(queue_) && !list_cursor_) send_from(optional_);
+}
+
+// True: the queue is empty.
+bool Drainer::send_from(std::deque<Item>& queue) {
   const uint64_t window_bytes =
       std::min(kDrainWindowBytes, parts_.store.ledger().capacity_bytes / 2);
-  for (; !queue_.empty() && open_.size() < kDrainWindowObjects; queue_.pop_front()) {
-    const Item& item = queue_.front();
-    if (!open_.empty() && open_bytes_ + item.bytes > window_bytes) return;
+  for (; !queue.empty() && open_.size() < kDrainWindowObjects; queue.pop_front()) {
+    const Item& item = queue.front();
+    if (!open_.empty() && open_bytes_ + item.bytes > window_bytes) break;
     if (is_gone(item)) {
       count_done(item);
       continue;
     }
-    if (!open_.emplace(item.id, item).second) return;
+    if (!open_.emplace(item.id, item).second) break;
     open_bytes_ += item.bytes;
     link_.send(request_for(item));
   }
+  return queue.empty();
 }
 
 replication::Request Drainer::request_for(const Item& item) const {
@@ -236,8 +296,13 @@ replication::Request Drainer::request_for(const Item& item) const {
   if (item.purpose != Purpose::kDrain || !put) return request;
   const auto info = parts_.store.look_up(item.id);
   request.replicas = put->attributes->replicas;
-  request.terms.must_store = parts_.find_record(item.id) != nullptr;
+  request.terms.must_store = stop_.has_lasting_records && parts_.find_record(item.id) != nullptr;
   request.terms.must_keep = put->attributes.is_kept() || (info && info->is_kept);
+  if (is_leaving() && !item.is_optional) request.may_evict = true;
+  if (stop_.makes_guests && info) {
+    request.terms.guest = link_.giver().guest_of(info->placement);
+    request.terms.guest->is_kept = request.terms.must_keep;
+  }
   return request;
 }
 
@@ -246,7 +311,8 @@ bool Drainer::is_gone(const Item& item) const { return parts_.held_origin(item.i
 void Drainer::count_done(const Item& item) {
   if (!is_running()) return;
   // A record that was withheld, or whose storage was away, may return and must be listed again.
-  if (is_gone(item)) listed_.erase(item.id);
+  const auto known = listed_.find(item.id);
+  if (known != listed_.end() && is_gone(known->second)) listed_.erase(item.id);
   status_.done.objects++;
   status_.done.bytes += item.bytes;
 }
@@ -260,12 +326,8 @@ void Drainer::close(const ObjectId& id, bool is_answered) {
 
 // Objects may have been sealed, promoted or found in storage since the last list.
 void Drainer::finish_if_empty() {
-  if (erase_) {
-    list_objects(false);
-    fill_window();
-    has_left_ = open_.empty();
-    return;
-  }
+  if (connected_ns_ == kForeverNs) return;
+  if (parts_.cluster->membership().is_saving_drain()) return timer_.watch();
   if (parts_.puts.staged_count() > 0) {
     status_.why = "it waits until the leader has decided the replaces that are staged here";
     return;
@@ -361,74 +423,96 @@ void Drainer::forget_objects() {
   open_.clear();
   open_bytes_ = 0;
   queue_.clear();
+  optional_.clear();
+  secured_.clear();
   listed_.clear();
   listed_.rehash(0);
 }
 
-using session::DrainAction;
-using session::Outcome;
+// ---- a stop -------------------------------------------------------------------------------------
 
-void DrainService::handle(RequestId request, const op::Drain& drain, const Access& access) {
-  const char* const verb = drain.action == DrainAction::kCancel ? "cancel the drain of" : "drain";
-  if (drain.action != DrainAction::kWait && !parts_.permits_command(request, access, verb)) return;
-  if (parts_.cluster == nullptr) {
-    if (drain.action == DrainAction::kCancel) return parts_.answer(request, Outcome::kOk);
-    return parts_.answer(request, Outcome::kUnavailable,
-                         std::string(kNoClusterText) + ", so no other node can take its objects");
-  }
-  if (drain.action == DrainAction::kWait) {
-    waits_.push_back({request, deadline_after_ms(parts_.now_ns, drain.timeout_ms)});
-    return timer_.wake();
-  }
-  if (parts_.cluster->replication().is_closed()) {
-    return parts_.answer(request, Outcome::kUnavailable,
-                         "this node is stopping, and hands its objects on by itself");
-  }
-  if (drain.action != DrainAction::kCancel) {
-    parts_.cluster->replication().start_drain(drain.action == DrainAction::kStartEvicting,
-                                              parts_.now_ns);
-  } else {
-    parts_.cluster->replication().cancel_drain();
-    advance();
-  }
-  parts_.answer(request, Outcome::kOk);
+void Drainer::leave(StopTerms terms) {
+  stop_ = std::move(terms);
+  may_evict_ = may_evict_ && is_running();
+  status_.stage = DrainStatus::Stage::kRunning;
+  start_over();
 }
 
-void DrainService::end_session(SessionId session) {
-  std::erase_if(waits_, [&](const Wait& wait) { return wait.request.session == session; });
+void Drainer::consider(const ObjectId& id) {
+  const auto object = parts_.store.look_up(id);
+  if (!is_running() || !object || !object->sealed) return;
+  if (open_.empty()) progress_ns_ = timer_.now_ns();
+  add(*object);
+  timer_.wake();
 }
 
-void DrainService::advance() {
-  std::erase_if(waits_, [this](const Wait& wait) { return answer(wait); });
-  for (const Wait& wait : waits_) {
-    timer_.fire_by(std::min(wait.deadline_ns, parts_.now_ns + kLookEveryNs));
+// The leader has granted the put, so the other put of its id is about to be removed, or else it is.
+bool Drainer::is_winning(const Item& item) const {
+  const auto put = parts_.held_put(item.id);
+  return is_leaving() && put && (put->attributes.is_replacing() || put->attributes->is_exclusive);
+}
+
+// For how long a stop asks again after such an answer.
+uint64_t Drainer::patience_ns(const Item& item, const replication::Answer& answer) const {
+  const bool is_early = is_shortage(answer.code) && timer_.now_ns() < rejoining_until_ns_;
+  if (answer.may_pass || is_early) return !item.is_optional || has_urgent() ? kForeverNs : 0;
+  if (item.is_optional) return 0;
+  if (answer.code == AnswerCode::kCopyFailed) return kForeverNs;
+  if (answer.code == AnswerCode::kOtherPut) return is_winning(item) ? Replication::kRejoinNs : 0;
+  return answer.code == AnswerCode::kNoRoom ? kStaleRoomNs : 0;
+}
+
+void Drainer::on_refused_stop(Item item, const replication::Answer& answer) {
+  open_.erase(item.id);
+  open_bytes_ -= item.bytes;
+  const uint64_t patience = patience_ns(item, answer);
+  const bool is_first = item.refused_ns == 0 || patience == kForeverNs;
+  if (is_first) item.refused_ns = timer_.now_ns();
+  if (timer_.now_ns() - item.refused_ns < patience) {
+    // A long queue is pause enough before a second try.
+    is_paused_ = is_paused_ || !is_first || patience == kForeverNs;
+    item.is_hashed = false;
+    return (item.is_optional ? optional_ : queue_).push_back(item);
+  }
+  count_done(item);
+  if (answer.code == AnswerCode::kTooFewNodes && !item.is_optional) queue_.clear();
+  if (answer.code == AnswerCode::kTooFewNodes || answer.code == AnswerCode::kCopyFailed) {
+    optional_.clear();
   }
 }
 
-// False: it goes on waiting.
-bool DrainService::answer(const Wait& wait) const {
-  const DrainStatus& drain = parts_.cluster->replication().drainer().status();
-  if (drain.stage == DrainStatus::Stage::kDrained) {
-    parts_.answer(wait.request, Outcome::kOk);
-  } else if (drain.is_taking_back && drain.outcome != Outcome::kCancelled) {
-    // A failure is told when the other nodes are as they were.
-    if (parts_.now_ns < wait.deadline_ns) return false;
-    parts_.answer(wait.request, Outcome::kTimeout,
-                  "the drain has failed, and is taking back its copies: " + drain.why);
-  } else if (drain.stage == DrainStatus::Stage::kOff) {
-    parts_.answer(wait.request, drain.outcome,
-                  drain.outcome == Outcome::kCancelled
-                      ? "the drain was cancelled, or none was started"
-                      : drain.why + "; nothing was lost, and this node takes puts again");
-  } else if (parts_.now_ns >= wait.deadline_ns) {
-    parts_.answer(wait.request, Outcome::kTimeout,
-                  "the drain has secured " + std::to_string(drain.done.objects) + " of " +
-                      std::to_string(drain.total.objects) + " objects so far" +
-                      (drain.why.empty() ? "" : ", and " + drain.why));
-  } else {
-    return false;
+void Drainer::give_up() {
+  queue_.clear();
+  optional_.clear();
+  while (!open_.empty()) close(ObjectId(open_.begin()->first), false);
+}
+
+bool Drainer::has_urgent() const {
+  return list_cursor_ || !queue_.empty() ||
+         std::ranges::any_of(open_, [](const auto& each) { return !each.second.is_optional; });
+}
+
+bool Drainer::is_busy() const {
+  return (link_.is_connected() && !(open_.empty() && optional_.empty())) || has_urgent();
+}
+
+bool Drainer::is_secured(const ObjectId& id) const {
+  const auto known = listed_.find(id);
+  return known != listed_.end() && known->second.is_secured && !is_gone(known->second);
+}
+
+std::optional<ObjectId> Drainer::take_secured() {
+  while (!secured_.empty()) {
+    const ObjectId id = secured_.back();
+    secured_.pop_back();
+    if (is_secured(id)) return id;
   }
-  return true;
+  return std::nullopt;
+}
+
+void Drainer::end() {
+  has_ended_ = true;
+  give_up();
 }
 
 }  // namespace obj

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/replicas/drainer.hh -- asks the reconciler to secure each of this node's objects on other
-// nodes, a window at a time, and to take them back if the drain fails.
+// nodes, a window at a time, for a drain or a stop. It takes them back if a drain fails.
 #pragma once
 
 #include <cstddef>
@@ -8,6 +8,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,7 +18,6 @@
 #include "client/session/layout.hh"
 #include "node/base/node_parts.hh"
 #include "node/replicas/put_digests.hh"
-#include "node/session/operation.hh"
 
 namespace obj {
 
@@ -37,6 +37,19 @@ struct DrainStatus {
   bool is_taking_back = false;   // kOff: the heirs are still releasing their copies
 };
 
+// How the drain of a node that stops differs from others.
+struct StopTerms {
+  enum class Need : uint8_t {
+    kNone,      // the object stays
+    kOptional,  // it goes after the others, and waits for no absent node
+    kUrgent,    // it may displace objects that are not kept
+  };
+
+  std::function<Need(const ObjectId& id, bool is_kept)> need_of{};
+  bool makes_guests = false;  // it follows the rules of the pool
+  bool has_lasting_records = true;
+};
+
 // Lifetime: the constructor's arguments must outlive it. `timer` must call step().
 // Threads:  the reactor thread.
 // Limits:   about 100 bytes for each object while it runs.
@@ -52,16 +65,27 @@ class Drainer {
   // Replication::start_drain() and cancel_drain() call these two.
   void start(bool may_evict, uint64_t now_ns);
   void cancel();
+  // Goes on with a drain that a crash has interrupted. It waits for the first leader without limit.
+  void resume(bool may_evict);
+  bool may_evict() const { return may_evict_; }
   const DrainStatus& status() const { return status_; }
 
-  // The node stops during or after a drain. The drainer asks for its objects once more, and calls
-  // `erase` for each that other nodes confirm. It passes over the rest, and takes nothing back.
-  void leave(std::function<void(const ObjectId&)> erase, uint64_t now_ns);
-  bool is_leaving() const { return erase_ && !has_left_; }
+  // The node stops. From now on the drain neither fails nor completes, and takes nothing back.
+  void leave(StopTerms terms);
+  // The object has come, or its need has changed.
+  void consider(const ObjectId& id);
+  // An object may still leave.
+  bool is_busy() const;
+  bool is_secured(const ObjectId& id) const;
+  // Returns each primary once that other nodes have confirmed.
+  std::optional<ObjectId> take_secured();
+  // Withdraws all requests, and makes no more.
+  void end();
 
   void on_answer(const replication::Answer& answer);
   // What other nodes have confirmed may be gone, so a running drain asks for all objects again.
   void start_over();
+  void on_new_session();
   void step(uint64_t now_ns);
 
  private:
@@ -72,13 +96,26 @@ class Drainer {
     uint64_t bytes;
     bool is_droppable;       // neither kept nor a cache object
     bool is_hashed = false;  // its digest was asked for
+    bool is_optional = false;
+    bool is_secured = false;  // in listed_
+    uint64_t refused_ns = 0;  // when the leader first said that no node will take it
   };
 
-  bool is_running() const { return status_.stage == DrainStatus::Stage::kRunning; }
+  bool is_running() const { return status_.stage == DrainStatus::Stage::kRunning && !has_ended_; }
+  bool is_leaving() const { return stop_.need_of != nullptr; }
   void check(uint64_t now_ns);
   void list_objects(bool with_secondaries);
-  void add(const Item& item, bool is_kept);
+  bool list_some(uint32_t& cursor, size_t count_max, bool with_secondaries);
+  void add(const ObjectInfo& object);
+  void add(Item item, bool is_kept);
   void fill_window();
+  bool send_from(std::deque<Item>& queue);
+  void note_secured(const Item& item, const replication::Answer& answer);
+  void on_refused_stop(Item item, const replication::Answer& answer);
+  uint64_t patience_ns(const Item& item, const replication::Answer& answer) const;
+  bool is_winning(const Item& item) const;
+  bool has_urgent() const;
+  void give_up();
   replication::Request request_for(const Item& item) const;
   void ask_with_likeness(Item& item);
   void skip(const Item& item, session::Outcome outcome, const char* why);
@@ -100,6 +137,7 @@ class Drainer {
   bool may_evict_ = false;
   FlatMap<ObjectId, Item, SeededIdHash> listed_;
   std::deque<Item> queue_;
+  std::deque<Item> optional_;      // behind that
   std::map<ObjectId, Item> open_;  // requests without an answer
   uint64_t open_bytes_ = 0;
   // Droppable objects that heirs have copied in this round and in the one before.
@@ -109,37 +147,15 @@ class Drainer {
   session::Outcome skip_outcome_ = session::Outcome::kOk;
   std::string skip_why_;
   uint64_t check_at_ns_ = 0;
-  uint64_t connected_ns_ = 0;                   // when the directory was last reachable
-  std::function<void(const ObjectId&)> erase_;  // empty: the node does not stop
-  bool was_drained_ = false;                    // when it began to stop
-  bool has_left_ = false;
-};
-
-// Starts and cancels the drain for clients, and answers those that wait for its end.
-//
-// Threads: the reactor thread.
-class DrainService {
- public:
-  explicit DrainService(NodeParts& parts) : parts_(parts) {}
-
-  void handle(RequestId request, const op::Drain& drain, const Access& access);
-  void end_session(SessionId session);
-
- private:
-  // How soon a waiting client hears that the drain has ended.
-  static constexpr uint64_t kLookEveryNs = 10'000'000;
-
-  struct Wait {
-    RequestId request;
-    uint64_t deadline_ns;
-  };
-
-  void advance();
-  bool answer(const Wait& wait) const;
-
-  NodeParts& parts_;
-  std::vector<Wait> waits_;
-  Timer timer_{parts_.timers, [this](uint64_t) { advance(); }};
+  uint64_t connected_ns_ = 0;            // when the directory was last reachable
+  std::optional<uint32_t> list_cursor_;  // a stop lists a part in each turn, to keep its lease
+  std::vector<ObjectId> secured_;
+  uint64_t progress_ns_ = 0;
+  bool has_had_session_ = false;
+  uint64_t rejoining_until_ns_ = 0;  // other nodes may be on their way back to the leader
+  bool is_paused_ = false;           // until the next check
+  bool has_ended_ = false;
+  StopTerms stop_;
 };
 
 }  // namespace obj

@@ -2,7 +2,9 @@
 #include "node/replicas/node_stop.hh"
 
 #include <algorithm>
-#include <span>
+#include <functional>
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "base/log.hh"
@@ -14,7 +16,7 @@ namespace {
 
 // A drained node has this long to erase its records, however short its timeout is.
 constexpr uint64_t kEraseMsMin = 3000;
-constexpr size_t kLossesNamedMax = 1000;
+constexpr uint64_t kQuietWaitNs = 500'000'000;
 
 }  // namespace
 
@@ -22,104 +24,136 @@ NodeStop::NodeStop(NodeParts& parts, RemoteObjects& objects, StoredAtStop stored
                    uint64_t timeout_ms, uint64_t now_ns)
     : parts_(parts),
       objects_(objects),
-      is_after_drain_(objects.replication().drainer().status().stage ==
-                      DrainStatus::Stage::kDrained),
-      deadline_ns_(now_ns + std::max(timeout_ms, is_after_drain_ ? kEraseMsMin : 0) * 1'000'000) {
-  Replication& replication = objects_.replication();
-  replication.close();
-  if (deadline_ns_ == now_ns) return;
-  // The leader declines the offers of a node that drains.
-  if (replication.drainer().status().stage == DrainStatus::Stage::kOff) {
-    replication.giver().hand_on(stored);
-  } else {
-    replication.drainer().leave([this](const ObjectId& id) { erase(id); }, now_ns);
-  }
+      drainer_(objects.replication().drainer()),
+      stored_(stored),
+      is_after_drain_(drainer_.status().stage == DrainStatus::Stage::kDrained),
+      is_drain_(parts.is_draining() || stored.is_ephemeral),
+      deadline_ns_(now_ns + std::max(timeout_ms, is_after_drain_ ? kEraseMsMin : 0) * 1'000'000),
+      log_wait_ns_(now_ns + kQuietWaitNs),
+      stall_ns_((deadline_ns_ - now_ns) / 4),
+      hands_on_(deadline_ns_ > now_ns && (is_drain_ || objects.replication().giver().is_on())) {
+  objects_.replication().close();
+  if (!hands_on_) return;
+  parts_.store.listeners().add(*this);
+  drainer_.leave({.need_of = std::bind_front(&NodeStop::need_of, this),
+                  .makes_guests = !is_drain_,
+                  .has_lasting_records = !stored.is_ephemeral});
 }
 
-// A record that outlived the node's membership would be withheld after the next start.
-void NodeStop::erase(const ObjectId& id) {
-  if (parts_.find_record(id) != nullptr) has_erased_ = needs_sync_ = true;
-  parts_.store.withdraw(id);
-  if (parts_.find_record(id) != nullptr) parts_.storage->drop_record(id);
-  objects_.deletes().on_evicted(id);
-  parts_.admission.wake();
+// ---- where each object goes ---------------------------------------------------------------------
+
+StopTerms::Need NodeStop::need_of(const ObjectId& id, bool is_kept) {
+  using enum StopTerms::Need;
+  const bool has_record = parts_.find_record(id) != nullptr;
+  if (has_record && !stored_.is_ephemeral) return is_drain_ ? kOptional : kNone;
+  if (!is_drain_ && (is_kept ? stored_.kept : stored_.others) && store(id)) return kNone;
+  if (is_kept) return kUrgent;
+  return is_after_drain_ && !has_record ? kNone : kOptional;  // the heirs were free to drop it
+}
+
+// True: storage is writing it. A guest leaves instead if there is a leader, since its users need it
+// while this node is down.
+bool NodeStop::store(const ObjectId& id) {
+  Storage* const storage = parts_.storage;
+  const auto object = parts_.store.look_up(id);
+  if (storage == nullptr || !object || has_storage_stalled_) return false;
+  const bool is_guest = objects_.replication().host().is_guest(object->placement.ref.slot);
+  const bool is_unwanted =
+      has_storage_failed_ || storage->room_bytes() == 0 || (is_guest && !stores_guests_);
+  if (is_unwanted && !object->is_being_spilled) return false;
+  if (writes_++ == 0) written_ns_ = parts_.timers.now_ns();
+  storage->spiller().request(id, [this, id](const Result<void>& result, const std::string&) {
+    writes_--;
+    written_ns_ = parts_.timers.now_ns();
+    if (result || result.error().code == ErrorCode::kCancelled) return;
+    has_storage_failed_ = true;
+    changed_.push_back(id);
+  });
+  return true;
+}
+
+void NodeStop::watch_storage(uint64_t now_ns) {
+  if (!hands_on_ || is_drain_ || parts_.storage == nullptr) return;
+  if (!objects_.replication().is_connected() && !std::exchange(stores_guests_, true)) {
+    drainer_.start_over();
+  }
+  if (writes_ == 0 || now_ns < written_ns_ + stall_ns_) return;
+  if (!std::exchange(has_storage_stalled_, true)) drainer_.start_over();
+}
+
+// A client has sealed its put, or the leader has published a staged copy or promoted a pulled one.
+void NodeStop::on_sealed(const Placement& object) {
+  if (object.role == CopyRole::kPrimary) changed_.push_back(object.id);
+}
+
+// ---- the end ------------------------------------------------------------------------------------
+
+bool NodeStop::is_handing_on(uint64_t now_ns) {
+  if (now_ns >= deadline_ns_) return false;
+  for (const ObjectId& id : std::exchange(changed_, {})) drainer_.consider(id);
+  watch_storage(now_ns);
+  if (!waits()) {
+    constexpr size_t kErasedAtOnce = 16'384;
+    if (erase_secured(kErasedAtOnce)) return may_erased_return();
+    alarm_.wake();
+    return true;
+  }
+  const Replication& replication = objects_.replication();
+  if (!replication.is_connected() && now_ns >= log_wait_ns_ && drainer_.is_busy()) {
+    log_wait_ns_ = kForeverNs;
+    log::warn(
+        "stop_waits_for_leader",
+        {{"why", replication.why_no_leader()},
+         {"note", "this node has kept objects to hand on, and waits for up to stop_timeout_s"},
+         {"mend", "start the directory, or send a second signal to give them up"}});
+  }
+  return true;
+}
+
+bool NodeStop::waits() const {
+  // A commit may count on a staged copy.
+  if (parts_.puts.staged_count() > 0 && (hands_on_ || objects_.membership().is_admitted())) {
+    return true;
+  }
+  if (!hands_on_) return false;
+  // The records of a node that has just started are withheld until it has joined.
+  const bool has_unlisted =
+      stored_.is_ephemeral && !objects_.replication().has_session() &&
+      parts_.storage->spilled().totals().objects + parts_.puts.withheld_count() > 0;
+  return drainer_.is_busy() || (writes_ > 0 && !has_storage_stalled_) || has_unlisted;
+}
+
+// The copies stay until now, in case an heir dies first. Only the leader would say so. A record
+// that outlived the node's membership would be withheld after the next start.
+// True: none is left.
+bool NodeStop::erase_secured(size_t count_max) {
+  if (!objects_.replication().has_session()) return true;
+  bool needs_sync = false;
+  for (; count_max > 0; count_max--) {
+    const std::optional<ObjectId> next = drainer_.take_secured();
+    if (!next) break;
+    const ObjectId& id = *next;
+    needs_sync = needs_sync || parts_.find_record(id) != nullptr;
+    parts_.store.withdraw(id);
+    if (parts_.find_record(id) != nullptr) parts_.storage->drop_record(id);
+    objects_.deletes().on_evicted(id);
+    parts_.admission.wake();
+    erased_++;
+  }
+  has_erased_record_ = has_erased_record_ || needs_sync;
+  if (needs_sync) parts_.tombstones->secure({}, [](bool) {});  // it syncs
+  return count_max > 0;
 }
 
 bool NodeStop::may_erased_return() const {
-  return has_erased_ && parts_.tombstones->has_pending_removals();
+  return has_erased_record_ && parts_.tombstones->has_pending_removals();
 }
 
-bool NodeStop::is_handing_on(uint64_t now_ns) {
-  Replication& replication = objects_.replication();
-  if (now_ns >= deadline_ns_) return false;
-  const bool is_moving = replication.giver().is_handing_on() || replication.drainer().is_leaving();
-  // A commit may count on a staged copy.
-  const bool is_needed = is_moving || parts_.puts.staged_count() > 0;
-  if (is_needed && objects_.membership().is_admitted()) return true;
-  if (std::exchange(needs_sync_, false)) parts_.tombstones->secure({}, [](bool) {});  // it syncs
-  return may_erased_return();
-}
-
-// Without an answer, an object counts as safe only if a drain or its put has given it other
-// holders.
-void NodeStop::find_losses() {
-  const Replication& replication = objects_.replication();
-  for (uint32_t slot = 0; slot < parts_.store.table().first_unused(); slot++) {
-    if (!replication.host().is_foreign(slot)) continue;
-    const auto info = parts_.store.look_at_slot(slot);
-    if (!info || !info->is_kept || parts_.find_record(info->placement.id) != nullptr) continue;
-    const Placement& object = info->placement;
-    unstored_.push_back({object, !is_after_drain_ && object.attributes->replicas == 1});
-  }
-  if (!objects_.membership().is_admitted()) return;
-  constexpr size_t kListMax = directory::membership::kListMax;
-  for (size_t first = 0; first < unstored_.size(); first += kListMax) {
-    ask_for(first, std::min(first + kListMax, unstored_.size()));
-  }
-}
-
-// The analyzer loses track of a std::function that is moved into another.
-// NOLINTBEGIN(clang-analyzer-cplusplus.NewDeleteLeaks)
-void NodeStop::ask_for(size_t first, size_t end) {
-  std::vector<directory::PutName> puts;
-  for (const Unstored& each : std::span(unstored_).subspan(first, end - first)) {
-    puts.push_back({each.object.id, each.object.version});
-  }
-  questions_++;
-  objects_.membership().confirm(std::move(puts), [this, first](const std::vector<uint8_t>* held) {
-    questions_--;
-    for (size_t i = 0; held != nullptr && i < held->size(); i++) {
-      unstored_[first + i].is_lost = (*held)[i] == 0;
-    }
-  });
-}
-// NOLINTEND(clang-analyzer-cplusplus.NewDeleteLeaks)
-
-bool NodeStop::is_finding_losses() const {
-  return questions_ > 0 && objects_.membership().is_admitted();
-}
-
-std::vector<Placement> NodeStop::losses() const {
-  std::vector<Placement> lost;
-  for (const Unstored& each : unstored_) {
-    if (each.is_lost) lost.push_back(each.object);
-  }
-  return lost;
-}
-
-bool NodeStop::log_losses() const {
-  const std::vector<Placement> lost = losses();
-  if (lost.empty()) return true;
-  for (const Placement& each : std::span(lost).first(std::min(lost.size(), kLossesNamedMax))) {
-    const std::string id = to_hex(each.id);
-    log::write(log::Level::kError, "stop_loses_object",
-               {{"id", id}, {"name", each.attributes->name}}, id);
-  }
-  log::error("stop_loses_objects",
-             {{"objects", lost.size()},
-              {"note", "other nodes have put these kept objects, and no node has taken them"},
-              {"mend", "put again what `objctl ls --cluster --lost` lists"}});
-  return false;
+void NodeStop::end_handing_on() {
+  erase_secured(SIZE_MAX);
+  drainer_.end();
+  objects_.replication().stop();
+  if (erased_ > 0) log::info("objects_handed_on", {{"objects", erased_}});
 }
 
 // Objects in memory end here, so the node cannot return with them. The leader reports their loss.

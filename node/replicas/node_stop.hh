@@ -1,65 +1,84 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/replicas/node_stop.hh -- the decisions of a node that stops: how its objects leave, which
-// are lost, and whether it stays a member. Pure. See docs/internals/replicas.md.
+// node/replicas/node_stop.hh -- the decisions of a node that stops: which objects go to storage and
+// which to other nodes, and whether it stays a member. Pure. See docs/internals/replicas.md.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <vector>
 
+#include "base/loop/timer_queue.hh"
 #include "node/base/node_parts.hh"
 #include "node/network/remote_objects.hh"
-#include "node/replicas/pool_giver.hh"
+#include "node/replicas/drainer.hh"
+#include "store/store_listener.hh"
 
 namespace obj {
+
+// The objects that a node writes to its storage, if it has any, when it stops.
+struct StoredAtStop {
+  bool kept = true;
+  bool others = false;
+  bool is_ephemeral = false;  // the storage may end with the node, so the stop is a whole drain
+};
 
 // Its owner calls the functions in their order here, and steps the node while it waits.
 //
 // Lifetime: `objects` must outlive it, and must not be stepped after its end.
 // Threads:  the reactor thread.
-class NodeStop {
+class NodeStop : private StoreListener {
  public:
   // From now on the node takes no puts and no copies.
   NodeStop(NodeParts& parts, RemoteObjects& objects, StoredAtStop stored, uint64_t timeout_ms,
            uint64_t now_ns);
   NodeStop(const NodeStop&) = delete;
   NodeStop& operator=(const NodeStop&) = delete;
+  ~NodeStop() override { parts_.store.listeners().remove(*this); }
 
   // Other nodes must be able to read this one meanwhile. It ends by deadline_ns().
   [[nodiscard]] bool is_handing_on(uint64_t now_ns);
+  void end_handing_on();
   [[nodiscard]] uint64_t deadline_ns() const { return deadline_ns_; }
   // A drain was complete when the stop began.
   [[nodiscard]] bool is_after_drain() const { return is_after_drain_; }
-
-  // Call it when storage has written what it will.
-  void find_losses();
-  [[nodiscard]] bool is_finding_losses() const;
-  // The kept objects of other nodes' puts that end with this node.
-  [[nodiscard]] std::vector<Placement> losses() const;
-  // Logs the lost objects. It returns true if there are none.
-  [[nodiscard]] bool log_losses() const;
 
   // Returns true if the node leaves the cluster, since it has nothing to return with.
   bool say_goodbye();
 
  private:
-  struct Unstored {
-    Placement object;
-    bool is_lost;
-  };
+  // StoreListener.
+  void on_sealed(const Placement& object) override;
+  void on_role_changed(const Placement& object) override { on_sealed(object); }
+  void on_gone(const Placement& /*object*/, Departure /*why*/) override {}
 
-  void erase(const ObjectId& id);
+  StopTerms::Need need_of(const ObjectId& id, bool is_kept);
+  bool store(const ObjectId& id);
+  void watch_storage(uint64_t now_ns);
+  [[nodiscard]] bool waits() const;
+  bool erase_secured(size_t count_max);
   [[nodiscard]] bool may_erased_return() const;
-  void ask_for(size_t first, size_t end);
 
   NodeParts& parts_;
   RemoteObjects& objects_;
+  Drainer& drainer_;
+  const StoredAtStop stored_;
   const bool is_after_drain_;
-  uint64_t deadline_ns_;
-  bool has_erased_ = false;  // a record
-  bool needs_sync_ = false;
-  std::vector<Unstored> unstored_;
-  size_t questions_ = 0;
+  const bool is_drain_;  // all objects leave, whatever the pool's rules
+  const uint64_t deadline_ns_;
+  uint64_t log_wait_ns_;
+  const uint64_t stall_ns_;  // storage hangs if no write ends for so long
+  const bool hands_on_;
+  std::vector<ObjectId> changed_;  // the drainer has yet to consider them
+
+  uint64_t writes_ = 0;      // that have not ended
+  uint64_t written_ns_ = 0;  // when the last one ended, or the first began
+  bool stores_guests_ = false;
+  bool has_storage_failed_ = false;
+  bool has_storage_stalled_ = false;
+
+  uint64_t erased_ = 0;
+  bool has_erased_record_ = false;
+  Timer alarm_{parts_.timers};
 };
 
 }  // namespace obj

@@ -32,11 +32,6 @@ constexpr uint64_t kEarnedNsEachRound = 10'000'000;
 // Kept objects leave this much beyond the need, so that small puts do not each wait for a move.
 constexpr uint64_t kKeptAheadShare = 128;
 constexpr uint64_t kKeptAheadBytesMax = uint64_t{256} << 10;
-// The slots that a stopping node looks at in one turn: a few milliseconds.
-constexpr uint32_t kRescueLooksMax = 1 << 16;
-// A refusal in spite of room usually has a cause that passes, such as a report that is under way.
-constexpr uint64_t kRescueRetryNs = 50'000'000;
-constexpr uint64_t kRescueRetryForNs = 500'000'000;
 
 uint64_t memory_of(const Placement& object) { return Footprint::padded(extent_bytes(object)); }
 
@@ -73,9 +68,9 @@ Space part_of(Space whole, uint64_t share) { return {whole.bytes / share, whole.
 PoolGiver::PoolGiver(NodeParts& parts, Replication& link, const PoolHost& host, bool is_on)
     : parts_(parts),
       link_(link),
-      host_(host),
       is_on_(is_on),
-      timer_(parts.timers, [this](uint64_t /*now_ns*/) { is_due_ = true; }) {
+      timer_(parts.timers, [this](uint64_t /*now_ns*/) { is_due_ = true; }),
+      overflow_(parts, host) {
   if (!is_on_ || parts_.storage == nullptr) return;
   parts_.storage->spiller().set_diversion(
       [this](const Placement& object) { return divert(object); });
@@ -95,9 +90,7 @@ void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
   if (bytes > 0 && !found->second.is_cache) given_ids_.add(id);
   close(found);
   if (bytes == 0) return;
-  if (rescue_) rescue_->has_changed = true;
-  counters_.given.objects++;
-  counters_.given.bytes += bytes;
+  count_given(bytes);
   const uint64_t earned_ns =
       (kEarnedNsEachRound / (open_.size() + 1)) + (bytes * kEarnedNsEachByte);
   lag_ns_ -= std::min(lag_ns_, earned_ns);
@@ -108,13 +101,9 @@ void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
 void PoolGiver::on_declined(const replication::Declined& declined) {
   const auto found = open_.find(declined.id);
   if (found == open_.end() || found->second.origin != declined.origin) return;
-  const bool has_room =
-      found->second.is_kept && found->second.bytes <= declined.vacancy.rescue_bytes;
   close(found);
   const auto put = parts_.held_put(declined.id);
   if (!put || put->origin != declined.origin) return;
-  // The nodes with room may all have a replica.
-  if (rescue_ && has_room && put->attributes->replicas == 1) rescue_->may_retry = true;
   counters_.declined++;
   if (!vacancy_) refused_since_ns_ = now_ns();
   vacancy_ = declined.vacancy;
@@ -133,16 +122,7 @@ void PoolGiver::close(std::map<ObjectId, OpenOffer>::iterator offer) {
 void PoolGiver::start_over() {
   open_.clear();
   leaving_ = leaving_kept_ = {};
-  if (rescue_) rescue_->has_changed = true;
   is_due_ = true;
-}
-
-void PoolGiver::hand_on(StoredAtStop stored) {
-  if (!is_on_) return;
-  rescue_ = Round{.stored = stored, .has_changed = true};
-  vacancy_.reset();
-  refused_.clear();
-  timer_.wake();
 }
 
 std::string PoolGiver::why_no_help() const {
@@ -167,7 +147,6 @@ void PoolGiver::plan(bool is_taking) {
     refused_.clear();
   }
   if (!open_.empty()) check_progress();
-  if (rescue_) rescue();
 
   const Admission::Demand demand = parts_.admission.demand();
   const std::optional<BlockedCall> call = parts_.gets->blocked_call();
@@ -315,6 +294,7 @@ void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<B
     blocked_since_ns_ = now_ns();
     gained.bytes = 0;
   }
+  const Space missing = first.need - gained;
   gained = gained + leaving_kept_;
 
   const Space need = first.need + (is_for_create ? demand.kept_behind : Space{});
@@ -330,6 +310,8 @@ void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<B
     gained = after;
     return true;
   });
+  const bool is_helped = leaving_kept_.slots > 0 && !is_resting();
+  if (!is_helped && missing.slots == 0) overflow_.make_room(missing.bytes, ahead_bytes);
 }
 
 // What the blocked put or get can have without a move of kept objects.
@@ -361,60 +343,6 @@ bool PoolGiver::divert(const Placement& object) {
   return offer(object, guest) != OfferState::kUnwanted;
 }
 
-// ---- a stop -------------------------------------------------------------------------------------
-
-// Later rounds find what was sealed or promoted meanwhile, and what storage has failed to write.
-void PoolGiver::rescue() {
-  if (!rescue_ || !link_.has_pool()) return rescue_.reset();
-  timer_.fire_by(now_ns() + kGiverReplanNs);
-  Round& round = *rescue_;
-  if (now_ns() < round.begin_ns || (round.is_of_kept && !walk(round))) return;
-  if (std::exchange(round.is_of_kept, false)) round.slot = 0;
-  if (!walk(round) || parts_.store.ledger().being_spilled.objects > 0) return;
-  if (round.has_changed) retry_until_ns_ = now_ns() + kRescueRetryForNs;
-  const bool may_help = round.has_changed || (round.may_retry && now_ns() < retry_until_ns_);
-  if (!round.has_found || !may_help) return rescue_.reset();
-  round = {.begin_ns = round.has_changed ? 0 : now_ns() + kRescueRetryNs};
-  vacancy_.reset();
-  refused_.clear();
-  timer_.wake();
-}
-
-// True: it has seen all slots, and all offers have ended.
-bool PoolGiver::walk(Round& round) {
-  const ObjectStore& store = parts_.store;
-  for (uint32_t looks = 0; round.slot < store.table().first_unused(); round.slot++) {
-    if (looks++ == kRescueLooksMax) {
-      timer_.wake();
-      return false;
-    }
-    const auto info = store.look_at_slot(round.slot);
-    if (!info || !info->sealed || info->placement.role != CopyRole::kPrimary) continue;
-    if (info->is_kept != round.is_of_kept || parts_.find_record(info->placement.id)) continue;
-    round.has_found = true;
-    if (rescue_object(*info, round.stored) == OfferState::kLater) return false;
-  }
-  return open_.empty();
-}
-
-// A guest leaves also if storage would keep it, since its users need it while this node is down.
-PoolGiver::OfferState PoolGiver::rescue_object(const ObjectInfo& info, const StoredAtStop& stored) {
-  const Placement& object = info.placement;
-  Storage* const storage = parts_.storage;
-  if (info.is_being_spilled) return OfferState::kUnwanted;
-  const bool is_for_storage = storage != nullptr && !host_.is_guest(object.ref.slot) &&
-                              (info.is_kept ? stored.kept : stored.others);
-  if (is_for_storage && !open_.contains(object.id) && storage->room_bytes() > 0) {
-    storage->spiller().request(object.id, [](const Result<void>&, const std::string&) {});
-    return OfferState::kUnwanted;
-  }
-  replication::Guest guest = guest_of(object);
-  guest.is_kept = info.is_kept;
-  guest.has_disk = !info.is_kept;  // so it takes only free memory
-  guest.is_rescued = true;
-  return offer(object, guest);
-}
-
 // ---- offers -------------------------------------------------------------------------------------
 
 // A node with storage never drops a plain object, so its host must not either.
@@ -429,15 +357,15 @@ replication::Guest PoolGiver::guest_of(const Placement& object) const {
           .is_kept = is_kept,
           .is_cache = is_cache && !is_kept,
           .scope = scope,
-          .quota_bytes = scope != kNoScope ? parts_.lifetimes->quota_of(scope) : 0};
+          .quota_bytes = scope != kNoScope ? parts_.lifetimes->quota_of(scope) : 0,
+          .giver = parts_.self.node};
 }
 
 PoolGiver::OfferState PoolGiver::offer(const Placement& object, const replication::Guest& guest) {
   if (open_.contains(object.id)) return OfferState::kLeaving;
   const bool may_fit = !vacancy_ || fit_of(aged(*vacancy_, now_ns() - vacancy_ns_), guest) !=
                                         replication::Fit::kNone;
-  const bool is_stored =
-      (object.attributes.is_durable() && !guest.is_rescued) || parts_.find_record(object.id);
+  const bool is_stored = object.attributes.is_durable() || parts_.find_record(object.id);
   needed_until_ns_ = now_ns() + kStallNs;
   if (!may_fit || is_stored || !link_.has_pool() || refused_.contains(object.id) ||
       parts_.cluster->directory().is_deleting(object.id)) {

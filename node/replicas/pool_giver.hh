@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/replicas/pool_giver.hh -- decides which objects a full or stopping node offers to other
+// node/replicas/pool_giver.hh -- decides which objects a full node offers to other
 // nodes, and whether allocations wait or drop objects. Pure. See docs/internals/replicas.md.
 #pragma once
 
@@ -18,6 +18,7 @@
 #include "directory/replication_messages.hh"
 #include "node/base/node_parts.hh"
 #include "node/get/call_admission.hh"
+#include "node/replicas/guest_overflow.hh"
 #include "node/replicas/pool_host.hh"
 
 namespace obj {
@@ -60,12 +61,6 @@ struct GiverCounters {
   uint64_t stalls = 0;    // times that it stopped waiting for other nodes
 };
 
-// The objects that a node writes to its storage, if it has any, when it stops.
-struct StoredAtStop {
-  bool kept = true;
-  bool others = false;
-};
-
 // An offer stays open until the leader orders the release or declines it.
 //
 // Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
@@ -99,10 +94,10 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   // The leader has forgotten all offers.
   void start_over();
 
-  // The node stops. It offers its guests and the primaries that storage will not keep, the kept
-  // ones first, until nothing more moves or there is no leader.
-  void hand_on(StoredAtStop stored);
-  [[nodiscard]] bool is_handing_on() const { return rescue_.has_value(); }
+  [[nodiscard]] replication::Guest guest_of(const Placement& object) const;
+  void count_given(uint64_t bytes) { counters_.given.add(bytes); }
+  [[nodiscard]] bool is_on() const { return is_on_; }
+  GuestOverflow& overflow() { return overflow_; }
 
   // Why other nodes make no room for a put, as a clause. Empty: they are not the cause.
   [[nodiscard]] std::string why_no_help() const;
@@ -129,16 +124,6 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
     bool has_victim = false;
     std::optional<OfferState> last{};  // of the only copies
   };
-  // A round walks over all slots twice: for the kept objects, and for the others.
-  struct Round {
-    StoredAtStop stored{false, false};  // only in the first round: storage has had its try then
-    uint64_t begin_ns = 0;
-    bool is_of_kept = true;
-    uint32_t slot = 0;
-    bool has_found = false;    // an object that the stop would lose
-    bool has_changed = false;  // something, so that the next round may end differently
-    bool may_retry = false;    // a kept object was declined although a node has room for it
-  };
 
   [[nodiscard]] uint64_t now_ns() const { return parts_.timers.now_ns(); }
   [[nodiscard]] uint64_t mark() const {
@@ -158,10 +143,6 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   void give_kept(const Admission::Demand& demand, const std::optional<BlockedCall>& call);
   [[nodiscard]] Space room_beside_kept(const ObjectId& first);
   [[nodiscard]] bool divert(const Placement& object);
-  void rescue();
-  [[nodiscard]] bool walk(Round& round);
-  [[nodiscard]] OfferState rescue_object(const ObjectInfo& info, const StoredAtStop& stored);
-  [[nodiscard]] replication::Guest guest_of(const Placement& object) const;
   OfferState offer(const Placement& object, const replication::Guest& guest);
   [[nodiscard]] bool has_window(uint64_t bytes) const;
   void close(std::map<ObjectId, OpenOffer>::iterator offer);
@@ -169,7 +150,6 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
 
   NodeParts& parts_;
   Replication& link_;
-  const PoolHost& host_;
   const bool is_on_;
   Timer timer_;
   bool is_due_ = true;
@@ -198,8 +178,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   uint64_t blocked_since_ns_ = 0;
   uint64_t viewed_until_ns_ = 0;  // the last count of views is believed until then
 
-  std::optional<Round> rescue_;
-  uint64_t retry_until_ns_ = 0;
+  GuestOverflow overflow_;
   GivenIds given_ids_;
   GiverCounters counters_;
 };

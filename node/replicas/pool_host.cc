@@ -44,6 +44,8 @@ replication::Vacancy PoolHost::vacancy() const {
   const uint64_t own_slots = store.room().arena_slot_count() / kOwnClientsShare;
   const uint64_t room_bytes =
       spare.free.bytes + spare.new_copy_bytes + spare.clean.bytes + spare.only_copies.bytes;
+  // New guests would take the memory that earlier ones have left to this node's clients.
+  if (store.file().is_used()) return {.rescue_bytes = room_bytes};
   const bool has_kept_slots = fixed_objects + own_slots < store.room().arena_slot_count();
   return {.free_bytes = bytes_beyond(free_bytes, ledger.capacity_bytes / kPoolHeadroomShare),
           .kept_bytes = has_kept_slots ? bytes_beyond(room_bytes, own_bytes) : 0,
@@ -71,11 +73,29 @@ std::optional<Placement> PoolHost::take(const Placement& copy, const replication
   }
   auto primary = guest.is_kept ? store.keep(copy.ref) : store.promote(copy.ref);
   if (!primary) return std::nullopt;
-  store.uses().set_age(copy.ref, guest.age_ns);
+  welcome(copy, guest);
+  return primary;
+}
+
+void PoolHost::welcome(const Placement& copy, const replication::Guest& guest) {
+  parts_.store.uses().set_age(copy.ref, guest.age_ns);
+  if (guests_.objects == 0) givers_.clear();
+  if (guest.giver != 0) givers_.insert(guest.giver);
   add_guest(copy);
   taken_.objects++;
   taken_.bytes += extent_bytes(copy);
-  return primary;
+}
+
+std::string PoolHost::givers_text() const {
+  constexpr size_t kNamedMax = 6;
+  if (givers_.empty()) return "other nodes";
+  std::string text = givers_.size() == 1 ? "node " : "nodes ";
+  size_t named = 0;
+  for (const uint32_t node : givers_) {
+    if (named == kNamedMax) return text + " and others";
+    text += (named++ > 0 ? ", " : "") + std::to_string(node);
+  }
+  return text;
 }
 
 void PoolHost::give_way(uint64_t bytes) {
@@ -100,6 +120,7 @@ void PoolHost::add_guest(const Placement& guest) {
   guests_.objects++;
   guests_.bytes += extent_bytes(guest);
   plain_guest_bytes_ += plain_bytes_of(guest);
+  guest_bytes_in_file_ += bytes_in_file(guest);
 }
 
 void PoolHost::add_foreign(uint32_t slot) {
@@ -120,6 +141,15 @@ void PoolHost::on_gone(const Placement& placement, Departure /*why*/) {
   guests_.objects--;
   guests_.bytes -= extent_bytes(placement);
   plain_guest_bytes_ -= plain_bytes_of(placement);
+  guest_bytes_in_file_ -= bytes_in_file(placement);
+}
+
+void PoolHost::on_relocated(const Placement& from, const Placement& to) {
+  if (is_guest(to.ref.slot)) guest_bytes_in_file_ += bytes_in_file(to) - bytes_in_file(from);
+}
+
+uint64_t PoolHost::bytes_in_file(const Placement& guest) const {
+  return guest.offset >= parts_.arena.size() ? extent_bytes(guest) : 0;
 }
 
 }  // namespace obj

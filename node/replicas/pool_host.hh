@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "directory/vacancy.hh"
@@ -17,7 +19,8 @@ namespace obj {
 // not wait for a move. Guests do not count it as free.
 inline constexpr uint64_t kPoolHeadroomShare = 16;
 
-// A guest is a primary copy that came by pooling, for as long as it is in memory.
+// A guest is a primary copy that came by pooling, for as long as it is in memory or the
+// fallback file.
 //
 // Lifetime: `parts` must outlive it.  Threads: the reactor thread.
 class PoolHost : private ChangeListener {
@@ -54,6 +57,8 @@ class PoolHost : private ChangeListener {
   // Evicts the coldest plain guests until the store has this much room for copies.
   void give_way(uint64_t bytes);
 
+  // Gives a new primary the guest's age, and counts it.
+  void welcome(const Placement& copy, const replication::Guest& guest);
   // Counts a primary as a guest.
   void add_guest(const Placement& guest);
   [[nodiscard]] bool is_guest(uint32_t slot) const {
@@ -66,12 +71,17 @@ class PoolHost : private ChangeListener {
     return slot < is_foreign_.size() && is_foreign_[slot];
   }
   [[nodiscard]] const Holding& guests() const { return guests_; }
+  [[nodiscard]] uint64_t guest_bytes_in_file() const { return guest_bytes_in_file_; }
+  // "node 2", "nodes 2, 5": those that have given guests since there last were none.
+  [[nodiscard]] std::string givers_text() const;
   // Since the start.
   [[nodiscard]] const Holding& taken() const { return taken_; }
 
  private:
   void on_role_changed(const Placement& placement) override;
   void on_gone(const Placement& placement, Departure why) override;
+  void on_relocated(const Placement& from, const Placement& to) override;
+  [[nodiscard]] uint64_t bytes_in_file(const Placement& guest) const;
   [[nodiscard]] bool is_within_quota(const replication::Guest& guest, uint64_t bytes) const;
 
   NodeParts& parts_;
@@ -80,7 +90,9 @@ class PoolHost : private ChangeListener {
   std::vector<bool> is_guest_;    // by slot
   std::vector<bool> is_foreign_;  // the same; it includes the guests
   Holding guests_;
+  std::set<uint32_t> givers_;
   uint64_t plain_guest_bytes_ = 0;
+  uint64_t guest_bytes_in_file_ = 0;
   Holding taken_;
 };
 

@@ -103,14 +103,16 @@ void ReplicaKeeper::take_guest(const Fetch& fetch) {
 void ReplicaKeeper::keep(const replication::Order& order) {
   if (is_draining_) return reply(order, Reply::kNotNow);
   PoolHost& host = link_.host();
-  if (host.is_closed()) return reply(order, Reply::kNoRoom);
   if (order.terms.must_store && parts_.storage == nullptr)
     return reply(order, Reply::kFailed, "it has no storage");
   if (order.action == Action::kConfirm || parts_.held_origin(order.id)) {
     return check_put(order, false);
   }
   if (!parts_.admission.budget().takes_objects()) return reply(order, Reply::kNoRoom);
-  if (host.guests().objects > 0) {
+  if (order.terms.guest && !order.terms.guest->is_kept) {
+    if (host.fit(*order.terms.guest) != replication::Fit::kFree)
+      return reply(order, Reply::kNoRoom);
+  } else if (host.guests().objects > 0) {
     uint64_t needed_bytes = order.bytes;
     for (const auto& [id, fetch] : pulls_) {
       if (!parts_.store.look_up(id)) needed_bytes += fetch.order.bytes;
@@ -173,8 +175,11 @@ void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) 
     is_promoted = primary && copy.role == CopyRole::kSecondary;
     is_unreported = is_promoted && order.terms.must_store && copy.attributes.is_durable();
     if (is_promoted && !is_unreported) report(*primary);
+    if (is_promoted && order.terms.guest && link_.host().takes_guests()) {
+      link_.host().welcome(copy, *order.terms.guest);
+    }
   }
-  if (is_fetched || is_promoted) count_copy(order.action);
+  if ((is_fetched || is_promoted) && !order.terms.guest) count_copy(order.action);
   order.terms.must_store ? store(order, is_unreported) : reply(order, Reply::kDone);
 }
 
@@ -208,6 +213,10 @@ Reply ReplicaKeeper::release(const replication::Order& order) {
   if (parts_.held_origin(order.id) != order.origin) return Reply::kDone;
   if (const auto info = parts_.store.look_up(order.id); info && info->sealed) {
     if (info->is_being_spilled) return Reply::kNotNow;  // its record must go with it
+    if (info->placement.offset >= parts_.arena.size() &&
+        parts_.store.file().must_stay(info->placement.ref.slot)) {
+      return Reply::kNotNow;  // the file holds no secondary copies
+    }
     if (info->owner_pinned || info->is_held) return demote(info->placement.ref);
     parts_.store.withdraw(order.id);
   }

@@ -76,6 +76,8 @@ Replication::Replication(NodeParts& parts, RemoteObjects& cluster, std::string f
       giver_(parts, *this, host_, pool != PoolMode::kOff),
       commits_(parts, cluster, *this) {
   directory_.listen(directory::Topic::kReplicas, *this);
+  const Membership::Drain drain = membership_.drain();
+  if (drain != Membership::Drain::kOff) drainer_.resume(drain == Membership::Drain::kEvicting);
 }
 
 // A node that was paused may find a release together with its cancellation.
@@ -99,7 +101,7 @@ bool Replication::on_topic_message(size_t directory, std::span<const std::byte> 
 void Replication::on_directory_queried(size_t /*directory*/) {
   inbox_.clear();
   is_new_session_ = true;
-  summary_.is_partial = true;
+  summary_.is_partial = summary_.is_gathering = true;
 }
 
 // Two nodes that have observed the same version would stamp the same next one, and a node or leader
@@ -141,12 +143,13 @@ void Replication::run(uint64_t now_ns) {
 
 // The leader forgets a node's requests and orders with its connection.
 void Replication::start_session() {
+  session_ns_ = timer_.now_ns();
   keeper_.forget_orders();
   end_listings();
   outbox_.clear();
   must_tell_ = true;
   parts_.put_service->on_admitted();
-  drainer_.start_over();
+  drainer_.on_new_session();
   giver_.start_over();
 }
 
@@ -177,8 +180,20 @@ void Replication::cancel_drain() {
   follow_drain();
 }
 
+void Replication::close() {
+  host_.close();
+  must_tell_ = true;
+  follow_drain();
+  commits_.refuse_fetches();
+  parts_.put_service->replacer().abort_uncommitted();
+}
+
 void Replication::follow_drain() {
-  const bool is_draining = is_stopping_ || drainer_.status().stage != DrainStatus::Stage::kOff;
+  using enum Membership::Drain;
+  const bool has_drain = drainer_.status().stage != DrainStatus::Stage::kOff;
+  if (!is_closed())
+    membership_.save_drain(!has_drain ? kOff : drainer_.may_evict() ? kEvicting : kOn);
+  const bool is_draining = is_stopping_ || is_closed() || has_drain;
   if (std::exchange(is_draining_, is_draining) == is_draining) return;
   keeper_.set_draining(is_draining);
   must_tell_ = true;
@@ -187,8 +202,7 @@ void Replication::follow_drain() {
 // ---- pooled memory ------------------------------------------------------------------------------
 
 bool Replication::has_pool() const {
-  return is_connected() && !is_new_session_ &&
-         (directory_.cluster_features() & directory::wire::kFeaturePool) != 0;
+  return has_session() && (directory_.cluster_features() & directory::wire::kFeaturePool) != 0;
 }
 
 // ---- members ------------------------------------------------------------------------------------
@@ -227,8 +241,9 @@ replication::NodeState Replication::state() const {
                                .droppable_bytes = has_storage ? 0 : droppable_bytes,
                                .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
                                .stamp_ns = told_.stamp_ns,
-                               .has_storage = has_storage};
-  if (!parts_.admission.budget().takes_objects() || is_closed()) {
+                               .has_storage = has_storage,
+                               .is_stopping = is_closed()};
+  if (!parts_.admission.budget().takes_objects()) {
     state.free_bytes = state.droppable_bytes = state.storage_bytes = 0;
   }
   return state;

@@ -33,6 +33,8 @@ class Replication : private directory::TopicListener {
  public:
   // How often open requests and orders are checked for deadlines and deletes.
   static constexpr uint64_t kCheckEveryNs = 100'000'000;
+  // Nodes that have lost their leader redial within this time.
+  static constexpr uint64_t kRejoinNs = 3'000'000'000;
 
   using Members = std::vector<replication::MemberInfo>;
 
@@ -60,6 +62,12 @@ class Replication : private directory::TopicListener {
   // The messages that the next flush() sends.
   const std::vector<replication::ToDirectory>& outbox() const { return outbox_; }
   bool is_connected() const { return membership_.is_admitted(); }
+  // The node is connected, and has repeated its requests on this connection.
+  bool has_session() const { return is_connected() && !is_new_session_; }
+  // The leader has just started, and may yet hear of an older put of any id.
+  bool is_leader_gathering() const {
+    return is_new_session_ || (summary_.is_gathering && timer_.now_ns() < session_ns_ + kRejoinNs);
+  }
   // The node is connected, and all members know the messages of pooled memory.
   bool has_pool() const;
   // The node drains or shuts down.
@@ -81,10 +89,7 @@ class Replication : private directory::TopicListener {
   }
 
   // The node is about to stop. It takes no more puts and no more copies.
-  void close() {
-    host_.close();
-    must_tell_ = true;
-  }
+  void close();
   bool is_closed() const { return host_.is_closed(); }
 
   ReplicaKeeper& keeper() { return keeper_; }
@@ -128,7 +133,7 @@ class Replication : private directory::TopicListener {
 
   NodeParts& parts_;
   directory::DirectoryClient& directory_;
-  const Membership& membership_;
+  Membership& membership_;
   const std::string failure_domain_;
   Timer timer_;
   PutDigests digests_;
@@ -144,6 +149,7 @@ class Replication : private directory::TopicListener {
   std::vector<replication::ToNode> inbox_;
   std::vector<replication::ToDirectory> outbox_;
   bool is_new_session_ = false;  // it starts when the leader has admitted this node
+  uint64_t session_ns_ = 0;      // when that was
   bool must_tell_ = false;
   bool told_vacancy_ = false;
   replication::NodeState told_;

@@ -251,12 +251,14 @@ std::expected<Arena, std::string> Inheritance::take_arena() {
 }
 
 std::expected<FallbackFile, std::string> Inheritance::take_fallback() {
-  UniqueFd read_write = take(daemon_.fallback.read_write);
-  UniqueFd read_only = take(daemon_.fallback.read_only);
+  const bool is_sparse = daemon_.guest_file.size_bytes > 0;
+  const manifest::Memory& file = is_sparse ? daemon_.guest_file : daemon_.fallback;
+  UniqueFd read_write = take(file.read_write);
+  UniqueFd read_only = take(file.read_only);
   if (read_write.get() < 0 || read_only.get() < 0) {
     return std::unexpected(lacks_descriptor("the fallback file"));
   }
-  return FallbackFile(std::move(read_write), std::move(read_only), daemon_.fallback.size_bytes);
+  return FallbackFile(std::move(read_write), std::move(read_only), file.size_bytes, is_sparse);
 }
 
 }  // namespace obj

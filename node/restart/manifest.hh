@@ -74,12 +74,14 @@ struct Daemon {
   uint64_t hash_seed = 0;
   bool is_table_in_pool = false;  // it has hugetlb pages
   SavedStore store{};
+  Memory guest_file{};  // a sparse fallback file
+  SessionId last_without_guest_file = 0;
 
   static auto fields(auto& m) {
     return std::tie(m.incarnation, m.node_id, m.clock, m.paused_ns, m.saved_ns, m.last_session,
                     m.listener, m.lock, m.reply, m.arena, m.reserve_bytes, m.page_bytes,
                     m.pages_text, m.small_page_bytes, m.fallback, m.slot_count, m.hash_seed,
-                    m.is_table_in_pool, m.store);
+                    m.is_table_in_pool, m.store, m.guest_file, m.last_without_guest_file);
   }
 };
 

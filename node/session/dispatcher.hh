@@ -16,7 +16,7 @@
 #include "node/put/create_service.hh"
 #include "node/put/put_service.hh"
 #include "node/put/scoped_puts.hh"
-#include "node/replicas/drainer.hh"
+#include "node/replicas/drain_service.hh"
 #include "node/session/operation.hh"
 
 namespace obj {

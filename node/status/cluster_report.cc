@@ -110,6 +110,8 @@ Json replicas_json(const Replication& replication) {
   const bool is_unknown = summary.is_partial && summary.under_replicated == 0;
   return {{"under_replicated_objects", is_unknown ? Json() : Json(summary.under_replicated)},
           {"repairs", summary.repairs},
+          {"names_with_two_puts", summary.ids_with_two_puts},
+          {"two_puts_examples", summary.two_puts_examples},
           {"taken_for_puts", counters.for_puts},
           {"taken_for_repairs", counters.for_repairs},
           {"taken_for_drains", counters.for_drains},
@@ -120,15 +122,11 @@ Json replicas_json(const Replication& replication) {
 Json pool_json(const Replication& replication) {
   const GiverCounters& giver = replication.giver().counters();
   const PoolHost& host = replication.host();
-  return {{"takes_guests", host.takes_guests()},
-          {"guest_objects", host.guests().objects},
-          {"guest_bytes", host.guests().bytes},
-          {"given_objects", giver.given.objects},
-          {"given_bytes", giver.given.bytes},
-          {"taken_objects", host.taken().objects},
-          {"taken_bytes", host.taken().bytes},
-          {"declined_objects", giver.declined},
-          {"stalls", giver.stalls}};
+  return {{"takes_guests", host.takes_guests()},   {"guest_objects", host.guests().objects},
+          {"guest_bytes", host.guests().bytes},    {"guest_file_bytes", host.guest_bytes_in_file()},
+          {"given_objects", giver.given.objects},  {"given_bytes", giver.given.bytes},
+          {"taken_objects", host.taken().objects}, {"taken_bytes", host.taken().bytes},
+          {"declined_objects", giver.declined},    {"stalls", giver.stalls}};
 }
 
 Json leader_json(const directory::DirectoryClient& directory) {

@@ -57,9 +57,7 @@ class Exceptions {
              !(had_record && has_restarted(node, removal.end, get.begin));
     };
     // Its lookups go to a directory that is cut off with it.
-    const bool is_stale_lookup = get.kind == Call::Kind::kLookup &&
-                                 (holders.nodes & only(get.node)) == 0 &&
-                                 was_absent(get.node, get.end, get.end);
+    const bool is_stale_lookup = get.is_by_directory && was_absent(get.node, get.end, get.end);
     return is_stale_lookup || may_serve(get.node) ||
            (was_absent(get.node, get.begin, get.begin) &&
             std::ranges::any_of(nodes_in(holders.nodes | put.readers), may_serve));
@@ -124,12 +122,29 @@ class Exceptions {
     return may_be_deleted(put, time) || has_removal(put, Call::Kind::kPut, time);
   }
 
-  // An exclusive or conditional put may have superseded it.
+  // An exclusive or conditional put may have superseded it, or removed it by failing.
   bool may_give_way(const Call& put, Time time) const {
     return std::ranges::any_of(puts_of(put.name), [&](const Call* other) {
-      return other != &put && other->begin < time && !other->has_failed_cleanly() &&
-             exception_4(put, *other);
+      return other != &put && other->begin < time &&
+             ((!other->has_failed_cleanly() && exception_4(put, *other)) || fails_on(*other, put));
     });
+  }
+  // The comparison has failed on a plain put of its node, which a replace hid.
+  bool fails_on(const Call& step, const Call& put) const {
+    return put.is_plain() && step.expected &&
+           (step.outcome == session::Outcome::kExists || step.is_unknown) &&
+           (holders_during(put, step.begin, step.end) & only(step.node)) != 0 &&
+           std::ranges::any_of(puts_of(put.name), [&](const Call* other) {
+             return other->attributes.is_replacing && !other->has_failed_cleanly() &&
+                    holders_during(*other, step.begin - kDetection, step.end) != 0;
+           });
+  }
+  static NodeSet holders_during(const Call& put, Time from, Time to) {
+    NodeSet nodes = put.holders_at(from).nodes;
+    for (const Holders& each : put.holders) {
+      if (from < each.since && each.since <= to) nodes |= each.nodes;
+    }
+    return nodes;
   }
 
   // Whether the put was acknowledged, and nothing until `time` allows it to be gone.

@@ -39,6 +39,7 @@ struct Shape {
   bool is_elected = false;
   NodeSet with_storage = 0;
   bool is_pooled = false;
+  bool is_ephemeral = false;  // a stop ends its node's storage
 
   uint32_t hosts() const { return nodes + directories; }
   bool is_node(uint32_t host) const { return host <= nodes; }
@@ -102,7 +103,7 @@ class FaultPlan {
       const uint32_t node = 1 + dice_.below(shape_.nodes);
       const uint32_t directory =
           leader && dice_.chance(70) ? *leader : shape_.nodes + 1 + dice_.below(shape_.directories);
-      episode = dice_.chance(30) ? any_maintenance(node) : any_failure(node, directory);
+      episode = dice_.chance(35) ? any_maintenance(node) : any_failure(node, directory);
       begin += dice_.below(dice_.chance(50) ? 100 : 3'000) * kMs;
       episode.begin = begin;
       episode.end = begin + dice_.one_of(std::array<Time, 5>{50, 600, 1'500, 3'500, 9'000}) * kMs;
@@ -142,9 +143,16 @@ class FaultPlan {
     const NodeSet node = only(number);
     const NodeSet all = all_hosts() & ~all_directories();
     const uint32_t roll = dice_.below(100);
-    if (roll < 35) return {"restart" + hosts_text(node), {.restarting = node}};
-    if (roll < 45) return {"restart all nodes", {.restarting = all}};
-    if (roll < 70) return {"stop" + hosts_text(node), {.stopped = node}};
+    if (roll < 30) return {"restart" + hosts_text(node), {.restarting = node}};
+    if (roll < 38) return {"restart all nodes", {.restarting = all}};
+    if (roll < 58) return {"stop" + hosts_text(node), {.stopped = node}};
+    const NodeSet other = only(1 + dice_.below(shape_.hosts()));
+    if (roll < 64)
+      return {"stop" + hosts_text((node | other) & all), {.stopped = (node | other) & all}};
+    if (roll < 70) {
+      return {"stop" + hosts_text(node) + " and pause" + hosts_text(other),
+              {.frozen = other, .stopped = node}};
+    }
     if (roll < 75) return {"stop all nodes", {.stopped = all}};
     if (roll < 85) return {"drain" + hosts_text(node), {.draining = node}};
     return {"drain and stop" + hosts_text(node), {.draining = node, .retiring = node}};

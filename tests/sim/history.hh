@@ -35,16 +35,38 @@ inline std::vector<uint32_t> nodes_in(NodeSet set) {
   return nodes;
 }
 
+// What a node that stops could do for its objects. See tests/sim/stop_watch.hh.
+struct StopChance {
+  Time begin = 0;
+  NodeSet takers = 0;  // could take copies from its beginning to its end
+};
+
 // The nodes that keep a put from `since` on: as a primary copy in memory, or as a record.
 struct Holders {
   Time since = 0;
   NodeSet nodes = 0;
   NodeSet stored = 0;       // those with a record
   bool is_by_kill = false;  // a fault made this change, not objd
+  // A stop has left the put short of copies, although some node could take one in time.
+  std::optional<StopChance> stop{};
 };
 
 struct Call {
-  enum class Kind : uint8_t { kPut, kDelete, kEndScope, kDrain, kGet, kRange, kLookup };
+  enum class Kind : uint8_t {
+    kPut,
+    kDelete,
+    kEndScope,
+    kDrain,
+    kGet,
+    kRange,
+    kLookup,
+    // These return no bytes, so a get follows them.
+    kWait,
+    kPrefetch,
+    kPush,
+    kPin,
+    kRestore
+  };
 
   Kind kind = Kind::kPut;
   uint32_t number = 0;  // its index; a put's bytes begin with it
@@ -62,6 +84,8 @@ struct Call {
   // A put.
   Attributes attributes{};
   bool is_conditional = false;
+  bool is_visible = false;
+  bool is_published = false;  // a node has served it as its primary copy
   uint64_t if_version = 0;
   std::optional<uint32_t> expected{};  // the put whose version it names; nothing: version 0
   std::optional<uint32_t> based_on{};  // of a counter's step: the put whose value it has read
@@ -75,6 +99,8 @@ struct Call {
   uint64_t version = 0;  // that a lookup or get has found
   std::optional<uint32_t> version_of{};  // the put that was seen with that version
   uint32_t ticket = 0;
+  bool is_by_directory = false;  // of a lookup: its node has not answered it alone
+  bool is_in_multi_get = false;
   bool must_find = false;          // the cluster has recovered, and the get has plenty of time
   bool is_called_absent = false;   // it was told in time that no node has the object
   std::optional<uint32_t> read{};  // the put whose bytes or version it got
@@ -133,6 +159,7 @@ inline constexpr Time kReleaseTime = 1'050 * kMs;
 struct History {
   Time loss_timeout = 0;
   bool is_pooled = false;
+  NodeSet with_storage = 0;
   std::deque<Call> calls;
   std::vector<Job> jobs;
   std::map<Time, Death> deaths;  // by the time of the Holders that they have made
@@ -160,8 +187,9 @@ inline std::string nodes_text(NodeSet set) {
   return "{" + text + "}";
 }
 
-inline constexpr std::array kKindNames{"put", "delete", "end of scope", "drain",
-                                       "get", "range",  "lookup"};
+inline constexpr std::array kKindNames{"put",      "delete", "end of scope", "drain",
+                                       "get",      "range",  "lookup",       "wait",
+                                       "prefetch", "push",   "pin",          "restore"};
 
 inline std::string call_text(const Call& call) {
   return kKindNames.at(static_cast<size_t>(call.kind)) + (" #" + std::to_string(call.number)) +
@@ -175,6 +203,8 @@ inline std::string options_text(const Call& call) {
   if (call.is_conditional) {
     text += call.expected ? ", if #" + std::to_string(*call.expected) : ", if there is none";
   }
+  if (call.is_visible) text += ", visible";
+  if (call.is_in_multi_get) text += ", in a multi-get";
   if (call.based_on) text += ", built on #" + std::to_string(*call.based_on);
   if (call.must_find) text += ", after the recovery";
   if (call.attributes.replicas > 1)

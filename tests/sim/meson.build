@@ -34,6 +34,7 @@ gtest_programs += {
     'whole_scopes',
     'whole_deletes',
     'whole_losses',
+    'whole_stop',
     'whole_storage',
     'whole_tickets',
     'whole_window',

@@ -18,7 +18,8 @@ namespace {
 // Lifetime: the history must outlive it.
 class Promises : private Exceptions {
  public:
-  explicit Promises(const History& history) : Exceptions(history), calls_(history.calls) {}
+  explicit Promises(const History& history)
+      : Exceptions(history), calls_(history.calls), with_storage_(history.with_storage) {}
 
   std::vector<Violation> check() {
     std::map<uint32_t, Calls> by_name;
@@ -37,11 +38,15 @@ class Promises : private Exceptions {
 
  private:
   void check_call(const Call& call) {
+    for (const Holders& each : call.holders) {
+      if (each.stop) check_stop(call, each, *each.stop);
+    }
     if (call.kind == Call::Kind::kPut && call.is_ok()) {
       check_copies_at_answer(call);
       check_not_freed(call);
       check_one_winner(call);
       check_step(call);
+      check_visible(call);
     } else if (call.read) {
       check_version(call);
       check_not_removed(call, calls_.at(*call.read));
@@ -113,6 +118,50 @@ class Promises : private Exceptions {
       if (put.attributes.is_replacing && count(now) > 0 && is_wiped(put.begin, now.since)) continue;
       return report("nothing is freed without a request", put,
                     "lost a copy at " + time_text(now.since), now.since);
+    }
+  }
+
+  // A replace may have removed the old value although its client has got no answer. The leader
+  // moves only the put that it shows, and only to a node without another one.
+  void check_stop(const Call& put, const Holders& after, const StopChance& stop) {
+    const Time at = after.since;
+    const bool stands = put.is_ok() || (put.attributes.is_replacing && !put.has_failed_cleanly() &&
+                                        (put.is_published || after.nodes == 0));
+    const auto is_rival = [&](const Call* other) {
+      const bool is_replaced =
+          put.attributes.is_replacing && other->sealed_version < put.sealed_version;
+      return other != &put && !is_replaced && holders_during(*other, stop.begin, at) != 0;
+    };
+    if (!stands || may_be_deleted(put, at) || may_give_way(put, at) ||
+        std::ranges::any_of(puts_of(put.name), is_rival)) {
+      return;
+    }
+    // An heir may have been killed after it had confirmed its copy.
+    const auto killed = std::ranges::count_if(put.holders, [&](const Holders& each) {
+      return each.is_by_kill && !each.stop && stop.begin < each.since && each.since < at;
+    });
+    const bool is_durable = put.attributes.is_durable;
+    const int possible =
+        std::min<int>(put.attributes.replicas,
+                      std::popcount(is_durable ? stop.takers & with_storage_ : stop.takers));
+    if (std::popcount(after.nodes) + killed > 0 &&
+        std::popcount(is_durable ? after.stored : after.nodes) + killed >= possible) {
+      return;
+    }
+    report("a stop loses nothing", put,
+           "is left on " + nodes_text(after.nodes) + " at " + time_text(at), at);
+  }
+
+  // A put that the leader had heard of, and that stays, hides a later plain one.
+  void check_visible(const Call& put) {
+    if (!put.is_visible || is_requested(put, put.end) || may_give_way(put, put.end)) return;
+    for (const Call* first : puts_of(put.name)) {
+      const auto is_present = [&](uint32_t node) { return !was_absent(node, put.begin, put.end); };
+      if (std::max(first->end, first->heard_at) < put.begin &&
+          first->sealed_version < put.sealed_version && must_exist(*first, put.end) &&
+          std::ranges::all_of(nodes_in(holders_during(*first, put.begin, put.end)), is_present)) {
+        return report("a visible put is shown", put, "succeeded behind " + call_text(*first));
+      }
     }
   }
 
@@ -247,6 +296,7 @@ class Promises : private Exceptions {
   }
 
   const std::deque<Call>& calls_;
+  const NodeSet with_storage_;
   std::vector<Violation> found_;
 };
 

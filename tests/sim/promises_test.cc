@@ -316,5 +316,34 @@ TEST_F(Checker, exception_5_needs_a_wipe_while_the_holder_is_absent) {
   EXPECT_EQ(broken(), (Broken{kAgreement, kDeleted}));
 }
 
+TEST_F(Checker, a_stop_loses_a_put_only_without_a_chance_or_beside_a_rival) {
+  Call& first = put();
+  kill_holder(first);
+  EXPECT_EQ(broken(), Broken{});
+  first.holders.back().stop = StopChance{.begin = first.end};
+  EXPECT_EQ(broken(), Broken{"a stop loses nothing"});
+  put(2).holders.front().since = first.begin;
+  EXPECT_EQ(broken(), Broken{});
+}
+
+TEST_F(Checker, a_stop_leaves_as_many_replicas_as_there_are_takers) {
+  Call& first = unknown(replace());
+  first.attributes.replicas = 2;
+  first.is_published = true;
+  first.holders.push_back({later(), only(2), 0, true, StopChance{first.end, only(2)}});
+  EXPECT_EQ(broken(), Broken{});
+  first.holders.back().stop = StopChance{first.end, only(2) | only(3)};
+  EXPECT_EQ(broken(), Broken{"a stop loses nothing"});
+}
+
+TEST_F(Checker, a_second_put_succeeds_only_if_it_is_not_visible) {
+  put();
+  Call& second = put(2);
+  second.sealed_version = 1;
+  EXPECT_EQ(broken(), Broken{});
+  second.is_visible = true;
+  EXPECT_EQ(broken(), Broken{"a visible put is shown"});
+}
+
 }  // namespace
 }  // namespace obj::sim::history::promises_test

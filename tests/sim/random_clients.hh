@@ -84,6 +84,12 @@ class RandomClients {
   void read(uint32_t node, uint32_t name) {
     if (!site_.takes_calls(node)) return;
     const int32_t timeout_ms = dice_.chance(40) ? 100 : kTimeoutMs;
+    if (dice_.chance(6)) return get_several(node, name, timeout_ms);
+    if (dice_.chance(15)) {
+      using enum Call::Kind;
+      const Call::Kind kind = dice_.one_of(std::array{kWait, kPrefetch, kPush, kPin, kRestore});
+      return site_.calls.fetch(kind, node, name, timeout_ms, any_node());
+    }
     const uint32_t roll = dice_.below(100);
     if (roll < 15) return site_.calls.read_range(node, name, timeout_ms, roll < 3);
     if (roll < 30) {
@@ -111,6 +117,9 @@ class RandomClients {
     }
     const uint32_t node = any_node();
     if (is_over || !site_.takes_calls(node)) return;
+    // As if no node took the guests.
+    Replication& pool = site_.cluster.node(node).objects.replication();
+    if (dice_.chance(3)) pool.giver().overflow().make_room(pool.host().guests().bytes / 2, 0);
     const op::Create create{whole_id(UINT32_MAX - squeezes_), WholeNodeOptions().arena_bytes, 0,
                             90};
     site_.cluster.node(node).ask(create, last + 1000);
@@ -150,6 +159,13 @@ class RandomClients {
   bool may_write(uint32_t node, uint32_t name) const {
     return site_.takes_calls(node) && site_.calls.open_writes(name) < kOpenWritesMax;
   }
+  void get_several(uint32_t node, uint32_t name, int32_t timeout_ms) {
+    const bool if_exists = dice_.chance(70);
+    for (uint32_t left = 2 + dice_.below(3); left > 0; left--, name = any_name()) {
+      site_.calls.get({.node = node, .name = name, .is_in_multi_get = true}, timeout_ms, if_exists,
+                      left > 1);
+    }
+  }
   void erase(uint32_t node, uint32_t name) {
     if (may_write(node, name)) site_.calls.erase(node, name);
   }
@@ -166,6 +182,7 @@ class RandomClients {
     call.attributes.is_replacing = roll < replaces;
     call.is_conditional = roll < replaces && roll >= habit.steps + habit.replacing;
     call.attributes.is_exclusive = roll >= replaces && roll < replaces + habit.exclusive;
+    call.is_visible = call.is_plain() && dice_.chance(30);
     if (dice_.chance(habit.scoped)) {
       const std::vector<Job>& jobs = site_.history.jobs;
       call.job = jobs.size() - 1 - dice_.below(std::min<size_t>(jobs.size(), 2));
@@ -206,6 +223,9 @@ class RandomClients {
   // The moments after an answer are those in which it may not be true yet.
   void follow_up(const Call& call) {
     if (call.is_step) return continue_step(call);
+    if (call.kind >= Call::Kind::kWait && call.is_ok() && site_.takes_calls(call.node)) {
+      site_.calls.get({.node = call.node, .name = call.name}, 0, false);
+    }
     if (!is_working || !call.is_ok() || call.is_read() || call.kind == Call::Kind::kDrain) return;
     if (call.kind == Call::Kind::kEndScope) return read_all_over(call.job);
     if (call.kind == Call::Kind::kDelete || call.attributes.is_replacing) {

@@ -56,13 +56,31 @@ class RecordedCalls {
     return begin({.kind = Call::Kind::kDelete, .node = node, .name = name},
                  {.request = op::Delete{whole_id(name)}});
   }
-  const Call& get(Call call, int32_t timeout_ms, bool if_exists) {
+  const Call& get(Call call, int32_t timeout_ms, bool if_exists, bool has_more = false) {
     call.kind = Call::Kind::kGet;
     const op::Get get{.id = whole_id(call.name),
                       .timeout_ms = timeout_ms,
                       .pin_cell = static_cast<uint32_t>(history_.calls.size()),
+                      .more = has_more,
                       .hints = {.holder = call.ticket, .if_exists = if_exists}};
     return begin(call, {.request = get});
+  }
+  // REQUIRES: `kind` is Call::Kind::kWait or a later one. `other` is the target of a push.
+  void fetch(Call::Kind kind, uint32_t node, uint32_t name, int32_t timeout_ms, uint32_t other) {
+    const ObjectId id = whole_id(name);
+    const std::array<Operation, 5> requests{op::Wait{id, timeout_ms}, op::Prefetch{id, timeout_ms},
+                                            op::Push{id, other}, op::Pin{id, "owner", timeout_ms},
+                                            op::Restore{id, timeout_ms}};
+    begin({.kind = kind, .node = node, .name = name},
+          {.request =
+               requests.at(static_cast<size_t>(kind) - static_cast<size_t>(Call::Kind::kWait))});
+  }
+  // A pin keeps a surplus record from being released.
+  void unpin_all() {
+    for (const Call& call : history_.calls) {
+      if (call.kind != Call::Kind::kPin) continue;
+      cluster_.node(call.node).ask(op::Unpin{whole_id(call.name), "owner"});
+    }
   }
   // A fast miss promises nothing, so it is recorded as a timeout.
   const Call& look_up(Call call, int32_t timeout_ms, bool misses_fast = false) {
@@ -124,7 +142,9 @@ class RecordedCalls {
   // In a handover, the old daemon cancels the gets and lookups, and its successor repeats them.
   bool has_unrepeatable(uint32_t node) const {
     return std::ranges::any_of(open_, [&](const Open& each) {
-      return each.call->node == node && (!each.call->is_read() || each.range);
+      return each.call->node == node &&
+             (!each.call->is_read() || each.range || each.call->is_in_multi_get ||
+              each.call->kind > Call::Kind::kWait);
     });
   }
   void suspend(uint32_t node) {
@@ -191,7 +211,8 @@ class RecordedCalls {
     if (open.fill_steps-- > 0) return;
     node.fill(created.offset, content(put));
     const session::PutTerms terms{put.if_version,
-                                  put.is_conditional ? session::PutTerms::kIfVersion : 0};
+                                  (put.is_conditional ? session::PutTerms::kIfVersion : 0) |
+                                      (put.is_visible ? session::PutTerms::kVisible : 0)};
     open.tag = node.ask(op::Seal{{created.slot, created.generation}, *open.seal_timeout_ms, terms},
                         open.session);
     open.seal_timeout_ms.reset();
@@ -241,6 +262,7 @@ class RecordedCalls {
     session::VersionedPresence found;
     std::memcpy(static_cast<void*>(&found), result.data(), sizeof found);
     lookup.version = found.version;
+    lookup.is_by_directory = found.presence.place >= session::Place::kRemoteMemory;
     lookup.is_called_absent = found.presence.place == session::Place::kNowhere;
   }
   void take_range(const session::RangeLane& lane, Range& range, Call& read) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -17,6 +18,7 @@
 #include "tests/sim/history.hh"
 #include "tests/sim/hot_restart.hh"
 #include "tests/sim/recorded_calls.hh"
+#include "tests/sim/stop_watch.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::history {
@@ -36,6 +38,7 @@ class RecordedCluster {
     cluster.network.silent_steps_max = cluster.fabric.silent_steps_max = 900 * kMs / kStep;
     history.loss_timeout = kLossMs * kMs;
     history.is_pooled = shape.is_pooled;
+    history.with_storage = shape.with_storage;
     for (uint32_t host = 1; host <= shape.hosts(); host++) {
       if (!shape.is_node(host)) cluster.kill_directory(directory_of(host));
       start(host);
@@ -61,6 +64,7 @@ class RecordedCluster {
   void step() {
     cluster.step();
     observe_news();
+    if (++steps_ % kStepsPerRecount == 0) recount();
     for (const auto& [number, node] : nodes_) {
       if (node.is_stopping && cluster.node(number).has_ended_connections())
         calls.disconnect(number);
@@ -127,9 +131,12 @@ class RecordedCluster {
   std::function<void(const Call&)> on_answer;
   int hot_restarts = 0;
   int stops = 0;
+  int stops_with_chance = 0;
+  int guests_in_files = 0;  // summed over the recounts
 
  private:
   static constexpr Time kObservationInterval = 50 * kMs;
+  static constexpr uint64_t kStepsPerRecount = 20;
   // A report waits for its timer, and a few steps on the network.
   static constexpr Time kReportTime = 150 * kMs;
 
@@ -139,6 +146,11 @@ class RecordedCluster {
     int64_t skew_ns = 0;
     std::optional<HotRestart> restart;
     bool is_stopping = false;
+    std::optional<StopWatch> stop_watch;  // nothing: its stop hands nothing on
+    std::set<ObjectId> withheld_at_stop;
+    Time refused_copies_at = 0;
+    Time expected_until = 0;  // by the leader, as a node that takes copies
+    FallbackFile guest_file = new_guest_file();
     bool has_stalled_in_stop = false;
     bool is_retired = false;
     bool has_joined = false;
@@ -215,7 +227,8 @@ class RecordedCluster {
             .journal_disk = &node.journal,
             .clock_skew_ns = node.skew_ns,
             .scope_grace_ms = kGraceMs,
-            .pool = shape_.is_pooled ? PoolMode::kOn : PoolMode::kOff};
+            .pool = shape_.is_pooled ? PoolMode::kOn : PoolMode::kOff,
+            .file = shape_.has_storage(number) ? nullptr : &node.guest_file};
   }
   void start(uint32_t host) {
     if (!shape_.is_node(host)) {
@@ -227,17 +240,22 @@ class RecordedCluster {
     history.starts[host].push_back(now());
     cluster.start_node(host, options_of(host));
     apply_node_faults(host);
+    if ((faults_.draining & only(host)) == 0) calls.cancel_drain(host);  // it outlasts a crash
   }
   void kill(uint32_t host) {
     if (!shape_.is_node(host)) return cluster.kill_directory(directory_of(host));
+    nodes_[host].stop_watch.reset();
     if (cluster.has(host)) end_node(host, true);
   }
-  void end_node(uint32_t number, bool may_lose_copies) {
+  void end_node(uint32_t number, bool may_lose_copies, bool loses_disk = false) {
     const std::optional<uint32_t> leading = leader();
     nodes_[number].restart.reset();
     nodes_[number].is_stopping = false;
     cluster.kill_node(number);
+    if (loses_disk) nodes_[number].disk = {};
     observe_copies(may_lose_copies);
+    nodes_[number].stop_watch.reset();
+    nodes_[number].withheld_at_stop.clear();
     history.deaths[last_] = {};
     if (leading && shape_.is_pooled) news_.push_back({last_, number, *leading});
     calls.disconnect(number);
@@ -250,6 +268,7 @@ class RecordedCluster {
     if (!shape_.is_node(host)) {
       observe_nodes();
       history.wipes.push_back(now());
+      for (auto& [number, node] : nodes_) node.expected_until = 0;
       for (Call& put : history.calls) note_forgotten_removal(put);
       return cluster.decisions(directory_of(host)).wipe();
     }
@@ -297,14 +316,19 @@ class RecordedCluster {
 
   // A node with storage keeps its kept objects there, unless a drain has handed them on.
   void finish_stop(uint32_t number, Node& node) {
-    const bool has_stored = shape_.has_storage(number) && !node.has_stalled_in_stop &&
+    const bool has_stored = shape_.has_storage(number) && !shape_.is_ephemeral &&
+                            !node.has_stalled_in_stop &&
                             !cluster.node(number).stop->is_after_drain() &&
                             cluster.node(number).service.parts().staged.size() == 0;
     note("node " + std::to_string(number) + " has stopped");
     observe();
     node.has_left = cluster.node(number).objects.membership().has_left();
     node.disk.unsynced.clear();
-    end_node(number, !has_stored);
+    for (const directory::PutName& put : cluster.node(number).parts().puts.all_withheld()) {
+      node.withheld_at_stop.insert(put.id);
+    }
+    if (node.stop_watch && node.stop_watch->chance()) stops_with_chance++;
+    end_node(number, !has_stored, shape_.is_ephemeral);
     observe();
     stops++;
     start_if_due(number);
@@ -313,7 +337,12 @@ class RecordedCluster {
     WholeNode& stopping = cluster.node(number);
     if (!stopping.stop) {
       node.has_stalled_in_stop = false;
-      stopping.begin_stop();
+      const bool is_ephemeral = shape_.is_ephemeral && shape_.has_storage(number);
+      if (shape_.is_pooled || is_ephemeral || stopping.parts().is_draining()) {
+        node.stop_watch.emplace(now());
+      }
+      stopping.begin_stop(StopWatch::kTimeout / kMs, {.is_ephemeral = is_ephemeral});
+      observe();
     }
     if ((faults_.with_stalled_storage & only(number)) != 0) node.has_stalled_in_stop = true;
     if (stopping.has_stopped()) finish_stop(number, node);
@@ -339,9 +368,45 @@ class RecordedCluster {
 
   void observe() {
     observe_nodes();
+    observe_stops();
     observe_copies(false);
     observe_silence(now() - observed_at_);
     observed_at_ = last_;
+  }
+
+  // The invariants include that the ledger equals a count of all objects.
+  void recount() {
+    for (const auto& [number, node] : nodes_) {
+      if (!cluster.has(number)) continue;
+      const ObjectStore& store = cluster.node(number).store;
+      store.check_invariants();
+      guests_in_files += static_cast<int>(store.ledger().fallback.objects);
+    }
+  }
+
+  void observe_stops() {
+    NodeSet takers = 0;
+    NodeSet expected = 0;
+    for (auto& [number, node] : nodes_) {
+      if (node.is_stopping || (cluster.has(number) && cluster.node(number).parts().is_draining())) {
+        node.refused_copies_at = now();
+        node.expected_until = 0;
+      } else if (std::max(node.quiet_since, node.refused_copies_at) + kReportTime < now()) {
+        takers |= only(number) & ~faults_.with_stalled_storage;
+        node.expected_until = now() + kLossMs * kMs - kReportTime;
+      }
+      if (now() < node.expected_until) expected |= only(number);
+    }
+    for (auto& [number, node] : nodes_) {
+      if (!node.stop_watch || cluster.node(number).has_ended_connections()) continue;
+      StopWatch::Sight sight{node.has_joined, runs(number) && !is_link_disturbed(number, leader()),
+                             takers, expected};
+      for (const auto& [from, to] : faults_.dropping) {
+        if (from == number || to == number) sight.takers &= ~(only(from) | only(to));
+      }
+      if ((faults_.with_stalled_storage & only(number)) != 0 || !runs(number)) sight.takers = 0;
+      node.stop_watch->observe(sight, now());
+    }
   }
 
   void observe_news() {
@@ -374,8 +439,10 @@ class RecordedCluster {
            cluster.directory_state(directory_of(*to)).peer_of(node);
   }
   bool is_disturbed(uint32_t node, std::optional<uint32_t> to) const {
-    return !takes_calls(node) ||
-           (to &&
+    return !takes_calls(node) || is_link_disturbed(node, to);
+  }
+  bool is_link_disturbed(uint32_t node, std::optional<uint32_t> to) const {
+    return (to &&
             ((faults_.frozen & only(*to)) != 0 || faults_.dropping.contains({node, *to}) ||
              faults_.dropping.contains({*to, node}) || faults_.resetting.contains({node, *to})));
   }
@@ -409,7 +476,7 @@ class RecordedCluster {
 
   // Calls `visit` with the bytes and version of each copy in memory, and whether the node keeps it.
   template <class Visit>
-  static void visit_memory(WholeNode& node, Visit visit) {
+  void visit_memory(WholeNode& node, Visit visit) {
     for (const Placement& each : node.store.withheld().list(node.store.withheld().size())) {
       visit(node.bytes(each), each.version, true);
     }
@@ -421,7 +488,9 @@ class RecordedCluster {
       const auto sight = node.store.look_at_slot(slot);
       if (!sight || !sight->sealed) continue;
       const Placement& each = sight->placement;
-      visit(node.bytes(each), each.version, each.role == CopyRole::kPrimary);
+      const bool is_primary = each.role == CopyRole::kPrimary;
+      history.calls.at(RecordedCalls::put_of(node.bytes(each))).is_published |= is_primary;
+      visit(node.bytes(each), each.version, is_primary);
     }
   }
   void observe_copies(bool is_by_kill) {
@@ -458,15 +527,19 @@ class RecordedCluster {
   }
   void note_holders(Call& put, Holders holders) {
     const Holders last = put.holders.empty() ? Holders{} : put.holders.back();
-    // A node that stops in or after a drain takes its copy along, also if too few nodes remain.
-    const std::vector<uint32_t> gone = nodes_in(last.nodes & ~holders.nodes);
-    const auto is_leaving = [this](uint32_t node) {
-      return cluster.has(node) && cluster.node(node).stop &&
-             cluster.node(node).objects.replication().drainer().status().stage !=
-                 DrainStatus::Stage::kOff;
-    };
-    if (holders.nodes != 0 && !gone.empty() && std::ranges::all_of(gone, is_leaving)) {
-      holders.is_by_kill = true;
+    for (const uint32_t gone : nodes_in(last.nodes & ~holders.nodes)) {
+      const Node& node = nodes_[gone];
+      // While the node runs, only a removal takes the last copy, unless an heir has just died.
+      const bool is_by_stop = cluster.has(gone)
+                                  ? holders.nodes != 0 || (last.is_by_kill && put.is_published)
+                                  : holders.is_by_kill;
+      if (!node.stop_watch || !is_by_stop) continue;
+      holders.is_by_kill =
+          std::popcount(put.attributes.is_durable ? holders.stored : holders.nodes) <
+          put.attributes.replicas;
+      if (holders.is_by_kill && !node.withheld_at_stop.contains(whole_id(put.name))) {
+        holders.stop = node.stop_watch->chance();
+      }
     }
     if (last.nodes != holders.nodes || last.stored != holders.stored) {
       return put.holders.push_back(holders);
@@ -527,6 +600,7 @@ class RecordedCluster {
   std::set<uint32_t> forgotten_;  // puts: see note_forgotten_removal()
   std::vector<uint32_t> held_;    // the puts that had a holder at the last look
   std::map<std::pair<uint32_t, Version>, uint32_t> puts_by_version_;  // with their name
+  uint64_t steps_ = 0;
   Time last_ = 0;
   Time observed_at_ = 0;
 };

@@ -62,11 +62,11 @@ class WholeCluster {
     return *node;
   }
   void kill_node(uint32_t number) { nodes_.erase(number); }
-  // Ends a stop, which it begins if necessary. Returns what NodeStop::losses() has found.
-  std::vector<Placement> stop_node(uint32_t number) {
+  // Ends a stop, which it begins if necessary. Returns what its log would name as lost.
+  std::vector<StopLosses::Object> stop_node(uint32_t number) {
     if (!node(number).stop) node(number).begin_stop();
     EXPECT_TRUE(run_until([&] { return node(number).has_stopped(); }));
-    std::vector<Placement> losses = node(number).stop->losses();
+    std::vector<StopLosses::Object> losses = node(number).losses.value().lost();
     kill_node(number);
     return losses;
   }

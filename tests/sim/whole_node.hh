@@ -3,6 +3,7 @@
 #pragma once
 
 #include <gtest/gtest.h>
+#include <sys/mman.h>
 
 #include <algorithm>
 #include <cstring>
@@ -18,6 +19,7 @@
 #include "client/session/hello.hh"
 #include "node/node_core.hh"
 #include "node/replicas/node_stop.hh"
+#include "node/replicas/stop_losses.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/base/fake_workers.hh"
@@ -83,6 +85,7 @@ struct WholeNodeOptions {
   uint64_t scope_grace_ms = 30'000;
   std::string failure_domain{};
   PoolMode pool = PoolMode::kOff;
+  FallbackFile* file = nullptr;  // for guests; null: it has none
   // Fills the store before the node joins the cluster, as in a handover. `storage` may be null.
   std::function<void(ObjectTable&, NodeCore&, std::span<std::byte> arena, Storage* storage)>
       adopt{};
@@ -90,6 +93,10 @@ struct WholeNodeOptions {
 
 // The wall clock when the simulator's monotonic clock shows 0.
 inline constexpr uint64_t kWallClockStartNs = 1'700'000'000'000'000'000;
+
+inline FallbackFile new_guest_file() {
+  return {UniqueFd(::memfd_create("guests", MFD_CLOEXEC)), UniqueFd(-1), 2 << 20, true};
+}
 
 inline std::string address_of(uint32_t node) { return "node:" + std::to_string(node); }
 
@@ -227,10 +234,10 @@ class WholeNode {
   }
   // The bytes of a get that was answered with kOk; the view is released with its cell.
   std::span<const std::byte> bytes(const FakeClients::Answer& answer) const {
-    return std::span(arena_).subspan(answer.completion.offset, answer.completion.data_bytes);
+    return bytes_at(answer.completion.offset, answer.completion.data_bytes);
   }
   std::span<const std::byte> bytes(const Placement& object) const {
-    return std::span(arena_).subspan(object.offset, object.data_bytes);
+    return bytes_at(object.offset, object.data_bytes);
   }
   void release(uint32_t pin_cell) {
     clients.pins.erase({1, pin_cell});
@@ -247,7 +254,15 @@ class WholeNode {
 
   enum class StopStage : uint8_t { kHandingOn, kStoring, kFindingLosses, kLeaving, kStopped };
 
-  // The order of Node::run().
+  // Bytes of the file are valid until the next call.
+  std::span<const std::byte> bytes_at(uint64_t offset, uint64_t size_bytes) const {
+    if (offset + size_bytes <= arena_.size()) return std::span(arena_).subspan(offset, size_bytes);
+    from_file_.resize(size_bytes);
+    EXPECT_TRUE(service.parts().fallback->read(offset - arena_.size(), from_file_));
+    return from_file_;
+  }
+
+  // The order of Node::shut_down().
   void step_stop() {
     constexpr uint64_t kPatienceNs = 3'000'000'000;
     const bool is_late = now_ns_ >= stop_stage_ns_ + kPatienceNs;
@@ -257,17 +272,16 @@ class WholeNode {
       has_request_ = true;
     };
     if (stop_stage_ == StopStage::kHandingOn && !stop->is_handing_on(now_ns_)) {
-      objects.replication().stop();
+      stop->end_handing_on();
       const bool writes_all = stored_at_stop_.others && !stop->is_after_drain();
       if (storage && stored_at_stop_.kept)
         storage->spiller().request_all(writes_all ? Unsafe::kAll : Unsafe::kKept);
       enter(StopStage::kStoring);
     } else if (stop_stage_ == StopStage::kStoring &&
                (is_late || store.ledger().being_spilled.objects == 0)) {
-      stop->find_losses();
+      losses.emplace(core_.parts(), stop->is_after_drain(), stored_at_stop_.is_ephemeral);
       enter(StopStage::kFindingLosses);
-    } else if (stop_stage_ == StopStage::kFindingLosses &&
-               (is_late || !stop->is_finding_losses())) {
+    } else if (stop_stage_ == StopStage::kFindingLosses && (is_late || !losses->is_asking())) {
       is_leaving_ = stop->say_goodbye();
       enter(StopStage::kLeaving);
     } else if (stop_stage_ == StopStage::kLeaving &&
@@ -286,6 +300,7 @@ class WholeNode {
     return started;
   }
   NodeParts& adopt(const WholeNodeOptions& options) {
+    if (options.file != nullptr) core_.attach(*options.file, kForeverNs);
     if (options.adopt) options.adopt(table_, core_, arena_, storage.get());
     return core_.parts();
   }
@@ -309,6 +324,7 @@ class WholeNode {
   ObjectTable table_;
   std::vector<std::byte> arena_;
   std::vector<std::byte> staging_;
+  mutable std::vector<std::byte> from_file_;
   directory::FakeEndpoint to_directory_;
   directory::FakeEndpoint to_nodes_;
   FakeReads reads_;
@@ -336,7 +352,8 @@ class WholeNode {
   std::unique_ptr<FakeTier> tier;
   std::unique_ptr<Storage> storage;  // ends after `objects`, which watches it
   RemoteObjects objects;
-  std::optional<NodeStop> stop;            // from begin_stop() on
+  std::optional<NodeStop> stop;  // from begin_stop() on
+  std::optional<StopLosses> losses;
   size_t disk_completions_max = SIZE_MAX;  // in one step
   bool serves_clients = true;              // not amid a handover
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/whole_pool_test.cc -- full or stopping nodes hand objects on, on whole nodes.
+// tests/sim/whole_pool_test.cc -- full nodes hand objects on, on whole nodes.
 //
 // The tests named Faults break a move at each of its steps. sim/whole_workload moves kept objects
 // among all other calls and faults.
@@ -19,127 +19,10 @@
 
 #include "base/log.hh"
 #include "tests/seed.hh"
-#include "tests/sim/whole_cluster.hh"
+#include "tests/sim/pool_site.hh"
 
-namespace obj::sim::whole_pool_test {
+namespace obj::sim::pool_site::whole_pool_test {
 namespace {
-
-using Nodes = std::set<uint32_t>;
-using session::Outcome;
-using testing::IsSubstring;
-
-constexpr size_t kBytes = 4096;
-constexpr uint32_t kRoom = 32;  // objects in an arena, of which 2 are the headroom
-constexpr uint32_t kNodesMax = 4;
-constexpr uint64_t kMs = 1'000'000;
-const Attributes kKept{.retention = Retention::kKeep};
-const Attributes kCache{.retention = Retention::kCache};
-const Attributes kPlain{};
-
-WholeNodeOptions pooled(uint32_t objects = kRoom, PoolMode mode = PoolMode::kOn) {
-  return {.arena_bytes = objects * kBytes, .slots = 1024, .pool = mode};
-}
-
-class Site {
- public:
-  explicit Site(uint64_t seed = 1) : cluster(seed) {
-    log::open(log::Level::kError, "/dev/null");
-    cluster.step_ns = kMs;
-    cluster.nodes_sleep = true;
-    cluster.start_directory(0, {.rebuild_grace_ms = 0, .loss_timeout_ms = 3000});
-  }
-
-  void start(const std::vector<WholeNodeOptions>& nodes) {
-    for (const WholeNodeOptions& options : nodes) cluster.start_node(++started_, options);
-    EXPECT_TRUE(cluster.settle());
-    cluster.run_ms(500);
-  }
-  WholeNode& node(uint32_t number) { return cluster.node(number); }
-  Replication& pool(uint32_t number) { return node(number).objects.replication(); }
-  uint64_t given(uint32_t number) { return pool(number).giver().counters().given.objects; }
-  uint64_t guests(uint32_t number) { return pool(number).host().guests().objects; }
-
-  void hang_pulls_from(uint32_t number) { node(number).freeze_reads(true); }
-
-  uint32_t begin_create(uint32_t number, uint32_t id, const Attributes& attributes,
-                        size_t bytes = kBytes) {
-    return node(number).ask(op::Create{whole_id(id), bytes, 0, timeout_ms,
-                                       AttributesRef(attributes),
-                                       attributes.scope != kNoScope ? "job" : ""});
-  }
-  FakeClients::Answer end_put(uint32_t number, uint32_t id, uint32_t tag) {
-    FakeClients::Answer created = await(number, tag);
-    const session::Completion& at = created.completion;
-    if (at.outcome != Outcome::kOk) return created;
-    node(number).fill(at.offset, whole_content(id, at.data_bytes));
-    return await(number, node(number).ask(op::Seal{{at.slot, at.generation}, timeout_ms}));
-  }
-  FakeClients::Answer put(uint32_t number, uint32_t id, const Attributes& attributes,
-                          size_t bytes = kBytes) {
-    return end_put(number, id, begin_create(number, id, attributes, bytes));
-  }
-  // Puts the ids from `first` on until one fails, and returns how many succeeded.
-  uint32_t fill(uint32_t number, uint32_t first, uint32_t count, const Attributes& attributes) {
-    for (uint32_t done = 0; done < count; done++) {
-      if (put(number, first + done, attributes).completion.outcome != Outcome::kOk) return done;
-      cluster.step();
-    }
-    return count;
-  }
-  bool reads(uint32_t number, uint32_t id) {
-    const auto answer = await(number, node(number).ask(op::Get{whole_id(id), 10'000, 0, false}));
-    const bool is_right = answer.completion.outcome == Outcome::kOk &&
-                          std::ranges::equal(node(number).bytes(answer),
-                                             whole_content(id, answer.completion.data_bytes));
-    node(number).release(0);
-    return is_right;
-  }
-  FakeClients::Answer await(uint32_t number, uint32_t tag) {
-    if (cluster.run_until([&] { return node(number).answer(tag) != nullptr; })) {
-      return *node(number).answer(tag);
-    }
-    ADD_FAILURE() << "a request never ended";
-    FakeClients::Answer none{};
-    none.completion.outcome = Outcome::kTimeout;
-    return none;
-  }
-
-  // The nodes with a primary copy in memory.
-  Nodes holders(uint32_t id) {
-    Nodes nodes;
-    for (uint32_t number = 1; number <= kNodesMax; number++) {
-      const auto sight =
-          cluster.has(number) ? node(number).store.look_up(whole_id(id)) : std::nullopt;
-      if (sight && sight->sealed && sight->placement.role == CopyRole::kPrimary) {
-        nodes.insert(number);
-      }
-    }
-    return nodes;
-  }
-  uint32_t present(uint32_t first, uint32_t count) {
-    uint32_t found = 0;
-    for (uint32_t id = first; id < first + count; id++) found += holders(id).empty() ? 0U : 1U;
-    return found;
-  }
-  // Of the ids below `count`.
-  uint32_t on_node(uint32_t number, uint32_t count) {
-    uint32_t found = 0;
-    for (uint32_t id = 0; id < count; id++) found += holders(id).contains(number) ? 1U : 0U;
-    return found;
-  }
-  uint64_t ms_for(const std::function<void()>& action) const {
-    const uint64_t began_ns = cluster.now_ns();
-    action();
-    return (cluster.now_ns() - began_ns) / kMs;
-  }
-
-  FakeTierDisk disk;
-  WholeCluster cluster;
-  int32_t timeout_ms = 5000;
-
- private:
-  uint32_t started_ = 0;
-};
 
 class Pool : public testing::Test, protected Site {};
 class AnyRetention : public testing::TestWithParam<Retention>, protected Site {
@@ -588,50 +471,6 @@ double share_of_ideal_hits(uint32_t writers) {
 TEST(HitRate, one_writer_gets_nine_tenths_of_the_ideal) { EXPECT_GE(share_of_ideal_hits(1), 0.9); }
 TEST(HitRate, four_writers_do_too) { EXPECT_GE(share_of_ideal_hits(4), 0.9); }
 
-// ---- a stop -------------------------------------------------------------------------------------
-
-class Stop : public testing::Test, protected Site {
- protected:
-  static constexpr uint64_t kAtOnceMs = 100;
-
-  WholeNodeOptions with_disk(FakeTierDisk& used) const {
-    WholeNodeOptions options = pooled();
-    options.disk = &used;
-    options.journal_disk = &used == &disk ? journal_.get() : nullptr;
-    return options;
-  }
-  Outcome ask(uint32_t number, const Operation& operation) {
-    return await(number, node(number).ask(operation)).completion.outcome;
-  }
-  Outcome drain(uint32_t number) {
-    node(number).ask(op::Drain{session::DrainAction::kStart, 0});
-    return ask(number, op::Drain{session::DrainAction::kWait, 10'000});
-  }
-  void restart(uint32_t number, const WholeNodeOptions& options) {
-    cluster.start_node(number, options);
-    EXPECT_TRUE(cluster.settle());
-    cluster.run_ms(500);
-  }
-  bool is_member(uint32_t number) { return cluster.directory_state().members().is_member(number); }
-  uint64_t ms_to_stop(uint32_t number) {
-    return ms_for([&] { losses_ = cluster.stop_node(number).size(); });
-  }
-  // Node 1 has stored the objects 0 to 3, and has drained to node 2.
-  void start_drained() {
-    start({with_disk(disk), with_disk(other_disk_)});
-    ASSERT_EQ(fill(1, 0, 4, {.retention = Retention::kKeep, .is_durable = true}), 4U);
-    ASSERT_EQ(drain(1), Outcome::kOk);
-  }
-  void TearDown() override {
-    for (uint32_t number = 1; number <= kNodesMax; number++) cluster.kill_node(number);
-  }
-
-  const Attributes twice_{.retention = Retention::kKeep, .replicas = 2};
-  FakeTierDisk other_disk_;
-  std::unique_ptr<FakeJournalDisk> journal_ = std::make_unique<FakeJournalDisk>();
-  size_t losses_ = 0;
-};
-
 TEST_P(AnyRetention, a_node_that_stops_hands_on_its_guests_and_its_own_objects) {
   start({pooled(), pooled(128)});
   ASSERT_EQ(fill(1, 0, 2 * kRoom, attributes_), 2 * kRoom);
@@ -642,170 +481,84 @@ TEST_P(AnyRetention, a_node_that_stops_hands_on_its_guests_and_its_own_objects) 
   for (uint32_t id = 1000; id < 1008; id++) EXPECT_TRUE(reads(3, id)) << id;
 }
 
-TEST_F(Stop, kept_objects_go_first_and_others_displace_nothing) {
-  start({pooled(), pooled()});
-  ASSERT_EQ(fill(2, 200, 8, kCache), 8U);
-  cluster.run_ms(5000);
-  ASSERT_EQ(fill(1, 100, 16, kPlain), 16U);
-  ASSERT_EQ(fill(1, 0, 16, kKept), 16U);
-  EXPECT_LT(ms_to_stop(1), 500U);
-  EXPECT_EQ(present(0, 16), 16U);
-  EXPECT_EQ(present(200, 8), 8U);
-  EXPECT_GE(present(100, 16), 6U);  // all that is free beyond the headroom
+// ---- guests give way ----------------------------------------------------------------------------
+
+// Node 1's backlog fills its own arena, and three quarters of node 2's.
+class Backlog : public testing::Test, protected Site {
+ protected:
+  static constexpr uint32_t kSteps = kRoom + (kRoom * 3 / 4);
+  static constexpr uint32_t kPicture = 1000;
+
+  void start_with(FallbackFile* used) {
+    WholeNodeOptions consumer = pooled();
+    consumer.file = used;
+    start({pooled(), consumer});
+    ASSERT_EQ(fill(1, 0, 100, kKept), kSteps);
+  }
+  FakeClients::Answer put_picture() { return put(2, kPicture, kKept, 12 * kBytes); }
+  void erase(uint32_t id) { await(2, node(2).ask(op::Delete{whole_id(id)})); }
+  uint64_t in_file() { return pool(2).host().guest_bytes_in_file() / kBytes; }
+};
+
+TEST_F(Backlog, goes_to_the_file_for_a_put_and_stays_readable) {
+  start_with(&file);
+  ASSERT_EQ(put_picture().completion.outcome, Outcome::kOk);
+  EXPECT_EQ(in_file(), 4U);
+  node(2).store.check_invariants();
+  start({pooled(kRoom, PoolMode::kOff)});
+  for (uint32_t id = 0; id < kSteps; id++) EXPECT_TRUE(reads(2, id) && reads(3, id)) << id;
 }
 
-TEST_F(Stop, pinned_and_viewed_objects_leave_too) {
-  start({pooled(kRoom, PoolMode::kGive), pooled()});
-  ASSERT_EQ(fill(1, 0, 2, kKept), 2U);
-  ASSERT_EQ(ask(1, op::Pin{whole_id(0), "owner"}), Outcome::kOk);
-  ASSERT_EQ(ask(1, op::Get{whole_id(1), 0, 0, false}), Outcome::kOk);
-  EXPECT_LT(ms_to_stop(1), kAtOnceMs);
-  EXPECT_EQ(node(2).store.ledger().kept.objects, 2U);
+TEST_F(Backlog, goes_to_the_file_for_a_get) {
+  start_with(&file);
+  start({pooled(kRoom, PoolMode::kOff)});
+  ASSERT_EQ(put(3, kPicture, kKept, 12 * kBytes).completion.outcome, Outcome::kOk);
+  EXPECT_TRUE(reads(2, kPicture));
+  EXPECT_EQ(present(0, kSteps), kSteps);
 }
 
-TEST_F(Stop, refuses_new_puts_and_hands_on_one_that_is_sealed_meanwhile) {
-  start({pooled(), pooled()});
-  const uint32_t open = begin_create(1, 0, kKept);
-  ASSERT_EQ(fill(1, 1, 1, kKept), 1U);
-  hang_pulls_from(1);
-  node(1).begin_stop();
-  cluster.run_ms(50);
-  EXPECT_EQ(put(1, 2, kKept).completion.outcome, Outcome::kUnavailable);
-  EXPECT_EQ(end_put(1, 0, open).completion.outcome, Outcome::kOk);
-  node(1).freeze_reads(false);
-  cluster.stop_node(1);
-  EXPECT_EQ(present(0, 2), 2U);
-}
-
-TEST_F(Stop, a_stopping_node_takes_no_replica_and_ends_at_its_timeout) {
-  start({pooled(128), pooled(), pooled()});
-  ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
-  hang_pulls_from(1);
-  node(1).begin_stop(400);
-  EXPECT_EQ(put(2, 1, twice_).completion.outcome, Outcome::kOk);
-  EXPECT_EQ(holders(1), (Nodes{2, 3}));
-  const uint64_t took_ms = ms_to_stop(1);
-  EXPECT_GT(took_ms, 300U);
-  EXPECT_LT(took_ms, 400 + kAtOnceMs);
-}
-
-TEST_F(Stop, storage_keeps_what_it_can_and_the_rest_moves) {
-  disk.capacity_bytes = 4 * kBytes;
-  start({with_disk(disk), pooled()});
-  ASSERT_EQ(fill(1, 0, 8, kKept), 8U);
-  ASSERT_EQ(fill(1, 100, 4, kPlain), 4U);
-  cluster.stop_node(1);
-  EXPECT_EQ(disk.records.size(), 4U);
-  EXPECT_EQ(present(0, 8), 4U);
-  EXPECT_EQ(present(100, 4), 4U);
-  EXPECT_TRUE(is_member(1));
-}
-
-TEST_F(Stop, objects_move_whose_writes_fail) {
-  start({with_disk(disk), pooled()});
-  ASSERT_EQ(fill(1, 0, 8, kKept), 8U);
-  node(1).tier->write_error = Error{ErrorCode::kSystem, EIO, "write"};
-  cluster.stop_node(1);
-  EXPECT_EQ(present(0, 8), 8U);
-}
-
-TEST_F(Stop, a_full_host_spills_to_take_kept_objects) {
-  start({pooled(), with_disk(disk)});
-  ASSERT_EQ(fill(2, 100, kRoom, kKept), kRoom);
-  ASSERT_EQ(fill(1, 0, kRoom, kKept), kRoom);
-  cluster.stop_node(1);
-  for (uint32_t id = 0; id < kRoom; id++) EXPECT_TRUE(reads(2, id) && reads(2, 100 + id)) << id;
-}
-
-TEST_F(Stop, a_replica_moves_and_so_does_the_last_one) {
-  start({pooled(), pooled()});
-  ASSERT_EQ(fill(1, 0, 1, twice_), 1U);
+TEST_F(Backlog, goes_to_a_node_with_room_rather_than_to_the_file) {
+  start_with(&file);
   start({pooled()});
-  cluster.stop_node(1);
-  EXPECT_EQ(holders(0), (Nodes{2, 3}));
-  cluster.kill_node(3);
-  start({pooled()});
+  ASSERT_EQ(put_picture().completion.outcome, Outcome::kOk);
+  EXPECT_EQ(in_file(), 0U);
+}
+
+TEST_F(Backlog, grows_again_only_when_the_file_is_empty) {
+  start_with(&file);
+  ASSERT_EQ(put_picture().completion.outcome, Outcome::kOk);
+  erase(kPicture);
+  erase(20);
+  EXPECT_EQ(fill(1, 100, 1, kKept), 0U);
+  EXPECT_TRUE(cluster.run_until([&] { return !node(2).store.file().is_used(); }));
+  EXPECT_EQ(fill(1, 100, 2, kKept), 1U);
+  EXPECT_TRUE(reads(2, 0));
+}
+
+TEST_F(Backlog, in_the_file_is_handed_on_at_a_stop) {
+  start_with(&file);
+  ASSERT_EQ(put_picture().completion.outcome, Outcome::kOk);
+  start({pooled(128)});
   EXPECT_TRUE(cluster.stop_node(2).empty());
-  EXPECT_EQ(holders(0), Nodes{4});
+  for (uint32_t id = 0; id < kSteps; id++) EXPECT_TRUE(reads(3, id)) << id;
 }
 
-TEST_F(Stop, two_holders_that_stop_together_do_not_rely_on_each_other) {
-  start({pooled(), pooled()});
-  ASSERT_EQ(fill(1, 0, 4, twice_), 4U);
-  start({pooled()});
-  node(1).begin_stop();
-  node(2).begin_stop();
-  cluster.stop_node(1);
-  cluster.stop_node(2);
-  EXPECT_EQ(on_node(3, 4), 4U);
+TEST_F(Backlog, is_named_in_the_error_if_the_file_fails) {
+  file = FallbackFile(UniqueFd(-1), UniqueFd(-1), 1 << 20, true);
+  start_with(&file);
+  const FakeClients::Answer failed = put_picture();
+  EXPECT_EQ(failed.completion.outcome, Outcome::kOutOfMemory);
+  for (const char* const part : {"96 KiB hold guests from node 1", "pool", "cannot be written"}) {
+    EXPECT_PRED_FORMAT2(IsSubstring, part, failed.detail);
+  }
+  for (uint32_t id = 0; id < kSteps; id++) EXPECT_TRUE(reads(2, id)) << id;
 }
 
-TEST_F(Stop, the_losses_are_the_kept_objects_of_other_nodes_that_no_node_has) {
-  start({pooled(), pooled()});
-  ASSERT_EQ(fill(1, 0, 1, twice_), 1U);
-  ASSERT_EQ(fill(1, 1, kRoom + 3, kKept), kRoom + 3);
-  ASSERT_EQ(fill(2, 100, 2, kKept), 2U);
-  EXPECT_LT(ms_to_stop(2), kAtOnceMs);
-  EXPECT_EQ(losses_, kRoom + 4 - present(0, kRoom + 4));
-  EXPECT_EQ(losses_, 4U);
-}
-
-TEST_F(Stop, with_pool_off_nothing_moves_and_a_drains_copies_are_losses) {
-  start({pooled(), pooled(kRoom, PoolMode::kOff)});
-  ASSERT_EQ(fill(1, 0, 4, kKept), 4U);
-  ASSERT_EQ(drain(1), Outcome::kOk);
-  EXPECT_TRUE(cluster.stop_node(1).empty());
-  start({pooled()});
-  EXPECT_EQ(cluster.stop_node(2).size(), 4U);
-  EXPECT_EQ(present(0, 4), 0U);
-}
-
-TEST_F(Stop, is_at_once_for_a_whole_cluster_and_without_a_leader) {
-  start({pooled(), pooled(), pooled(), pooled()});
-  for (uint32_t number = 1; number <= 4; number++)
-    ASSERT_EQ(fill(number, 100 * number, 8, kKept), 8U);
-  for (uint32_t number = 1; number <= 4; number++) node(number).begin_stop();
-  for (uint32_t number = 1; number <= 4; number++) EXPECT_LT(ms_to_stop(number), kAtOnceMs);
-  restart(1, pooled());
-  restart(2, pooled());
-  ASSERT_EQ(fill(1, 0, 8, kKept), 8U);
-  cluster.kill_directory();
-  EXPECT_LT(ms_to_stop(1), kAtOnceMs);
-}
-
-TEST_F(Stop, a_drained_node_erases_its_records_and_works_when_it_returns) {
-  disk.has_lazy_removals = true;
-  start_drained();
-  cluster.stop_node(1);
-  EXPECT_FALSE(is_member(1));
-  ASSERT_EQ(ask(2, op::Delete{whole_id(0)}), Outcome::kOk);
-  restart(1, with_disk(disk));
-  EXPECT_EQ(node(1).objects.membership().review().withheld(), 0U);
-  EXPECT_EQ(put(1, 0, kKept).completion.outcome, Outcome::kOk);
-  EXPECT_TRUE(reads(1, 1));
-  EXPECT_EQ(drain(1), Outcome::kOk);
-}
-
-TEST_F(Stop, a_drained_node_whose_heir_has_died_keeps_its_records_and_stays_a_member) {
-  start_drained();
-  cluster.kill_node(2);
-  EXPECT_LT(ms_to_stop(1), 3000U);
-  EXPECT_TRUE(is_member(1));
-  restart(1, with_disk(disk));
-  for (uint32_t id = 0; id < 4; id++) EXPECT_TRUE(reads(1, id)) << id;
-}
-
-TEST_F(Stop, a_drain_that_runs_goes_on_past_an_object_that_no_node_can_take) {
-  start({with_disk(disk), pooled()});
-  ASSERT_EQ(fill(1, 0, 1, {.retention = Retention::kKeep, .is_durable = true}), 1U);
-  ASSERT_EQ(fill(1, 1, 8, kPlain), 8U);
-  node(1).ask(op::Drain{session::DrainAction::kStart, 0});
-  node(1).begin_stop();
-  EXPECT_EQ(ask(1, op::Drain{session::DrainAction::kCancel, 0}), Outcome::kUnavailable);
-  cluster.stop_node(1);
-  EXPECT_EQ(present(1, 8), 8U);
-  EXPECT_EQ(disk.records.size(), 1U);
+TEST_F(Backlog, stays_in_memory_for_a_client_that_lacks_the_file) {
+  start_with(&file);
+  node(2).parts().has_client_without_file = [] { return true; };
+  EXPECT_PRED_FORMAT2(IsSubstring, "before the last upgrade", put_picture().detail);
 }
 
 }  // namespace
-}  // namespace obj::sim::whole_pool_test
+}  // namespace obj::sim::pool_site::whole_pool_test

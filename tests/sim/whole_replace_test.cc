@@ -511,6 +511,12 @@ TEST_F(Staged, a_delete_fails_it_and_takes_all_records) {
   for (uint32_t at = 1; at <= 3; at++) EXPECT_TRUE(disks[at].records.empty());
 }
 
+TEST_F(Staged, a_winners_removal_that_overtakes_the_refusal_is_a_conflict) {
+  node(1).parts().deleter->delete_older({whole_id(1), node(1).store.clock().stamp()});
+  EXPECT_EQ(await(1, tag_), Outcome::kExists) << why;
+  EXPECT_FALSE(is_unknown);
+}
+
 TEST_F(Staged, a_stop_waits_for_it) {
   node(2).begin_stop();
   cluster.run_ms(2000);
@@ -578,7 +584,7 @@ TEST_F(Replace, the_leader_removes_the_older_put_if_the_writer_dies_after_its_re
 TEST_F(Replace, a_comparison_that_fails_on_a_hidden_put_hides_it_until_it_is_the_only_one) {
   options[1].disk = nullptr;
   start_and_settle({1, 2});
-  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  ASSERT_EQ(put(1, 1, exclusive()), Outcome::kOk);
   Attributes kept;
   kept.retention = Retention::kKeep;
   ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
@@ -593,7 +599,9 @@ TEST_F(Replace, a_comparison_that_fails_on_a_hidden_put_hides_it_until_it_is_the
 
 TEST_F(Replace, a_node_that_hides_a_newer_put_takes_no_replica_that_its_restart_would_remove) {
   start_and_settle({1, 2});
-  ASSERT_EQ(put(1, 1, replacing(2, true)), Outcome::kOk) << why;
+  ASSERT_EQ(put(1, 1, {.retention = Retention::kKeep, .replicas = 2, .is_durable = true}),
+            Outcome::kOk)
+      << why;
   start_and_settle({3});
   Attributes kept;
   kept.retention = Retention::kKeep;
@@ -859,7 +867,7 @@ TEST_F(Replace, nor_does_it_if_another_comparison_hides_that_put_while_it_waits_
 // The leader does not know all that such a node has, and so tells it of each exclusive put.
 TEST_F(Replace, an_exclusive_put_leaves_a_racing_put_on_a_node_that_withholds_another_object) {
   start_and_settle({1, 2});
-  ASSERT_EQ(await(1, start_put(node(1), 2, 1, replacing())), Outcome::kOk);
+  ASSERT_EQ(await(1, start_put(node(1), 2, 1, exclusive())), Outcome::kOk);
   ASSERT_EQ(await(2, start_put(node(2), 2, 2, {})), Outcome::kOk);
   ASSERT_EQ(await(2, start_put(node(2), 2, 3, replacing(), only_version(version(2, 2)))),
             Outcome::kExists);

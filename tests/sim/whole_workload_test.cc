@@ -52,7 +52,8 @@ class RandomRun {
       site_.cluster.decisions(index).commit_delay_ns = commit_delay;
     }
     site_.note(std::to_string(shape_.nodes) + " nodes, storage on " +
-               nodes_text(shape_.with_storage) + (shape_.is_pooled ? ", a pool, " : ", no pool, ") +
+               nodes_text(shape_.with_storage) + (shape_.is_ephemeral ? " until a stop" : "") +
+               (shape_.is_pooled ? ", a pool, " : ", no pool, ") +
                std::to_string(shape_.directories) + " directories" +
                (shape_.is_elected ? " with etcd" : "") + ", reads of up to " +
                time_text(fabric.steps_max * RecordedCluster::kStep) + " s, commits of " +
@@ -82,6 +83,8 @@ class RandomRun {
   void count(Tally& tally) const {
     tally["hot restarts"] += site_.hot_restarts;
     tally["stops"] += site_.stops;
+    tally["stops that must hand on"] += site_.stops_with_chance;
+    tally["guests in files"] += site_.guests_in_files;
     for (const Call& call : site_.history.calls) {
       const auto count_if = [&](bool holds, const char* what) { tally[what] += holds ? 1 : 0; };
       const auto is_elsewhere = [&](const Holders& each) {
@@ -96,6 +99,7 @@ class RandomRun {
         count_if(call.attributes.replicas == 1 && std::ranges::any_of(call.holders, is_elsewhere),
                  "moves");
       } else if (call.is_ok()) {
+        count_if(call.is_in_multi_get, "multi-get");
         count_if(true, kKindNames.at(static_cast<size_t>(call.kind)));
       }
     }
@@ -106,7 +110,8 @@ class RandomRun {
     Shape shape{.nodes = 3 + dice_.below(3), .directories = dice_.chance(40) ? 1U : 3U};
     shape.is_elected = shape.directories > 1 && dice_.chance(75);
     shape.with_storage = dice_.one_of(std::array<NodeSet, 3>{0, 0b111110, 2 * dice_.below(32)});
-    shape.is_pooled = dice_.chance(50);
+    shape.is_pooled = dice_.chance(60);
+    shape.is_ephemeral = dice_.chance(20);
     return shape;
   }
 
@@ -185,6 +190,7 @@ class RandomRun {
       const Call& open = *std::ranges::find(site_.history.calls, kNever, &Call::end);
       return expect(false, call_text(open) + " has no answer", open.name);
     }
+    site_.calls.unpin_all();
     const uint32_t name = clients_.new_name({.exclusive = 100, .deletes = true});
     const Attributes demanding{.is_exclusive = true, .replicas = 2};
     const auto serves = [&] {
@@ -364,11 +370,18 @@ TEST(Workload, keeps_the_promises) {
   for (const auto& [what, count] : tally) std::printf("%s: %d\n", what.c_str(), count);
   // Few runs may lack a kind of fault.
   if (failures > 0 || runs < kUsualRuns) return;
-  const Tally least_in_ten_runs{{"puts", 500},   {"failed puts", 300}, {"replaces", 200},
-                                {"steps", 100},  {"conflicts", 50},    {"unknown replaces", 2},
-                                {"delete", 300}, {"get", 1000},        {"range", 100},
-                                {"lookup", 500}, {"end of scope", 2},  {"drain", 1},
-                                {"moves", 15},   {"hot restarts", 3},  {"stops", 3}};
+  const Tally least_in_ten_runs{{"puts", 500},         {"failed puts", 300},
+                                {"replaces", 200},     {"steps", 100},
+                                {"conflicts", 50},     {"unknown replaces", 2},
+                                {"delete", 300},       {"get", 1000},
+                                {"range", 100},        {"lookup", 500},
+                                {"end of scope", 2},   {"drain", 1},
+                                {"moves", 15},         {"hot restarts", 3},
+                                {"stops", 3},          {"multi-get", 100},
+                                {"wait", 20},          {"prefetch", 20},
+                                {"push", 10},          {"pin", 20},
+                                {"restore", 10},       {"stops that must hand on", 1},
+                                {"guests in files", 1}};
   for (const auto& [what, least] : least_in_ten_runs) {
     EXPECT_GE(10 * tally[what], least * runs) << "too few: " << what;
   }

@@ -564,6 +564,8 @@ std::vector<Setting> spill_settings_of(SpillConfig& spill) {
        }},
       {"drain_to_disk", "what a clean end spills: true (all objects), kept or false", "kept",
        [&](const std::string& value) { return apply_drain(value, spill); }},
+      {"spill_is_ephemeral", "storage ends with this node, so a stop hands on stored objects too",
+       "false", [&](const std::string& value) { return apply_bool(value, spill.is_ephemeral); }},
   };
 }
 

@@ -78,6 +78,7 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
   notify_manager("READY=1");
   (*host)->run();
   notify_manager("STOPPING=1");
+  (*host)->linger([&] { return !signals.is_stopped_again(); });
   log::info("stopped");
   return 0;
 }

@@ -104,6 +104,13 @@ std::vector<Finding> check_cluster(const MachineFacts& facts) {
                      grouped(cluster.repairs)),
          "objctl ls --cluster --under-replicated   # if they stay: add a node, or make room"});
   }
+  if (cluster.names_with_two_puts > 0) {
+    findings.push_back({"two puts", Verdict::kWarning,
+                        fmt::format("nodes read different puts of {}, such as {}",
+                                    counted(cluster.names_with_two_puts, "name", "names"),
+                                    cluster.two_puts_examples),
+                        "objctl put FILE --name NAME --replace   # unless their bytes are equal"});
+  }
   if (cluster.withheld_objects > 0) {
     findings.push_back({"withheld", Verdict::kWarning,
                         "this node withholds " +

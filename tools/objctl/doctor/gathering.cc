@@ -187,6 +187,8 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
       .lost_objects = count(field(cluster, "lost_objects")),
       .under_replicated_objects = count(field(cluster, "replicas", "under_replicated_objects")),
       .repairs = count(field(cluster, "replicas", "repairs")),
+      .names_with_two_puts = count(field(cluster, "replicas", "names_with_two_puts")),
+      .two_puts_examples = text(field(cluster, "replicas", "two_puts_examples")),
       .withheld_objects = count(field(cluster, "withheld_objects")),
       .etcd = {.members = count(field(cluster, "etcd", "members")),
                .down_urls = text(field(cluster, "etcd", "down_urls")),

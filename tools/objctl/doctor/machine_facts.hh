@@ -92,6 +92,8 @@ struct ClusterFact {
   uint64_t lost_objects = 0;
   uint64_t under_replicated_objects = 0;
   uint64_t repairs = 0;
+  uint64_t names_with_two_puts = 0;
+  std::string two_puts_examples{};
   uint64_t withheld_objects = 0;  // on this node
   EtcdFact etcd{};
   DirectFact direct{};

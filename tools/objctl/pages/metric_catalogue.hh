@@ -169,10 +169,12 @@ constexpr FieldMetric kReceivedFromMetric = {"received_from_bytes",
                                              "objd_cluster_received_from_bytes_total",
                                              "Object bytes received from each other node."};
 
-constexpr std::array<FieldMetric, 7> kReplicaMetrics = {{
+constexpr std::array<FieldMetric, 8> kReplicaMetrics = {{
     {"under_replicated_objects", "objd_cluster_replicas_under_replicated_objects",
      "Objects of the whole cluster with fewer copies than their puts asked for."},
     {"repairs", "objd_cluster_replicas_repairs", "Those of them that are being repaired."},
+    {"names_with_two_puts", "objd_cluster_replicas_names_with_two_puts",
+     "Names or ids of the whole cluster of which nodes read different puts."},
     {"taken_for_puts", "objd_cluster_replicas_taken_for_puts_total",
      "Copies that this node took for replicated puts."},
     {"taken_for_repairs", "objd_cluster_replicas_taken_for_repairs_total",
@@ -183,11 +185,13 @@ constexpr std::array<FieldMetric, 7> kReplicaMetrics = {{
     {"released", "objd_cluster_replicas_released_total", "Surplus copies that it gave up."},
 }};
 
-constexpr std::array<FieldMetric, 9> kPoolMetrics = {{
+constexpr std::array<FieldMetric, 10> kPoolMetrics = {{
     {"takes_guests", "objd_cluster_pool_takes_guests",
      "1 if this node takes objects from full nodes, else 0."},
     {"guest_objects", "objd_cluster_pool_guest_objects", "Such objects that are in its memory."},
     {"guest_bytes", "objd_cluster_pool_guest_bytes", "Their memory."},
+    {"guest_file_bytes", "objd_cluster_pool_guest_file_bytes",
+     "Of that, what has moved to a file to make room for its own clients."},
     {"given_objects", "objd_cluster_pool_given_objects_total",
      "Objects that it handed to other nodes for lack of room, or at its stop."},
     {"given_bytes", "objd_cluster_pool_given_bytes_total", "Their memory."},
