@@ -14,14 +14,14 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
-foreach name : ['limits', 'listing', 'update', 'imports', 'direct_returns',
+foreach name : ['limits', 'listing', 'update', 'imports', 'direct_returns', 'stops',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
                 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
-    env: python_test_env, depends: [python_package, objd, objctl, objrun],
+    env: python_test_env, depends: [python_package, objd, objctl, objdir, objrun],
     suite: 'python', timeout: 240)
 endforeach
 

@@ -1,0 +1,223 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real daemons that are stopped as operators do it, and guests that give way to a node's clients."""
+import contextlib
+import itertools
+import os
+import random
+import shutil
+import socket
+import subprocess
+import threading
+
+import pytest
+
+import objd
+from support import DEADLINE, MIB, TRANSPORT, Background, objctl, status, wait_until
+
+
+def free_address():
+    """Its port is below those that the kernel hands out, so it stays free during a restart."""
+    while True:
+        with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.bind(("127.0.0.1", random.SystemRandom().randrange(20_000, 30_000)))
+            return "%s:%d" % probe.getsockname()
+
+
+class Daemon:
+    def __init__(self, folder, command):
+        folder.mkdir()
+        self.socket, self.log = str(folder / "sock"), folder / "log"
+        self.command = [*command, "--config", "/dev/null", "--log-file", self.log,
+                        "--state-directory", folder, "--poll-us", "0"]
+        if command[0] == "objd":
+            self.command += ["--socket", self.socket]
+
+    def start(self):
+        self.log.write_text("")
+        self.process = subprocess.Popen(self.command)
+        wait_until(lambda: self.process.poll() is not None or "=ready" in self.log.read_text())
+        assert self.process.poll() is None, self.log.read_text()
+
+    def stop(self):
+        self.process.terminate()
+        return self.process.wait(2 * DEADLINE)
+
+
+class Site(contextlib.ExitStack):
+    def __init__(self, folder):
+        super().__init__()
+        self.folder, self.count = folder, 0
+        self.directories = [free_address()]
+
+    def daemon(self, *command):
+        self.count += 1
+        daemon = Daemon(self.folder / str(self.count), command)
+        self.callback(lambda: (daemon.process.kill(), daemon.process.wait()))
+        daemon.start()
+        return daemon
+
+    def node(self, *options, memory="32M"):
+        """The first ones run the directories."""
+        if self.count < len(self.directories):
+            options += ("--directory-listen", self.directories[self.count])
+        return self.daemon("objd", "--node-id", str(self.count + 1), "--listen", "127.0.0.1:0",
+                           "--directory", ",".join(self.directories), "--transport", TRANSPORT,
+                           "--same-host", "off", "--object-store-memory", memory,
+                           "--objects-max", "65536", "--huge-pages", "off", *options)
+
+    def etcd(self):
+        if shutil.which("etcd") is None:
+            pytest.skip("needs etcd: ci/setup installs it")
+        url, peer = f"http://{free_address()}", f"http://{free_address()}"
+        process = self.enter_context(subprocess.Popen(
+            ["etcd", "--data-dir", self.folder / "etcd", "--listen-client-urls", url,
+             "--advertise-client-urls", url, "--listen-peer-urls", peer],
+            stderr=subprocess.DEVNULL))
+        self.callback(process.kill)
+        self.directories += [free_address(), free_address()]
+        return url
+
+    def connect(self, node):
+        store = self.enter_context(objd.connect(node.socket))
+        wait_until(lambda: status(store)["cluster"]["leader"])
+        return store
+
+
+@pytest.fixture
+def site(tmp_path_factory):
+    with Site(tmp_path_factory.mktemp("s")) as made:
+        yield made
+
+
+def content(key):
+    return random.Random(key).randbytes(3000)
+
+
+class Writer:
+    """Puts new names and replaces one of its own, through whatever runs on one node."""
+
+    def __init__(self, number, node, is_over):
+        self.name, self.replicas = f"writer{number}", 1 + number % 2
+        self.kept, self.possible, self.replaces = [], set(), 0
+        self.thread = Background(lambda: self.run(node, is_over))
+
+    def run(self, node, is_over):
+        steps = itertools.count()
+        while not is_over.wait(0.01):
+            with contextlib.suppress(objd.Error), objd.connect(node.socket) as store:
+                while not is_over.wait(0.02):
+                    self.write(store, next(steps))
+
+    def write(self, store, step):
+        key = f"{self.name}/{step}"
+        store.put(key, content(key), replicas=2 if step % 5 == 0 else 1, timeout=2)
+        self.kept.append(key)
+        self.possible.add(step)
+        store.put(self.name, step, replace=True, replicas=self.replicas, timeout=2)
+        self.possible = {step}
+        self.replaces += 1
+
+
+@pytest.mark.parametrize("leader", ["embedded", "etcd"])
+def test_five_nodes_stop_and_start_in_turn_and_lose_nothing(site, leader):
+    etcd = ["--etcd", site.etcd()] if leader == "etcd" else []
+    nodes = [site.node(*(etcd if number < 3 else [])) for number in range(5)]
+    is_over = threading.Event()
+    site.callback(is_over.set)
+    writers = [Writer(number, node, is_over) for number, node in enumerate(nodes)]
+    wait_until(lambda: all(writer.replaces >= 5 for writer in writers))
+    before = sum(writer.replaces for writer in writers)
+    for node in 3 * nodes:
+        assert node.stop() == 0, node.log.read_text()
+        node.start()
+    is_over.set()
+    assert [writer.thread.result() for writer in writers] == [None] * 5
+    assert sum(writer.replaces for writer in writers) > before
+    store = site.connect(nodes[-1])
+    for writer in writers:
+        assert store.get(writer.name, DEADLINE) in writer.possible
+        for key in writer.kept:
+            assert store.get(key, DEADLINE) == content(key)
+
+
+@pytest.mark.parametrize("leader", ["embedded", "objdir"])
+def test_a_leader_outlasts_the_nodes_that_stop_with_it(site, leader):
+    first = (site.daemon("objdir", "--listen", site.directories[0]) if leader == "objdir"
+             else site.node("--pool", "off"))
+    goes, stays = site.node(), site.node("--pull-bandwidth", "8M")
+    reader, writer = site.connect(stays), site.connect(goes)
+    writer.put_many({f"result/{number}": bytes(MIB) for number in range(16)}, visible=True)
+    goes.process.terminate()
+    wait_until(lambda: status(reader)["cluster"]["pool"]["guest_objects"] > 0)
+    assert (first.stop(), goes.process.wait(DEADLINE)) == (0, 0)
+    assert status(reader)["cluster"]["pool"]["guest_objects"] == 16
+
+
+def test_a_whole_cluster_stops_before_its_timeout_and_names_all_losses(site):
+    nodes = [site.node("--stop-timeout-s", "600") for _ in range(3)]
+    keys = [f"result/{number}" for number in range(6000)]
+    for number, node in enumerate(nodes):
+        site.connect(node).put_many(dict.fromkeys(keys[number::3], b""), visible=True)
+    for node in reversed(nodes):
+        node.process.terminate()
+    for node in nodes:
+        node.process.wait(DEADLINE)
+    assert {line.rpartition("name=")[2] for node in nodes
+            for line in node.log.read_text().splitlines() if "_loses_object " in line} == set(keys)
+
+
+def test_a_drain_outlasts_a_crash_but_not_a_stop(site):
+    site.node()
+    node = site.node()
+    objctl(site.connect(node), "drain")
+    node.process.kill()
+    node.process.wait()
+    node.start()
+    with pytest.raises(objd.UnavailableError, match="drain --cancel"):
+        site.connect(node).put("late", 1)
+    node.stop()
+    node.start()
+    site.connect(node).put("late", 1)
+
+
+def test_doctor_and_a_metric_show_a_name_with_two_puts(site):
+    first, second = site.connect(site.node()), site.connect(site.node())
+    first.put("model", "old", visible=True)
+    with pytest.raises(objd.ExistsError):
+        second.put("model", "new", visible=True)
+    second.put("model", "new")
+    metric = b"\nobjd_cluster_replicas_names_with_two_puts "
+    wait_until(lambda: metric + b"1" in objctl(first, "metrics"))
+    doctor = subprocess.run(["objctl", "--socket", first.socket, "--json", "doctor"],
+                            capture_output=True, timeout=DEADLINE)
+    assert b"different puts of 1 name, such as model" in doctor.stdout
+    first.put("model", "newest", replace=True)
+    wait_until(lambda: metric + b"0" in objctl(first, "metrics"))
+
+
+def guest_file(node):
+    """The status of the unlinked file that has no permissions and is no memory file."""
+    for entry in os.scandir(f"/proc/{node.process.pid}/fd"):
+        with contextlib.suppress(OSError):
+            if entry.stat().st_mode == 0o100000 and "memfd" not in os.readlink(entry):
+                return entry.stat()
+    pytest.skip("needs a disk under $TMPDIR or /var/tmp")
+
+
+def test_a_consumer_works_off_a_backlog_that_fills_its_node(site):
+    producer, node = site.connect(site.node()), site.node()
+    consumer = site.connect(node)
+    assert guest_file(node).st_size == 0
+    steps = [f"step/{step}" for step in range(52)]
+    for step in steps:
+        producer.put(step, content(step) * 349, timeout=DEADLINE)
+    for step in steps:
+        consumer.put("picture", bytes(20 * MIB), timeout=DEADLINE)
+        if step == steps[0]:
+            in_file = status(consumer)["cluster"]["pool"]["guest_file_bytes"]
+            assert 0 < guest_file(node).st_size <= 1.01 * in_file
+            assert "guests_moved_to_file" in node.log.read_text()
+            objctl(consumer, "restart")
+        assert consumer.get(step, DEADLINE) == content(step) * 349
+        consumer.delete_many([step, "picture"])
+    wait_until(lambda: guest_file(node).st_blocks < 64)
