@@ -191,6 +191,7 @@ the wait for other nodes; *obj_seal*() of the buffer may wait as long again. The
 	until the put has its copies. Nobody sees it before. A replace that fails has changed nothing; if its outcome is
 	unknown, it takes effect wholly or not at all. With
 	OBJ_PUT_VISIBLE, the put returns when a lookup on any node finds it, as replacing, exclusive and replicated puts do.
+	It fails with OBJ_EEXISTS if lookups find another put of the id instead, unless it has OBJ_PUT_CACHE.
 
 *if_version*
 	With the flag OBJ_PUT_IF_VERSION, the put replaces only this version (see *obj_get_versioned*()), and 0 asks that

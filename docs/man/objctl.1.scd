@@ -60,7 +60,8 @@ These options may come before or after the command.
 	With *--replace*, the object takes the place of the one with its id on all nodes. Readers get the old one or
 	the new one, and after the put only the new one. *--if-version* replaces only that version, which *lookup --json*
 	prints, and 0 succeeds only if there is no object. With *--visible*, the put returns when a lookup on any
-	node finds it, as replacing, exclusive and replicated puts always do.
+	node finds it, as replacing, exclusive and replicated puts always do. It fails if lookups find another put
+	of the id instead, unless it has *--cache*.
 
 	A name of up to 1024 bytes is stored with the object. With a longer one, objctl warns and stores the object
 	without its name.
@@ -230,7 +231,7 @@ These options may come before or after the command.
 	The command fails if the other nodes lack room or storage, if a record is damaged, or if another node has put
 	different bytes under an object's id. The message names the object. Nothing is lost, the other nodes release the
 	copies that they took, and the node takes puts again.
-	*--cancel*, Ctrl-C and the end of *--timeout* also end the drain. A stop of objd continues it for
+	*--cancel*, Ctrl-C and the end of *--timeout* also end the drain, but a crash of objd does not. A stop of objd continues it for
 	_stop_timeout_s_, and erases the objects that other nodes confirm.
 
 	The command warns if too few nodes remain for all replicas of an object, and if this node runs the
@@ -527,12 +528,15 @@ add new ones.
 	(what it waits for, or null).
 
 	replicas has under_replicated_objects and the repairs in progress, both for the whole cluster. The
-	former is null while the node has no leader, or the leader is still counting. It also has
+	former is null while the node has no leader, the leader is still counting, or a member restarts. It also has
 	this node's totals of copies: taken_for_puts, taken_for_repairs, taken_for_drains, refused, and released
 	as surplus or after a move.
 
+	names_with_two_puts counts, up to 65,536, the ids of the cluster of which nodes read different puts, and
+	two_puts_examples names up to three.
+
 	pool has takes_guests, and guest_objects and guest_bytes: what full nodes have handed to this one and
-	is in its memory. Its totals are given_objects, given_bytes, taken_objects, taken_bytes,
+	is in its memory, except for guest_file_bytes, which have moved to a file. Its totals are given_objects, given_bytes, taken_objects, taken_bytes,
 	declined_objects (offered, and taken by no node) and stalls (no node fetched what was offered).
 
 	pulls is the number of objects being fetched, out of wanted_objects. in_flight_bytes and reads_in_flight

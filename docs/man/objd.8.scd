@@ -63,7 +63,8 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--object-spilling-low-watermark*, *--min-spilling-size*, *--max-fused-object-count*,
 *--local-fs-capacity-threshold*, *--spill-capacity*, *--spill-compression*, *--spill-copies*,
 *--spill-scrub-period-s*, *--oom-grace-period-s*,
-*--drain-to-disk*, *--fallback-directory*, *--fallback-capacity*, *--state-directory*, *--start-wait-s*,
+*--drain-to-disk*, *--spill-is-ephemeral*,
+*--fallback-directory*, *--fallback-capacity*, *--state-directory*, *--start-wait-s*,
 *--log-level*, *--log-file*.
 An option overrides the file, and the file overrides the default.
 
@@ -113,9 +114,12 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
 *SIGTERM*, *SIGINT*
 	Shut down cleanly. In a cluster, objd refuses puts and hands the objects that its storage will not keep to
-	other nodes, for up to *stop_timeout_s*. It then disconnects its clients, and releases its socket and shared
+	other nodes, for up to *stop_timeout_s*. Its directory, if it leads, serves other stopping nodes within that time.
+	It then disconnects its clients, and releases its socket and shared
 	memory. It also writes the kept objects, or what *drain_to_disk* says, to storage, which can take minutes.
 	A second signal, at least one second later, ends both at once, and the log says how many objects are lost.
+	It names each lost kept object as stop_loses_object: up to 100,000, or 1,000 outside a cluster or with a timeout of 0.
+	stop_may_lose_object names one with other replicas, if no leader has said whether those live.
 	An objd that was started with SIGTERM ignored takes both signals from its parent only.
 
 *SIGHUP*
@@ -138,7 +142,7 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
 *3*
 	objd has shut down, and had the only copies of kept objects that were put on other nodes. The log names
-	the first 1,000 as stop_loses_object, and *objctl ls --cluster --lost* lists them.
+	them first, and *objctl ls --cluster --lost* lists them.
 
 # LOG
 
@@ -162,6 +166,10 @@ counted in *lines_dropped*. An exit or a restart waits up to 1 s for the reader.
 
 *XDG_RUNTIME_DIR*
 	For users other than root, the default socket is $XDG_RUNTIME_DIR/objd/objd.sock.
+
+*TMPDIR*
+	A node with *pool* = on, and without storage or a fallback file, opens an empty, unlinked file for its guests.
+	It uses the first of $TMPDIR, /var/tmp, /tmp and its state directory that is writable, and neither in memory nor on NFS.
 
 *NOTIFY_SOCKET*
 	Set by *systemd*(1) for services of Type=notify. objd reports when it is ready and when it stops. It extends

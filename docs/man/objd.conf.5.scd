@@ -300,13 +300,15 @@ Lists
 	with colder objects, and takes theirs. Cache objects move ahead of need and before they are spilled,
 	plain ones instead of being dropped, and kept ones only for a put or get that would fail. An object
 	that has moved depends on its new node. Kept objects of other nodes leave a quarter of the arena to
-	this node's clients. With *give* a node takes none, which suits one that may vanish. With *off* it
+	this node's clients, and go to storage or a file when those need more. That is the fallback file, or else
+	one under _TMPDIR_ (see *objd*(8)), which holds only them, each rounded up to 4 KiB. It leaves 5% of its
+	disk free, or 4 GiB if that is less. With *give* a node takes none, which suits one that may vanish. With *off* it
 	neither gives nor takes, not even when it stops. Default: on.
 
 *stop_timeout_s* = _SECONDS_
 	How long a stopping node hands objects to other nodes, up to a day. It offers the objects in memory that
-	its storage will not keep: kept ones first, and then others while free memory lasts. It does not wait if
-	there is no leader or no node has room. 0 hands nothing on, and *objrun* sets that. A drained node uses this
+	its storage will not keep: kept ones first, and then others while free memory lasts. For kept ones it waits
+	for an absent leader or a silent node, but not for room. 0 hands nothing on, and *objrun* sets that. A drained node uses this
 	time, and at least 3 s, to erase what other nodes confirm. A reload applies a change. Default: 20.
 
 *rdma_device* = _PORTS_
@@ -514,6 +516,10 @@ Lists
 	Which objects a clean shutdown first spills, if they exist only in memory: all, the kept ones, or none. With
 	*true*, a planned restart loses nothing. *kept* has no effect without storage. After *objctl drain*, objd
 	writes only kept objects that no other node confirms. *objrun* sets *false*. Default: kept.
+
+*spill_is_ephemeral* = true | false
+	Set it if the storage ends with the node, as a pod's _emptyDir_ does. A stop then hands on all objects, stored ones
+	included and whatever *pool* says, and logs the kept ones that stay as lost. Default: false.
 
 *state_directory* = _PATH_
 	An existing folder for the journal, _objd.journal_. This small file holds the state that must outlive a

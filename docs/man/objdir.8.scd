@@ -127,7 +127,8 @@ the file, and the file overrides the default.
 # SIGNALS
 
 *SIGTERM*, *SIGINT*
-	Shut down cleanly, with exit status 0.
+	Shut down cleanly, with exit status 0. A leader first serves the nodes that are stopping too, for up to 20 s.
+	A second signal, at least one second later, ends that.
 
 *SIGHUP*
 	Reopen *log_file*, for log rotation. No setting changes, but objdir reads the configuration again and reports
