@@ -299,6 +299,12 @@ bool MemberService::advance(NodeId node, Link& link) {
     tell(node, membership::Proceed{doubt});
     link.is_new = link.is_stranger = false;
   }
+  // Or the next leader would make the node withhold all that it has got since its admission.
+  if (entry.stage == MemberStage::kClearing && entry.record.is_written_off) {
+    link.change =
+        update(node, [](Members::Entry& changed) { changed.record.is_written_off = false; });
+    if (!state_.decisions().is_stored_or_failing(link.change)) return false;
+  }
   if (entry.stage == MemberStage::kClearing) admit(node, link);
   if (entry.stage != MemberStage::kPresent || link.ping == 0) return true;
   // The echo must not overtake an order that is older than the puts that it confirms.
@@ -312,7 +318,7 @@ void MemberService::admit(NodeId node, Link& link) {
   if (members_.is_absent(node)) log::info("member_present", {{"node", node}});
   update(node, [](Members::Entry& entry) {
     entry.stage = MemberStage::kPresent;
-    entry.record.is_absent = entry.record.is_lost = entry.record.is_written_off = false;
+    entry.record.is_absent = entry.record.is_lost = false;
   });
   link.may_have_missed = false;
   link.heard_of = removals_.last_number();

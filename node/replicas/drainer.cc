@@ -475,10 +475,9 @@ void Drainer::on_refused_stop(Item item, const replication::Answer& answer) {
     return (item.is_optional ? optional_ : queue_).push_back(item);
   }
   count_done(item);
-  if (answer.code == AnswerCode::kTooFewNodes && !item.is_optional) queue_.clear();
-  if (answer.code == AnswerCode::kTooFewNodes || answer.code == AnswerCode::kCopyFailed) {
-    optional_.clear();
-  }
+  if (answer.code != AnswerCode::kTooFewNodes) return;
+  optional_.clear();
+  if (!item.is_optional) queue_.clear();
 }
 
 void Drainer::give_up() {

@@ -175,6 +175,10 @@ void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) 
     is_promoted = primary && copy.role == CopyRole::kSecondary;
     is_unreported = is_promoted && order.terms.must_store && copy.attributes.is_durable();
     if (is_promoted && !is_unreported) report(*primary);
+    if (is_promoted && !is_unreported && copy.attributes.is_durable() &&
+        parts_.storage != nullptr) {
+      parts_.storage->spiller().owe(order.id);  // a stop could not wait for the record
+    }
     if (is_promoted && order.terms.guest && link_.host().takes_guests()) {
       link_.host().welcome(copy, *order.terms.guest);
     }

@@ -197,8 +197,10 @@ TEST_F(DirectReads, leave_every_failure_to_the_daemon) {
 TEST_F(DirectReads, give_no_put_that_is_deleted_replaced_or_hidden) {
   ASSERT_THAT(put_with(other().client, "twice", "older"), Gives(OBJ_OK));
   std::vector<obj_view> views;
-  for (const char* const name : {"deleted", "replaced", "twice"}) {
-    ASSERT_THAT(put_with(holder().client, name, "stale"), Gives(OBJ_OK));
+  for (const char* const name : {"twice", "deleted", "replaced"}) {
+    // A visible put would fail on the first name. The later ones wait for its report too.
+    ASSERT_THAT(put_with(holder().client, name, "stale", views.empty() ? 0 : OBJ_PUT_VISIBLE),
+                Gives(OBJ_OK));
     ASSERT_THAT(get(holder().client, id_of(name), views.emplace_back()), Gives(OBJ_OK));
   }
   connect();

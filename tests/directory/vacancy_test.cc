@@ -45,18 +45,18 @@ void expect_golden(const Variant& message, const std::string& golden) {
 
 TEST(PoolMessages, golden_bytes_of_each) {
   const Vacancy vacancy{1, 2, 3, {4, 5}, {6, 7}};
-  const Guest guest{1, 2, true, false, true, false, 3, 4};
+  const Guest guest{1, 2, true, false, true, false, 3, 4, 5};
   const std::string vacancy_hex =
       "3c000100000000000000020000000000000003000000000000001000040000000000000005000000000000001000"
       "06000000000000000700000000000000";
   const std::string guest_hex =
-      "2400010000000000000002000000000000000100010003000000000000000400000000000000";
+      "280001000000000000000200000000000000010001000300000000000000040000000000000005000000";
   const std::string id_hex(32, '0');
   expect_golden<ToDirectory>(vacancy, "04" + vacancy_hex);
-  expect_golden<ToDirectory>(Offer{{}, 9, guest}, "053a00" + id_hex + "09000000" + guest_hex);
+  expect_golden<ToDirectory>(Offer{{}, 9, guest}, "053e00" + id_hex + "09000000" + guest_hex);
   expect_golden<ToNode>(GuestOrder{{{}, 9, 8, Action::kKeepForRepair, true}, guest},
-                        "0564003c00" + id_hex + "0900000008000000000000000101" +
-                            "00000000000000000300000000" + std::string(34, '0') + guest_hex);
+                        "0569003d00" + id_hex + "0900000008000000000000000101" +
+                            "0000000000000000040000000000" + std::string(34, '0') + guest_hex);
   expect_golden<ToNode>(Declined{{}, 9, vacancy, true},
                         "065300" + id_hex + "09000000" + vacancy_hex + "01");
 }

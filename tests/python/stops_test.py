@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real daemons that are stopped as operators do it, and guests that give way to a node's clients."""
+"""Real daemons that are stopped as operators do, and guests that give way to a node's clients."""
 import contextlib
 import itertools
 import os

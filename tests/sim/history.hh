@@ -92,6 +92,7 @@ struct Call {
   Time heard_at = kNever;              // by then a leader has certainly had its report
   std::vector<Holders> holders{};
   NodeSet readers = 0;
+  Time pulled_until = 0;  // when a reader's node last had a copy
   uint64_t sealed_version = 0;
 
   // A read.

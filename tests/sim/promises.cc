@@ -130,7 +130,8 @@ class Promises : private Exceptions {
     const auto is_rival = [&](const Call* other) {
       const bool is_replaced =
           put.attributes.is_replacing && other->sealed_version < put.sealed_version;
-      return other != &put && !is_replaced && holders_during(*other, stop.begin, at) != 0;
+      return other != &put && !is_replaced &&
+             (holders_during(*other, stop.begin, at) != 0 || other->pulled_until > stop.begin);
     };
     if (!stands || may_be_deleted(put, at) || may_give_way(put, at) ||
         std::ranges::any_of(puts_of(put.name), is_rival)) {

@@ -119,7 +119,7 @@ class RandomClients {
     if (is_over || !site_.takes_calls(node)) return;
     // As if no node took the guests.
     Replication& pool = site_.cluster.node(node).objects.replication();
-    if (dice_.chance(3)) pool.giver().overflow().make_room(pool.host().guests().bytes / 2, 0);
+    if (dice_.chance(6)) pool.giver().overflow().make_room(pool.host().guests().bytes / 2, 0);
     const op::Create create{whole_id(UINT32_MAX - squeezes_), WholeNodeOptions().arena_bytes, 0,
                             90};
     site_.cluster.node(node).ask(create, last + 1000);

@@ -384,11 +384,14 @@ class RecordedCluster {
     }
   }
 
+  static bool refuses_copies(WholeNode& node) {
+    return node.parts().is_draining() || node.store.ledger().free_bytes == 0;
+  }
   void observe_stops() {
     NodeSet takers = 0;
     NodeSet expected = 0;
     for (auto& [number, node] : nodes_) {
-      if (node.is_stopping || (cluster.has(number) && cluster.node(number).parts().is_draining())) {
+      if (node.is_stopping || (cluster.has(number) && refuses_copies(cluster.node(number)))) {
         node.refused_copies_at = now();
         node.expected_until = 0;
       } else if (std::max(node.quiet_since, node.refused_copies_at) + kReportTime < now()) {
@@ -516,7 +519,10 @@ class RecordedCluster {
                    [&](std::span<const std::byte> bytes, Version version, bool is_kept) {
                      holders_of(bytes, version).nodes |= is_kept ? node : 0;
                      // The get that has pulled it may have timed out.
-                     if (!is_kept) history.calls.at(RecordedCalls::put_of(bytes)).readers |= node;
+                     if (is_kept) return;
+                     Call& put = history.calls.at(RecordedCalls::put_of(bytes));
+                     put.readers |= node;
+                     put.pulled_until = last_;
                    });
     }
     held_.clear();

@@ -353,6 +353,18 @@ TEST_F(Stop, waits_for_no_member_that_has_stopped) {
   EXPECT_LT(ms_to_stop(1), kAtOnceMs);
 }
 
+TEST_F(Stop, a_node_that_returns_just_before_its_leader_dies_withholds_nothing) {
+  start({with_disk(disk), pooled()});
+  cluster.stop_node(1);
+  cluster.decisions().commit_delay_ns = 150 * kMs;
+  cluster.start_node(1, with_disk(disk));
+  ASSERT_TRUE(cluster.run_until([&] { return pool(1).is_connected(); }));
+  ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
+  cluster.start_directory();
+  cluster.run_ms(5000);
+  EXPECT_TRUE(reads(2, 0));
+}
+
 // ---- replaces -----------------------------------------------------------------------------------
 
 TEST_F(Stop, a_replace_survives_the_stop_of_both_holders_at_any_step) {

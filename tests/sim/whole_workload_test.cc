@@ -350,7 +350,7 @@ std::string report(const History& history, const std::vector<Violation>& violati
 }
 
 TEST(Workload, keeps_the_promises) {
-  constexpr int kUsualRuns = 24;
+  constexpr int kUsualRuns = 60;
   log::open(log::Level::kError, "/dev/null");
   const char* const given = std::getenv("OBJ_SIM_RUNS");
   const int runs =

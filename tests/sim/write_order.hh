@@ -113,7 +113,10 @@ class WriteOrder {
   static bool is_optional(const Call& call) {
     if (call.is_read() || is_required(call)) return false;
     const bool is_seen_early = call.kind == Call::Kind::kPut && !call.attributes.is_replacing;
-    return call.is_unknown || (is_seen_early && call.outcome != session::Outcome::kExists);
+    // A replicated or visible put hears of a rival only after its seal.
+    const bool was_refused =
+        call.outcome == session::Outcome::kExists && !(call.is_plain() && call.is_published);
+    return call.is_unknown || (is_seen_early && !was_refused);
   }
   static Time last_moment(const Call& call) {
     if (is_required(call)) return call.end;

@@ -461,7 +461,7 @@ void Reconciler::secure(Job& job, const PutView& put, const Waiter& waiter) {
     if (job.orders.empty())
       return tell_stop(job, name_shortage(job, constraints, waiter, 1), waiter);
     if (waits_for_rivals(job, put)) return;
-  } else {
+  } else if (!is_stop) {
     job.blocked_since_ns = kForeverNs;
   }
 
@@ -488,8 +488,9 @@ bool Reconciler::stands(const SentOrder& order) const {
 // The holders of a replaced put can take the new one in a moment.
 bool Reconciler::waits_for_rivals(Job& job, const PutView& put) const {
   job.blocked_since_ns = std::min(job.blocked_since_ns, now_ns_);
-  return put.is_replacing && !put.rivals.empty() &&
-         now_ns_ < job.blocked_since_ns + kShortageDelayNs;
+  if (!put.is_replacing || now_ns_ >= job.blocked_since_ns + kShortageDelayNs) return false;
+  const auto is_outdated = [](const Refusal& each) { return each.reply == Reply::kOtherPut; };
+  return std::erase_if(job.refusals, is_outdated) > 0 || !put.rivals.empty();
 }
 
 bool Reconciler::is_for_stop(const Waiter& waiter) const {
