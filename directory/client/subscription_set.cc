@@ -77,10 +77,11 @@ bool SubscriptionSet::is_nowhere(const ObjectId& id) const {
   return entry != nullptr && entry->answered && entry->located.copies.empty();
 }
 
-// A broadcast tree names only some copies, and does so also while the directory rebuilds.
+// A broadcast tree names only some copies, and does so also while the directory rebuilds. A
+// snapshot that comes before the question was sent answers an earlier one, and may be old.
 inline void SubscriptionSet::note_snapshot(Entry& entry, const LocationChange& last) {
   entry.told = true;
-  entry.answered |= last.location.copy.use == SourceUse::kAny;
+  entry.answered |= last.location.copy.use == SourceUse::kAny && entry.stage == kAsked;
 }
 
 const Located* SubscriptionSet::apply(const LocationChange& change) {

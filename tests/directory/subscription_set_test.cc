@@ -35,6 +35,17 @@ TEST(SubscriptionSet, empty_snapshot_is_news_once) {
   EXPECT_EQ(set.copies(), 0u);
 }
 
+TEST(SubscriptionSet, the_late_answer_to_an_earlier_subscription_proves_no_absence) {
+  Subscribed set;
+  set.remove(id_of(5));
+  set.add(id_of(5));
+  (void)set.apply(nothing(0, 5).change);
+  EXPECT_FALSE(set.is_nowhere(id_of(5)));
+  set.take_untold(1);
+  EXPECT_TRUE(set.apply(nothing(0, 5).change));
+  EXPECT_TRUE(set.is_nowhere(id_of(5)));
+}
+
 TEST(SubscriptionSet, the_sources_of_a_broadcast_are_not_all_copies) {
   Subscribed set;
   LocationChange source = marked(plus(1), true, true);

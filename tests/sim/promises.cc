@@ -128,8 +128,9 @@ class Promises : private Exceptions {
     const bool stands = put.is_ok() || (put.attributes.is_replacing && !put.has_failed_cleanly() &&
                                         (put.is_published || after.nodes == 0));
     const auto is_rival = [&](const Call* other) {
-      const bool is_replaced =
-          put.attributes.is_replacing && other->sealed_version < put.sealed_version;
+      const bool is_replaced = put.attributes.is_replacing &&
+                               other->sealed_version < put.sealed_version &&
+                               !is_wiped(put.begin, at);  // exception 5
       return other != &put && !is_replaced &&
              (holders_during(*other, stop.begin, at) != 0 || other->pulled_until > stop.begin);
     };

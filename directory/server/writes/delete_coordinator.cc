@@ -164,7 +164,15 @@ void DeleteCoordinator::on_order(NodeId node, const FreeOrder& order) {
   } else if (is_removing_) {
     give_order(open_.at(latest->second), node, order);
   } else {
-    queue_order(open_.at(latest->second), node, order);
+    // Each delete waits for the earlier ones, so the first that removes this put must wait too.
+    Delete& last = open_.at(latest->second);
+    Delete* first = nullptr;
+    const auto is_it = [&](const Tombstone& put) { return put.covers(order.tombstone.version); };
+    for (Delete* each = find(last.earlier); each != nullptr; each = find(each->earlier)) {
+      if (std::ranges::any_of(each->puts, is_it)) first = each;
+    }
+    if (first != nullptr) queue_order(*first, node, order);
+    queue_order(last, node, order);
   }
 }
 
