@@ -703,8 +703,8 @@ bool Node::shut_down(const std::function<bool()>& may_go_on) {
   std::optional<NodeStop> stop;
   if (cluster_) {
     stop.emplace(core_.parts(), cluster_->objects(), stored, timeout_ms, began_ns);
-    core_.step(
-        monotonic_ns());  // it tells the leader, and answers the replaces that it has aborted
+    // This step tells the leader, and answers the replaces that the stop has aborted.
+    core_.step(monotonic_ns());
     // Other nodes must still be able to read the table, so clients are served meanwhile too.
     while (stop->is_handing_on(monotonic_ns()) && may_go_on()) step_before(stop->deadline_ns());
     stop->end_handing_on();

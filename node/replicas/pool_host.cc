@@ -133,8 +133,13 @@ void PoolHost::on_role_changed(const Placement& placement) {
   on_gone(placement, Departure::kRemoved);
 }
 
-void PoolHost::on_gone(const Placement& placement, Departure /*why*/) {
+void PoolHost::on_gone(const Placement& placement, Departure why) {
   if (!is_foreign(placement.ref.slot)) return;
+  withheld_.erase(placement.ref.slot);
+  if (why == Departure::kWithheld) {
+    withheld_.emplace(placement.ref.slot, placement);
+    return;
+  }
   is_foreign_[placement.ref.slot] = false;
   if (!is_guest(placement.ref.slot)) return;
   is_guest_[placement.ref.slot] = false;
@@ -142,6 +147,10 @@ void PoolHost::on_gone(const Placement& placement, Departure /*why*/) {
   guests_.bytes -= extent_bytes(placement);
   plain_guest_bytes_ -= plain_bytes_of(placement);
   guest_bytes_in_file_ -= bytes_in_file(placement);
+}
+
+void PoolHost::on_withheld_removed(ObjectRef ref) {
+  if (const auto found = withheld_.extract(ref.slot)) on_gone(found.mapped(), Departure::kRemoved);
 }
 
 void PoolHost::on_relocated(const Placement& from, const Placement& to) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -80,6 +81,7 @@ class PoolHost : private ChangeListener {
  private:
   void on_role_changed(const Placement& placement) override;
   void on_gone(const Placement& placement, Departure why) override;
+  void on_withheld_removed(ObjectRef ref) override;
   void on_relocated(const Placement& from, const Placement& to) override;
   [[nodiscard]] uint64_t bytes_in_file(const Placement& guest) const;
   [[nodiscard]] bool is_within_quota(const replication::Guest& guest, uint64_t bytes) const;
@@ -87,8 +89,9 @@ class PoolHost : private ChangeListener {
   NodeParts& parts_;
   bool takes_guests_;
   bool is_closed_ = false;
-  std::vector<bool> is_guest_;    // by slot
-  std::vector<bool> is_foreign_;  // the same; it includes the guests
+  std::vector<bool> is_guest_;              // by slot
+  std::vector<bool> is_foreign_;            // the same; it includes the guests
+  std::map<uint32_t, Placement> withheld_;  // by slot: foreign primaries, when last withheld
   Holding guests_;
   std::set<uint32_t> givers_;
   uint64_t plain_guest_bytes_ = 0;

@@ -237,6 +237,18 @@ TEST_F(Stop, kept_objects_ignore_a_full_quota_and_become_guests) {
   EXPECT_EQ(guests(2), 4U);
 }
 
+TEST_F(Stop, a_guest_that_was_withheld_is_a_guest_until_it_is_removed) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, 2, kKept), 2U);
+  cluster.stop_node(1);
+  auto& withheld = node(2).store.withheld();
+  withheld.add(whole_id(0));
+  withheld.add(whole_id(1));
+  withheld.remove(whole_id(1));
+  EXPECT_TRUE(pool(2).host().is_guest(withheld.release(whole_id(0)).value().ref.slot));
+  EXPECT_EQ(guests(2), 1U);
+}
+
 TEST_F(Stop, objects_move_whose_writes_hang) {
   start({with_disk(disk), pooled()});
   ASSERT_EQ(fill(1, 0, 8, kKept), 8U);

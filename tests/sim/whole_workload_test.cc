@@ -351,10 +351,15 @@ std::string report(const History& history, const std::vector<Violation>& violati
 
 TEST(Workload, keeps_the_promises) {
   constexpr int kUsualRuns = 60;
+#ifdef SIM_SANITIZED
+  constexpr int kDefaultRuns = 20;
+#else
+  constexpr int kDefaultRuns = kUsualRuns;
+#endif
   log::open(log::Level::kError, "/dev/null");
   const char* const given = std::getenv("OBJ_SIM_RUNS");
   const int runs =
-      given != nullptr ? static_cast<int>(std::strtol(given, nullptr, 10)) : kUsualRuns;
+      given != nullptr ? static_cast<int>(std::strtol(given, nullptr, 10)) : kDefaultRuns;
   const int failures_max = given != nullptr ? 10 : 1;
   uint64_t seed = test_seed();
   Tally tally;
