@@ -80,7 +80,9 @@ class WholeCluster {
     started.endpoint = std::make_unique<directory::FakeEndpoint>(network, started.name);
     started.server = std::make_unique<directory::DirectoryServer>(
         *started.endpoint, options, seed_ + index, ++incarnations_, now_ns_, started.store.get());
+    const Version stored = started.server->clock().now();
     started.server->clock() = VersionClock(kWallClockStartNs + now_ns_, now_ns_);
+    started.server->clock().observe(stored);
     started.endpoint->set_handler(*started.server);
   }
   void freeze_directory(bool frozen, size_t index = 0) {
