@@ -365,16 +365,20 @@ TEST_F(Stop, waits_for_no_member_that_has_stopped) {
   EXPECT_LT(ms_to_stop(1), kAtOnceMs);
 }
 
+// A leader that dies has stored a random part of its open commit, so this takes several rounds.
 TEST_F(Stop, a_node_that_returns_just_before_its_leader_dies_withholds_nothing) {
   start({with_disk(disk), pooled()});
-  cluster.stop_node(1);
-  cluster.decisions().commit_delay_ns = 150 * kMs;
-  cluster.start_node(1, with_disk(disk));
-  ASSERT_TRUE(cluster.run_until([&] { return pool(1).is_connected(); }));
-  ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
-  cluster.start_directory();
-  cluster.run_ms(5000);
-  EXPECT_TRUE(reads(2, 0));
+  for (uint32_t id = 0; id < 10; id++) {
+    cluster.stop_node(1);
+    cluster.decisions().commit_delay_ns = 150 * kMs;
+    cluster.start_node(1, with_disk(disk));
+    ASSERT_TRUE(cluster.run_until([&] { return node(1).objects.membership().is_admitted(); }));
+    ASSERT_EQ(fill(1, id, 1, kKept), 1U);
+    cluster.start_directory();
+    cluster.run_ms(5000);
+    EXPECT_TRUE(reads(2, id));
+    ask(1, op::Delete{whole_id(id)});
+  }
 }
 
 // ---- replaces -----------------------------------------------------------------------------------

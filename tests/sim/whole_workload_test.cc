@@ -392,29 +392,36 @@ TEST(Workload, keeps_the_promises) {
   }
 }
 
+// The second delete comes from a node with a put of its own, so it waits for no flush.
 TEST(TwoDeletes, both_wait_for_a_reader_by_ticket) {
   constexpr uint32_t kLeader = 5;
-  RecordedCluster site(1, {.nodes = 4}, [] { return 0; });
-  const auto run = [&] {
-    for (int steps = 0; steps < 30; steps++) site.step();
-  };
-  site.cluster.run_ms(5'000);
-  site.calls.put({.node = 1, .name = 1}, 2'000);
-  site.calls.get({.node = 4, .name = 2, .ticket = 1}, 100, true);  // it learns the address
-  run();
-  site.set_faults({.dropping = {{kLeader, 1}, {kLeader, 4}}});
-  const Call& first = site.calls.erase(2, 1);
-  const Call& second = site.calls.erase(3, 1);
-  run();
-  const Call& get = site.calls.get({.node = 4, .name = 1, .ticket = 1}, 2'000, true);
-  run();
-  ASSERT_TRUE(get.is_ok());
-  site.set_faults({.dropping = {{kLeader, 4}}});
-  run();
-  EXPECT_FALSE(first.outcome || second.outcome);
-  site.set_faults({});
-  run();
-  EXPECT_TRUE(first.is_ok() && second.is_ok());
+  for (const uint32_t deleter : {1U, 3U}) {
+    SCOPED_TRACE(deleter);
+    RecordedCluster site(1, {.nodes = 4}, [] { return 0; });
+    const auto run = [&] {
+      for (int steps = 0; steps < 20; steps++) site.step();
+    };
+    site.cluster.run_ms(5'000);
+    site.calls.put({.node = 1, .name = 1}, 2'000);
+    site.calls.put({.node = 3, .name = 1}, 2'000);
+    site.calls.get({.node = 4, .name = 2, .ticket = 1}, 100, true);  // it learns the address
+    run();
+    run();
+    site.set_faults({.dropping = {{kLeader, 1}, {kLeader, 3}, {kLeader, 4}, {4, kLeader}}});
+    const Call& first = site.calls.erase(2, 1);
+    run();
+    const Call& get = site.calls.get({.node = 4, .name = 1, .ticket = 1}, 2'000, true);
+    run();
+    ASSERT_TRUE(get.is_ok());
+    const Call& second = site.calls.erase(deleter, 1);
+    run();
+    site.set_faults({.dropping = {{kLeader, 4}, {4, kLeader}}});
+    run();
+    EXPECT_FALSE(first.outcome || second.outcome);
+    site.set_faults({});
+    run();
+    EXPECT_TRUE(first.is_ok() && second.is_ok());
+  }
 }
 
 TEST(Standbys, decide_nothing_while_the_first_directory_is_dead) {
