@@ -221,11 +221,13 @@ void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
   peer_wire::HolderAnswer answer{query.tag, parts_.self, parts_.store.clock().now()};
   const bool may_carry = query.wants_bytes && query.ids.size() <= peer_wire::kCarryingIdsMax;
   size_t room_bytes = may_carry ? peer_wire::kCarriedBytesMax : 0;
+  // The leader may not know what this node has pulled, and may not have called it absent yet.
+  const bool has_unknown_pulls = directory_.connected() && !cluster_.membership().is_admitted();
   for (const ObjectId& id : query.ids) {
     auto& entry = answer.entries.emplace_back();
     entry.id = id;
     auto held = copies_.find_copy(id);
-    if (!held) continue;
+    if (!held || (has_unknown_pulls && held->copy.role == CopyRole::kSecondary)) continue;
     entry.held = {std::move(held->shape), held->copy};
     deletes_.on_ticket_read(query.reader, id);
     if (held->copy.state != directory::CopyState::kSealed) continue;

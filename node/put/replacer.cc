@@ -279,7 +279,9 @@ void Replacer::on_published(const Placement& object, const directory::deletes::O
 void Replacer::on_dropped(const PutName& name) {
   OpenPut* const put = find_staged(name);
   if (put == nullptr) return;
-  if (put->stage == Stage::kCopying && put->filled.terms.condition()) {
+  // After a delete, the condition that there is no object still holds.
+  const std::optional<Version> wanted = put->filled.terms.condition();
+  if (put->stage == Stage::kCopying && wanted && (*wanted != 0 || parts_.puts.current(name.id))) {
     return fail(*put, {Outcome::kExists, "another write of it came first"});
   }
   if (put->stage == Stage::kCopying) {

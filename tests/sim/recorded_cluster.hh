@@ -139,6 +139,7 @@ class RecordedCluster {
   static constexpr uint64_t kStepsPerRecount = 20;
   // A report waits for its timer, and a few steps on the network.
   static constexpr Time kReportTime = 150 * kMs;
+  static constexpr Time kHeartbeatTime = 250 * kMs;
 
   struct Node {
     FakeTierDisk disk;
@@ -259,7 +260,12 @@ class RecordedCluster {
     history.deaths[last_] = {};
     if (leading && shape_.is_pooled) news_.push_back({last_, number, *leading});
     calls.disconnect(number);
+    // Exception 3: the node's end does not interrupt its silence.
+    const Time lapse = (kLossMs + kGraceMs) * kMs;
+    const Time left =
+        lapse - std::clamp(nodes_[number].silent_for + kDetection, kLossMs * kMs, lapse);
     for (Job& job : history.jobs) {
+      if (job.nodes == only(number)) job.may_end_at = std::min(job.may_end_at, now() + left);
       job.nodes &= ~only(number);
       if (job.nodes == 0) job.may_end_at = std::min(job.may_end_at, now() + kGraceMs * kMs);
     }
@@ -396,7 +402,8 @@ class RecordedCluster {
         node.expected_until = 0;
       } else if (std::max(node.quiet_since, node.refused_copies_at) + kReportTime < now()) {
         takers |= only(number) & ~faults_.with_stalled_storage;
-        node.expected_until = now() + kLossMs * kMs - kReportTime;
+        // The leader counts the loss timeout from the last heartbeat.
+        node.expected_until = now() + kLossMs * kMs - kHeartbeatTime - 2 * kObservationInterval;
       }
       if (now() < node.expected_until) expected |= only(number);
     }

@@ -424,6 +424,45 @@ TEST(TwoDeletes, both_wait_for_a_reader_by_ticket) {
   }
 }
 
+// The leader hears nothing of the holder's death, and a standby serves its next process.
+TEST(Ticket, gives_no_copy_that_its_holder_has_pulled_before_it_joined) {
+  constexpr uint32_t kLeader = 4;
+  RecordedCluster site(1, {.directories = 3}, [] { return 0; });
+  site.cluster.fabric.proves = true;  // so the answer carries the bytes
+  site.cluster.fabric.via = ReadVia::kUcx;
+  const auto run = [&] {
+    for (int steps = 0; steps < 24; steps++) site.step();
+  };
+  site.cluster.run_ms(5'000);
+  site.calls.put({.node = 3, .name = 1}, 2'000);
+  run();
+  site.set_faults({.dropping = {{kLeader, 2}, {2, kLeader}}});
+  site.set_faults({.dead = only(2), .dropping = {{kLeader, 2}, {2, kLeader}}});
+  site.set_faults({.dropping = {{kLeader, 2}, {2, kLeader}}});
+  run();
+  const Call& pull = site.calls.get({.node = 2, .name = 1}, 2'000, false);
+  run();
+  const Call& erased = site.calls.erase(3, 1);
+  run();
+  ASSERT_TRUE(pull.is_ok() && erased.is_ok());
+  const Call& get = site.calls.get({.node = 1, .name = 1, .ticket = 2}, 2'000, true);
+  while (!get.outcome) site.step();
+  EXPECT_FALSE(get.is_ok());
+}
+
+TEST(FirstWrite, that_a_delete_has_hit_is_not_told_that_the_object_exists) {
+  RecordedCluster site(1, {}, [] { return 0; });
+  site.cluster.run_ms(5'000);
+  Call wanted{.node = 1, .name = 1, .attributes = {.replicas = 2}};
+  wanted.attributes.is_replacing = wanted.is_conditional = true;
+  const Call& put = site.calls.put(wanted, 2'000);
+  NodeParts& parts = site.cluster.node(1).parts();
+  while (parts.staged.size() == 0 && !put.outcome) site.step();
+  parts.deleter->delete_up_to({.id = whole_id(1), .version = parts.store.clock().stamp()});
+  while (!put.outcome) site.step();
+  EXPECT_EQ(put.outcome, session::Outcome::kUnavailable);
+}
+
 TEST(Standbys, decide_nothing_while_the_first_directory_is_dead) {
   RecordedCluster site(1, {.directories = 3}, [] { return 0; });
   site.set_faults({.dead = only(4)});
