@@ -14,7 +14,7 @@ existingSecret: ""
 # All pods use their hosts' network, as RDMA usually requires. A NetworkPolicy does not apply to
 # them then, so this needs allowedNetworks.
 hostNetwork: false
-# The subnets of all nodes and directories. objd keeps other addresses off its ports.
+# The subnets of all nodes and directories. objd refuses connections from other addresses.
 allowedNetworks: []
 
 node:

@@ -23,6 +23,8 @@ GUIDE = pathlib.Path("docs/guide/kubernetes.md").read_text()
 INSTALL = re.search(r"^    \$ (helm install .*)", GUIDE, re.MULTILINE)[1].split()
 CLIENT = re.search(r"```yaml\n(.*?)```", GUIDE, re.DOTALL)[1]
 LIMIT_MIB = 320
+GATE_AWAITS_PROOF, GATE_OTHER_NETWORK = 0, 3
+REFUSES = 'old_peers = "refuse"'
 SMALL = {"memory": f"{LIMIT_MIB}Mi"}
 THREE = {"replicas": 3, "etcd": {"urls": ["http://etcd.example:2379"]}}
 
@@ -33,6 +35,18 @@ def leaves(values, path=()):
             yield from leaves(value, (*path, key))
         else:
             yield (*path, key), value
+
+
+def gate_verdict(address, port):
+    """The verdict of the answer to a greeting, or None if the port hangs up without one."""
+    with socket.create_connection((address, port), timeout=10) as connection:
+        try:
+            connection.sendall(b"OBJGATE1")
+            with connection.makefile("rb") as stream:
+                answer = stream.read(8)
+        except ConnectionError:
+            return None
+    return answer[7] if answer else None
 
 
 class Values(unittest.TestCase):
@@ -97,6 +111,15 @@ class Values(unittest.TestCase):
                 self.assertEqual(memory_limit_bytes(spec["containers"][0]), 4 << 30)
                 self.assertIsNone(pod_memory_limit_bytes(spec))
                 self.assertNotIn("resources", spec)
+
+    def test_only_a_new_installation_refuses_old_peers(self):
+        self.assertEqual(self.render({}).stdout.count(REFUSES), 2)
+        self.assertNotIn("old_peers", output_of("helm", "template", "deploy/chart", "--is-upgrade",
+                                                "--kube-version", "1.30"))
+        files = self.rendered(node={"settings": {"old_peers": "auto"}},
+                              directory={"settings": {"old_peers": "accept"}})["ConfigMap"]["data"]
+        self.assertNotIn("old_peers", files["objd.conf"])
+        self.assertIn('old_peers = "accept"', files["objdir.conf"])
 
     def test_a_rollout_may_pass_dead_hosts(self):
         # None removes the value, as `helm upgrade --reuse-values` from an older chart does.
@@ -229,15 +252,19 @@ class OneDirectory(Installed):
             allowed = range(peers["ports"][0]["port"], peers["ports"][0]["endPort"] + 1)
             for pod in directory, one:
                 self.assertEqual(pod.process_status()["Uid"].split(), ["7461"] * 4)
+                self.assertEqual(int(pod.process_status()["CapEff"], 16), 0)
                 self.assertGreater(len(self.listening_ports(pod)), 1)
                 self.assertLessEqual(self.listening_ports(pod), set(allowed))
             self.assertTrue(self.status(one)["cluster"]["address_guarded"])
+            self.assertEqual(gate_verdict(one.address, 7461), GATE_AWAITS_PROOF)
 
         with self.subTest("an upgrade keeps the secret, and the grace period follows the stop"):
             secret = resource("secret", "objd")["data"]
             output_of("helm", "upgrade", "objd", "deploy/chart", "--reuse-values",
                       "--set", "node.stopTimeoutSeconds=100")
             self.assertEqual(resource("secret", "objd")["data"], secret)
+            for text in resource("configmap", "objd")["data"].values():
+                self.assertIn(REFUSES, text)
             spec = resource("daemonset", "objd")["spec"]["template"]["spec"]
             self.assertGreater(spec["terminationGracePeriodSeconds"], 100)
 
@@ -374,10 +401,11 @@ class DirectoriesOnEtcd(Installed):
             self.assertIn("\nobjd_cluster_etcd_members 1\n", one.fetch(port, "/metrics")[1])
 
         with self.subTest("the test itself is outside the allowed networks"):
-            for pod in one, directories[0]:
-                for port in self.listening_ports(pod):
-                    with self.assertRaises(OSError):
-                        socket.create_connection((pod.address, port), timeout=0.3).close()
+            # A node's direct port hangs up without an answer.
+            for pod, direct in (one, [None]), (directories[0], []):
+                verdicts = [gate_verdict(pod.address, port) for port in self.listening_ports(pod)]
+                self.assertIn(GATE_OTHER_NETWORK, verdicts)
+                self.assertEqual([each for each in verdicts if each != GATE_OTHER_NETWORK], direct)
 
         with self.subTest("without the pool, the cache outlives the pod on its spill volume"):
             self.fill_cache("one")

@@ -50,13 +50,17 @@ gives those only to root, so objd-setpriv takes them from its file, which counts
 {{- $capabilities := rest . -}}
 {{- $raised := printf "+%s" (join ",+" $capabilities | lower) -}}
 securityContext:
-  allowPrivilegeEscalation: true
+  allowPrivilegeEscalation: {{ not (empty $capabilities) }}
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL], add: {{ toJson $capabilities }}}
 env:
   - name: POD_IP
     valueFrom: {fieldRef: {fieldPath: status.podIP}}
+{{- if $capabilities }}
 command: [objd-setpriv, "--inh-caps={{ $raised }}", "--ambient-caps={{ $raised }}", {{ first . }}]
+{{- else }}
+command: [{{ first . }}]
+{{- end }}
 {{- end -}}
 
 {{- define "objd.volumes" -}}
@@ -68,12 +72,21 @@ command: [objd-setpriv, "--inh-caps={{ $raised }}", "--ambient-caps={{ $raised }
     defaultMode: 288  # 0440, since objd refuses a secret that everybody can read
 {{- end -}}
 
-{{/* A configuration file. It takes the root, the chart's settings, and the user's, which win. */}}
+{{/*
+A configuration file. It takes the root, its name, the chart's settings, and the user's, which win.
+An upgrade must not begin to refuse old peers. The default, auto, is left out, because a container
+of 0.3 that restarts during the upgrade would refuse the key.
+*/}}
 {{- define "objd.file" -}}
 {{- $root := index . 0 -}}
 {{- $all := dict "secret_file" "/etc/objd-secret/secret" "port_range" "7463-7499" -}}
 {{- with $root.Values.allowedNetworks }}{{ $_ := set $all "allowed_networks" (join "," .) }}{{ end -}}
-{{- range rest . }}{{ range $key, $value := . }}{{ $_ := set $all $key $value }}{{ end }}{{ end -}}
+{{- $old := lookup "v1" "ConfigMap" $root.Release.Namespace (include "objd.name" $root) -}}
+{{- if or $root.Release.IsInstall (contains "old_peers = \"refuse\"" (dig "data" (index . 1) "" $old)) -}}
+{{- $_ := set $all "old_peers" "refuse" -}}
+{{- end -}}
+{{- range slice . 2 }}{{ range $key, $value := . }}{{ $_ := set $all $key $value }}{{ end }}{{ end -}}
+{{- if eq (toString $all.old_peers) "auto" }}{{ $_ := unset $all "old_peers" }}{{ end -}}
 {{- range $key, $value := $all }}
 {{ $key }} = {{ toRawJson $value }}
 {{- end -}}
@@ -97,7 +110,7 @@ command: [objd-setpriv, "--inh-caps={{ $raised }}", "--ambient-caps={{ $raised }
 {{- end -}}
 {{- $_ := set $own (ternary "spill_is_ephemeral" "drain_to_disk" $ephemeral) true -}}
 {{- end -}}
-{{- include "objd.file" (list . $own $node.settings) -}}
+{{- include "objd.file" (list . "objd.conf" $own $node.settings) -}}
 {{- end -}}
 
 {{- define "objd.objdir.conf" -}}
@@ -111,5 +124,5 @@ command: [objd-setpriv, "--inh-caps={{ $raised }}", "--ambient-caps={{ $raised }
 {{- $_ := set $own "etcd_cert_file" "/etc/objd-etcd/tls.crt" -}}
 {{- $_ := set $own "etcd_key_file" "/etc/objd-etcd/tls.key" -}}
 {{- end -}}
-{{- include "objd.file" (list . $own .Values.directory.settings) -}}
+{{- include "objd.file" (list . "objdir.conf" $own .Values.directory.settings) -}}
 {{- end -}}

@@ -49,13 +49,13 @@ spec:
       containers:
         - name: objdir
           {{- include "objd.image" . | nindent 10 }}
-          {{- include "objd.daemon" (list "objdir" "NET_ADMIN") | nindent 10 }}
+          {{- include "objd.daemon" (list "objdir") | nindent 10 }}
           args: ["--listen=$(POD_IP):7462"]
           ports: [{name: objdir, containerPort: 7462}]
           resources:
             requests: {cpu: {{ quote $directory.cpu }}, memory: {{ $directory.memory }}}
             limits: {memory: {{ $directory.memory }}}
-          # The probe connects from inside the pod, because allowedNetworks may keep the kubelet out.
+          # The probe connects from inside the pod, because allowedNetworks may lack the kubelet.
           readinessProbe:
             exec: {command: [bash, -c, ": < /dev/tcp/$POD_IP/7462"]}
             periodSeconds: 10

@@ -49,9 +49,9 @@ spec:
         - name: objd
           {{- include "objd.image" . | nindent 10 }}
           {{- if $node.rdma.resources }}
-          {{- include "objd.daemon" (list "objd" "NET_ADMIN" "IPC_LOCK" "SYS_NICE") | nindent 10 }}
+          {{- include "objd.daemon" (list "objd" "IPC_LOCK" "SYS_NICE") | nindent 10 }}
           {{- else }}
-          {{- include "objd.daemon" (list "objd" "NET_ADMIN") | nindent 10 }}
+          {{- include "objd.daemon" (list "objd") | nindent 10 }}
           {{- end }}
           args: ["--listen={{ $node.network | default "$(POD_IP)" }}:7461"]
           ports: [{name: objd, containerPort: 7461}]
