@@ -494,9 +494,12 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, direct, payload, same_host, has_leader, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
+*cluster*: node, address, address_guarded, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, direct, payload, same_host, has_leader, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
-	address_guarded says whether a packet filter protects that port from stray connections. transport is
+	address_guarded says whether UCX's ports admit only peers that prove the secret; see *old_peers* in *objd.conf*(5).
+	refused_connections counts the connections that those ports have refused, and unproved_bytes what UCX has received
+	without a proof, as from peers of release 0.3. Their metrics are objd_cluster_refused_connections_total and
+	objd_cluster_unproved_bytes_total. transport is
 	what this node reads over, with the RDMA ports in use or the reason why there are none.
 
 	directory is the address that other nodes must use as their directory, and directory_embedded says

@@ -53,7 +53,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
 *--etcd*, *--etcd-prefix*, *--etcd-ca-file*, *--etcd-cert-file*, *--etcd-key-file*,
 *--tombstone-retention-s*, *--unconfirmed-objects*,
-*--port-range*, *--allowed-networks*, *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
+*--port-range*, *--allowed-networks*, *--old-peers*, *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
 *--ucx-transports*, *--warm-connections*, *--failure-domain*, *--pool*, *--transport*,
 *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
 *--rdma-relaxed-ordering*, *--rdma-lanes*, *--rdma-timeout*, *--rdma-retries*, *--rdma-mtu*,
@@ -79,6 +79,10 @@ close. On such a kernel, admit only trusted users.
 
 objd keeps a lock file, _SOCKET_.lock, beside the socket. It refuses to start if another objd uses the socket,
 and it replaces a socket file that a dead objd left behind.
+
+If a logout or a cleaner removes the socket file, objd binds a new one within about four seconds, and logs
+*socket_bound_again*, or *socket_lost* if it cannot. While $XDG_RUNTIME_DIR is gone, the default socket moves to
+/tmp/objd-_UID_/objd.sock, where clients look too. At its stop, objd removes only its own socket file.
 
 # AS A SERVICE
 
@@ -106,7 +110,7 @@ connected to its directory (such as a wrong secret), why the last reload failed,
 Log lines reach the journal with their priority, so *journalctl -u objd -p warning* shows the warnings and errors.
 
 *huge_pages_reserve* needs root. Either run the command that objd logs instead, or set User=root
-and CapabilityBoundingSet=CAP_NET_ADMIN CAP_DAC_OVERRIDE with *systemctl edit objd*.
+and CapabilityBoundingSet=CAP_DAC_OVERRIDE with *systemctl edit objd*.
 
 A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
@@ -158,6 +162,23 @@ event's next line, or else a line *lines_left_out*, counts the others. Debug lin
 
 A reader that stalls does not stop objd. Up to 1 MiB of lines wait for it; further ones are dropped, errors last, and
 counted in *lines_dropped*. An exit or a restart waits up to 1 s for the reader.
+
+These events concern the ports; see *old_peers* and *allowed_networks* in *objd.conf*(5).
+
+*peer_refused*, *dial_refused*
+	objd has refused a peer, or a peer has refused objd. The line names the address and the setting.
+
+*old_peer_refused*
+	A peer seems to run release 0.3 or older, and the ports are closed to those.
+
+*stranger_refused*
+	A connection was silent or sent foreign bytes. This is a debug line.
+
+*ports_closed*, *closure_not_saved*
+	The ports have closed to old peers. The second event says that objd could not record that for its next start.
+
+*port_unguarded*
+	This build of UCX bypasses the check of the secret. With closed ports or *allowed_networks*, objd does not start.
 
 # ENVIRONMENT
 
@@ -211,6 +232,10 @@ counted in *lines_dropped*. An exit or a restart waits up to 1 s for the reader.
 
 objd.journal, objd.decisions
 	The state that outlives a restart, see *state_directory* in *objd.conf*(5).
+
+objd.closed
+	Says that the ports have closed to old peers. It is in *state_directory*, or else in the service's folder. Any other
+	objd uses _SOCKET_.closed.
 
 objd.mount-_NUMBER_
 	The mount point of a spill directory, see *spill_directory* in *objd.conf*(5).

@@ -19,6 +19,7 @@ invalid value stops objd from starting, with a message that names the line and t
 A line that begins with *#* or *;* is a comment, and so is the rest of a line from a *#* or *;* that follows a
 blank. A value may be quoted, and must be if it contains such a character. The exception is a path such as
 _/a ;b_, where text follows the *;* directly: objd takes all of it as the path, and prints a warning.
+It also warns if a comment after *;* reads as a further item of a list.
 
 Every key is also an option of objd, with dashes for underscores. An option overrides the file.
 *objd --print-config* shows the effective value and the source of each setting.
@@ -147,7 +148,7 @@ Lists
 *registered_memory_max* = _SIZE_ | _PERCENT_%
 	The limit on the registered buffers of all clients together (*obj_alloc*() and *obj_register*() in
 	*libobj*(3)). The clients own this memory, and objd maps it and locks it for its RDMA ports. 0 refuses
-	all buffers. Default: 50%.
+	all buffers. A percentage is a share of the host's memory, also in a container. Default: 50%.
 
 *scope_grace_period_s* = _SECONDS_
 	How long a scope's objects stay after its last member has gone, up to a year. It applies to the scopes
@@ -158,8 +159,9 @@ Lists
 	Default: empty. The node is then standalone and opens no port.
 
 	So that all hosts can share one file, _HOST_ may be a network interface, as in _ib0:7461_, or a subnet, as in
-	_10.0.0.0/24:7461_ or _[fd00::/64]:7461_. objd then takes this machine's first address there, on an interface
-	IPv4 before IPv6. It waits for one for *start_wait_s*.
+	_10.0.0.0/24:7461_ or _[fd00::/64]:7461_. objd then takes this machine's address there. Of several it prefers, in
+	this order: one on a running interface, one that leads to a directory, one outside of 169.254.0.0/16, one that is
+	not on _lo_, and IPv4. It waits for an address for *start_wait_s*.
 
 	objd refuses 0.0.0.0 and [::], because it announces this address to other nodes. It also refuses a name
 	other than localhost that resolves to a loopback address; Debian maps a machine's own name to 127.0.1.1
@@ -176,10 +178,16 @@ Lists
 	UCX_TCP_PORT_RANGE. Default: empty; the kernel chooses at each start.
 
 *allowed_networks* = _SUBNET_[,_SUBNET_...]
-	Up to 64 subnets or addresses, such as _10.0.0.0/24_. The kernel drops all packets from other addresses to the TCP
-	ports of objd, UCX's data port included. List the addresses of all nodes and directories, and this node's own.
-	Loopback is no exception. Newer kernels allow the filter only with CAP_NET_ADMIN, which the systemd units give;
-	without it objd refuses to start. The key does not limit RDMA. Default: empty, all addresses.
+	Subnets or addresses, such as _10.0.0.0/24_. On all its TCP ports, objd refuses a connection from another address
+	after accepting it, and logs *peer_refused*. List the addresses of all nodes and directories, and this node's own.
+	Loopback is no exception. The key needs no privilege, and does not limit RDMA. Default: empty, all addresses.
+
+*old_peers* = auto | refuse | accept
+	Whether objd talks to nodes and directories of release 0.3 and older. They cannot prove the secret before UCX reads
+	their bytes, so a stranger who imitates one can crash objd or corrupt its memory. *refuse* closes the ports to them.
+	*auto* closes the ports once all directories are upgraded, and all members have been for *node_loss_timeout_s*; the
+	file _objd.closed_ (see *objd*(8)) keeps them closed at later starts. *accept* keeps them open, and removes that
+	file. Default: auto. New installations of the Debian package and of the chart set refuse.
 
 *directory* = _HOST_:_PORT_[,_HOST_:_PORT_...]
 	The address of the cluster's directory. Up to seven may be listed, in the same order on all nodes. Each
@@ -253,10 +261,9 @@ Lists
 	as in containers, it needs an explicit number to use shared folders and buckets. Default: 0.
 
 *net_devices* = _NAMES_
-	The devices that UCX may use, with commas. objd adds the interface of *listen*. The list must have those through
-	which this node reaches the directory and other nodes. UCX opens a port on each of them, so name only
-	those of the storage network where the host has others. Default: empty. Connections to this node then use
-	the interface of *listen*, and connections from it the interface that the kernel routes them through.
+	The devices that UCX may use, with commas. objd adds the interface of *listen*. UCX opens a port on each of them.
+	_all_ names every device. Default: empty, the interfaces of *listen* and of the routes to the directories. If a
+	directory has no address or route at the start, objd takes up to eight running interfaces.
 	With IPv6, empty means the interface of *listen* alone; with further *ucx_transports*, that interface and the
 	RDMA ports.
 

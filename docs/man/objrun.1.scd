@@ -184,7 +184,10 @@ than that timeout, and then fails.
 
 Each job has a new random secret. It is only in files of mode 0600, in folders of mode 0700. Only the job's
 user can connect to the daemons' sockets. A job on several hosts, or with a name, opens TCP ports that the
-system chooses. Its traffic is not encrypted, so use a network that strangers cannot reach.
+system chooses. Its traffic is not encrypted, so use a network where strangers cannot capture it.
+
+A peer must prove the secret first, at the coordinator and at the daemons, which run with *old_peers* = refuse. All hosts
+of a job, and its *--join* guests, therefore need release 0.4 or later.
 
 With *--coordinator* the hosts derive the job's secret from OBJRUN_SECRET, which never crosses the network.
 *Without that variable, anyone who reaches the port while the job starts can join it as one of its hosts.* The port
