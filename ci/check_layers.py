@@ -83,7 +83,8 @@ MAY_INCLUDE = {
     "tools/objbench/figures": [*OBJBENCH, "tools/objbench/baselines", "directory", "fabric",
                                "spill/checksum.hh"],
     # Sizes the arena by the cgroup limits that objd itself reads.
-    "tools/objrun": [*TOOLS, "store/host/system_memory.hh"],
+    # Its coordinator's port has the daemons' handshake.
+    "tools/objrun": [*TOOLS, "store/host/system_memory.hh", "fabric/ucx/gate/gate_handshake.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client",
               "tests/cards/mock_cards.h"],

@@ -9,7 +9,6 @@ import pathlib
 import re
 import shutil
 import socket
-import struct
 import subprocess
 import tempfile
 
@@ -54,19 +53,6 @@ def may_unshare():
                           capture_output=True).returncode == 0
 
 
-def may_filter_tcp():
-    """As tests/tcp_filter.hh asks for it."""
-    accept_all = ctypes.create_string_buffer(struct.pack("HBBI", 0x06, 0, 0, 0xffffffff))
-    program = struct.pack("HL", 1, ctypes.addressof(accept_all))
-    so_attach_filter = 26
-    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
-        try:
-            probe.setsockopt(socket.SOL_SOCKET, so_attach_filter, program)
-        except OSError:
-            return False
-    return True
-
-
 def swift_installed():
     """As tests/spill/s3/support/s3_server.py needs it, for Debian's Python."""
     try:
@@ -94,7 +80,6 @@ CONDITIONS = {
     "always": lambda: True,
     "unprivileged": lambda: os.geteuid() != 0,
     "no-namespaces": lambda: not may_unshare(),
-    "no-tcp-filter": lambda: not may_filter_tcp(),
     "no-avx2": lambda: not cpu_has("avx2"),
     "no-avx512": lambda: not cpu_has("avx512f"),
     "no-passrights": lambda: not sockets_refuse_descriptors(),

@@ -7,11 +7,13 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <utility>
+#include <set>
+#include <tuple>
 #include <vector>
 
 #include "base/host_port.hh"
 #include "base/os/unique_fd.hh"
+#include "fabric/own_routes.hh"
 #include "fabric/subnet.hh"
 #include "fabric/ucx/socket_address.hh"
 
@@ -23,7 +25,8 @@ bool names_interface_or_subnet(const std::string& address) {
   return host.contains('/') || (!host.contains(':') && ::if_nametoindex(host.c_str()) != 0);
 }
 
-std::expected<std::string, std::string> own_address(const std::string& address) {
+std::expected<std::string, std::string> own_address(const std::string& address,
+                                                    const std::vector<std::string>& directories) {
   if (!names_interface_or_subnet(address)) return address;
   const std::string host = host_part(address);
   const std::optional<Subnet> subnet = parse_subnet(host);
@@ -37,8 +40,18 @@ std::expected<std::string, std::string> own_address(const std::string& address) 
                                    : "the interface " + host + " has no address") +
                            ": bring it up, or choose one that `ip address` shows");
   }
-  const ucx::InterfaceAddress best = std::ranges::min(found, {}, [](const auto& each) {
-    return std::pair(!each.is_running, each.address.is_ipv6());
+  std::set<std::string> near;
+  for (const std::string& each : found.size() > 1 ? directories : std::vector<std::string>()) {
+    const auto directory = ucx::parse_socket_address(each);
+    if (!directory) continue;
+    const bool is_own = !ucx::interface_of(*directory).empty();
+    if (const auto source = is_own ? *directory : route_source(*directory))
+      near.insert(source->host());
+  }
+  const ucx::InterfaceAddress best = std::ranges::min(found, {}, [&](const auto& each) {
+    const std::string own = each.address.host();
+    return std::tuple(!each.is_running, !near.contains(own), own.starts_with("169.254."),
+                      each.interface == "lo", each.address.is_ipv6());
   });
   return host_part(ucx::to_string(best.address.storage)) + ':' + port_part(address);
 }

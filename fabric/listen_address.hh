@@ -5,15 +5,18 @@
 #include <expected>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace obj {
 
 // Whether the HOST of `address` (HOST:PORT) is a subnet, or the name of a network interface.
 bool names_interface_or_subnet(const std::string& address);
 
-// Replaces such a HOST by this machine's address in the subnet, or on the interface, where IPv4
-// goes first. Returns any other address as it is. On failure: a sentence with cause and fix.
-std::expected<std::string, std::string> own_address(const std::string& address);
+// Replaces such a HOST by this machine's address in the subnet, or on the interface. Of several, it
+// prefers IPv4, and the one that leads to one of the `directories`, whose names it may look up.
+// Returns any other address as it is. On failure: a sentence with cause and fix.
+std::expected<std::string, std::string> own_address(
+    const std::string& address, const std::vector<std::string>& directories = {});
 
 // Debian gives a machine its own name with 127.0.1.1 in /etc/hosts: who listens on it is ready, and
 // reached by nobody. For such an `address` (HOST:PORT) a sentence with the mend. Nothing for one

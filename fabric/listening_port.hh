@@ -3,11 +3,8 @@
 // See "Ports" in docs/internals/ucx.md.
 #pragma once
 
-#include <linux/filter.h>
-
 #include <cstdint>
 #include <functional>
-#include <span>
 #include <string>
 
 #include "base/os/unique_fd.hh"
@@ -22,8 +19,8 @@ struct ListeningPort {
   uint16_t port = 0;
 };
 
-// Listens at the IP address of `host`, on a free port of the range. Only the allowed networks can
-// connect. kSystem, with EADDRINUSE if the range has no free port.
+// Listens at the IP address of `host`, on a free port of the range. The caller checks the networks.
+// kSystem, with EADDRINUSE if the range has no free port.
 Result<ListeningPort> listen_within(const PortRules& rules, const ucx::SocketAddress& host);
 
 // A sentence with setting, cause and fix if a daemon at `address` (HOST:PORT) cannot follow the
@@ -37,9 +34,8 @@ std::string why_rules_fail(const PortRules& rules, const std::string& address, u
 Result<void> on_free_port(const PortRules& rules,
                           const std::function<Result<void>(uint16_t port)>& listen);
 
-// Applies the rules to a listening socket, and so to the connections that it accepts from now on.
-// Packets of allowed networks must also pass `filter`, unless it is empty. kSystem.
-Result<void> apply_rules(const PortRules& rules, int socket,
-                         std::span<const sock_filter> filter = {});
+// For a listening socket in a range. Its closed connections would otherwise keep the port from the
+// next daemon for a minute, and a few restarts would use the range up.
+void skip_time_wait(const PortRules& rules, int socket);
 
 }  // namespace obj

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <vector>
 
@@ -11,10 +10,10 @@
 
 namespace obj {
 
-struct PortRules {
-  // The filter of a socket must fit the kernel's net.core.optmem_max, which was 20 KiB until 6.9.
-  static constexpr size_t kNetworksMax = 64;
+// Whether nodes and directories of 0.3 and older may connect, which cannot pass the gate.
+enum class OldPeers : uint8_t { kAuto, kRefuse, kAccept };
 
+struct PortRules {
   // port_range, for the ports that no setting names. If both are 0, the kernel chooses.
   uint16_t first = 0;
   uint16_t last = 0;
@@ -22,6 +21,7 @@ struct PortRules {
   std::vector<uint16_t> named{};
   // allowed_networks. If it is empty, every address may connect.
   std::vector<Subnet> networks{};
+  OldPeers old_peers = OldPeers::kAuto;
 
   [[nodiscard]] bool has_range() const { return first != 0; }
   [[nodiscard]] bool allows(const sockaddr& peer) const {

@@ -10,20 +10,33 @@
 #include "base/parse.hh"
 
 namespace obj {
+namespace {
 
-bool Subnet::contains(const sockaddr& address) const {
-  if (address.sa_family != family) return false;
-  Words words{};
-  if (family == AF_INET) {
+Subnet::Words words_of(const sockaddr& address) {
+  Subnet::Words words{};
+  if (address.sa_family == AF_INET) {
     words[0] = reinterpret_cast<const sockaddr_in&>(address).sin_addr.s_addr;
   } else {
     std::memcpy(words.data(), &reinterpret_cast<const sockaddr_in6&>(address).sin6_addr,
                 sizeof words);
   }
-  for (size_t i = 0; i < words.size(); i++) {
-    if ((ntohl(words[i]) & mask[i]) != prefix[i]) return false;
-  }
-  return true;
+  for (uint32_t& word : words) word = ntohl(word);
+  return words;
+}
+
+Subnet::Words masked(Subnet::Words words, const Subnet::Words& mask) {
+  for (size_t i = 0; i < words.size(); i++) words[i] &= mask[i];
+  return words;
+}
+
+}  // namespace
+
+Subnet Subnet::of(const sockaddr& address, const sockaddr& netmask) {
+  return {address.sa_family, masked(words_of(address), words_of(netmask)), words_of(netmask)};
+}
+
+bool Subnet::contains(const sockaddr& address) const {
+  return address.sa_family == family && masked(words_of(address), mask) == prefix;
 }
 
 std::optional<Subnet> parse_subnet(std::string text) {

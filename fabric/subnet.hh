@@ -19,6 +19,8 @@ struct Subnet {
   Words prefix{};  // has no bit outside of the mask
   Words mask{};
 
+  // Of an interface's address and netmask.
+  static Subnet of(const sockaddr& address, const sockaddr& netmask);
   // `address` is a whole socket address of its family.
   [[nodiscard]] bool contains(const sockaddr& address) const;
 };

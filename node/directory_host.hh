@@ -19,6 +19,7 @@
 #include "directory/server/directory_server.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "node/base/etcd_options.hh"
+#include "node/network/port_closure.hh"
 #include "spill/why_away.hh"
 
 namespace obj {
@@ -31,6 +32,7 @@ struct DirectoryHostOptions {
   EtcdOptions etcd;
   std::vector<std::string> decision_paths;
   WhyAway why_away = never_away;  // of their folders
+  std::string closure_path;       // see PortClosure
 };
 
 // Threads: start(), run() and the destructor on one, as UCX demands; request_stop() from any.
@@ -71,6 +73,7 @@ class DirectoryHost {
   std::unique_ptr<directory::DecisionStore> store_;
   directory::DirectoryServer server_;
   StopBell stop_bell_;
+  PortClosure closure_;
   uint64_t asked_ns_ = 0;
   std::atomic<bool> has_members_ = false;
   std::atomic<uint64_t> member_stopped_ns_ = 0;  // kForeverNs: one is stopping now

@@ -12,6 +12,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <functional>
 #include <optional>
 #include <span>
@@ -20,7 +21,6 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "base/os/default_socket.hh"
 #include "base/parse.hh"
 #include "fabric/listening_port.hh"
 #include "node/journal/node_journal.hh"
@@ -71,12 +71,6 @@ Result<void> forbid_more_seals(const UniqueFd& file) {
     return std::unexpected(Error{ErrorCode::kSystem, errno, "fcntl(F_SEAL_SEAL)"});
   }
   return {};
-}
-
-// Nobody but root can make the folder of the machine's socket, and all users must get into it.
-ListeningSocket::Folder socket_folder(const std::string& path) {
-  const bool is_ours = path == own_socket_path() && path != kMachineSocketPath;
-  return is_ours ? ListeningSocket::Folder::kOurs : ListeningSocket::Folder::kAny;
 }
 
 void refuse(Welcome& welcome, WelcomeStatus status, const std::string& text) {
@@ -233,7 +227,7 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   auto socket = inheritance != nullptr
                     ? inheritance->take_socket(config)
                     : ListeningSocket::listen(config.socket_path, config.socket_mode,
-                                              socket_folder(config.socket_path));
+                                              ListeningSocket::folder_of(config.socket_path));
   if (!socket) return fail(socket.error());
   auto reactor = Reactor::create(uint64_t{config.poll_us} * 1000);
   if (!reactor) return fail(sentence("reactor", reactor.error()));
@@ -362,7 +356,9 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
       decision_paths(config_, std::getenv("STATE_DIRECTORY"), mounts_of(config_)),
       mounts_of(config_),
       &memory_->limit(),
-      inheritance != nullptr};
+      inheritance != nullptr,
+      std::filesystem::path(journal_outside_storage(config_, std::getenv("STATE_DIRECTORY")))
+          .replace_extension(".closed")};
   auto cluster = Cluster::start(config_.cluster, incarnation_, core_.parts(), network, reactor_);
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);

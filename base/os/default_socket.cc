@@ -22,6 +22,12 @@ std::string own_socket_path() {
   return "/tmp/objd-" + std::to_string(::geteuid()) + "/objd.sock";
 }
 
+std::string other_socket_path() {
+  const std::string user = std::to_string(::geteuid());
+  const std::string lasting = "/tmp/objd-" + user + "/objd.sock";
+  return own_socket_path() != lasting ? lasting : "/run/user/" + user + "/objd/objd.sock";
+}
+
 std::string default_socket_path() { return chosen_socket_path().value_or(own_socket_path()); }
 
 }  // namespace obj

@@ -15,7 +15,10 @@ std::optional<std::string> chosen_socket_path();
 // Of this user's own objd, if nothing was chosen: kMachineSocketPath for root; else
 // $XDG_RUNTIME_DIR/objd/objd.sock; else /tmp/objd-UID/objd.sock.
 std::string own_socket_path();
-// The one or the other. The daemon and libobj share the rule, so that they meet.
+// The private path that own_socket_path() is not. A daemon moves to the one in /tmp while a logout
+// has removed $XDG_RUNTIME_DIR, and a client without that variable tries the one in /run/user.
+std::string other_socket_path();
+// The chosen path, or else the own one. The daemon and libobj share the rule, so that they meet.
 std::string default_socket_path();
 
 }  // namespace obj

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "base/clock.hh"
+#include "base/os/default_socket.hh"
 #include "base/os/packet.hh"
 
 namespace obj::client {
@@ -107,6 +108,8 @@ OpenRequest with_existing_socket(OpenRequest request) {
   const bool is_own_absent = !request.machine_socket_path.empty() && is_absent(request.socket_path);
   if (is_own_absent && !is_absent(request.machine_socket_path)) {
     request.socket_path = request.machine_socket_path;
+  } else if (is_own_absent && ::access(other_socket_path().c_str(), F_OK) == 0) {
+    request.socket_path = other_socket_path();
   }
   return request;
 }

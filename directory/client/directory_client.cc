@@ -579,8 +579,24 @@ void DirectoryClient::on_message(PeerId peer, std::span<const std::byte> bytes) 
                           (std::holds_alternative<wire::Subscribed>(*message) ||
                            std::holds_alternative<wire::Changes>(*message));
   if (is_routine) return;
+  if (message && (std::holds_alternative<wire::Registered>(*message) ||
+                  std::holds_alternative<wire::ClusterFeatures>(*message))) {
+    review_gates();
+  }
   review();
   tell_owner();
+}
+
+// The leader knows the members, but only a node knows all directories.
+void DirectoryClient::review_gates() {
+  const auto has_gate = [](const auto& replica) { return replica->link().has_gate(); };
+  const auto announces = [this](const auto& replica) {
+    return (replica->link().cluster_features() & wire::kFeatureGate) != 0 && leads(*replica);
+  };
+  if (!std::ranges::all_of(replicas_, has_gate) || std::ranges::none_of(replicas_, announces))
+    return;
+  options_.on_all_gated();
+  for (const auto& replica : replicas_) replica->link().tell_all_gated();
 }
 
 bool DirectoryClient::take(Replica& from, const wire::Registered& message) {

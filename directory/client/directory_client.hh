@@ -45,6 +45,8 @@ struct DirectoryClientOptions {
   NodeInfo node;                          // this node; a larger incarnation after each start
   size_t pending_reports_max = 1u << 20;  // beyond that, an inventory instead
   size_t questions_max = 1u << 20;        // lookups and node queries, each
+  // It is called again and again while all nodes and directories have wire::kFeatureGate.
+  std::function<void()> on_all_gated = [] {};
 };
 
 // A directory, for people.
@@ -336,6 +338,7 @@ class DirectoryClient : public MessageHandler {
   bool take(Replica& from, const wire::Reported& message);
   bool take(Replica& from, const wire::PromoteOrders& message);
   bool take(Replica& from, const wire::TopicMessage& message);
+  void review_gates();
   static bool take(Replica& from, const wire::ClusterFeatures& message) {
     from.link().on_cluster_features(message);
     return true;

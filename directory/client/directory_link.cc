@@ -118,7 +118,7 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
   common_ = *common;
   cluster_features_ = answer.cluster_features;
   store_trouble_.clear();
-  said_outdated_ = false;
+  said_outdated_ = has_told_gated_ = false;
   heard_ns_ = now_ns;
   beat_every_ns_ = std::max<uint64_t>(to_ns(answer.lease_ms) / 4, 1'000'000);
   next_beat_ns_ = now_ns + beat_every_ns_;
@@ -130,8 +130,14 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
   return true;
 }
 
+void DirectoryLink::tell_all_gated() {
+  if (!ready() || std::exchange(has_told_gated_, true)) return;
+  send(wire::encode_cluster_features(writer_, wire::kFeatureGate));
+}
+
 void DirectoryLink::on_down(const Error& why, uint64_t now_ns) {
   now_ns_ = now_ns;
+  if (why.code == ErrorCode::kStale) redial_.reset();  // its name has another address now
   go_down(why);
 }
 

@@ -68,6 +68,10 @@ class DirectoryLink {
   // Those that all nodes and this directory have.
   uint64_t directory_features() const { return ready() ? common_.features : 0; }
   uint64_t cluster_features() const { return ready() ? cluster_features_ & common_.features : 0; }
+  // As of this connection or the last.
+  bool has_gate() const { return (common_.features & wire::kFeatureGate) != 0; }
+  // Tells the directory, once for each connection, that all nodes and directories have a gate.
+  void tell_all_gated();
   void on_down(const Error& why, uint64_t now_ns);
 
   // Queues a message. If that fails, the link is down. REQUIRES: is up.
@@ -118,6 +122,7 @@ class DirectoryLink {
   State state_ = State::kDown;
   PeerId peer_ = 0;  // unless down
   bool lost_ = false;
+  bool has_told_gated_ = false;
   bool said_outdated_ = false;  // once for each refusal after it was ready
   std::optional<Error> trouble_;
   std::string told_;                      // the refusal that was logged last

@@ -143,7 +143,10 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   each_service([now_ns](DirectoryService& service) { service.step(now_ns); });
   if (state_.decisions().has_changes()) state_.history().add_mark(state_.clock());
   if (state_.decisions().commit()) work++;
-  if (now_ns >= trouble_ns_) announce_trouble();
+  if (now_ns >= trouble_ns_) {
+    announce_trouble();
+    if (close_gate_) announce_features();
+  }
   for (const PeerId id : with_news_) {
     Peer* peer = find(id);
     if (peer == nullptr) continue;
@@ -226,6 +229,10 @@ void DirectoryServer::set_features(NodeId node, std::optional<uint64_t> features
 void DirectoryServer::announce_features() {
   uint64_t all = features_.empty() ? 0 : UINT64_MAX;
   for (const auto& [features, nodes] : nodes_by_features_) all &= features;
+  // An old node that this leader has not met yet gets the loss timeout to join.
+  all_gated_ns_ =
+      (all & wire::kFeatureGate) != 0 ? std::min(all_gated_ns_, stepped_ns_) : kForeverNs;
+  if (stepped_ns_ - all_gated_ns_ < to_ns(options_.loss_timeout_ms)) all &= ~wire::kFeatureGate;
   if (std::exchange(cluster_features_, all) == all) return;
   for (auto& [id, peer] : peers_) tell_features(peer);
 }
@@ -363,6 +370,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
                           .status = wire::RegisterStatus::kAccepted,
                           .inventory_needed = false,
                           .is_elected = state_.decisions().store().is_elected()};
+  if (close_gate_) answer.protocol.features |= wire::kFeatureGate;
   if (registration) {
     set_features(message.info.node.node, message.protocol.features);
     announce_features();
@@ -418,6 +426,12 @@ log::Level DirectoryServer::level_of_refusal(NodeId node, ErrorCode why) {
 bool DirectoryServer::take(Peer& peer, const wire::Heartbeat& message) {
   const auto done = state_.heartbeat(peer.id, message.load);
   if (!done) drop(peer, done.error());
+  return true;
+}
+
+bool DirectoryServer::take(Peer& peer, const wire::ClusterFeatures& message) {
+  if (!close_gate_ || !peer.is_node()) return take<wire::ClusterFeatures>(peer, message);
+  if ((message.features & wire::kFeatureGate) != 0) close_gate_();
   return true;
 }
 

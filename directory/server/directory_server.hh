@@ -9,6 +9,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -54,6 +55,9 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   uint64_t next_step_ns() const;
   // Something other than reports and heartbeats has come since the last call.
   bool take_asked() { return std::exchange(is_asked_, false); }
+
+  // This directory has a gate, and `close` closes it to old peers. Call it before the first step.
+  void offer_gate(std::function<void()> close) { close_gate_ = std::move(close); }
 
   const DirectoryState& state() const { return state_; }
   DirectoryState& state() { return state_; }
@@ -126,6 +130,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   bool take(Peer& peer, const wire::NodeQuery& message);
   bool take(Peer& peer, const wire::NodeList& message);
   bool take(Peer& peer, const wire::TopicMessage& message);
+  bool take(Peer& peer, const wire::ClusterFeatures& message);
   static bool take(Peer& /*peer*/, const wire::Unknown& /*message*/) { return true; }
   template <class Other>
   bool take(Peer& peer, const Other& message);  // not for a directory
@@ -166,6 +171,8 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   std::string trouble_;            // the same, of the decision store
   uint64_t trouble_ns_ = 0;        // when to look at that again
   std::string last_trouble_;
+  std::function<void()> close_gate_;
+  uint64_t all_gated_ns_ = kForeverNs;  // since when all nodes have kFeatureGate
   uint64_t requests_ = 0;
   uint64_t busy_ns_ = 0;
 

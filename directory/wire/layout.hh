@@ -28,6 +28,8 @@ inline constexpr uint64_t kFeatureHiddenPuts = 0x100000;  // ChangeKind::kHidden
 inline constexpr uint64_t kFeatureOwners = 0x8000;    // a leader applies base/access.hh to deletes
 inline constexpr uint64_t kFeaturePool = 0x4000;      // see docs/internals/replicas.md
 inline constexpr uint64_t kFeatureRestarts = 0x1000;  // membership::Restarting
+// A daemon adds it if its gate works. See "Closing" in docs/internals/gate.md.
+inline constexpr uint64_t kFeatureGate = 0x200000;
 inline constexpr Protocol kDirectoryProtocol{
     .oldest = kVersion,
     .newest = kVersion,

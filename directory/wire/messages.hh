@@ -176,7 +176,8 @@ struct Registered {
                     m.cluster_features);
   }
 };
-// The directory sends it whenever a field changes.
+// The directory sends it whenever a field changes. A node sends it with kFeatureGate alone, when
+// all nodes and directories have that.
 struct ClusterFeatures {
   uint64_t features = 0;  // that all nodes have
   std::string trouble{};  // why this directory cannot use its decision store

@@ -9,6 +9,7 @@
 #include <span>
 
 #include "base/clock.hh"
+#include "fabric/ucx/gate/gate.hh"
 #include "fabric/ucx/handshake.hh"
 
 namespace obj::direct {
@@ -149,10 +150,12 @@ class Connector::Handshake final : public FdHandler {
   bool is_watched_ = false;
 };
 
-Connector::Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, std::string secret)
+Connector::Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, std::string secret,
+                     const ucx::Gate* gate)
     : reactor_(reactor),
       self_(self),
       secret_(std::move(secret)),
+      gate_(gate),
       timer_(timers, [this](uint64_t now_ns) { expire(now_ns); }) {}
 
 Connector::~Connector() {
@@ -180,6 +183,7 @@ void Connector::on_ready() {
 }
 
 void Connector::greet(UniqueFd socket) {
+  if (gate_ != nullptr && !gate_->admits(ucx::peer_end(socket.get()))) return;
   if (newcomers_.size() >= kNewcomersMax) newcomers_.pop_front();
   set_up_socket(socket.get());
   Handshake& handshake = newcomers_.emplace_back(*this, std::move(socket));
@@ -196,6 +200,7 @@ void Connector::dial(SourceNode holder, const ucx::SocketAddress& address, Role 
   timer_.fire_by(handshake.until_ns);
   if (fd < 0) return;
   set_up_socket(fd);
+  if (gate_ != nullptr) gate_->bind_source(fd, address);
   if (::connect(fd, address.get(), address.size_bytes) == 0 || errno == EINPROGRESS) {
     handshake.watch();
   }

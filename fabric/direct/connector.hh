@@ -22,6 +22,10 @@
 #include "fabric/source_node.hh"
 #include "fabric/ucx/socket_address.hh"
 
+namespace obj::ucx {
+class Gate;
+}  // namespace obj::ucx
+
 namespace obj::direct {
 
 // Lifetime: `reactor` and `timers` must outlive it. Its destructor calls nobody.
@@ -38,7 +42,9 @@ class Connector : private FdHandler {
   // kTimeout, or kDisconnected if the holder cannot be reached or refuses.
   using Dialled = std::move_only_function<void(Result<UniqueFd>)>;
 
-  Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, std::string secret);
+  // `gate` says who may connect, and from where to dial. Null: anybody, and from anywhere.
+  Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, std::string secret,
+            const ucx::Gate* gate = nullptr);
   ~Connector() override;
 
   // Takes a listening socket that does not block. kSystem.
@@ -60,6 +66,7 @@ class Connector : private FdHandler {
   Reactor& reactor_;
   const SourceNode self_;
   const std::string secret_;
+  const ucx::Gate* const gate_;
   Timer timer_;
   UniqueFd listening_{-1};
   Listener listener_;

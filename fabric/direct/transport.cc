@@ -11,8 +11,8 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "base/os/descriptor_limit.hh"
 #include "fabric/direct/batch.hh"
-#include "fabric/ucx/workarounds/own_sockets.hh"
 
 namespace obj::direct {
 namespace {
@@ -249,7 +249,7 @@ void Transport::send(SourceNode node, Holder& holder) {
   const bool may_widen =
       holder.is_heavy &&
       holder.connections.size() < std::min(parts_.workers.count(), kConnectionsMax) &&
-      further_connections_ < std::min(kFurtherConnectionsMax, ucx::descriptors_max() / 16);
+      further_connections_ < std::min(kFurtherConnectionsMax, descriptors_max() / 16);
   if (may_widen) dial(node, holder);
 }
 

@@ -8,7 +8,6 @@
 #include "base/check.hh"
 #include "base/log.hh"
 #include "fabric/ucx/ucx_fabric.hh"
-#include "fabric/ucx/workarounds/own_sockets.hh"
 
 namespace obj::ucx {
 namespace {
@@ -33,6 +32,10 @@ constexpr Error kSilent{ErrorCode::kDisconnected, 0,
 constexpr Error kNoAnswer{ErrorCode::kTimeout, 0,
                           "connect: no answer in time; check the address, the port, and that what "
                           "listens there is objd"};
+constexpr Error kOffRoute{
+    ErrorCode::kTimeout, 0,
+    "connect: no answer in time; the peer is down, or has no route back to this node's `listen`; "
+    "add one, or listen on the address that `ip route get` names for the peer"};
 
 // Why a connection broke; `greeting`: before its handshake had passed.
 Error error_of_connection(ucs_status_t status, bool greeting) {
@@ -66,7 +69,7 @@ void Connection::dial(Worker& worker, const SocketAddress& address, DialHandshak
   const HandshakeFrame hello = handshake.hello();
   handshake_ = std::move(handshake);
   dialled_address_ = address;
-  host_ = host_of(address.storage);
+  host_ = address.host();
   auto endpoint = Endpoint::dial(worker, address, *this);
   if (!endpoint) return doom(endpoint.error());
   endpoint_ = std::move(*endpoint);
@@ -75,7 +78,7 @@ void Connection::dial(Worker& worker, const SocketAddress& address, DialHandshak
 
 void Connection::accept(Worker& worker, ucp_conn_request_h request, ListenHandshake handshake) {
   handshake_ = std::move(handshake);
-  host_ = host_of(Listener::dialler_of(request));
+  host_ = SocketAddress{Listener::dialler_of(request)}.host();
   auto endpoint = Endpoint::accept(worker, request, *this);
   if (!endpoint) return doom(endpoint.error());
   endpoint_ = std::move(*endpoint);
@@ -205,7 +208,7 @@ void Connection::tick(uint32_t beat_ticks) {
   if (is_doomed()) return;
   idle_ticks_++;
   if (!is_up()) {
-    if (ticks_left_-- == 0) doom(kNoAnswer);
+    if (ticks_left_-- == 0) doom(why_not_up(kNoAnswer));
     return;
   }
   // A node renews its lease four times a second. Under a longer promise, those messages suffice.
@@ -221,7 +224,7 @@ void Connection::tick(uint32_t beat_ticks) {
   }
 }
 
-// A look reads all of this process's sockets, so it is rarer among many peers, as heartbeats are.
+// A look reads all of UCX's sockets, so it is rarer among many peers, as heartbeats are.
 void Connection::watch_bulks(uint32_t look_ticks) {
   bulk_ticks_ = bulks_arriving_ + bulks_leaving_ > 0 ? bulk_ticks_ + 1 : 0;
   if (bulk_ticks_ == 0 || bulk_ticks_ % look_ticks != 0) return;
@@ -239,7 +242,24 @@ void Connection::doom(const Error& why) {
 }
 
 void Connection::on_broken(ucs_status_t status) {
-  doom(error_of_connection(status, state_ != State::kUp));
+  const Error why = error_of_connection(status, !is_up());
+  doom(is_up() ? why : why_not_up(why));
+}
+
+Error Connection::why_not_up(const Error& otherwise) const {
+  const Gate& gate = fabric_.gate();
+  if (!is_ours() || !gate.works()) return otherwise;
+  if (const auto known = gate.why_dial_failed(dialled_address_)) return *known;
+  if (otherwise.code != ErrorCode::kTimeout || gate.has_heard_from(dialled_address_))
+    return otherwise;
+  const auto routed = route_source(dialled_address_);
+  if (!routed || gate.has_data_port_at(*routed)) return otherwise;
+  log::remind(log::Level::kWarn, "dial_off_route",
+              {{"to", host_},
+               {"listen", fabric_.listen_address()},
+               {"route_from", routed->host()},
+               {"error", kOffRoute}});
+  return kOffRoute;
 }
 
 void Connection::on_bulk_sent(uint64_t token) {

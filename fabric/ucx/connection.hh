@@ -140,6 +140,7 @@ class Connection {
  private:
   void greet(FrameKind kind, std::span<const std::byte> payload);
   void go_up();
+  Error why_not_up(const Error& otherwise) const;
   void watch_bulks(uint32_t look_ticks);
   void beat(uint32_t beat_ticks);
   void on_heartbeat(std::span<const std::byte> payload);

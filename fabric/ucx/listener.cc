@@ -7,7 +7,6 @@
 #include "base/os/unique_fd.hh"
 #include "fabric/listening_port.hh"
 #include "fabric/ucx/settings.hh"
-#include "fabric/ucx/workarounds/own_sockets.hh"
 
 namespace obj::ucx {
 namespace {
@@ -26,7 +25,7 @@ Result<std::unique_ptr<Listener>> Listener::create(Worker& worker, const std::st
   OBJ_TRY(const SocketAddress where, parse_socket_address(address));
   std::unique_ptr<Listener> listener(new Listener);
   const auto listen = [&](uint16_t port) {
-    return listener->listen(worker, where.with_port(port), rules);
+    return listener->listen(worker, where.with_port(port));
   };
   const auto done = where.port() != 0 ? listen(where.port()) : on_free_port(rules, listen);
   if (!done) {
@@ -36,8 +35,7 @@ Result<std::unique_ptr<Listener>> Listener::create(Worker& worker, const std::st
   return listener;
 }
 
-Result<void> Listener::listen(Worker& worker, const SocketAddress& where, const PortRules& rules) {
-  const std::vector<int> others = listening_sockets();
+Result<void> Listener::listen(Worker& worker, const SocketAddress& where) {
   ucp_listener_params_t params{};
   params.field_mask = UCP_LISTENER_PARAM_FIELD_SOCK_ADDR | UCP_LISTENER_PARAM_FIELD_CONN_HANDLER;
   params.sockaddr = {where.get(), where.size_bytes};
@@ -57,20 +55,6 @@ Result<void> Listener::listen(Worker& worker, const SocketAddress& where, const 
   if (status != UCS_OK) return std::unexpected(error_of_call(status, "ucp_listener_query"));
   is_ipv6_ = attributes.sockaddr.ss_family == AF_INET6;
   address_ = to_string(attributes.sockaddr);
-  int socket = -1;
-  for (const int each : listening_sockets(others)) {
-    if (is_at(each, port_of(attributes.sockaddr))) socket = each;
-  }
-  if (const auto restricted = restrict_listener(socket, rules); !restricted) return restricted;
-  const auto guarded = PortGuard::create(socket, attributes.sockaddr, rules);
-  if (guarded) {
-    guard_ = *guarded;
-  } else {
-    log::warn("port_unguarded", {{"address", address_},
-                                 {"error", guarded.error()},
-                                 {"note", "bytes of a stranger may end this process"},
-                                 {"mend", "run it with CAP_NET_ADMIN, as the systemd units do"}});
-  }
   return {};
 }
 
@@ -90,13 +74,7 @@ sockaddr_storage Listener::dialler_of(ucp_conn_request_h request) {
 
 // Inside UCX's own loop: the request is only noted here.
 void Listener::on_request(ucp_conn_request_h request, void* self) {
-  Listener& listener = *static_cast<Listener*>(self);
-  const sockaddr_storage dialler = dialler_of(request);
-  if (listener.guard_ && dialler.ss_family != AF_UNSPEC) {
-    // One that has hung up shows when its request is accepted.
-    static_cast<void>(listener.guard_->admit_last_message(dialler));
-  }
-  listener.requests_.push_back(request);
+  static_cast<Listener*>(self)->requests_.push_back(request);
 }
 
 }  // namespace obj::ucx

@@ -5,7 +5,6 @@
 #include <ucp/api/ucp.h>
 
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,7 +12,6 @@
 #include "base/result.hh"
 #include "fabric/port_rules.hh"
 #include "fabric/ucx/socket_address.hh"
-#include "fabric/ucx/workarounds/port_guard.hh"
 #include "fabric/ucx/worker.hh"
 
 namespace obj::ucx {
@@ -37,21 +35,18 @@ class Listener {
   static sockaddr_storage dialler_of(ucp_conn_request_h request);
   void reject(ucp_conn_request_h request) { ::ucp_listener_reject(listener_.get(), request); }
   bool is_ipv6() const { return is_ipv6_; }
-  // False: a stranger can end this process with a few bytes.
-  bool is_guarded() const { return guard_.has_value(); }
 
  private:
   using Handle = std::unique_ptr<ucp_listener, decltype(&::ucp_listener_destroy)>;
 
   Listener() = default;
-  Result<void> listen(Worker& worker, const SocketAddress& where, const PortRules& rules);
+  Result<void> listen(Worker& worker, const SocketAddress& where);
   static void on_request(ucp_conn_request_h request, void* self);
 
   std::vector<ucp_conn_request_h> requests_;
   Handle listener_{nullptr, &::ucp_listener_destroy};
   std::string address_;
   bool is_ipv6_ = false;
-  std::optional<PortGuard> guard_;  // if the kernel allows it
 };
 
 }  // namespace obj::ucx

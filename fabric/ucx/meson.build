@@ -2,15 +2,24 @@
 # By itself: a unity build links a library whole or not at all, and objctl must not load UCX.
 socket_address_lib = static_library('socket_address',
   '../listening_port.cc',
+  '../own_routes.cc',
   '../subnet.cc',
   'socket_address.cc',
   dependencies: base_dep)
 socket_address_dep = declare_dependency(link_with: socket_address_lib, dependencies: base_dep)
 
+# By itself, for objrun too.
+handshake_deps = [socket_address_dep, log_dep, libcrypto]
+handshake_lib = static_library('handshake', 'gate/gate_handshake.cc', 'handshake.cc', dependencies: handshake_deps)
+handshake_dep = declare_dependency(link_with: handshake_lib, dependencies: handshake_deps)
+
 ucx_lib = static_library('ucx',
   'connection.cc',
   'endpoint.cc',
-  'handshake.cc',
+  'gate/gate.cc',
+  'gate/gated_socket.cc',
+  'gate/imports.cc',
+  'gate/socket_calls.cc',
   'listener.cc',
   'read_answerer.cc',
   'read_asker.cc',
@@ -20,10 +29,7 @@ ucx_lib = static_library('ucx',
   'settings_plan.cc',
   'ucx_fabric.cc',
   'ucx_reads.cc',
-  'workarounds/own_sockets.cc',
-  'workarounds/port_guard.cc',
-  'workarounds/silent_diallers.cc',
   'worker.cc',
   cpp_args: hot_args,
-  dependencies: [socket_address_dep, log_dep, ucx, libcrypto])
-ucx_dep = declare_dependency(link_with: ucx_lib, dependencies: [socket_address_dep, log_dep, ucx, libcrypto])
+  dependencies: [handshake_dep, log_dep, ucx])
+ucx_dep = declare_dependency(link_with: ucx_lib, dependencies: [handshake_dep, log_dep, ucx])

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "fabric/ucx/workarounds/own_sockets.hh"
 
 namespace obj::ucx {
 namespace {
@@ -36,8 +35,7 @@ Error connect_error(int system_errno) { return {ErrorCode::kSystem, system_errno
 
 }  // namespace
 
-// UCX reports every failure to connect alike, and can abort on another server's greeting. A plain
-// socket therefore goes first.
+// UCX reports every failure to connect alike, so a plain socket goes first.
 ReadProbe::ReadProbe(UcxFabric& fabric, MeasureDirect measure, const SocketAddress& address)
     : fabric_(fabric),
       measure_(std::move(measure)),
@@ -75,7 +73,8 @@ void ReadProbe::fail_stage(const Error& why) {
   if (stage_ == Stage::kMessages) return fail(ProbeFailure::kMessages, why);
   if (stage_ != Stage::kHandshake) return fail(ProbeFailure::kRead, why);
   if (why.code != ErrorCode::kTimeout) return fail(ProbeFailure::kHandshake, why);
-  fail(has_heard_from(address_.storage) ? ProbeFailure::kNoDataPort : ProbeFailure::kSilent, why);
+  fail(fabric_.gate().has_heard_from(address_) ? ProbeFailure::kNoDataPort : ProbeFailure::kSilent,
+       why);
 }
 
 void ReadProbe::step(uint64_t now_ns) {

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "base/log.hh"
-#include "fabric/ucx/workarounds/own_sockets.hh"
+#include "base/os/descriptor_limit.hh"
 
 namespace obj::ucx {
 namespace {
@@ -101,9 +101,12 @@ ucs_log_func_rc_t on_ucx_message(const char* file, unsigned line, const char* /*
 }  // namespace
 
 SettingsPlan prepare_settings(const TransportChoice& choice,
-                              const std::optional<SocketAddress>& listen) {
+                              const std::optional<SocketAddress>& listen,
+                              std::vector<std::string> route_interfaces) {
+  HostFacts host = host_facts(listen);
+  host.route_interfaces = std::move(route_interfaces);
   const Variables inherited = inherited_variables({});
-  SettingsPlan plan = plan_settings(choice, host_facts(listen), inherited);
+  SettingsPlan plan = plan_settings(choice, host, inherited);
   for (const auto& [name, reason] : plan.ignored) ignore_variable(name, inherited.at(name), reason);
   std::string kept;
   for (const auto& [name, value] : inherited_variables(plan.defaults)) {

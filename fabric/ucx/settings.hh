@@ -10,6 +10,8 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "base/result.hh"
 #include "fabric/ucx/settings_plan.hh"
@@ -22,7 +24,8 @@ using ConfigHandle = std::unique_ptr<ucp_config_t, decltype(&::ucp_config_releas
 // Plans the settings for this host. Removes the inherited variables that the plan ignores from the
 // environment, and logs each of them, the plan and UCX's version.
 SettingsPlan prepare_settings(const TransportChoice& choice,
-                              const std::optional<SocketAddress>& listen);
+                              const std::optional<SocketAddress>& listen,
+                              std::vector<std::string> route_interfaces);
 
 // Puts the plan's defaults into the environment, then reads UCX's configuration.
 Result<ConfigHandle> read_config(const SettingsPlan& plan);

@@ -39,9 +39,9 @@ bool allows_listening(const std::string& devices, const HostFacts& host) {
 // With IPv6 it overruns a buffer on an interface that has only IPv4.
 std::string default_devices(const HostFacts& host, bool uses_all_devices) {
   // A node that listens on loopback may still dial a directory on another host.
-  if (host.listen_interface.empty() || host.listen_interface == "lo") return "";
-  if (!uses_all_devices) return host.is_ipv6 ? host.listen_interface : "";
-  std::vector<std::string> devices = host.rdma_ports;
+  if (host.listen_interface.empty() || (uses_all_devices && host.listen_interface == "lo"))
+    return "";
+  std::vector<std::string> devices = uses_all_devices ? host.rdma_ports : host.route_interfaces;
   devices.insert(devices.begin(), host.listen_interface);
   return join_list(devices);
 }

@@ -18,8 +18,9 @@ struct HostFacts {
   std::string listen_interface{};  // empty: the fabric listens on all addresses, or not at all
   bool is_ipv6 = false;            // the listen address is IPv6
   std::vector<std::string> interfaces{};
-  std::vector<std::string> rdma_ports{};  // such as "mlx5_0:1"
-  unsigned ucx_version = 0;               // 113 for UCX 1.13
+  std::vector<std::string> rdma_ports{};        // such as "mlx5_0:1"
+  unsigned ucx_version = 0;                     // 113 for UCX 1.13
+  std::vector<std::string> route_interfaces{};  // further ones, which lead to the directories
 };
 
 // Values by name, such as "UCX_TLS".

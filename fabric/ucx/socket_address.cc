@@ -64,9 +64,37 @@ Result<SocketAddress> look_up(const std::string& text, int flags, const Error& n
 }
 
 constexpr uint32_t kLookupsMax = 64;
+// Together they last from one dial that gets no answer to the next.
+constexpr uint64_t kRefreshEveryNs = 500'000'000;
+constexpr uint32_t kRefreshes = 10;
 constexpr Error kUnderWay{ErrorCode::kTimeout, 0, "address: the name server has not answered yet"};
 
 }  // namespace
+
+SocketAddress SocketAddress::of(const sockaddr& address) {
+  SocketAddress copy;
+  if (address.sa_family == AF_INET) copy.size_bytes = sizeof(sockaddr_in);
+  if (address.sa_family == AF_INET6) copy.size_bytes = sizeof(sockaddr_in6);
+  std::memcpy(&copy.storage, &address, copy.size_bytes);
+  return copy;
+}
+
+std::string SocketAddress::host() const {
+  const std::string text = to_string(storage);
+  return text.substr(0, text.rfind(':'));
+}
+
+SocketAddress own_end(int socket) {
+  SocketAddress end{.size_bytes = sizeof(sockaddr_storage)};
+  ::getsockname(socket, reinterpret_cast<sockaddr*>(&end.storage), &end.size_bytes);
+  return end;
+}
+
+SocketAddress peer_end(int socket) {
+  SocketAddress end{.size_bytes = sizeof(sockaddr_storage)};
+  ::getpeername(socket, reinterpret_cast<sockaddr*>(&end.storage), &end.size_bytes);
+  return end;
+}
 
 // The port is at the same place in both families.
 uint16_t SocketAddress::port() const {
@@ -107,10 +135,9 @@ std::vector<InterfaceAddress> interface_addresses() {
   for (const ifaddrs* each = all; each != nullptr; each = each->ifa_next) {
     const int family = each->ifa_addr != nullptr ? each->ifa_addr->sa_family : AF_UNSPEC;
     if (family != AF_INET && family != AF_INET6) continue;
-    SocketAddress address;
-    address.size_bytes = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
-    std::memcpy(&address.storage, each->ifa_addr, address.size_bytes);
-    found.push_back({each->ifa_name, address, (each->ifa_flags & IFF_RUNNING) != 0});
+    found.push_back({std::string(each->ifa_name, std::strcspn(each->ifa_name, ":")),
+                     SocketAddress::of(*each->ifa_addr), (each->ifa_flags & IFF_RUNNING) != 0,
+                     Subnet::of(*each->ifa_addr, *each->ifa_netmask)});
   }
   ::freeifaddrs(all);
   return found;
@@ -168,7 +195,27 @@ Result<SocketAddress> NameLookup::find(const std::string& text) {
   if (own_pool_ != nullptr) own_pool_->progress(kLookupsMax);
   Name& name = names_.try_emplace(text, Name{std::unexpected(kUnderWay)}).first->second;
   if (!name.is_looked_up) look_up(text, name);
+  name.refreshes_left = kRefreshes;
   return name.known;
+}
+
+bool NameLookup::refresh(uint64_t now_ns) {
+  if (own_pool_ != nullptr) own_pool_->progress(kLookupsMax);
+  const bool is_due = now_ns >= refresh_ns_;
+  if (is_due) refresh_ns_ = now_ns + kRefreshEveryNs;
+  bool has_any = false;
+  for (auto& [text, name] : names_) {
+    has_any = has_any || name.refreshes_left > 0;
+    if (!is_due || name.refreshes_left == 0) continue;
+    name.refreshes_left--;
+    if (!name.is_looked_up) look_up(text, name);
+  }
+  return has_any;
+}
+
+bool NameLookup::has_moved(const std::string& text, const SocketAddress& from) const {
+  const auto name = names_.find(text);
+  return name != names_.end() && name->second.known && name->second.known->host() != from.host();
 }
 
 }  // namespace obj::ucx

@@ -13,6 +13,7 @@
 #include "base/loop/worker_pool.hh"
 #include "base/loop/workers.hh"
 #include "base/result.hh"
+#include "fabric/subnet.hh"
 
 namespace obj::ucx {
 
@@ -20,9 +21,14 @@ struct SocketAddress {
   sockaddr_storage storage{};
   socklen_t size_bytes = 0;
 
+  // All zeros, unless it is of IPv4 or IPv6.
+  static SocketAddress of(const sockaddr& address);
+
   const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
   bool is_ipv6() const { return storage.ss_family == AF_INET6; }
   uint16_t port() const;
+  // As text, without the port.
+  std::string host() const;
   SocketAddress with_port(uint16_t port) const;
   // Only this machine gets there.
   bool is_loopback() const;
@@ -39,10 +45,15 @@ Result<SocketAddress> parse_socket_address(const std::string& text);
 // The same for digits, at once. kNotFound: it is a name.
 Result<SocketAddress> parse_numeric_address(const std::string& text);
 
+// The ends of a socket. All zeros if it has no such end.
+SocketAddress own_end(int socket);
+SocketAddress peer_end(int socket);
+
 struct InterfaceAddress {
-  std::string interface;
+  std::string interface;  // without a label such as ":1"
   SocketAddress address;
   bool is_running;
+  Subnet subnet{};
 };
 
 // The IPv4 and IPv6 addresses of this machine, in the kernel's order.
@@ -68,11 +79,17 @@ class NameLookup {
   // one starts, so that a name that moves is followed from the second call on.
   // kTimeout: the first lookup is under way; ask again. kInvalid: see parse_socket_address().
   Result<SocketAddress> find(const std::string& text);
+  // Looks the names up again that find() was lately asked for, so that one that moves between two
+  // dials is followed by the second. Returns whether there are any.
+  bool refresh(uint64_t now_ns);
+  // The last lookup of this name has found another address.
+  bool has_moved(const std::string& text, const SocketAddress& from) const;
 
  private:
   struct Name {
     Result<SocketAddress> known;
     bool is_looked_up = false;  // now
+    uint32_t refreshes_left = 0;
   };
 
   Result<void> open_queue();
@@ -81,6 +98,7 @@ class NameLookup {
   Workers* workers_;
   std::unique_ptr<WorkerPool> own_pool_;
   std::map<std::string, Name> names_;
+  uint64_t refresh_ns_ = 0;
   std::unique_ptr<JobQueue> queue_;
 };
 

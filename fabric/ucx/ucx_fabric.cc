@@ -10,8 +10,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/parse.hh"
-#include "fabric/ucx/workarounds/late_requests.hh"
-#include "fabric/ucx/workarounds/own_sockets.hh"
+#include "base/os/descriptor_limit.hh"
 #include "fabric/ucx/handshake.hh"
 
 namespace obj {
@@ -30,6 +29,14 @@ constexpr Error kOtherDevices{ErrorCode::kInvalid, 0,
                               "accept: only one side uses more than TCP; give all nodes and "
                               "directories the same ucx_transports and UCX_CM_USE_ALL_DEVICES"};
 
+constexpr Error kUnusedAddress{ErrorCode::kInvalid, 0,
+                               "UCX, which does not use this address; listen on one that `ip "
+                               "address` shows on a running interface, outside of 169.254.0.0/16"};
+constexpr Error kBypassed{
+    ErrorCode::kVersion, 0,
+    "UCX, whose sockets bypass objd's check of the secret; old_peers = refuse and allowed_networks "
+    "need the shared libraries of a UCX from 1.13 to 1.22"};
+
 ucx::ConnectionLimits limits_of(const UcxFabricOptions& options) {
   const uint32_t tick_ms = std::max(options.heartbeat_period_ms / 2, 1u);
   return {.tick_ms = tick_ms,
@@ -41,7 +48,7 @@ ucx::ConnectionLimits limits_of(const UcxFabricOptions& options) {
 
 uint32_t peers_that_fit(uint32_t wanted) {
   constexpr uint64_t kDescriptorsEach = 2 * 2;
-  const uint64_t fitting = ucx::descriptors_max() / kDescriptorsEach;
+  const uint64_t fitting = descriptors_max() / kDescriptorsEach;
   return static_cast<uint32_t>(std::min<uint64_t>(wanted, fitting));
 }
 
@@ -102,20 +109,39 @@ Result<void> UcxFabric::start() {
                                    "this machine alone use 127.0.0.1"});
     }
   }
-  const ucx::SettingsPlan plan = ucx::prepare_settings(options_.transport, where);
+  const OwnRoutes routes =
+      where ? OwnRoutes(*where, options_.directories, options_.ports) : OwnRoutes();
+  const ucx::SettingsPlan plan =
+      ucx::prepare_settings(options_.transport, where, routes.further_interfaces());
   is_tcp_alone_ = plan.is_tcp_alone();
   options_.peers_max = peers_that_fit(options_.peers_max);
-  const std::vector<int> others = ucx::listening_sockets();
+  gate_ = std::make_unique<ucx::Gate>(ucx::Gate::Terms{options_.secret, options_.ports, routes,
+                                                       options_.connect_timeout_ms / 3 * 2,
+                                                       plan.uses_all_devices});
   const auto sink = [this](const ucx::ArrivedFrame& frame) { on_frame(frame); };
   OBJ_TRY(worker_, ucx::Worker::create(plan, sink, options_.ports));
-  if (options_.listen.empty()) return {};
+  if (!where) return {};
+  gate_->expect_listener();
   OBJ_TRY(listener_, ucx::Listener::create(*worker_, options_.listen, options_.ports));
   warn_of_secret(options_.secret, *where);
-  std::vector<in_port_t> ports;
-  for (const int each : ucx::listening_sockets(others)) {
-    ports.push_back(ucx::bound_port(each).value_or(0));
+  return check_gate(*where);
+}
+
+Result<void> UcxFabric::check_gate(const ucx::SocketAddress& listen) {
+  if (gate_->works() && listen.host() != "0.0.0.0" && !gate_->has_data_port_at(listen)) {
+    return std::unexpected(kUnusedAddress);
   }
-  silent_.emplace(std::move(ports), options_.connect_timeout_ms);
+  gate_->check([this] {
+    gate_->step();
+    worker_->progress();
+  });
+  if (gate_->works()) return {};
+  if (options_.ports.old_peers == OldPeers::kRefuse || !options_.ports.networks.empty()) {
+    return std::unexpected(kBypassed);
+  }
+  log::warn("port_unguarded", {{"address", listen_address()},
+                               {"error", kBypassed},
+                               {"note", "bytes of a stranger may end this process"}});
   return {};
 }
 
@@ -123,12 +149,13 @@ UcxFabric::~UcxFabric() {
   handlers_.fill(nullptr);
   bulk_handler_ = nullptr;
   if (worker_ != nullptr) close_all();
-  if (silent_) end_silent_diallers();
+  if (worker_ != nullptr) shut_gate();
   listener_.reset();
   worker_.reset();
 }
 
 void UcxFabric::close_all() {
+  gate_->select();
   accept_requests();
   while (!connections_.empty()) close(std::move(connections_.begin()->second));
   const uint64_t until_ns = monotonic_ns() + kDestroyNsMax;
@@ -139,18 +166,15 @@ void UcxFabric::close_all() {
   if (!closing_.empty()) log::warn("ucx_close_incomplete", {{"connections", closing_.size()}});
 }
 
-// UCX 1.13 may take them apart twice otherwise, when they hang up while the worker is destroyed.
-void UcxFabric::end_silent_diallers() {
+// UCX would hand a late request to the freed listener, and take a connection apart twice that hangs
+// up while the worker is destroyed.
+void UcxFabric::shut_gate() {
   const uint64_t until_ns = monotonic_ns() + kDestroyNsMax;
-  const ucx::SocketAddress address = ucx::parse_socket_address(listener_->address()).value();
-  ucx::clear_port(ucx::port_of(address.storage), [&] {
+  while (!gate_->shut() && monotonic_ns() < until_ns) {
     worker_->progress();
-    for (ucp_conn_request_h request : listener_->take_requests()) listener_->reject(request);
     std::this_thread::yield();
-    return monotonic_ns() < until_ns;
-  });
-  while (silent_->end_all() > 0 && monotonic_ns() < until_ns) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    if (listener_ == nullptr) continue;
+    for (ucp_conn_request_h request : listener_->take_requests()) listener_->reject(request);
   }
 }
 
@@ -168,8 +192,6 @@ const std::string& UcxFabric::listen_address() const {
   static const std::string none;
   return listener_ != nullptr ? listener_->address() : none;
 }
-
-bool UcxFabric::is_guarded() const { return listener_ == nullptr || listener_->is_guarded(); }
 
 const ucx::SocketAddress& UcxFabric::dialled_address(PeerId peer) const {
   return connections_.at(peer)->dialled_address();
@@ -238,6 +260,8 @@ Result<PeerId> UcxFabric::dial(Service service, const std::string& address) {
                                  "the directory must have one kind"});
   }
   ucx::Connection& connection = add_connection();
+  if (service == Service::kDirectory) dials_[connection.id()] = address;
+  gate_->select();
   connection.dial(*worker_, where,
                   ucx::DialHandshake(options_.self, service, options_.secret, ucx::random_nonce()),
                   service);
@@ -362,6 +386,7 @@ uint32_t UcxFabric::progress(uint32_t events_max) {
   // is a system call.
   const uint32_t most = was_silent_ ? 1 : events_max;
   frames_ = 0;
+  gate_->select();
   while (events < most && worker_->progress()) events++;
   had_lone_frame_ = events == 1 && frames_ == 1;
   was_silent_ = events == 0;
@@ -414,7 +439,7 @@ uint32_t UcxFabric::accept_requests() {
       log::remind(
           log::Level::kWarn, "peer_rejected",
           {{"peers_max", options_.peers_max},
-           {"open_files", ucx::descriptors_max()},
+           {"open_files", descriptors_max()},
            {"mend",
             "raise the limit of open files to four for each peer, or a directory's nodes_max"}});
       listener_->reject(request);
@@ -477,9 +502,11 @@ uint32_t UcxFabric::deliver_bulk_events() {
 [[gnu::noinline]] void UcxFabric::tick(uint64_t now_ns) {
   worker_->wake();  // for the timers that UCX runs when it is polled
   if (ticking_.empty()) {
-    next_tick_ns_ = now_ns + (has_connections() ? tick_ns_ : kLonelyTickNs);
+    const bool has_handshakes = gate_->step();
+    const bool is_busy = names_.refresh(now_ns) || has_handshakes || has_connections();
+    next_tick_ns_ = now_ns + (is_busy ? tick_ns_ : kLonelyTickNs);
     for (const auto& [id, connection] : connections_) ticking_.push_back(id);
-    if (silent_) silent_->step(now_ns);
+    follow_names();
     bytes_by_host_.reset();
   }
   const size_t periods = 1 + connections_.size() / kPeersAPeriod;
@@ -490,8 +517,22 @@ uint32_t UcxFabric::deliver_bulk_events() {
   }
 }
 
+// A name may have several addresses in turn, so a dial that gets an answer goes on.
+void UcxFabric::follow_names() {
+  std::erase_if(dials_, [this](const auto& dial) {
+    ucx::Connection* const connection = find(dial.first);
+    if (connection == nullptr || connection->is_up()) return true;
+    const ucx::SocketAddress& dialled = connection->dialled_address();
+    if (connection->idle_ticks() > 1 && names_.has_moved(dial.second, dialled) &&
+        !gate_->has_heard_from(dialled)) {
+      connection->doom({ErrorCode::kStale, 0, "connect: the name has got another address"});
+    }
+    return false;
+  });
+}
+
 uint64_t UcxFabric::bytes_exchanged_with(const std::string& host) {
-  if (!bytes_by_host_) bytes_by_host_ = ucx::bytes_by_host();
+  if (!bytes_by_host_) bytes_by_host_ = gate_->bytes_by_host();
   return (*bytes_by_host_)[host];
 }
 

@@ -22,11 +22,11 @@
 #include "fabric/pull/source.hh"
 #include "fabric/ucx/bulk.hh"
 #include "fabric/ucx/connection.hh"
+#include "fabric/ucx/gate/gate.hh"
 #include "fabric/ucx/listener.hh"
 #include "fabric/ucx/socket_address.hh"
 #include "fabric/ucx/handshake_wire.hh"
 #include "fabric/ucx/settings.hh"
-#include "fabric/ucx/workarounds/silent_diallers.hh"
 #include "fabric/ucx/worker.hh"
 
 namespace obj {
@@ -44,6 +44,7 @@ struct UcxFabricOptions {
   uint32_t peers_max = 10'000;
   ucx::TransportChoice transport{};
   PortRules ports{};
+  std::vector<std::string> directories{};  // UCX gets the interfaces that lead there
   // These two outlive the fabric.
   TimerQueue* timers = nullptr;  // null: the caller calls step()
   Workers* workers = nullptr;    // for host names; null: a pool of its own
@@ -66,8 +67,7 @@ class UcxFabric final : public EventSource {
   MessageTransport& transport(Service service);
   // Where it listens, with the real port; empty if it does not.
   const std::string& listen_address() const;
-  // Whether strangers at that address can do no harm: see ucx::PortGuard.
-  bool is_guarded() const;
+  ucx::Gate& gate() const { return *gate_; }
   // Other listeners of this daemon follow them too.
   const PortRules& port_rules() const { return options_.ports; }
   // That of the options, or what the limit of open files allows.
@@ -86,7 +86,7 @@ class UcxFabric final : public EventSource {
   }
   uint64_t next_step_ns() const {
     if (!ticking_.empty()) return 0;
-    return has_connections() || silent_ ? next_tick_ns_ : kForeverNs;
+    return next_tick_ns_;
   }
 
   // EventSource.
@@ -137,6 +137,7 @@ class UcxFabric final : public EventSource {
 
   explicit UcxFabric(const UcxFabricOptions& options);
   Result<void> start();
+  Result<void> check_gate(const ucx::SocketAddress& listen);
   Result<PeerId> dial(Service service, const std::string& address);
   Result<void> send(PeerId peer, std::span<const std::byte> message);
 
@@ -169,7 +170,8 @@ class UcxFabric final : public EventSource {
   void drop_drained();
   void close(std::unique_ptr<ucx::Connection> connection);
   void close_all();
-  void end_silent_diallers();
+  void shut_gate();
+  void follow_names();
   void make_room();
   bool has_connections() const { return !connections_.empty() || !closing_.empty(); }
 
@@ -189,15 +191,16 @@ class UcxFabric final : public EventSource {
   std::unordered_map<PeerId, std::unique_ptr<ucx::Connection>> connections_;
   std::vector<std::unique_ptr<ucx::Connection>> closing_;
 
+  std::unique_ptr<ucx::Gate> gate_;
   std::unique_ptr<ucx::Worker> worker_;
   std::unique_ptr<ucx::Listener> listener_;
-  std::optional<ucx::SilentDiallers> silent_;                   // while it listens
   std::unordered_map<ucp_ep_h, ucx::Connection*> by_endpoint_;  // those of connections_
   std::array<MessageHandler*, kServices> handlers_{};
   ucx::BulkHandler* bulk_handler_ = nullptr;
   std::vector<PeerId> doomed_;
   std::vector<BulkEvent> bulk_events_;
   ucx::NameLookup names_;
+  std::map<PeerId, std::string> dials_;  // what was dialled, until it is up
   std::optional<Timer> timer_;
   PeerId last_peer_ = 0;
   uint64_t next_tick_ns_ = 0;

@@ -9,8 +9,6 @@
 #include "base/parse.hh"
 #include "fabric/listening_port.hh"
 #include "fabric/ucx/settings.hh"
-#include "fabric/ucx/workarounds/own_sockets.hh"
-#include "fabric/ucx/workarounds/port_guard.hh"
 
 namespace obj::ucx {
 namespace {
@@ -25,7 +23,7 @@ std::string interfaces_with_own_address() {
   std::vector<std::string> chosen;
   bool has_twins = false;
   for (const InterfaceAddress& each : interface_addresses()) {
-    const std::string name = each.interface.substr(0, each.interface.find(':'));
+    const std::string& name = each.interface;
     if (!each.is_running || each.address.is_ipv6() || !names.insert(name).second) continue;
     if (addresses.insert(to_string(each.address.storage)).second) {
       chosen.push_back(name);
@@ -36,6 +34,21 @@ std::string interfaces_with_own_address() {
   return has_twins ? join_list(chosen) : "";
 }
 
+// UCX would abort.
+bool has_too_many_interfaces(const SettingsPlan& plan) {
+  constexpr size_t kInterfacesMax = 120;
+  if (!plan.net_devices.empty() && plan.net_devices != "all") {
+    return split_list(plan.net_devices).size() > kInterfacesMax;
+  }
+  std::set<std::string> names;
+  for (const InterfaceAddress& each : interface_addresses()) {
+    if (each.is_running && (!each.address.is_ipv6() || each.address.is_global())) {
+      names.insert(each.interface);
+    }
+  }
+  return names.size() > kInterfacesMax;
+}
+
 }  // namespace
 
 // UCX gets one port at a time. Given a range in which all are taken, it would try for ever.
@@ -43,7 +56,11 @@ Result<std::unique_ptr<Worker>> Worker::create(const SettingsPlan& plan, const F
                                                const PortRules& rules) {
   SettingsPlan own = plan;
   if (rules.has_range() && own.net_devices.empty()) own.net_devices = interfaces_with_own_address();
-  const std::vector<int> others = listening_sockets();
+  if (has_too_many_interfaces(own)) {
+    return std::unexpected(Error{ErrorCode::kLimit, 0,
+                                 "ucp_init, which takes at most 120 interfaces; listen on one "
+                                 "address, or name fewer in net_devices"});
+  }
   Result<std::unique_ptr<Worker>> worker;
   const auto starts = [&] { return try_create(own, sink).has_value(); };
   const auto created = on_free_port(rules, [&](uint16_t port) -> Result<void> {
@@ -58,14 +75,6 @@ Result<std::unique_ptr<Worker>> Worker::create(const SettingsPlan& plan, const F
     return {};
   });
   if (!created) return std::unexpected(created.error());
-  const std::vector<int> data_ports = listening_sockets(others);
-  if (data_ports.empty() && !rules.networks.empty()) {
-    return std::unexpected(Error{ErrorCode::kNotFound, 0, "allowed_networks: UCX's data port"});
-  }
-  for (const int each : data_ports) {
-    const auto restricted = restrict_listener(each, rules);
-    if (!restricted) return std::unexpected(restricted.error());
-  }
   return worker;
 }
 

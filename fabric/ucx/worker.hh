@@ -38,7 +38,7 @@ using FrameSink = std::function<void(const ArrivedFrame&)>;
 // Threads: one.  Lifetime: outlives its endpoints and listeners.
 class Worker {
  public:
-  // Its data ports follow the rules.
+  // Its data ports lie in the range of the rules.
   static Result<std::unique_ptr<Worker>> create(const SettingsPlan& plan, const FrameSink& sink,
                                                 const PortRules& rules = {});
 

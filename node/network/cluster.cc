@@ -20,6 +20,7 @@
 #include "node/network/direct_plane.hh"
 #include "node/network/own_addresses.hh"
 #include "node/network/peer_tests.hh"
+#include "node/network/port_closure.hh"
 
 namespace obj {
 namespace {
@@ -35,13 +36,14 @@ std::string sentence(const std::string& what, const Error& error) {
 }
 
 // What the node's own and the directory's network have in common.
-UcxFabricOptions fabric_options(const ClusterConfig& config) {
+UcxFabricOptions fabric_options(const ClusterConfig& config, const NetworkParts& network) {
   UcxFabricOptions options;
   options.secret = config.secret;
   options.heartbeat_period_ms = config.heartbeat_ms;
   options.transport.net_devices = config.net_devices;
   options.transport.transports = config.ucx_transports;
   options.ports = config.ports;
+  options.ports.old_peers = PortClosure::at_start(config.ports.old_peers, network.closure_path);
   return options;
 }
 
@@ -122,7 +124,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   std::unique_ptr<DirectoryThread> directory_thread;
   if (config.runs_directory()) {
     DirectoryHostOptions host;
-    host.fabric = fabric_options(config);
+    host.fabric = fabric_options(config, network);
     host.fabric.listen = own_directory_address(config);
     host.directory.loss_timeout_ms = config.loss_timeout_ms;
     host.directory.tombstone_retention_s = config.tombstone_retention_s;
@@ -142,7 +144,9 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   }
 
   const SourceNode self{config.node_id, incarnation};
-  UcxFabricOptions own = fabric_options(config);
+  UcxFabricOptions own = fabric_options(config, network);
+  own.directories = config.directories;
+  if (own.directories.empty()) own.directories = {directory_thread->address()};
   own.listen = config.listen;
   own.self = self;
   own.timers = &parts.timers;
@@ -159,8 +163,12 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   options.pool = config.pool;
   options.seed = random_number();
   options.unconfirmed = config.unconfirmed;
-  options.directory.addresses = config.directories;
-  if (config.directories.empty()) options.directory.addresses = {directory_thread->address()};
+  options.directory.addresses = own.directories;
+  ucx::Gate& gate = (*fabric)->gate();
+  if (gate.works()) options.directory.link.protocol.features |= directory::wire::kFeatureGate;
+  options.directory.on_all_gated = std::bind_front(
+      &PortClosure::close, std::make_shared<PortClosure>(gate, config.ports.old_peers,
+                                                         network.closure_path, parts.workers));
   options.directory.node = {
       .node = self, .address = (*fabric)->listen_address(), .arena_bytes = parts.arena.size()};
   // Who names a transport wants that one.
@@ -220,7 +228,7 @@ void Cluster::flush() { impl_->between_hosts_->flush(); }
 
 SourceNode Cluster::self() const { return impl_->self_; }
 const std::string& Cluster::address() const { return impl_->fabric_->listen_address(); }
-bool Cluster::is_guarded() const { return impl_->fabric_->is_guarded(); }
+bool Cluster::is_guarded() const { return impl_->fabric_->gate().is_closed(); }
 const std::string& Cluster::directory_address() const { return impl_->directory_address_; }
 bool Cluster::has_directory() const { return impl_->directory_thread_ != nullptr; }
 bool Cluster::is_directory_needed(uint64_t stop_ns) const {

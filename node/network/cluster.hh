@@ -35,6 +35,7 @@ struct NetworkParts {
   WhyAway why_away;                         // of their folders
   MemoryLimit* memory_limit = nullptr;      // of the process, and so of that directory
   bool is_successor = false;                // see DataPlaneParts
+  std::string closure_path{};               // see PortClosure
 };
 
 // Lifetime: all parts and the reactor must outlive it.

@@ -6,9 +6,9 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "base/os/descriptor_limit.hh"
 #include "fabric/direct/rate_probe.hh"
 #include "fabric/listening_port.hh"
-#include "fabric/ucx/workarounds/own_sockets.hh"
 #include "fabric/verbs/client_queues.hh"
 
 namespace obj {
@@ -19,7 +19,7 @@ using direct::Role;
 // A connection that splices has three descriptors.
 uint32_t served_connections_max() {
   return static_cast<uint32_t>(
-      std::min<uint64_t>(direct::ServerOptions().connections_max, ucx::descriptors_max() / 8));
+      std::min<uint64_t>(direct::ServerOptions().connections_max, descriptors_max() / 8));
 }
 
 direct::ServedMemory served_memory(const DataPlaneParts& parts) {
@@ -41,7 +41,7 @@ DirectPlane::DirectPlane(const ClusterConfig& config, const DataPlaneParts& part
                                      .poll_ns = parts.poll_ns,
                                      .connections_max = served_connections_max()}),
       connector_(parts.reactor, parts.timers, {config.node_id, parts.table.header().incarnation},
-                 config.secret),
+                 config.secret, &parts.fabric.gate()),
       transport_({.connector = connector_,
                   .reactor = parts.reactor,
                   .timers = parts.timers,

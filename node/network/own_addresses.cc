@@ -37,7 +37,7 @@ std::expected<bool, std::string> lists_address(const std::vector<std::string>& d
 
 std::expected<void, std::string> place_directory(ClusterConfig& config) {
   const std::string written = config.directory_listen;
-  const auto own = own_address(written);
+  const auto own = own_address(written, config.directories);
   if (!own) return std::unexpected("directory_listen: " + own.error());
   config.directory_listen = *own;
   const std::vector<std::string>& all = config.directories;
@@ -55,7 +55,7 @@ std::expected<void, std::string> place_directory(ClusterConfig& config) {
 
 std::expected<ClusterConfig, std::string> on_this_host(ClusterConfig config) {
   if (config.is_alone()) return config;
-  auto listen = own_address(config.listen);
+  auto listen = own_address(config.listen, config.directories);
   if (!listen) return std::unexpected("listen: " + listen.error());
   config.listen = std::move(*listen);
   if (const auto placed = place_directory(config); !placed) return std::unexpected(placed.error());

@@ -230,8 +230,8 @@ std::expected<ListeningSocket, std::string> Inheritance::take_socket(const NodeC
   UniqueFd lock = take(daemon_.lock);
   UniqueFd listener = take(daemon_.listener);
   if (lock.get() < 0 || listener.get() < 0) return std::unexpected(lacks_descriptor("the socket"));
-  ::chmod(config.socket_path.c_str(), config.socket_mode);
-  return ListeningSocket(config.socket_path, std::move(lock), std::move(listener));
+  return ListeningSocket(config.socket_path, config.socket_mode, std::move(lock),
+                         std::move(listener));
 }
 
 std::expected<Arena, std::string> Inheritance::take_arena() {

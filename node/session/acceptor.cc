@@ -65,7 +65,8 @@ Acceptor::Acceptor(ListeningSocket socket, Reactor& reactor, TimerQueue& timers,
       reactor_(reactor),
       handler_(handler),
       policy_(policy),
-      timer_(timers, [this](uint64_t now_ns) { close_silent(now_ns); }) {}
+      timer_(timers, [this](uint64_t now_ns) { close_silent(now_ns); }),
+      socket_timer_(timers, [this](uint64_t now_ns) { keep_socket(now_ns); }) {}
 
 Acceptor::~Acceptor() {
   while (!pending_.empty()) dismiss(*pending_.front());
@@ -77,7 +78,31 @@ void Acceptor::send_refusal(int socket, const Welcome& welcome) {
   static_cast<void>(send_packet(socket, std::as_bytes(std::span(&welcome, 1)), {}).has_value());
 }
 
-Result<void> Acceptor::start() { return reactor_.watch(socket_.fd(), *this); }
+Result<void> Acceptor::start() {
+  socket_timer_.wake();
+  return reactor_.watch(socket_.fd(), *this);
+}
+
+// It acts at the second look, so that it does not race with whoever is removing the folder.
+void Acceptor::keep_socket(uint64_t now_ns) {
+  constexpr uint64_t kLookEveryNs = 2'000'000'000;
+  socket_timer_.fire_at(now_ns + kLookEveryNs);
+  const bool is_missing = !socket_.is_in_place();
+  if (!std::exchange(has_missed_socket_, is_missing) || !is_missing) return;
+  auto next = socket_.listen_again();
+  if (!next && !socket_.has_file()) {
+    log::remind(log::Level::kError, "socket_lost",
+                {{"socket", socket_.path()}, {"why", next.error()}});
+  }
+  if (!next || !reactor_.watch(next->fd(), *this)) return;
+  on_ready();
+  reactor_.unwatch(socket_.fd(), *this);
+  socket_.close();
+  socket_ = std::move(*next);
+  has_missed_socket_ = false;
+  log::warn("socket_bound_again",
+            {{"socket", socket_.path()}, {"note", "a logout or a cleaner has removed the socket"}});
+}
 
 void Acceptor::close() {
   pause();
@@ -85,6 +110,7 @@ void Acceptor::close() {
 }
 
 std::vector<UniqueFd> Acceptor::pause() {
+  socket_timer_.cancel();
   reactor_.unwatch(socket_.fd(), *this);
   std::vector<UniqueFd> silent;
   while (!pending_.empty()) silent.push_back(dismiss(*pending_.front()));

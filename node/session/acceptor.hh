@@ -79,6 +79,7 @@ class Acceptor : public FdHandler {
     uint64_t deadline_ns_;
   };
 
+  void keep_socket(uint64_t now_ns);
   void close_silent(uint64_t now_ns);
   void turn_away(const Error& error);
   void on_pending(PendingConnection& pending);
@@ -91,6 +92,8 @@ class Acceptor : public FdHandler {
   HelloHandler& handler_;
   const AccessPolicy policy_;
   Timer timer_;
+  Timer socket_timer_;
+  bool has_missed_socket_ = false;                         // at the last look
   std::list<std::unique_ptr<PendingConnection>> pending_;  // oldest first
   std::list<std::unique_ptr<PendingConnection>> closed_;   // until their callback has returned
   SpareDescriptor spare_;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/log.hh"
+#include "fabric/ucx/gate/gate.hh"
 #include "node/network/peer_tests.hh"
 #include "node/network/direct_grants.hh"
 #include "node/network/direct_plane.hh"
@@ -320,6 +321,7 @@ void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
 
 std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64_t now_ns) {
   RemoteObjects& objects = cluster.objects();
+  const ucx::GateCounts gates = ucx::Gate::counts();
   const SameHostCounts same_host = cluster.same_host();
   const PayloadCounts payload = cluster.payload();
   const Replication& replication = objects.replication();
@@ -328,6 +330,8 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
       {{"node", cluster.self().node},
        {"address", cluster.address()},
        {"address_guarded", cluster.is_guarded()},
+       {"refused_connections", gates.refused},
+       {"unproved_bytes", gates.unproved_bytes},
        {"transport", cluster.transport_text()},
        {"downgrades", json_of(cluster.downgrades(), now_ns)},
        {"directory", cluster.directory_address()},

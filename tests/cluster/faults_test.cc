@@ -14,7 +14,6 @@
 
 #include "tests/cluster/cluster.hh"
 #include "tests/cluster/slow_pull.hh"
-#include "tests/tcp_filter.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::faults_test {
@@ -304,7 +303,6 @@ TEST(ClusterFaults, who_does_not_know_the_secret_stays_outside_and_is_told_why) 
 }
 
 TEST(ClusterFaults, garbage_on_every_port_harms_nobody) {
-  if (!may_filter_tcp()) GTEST_SKIP() << kNoTcpFilter;
   TestCluster cluster(2);
   std::mt19937_64 random(1);
   std::vector<UniqueFd> strangers;  // some stay on the line

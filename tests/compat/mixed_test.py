@@ -4,11 +4,12 @@
 All clients are today's. Run by ci/tiers/39-upgrade."""
 import itertools
 import signal
+import time
 
 import pytest
 
 import objd
-from releases import NEW, OLD, OVER_VERBS, Cluster, is_old_release
+from releases import NEW, OLD, OVER_VERBS, Cluster, Node, is_old_release
 from restart_test import content
 from support import DEADLINE, MIB, Background, wait_until
 
@@ -256,3 +257,26 @@ def test_memory_is_pooled_between_the_releases(cluster, release):
         giver.store.put(key, content(key), timeout=DEADLINE)
     assert host.cluster()["pool"]["guest_objects"] >= len(keys) // 2
     assert [key for key in keys if giver.store.get(key, DEADLINE) != content(key)] == []
+
+
+@pytest.mark.parametrize("kind", ["member", "standby"])
+def test_ports_close_when_the_last_old_daemon_is_upgraded(cluster, kind):
+    if kind == "standby":
+        cluster.add_directory(NEW)
+        old = cluster.add_directory(OLD)
+    node = cluster.add(NEW, has_storage=True)
+    if kind == "member":
+        old = cluster.add(OLD, has_storage=True)
+        old.stop()  # a member counts while it is absent too
+    time.sleep(12)  # more than node_loss_timeout_s
+    assert not node.cluster()["address_guarded"] and node.cluster()["unproved_bytes"] > 0
+
+    old.upgrade() if kind == "standby" else old.upgrade_by_a_stop()
+    wait_until(lambda: all("event=ports_closed" in each.log()
+                           for each in cluster.nodes + cluster.directories))
+    late = cluster.end_at_exit(Node(cluster.folder / "late", OLD,
+                                    directory=node.cluster()["directory"]))
+    late.store.close()
+    wait_until(lambda: all("old_peers = accept" in each.log()
+                           for each in cluster.directories or [node]))
+    assert not late.cluster()["directory_connected"]

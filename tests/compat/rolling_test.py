@@ -131,6 +131,7 @@ def test_no_object_is_lost_and_no_call_fails(tmp_path, leader, same_host):
         for job in jobs:
             job.scope.close()
         wait_until(lambda: not any(key in job.store for job in jobs for key in job.objects))
+        wait_until(lambda: all("event=ports_closed" in daemon.log() for daemon in turns))
 
 
 def check_back_on_verbs(cluster, rounds):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""debian/ follows the project's version and build dependencies, and its scripts set `access`.
+"""debian/ follows the project's version and build dependencies, and its scripts set two keys.
 
 The tier "debs" builds on a machine that has all of ci/setup, so it would not notice a missing one.
 Usage: control_test.py VERSION
@@ -30,8 +30,8 @@ class Control(unittest.TestCase):
 
 
 class Access(unittest.TestCase):
-    def after_install(self, old_config):
-        """The lines that set `access`, after dpkg has replaced the old file."""
+    def after_install(self, old_config, key="access"):
+        """The lines that set the key, after dpkg has replaced the old file."""
         with tempfile.TemporaryDirectory() as root:
             folder = pathlib.Path(root, "etc/objd")
             folder.mkdir(parents=True)
@@ -48,14 +48,16 @@ class Access(unittest.TestCase):
             subprocess.run(["sh", ROOT / "debian/objd.postinst", "configure", *old_version],
                            env=env, check=True)
             self.assertEqual(sorted(os.listdir(folder)), ["objd.conf", "secret"])
-            return re.findall("^access.*", (folder / "objd.conf").read_text(), re.MULTILINE)
+            return re.findall(f"^{key}.*", (folder / "objd.conf").read_text(), re.MULTILINE)
 
     def test_a_new_installation_sets_it(self):
         self.assertEqual(self.after_install(None), ["access = owner"])
+        self.assertEqual(self.after_install(None, "old_peers"), ["old_peers = refuse"])
 
     def test_an_upgrade_leaves_it_as_it_was(self):
         self.assertEqual(self.after_install("secret_file = /etc/objd/secret\n"), [])
         self.assertEqual(self.after_install("access = owner\n"), ["access = owner"])
+        self.assertEqual(self.after_install("access = owner\n", "old_peers"), [])
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@ fuzzers = {
   'directory_wire': declare_dependency(dependencies: [directory_dep, dependency('gtest')]),
   'etcd': etcd_dep,
   'extents': store_dep,
+  'gate': handshake_dep,
   'journal': node_dep,
   'listing': base_dep,
   'manifest': node_dep,

@@ -76,6 +76,7 @@ class Daemon:
                         "--objects-max", "100", "--huge-pages", "off", "--same-host", "off",
                         "--transport", os.environ.get("OBJ_TEST_TRANSPORT", "ucx")]
         with (self.folder / "log").open("w") as log:
+            command = ["setpriv", "--bounding-set=-net_admin", *command]
             self.process = subprocess.Popen([*self.enter, *command, "--config", "/dev/null"],
                                             stderr=log, env={**os.environ, **variables})
         stack.callback(self.stop)
@@ -161,21 +162,15 @@ class SystemUcx(Hosts):
             self.assertEqual("secret" in warnings, is_open)
 
 
-# Prints those of the arguments HOST:PORT that accept a connection from the first argument.
-KNOCK = """import select, socket, sys, time
-tries = {}
+# Prints those of the arguments HOST:PORT that begin a handshake with the first argument.
+KNOCK = """import contextlib, socket, sys
 for each in sys.argv[2:]:
     host, _, port = each.rpartition(":")
-    dialler = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
-    dialler.bind((sys.argv[1], 0))
-    dialler.setblocking(False)
-    dialler.connect_ex((host.strip("[]"), int(port)))
-    tries[dialler] = each
-end = time.monotonic() + 0.5
-while len(ready := select.select([], tries, [], 0)[1]) < len(tries) and time.monotonic() < end:
-    time.sleep(0.01)
-connected = [each for each in ready if not each.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)]
-print(*map(tries.get, connected))"""
+    dialler = socket.create_connection((host.strip("[]"), port), 20, (sys.argv[1], 0))
+    with dialler, contextlib.suppress(ConnectionError):
+        dialler.sendall(b"OBJGATE1")
+        if dialler.recv(40).startswith((b"objgate" + bytes(1), b"OJD1")):
+            print(each)"""
 
 
 def output_on(host, *command):
@@ -207,6 +202,61 @@ class Ports(Hosts):
         self.assertEqual(ports_of(listening(1)), {7474, 7475, 7476})
         self.assertEqual(ports_of(listening(2)), {7462, 7473, 7474, 7475, 7476})
         self.assertIn("10.1.0.2:7462", listening(2))
+
+    def add_addresses(self, *lines):
+        for host in (1, 2):
+            for line in lines:
+                words = line.format(host).split()
+                output_on(host, "ip", "address", "add", *words)
+                self.stack.callback(output_on, host, "ip", "address", "del", *words)
+
+    def test_nodes_join_on_a_further_address_and_listen_nowhere_else(self):
+        for listen, address in (("10.3.0.0/24", "10.3.0.{}/24 dev eth0"),
+                                ("eth0", "10.3.0.{}/24 dev eth0"),
+                                ("10.3.0.0/24", "10.3.0.{}/24 dev eth0 label eth0:1"),
+                                ("10.1.0.96/28", "10.1.0.10{}/24 dev eth0"),
+                                ("10.1.0.96/28", "10.1.0.10{}/24 dev br0"),
+                                ("10.1.0.96/28", "10.1.0.10{}/32 dev lo")):
+            with self.subTest(address), contextlib.ExitStack() as self.stack:
+                self.add_addresses("169.254.7.{}/16 dev eth0 scope link", address)
+                own = address.partition("/")[0].format
+                self.expect_cluster(*(
+                    self.daemon(host, OBJD, listen=f"{listen}:7461", directory=f"{own(1)}:7462",
+                                directory_listen=f"{listen}:7462", old_peers="refuse",
+                                allowed_networks=f"{own(1)},{own(2)}") for host in (1, 2)))
+                self.assertEqual({each.partition(":")[0] for each in listening(2)}, {own(2)})
+
+    def test_both_sides_and_doctor_say_why_a_node_cannot_join(self):
+        self.add_addresses("10.3.0.{}/24 dev eth0")
+        for setting, rules in (("allowed_networks", {"allowed_networks": "10.3.0.1"}),
+                               ("`listen`", {})):
+            with self.subTest(setting), contextlib.ExitStack() as self.stack:
+                directory = self.daemon(1, OBJDIR, listen="0.0.0.0:7710", **rules)
+                node = self.daemon(2, OBJD, listen="10.3.0.2:7461", directory="10.3.0.1:7710")
+                wait_until(lambda: node.events("dial_refused") and directory.events("peer_refused"))
+                for said in (node.events("dial_refused"), directory.events("peer_refused"),
+                             node.objctl("doctor", check=False).decode()):
+                    self.assertRegex(said, f"(?s)10.3.0.2.*{setting}")
+
+    def test_a_directory_without_a_route_to_listen_is_named(self):
+        output_on(2, "ip", "address", "add", "10.4.0.2/24", "dev", "eth0")
+        self.stack.callback(output_on, 2, "ip", "address", "del", "10.4.0.2/24", "dev", "eth0")
+        self.daemon(1, OBJDIR, listen="10.1.0.1:7710")
+        node = self.daemon(2, OBJD, listen="10.4.0.2:7461", directory="10.1.0.1:7710")
+        wait_until(lambda: "route_from=10.1.0.2" in node.events("dial_off_route"))
+        self.assertIn(b"no route back", node.objctl("doctor", check=False))
+
+    def test_many_interfaces_abort_no_start(self):
+        for number in range(65):
+            output_on(1, "sh", "-ec", f"""ip link add a{number} up group 7 type veth peer b{number}
+                ip link set b{number} up; ip address add 10.8.{number}.1/32 dev a{number}
+                ip address add 10.8.{number}.2/32 dev b{number}""")
+        self.stack.callback(output_on, 1, "ip", "link", "del", "group", "7")
+        wait_until(lambda: output_on(1, "ip", "link").count("state UP") > 145)
+        self.expect_cluster(self.daemon(1, OBJD, listen="eth0:7461"),
+                            self.daemon(2, OBJD, listen="eth0:7461", directory="10.1.0.1:7462"))
+        everywhere = self.daemon(1, OBJDIR, listen="0.0.0.0:7710")
+        self.assertIn("net_devices", everywhere.events("start_failed"))
 
     def test_restarts_do_not_use_the_range_up(self):
         first = self.daemon(1, OBJD, listen="eth0:0", port_range="7500-7509")

@@ -79,6 +79,11 @@ Problem read_file(const std::string& path, bool is_asked_for, Values& values) {
       std::cerr << place << "warning: the path is '" << echoed(line.value)
                 << "'; write # if a comment begins at the ;, or else put the path in quotes\n";
     }
+    if (!line.cut_item.empty()) {
+      std::cerr
+          << place << "warning: " << line.key << " lacks '" << echoed(line.cut_item)
+          << "', since ; begins a comment; put a comma between items, or write # for a comment\n";
+    }
     found->second = {line.value, path, line.number};
   }
   return {};

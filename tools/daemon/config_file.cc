@@ -79,6 +79,19 @@ std::optional<std::string_view> value_in(std::string_view text) {
   return without_comment(text);
 }
 
+// `rest` follows the value. An address, a path or a device is one word with a digit or a slash.
+std::string item_in_comment(const std::string& key, std::string_view rest) {
+  constexpr std::string_view kLists[] = {"allowed_networks", "directory",   "etcd",
+                                         "net_devices",      "rdma_device", "spill_directory"};
+  const size_t begin = rest.find_first_of(";#");
+  if (std::ranges::count(kLists, key) == 0 || begin == kNowhere || rest[begin] != ';') return "";
+  rest.remove_prefix(begin + 1);
+  const std::string_view word = trimmed(rest.substr(0, rest.find_first_of(";#,")));
+  const bool is_item =
+      word.find_first_of(" \t") == kNowhere && word.find_first_of("0123456789/") != kNowhere;
+  return std::string(is_item ? word : "");
+}
+
 }  // namespace
 
 std::string canonical_key(std::string_view typed) {
@@ -111,6 +124,8 @@ std::expected<std::vector<ConfigLine>, std::string> read_config_lines(std::istre
     const bool may_hold_comment = !is_quoted && (value->contains(" ;") || value->contains("\t;"));
     lines.push_back({number, canonical_key(trimmed(line.substr(0, equals))), std::string(*value),
                      may_hold_comment});
+    lines.back().cut_item =
+        item_in_comment(lines.back().key, typed.substr(typed.find(*value) + value->size()));
   }
   return lines;
 }

@@ -18,6 +18,7 @@ struct ConfigLine {
   std::string key;    // canonical
   std::string value;
   bool may_hold_comment = false;  // a path such as "/a ;b", which its author may not have meant
+  std::string cut_item{};  // what follows a ; as a comment, and reads as a further item of a list
 };
 
 // KEY = VALUE lines with any line ending, without those that are empty or begin with # or ;. The

@@ -42,8 +42,7 @@ inline Problem apply_networks(const std::string& text, PortRules& rules) {
     if (!subnet) return "must be subnets in digits, with commas, such as 10.0.0.0/24,fd00::/64";
     rules.networks.push_back(*subnet);
   }
-  if (rules.networks.size() <= PortRules::kNetworksMax) return {};
-  return "must have at most " + std::to_string(PortRules::kNetworksMax) + " subnets";
+  return {};
 }
 
 // They apply to `target`, which must outlive them.
@@ -54,6 +53,14 @@ inline Setting port_range_setting(PortRules& target) {
 inline Setting allowed_networks_setting(PortRules& target) {
   return {"allowed_networks", "subnets that may connect to any port, with commas; empty: all", "",
           [&target](const std::string& value) { return apply_networks(value, target); }};
+}
+inline Setting old_peers_setting(PortRules& target) {
+  return {"old_peers", "accept or refuse daemons of 0.3 and older; auto: until all are upgraded",
+          "auto", [&target](const std::string& value) {
+            using enum OldPeers;
+            return apply_choice(value, {{"auto", kAuto}, {"refuse", kRefuse}, {"accept", kAccept}},
+                                target.old_peers);
+          }};
 }
 
 }  // namespace obj

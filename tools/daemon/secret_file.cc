@@ -51,8 +51,14 @@ std::unexpected<std::string> not_made_yet(const std::string& what, const std::st
 }  // namespace
 
 std::expected<std::string, std::string> read_secret_file(const std::string& path) {
-  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   struct stat about{};
+  // The advice below would harm a device or a folder. A pipe may bring a secret from a program.
+  if (::stat(path.c_str(), &about) == 0 && !S_ISREG(about.st_mode) && !S_ISFIFO(about.st_mode)) {
+    return std::unexpected(
+        "is not a regular file; name the file with the secret, or give an empty value for no "
+        "secret");
+  }
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (file.get() < 0 && errno == ENOENT) return not_made_yet("does not exist", path);
   if (file.get() < 0 || ::fstat(file.get(), &about) != 0) return cannot_be_read(path);
   if ((about.st_mode & S_IROTH) != 0) return not_ours_alone("can be read by everybody", path);
@@ -61,6 +67,8 @@ std::expected<std::string, std::string> read_secret_file(const std::string& path
   if (!content) return std::unexpected("is larger than 1 MiB; a secret has at most 4096 bytes");
   std::string secret = std::move(*content);
   while (secret.ends_with('\n') || secret.ends_with('\r')) secret.pop_back();
+  if (trimmed(secret).empty() && S_ISFIFO(about.st_mode))
+    return std::unexpected("is an empty pipe");
   if (trimmed(secret).empty()) return not_made_yet("is empty", path);
   if (secret.size() > kSecretBytesMax) return std::unexpected("is longer than 4096 bytes");
   return secret;

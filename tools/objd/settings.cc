@@ -326,6 +326,7 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        [&](const std::string& value) { return apply_directory_listen(value, cluster); }},
       port_range,
       allowed_networks_setting(cluster.ports),
+      old_peers_setting(cluster.ports),
       {"node_loss_timeout_s",
        "for the directory that this objd runs: a node that is silent for so long is lost", "10",
        [&](const std::string& value) {
@@ -645,7 +646,10 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
       {"registered_memory_max", "size of all clients' registered buffers: 8G, or 50% of memory",
        "50%",
        [&](const std::string& value) {
-         return apply_share_or_size(value, node.registered_bytes_max);
+         // The clients pay for them, so objd's own control group sets no bound.
+         const auto host_bytes = ::sysconf(_SC_PHYS_PAGES) * ::sysconf(_SC_PAGESIZE);
+         return apply_share_or_size(value, node.registered_bytes_max,
+                                    static_cast<uint64_t>(host_bytes));
        }},
       {"scope_grace_period_s", "how long a scope outlives its last member, unless it says so", "30",
        [&](const std::string& value) {

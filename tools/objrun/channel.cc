@@ -16,6 +16,8 @@
 namespace objrun {
 namespace {
 
+using obj::ucx::GateHandshake;
+
 // The longest message lists every host of the job.
 constexpr size_t kLineBytesMax = 1 << 20;
 constexpr int32_t kSendTimeoutMs = 5000;
@@ -101,6 +103,25 @@ Channel::Channel(obj::UniqueFd socket) : socket_(std::move(socket)) {
   set_option(fd(), IPPROTO_TCP, TCP_USER_TIMEOUT, kSilenceMsMax);
 }
 
+bool Channel::prove(const std::string& secret, uint64_t deadline_ns) {
+  handshake_ = GateHandshake::on_socket(fd(), GateHandshake::Side::kDialler, secret);
+  return is_proved(deadline_ns);
+}
+
+void Channel::demand(const std::string& secret) {
+  handshake_ = GateHandshake::on_socket(fd(), GateHandshake::Side::kListener, secret);
+}
+
+bool Channel::is_proved(uint64_t deadline_ns) {
+  if (!handshake_) return true;
+  while (handshake_->advance(fd()) == obj::ucx::GateVerdict::kPending) {
+    if (!await_event(fd(), POLLIN, deadline_ns)) return false;
+  }
+  is_closed_ = handshake_->verdict() != obj::ucx::GateVerdict::kProved;
+  handshake_.reset();
+  return !is_closed_;
+}
+
 void Channel::send(const Message& message) {
   std::string line = message.verb;
   for (std::string field : message.fields) {
@@ -122,7 +143,7 @@ void Channel::send(const Message& message) {
 }
 
 std::optional<Message> Channel::receive(uint64_t deadline_ns) {
-  while (!is_closed_) {
+  while (!is_closed_ && is_proved(deadline_ns)) {
     if (const size_t end = input_.find('\n'); end != input_.npos) {
       Message message = decode_line(input_.substr(0, end));
       input_.erase(0, end + 1);

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/os/unique_fd.hh"
+#include "fabric/ucx/gate/gate_handshake.hh"
 #include "tools/objrun/message.hh"
 #include "tools/outcome.hh"
 
@@ -17,6 +18,11 @@ namespace objrun {
 class Channel {
  public:
   explicit Channel(obj::UniqueFd socket);
+
+  // Of a dialled channel, before its first message. False: the listener has not proved the secret.
+  bool prove(const std::string& secret, uint64_t deadline_ns);
+  // Of an accepted one. It receives no message until the dialler has proved the secret.
+  void demand(const std::string& secret);
 
   // Waits at most a few seconds for room. A failure shows as the end of the connection.
   void send(const Message& message);
@@ -34,7 +40,10 @@ class Channel {
   int fd() const { return socket_.get(); }
 
  private:
+  bool is_proved(uint64_t deadline_ns);
+
   obj::UniqueFd socket_;
+  std::optional<obj::ucx::GateHandshake> handshake_;  // until it has passed
   std::string input_;
   bool is_closed_ = false;
 };

@@ -36,6 +36,7 @@ class Coordinator {
 
   std::vector<Delivery> take_deliveries() { return std::exchange(deliveries_, {}); }
   Phase phase() const { return phase_; }
+  size_t members() const { return members_.size(); }
   bool is_member(PeerId peer) const { return members_.contains(peer); }
 
  private:

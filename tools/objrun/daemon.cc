@@ -149,6 +149,7 @@ Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan) {
       settings["pool"] = "give";
     }
     settings["secret_file"] = plan.secret_file;
+    settings.emplace("old_peers", "refuse");
     if (plan.directory.empty()) {
       settings["directory_listen"] = any_port;
     } else {

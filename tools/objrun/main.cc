@@ -107,15 +107,15 @@ void export_attached_scope(const Options& options, const char* socket) {
 // Returns only on failure.
 std::string run_attached(const Options& options) {
   std::string socket = obj::kMachineSocketPath;
-  if (::access(socket.c_str(), F_OK) != 0 && ::access(obj::own_socket_path().c_str(), F_OK) == 0) {
-    socket = obj::own_socket_path();
+  for (const std::string& own : {obj::own_socket_path(), obj::other_socket_path()}) {
+    if (::access(socket.c_str(), F_OK) != 0 && ::access(own.c_str(), F_OK) == 0) socket = own;
   }
   socket = obj::chosen_socket_path().value_or(socket);
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
   obj_client* client = nullptr;
   // Without a path libobj checks who owns a socket that the user has not named.
-  const bool is_own = socket == obj::own_socket_path();
+  const bool is_own = socket == obj::own_socket_path() || socket == obj::other_socket_path();
   if (obj_open(is_own ? nullptr : socket.c_str(), nullptr, &client) != OBJ_OK) {
     return std::string("host ") + host + ": --attach: " + obj_last_error();
   }

@@ -18,7 +18,10 @@ class MeetingKey {
 
   bool is_secret() const { return !key_.empty(); }
 
-  // Admits a supervisor to the job. It crosses the network.
+  // What both ends of a connection to the coordinator prove. It never crosses the network.
+  Outcome<std::string> port_secret() const { return derive("port"); }
+
+  // Tells the coordinator which job a supervisor means. It crosses the network.
   Outcome<std::string> token(const std::string& job) const { return derive("token " + job); }
 
   // The daemons' secret. Only `salt`, which the coordinator draws, crosses the network.

@@ -10,7 +10,10 @@
 namespace objrun {
 namespace {
 
-constexpr uint64_t kHelloWaitNs = 30'000'000'000;
+constexpr uint64_t kHelloWaitNs = 10'000'000'000;
+// So many connections may be no members yet. Further ones wait, and the others then have less time.
+constexpr size_t kStrangersMax = 256;
+constexpr uint64_t kCrowdedWaitNs = 1'000'000'000;
 constexpr uint64_t kRefreshNs = 3600'000'000'000;
 constexpr useconds_t kEntryPauseUs = 50'000;
 constexpr const char* kNoAnswer = "no answer";
@@ -71,6 +74,7 @@ Outcome<bool> Membership::meet(uint64_t deadline_ns, uint64_t ready_deadline_ns,
   const Options& options = launch_.options;
   OBJ_TRY(const MeetingKey key, MeetingKey::from_environment());
   OBJ_TRY(invitation_.token, key.token(options.name.empty() ? launch_.job.id : options.name));
+  OBJ_TRY(port_secret_, key.port_secret());
   refuses_guests_ = options.name.empty() || !key.is_secret();
   if (!options.interface.empty()) {
     OBJ_TRY(address_, choose_address(host_addresses(false), options.interface));
@@ -118,7 +122,7 @@ Outcome<bool> Membership::try_to_meet(uint64_t deadline_ns, uint64_t ready_deadl
     failed_attempt_ =
         entered.error() == kNoAnswer
             ? "it does not admit this host. Another job or program has that port, or the hosts "
-              "differ in OBJRUN_SECRET, --job or --ranks"
+              "differ in OBJRUN_SECRET, --job, --ranks or the release of objrun"
             : entered.error() + ". It must be one of the job's hosts, and have that address itself";
     return false;
   });
@@ -141,6 +145,9 @@ Outcome<bool> Membership::lead(uint64_t deadline_ns, uint64_t ready_deadline_ns)
 Outcome<void> Membership::enter(const Invitation& invitation, uint64_t connect_deadline_ns,
                                 uint64_t deadline_ns) {
   OBJ_TRY(Channel channel, connect_to_endpoint(invitation.coordinator, connect_deadline_ns));
+  if (!channel.prove(port_secret_.empty() ? invitation.secret : port_secret_, deadline_ns)) {
+    return std::unexpected(kNoAnswer);
+  }
   channel.send(hello(invitation.token));
   const auto answer = channel.receive(deadline_ns);
   if (!answer || answer->verb != "welcome") return std::unexpected(kNoAnswer);
@@ -175,16 +182,24 @@ std::string Membership::entry_name(uint32_t number) const {
   return launch_.job.id + "." + std::to_string(number);
 }
 
+size_t Membership::strangers() const {
+  return coordinator_ ? peers_.size() - coordinator_->members() : 0;
+}
+
 void Membership::add_descriptors(std::vector<pollfd>& watched) const {
-  watched.push_back({listener_.get(), POLLIN, 0});
+  if (strangers() < kStrangersMax) watched.push_back({listener_.get(), POLLIN, 0});
   for (const auto& [id, peer] : peers_) watched.push_back({peer.channel.fd(), POLLIN, 0});
 }
 
 void Membership::serve(uint64_t now_ns) {
   if (!coordinator_) return;
-  while (auto channel = accept_channel(listener_.get())) {
+  while (strangers() < kStrangersMax) {
+    auto channel = accept_channel(listener_.get());
+    if (!channel) break;
+    channel->demand(port_secret_.empty() ? invitation_.secret : port_secret_);
     peers_.emplace(++last_peer_, Peer{std::move(*channel), now_ns});
   }
+  const uint64_t wait_ns = strangers() < kStrangersMax ? kHelloWaitNs : kCrowdedWaitNs;
   for (auto entry = peers_.begin(); entry != peers_.end();) {
     auto& [id, peer] = *entry;
     bool is_wanted = true;
@@ -193,7 +208,7 @@ void Membership::serve(uint64_t now_ns) {
       if (!message) break;
       is_wanted = coordinator_->on_message(id, *message);
     }
-    if (!coordinator_->is_member(id) && now_ns - peer.accepted_ns > kHelloWaitNs) is_wanted = false;
+    if (!coordinator_->is_member(id) && now_ns - peer.accepted_ns > wait_ns) is_wanted = false;
     if (is_wanted && !peer.channel.is_closed()) {
       ++entry;
     } else {

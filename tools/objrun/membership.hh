@@ -66,11 +66,13 @@ class Membership {
   std::string entry_name(uint32_t number) const;
   void update_entries(uint64_t now_ns);
   void withdraw();
+  size_t strangers() const;
 
   const Launch& launch_;
   std::optional<Rendezvous> rendezvous_;
   Invitation invitation_;
-  std::string salt_;  // of the daemons' secret, with --coordinator
+  std::string salt_;         // of the daemons' secret, with --coordinator
+  std::string port_secret_;  // with --coordinator; otherwise the invitation's secret serves
   std::string address_;
   std::string failed_attempt_;
   std::optional<Channel> upstream_;

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-objrun_deps = [obj_dep, tools_dep, store_dep, json, libcrypto, dependency('dl')]
+objrun_deps = [obj_dep, tools_dep, store_dep, json, handshake_dep, dependency('dl')]
 objrun_lib = static_library('objrun',
   'channel.cc',
   'coordinator.cc',

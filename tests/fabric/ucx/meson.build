@@ -11,6 +11,8 @@ name_server = files('name_server.cc')
 gtest_programs += {
   'folder': 'fabric/ucx',
   'tests': [
+    'gate',
+    'gate_handshake',
     'handshake',
     'hostile_reads',
     'liveness',
@@ -18,11 +20,9 @@ gtest_programs += {
     'name_lookup',
     'order_queue',
     'peer_death',
-    'port_guard',
     'read_wire',
     'record_reads',
     'settings_plan',
-    'silent_diallers',
     'ucx_fabric',
     'ucx_log',
     'ucx_reads',
@@ -31,11 +31,11 @@ gtest_programs += {
   'dependencies': ucx_dep,
   'options': {'suite': 'unit'},
   'options_of': {
+    'gate': with_ucx_peer,
     'hostile_reads': with_ucx_peer,
     'many_peers': with_ucx_peer,
     'name_lookup': with_threads,
     'peer_death': with_ucx_peer,
-    'silent_diallers': with_ucx_peer,
     'ucx_fabric': with_ucx_peer,
     'ucx_log': {'suite': 'loopback'},
     'ucx_reads': with_ucx_peer,

@@ -11,7 +11,6 @@
 #include "tests/fabric/ucx/peer_process.hh"
 #include "tests/fabric/ucx/read_peer.hh"
 #include "tests/seed.hh"
-#include "tests/tcp_filter.hh"
 
 namespace obj::peer_death_test {
 namespace {
@@ -164,7 +163,6 @@ std::vector<unsigned char> garbage(int kind, std::mt19937_64& random) {
 }
 
 TEST(PeerDeath, garbage_on_any_port_harms_nobody) {
-  if (!may_filter_tcp()) GTEST_SKIP() << kNoTcpFilter;
   std::mt19937_64 random(test_seed());
   TestNode server, client;
   const PeerId peer = client.dial(server);

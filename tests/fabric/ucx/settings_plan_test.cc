@@ -24,7 +24,10 @@ TEST(SettingsPlan, keeps_each_connection_on_its_own_interface_by_default) {
   const auto plan = ucx::plan_settings({}, host(), {});
   EXPECT_EQ(plan.transports, "tcp");
   EXPECT_FALSE(plan.uses_all_devices);
-  EXPECT_EQ(plan.net_devices, "");
+  EXPECT_EQ(plan.net_devices, "eth0");
+  auto facts = host();
+  facts.route_interfaces = {"lo"};
+  EXPECT_EQ(ucx::plan_settings({}, facts, {}).net_devices, "eth0,lo");
 }
 
 TEST(SettingsPlan, limits_other_transports_to_the_listen_interface_and_rdma_ports) {

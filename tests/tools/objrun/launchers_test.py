@@ -13,6 +13,17 @@ HOSTS = ("host1", "host2", "host2")  # of ranks 0 to 2
 SECRET = "OBJRUN_SECRET=0123456789abcdef"
 EXCHANGE = 'put r$rank "$(hostname)"; echo $(get r0) $(get r1) $(get r2) $OBJRUN_RANKS'
 EXCHANGED = "host1 host2 host2 3\n"
+# Knocks at the coordinator, also with the token that a host of the job sends, and leaves a crowd.
+STRANGER = r"""import contextlib, hmac, os, socket, subprocess, sys
+token = hmac.digest(os.environ["OBJRUN_SECRET"].encode(), b"token heat", "sha256").hex()
+hello = f"hello\t{token}\tstranger\t1\t1\n".encode()
+for text in hello, b"OBJGATE1" + bytes(48) + hello, bytes(64), b"GET / HTTP/1.1\r\n\r\n":
+    with socket.create_connection(("host1", 7700)) as line, contextlib.suppress(ConnectionError):
+        line.sendall(text)
+        while answer := line.recv(1000):
+            assert b"welcome" not in answer
+crowd = [socket.create_connection(("host1", 7700)) for _ in range(300)]
+subprocess.run(sys.argv[1:], check=True)"""
 
 
 def torchrun(rank, local):
@@ -89,6 +100,17 @@ class Launchers(jobs.JobTest):
             self.assertIn("OBJRUN_SECRET", self.run_job(
                 f"on host2 env {other} objrun --rank 1 --timeout 1 {arguments} true", 125))
         self.run_job(f"on host2 env {SECRET} objrun --rank 1 {arguments} true")
+        self.finish(first)
+        self.await_clean()
+
+    def test_strangers_neither_join_nor_keep_a_host_out_and_its_ports_are_closed(self):
+        arguments = f"{SMALL} --ranks 2 --coordinator host1:7700 --job heat"
+        first = self.start(f"on host1 env {SECRET} objrun --rank 0 {arguments} true")
+        wait_until(lambda: self.pids("objd"))
+        stranger = self.script(f"/usr/bin/python3 -c {shlex.quote(STRANGER)} "
+                               f"objrun --rank 1 {arguments} objctl status --json")
+        status = json.loads(self.run_job(f"on host2 env {SECRET} {stranger}"))
+        self.assertTrue(status["cluster"]["address_guarded"])
         self.finish(first)
         self.await_clean()
 

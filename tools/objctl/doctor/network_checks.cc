@@ -102,6 +102,12 @@ std::string directory_start(const std::string& secret_file) {
 Finding directory_not_connected(const MachineFacts& facts) {
   const PortFact& port = facts.directory;
   const std::string& trouble = facts.directory_trouble;
+  for (const std::string key : {"allowed_networks", "old_peers", "`listen`"}) {
+    if (port.state != State::kConnected || !trouble.contains(key)) continue;
+    return {"directory", Verdict::kProblem,
+            port.address + " does not let objd at " + facts.listen.address + " in: " + trouble,
+            "objd --print-config   # on both hosts, to check " + key};
+  }
   const bool is_unanswered = trouble.contains("no answer in") || trouble.contains("nobody answers");
   if (port.state == State::kConnected && is_unanswered) {
     return {"directory", Verdict::kProblem,
@@ -178,9 +184,11 @@ Finding check_listen(const MachineFacts& facts) {
   if (port.state == State::kConnected && !facts.is_guarded) {
     return {
         "listen", Verdict::kWarning,
-        "a stranger who reaches " + port.address +
-            " can end objd with a few bytes: it runs without CAP_NET_ADMIN",
-        "AmbientCapabilities=CAP_NET_ADMIN   # in its unit; for a container: --cap-add NET_ADMIN"};
+        "the ports at " + port.address +
+            " are open to peers of release 0.3 and older, so a stranger who imitates one can harm "
+            "objd; with old_peers = auto they close when all members and directories are upgraded",
+        "old_peers = refuse   # in objd.conf, if no such peer is left; see also port_unguarded in "
+        "the log"};
   }
   if (port.state == State::kConnected) {
     return {"listen", Verdict::kOk, "other nodes reach objd at " + port.address, ""};

@@ -51,6 +51,13 @@ Finding handshake_problem(const std::string& address, const std::string& text) {
     return {"connect", Verdict::kProblem, address + " has another secret than this node",
             "secret_file = FILE   # in objd.conf, with the same content on all nodes"};
   }
+  if (text.contains("allowed_networks")) {
+    return {"connect", Verdict::kProblem, address + ": " + text,
+            "allowed_networks = SUBNETS   # on that node, with the address that its log names"};
+  }
+  if (text.contains("is not objd")) {
+    return {"connect", Verdict::kProblem, "the server at " + address + " is not objd", kSeeListen};
+  }
   if (text.contains("upgrade")) {
     return {"connect", Verdict::kProblem, address + ": " + text,
             "objd --version   # on both nodes; upgrade and restart the older one"};
@@ -77,7 +84,7 @@ Finding connect_problem_of(const std::string& address, const Json& failure) {
   if (kind == "silent") {
     return {"connect", Verdict::kProblem,
             address + " takes TCP connections but does not answer: its objd is stopped or " +
-                "overloaded, or the server is not objd",
+                "overloaded, is a release that old_peers refuses, or the server is not objd",
             "objctl status   # on that node: it must answer, and show this address as `listen`"};
   }
   if (kind == "no_data_port") {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Who connects to a node's ports and says nothing keeps nobody else out.
-#include "fabric/ucx/workarounds/silent_diallers.hh"
+// Strangers keep nobody out, and UCX hears a peer without a proof only while old peers may come.
+#include "fabric/ucx/gate/gate.hh"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@
 
 #include "base/os/unique_fd.hh"
 #include "fabric/listening_port.hh"
-#include "fabric/ucx/workarounds/own_sockets.hh"
+#include "fabric/ucx/gate/imports.hh"
 #include "tests/fabric/ucx/test_node.hh"
 
 namespace obj {
@@ -40,7 +40,7 @@ TEST(SilentDiallers, are_hung_up_on_and_others_are_not) {
   TestNode server({.connect_timeout_ms = 300});
   // UCX listens on one for its data, too.
   std::vector<in_port_t> ports;
-  for (const int each : ucx::listening_sockets()) ports.push_back(ucx::bound_port(each).value());
+  for (const auto& each : server.fabric->gate().ports()) ports.push_back(htons(each.port()));
   ASSERT_GE(ports.size(), 2u);
   TestNode client({}, false);
   client.dial(server);
@@ -74,31 +74,30 @@ bool has_free_descriptors(int count) {
 }
 
 // Connects, and says nothing until it is killed.
-pid_t start_crowd(in_port_t port, int size) {
+pid_t start_crowd(in_port_t port, int size, const rlimit& files) {
   const pid_t pid = ::fork();
   if (pid != 0) return pid;
+  ::setrlimit(RLIMIT_NOFILE, &files);
   std::vector<UniqueFd> crowd;
   for (int i = 0; i < size; i++) crowd.push_back(connected_to(port));
   for (;;) ::pause();
 }
 
-TEST(SilentDiallers, lose_their_places_at_once_when_descriptors_run_out) {
+TEST(SilentDiallers, leave_descriptors_for_others) {
   TestNode server({.connect_timeout_ms = 60'000});
   TestNode client({}, false);
   const std::string& address = server.fabric->listen_address();
   const auto port = static_cast<uint16_t>(std::stoul(address.substr(address.rfind(':') + 1)));
   // Measured first: UCX accepts the crowd on a thread of its own.
   const auto lowest = static_cast<rlim_t>(UniqueFd(::dup(STDERR_FILENO)).get());
-  const pid_t crowd = start_crowd(htons(port), kDescriptors + 20);
-  ASSERT_GT(crowd, 0);
 
   rlimit files{};
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &files), 0);
   const rlimit few{lowest + kDescriptors, files.rlim_max};
   ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &few), 0);
-  EXPECT_TRUE(run_until({&server}, [] { return !has_free_descriptors(1); }));
-  // The rest of the crowd comes in for those that had to go, and leaves half of the places.
-  EXPECT_TRUE(run_until({&server}, [] { return has_free_descriptors(kDescriptors / 4); }));
+  const pid_t crowd = start_crowd(htons(port), kDescriptors + 20, files);
+  ASSERT_GT(crowd, 0);
+  EXPECT_FALSE(run_until({&server}, [] { return !has_free_descriptors(kDescriptors / 4); }, 300));
   client.dial(server);
   EXPECT_TRUE(run_until({&server, &client}, [&] { return !client.handler.up.empty(); }));
   ::kill(crowd, SIGKILL);
@@ -106,21 +105,97 @@ TEST(SilentDiallers, lose_their_places_at_once_when_descriptors_run_out) {
   ::setrlimit(RLIMIT_NOFILE, &files);
 }
 
-// The first message of a real dialler.
+// Is silent at a greeting, as the listener of an old release is.
+struct MuteServer {
+  // Returns UCX's own first message, which comes with the second dial. Empty: none has come.
+  std::string await_request(TestNode& client) {
+    peer = client.dial("127.0.0.1:" + std::to_string(port.port));
+    std::string request(4096, '\0');
+    ssize_t size = 0;
+    EXPECT_TRUE(run_until({&client}, [&] {
+      const int next = ::accept(port.socket.get(), nullptr, nullptr);
+      if (next >= 0) socket = UniqueFd(next);
+      size = ::recv(socket.get(), request.data(), request.size(), MSG_DONTWAIT);
+      return size > 8 || client.handler.down.contains(peer);
+    }));
+    return size > 8 ? request.substr(0, static_cast<size_t>(size)) : "";
+  }
+
+  ListeningPort port = listen_within({}, ucx::parse_socket_address("127.0.0.1:0").value()).value();
+  UniqueFd socket{-1};
+  PeerId peer = 0;
+};
+
 std::string recorded_request() {
-  const ListeningPort port =
-      listen_within({}, ucx::parse_socket_address("127.0.0.1:0").value()).value();
   TestNode client({}, false);
-  client.dial("127.0.0.1:" + std::to_string(port.port));
-  UniqueFd socket(-1);
-  std::string request(4096, '\0');
-  ssize_t size = 0;
-  EXPECT_TRUE(run_until({&client}, [&] {
-    if (socket.get() < 0) socket = UniqueFd(::accept(port.socket.get(), nullptr, nullptr));
-    size = ::recv(socket.get(), request.data(), request.size(), MSG_DONTWAIT);
-    return size > 0;
-  }));
-  return request.substr(0, static_cast<size_t>(size));
+  return MuteServer().await_request(client);
+}
+
+uint64_t unproved_bytes() { return ucx::Gate::counts().unproved_bytes; }
+
+TEST(Gate, a_foreign_server_does_not_reach_ucx_after_the_second_dial) {
+  const uint64_t before = unproved_bytes();
+  TestNode client({}, false);
+  MuteServer server;
+  ASSERT_NE(server.await_request(client), "");
+  const std::string zeros(64, '\0');
+  ::send(server.socket.get(), zeros.data(), zeros.size(), MSG_NOSIGNAL);
+  ASSERT_TRUE(run_until({&client}, [&] { return client.handler.down.contains(server.peer); }));
+  EXPECT_TRUE(client.handler.down[server.peer].where.contains("is not objd"));
+  EXPECT_EQ(unproved_bytes(), before);
+}
+
+TEST(Gate, that_is_closed_never_dials_without_a_greeting) {
+  TestNode client({.ports = {.old_peers = OldPeers::kRefuse}}, false);
+  MuteServer server;
+  EXPECT_EQ(server.await_request(client), "");
+  EXPECT_TRUE(client.handler.down[server.peer].where.contains("old_peers"));
+}
+
+TEST(Gate, passes_the_request_of_an_old_peer_only_until_it_closes) {
+  const std::string request = recorded_request();
+  TestNode server;
+  const auto address = ucx::parse_socket_address(server.fabric->listen_address()).value();
+  for (const size_t passed : {request.size(), size_t{0}}) {
+    const ucx::GateCounts before = ucx::Gate::counts();
+    const UniqueFd old = connected_to(htons(address.port()));
+    ::send(old.get(), request.data(), request.size(), MSG_NOSIGNAL);
+    ASSERT_TRUE(run_until({&server}, [&] {
+      return unproved_bytes() > before.unproved_bytes ||
+             ucx::Gate::counts().refused > before.refused;
+    }));
+    EXPECT_EQ(unproved_bytes() - before.unproved_bytes, passed);
+    server.fabric->gate().close_to_old_peers();
+  }
+}
+
+TEST(Gate, lets_a_thousand_peers_in_that_come_at_once) {
+  constexpr size_t kPeers = 1000;
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  files.rlim_cur = files.rlim_max;
+  ::setrlimit(RLIMIT_NOFILE, &files);
+  const UcxFabricOptions options{.secret = "one for all of them",
+                                 .heartbeat_misses = 1000,
+                                 .connect_timeout_ms = 60'000,
+                                 .ports = {.old_peers = OldPeers::kRefuse}};
+  TestNode server(options);
+  TestNode client(options, false);
+  size_t dials = 0;
+  EXPECT_TRUE(run_until(
+      {&server, &client},
+      [&] {
+        // As a node does, one that was too slow dials again.
+        for (; dials < kPeers + client.handler.down.size(); dials++) client.dial(server);
+        return client.handler.up.size() == kPeers;
+      },
+      100'000));
+  std::printf("%zu dials\n", dials);
+}
+
+TEST(Gate, redirects_nothing_in_a_library_that_lacks_a_call) {
+  EXPECT_FALSE(ucx::redirect_imports("libucs", {{"listen", nullptr}, {"no_such_call", nullptr}}));
+  EXPECT_TRUE(TestNode().fabric->gate().works());
 }
 
 // Some have connected at any moment, and have yet to send their requests.

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/ucx/gate/gate.hh -- keeps from one UCX worker all bytes of peers that lack the secret.
+// See docs/internals/gate.md.
+#pragma once
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.hh"
+#include "fabric/own_routes.hh"
+#include "fabric/port_rules.hh"
+#include "fabric/ucx/gate/gated_socket.hh"
+#include "fabric/ucx/gate/socket_calls.hh"
+
+namespace obj::ucx {
+
+// Of all gates of this process.
+struct GateCounts {
+  uint64_t refused = 0;         // connections
+  uint64_t unproved_bytes = 0;  // that UCX has received without a proof, as from old peers
+};
+
+// Lifetime: it outlives its worker.  Threads: the worker's, but for the calls of libucs.
+class Gate {
+ public:
+  static constexpr size_t kUnprovedMax = 256;
+
+  struct Terms {
+    std::string secret;
+    PortRules rules;
+    OwnRoutes routes;
+    uint32_t patience_ms;   // for a handshake
+    bool uses_all_devices;  // see SettingsPlan
+  };
+
+  explicit Gate(Terms terms);
+  ~Gate();
+  Gate(const Gate&) = delete;
+  Gate& operator=(const Gate&) = delete;
+
+  // The sockets that UCX opens on this thread belong to this gate from now on.
+  void select() { socket_calls::current = this; }
+  // The ports that UCX opens from now on are no data ports.
+  void expect_listener() { has_data_ports_ = true; }
+  // Dials each of its ports, to find out whether it works(). `turn` must run the worker.
+  void check(const std::function<void()>& turn);
+  // Ends the handshakes that are late. Returns whether any is under way.
+  bool step();
+  void close_to_old_peers();
+  // Accepts nothing more, and ends all connections. False: UCX has not closed them yet.
+  bool shut();
+
+  [[nodiscard]] bool works() const { return works_; }
+  [[nodiscard]] bool is_closed() const { return works_ && !takes_old_; }
+  [[nodiscard]] const OwnRoutes& routes() const { return terms_.routes; }
+  [[nodiscard]] std::vector<SocketAddress> ports() const;
+  [[nodiscard]] bool has_data_port_at(const SocketAddress& host) const;
+  static GateCounts counts();
+
+  // For the direct port. The first applies allowed_networks, and logs a refusal.
+  [[nodiscard]] bool admits(const SocketAddress& peer) const;
+  void bind_source(int fd, const SocketAddress& peer) const;
+
+  // What the gate knows of the failure of the last dial to that listener.
+  [[nodiscard]] std::optional<Error> why_dial_failed(const SocketAddress& listener) const;
+  [[nodiscard]] bool has_heard_from(const SocketAddress& listener) const;
+  // The bytes that its connections have received or had acknowledged, by the host() of their peers.
+  // Connections within this machine are left out.
+  [[nodiscard]] std::map<std::string, uint64_t> bytes_by_host() const;
+
+  // The calls of libucs, from any thread and under the lock. A failure is a negative errno.
+  [[nodiscard]] bool has(int fd) const { return sockets_.contains(fd) || ports_.contains(fd); }
+  void on_listen(int fd);
+  int on_accept(int port, sockaddr* peer, socklen_t* size);
+  void on_connect(int fd, const SocketAddress& peer);
+  void on_close(int fd);
+  ssize_t on_receive(int fd, void* bytes, size_t size, int flags);
+  // Nothing: the socket is open, and the caller sends.
+  std::optional<ssize_t> on_send(int fd, std::string_view bytes);
+
+ private:
+  using Stage = GatedSocket::Stage;
+
+  struct Port {
+    SocketAddress address;
+    bool is_data;
+  };
+
+  void add(int fd, GatedSocket socket);
+  void on_settled(int fd, const GatedSocket& socket);
+  void forget_unproved(int fd);
+  void end(int fd, GateVerdict why);
+  bool make_room();
+  void pause(int port);
+  void resume();
+  [[nodiscard]] bool takes_old(const GatedSocket& socket) const;
+
+  const Terms terms_;
+  bool takes_old_;
+  bool works_ = false;
+  bool has_data_ports_ = false;
+  bool is_shut_ = false;
+  std::map<int, Port> ports_;  // only the worker's thread changes them
+  std::set<int> paused_;       // ports
+  std::map<int, GatedSocket> sockets_;
+  std::set<int> watched_;   // sockets that are not proved
+  std::set<int> unproved_;  // of those, the accepted ones that are not open
+  // By the listener's address. kOldPeer: the next dial goes without the gate.
+  std::map<std::string, GateVerdict> last_dials_;
+};
+
+}  // namespace obj::ucx

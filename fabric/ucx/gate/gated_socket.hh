@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/ucx/gate/gated_socket.hh -- one TCP connection of UCX, from its start until UCX may use
+// it.
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "fabric/ucx/gate/gate_handshake.hh"
+#include "fabric/ucx/socket_address.hh"
+
+namespace obj::ucx {
+
+// UCX owns the descriptor. Threads: any, under the lock of the gates.
+class GatedSocket {
+ public:
+  enum class Stage : uint8_t {
+    kProving,
+    kUngated,  // we have dialled an old peer, and wait for its first message
+    kOld,      // UCX uses it without a proof
+    kProved,
+    kEnded,  // UCX reads its end, and closes it
+  };
+
+  // An accepted one. `is_data`: at a data port, and not at the listener.
+  GatedSocket(int fd, const SocketAddress& peer, bool is_data, const std::string& secret,
+              GateVerdict objection);
+  // A dialled one.
+  GatedSocket(int fd, const SocketAddress& peer, bool is_old);
+
+  // It is readable. `takes_old`: it may be of a release without the gate.
+  void advance(bool takes_old);
+  // Keeps what UCX sends. Returns how much it took, or a negative errno.
+  ssize_t hold(std::string_view bytes, const std::string& secret);
+  // Sends what it keeps, once a second dial has connected.
+  void flush();
+  // Makes it readable, so that advance() dials again without the gate.
+  void give_up_gate();
+  void end(GateVerdict why);
+
+  [[nodiscard]] Stage stage() const { return stage_; }
+  [[nodiscard]] bool is_open() const { return stage_ == Stage::kOld || stage_ == Stage::kProved; }
+  [[nodiscard]] bool is_dialled() const { return is_dialled_; }
+  [[nodiscard]] bool is_data() const { return is_data_; }
+  [[nodiscard]] const SocketAddress& peer() const { return peer_; }
+  // Why it has ended, or will.
+  [[nodiscard]] GateVerdict why() const { return why_; }
+  // Its handshake has begun, and the peer has sent nothing.
+  [[nodiscard]] bool is_silent() const;
+  [[nodiscard]] bool has_input() const;
+  // Since its handshake began.
+  [[nodiscard]] uint64_t age_ms() const;
+
+ private:
+  [[nodiscard]] std::optional<bool> looks_like_ucx() const;
+  void dial_again();
+
+  int fd_;
+  SocketAddress peer_;
+  bool is_dialled_;
+  bool is_data_ = false;
+  bool has_given_up_ = false;
+  Stage stage_ = Stage::kProving;
+  GateVerdict why_ = GateVerdict::kPending;
+  uint64_t began_ns_ = 0;
+  std::optional<GateHandshake> handshake_;
+  std::string held_;
+};
+
+}  // namespace obj::ucx

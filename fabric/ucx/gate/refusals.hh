@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/ucx/gate/refusals.hh -- what each side says when the gate has refused a connection.
+#pragma once
+
+#include <optional>
+
+#include "base/log.hh"
+#include "base/result.hh"
+#include "fabric/ucx/gate/gate_handshake.hh"
+#include "fabric/ucx/socket_address.hh"
+
+namespace obj::ucx {
+
+inline std::optional<Error> error_of_dial(GateVerdict why) {
+  switch (why) {
+    case GateVerdict::kOtherSecret:
+      return Error{ErrorCode::kInvalid, 0,
+                   "handshake: the peer has another cluster secret, or is reached through NAT; "
+                   "give all nodes the same secret_file"};
+    case GateVerdict::kOtherNetwork:
+      return Error{ErrorCode::kInvalid, 0,
+                   "handshake: allowed_networks of the listener lacks the address that was dialled "
+                   "from; add it there"};
+    case GateVerdict::kNoDataPort:
+      return Error{ErrorCode::kInvalid, 0,
+                   "handshake: the listener's UCX does not use the address that was dialled; name "
+                   "that address in its `listen`, and check its net_devices"};
+    case GateVerdict::kForeign:
+      return Error{ErrorCode::kInvalid, 0,
+                   "handshake: the server is not objd; check the address and the port"};
+    case GateVerdict::kSilent:
+      return Error{ErrorCode::kTimeout, 0,
+                   "connect: no answer in time; the server is frozen, is not objd, or is of "
+                   "release 0.3 or older, which needs old_peers = accept here"};
+    default: return std::nullopt;
+  }
+}
+
+inline void log_refusal(GateVerdict why, const SocketAddress& peer) {
+  if (why == GateVerdict::kOldPeer) {
+    log::remind(log::Level::kWarn, "old_peer_refused",
+                {{"from", peer.host()},
+                 {"note", "it may run objd 0.3 or older, and the ports are closed to those"},
+                 {"mend", "upgrade it, or set old_peers = accept on all nodes and directories"}},
+                peer.host());
+  } else if (why == GateVerdict::kForeign || why == GateVerdict::kSilent) {
+    log::debug("stranger_refused", {{"from", peer.host()}});
+  } else if (const auto error = error_of_dial(why)) {
+    log::remind(log::Level::kWarn, "peer_refused", {{"from", peer.host()}, {"error", *error}},
+                peer.host() + error->where);
+  }
+}
+
+// The dialler's owner reports the error, but cannot tell which addresses it is about.
+inline void log_refused_dial(GateVerdict why, const SocketAddress& own, const SocketAddress& peer) {
+  const auto error = error_of_dial(why);
+  if (!error || (why != GateVerdict::kOtherNetwork && why != GateVerdict::kNoDataPort)) return;
+  log::remind(log::Level::kWarn, "dial_refused",
+              {{"from", own.host()}, {"to", to_string(peer.storage)}, {"error", *error}},
+              peer.host());
+}
+
+}  // namespace obj::ucx
