@@ -39,7 +39,8 @@ std::set<std::string> sources_of(const std::vector<std::string>& peers) {
 // Connecting a datagram socket sends nothing.
 std::optional<ucx::SocketAddress> route_source(const ucx::SocketAddress& peer) {
   const UniqueFd probe(::socket(peer.storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  if (::connect(probe.get(), peer.get(), peer.size_bytes) != 0) return std::nullopt;
+  if (probe.get() < 0 || ::connect(probe.get(), peer.get(), peer.size_bytes) != 0)
+    return std::nullopt;
   return ucx::own_end(probe.get());
 }
 

@@ -156,8 +156,9 @@ def test_a_node_serves_its_storage_to_the_other_release_and_drains_into_it(clust
 
 @for_each_release
 def test_a_lost_replica_is_restored_on_the_other_release(cluster, release):
-    cluster.add(release, node_loss_timeout_s=3)
-    victim = cluster.add(release)
+    stays_open = {"old_peers": "accept"} if release == NEW else {}
+    cluster.add(release, node_loss_timeout_s=3, **stays_open)
+    victim = cluster.add(release, **stays_open)
     victim.store.put("twice", content("twice"), replicas=2, timeout=DEADLINE)
     spare = cluster.add(OTHER[release])
     victim.stop()

@@ -40,6 +40,17 @@ bool answers_greeting(const SocketAddress& port, const std::function<void()>& tu
   return ::recv(own.get(), answer.data(), answer.size(), 0) == std::ssize(answer);
 }
 
+// A daemon that listens on all addresses has its data port at the first of each interface.
+bool has_port_beside(const SocketAddress& dialled, const std::vector<SocketAddress>& ports) {
+  const auto beside = std::ranges::find(ports, interface_of(dialled), interface_of);
+  if (beside == ports.end()) return false;
+  log::remind(log::Level::kWarn, "further_address_dialled",
+              {{"dialled", dialled.host()},
+               {"data_port", to_string(beside->storage)},
+               {"mend", "if nodes cannot reach that port, name the dialled address in `listen`"}});
+  return true;
+}
+
 }  // namespace
 
 Gate::Gate(Terms terms)
@@ -83,7 +94,7 @@ int Gate::on_accept(int port, sockaddr* peer, socklen_t* size) {
     objection = GateVerdict::kOtherNetwork;
   } else if (const SocketAddress own = own_end(fd);
              !terms_.uses_all_devices && !own.is_loopback() && !has_data_port_at(own)) {
-    objection = GateVerdict::kNoDataPort;
+    if (!has_port_beside(own, ports())) objection = GateVerdict::kNoDataPort;
   }
   add(fd, {fd, SocketAddress::of(*peer), ports_.at(port).is_data, terms_.secret, objection});
   unproved_.insert(fd);

@@ -62,9 +62,9 @@ int on_listen(int fd, int backlog) {
 }
 
 int on_accept(int fd, sockaddr* peer, socklen_t* size) {
-  auto held = lock();
-  if (Gate* const gate = gate_of(fd)) return with_errno(gate->on_accept(fd, peer, size));
-  held.unlock();
+  if (const auto held = lock(); Gate* const gate = gate_of(fd)) {
+    return with_errno(gate->on_accept(fd, peer, size));
+  }
   return ::accept(fd, peer, size);
 }
 
@@ -81,9 +81,9 @@ int on_close(int fd) {
 }
 
 [[gnu::noinline]] ssize_t receive_watched(int fd, void* bytes, size_t size, int flags) {
-  auto held = lock();
-  if (Gate* const gate = gate_of(fd)) return with_errno(gate->on_receive(fd, bytes, size, flags));
-  held.unlock();
+  if (const auto held = lock(); Gate* const gate = gate_of(fd)) {
+    return with_errno(gate->on_receive(fd, bytes, size, flags));
+  }
   return ::recv(fd, bytes, size, flags);
 }
 
