@@ -169,10 +169,6 @@ These events concern the ports; see *old_peers* and *allowed_networks* in *objd.
 	A dial from the address of *listen* got no answer, and the route to that peer leaves from another address. The peer
 	may have no route back.
 
-*further_address_dialled*
-	A directory that listens on 0.0.0.0 was dialled at an address that is not the first of its interface. Nodes must
-	reach the first one too, so name the dialled address in *listen* if they do not join.
-
 *peer_refused*, *dial_refused*
 	objd has refused a peer, or a peer has refused objd. The line names the address and the setting.
 

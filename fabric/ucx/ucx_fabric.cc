@@ -132,6 +132,7 @@ Result<void> UcxFabric::check_gate(const ucx::SocketAddress& listen) {
     return std::unexpected(kUnusedAddress);
   }
   gate_->check([this] {
+    const std::vector<UniqueFd> retired = gate_->take_retired();
     gate_->step();
     worker_->progress();
   });
@@ -388,6 +389,7 @@ uint32_t UcxFabric::progress(uint32_t events_max) {
   frames_ = 0;
   gate_->select();
   while (events < most && worker_->progress()) events++;
+  retired_.clear();
   had_lone_frame_ = events == 1 && frames_ == 1;
   was_silent_ = events == 0;
   if (has_notes()) {
@@ -502,7 +504,8 @@ uint32_t UcxFabric::deliver_bulk_events() {
 [[gnu::noinline]] void UcxFabric::tick(uint64_t now_ns) {
   worker_->wake();  // for the timers that UCX runs when it is polled
   if (ticking_.empty()) {
-    const bool has_handshakes = gate_->step();
+    if (retired_.empty()) retired_ = gate_->take_retired();
+    const bool has_handshakes = gate_->step() || !retired_.empty();
     const bool is_busy = names_.refresh(now_ns) || has_handshakes || has_connections();
     next_tick_ns_ = now_ns + (is_busy ? tick_ns_ : kLonelyTickNs);
     for (const auto& [id, connection] : connections_) ticking_.push_back(id);

@@ -192,6 +192,7 @@ class UcxFabric final : public EventSource {
   std::vector<std::unique_ptr<ucx::Connection>> closing_;
 
   std::unique_ptr<ucx::Gate> gate_;
+  std::vector<UniqueFd> retired_;  // until the next poll
   std::unique_ptr<ucx::Worker> worker_;
   std::unique_ptr<ucx::Listener> listener_;
   std::unordered_map<ucp_ep_h, ucx::Connection*> by_endpoint_;  // those of connections_

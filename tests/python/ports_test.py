@@ -149,8 +149,9 @@ def test_a_node_joins_through_a_crowd_at_each_port(start, text):
     with contextlib.ExitStack() as crowd:
         for port in ports_of(first) * 300:
             crowd.enter_context(dial(port)).sendall(text)
-        # The node, its directory and the direct port have 256 places each.
-        assert len(os.listdir(files)) - before <= 3 * 256 + 8
+        # The node, its directory and the direct port have 256 places each, and the first two
+        # may be about to close as many sockets.
+        assert len(os.listdir(files)) - before <= 5 * 256 + 8
         check_reads(first, start(listen="127.0.0.1:0", transport=first.settings["transport"],
                                  directory=cluster_of(first)["directory"], old_peers="refuse"))
         wait_until(lambda: len(os.listdir(files)) - before < 100)

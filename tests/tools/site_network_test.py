@@ -229,7 +229,7 @@ class Ports(Hosts):
     def test_both_sides_and_doctor_say_why_a_node_cannot_join(self):
         self.add_addresses("10.3.0.{}/24 dev eth0")
         for setting, rules in (("allowed_networks", {"allowed_networks": "10.3.0.1"}),
-                               ("net_devices", {"net_devices": "br0"})):
+                               ("`listen`", {}), ("net_devices", {"net_devices": "br0"})):
             with self.subTest(setting), contextlib.ExitStack() as self.stack:
                 directory = self.daemon(1, OBJDIR, listen="0.0.0.0:7710", **rules)
                 node = self.daemon(2, OBJD, listen="10.3.0.2:7461", directory="10.3.0.1:7710")
@@ -237,13 +237,6 @@ class Ports(Hosts):
                 for said in (node.events("dial_refused"), directory.events("peer_refused"),
                              node.objctl("doctor", check=False).decode()):
                     self.assertRegex(said, f"(?s)10.3.0.2.*{setting}")
-
-    def test_a_directory_that_listens_everywhere_may_have_a_floating_address(self):
-        self.add_addresses("10.1.0.10{}/24 dev eth0")
-        directory = self.daemon(1, OBJDIR, listen="0.0.0.0:7710")
-        node = self.daemon(2, OBJD, listen="10.1.0.2:7461", directory="10.1.0.101:7710")
-        wait_until(lambda: node.events("directory_ready"))
-        wait_until(lambda: "data_port=10.1.0.1:" in directory.events("further_address_dialled"))
 
     def test_a_directory_without_a_route_to_listen_is_named(self):
         output_on(2, "ip", "address", "add", "10.4.0.2/24", "dev", "eth0")

@@ -40,17 +40,6 @@ bool answers_greeting(const SocketAddress& port, const std::function<void()>& tu
   return ::recv(own.get(), answer.data(), answer.size(), 0) == std::ssize(answer);
 }
 
-// A daemon that listens on all addresses has its data port at the first of each interface.
-bool has_port_beside(const SocketAddress& dialled, const std::vector<SocketAddress>& ports) {
-  const auto beside = std::ranges::find(ports, interface_of(dialled), interface_of);
-  if (beside == ports.end()) return false;
-  log::remind(log::Level::kWarn, "further_address_dialled",
-              {{"dialled", dialled.host()},
-               {"data_port", to_string(beside->storage)},
-               {"mend", "if nodes cannot reach that port, name the dialled address in `listen`"}});
-  return true;
-}
-
 }  // namespace
 
 Gate::Gate(Terms terms)
@@ -94,7 +83,7 @@ int Gate::on_accept(int port, sockaddr* peer, socklen_t* size) {
     objection = GateVerdict::kOtherNetwork;
   } else if (const SocketAddress own = own_end(fd);
              !terms_.uses_all_devices && !own.is_loopback() && !has_data_port_at(own)) {
-    if (!has_port_beside(own, ports())) objection = GateVerdict::kNoDataPort;
+    objection = GateVerdict::kNoDataPort;
   }
   add(fd, {fd, SocketAddress::of(*peer), ports_.at(port).is_data, terms_.secret, objection});
   unproved_.insert(fd);
@@ -115,17 +104,26 @@ void Gate::add(int fd, GatedSocket socket) {
   if (watched_.insert(fd).second) socket_calls::watch(fd);
 }
 
-void Gate::on_close(int fd) {
+bool Gate::on_close(int fd) {
   if (ports_.contains(fd)) {
     ports_.erase(fd);
     paused_.erase(fd);
-    return;
+    return true;
   }
   // The old peer may have been upgraded, so the next dial greets it again.
   if (sockets_.at(fd).stage() == Stage::kUngated) end(fd, GateVerdict::kHungUp);
-  sockets_.erase(fd);
+  const bool is_data = sockets_.extract(fd).mapped().is_data();
   if (watched_.erase(fd) > 0) socket_calls::unwatch(fd);
   forget_unproved(fd);
+  if (is_data) return true;  // UCX's own thread has no events of it
+  ::shutdown(fd, SHUT_RDWR);
+  retired_.emplace_back(fd);
+  return false;
+}
+
+std::vector<UniqueFd> Gate::take_retired() {
+  const auto held = socket_calls::lock();
+  return std::exchange(retired_, {});
 }
 
 // ---- handshakes ---------------------------------------------------------------------------------
@@ -205,7 +203,8 @@ bool Gate::step() {
 // False: newcomers wait in the kernel's queue. Those that cannot pass give way at once, the silent
 // ones before those that have spoken, and none before it had a fair time.
 bool Gate::make_room() {
-  if (unproved_.size() < std::min<uint64_t>(kUnprovedMax, descriptors_max() / 8)) return true;
+  if (unproved_.size() + retired_.size() < std::min<uint64_t>(kUnprovedMax, descriptors_max() / 8))
+    return true;
   std::vector<int> slow;
   bool has_ended_any = false;
   for (const int fd : unproved_) {

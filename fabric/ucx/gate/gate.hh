@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/os/unique_fd.hh"
 #include "base/result.hh"
 #include "fabric/own_routes.hh"
 #include "fabric/port_rules.hh"
@@ -55,6 +56,9 @@ class Gate {
   void check(const std::function<void()>& turn);
   // Ends the handshakes that are late. Returns whether any is under way.
   bool step();
+  // Sockets that UCX has closed. Keep their numbers taken until the worker has been polled once
+  // more: UCX 1.13 gives a missed event to the next socket of that number, and may abort.
+  std::vector<UniqueFd> take_retired();
   void close_to_old_peers();
   // Accepts nothing more, and ends all connections. False: UCX has not closed them yet.
   bool shut();
@@ -82,7 +86,8 @@ class Gate {
   void on_listen(int fd);
   int on_accept(int port, sockaddr* peer, socklen_t* size);
   void on_connect(int fd, const SocketAddress& peer);
-  void on_close(int fd);
+  // False: the gate keeps the descriptor.
+  bool on_close(int fd);
   ssize_t on_receive(int fd, void* bytes, size_t size, int flags);
   // Nothing: the socket is open, and the caller sends.
   std::optional<ssize_t> on_send(int fd, std::string_view bytes);
@@ -114,6 +119,7 @@ class Gate {
   std::map<int, GatedSocket> sockets_;
   std::set<int> watched_;   // sockets that are not proved
   std::set<int> unproved_;  // of those, the accepted ones that are not open
+  std::vector<UniqueFd> retired_;
   // By the listener's address. kOldPeer: the next dial goes without the gate.
   std::map<std::string, GateVerdict> last_dials_;
 };

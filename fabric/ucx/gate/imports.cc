@@ -2,8 +2,8 @@
 #include "fabric/ucx/gate/imports.hh"
 
 #include <link.h>
+#include <sys/auxv.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 #include <cstdint>
 #include <set>
@@ -60,7 +60,7 @@ struct LoadedLibrary {
   }
 
   void write(uintptr_t slot, void* function) const {
-    const auto page_bytes = static_cast<uintptr_t>(::sysconf(_SC_PAGESIZE));
+    const auto page_bytes = ::getauxval(AT_PAGESZ);  // the one that the loader has used
     const uintptr_t page = slot - (slot % page_bytes);
     const bool is_read_only = relro_begin <= slot && page + page_bytes <= relro_end;
     OBJ_CHECK(::mprotect(at<void>(page), page_bytes, PROT_READ | PROT_WRITE) == 0);

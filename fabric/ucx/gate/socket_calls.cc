@@ -76,7 +76,9 @@ int on_connect(int fd, const sockaddr* peer, socklen_t size) {
 }
 
 int on_close(int fd) {
-  if (const auto held = lock(); Gate* const gate = gate_of(fd)) gate->on_close(fd);
+  if (const auto held = lock(); Gate* const gate = gate_of(fd)) {
+    if (!gate->on_close(fd)) return 0;
+  }
   return ::close(fd);
 }
 

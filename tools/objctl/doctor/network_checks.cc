@@ -113,7 +113,7 @@ Finding directory_not_connected(const MachineFacts& facts) {
     return {"directory", Verdict::kProblem,
             port.address +
                 " takes TCP connections, but objd's gets no further: a firewall may "
-                "close UCX's data ports, the directory may log further_address_dialled, or none "
+                "close UCX's data ports, or no directory "
                 "runs there",
             "port_range = 7461-7476   # on all nodes and directories; open it in both directions"};
   }
