@@ -148,7 +148,10 @@ def test_a_node_joins_through_a_crowd_at_each_port(start, text):
     before = len(os.listdir(files))
     with contextlib.ExitStack() as crowd:
         for port in ports_of(first) * 300:
-            crowd.enter_context(dial(port)).sendall(text)
+            line = crowd.enter_context(dial(port))
+            # Or their ports would stay in TIME_WAIT, and other tests could not listen there.
+            line.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            line.sendall(text)
         # The node, its directory and the direct port have 256 places each, and the first two
         # may be about to close as many sockets.
         assert len(os.listdir(files)) - before <= 5 * 256 + 8
