@@ -53,7 +53,7 @@ std::expected<std::string, std::string> own_address(const std::string& address,
     return std::tuple(!each.is_running, !near.contains(own), own.starts_with("169.254."),
                       each.interface == "lo", each.address.is_ipv6());
   });
-  return host_part(ucx::to_string(best.address.storage)) + ':' + port_part(address);
+  return best.address.host() + ':' + port_part(address);
 }
 
 std::string why_address_is_late(const std::string& written) {

@@ -6,6 +6,13 @@
 #include <cstdlib>
 
 namespace obj {
+namespace {
+
+std::string lasting_socket_path() {
+  return "/tmp/objd-" + std::to_string(::geteuid()) + "/objd.sock";
+}
+
+}  // namespace
 
 std::optional<std::string> chosen_socket_path() {
   const char* const chosen = std::getenv("OBJD_SOCKET");
@@ -19,12 +26,12 @@ std::string own_socket_path() {
       runtime != nullptr && *runtime != '\0') {
     return std::string(runtime) + "/objd/objd.sock";
   }
-  return "/tmp/objd-" + std::to_string(::geteuid()) + "/objd.sock";
+  return lasting_socket_path();
 }
 
 std::string other_socket_path() {
   const std::string user = std::to_string(::geteuid());
-  const std::string lasting = "/tmp/objd-" + user + "/objd.sock";
+  const std::string lasting = lasting_socket_path();
   return own_socket_path() != lasting ? lasting : "/run/user/" + user + "/objd/objd.sock";
 }
 

@@ -13,6 +13,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/host_port.hh"
+
 namespace obj::ucx {
 namespace {
 
@@ -79,10 +81,7 @@ SocketAddress SocketAddress::of(const sockaddr& address) {
   return copy;
 }
 
-std::string SocketAddress::host() const {
-  const std::string text = to_string(storage);
-  return text.substr(0, text.rfind(':'));
-}
+std::string SocketAddress::host() const { return host_part(to_string(storage)); }
 
 SocketAddress own_end(int socket) {
   SocketAddress end{.size_bytes = sizeof(sockaddr_storage)};

@@ -149,8 +149,10 @@ Result<void> UcxFabric::check_gate(const ucx::SocketAddress& listen) {
 UcxFabric::~UcxFabric() {
   handlers_.fill(nullptr);
   bulk_handler_ = nullptr;
-  if (worker_ != nullptr) close_all();
-  if (worker_ != nullptr) shut_gate();
+  if (worker_ != nullptr) {
+    close_all();
+    shut_gate();
+  }
   listener_.reset();
   worker_.reset();
 }

@@ -121,10 +121,11 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
                                                                     const NetworkParts& network,
                                                                     Reactor& reactor) {
   if (auto trouble = hidden_loopback(config.listen)) return std::unexpected(std::move(*trouble));
+  const UcxFabricOptions common = fabric_options(config, network);
   std::unique_ptr<DirectoryThread> directory_thread;
   if (config.runs_directory()) {
     DirectoryHostOptions host;
-    host.fabric = fabric_options(config, network);
+    host.fabric = common;
     host.fabric.listen = own_directory_address(config);
     host.directory.loss_timeout_ms = config.loss_timeout_ms;
     host.directory.tombstone_retention_s = config.tombstone_retention_s;
@@ -144,7 +145,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   }
 
   const SourceNode self{config.node_id, incarnation};
-  UcxFabricOptions own = fabric_options(config, network);
+  UcxFabricOptions own = common;
   own.directories = config.directories;
   if (own.directories.empty()) own.directories = {directory_thread->address()};
   own.listen = config.listen;

@@ -190,8 +190,11 @@ bool Gate::step() {
       if (socket.age_ms() >= terms_.patience_ms && !socket.has_input())
         end(fd, GateVerdict::kSilent);
     } else if (!socket.is_data() && socket.age_ms() >= kOldListenerMs && socket.is_silent()) {
-      if (takes_old_) socket.give_up_gate();
-      if (!takes_old_) last_dials_[to_string(socket.peer().storage)] = GateVerdict::kSilent;
+      if (takes_old_) {
+        socket.give_up_gate();
+      } else {
+        last_dials_[to_string(socket.peer().storage)] = GateVerdict::kSilent;
+      }
     }
   }
   resume();

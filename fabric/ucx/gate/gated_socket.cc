@@ -103,7 +103,8 @@ void GatedSocket::advance(bool takes_old) {
   }
   // The data port of an old peer hangs up on a greeting, and its listener stays silent.
   const bool is_old = has_given_up_ || (is_dialled_ && is_data_ && !handshake_->has_heard());
-  is_old&& takes_old ? dial_again() : end(verdict);
+  if (is_old && takes_old) return dial_again();
+  end(verdict);
 }
 
 // UCX sends first when it has connected, and would spin if that send took nothing.
