@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstddef>
+#include <cstdlib>
 #include <cstring>
 #include <string>
 #include <utility>
@@ -103,10 +104,18 @@ bool is_absent(const std::string& path) {
   return ::stat(path.c_str(), &found) != 0 && (errno == ENOENT || errno == ENOTDIR);
 }
 
+// A logout has removed the runtime directory, and this user's objd listens at its other path.
+bool has_moved() {
+  const char* const runtime = std::getenv("XDG_RUNTIME_DIR");
+  struct stat found{};
+  return runtime != nullptr && *runtime != '\0' && is_absent(runtime) &&
+         ::lstat(other_socket_path().c_str(), &found) == 0 && found.st_uid == ::geteuid();
+}
+
 // A socket that a dead objd left is not absent: its user means that one, and hears that it is gone.
 OpenRequest with_existing_socket(OpenRequest request) {
   const bool is_own_absent = !request.machine_socket_path.empty() && is_absent(request.socket_path);
-  if (is_own_absent && !is_absent(request.machine_socket_path)) {
+  if (is_own_absent && !is_absent(request.machine_socket_path) && !has_moved()) {
     request.socket_path = request.machine_socket_path;
   } else if (is_own_absent && ::access(other_socket_path().c_str(), F_OK) == 0) {
     request.socket_path = other_socket_path();

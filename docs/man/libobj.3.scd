@@ -943,7 +943,8 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	The socket of objd, if *obj_open*() is given no path. By default the library uses the user's own objd:
 	$XDG_RUNTIME_DIR/objd/objd.sock, or /tmp/objd-_UID_/objd.sock if XDG_RUNTIME_DIR is not set. If there is
 	none, and for root, it uses the machine's: /run/objd/objd.sock. If that is absent too, it tries the user's other
-	private path: the one in /tmp, or without XDG_RUNTIME_DIR /run/user/_UID_/objd/objd.sock.
+	private path: the one in /tmp, or without XDG_RUNTIME_DIR /run/user/_UID_/objd/objd.sock. While a logout has
+	removed $XDG_RUNTIME_DIR, the user's socket in /tmp comes before the machine's.
 
 	An objd that is found by this search must run as root, as the user, or as the owner of /run/objd.
 	Otherwise the open fails with OBJ_EREFUSED, because a foreign listener could read and forge objects.
