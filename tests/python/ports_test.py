@@ -202,6 +202,23 @@ def test_ports_close_by_themselves_and_stay_closed_until_accept(start):
         assert cluster_of(second)["address_guarded"] == is_closed
 
 
+def test_a_ucx_that_bypasses_the_gate_is_named_and_refused(start, tmp_path):
+    """The gate does not find libucs under another file name."""
+    first, = start_cluster(start, 1)
+    with open(f"/proc/{first.process.pid}/maps") as maps:
+        (tmp_path / "other.so").symlink_to(re.search(r"/\S*libucs\.so\S*", maps.read())[0])
+    first.stop()
+    first.installed.write_text(
+        f'#!/bin/sh\nLD_PRELOAD="$LD_PRELOAD {tmp_path}/other.so" exec {OBJD} "$@"\n')
+    first.start()
+    assert "event=port_unguarded" in first.log() and not cluster_of(first)["address_guarded"]
+    first.stop()
+    for flag in "--old-peers=refuse", "--allowed-networks=127.0.0.1":
+        ended = subprocess.run([first.installed, "--config", first.folder / "conf", flag],
+                               text=True, capture_output=True, timeout=DEADLINE)
+        assert ended.returncode > 0 and "bypass objd's check" in ended.stderr
+
+
 def test_a_removed_socket_returns_and_that_of_a_replacement_stays(start, tmp_path):
     path = tmp_path / "run" / "s"
     (tmp_path / "0").mkdir()

@@ -85,6 +85,10 @@ class WholeCluster {
     started.server->clock().observe(stored);
     started.endpoint->set_handler(*started.server);
   }
+  // REQUIRES: it has just started.
+  void offer_gate(size_t index, std::function<void()> close) {
+    directories_[index].server->offer_gate(std::move(close));
+  }
   void freeze_directory(bool frozen, size_t index = 0) {
     directories_[index].endpoint->frozen = frozen;
   }

@@ -3,6 +3,7 @@
 #include "fabric/ucx/gate/gate.hh"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <malloc.h>
 #include <sys/resource.h>
@@ -167,6 +168,31 @@ TEST(Gate, passes_the_request_of_an_old_peer_only_until_it_closes) {
     EXPECT_EQ(unproved_bytes() - before.unproved_bytes, passed);
     server.fabric->gate().close_to_old_peers();
   }
+}
+
+// UCX 1.13 would give a missed event of that socket to the next one with its number.
+TEST(Gate, keeps_the_number_of_a_closed_socket_until_the_worker_is_polled) {
+  TestNode server;
+  const auto address = ucx::parse_socket_address(server.fabric->listen_address()).value();
+  const UniqueFd stranger = connected_to(htons(address.port()));
+  ::send(stranger.get(), "OBJGATE1", 8, MSG_NOSIGNAL);
+  int accepted = -1;
+  ASSERT_TRUE(run_until({&server}, [&] {
+    accepted = (accepted + 1) % 1024;
+    sockaddr_in peer{};
+    socklen_t size = sizeof peer;
+    ::getpeername(accepted, reinterpret_cast<sockaddr*>(&peer), &size);
+    return ntohs(peer.sin_port) == ucx::own_end(stranger.get()).port();
+  }));
+  ::shutdown(stranger.get(), SHUT_WR);
+  ASSERT_TRUE(run_until({}, [&] {
+    server.fabric->progress(1);  // only a step hands closed sockets over to the next poll
+    const auto held = ucx::socket_calls::lock();
+    return !server.fabric->gate().has(accepted);
+  }));
+  const auto is_free = [&] { return ::fcntl(accepted, F_GETFD) < 0; };
+  EXPECT_FALSE(run_until({}, is_free, 100));
+  EXPECT_TRUE(run_until({&server}, is_free));
 }
 
 TEST(Gate, lets_a_thousand_peers_in_that_come_at_once) {

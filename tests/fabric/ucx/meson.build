@@ -34,7 +34,7 @@ gtest_programs += {
     'gate': with_ucx_peer,
     'hostile_reads': with_ucx_peer,
     'many_peers': with_ucx_peer,
-    'name_lookup': with_threads,
+    'name_lookup': {'suite': 'loopback'},
     'peer_death': with_ucx_peer,
     'ucx_fabric': with_ucx_peer,
     'ucx_log': {'suite': 'loopback'},

@@ -6,7 +6,9 @@
 
 #include <thread>
 
+#include "fabric/listening_port.hh"
 #include "tests/fabric/ucx/name_server.hh"
+#include "tests/fabric/ucx/test_node.hh"
 
 namespace obj::ucx {
 namespace {
@@ -65,6 +67,21 @@ TEST(NameLookup, says_that_there_is_no_such_name) {
     address = lookup.find(kName);
   }
   EXPECT_EQ(address.error().code, ErrorCode::kInvalid);
+}
+
+TEST(NameLookup, a_dial_without_an_answer_ends_when_the_directory_moves) {
+  const ListeningPort mute = listen_within({}, parse_socket_address("127.0.0.1:0").value()).value();
+  TestNode client({.connect_timeout_ms = 60'000}, false);
+  client.fabric->attach(Service::kDirectory, client.handler);
+  MessageTransport& transport = client.fabric->transport(Service::kDirectory);
+  name_server().set_answer("127.0.0.1");
+  const std::string name = "directory.test:" + std::to_string(mute.port);
+  ASSERT_TRUE(run_until({&client}, [&] { return transport.dial(name).has_value(); }));
+  const auto has_ended = [&] { return !client.handler.down.empty(); };
+  EXPECT_FALSE(run_until({&client}, has_ended, 800));
+  name_server().set_answer("127.0.0.2");
+  ASSERT_TRUE(run_until({&client}, has_ended));
+  EXPECT_EQ(client.handler.down.begin()->second.code, ErrorCode::kStale);
 }
 
 }  // namespace
