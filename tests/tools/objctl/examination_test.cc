@@ -170,6 +170,13 @@ TEST(Examination, compares_lockable_memory_with_the_arena) {
   expect(check_locked_memory(facts), Verdict::kOk, "unlimited", "");
 }
 
+TEST(Examination, blames_no_limit_for_an_arena_that_is_registered) {
+  MachineFacts facts = healthy();
+  facts.memlock_bytes = 8 << 20;
+  facts.transport_in_use = "verbs over mlx5_0:1";
+  expect(check_locked_memory(facts), Verdict::kOk, "is registered", "");
+}
+
 TEST(Examination, looks_at_dev_shm) {
   MachineFacts facts = healthy();
   facts.shm_free_bytes = 63 << 20;

@@ -148,6 +148,10 @@ Finding check_locked_memory(const MachineFacts& facts) {
     return {"memlock", Verdict::kOk, limit + ", enough for the arena", ""};
   }
   const std::string arena = "the arena of " + human_size(facts.arena_bytes);
+  // The limit is then not the daemon's, as for another user's objd.
+  if (facts.transport_in_use.starts_with("verbs over ")) {
+    return {"memlock", Verdict::kOk, arena + " is registered with the RDMA device", ""};
+  }
   const std::string line =
       "LimitMEMLOCK=infinity   # [Service] of objd's unit; by hand: ulimit -l unlimited";
   if (facts.rdma_ports.empty()) {
