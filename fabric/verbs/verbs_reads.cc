@@ -217,6 +217,7 @@ bool VerbsReads::close_ports() {
     if (rails_[i].is_open()) lose_rail(i, {ErrorCode::kCancelled, 0, "verbs: objd restarts"});
     are_closed &= !reopenings_[i].is_opening() && !reopenings_[i].is_closing();
   }
+  has_failed_ = false;
   return are_closed;
 }
 
@@ -319,12 +320,14 @@ void VerbsReads::on_port_changed(uint8_t rail) {
     owner_->on_rail_back(rail);
     return reader_->links().on_rail_back(rail);
   }
+  has_failed_ = true;
   owner_->on_rail_lost(rail);
   if (clients_) clients_->on_rail_lost(rail);
   reader_->links().on_rail_lost(rail, {ErrorCode::kDisconnected, 0, "verbs: the port went down"});
 }
 
 void VerbsReads::lose_rail(uint8_t rail, const Error& why) {
+  has_failed_ = true;
   rails_[rail].why_closed = log::Field("", why).value;
   log::write(keeps_ports_closed_ ? log::Level::kInfo : log::Level::kWarn, "verbs_port_lost",
              {{"port", rails_[rail].name}, {"error", why}});

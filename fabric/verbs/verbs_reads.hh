@@ -98,6 +98,8 @@ class VerbsReads final : public EventSource, public MessageHandler {
   // The ports, each with its address and settings, or with why it is not usable.
   std::string ports_text() const;
   bool has_port() const;  // at least one of them is usable
+  // None is usable, because one has failed that was. Closing them for a restart does not count.
+  bool has_lost_ports() const { return has_failed_ && !has_port(); }
   // Connects to the node if need be, and reads from it over each rail. Calls `done` once, from a
   // later step(), within 5 s plus 3 s for each rail.
   void test_rails(const SourceNode& node, const std::string& address, RailTestsDone done) {
@@ -165,6 +167,7 @@ class VerbsReads final : public EventSource, public MessageHandler {
   uint64_t now_ns_ = 0;
   uint64_t look_at_ns_ = 0;
   bool keeps_ports_closed_ = false;
+  bool has_failed_ = false;     // a port, since close_ports()
   Reactor* reactor_ = nullptr;  // once added
   verbs::Cells cells_;
   OpenRail open_;

@@ -42,9 +42,9 @@ void TcpWarning::check_start(const ClusterConfig& config) {
 
 void TcpWarning::check_ports(uint64_t now_ns) {
   constexpr uint64_t kCheckEveryNs = 1'000'000'000;
-  const bool has_port = cluster_.data_plane().verbs()->has_port();
-  if (had_port_ && !has_port && !starter_.is_restarting()) warn_of_ports();
-  had_port_ = has_port;
+  const VerbsReads& verbs = *cluster_.data_plane().verbs();
+  if (verbs.has_lost_ports() && !starter_.is_restarting()) warn_of_ports();
+  had_port_ = verbs.has_port();
   if (!has_warned_) timer_.fire_by(now_ns + kCheckEveryNs);
 }
 

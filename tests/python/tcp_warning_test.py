@@ -101,6 +101,14 @@ def test_a_port_that_fails_later_is_named_also_after_a_restart_and_a_fork(caplog
     assert "mock0:1" in text
 
 
+def test_a_port_that_fails_as_soon_as_a_restart_has_opened_it_is_named(caplog, tmp_path):
+    with support.start(**NODE, log_level="info", log_file=tmp_path / "log") as store:
+        support.objctl(store, "restart")
+        wait_until(lambda: "event=verbs_port_back" in (tmp_path / "log").read_text())
+        mock_cards.set_conditions(down=1)
+        wait_until(lambda: caplog.messages)
+
+
 def test_a_node_that_rdma_does_not_reach_is_named_once(caplog):
     with two_nodes() as (reader, holder):
         node = support.status(holder)["cluster"]["node"]
