@@ -193,9 +193,13 @@ TEST(Reuse, under_reads_in_flight_shows_no_wrong_byte_in_a_thousand_rounds) {
   EXPECT_GT(tally.verified, rounds * 3 / 10);
   EXPECT_LT(tally.verified, rounds * 7 / 10) << "those that were not reused, and no others";
   EXPECT_GT(tally.arrived_wrong, 0u) << "the negative control: the check had nothing to catch";
-  if (std::thread::hardware_concurrency() > 1) {
-    EXPECT_GT(tally.arrived_torn, 0u) << "no READ was caught in the middle";
+  if (std::thread::hardware_concurrency() == 1) return;
+  // On a busy host, the guest's two CPUs seldom run at once.
+  for (int again = 0; again < 9 && tally.arrived_torn == 0; again++) {
+    run(When::kInFlight, rounds, 12, tally);
   }
+  EXPECT_EQ(tally.verified_wrong, 0u);
+  EXPECT_GT(tally.arrived_torn, 0u) << "no READ was caught in the middle";
 }
 
 // The tally counts reads here, since each has its own verdict.

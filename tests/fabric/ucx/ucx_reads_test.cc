@@ -225,11 +225,12 @@ TEST(UcxReads, a_read_may_take_longer_than_a_peer_may_be_silent) {
   constexpr size_t kBytes = 128 << 20;
   const UcxFabricOptions impatient{.heartbeat_period_ms = 4};
   ReadPeer owner(kOwner, kBytes, impatient), reader(kReader, 4096, impatient);
+  std::vector<std::byte> got(kBytes);  // under a sanitizer, this outlasts a handshake's deadline
   reader.connect(owner);
-  std::vector<std::byte> got(kBytes);
   reader.read(kOwner, 1, 0, got);
   ASSERT_TRUE(run_until({&owner, &reader}, [&] { return reader.completions.done == 1; }));
-  ASSERT_TRUE(reader.completions.reads.at(1).has_value());
+  ASSERT_TRUE(reader.completions.reads.at(1).has_value())
+      << reader.completions.reads.at(1).error().where;
   EXPECT_EQ(std::memcmp(got.data(), owner.source.arena.data(), kBytes), 0);
 }
 
