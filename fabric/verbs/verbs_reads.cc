@@ -17,6 +17,8 @@ namespace {
 using verbs::Adapter;
 using verbs::AdapterEvents;
 
+constexpr const char* kBeingOpened = "it is being opened";
+
 verbs::PortWishes wishes_of(const VerbsReadsOptions& options,
                             std::span<const verbs::DeviceInfo> devices) {
   const std::string host = options.address.substr(0, options.address.rfind(':'));
@@ -116,7 +118,7 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create_over(
   std::string failure;
   for (uint8_t i = 0; i < reads->rails_.size(); i++) {
     verbs::Rail& rail = reads->rails_[i];
-    if (rail.is_open() && options.opens_in_background) rail.why_closed = "it is being opened";
+    if (rail.is_open() && options.opens_in_background) rail.why_closed = kBeingOpened;
     if (rail.is_open()) {
       auto adapter = reads->open_(i, reads->cells_.memory(), *reads->events_[i]);
       if (adapter) {
@@ -201,7 +203,8 @@ void VerbsReads::reopen_rail(uint8_t index) {
   if (keeps_ports_closed_ && !reopening.is_opening()) return;
   const auto open = [this, index] { return open_(index, cells_.memory(), *events_[index]); };
   if (auto adapter = reopening.step(now_ns_, open)) regain_rail(index, std::move(adapter));
-  if (!reopening.last_error().empty()) rails_[index].why_closed = reopening.last_error();
+  if (reopening.last_error().empty()) return;
+  has_failed_ |= std::exchange(rails_[index].why_closed, reopening.last_error()) == kBeingOpened;
 }
 
 void VerbsReads::await_ports() {

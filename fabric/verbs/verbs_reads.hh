@@ -98,7 +98,8 @@ class VerbsReads final : public EventSource, public MessageHandler {
   // The ports, each with its address and settings, or with why it is not usable.
   std::string ports_text() const;
   bool has_port() const;  // at least one of them is usable
-  // None is usable, because one has failed that was. Closing them for a restart does not count.
+  // A port has failed, or has not opened after a restart, and no other is usable. Ports that are
+  // only closed for a restart do not count.
   bool has_lost_ports() const { return has_failed_ && !has_port(); }
   // Connects to the node if need be, and reads from it over each rail. Calls `done` once, from a
   // later step(), within 5 s plus 3 s for each rail.

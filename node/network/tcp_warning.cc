@@ -42,17 +42,15 @@ void TcpWarning::check_start(const ClusterConfig& config) {
 
 void TcpWarning::check_ports(uint64_t now_ns) {
   constexpr uint64_t kCheckEveryNs = 1'000'000'000;
-  const VerbsReads& verbs = *cluster_.data_plane().verbs();
-  if (verbs.has_lost_ports() && !starter_.is_restarting()) warn_of_ports();
-  had_port_ = verbs.has_port();
+  if (cluster_.data_plane().verbs()->has_lost_ports() && !starter_.is_restarting()) warn_of_ports();
   if (!has_warned_) timer_.fire_by(now_ns + kCheckEveryNs);
 }
 
 void TcpWarning::on_tcp_bytes(SourceNode holder) {
   DataPlane& plane = cluster_.data_plane();
-  if (has_warned_ || !had_port_ || starter_.is_restarting()) return;
-  if (!plane.verbs()->has_port()) return warn_of_ports();
-  if (!plane.reads_over_tcp(holder)) return;
+  if (has_warned_ || starter_.is_restarting()) return;
+  if (plane.verbs()->has_lost_ports()) return warn_of_ports();
+  if (!plane.verbs()->has_port() || !plane.reads_over_tcp(holder)) return;
   warn("node " + std::to_string(holder.node),
        plane.verbs()->reader().trouble(holder) +
            ". Test the path with `objctl doctor --peer`, or choose a network that both hosts have "

@@ -42,7 +42,6 @@ class TcpWarning {
   Cluster& cluster_;
   Starter starter_;
   Timer timer_;
-  bool had_port_ = false;  // at the last check
   bool has_warned_ = false;
 };
 

@@ -109,6 +109,16 @@ def test_a_port_that_fails_as_soon_as_a_restart_has_opened_it_is_named(caplog, t
         wait_until(lambda: caplog.messages)
 
 
+def test_a_port_that_does_not_open_after_a_restart_is_named(caplog):
+    with support.start(**NODE) as store:
+        subprocess.run([*LITTLE_LOCKED_MEMORY, f"--pid={pid_of(store)}"], check=True)
+        mock_cards.set_conditions(limits_memory=1)
+        support.objctl(store, "restart")
+        wait_until(lambda: caplog.messages)
+    [text] = caplog.messages
+    assert "ulimit -l" in text
+
+
 def test_a_node_that_rdma_does_not_reach_is_named_once(caplog):
     with two_nodes() as (reader, holder):
         node = support.status(holder)["cluster"]["node"]

@@ -146,6 +146,8 @@ struct MachineFacts {
   std::string secret_file;                  // of the running objd; may be empty
 
   std::optional<ClusterFact> cluster;  // nothing: the running objd does not tell, or none runs
+
+  bool reads_over_verbs() const { return transport_in_use.starts_with("verbs over "); }
 };
 
 }  // namespace objctl

@@ -149,7 +149,7 @@ Finding check_locked_memory(const MachineFacts& facts) {
   }
   const std::string arena = "the arena of " + human_size(facts.arena_bytes);
   // The limit is then not the daemon's, as for another user's objd.
-  if (facts.transport_in_use.starts_with("verbs over ")) {
+  if (facts.reads_over_verbs()) {
     return {"memlock", Verdict::kOk, arena + " is registered with the RDMA device", ""};
   }
   const std::string line =

@@ -148,8 +148,8 @@ Finding check_transports(const MachineFacts& facts) {
     return {"transports", Verdict::kWarning, "objd uses " + facts.transport_in_use,
             "transport = ucx   # in objd.conf, if that is meant"};
   }
-  const bool is_verbs = facts.transport_in_use.starts_with("verbs over ");
-  if (is_verbs) return {"transports", Verdict::kOk, "objd uses " + facts.transport_in_use, ""};
+  if (facts.reads_over_verbs())
+    return {"transports", Verdict::kOk, "objd uses " + facts.transport_in_use, ""};
   if (!facts.ucx_transports) {
     if (!facts.transport_in_use.empty()) {
       return {"transports", Verdict::kOk, "objd uses " + facts.transport_in_use, ""};
