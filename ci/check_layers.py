@@ -13,12 +13,27 @@ import sys
 DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh"]
 DIRECT = [f"fabric/direct/{name}.hh" for name in ["wire", "batch", "channel", "holder_guess"]]
 CLIENT = ["base", "store/shared", "client/*", "client/session"]
-NODE = ["base", "store", "client/session", "node/base"]
-# The folders of a node's requests call each other. None knows the daemon around it, or its reports.
-REQUESTS = [f"node/{name}" for name in [
-    "base", "session", "get", "lookup", "ranges", "put", "delete", "replicas", "serve", "members",
-    "scope", "storage"]]
-NODE_CORE = [*NODE, *REQUESTS, "node/network", "node/journal", "directory", "fabric", "spill"]
+NODE = ["base", "store", "client/session", "directory", "fabric", "spill"]
+# The floors of node/, from the bottom. A source may include its own floor and those below it.
+FLOORS = {
+    "state": ["base"],
+    "services": ["members", "scope", "storage", "serve", "session", "network", "journal"],
+    "requests": ["get", "put", "delete", "ranges", "lookup", "replicas"],
+    "wiring": ["wiring"],
+    "daemon": ["*", "restart", "status"],
+}
+# The includes of node/ that point to a higher floor all the same.
+UPWARD = {
+    "base/local_puts.hh": ["put/staged_puts.hh", "storage/storage.hh"],
+    "base/local_tombstones.hh": ["storage/storage.hh"],
+    "base/location_reporter.hh": ["delete/delete_agent.hh"],
+    "base/node_parts.cc": ["put/scoped_puts.hh", "replicas/replication.hh", "scope/lifetimes.hh"],
+    "base/node_parts.hh": ["storage/storage.hh"],
+    "members/membership.cc": ["delete/object_deleter.hh"],
+    "members/return_review.cc": ["delete/object_deleter.hh", "get/get_service.hh"],
+    "scope/lifetimes.cc": ["delete/delete_agent.hh", "delete/object_deleter.hh"],
+    "session/loss_sockets.hh": ["get/loss_watch.hh"],
+}
 TOOLS = ["base", "tools/*"]
 OBJBENCH = [*TOOLS, "tools/objbench/harness", "tools/objbench/commands.hh"]
 MAY_INCLUDE = {
@@ -35,7 +50,11 @@ MAY_INCLUDE = {
     "directory": DIRECTORY,
     "directory/client": [*DIRECTORY, "directory/*", "directory/wire"],
     "directory/server": [*DIRECTORY, "directory/*", "directory/wire"],
+    "directory/etcd": ["base", "directory/*", "directory/server/decision_store.hh",
+                       "spill/s3/curl_transport.hh", "spill/s3/http.hh"],
+    "directory/host": ["base", "directory", "fabric", "spill/journal", "spill/why_away.hh"],
     "spill": ["base"],
+    "spill/journal": ["base", "spill/*"],
     "spill/io": ["base", "spill/*"],
     "spill/disk": ["base", "spill/*", "spill/io"],
     "spill/s3": ["base", "spill/*"],
@@ -45,13 +64,7 @@ MAY_INCLUDE = {
     "client/local": CLIENT,
     "client/connect": CLIENT,
     "client/rpc": [*CLIENT, "client/local"],
-    "node": [*NODE, "directory", "fabric", "spill"],
-    **{folder: NODE_CORE for folder in REQUESTS},
-    "node/network": [*NODE_CORE, "node/directory_host.hh"],
-    "node/status": NODE_CORE,
-    "node/etcd": ["base", "directory/*", "directory/server/decision_store.hh",
-                  "node/base/etcd_options.hh", "spill/s3/curl_transport.hh", "spill/s3/http.hh"],
-    "node/journal": [*NODE, "directory/*", "directory/server/decision_store.hh", "spill/*"],
+    "node": NODE,
     # Operators' tools use the public C API, like everyone else.
     "tools": [],
     # What the tools share.
@@ -68,10 +81,12 @@ MAY_INCLUDE = {
     "tools/objctl/doctor/usable_memory.cc": ["tools/objctl", "store/host/shared_memory.hh",
                                              "store/host/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
-    "tools/daemon": ["base", "node", "fabric/port_rules.hh", "fabric/subnet.hh"],
+    "tools/daemon": ["base", "node", "directory/etcd/etcd_options.hh", "fabric/port_rules.hh",
+                     "fabric/subnet.hh"],
     "tools/objd": ["base", "node", "fabric/listen_address.hh", "fabric/verbs/device/gid.hh",
                    "tools/daemon", "tools/standard_descriptors.hh"],
-    "tools/objdir": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
+    "tools/objdir": ["base", "node", "directory/host", "tools/daemon",
+                     "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.
     # The baseline of spill_cpu is spill's own checksum.
     "tools/objbench": TOOLS,
@@ -97,7 +112,7 @@ ONLY_IN = {
     r"infiniband/": ["fabric/verbs", "tests/fabric/verbs", "tests/cards"],
     r"rdma/": ["fabric/verbs", "tests/fabric/verbs"],
     r"uc[pst]/": ["fabric/ucx"],
-    r"openssl/": ["fabric/ucx", "node/etcd", "spill/s3", "tools/objrun/meeting_key.cc"],
+    r"openssl/": ["fabric/ucx", "directory/etcd", "spill/s3", "tools/objrun/meeting_key.cc"],
     r"curl/": ["spill/s3"],
     r"pugixml": ["spill/s3"],
     r"numa(if)?\.h": ["store/host/shared_memory.cc", "node/network/numa_host.cc", "tests"],
@@ -105,7 +120,7 @@ ONLY_IN = {
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],
     r"tsl/": ["base/containers/flat_map.hh"],
-    r"nlohmann/": ["node", "tools", "tests"],
+    r"nlohmann/": ["node", "directory/etcd", "tools", "tests"],
     r"CLI/": ["tools"],
     r"benchmark/": ["bench"],
     r"(gtest|gmock)/": ["tests"],
@@ -122,6 +137,25 @@ def rule_for(name):
     return max((key for key in MAY_INCLUDE if within(name, [key])), key=len, default=None)
 
 
+def floor_of(name):
+    """The number of a file's floor; None if its folder has none."""
+    return next((number for number, folders in enumerate(FLOORS.values())
+                 if within(name, [f"node/{folder}" for folder in folders])), None)
+
+
+def floor_violations(name, targets):
+    own = floor_of(name)
+    if own is None:
+        yield f"{name}: its folder has no floor; add it to FLOORS"
+        return
+    upward = {target for target in targets if (floor_of(target) or 0) > own}
+    listed = {f"node/{target}" for target in UPWARD.get(name.removeprefix("node/"), [])}
+    for target in sorted(upward - listed):
+        yield f"{name}: the floor {list(FLOORS)[own]} may not include {target}"
+    for target in sorted(listed - upward):
+        yield f"{name}: remove {target} from UPWARD"
+
+
 def sources(root):
     for folder in sorted(FOLDERS):
         for source in sorted((root / folder).rglob("*")):
@@ -135,7 +169,10 @@ def violations(root):
         seen += 1
         rule = rule_for(name)
         allowed = [rule, *MAY_INCLUDE[rule]]
-        for number, line in enumerate(source.read_text().splitlines(), 1):
+        lines = source.read_text().splitlines()
+        if within(name, ["node"]):
+            yield from floor_violations(name, [each[1] for each in map(INCLUDE.match, lines) if each])
+        for number, line in enumerate(lines, 1):
             match = INCLUDE.match(line)
             if not match:
                 continue

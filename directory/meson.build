@@ -36,3 +36,22 @@ directory_lib = static_library('directory',
   cpp_args: [hot_args, '-DOBJD_VERSION="' + meson.project_version() + '"'],
   dependencies: [base_dep, log_dep])
 directory_dep = declare_dependency(link_with: directory_lib, dependencies: [base_dep, log_dep])
+
+etcd_parts = [base_dep, log_dep, curl_transport_dep, libcrypto, json, threads]
+etcd_lib = static_library('etcd',
+  'etcd/election.cc',
+  'etcd/etcd_decision_store.cc',
+  'etcd/fenced_log.cc',
+  'etcd/gateway.cc',
+  'etcd/health_watch.cc',
+  'etcd/packed_log.cc',
+  dependencies: etcd_parts)
+etcd_dep = declare_dependency(link_with: etcd_lib, dependencies: etcd_parts)
+
+host_parts = [directory_dep, listen_address_dep, ucx_dep, journal_dep, etcd_dep]
+directory_host_lib = static_library('directory_host',
+  'host/directory_host.cc',
+  'host/file_decision_store.cc',
+  'host/journal_decision_store.cc',
+  dependencies: host_parts)
+directory_host_dep = declare_dependency(link_with: directory_host_lib, dependencies: host_parts)

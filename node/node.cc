@@ -24,7 +24,6 @@
 #include "base/parse.hh"
 #include "fabric/listening_port.hh"
 #include "node/journal/node_journal.hh"
-#include "node/late_parts.hh"
 #include "node/members/node_id_files.hh"
 #include "node/network/direct_grants.hh"
 #include "node/network/numa_host.hh"
@@ -37,6 +36,7 @@
 #include "node/status/listing_report.hh"
 #include "node/status/scope_report.hh"
 #include "node/status/status_report.hh"
+#include "node/wiring/late_parts.hh"
 #include "spill/disk/local_spill.hh"
 #include "store/host/shared_memory.hh"
 #include "store/object_entry.hh"
@@ -365,7 +365,7 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
   core_.attach(cluster_->objects(), *cluster_);
   buffers_.set_cards(cluster_->data_plane().open_destinations(*workers_));
   if (inheritance != nullptr) {
-    adopt_guests(cluster_->objects().replication().host(), core_.store(), *inheritance);
+    adopt_guests(cluster_->objects().replication.host(), core_.store(), *inheritance);
   }
   hear_of_deletes(inheritance);
   return {};
@@ -376,8 +376,8 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
 void Node::hear_of_deletes(const Inheritance* inheritance) {
   constexpr uint64_t kGreetingNs = 1'000'000'000;
   constexpr uint64_t kShortInventoryMax = 20'000;  // objects; they take some milliseconds
-  directory::DirectoryClient& directory = cluster_->objects().directory();
-  Membership& membership = cluster_->objects().membership();
+  directory::DirectoryClient& directory = cluster_->objects().directory;
+  Membership& membership = cluster_->objects().membership;
   const ReturnReview& review = membership.review();
   const uint64_t records = storage_ ? storage_->storage().spilled().totals().objects : 0;
   // An inventory also waits for the search of shared storage, which runs only after the start.
@@ -470,7 +470,7 @@ void Node::reconfigure(const NodeConfig& config) {
   config_.shown = config.shown;
   if (!cluster_) return;
   cluster_->set_pull_bandwidth(config.cluster.pull_bandwidth);
-  cluster_->objects().membership().review().set_policy(config.cluster.unconfirmed);
+  cluster_->objects().membership.review().set_policy(config.cluster.unconfirmed);
 }
 
 bool Node::run(const std::function<bool()>& may_drain) {
@@ -489,7 +489,7 @@ bool Node::run(const std::function<bool()>& may_drain) {
 
 std::string Node::trouble() const {
   if (!cluster_) return "";
-  const directory::DirectoryClient& directory = cluster_->objects().directory();
+  const directory::DirectoryClient& directory = cluster_->objects().directory;
   const std::optional<Error>& trouble = directory.trouble();
   if (directory.connected() || !trouble) return "";
   return sentence("not connected to the directory", *trouble);
@@ -568,7 +568,7 @@ std::string Node::settle() {
   constexpr uint64_t kLeaderlessNs = 1'000'000'000;
   const uint64_t began_ns = monotonic_ns();
   while (!stop_bell_.is_stopped()) {
-    const bool is_leaderless = cluster_ && !cluster_->objects().directory().has_leader();
+    const bool is_leaderless = cluster_ && !cluster_->objects().directory.has_leader();
     const uint64_t until_ns = began_ns + (is_leaderless ? kLeaderlessNs : kStopPatienceNs);
     const std::string why = handover().why_busy();
     if (why.empty()) return {};
@@ -581,7 +581,7 @@ std::string Node::settle() {
 // The echo shows that the others have been told, also by a leader that ends with this program.
 void Node::announce_restart() {
   constexpr uint64_t kEchoNsMax = 250'000'000;
-  Membership& membership = cluster_->objects().membership();
+  Membership& membership = cluster_->objects().membership;
   membership.announce_restart();
   const uint64_t until_ns = monotonic_ns() + kEchoNsMax;
   turn_cluster(0);
@@ -604,17 +604,17 @@ void Node::close_for_handover(ManifestFile& out) {
     const bool has_only_directory = config_.cluster.directories.empty();
     out.add(manifest::Addresses{cluster_->address(),
                                 has_only_directory ? cluster_->directory_address() : ""});
-    cluster_->objects().replication().stop();
+    cluster_->objects().replication.stop();
     drain_cluster();
     while (!cluster_->data_plane().close_cards()) turn_cluster(1);
-    cluster_->objects().membership().prepare_handover();
+    cluster_->objects().membership.prepare_handover();
   }
   const auto is_synced = std::make_shared<bool>(false);
   journal_.sync([is_synced](const Result<void>&, const std::string&) { *is_synced = true; });
   turn_cluster(0);
   turn_cluster_until([&] { return *is_synced; });
   core_.store().mover().advance();  // while those who follow a move are there
-  if (cluster_) save_guests(cluster_->objects().replication().host(), core_.store(), out);
+  if (cluster_) save_guests(cluster_->objects().replication.host(), core_.store(), out);
   buffers_.set_cards(nullptr);
   cluster_.reset();
   storage_.reset();
@@ -741,14 +741,14 @@ void Node::say_goodbye(NodeStop& stop) {
   // What lies on storage that nodes share can be had without us, by those who know of it.
   if (storage_) {
     turn_cluster_until(
-        [&] { return objects.directory().caught_up() || !objects.directory().connected(); });
+        [&] { return objects.directory.caught_up() || !objects.directory.connected(); });
   }
   const bool is_leaving = stop.say_goodbye();
   turn_cluster(0);
   if (!is_leaving) return;
   turn_cluster_until(
-      [&] { return objects.membership().has_left() || !objects.directory().has_leader(); });
-  if (objects.membership().has_left()) return log::info("left_cluster");
+      [&] { return objects.membership.has_left() || !objects.directory.has_leader(); });
+  if (objects.membership.has_left()) return log::info("left_cluster");
   log::info("leave_unconfirmed",
             {{"note", "no leader has confirmed that this node has left"},
              {"mend", "if it is gone for good, run `objctl forget " +
@@ -995,7 +995,7 @@ void Node::register_buffer(SessionId session, const session::StatusQuery& query)
 
 LossSockets& Node::loss_sockets() {
   if (loss_sockets_) return *loss_sockets_;
-  return loss_sockets_.emplace(reactor_, cluster_ ? &cluster_->objects().losses() : nullptr);
+  return loss_sockets_.emplace(reactor_, cluster_ ? &cluster_->objects().losses : nullptr);
 }
 
 void Node::subscribe_to_losses(SessionId session, const session::StatusQuery& query) {

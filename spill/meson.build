@@ -40,3 +40,10 @@ spill_lib = static_library('spill',
   link_with: spill_avx2,
   dependencies: [base_dep, log_dep, liburing, lz4, zstd])
 spill_dep = declare_dependency(link_with: spill_lib, dependencies: [base_dep, log_dep, liburing])
+
+journal_lib = static_library('journal',
+  'journal/durable_journal.cc',
+  'journal/journal_file.cc',
+  cpp_args: hot_args,
+  dependencies: [spill_dep, threads])
+journal_dep = declare_dependency(link_with: journal_lib, dependencies: [spill_dep, threads])

@@ -16,8 +16,8 @@
 #include "bench/directory/synthetic_cluster.hh"
 #include "bench/release_only.hh"
 #include "directory/client/directory_client.hh"
+#include "directory/host/directory_host.hh"
 #include "fabric/ucx/ucx_fabric.hh"
-#include "node/directory_host.hh"
 
 namespace obj::directory {
 namespace {

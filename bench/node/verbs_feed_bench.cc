@@ -19,8 +19,8 @@
 #include "directory/server/directory_server.hh"
 #include "fabric/read_router.hh"
 #include "fabric/verbs/verbs_reads.hh"
-#include "node/node_core.hh"
 #include "node/serve/readable_memory.hh"
+#include "node/wiring/node_core.hh"
 
 namespace obj {
 namespace {

@@ -5,9 +5,9 @@
 #include "base/check.hh"
 #include "base/parse.hh"
 #include "directory/delete_messages.hh"
-#include "node/network/remote_objects.hh"
-#include "node/put/location_reporter.hh"
+#include "node/base/location_reporter.hh"
 #include "node/put/scoped_puts.hh"
+#include "node/replicas/replication.hh"
 #include "node/scope/lifetimes.hh"
 
 namespace obj {
@@ -199,7 +199,7 @@ std::optional<uint32_t> NodeParts::held_origin(const ObjectId& id) const {
 
 bool NodeParts::is_draining() const {
   return cluster != nullptr &&
-         cluster->replication().drainer().status().stage != DrainStatus::Stage::kOff;
+         cluster->replication.drainer().status().stage != DrainStatus::Stage::kOff;
 }
 
 const SpillCopy* NodeParts::find_cold(const ObjectId& id) const {
@@ -230,7 +230,7 @@ const std::string& NodeParts::memory_holders() {
             size_text(ledger.fallback_capacity_bytes) + " in use in the fallback file";
   }
   const std::string guests =
-      cluster != nullptr ? cluster->replication().giver().overflow().describe() : "";
+      cluster != nullptr ? cluster->replication.giver().overflow().describe() : "";
   if (!guests.empty()) text += "; " + guests;
   for (const Blocker& blocker : store.room().blockers(kNamedMax)) {
     text += "; " + size_text(blocker.held.bytes) + " in " + std::to_string(blocker.held.objects) +

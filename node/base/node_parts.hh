@@ -10,19 +10,20 @@
 #include <string>
 #include <vector>
 
+#include "base/done_callback.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
 #include "directory/replication_messages.hh"
 #include "fabric/source_node.hh"
+#include "node/base/access_log.hh"
 #include "node/base/answers.hh"
+#include "node/base/cluster_parts.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/base/done_callback.hh"
-#include "node/base/journal.hh"
-#include "node/delete/local_tombstones.hh"
-#include "node/put/local_puts.hh"
-#include "node/serve/read_leases.hh"
-#include "node/session/access_log.hh"
+#include "node/base/local_puts.hh"
+#include "node/base/local_tombstones.hh"
+#include "node/base/read_leases.hh"
 #include "node/storage/storage.hh"
+#include "spill/journal/journal.hh"
 #include "store/file/fallback_file.hh"
 #include "store/object_store.hh"
 #include "store/readers.hh"
@@ -36,7 +37,6 @@ class ObjectDeleter;
 class Prefetcher;
 class PutService;
 class RangeService;
-class RemoteObjects;
 class ScopedPuts;
 
 struct RequestId {
@@ -161,7 +161,7 @@ struct NodeParts {
   Journal* journal = nullptr;
   const FallbackFile* fallback = nullptr;
   Storage* storage = nullptr;
-  RemoteObjects* cluster = nullptr;
+  ClusterParts* cluster = nullptr;
 
   // Whether a client has connected before the node had its file for guests. It may be empty.
   std::function<bool()> has_client_without_file{};

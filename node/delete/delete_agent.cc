@@ -8,9 +8,10 @@
 
 #include "base/fields.hh"
 #include "directory/wire/layout.hh"
+#include "node/base/location_reporter.hh"
 #include "node/delete/object_deleter.hh"
-#include "node/network/remote_objects.hh"
-#include "node/put/location_reporter.hh"
+#include "node/get/pull_driver.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 
@@ -185,8 +186,8 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
 void DeleteAgent::apply(const directory::FreeOrder& order) {
   const directory::Tombstone& tombstone = order.tombstone;
   removals_++;
-  parts_.cluster->driver().drop_offers();
-  parts_.cluster->replication().commits().on_removal(tombstone);
+  parts_.cluster->driver.drop_offers();
+  parts_.cluster->replication.commits().on_removal(tombstone);
   parts_.deleter->delete_up_to(tombstone);
   if (tombstone.is_staged) return;
   name_readers(tombstone, mail_);
@@ -198,7 +199,7 @@ void DeleteAgent::apply(const directory::FreeOrder& order) {
   // A holder that a ticket has named may never hear of the delete, so it is asked again.
   if (directory_.subscriptions().contains(tombstone.id) &&
       directory_.known(tombstone.id) == nullptr)
-    parts_.cluster->driver().on_locations(tombstone.id, {});
+    parts_.cluster->driver.on_locations(tombstone.id, {});
   if (order.writer == directory::kNoNode) return;
   // Standbys must not show the record either, also if this node cannot remove it.
   directory_.withdraw_stored(tombstone.id, order.writer);

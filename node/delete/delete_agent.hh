@@ -14,12 +14,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/done_callback.hh"
 #include "base/loop/open_requests.hh"
 #include "base/object_id.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/delete_messages.hh"
 #include "directory/topic.hh"
-#include "node/base/done_callback.hh"
 #include "node/base/node_parts.hh"
 #include "node/members/membership.hh"
 

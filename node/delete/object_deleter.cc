@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/delete/object_deleter.hh"
 
+#include "node/delete/delete_agent.hh"
 #include "node/get/get_service.hh"
-#include "node/network/remote_objects.hh"
 #include "node/put/open_puts.hh"
 #include "node/put/put_service.hh"
+#include "node/serve/replaced_copies.hh"
 
 namespace obj {
 
@@ -30,7 +31,7 @@ void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replace
     if (info && info->is_being_spilled) tombstones_.note_removal(id);
     if (parts_.cluster != nullptr) {
       // Other nodes may finish reading a copy that is replaced.
-      ReplacedCopies& replaced = parts_.cluster->replaced();
+      ReplacedCopies& replaced = parts_.cluster->replaced;
       is_replaced ? replaced.keep(id) : replaced.drop(id);
     }
   }
@@ -128,8 +129,8 @@ void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id, con
   }
   own.may_return = tombstones_.may_return(id);
   own.deleter = access;
-  if (!parts_.cluster->deletes().remove(id, tombstone.version, own, parts_.now_ns,
-                                        answer_of_leader(request, id, access))) {
+  if (!parts_.cluster->deletes.remove(id, tombstone.version, own, parts_.now_ns,
+                                      answer_of_leader(request, id, access))) {
     parts_.answer_unknown(request, session::Outcome::kLimit, {});  // it is gone on this node
   }
 }

@@ -4,8 +4,8 @@
 
 #include <cstdint>
 
+#include "node/base/local_tombstones.hh"
 #include "node/base/node_parts.hh"
-#include "node/delete/local_tombstones.hh"
 
 namespace obj {
 

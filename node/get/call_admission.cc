@@ -9,7 +9,7 @@
 #include "base/containers/flat_map.hh"
 #include "base/containers/seeded_id_hash.hh"
 #include "fabric/pull/wanted_object.hh"
-#include "node/network/remote_objects.hh"
+#include "node/get/loss_watch.hh"
 #include "store/object_entry.hh"
 #include "store/room/admission.hh"
 
@@ -92,7 +92,8 @@ class NodeRoom final : public CallRoom {
     return parts_.storage->is_unresponsive(id);
   }
   bool is_being_located(const ObjectId& id) const override {
-    return parts_.cluster != nullptr && parts_.cluster->availability(id) == Availability::kUnknown;
+    return parts_.cluster != nullptr &&
+           parts_.cluster->losses.availability(id) == Availability::kUnknown;
   }
 
  private:

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "fabric/pull/pull_options.hh"
-#include "node/network/remote_objects.hh"
+#include "node/get/pull_driver.hh"
 #include "store/object_entry.hh"
 
 namespace obj {
@@ -168,7 +168,7 @@ inline void CallLoader::set_state(CallMember& member, State state, uint64_t aren
   Call& call = *member.call;
   call.set_state(member, state, arena_bytes);
   if (std::exchange(member.has_arrived, false)) call.arrivals--;
-  if (member.is_linked() && !member.is_elsewhere()) parts_.cluster->driver().manager().drop(member);
+  if (member.is_linked() && !member.is_elsewhere()) parts_.cluster->driver.manager().drop(member);
   if (state == State::kMissing && !member.is_linked()) call.needs_request = true;
   note_change(call);
 }
@@ -243,7 +243,7 @@ void CallLoader::follow_admission(Call& call) {
   if (std::exchange(call.is_loading, call.may_load) == call.may_load) return;
   for (CallMember& member : call.members) {
     if (member.is_linked()) {
-      parts_.cluster->driver().manager().set_pulling(member, call.is_loading);
+      parts_.cluster->driver.manager().set_pulling(member, call.is_loading);
     } else {
       call.is_loading ? load(member) : release_hold(member);
     }
@@ -298,11 +298,11 @@ void CallLoader::request_missing(Call& call) {
   for (CallMember& member : call.members) {
     if (member.state != State::kMissing || member.is_linked()) continue;
     const Result<uint64_t> bytes =
-        parts_.cluster != nullptr ? parts_.cluster->driver().want(member, member.id, parts_.now_ns)
+        parts_.cluster != nullptr ? parts_.cluster->driver.want(member, member.id, parts_.now_ns)
                                   : std::unexpected(Error{ErrorCode::kDisconnected});
     if (bytes) {
       if (*bytes > 0) on_located(member, *bytes);
-      if (call.is_loading) parts_.cluster->driver().manager().set_pulling(member, true);
+      if (call.is_loading) parts_.cluster->driver.manager().set_pulling(member, true);
     } else if (bytes.error().code == ErrorCode::kLimit || !call.has_client()) {
       if (call.has_client()) parts_.counters.remote_failures++;
       fail(member, Outcome::kLimit, "too many objects of other nodes are wanted at once");
@@ -314,7 +314,7 @@ void CallLoader::drop_wants(Call& call) {
   if (call.claim_hook.is_linked()) claims_.erase(claims_.iterator_to(call));
   if (call.missing() + call.remote() == 0) return;
   for (CallMember& member : call.members) {
-    if (member.is_linked()) parts_.cluster->driver().manager().drop(member);
+    if (member.is_linked()) parts_.cluster->driver.manager().drop(member);
   }
 }
 
@@ -377,7 +377,7 @@ void CallLoader::claim_overdue() {
     bool looks_again = false;
     for (const CallMember& member : call.members) {
       if (!member.is_linked()) continue;
-      looks_again |= !parts_.cluster->driver().claim_copy(member, parts_.now_ns);
+      looks_again |= !parts_.cluster->driver.claim_copy(member, parts_.now_ns);
     }
     if (looks_again) start_claim_timer(call);
   }

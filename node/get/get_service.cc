@@ -4,7 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/network/remote_objects.hh"
+#include "node/lookup/cluster_locator.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 namespace {
@@ -374,8 +375,8 @@ void GetService::follow_hints(Call& call) {
     if (parts_.cluster == nullptr) {
       fail_if_not_waiting(member);
     } else if (member.hints.any()) {
-      member.get_number = parts_.cluster->locator().follow(member.id, member.hints,
-                                                           call.deadline_ns, parts_.now_ns);
+      member.get_number =
+          parts_.cluster->locator.follow(member.id, member.hints, call.deadline_ns, parts_.now_ns);
     }
   }
 }
@@ -388,7 +389,7 @@ void GetService::guess_holder(const Call& call) {
       call.deadline_ns < parts_.now_ns + 10 * HolderQueries::kWithoutDirectoryNs) {
     return;
   }
-  parts_.cluster->locator().holders().guess(member.id);
+  parts_.cluster->locator.holders().guess(member.id);
 }
 
 // No node has the object.
@@ -482,7 +483,7 @@ void GetService::count_get(Outcome outcome) {
   discard(call);
   if (kind == Call::Kind::kPrefetch) on_prefetch_ended_(copy ? &*copy : nullptr);
   if (kind == Call::Kind::kReplica)
-    parts_.cluster->replication().keeper().on_fetched(id, outcome, why);
+    parts_.cluster->replication.keeper().on_fetched(id, outcome, why);
 }
 
 inline void GetService::answer(RequestId request, const CallMember& member) {
@@ -629,8 +630,8 @@ void GetService::on_withheld_gone(const ObjectId& id) {
   if (parts_.cluster == nullptr) return;
   calls_.for_each_member(id, [&](const CallMember& member) {
     if (!member.hints.if_exists || !is_absent(member)) return;
-    parts_.cluster->locator().follow(id, {.if_exists = true}, member.call->deadline_ns,
-                                     parts_.now_ns);
+    parts_.cluster->locator.follow(id, {.if_exists = true}, member.call->deadline_ns,
+                                   parts_.now_ns);
   });
 }
 

@@ -16,10 +16,10 @@
 #include "base/loop/timer_queue.hh"
 #include "directory/location.hh"
 #include "node/base/node_parts.hh"
+#include "node/base/operation.hh"
 #include "node/get/call_admission.hh"
 #include "node/get/calls.hh"
 #include "node/get/miss_reasons.hh"
-#include "node/session/operation.hh"
 
 namespace obj {
 

@@ -94,6 +94,20 @@ LossState LossWatch::state_of(const ObjectId& id) const {
   return found != states_.end() ? found->second.state : LossState::kNone;
 }
 
+Availability LossWatch::availability(const ObjectId& id) const {
+  using directory::CopyState;
+  const auto* const located = directory_.known(id);
+  if (located == nullptr || located->copies.empty()) {
+    if (may_return(id)) return Availability::kSilent;
+    return directory_.subscriptions().is_nowhere(id) ? Availability::kNowhere
+                                                     : Availability::kUnknown;
+  }
+  const bool is_spilled = std::ranges::all_of(located->copies, [](const auto& location) {
+    return location.copy.state == CopyState::kSpilled || location.copy.state == CopyState::kShared;
+  });
+  return is_spilled ? Availability::kSpilled : Availability::kInMemory;
+}
+
 std::string LossWatch::explain(const ObjectId& id) const {
   const auto found = states_.find(id);
   if (found == states_.end()) return "";

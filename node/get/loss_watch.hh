@@ -16,12 +16,21 @@
 #include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/wire/loss_message.hh"
-#include "node/members/cluster_health.hh"
+#include "node/base/cluster_health.hh"
 
 namespace obj {
 
 // Why an object with that status, from kMissing on, cannot be read.
 std::string explain_absence(directory::LookupStatus status, directory::NodeId last_holder);
+
+// What the directory has said about an object that is requested and not on this node.
+enum class Availability : uint8_t {
+  kNowhere,
+  kInMemory,
+  kUnknown,  // the directory has not answered yet, or is unreachable
+  kSpilled,  // only in storage
+  kSilent,   // its last holder is silent, and may return with it
+};
 
 // The directory's side is directory/server/loss_service.hh.
 //
@@ -58,6 +67,7 @@ class LossWatch : private directory::TopicListener {
   bool may_return(const ObjectId& id) const {
     return !states_.empty() && directory::may_return(status_of(state_of(id)));
   }
+  [[nodiscard]] Availability availability(const ObjectId& id) const;
   // A sentence for a request that timed out. Empty if the object is not missing.
   std::string explain(const ObjectId& id) const;
   bool is_lost(const ObjectId& id) const { return state_of(id) == directory::LossState::kLost; }

@@ -7,7 +7,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/parse.hh"
-#include "node/network/remote_objects.hh"
+#include "node/get/loss_watch.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -35,9 +35,10 @@ Miss MissReasons::at_deadline(const ObjectId& id, bool lacks_room) {
 
 std::optional<Miss> MissReasons::nowhere(const ObjectId& id) {
   if (parts_.is_withheld(id)) return std::nullopt;
-  RemoteObjects* const cluster = parts_.cluster;
-  if (cluster != nullptr && cluster->availability(id) == Availability::kSilent) return std::nullopt;
-  std::string why = cluster != nullptr ? cluster->losses().explain(id) : "";
+  ClusterParts* const cluster = parts_.cluster;
+  if (cluster != nullptr && cluster->losses.availability(id) == Availability::kSilent)
+    return std::nullopt;
+  std::string why = cluster != nullptr ? cluster->losses.explain(id) : "";
   if (why.empty()) why = evictions_.explain(id);
   return Miss{Outcome::kNotFound, why.empty() ? "no node has it" : std::move(why)};
 }
@@ -59,10 +60,10 @@ Miss MissReasons::stored(const SpillCopy& copy, bool lacks_room) {
 }
 
 Miss MissReasons::remote(const ObjectId& id, bool lacks_room) {
-  if (std::string why = parts_.cluster->losses().explain(id); !why.empty()) {
+  if (std::string why = parts_.cluster->losses.explain(id); !why.empty()) {
     return {Outcome::kTimeout, std::move(why)};
   }
-  switch (parts_.cluster->availability(id)) {
+  switch (parts_.cluster->losses.availability(id)) {
     case Availability::kNowhere: return here(id);
     case Availability::kInMemory:
       return {Outcome::kTimeout, "another node holds it, and it did not arrive in time" +

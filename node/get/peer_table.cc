@@ -6,7 +6,7 @@
 
 #include "base/log.hh"
 #include "fabric/transport_trace.hh"
-#include "node/network/peer_wire.hh"
+#include "node/base/peer_wire.hh"
 
 namespace obj {
 

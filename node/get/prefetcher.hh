@@ -16,8 +16,8 @@
 #include "base/loop/timer_queue.hh"
 #include "base/object_id.hh"
 #include "node/base/node_parts.hh"
+#include "node/base/operation.hh"
 #include "node/get/get_service.hh"
-#include "node/session/operation.hh"
 #include "store/object_ref.hh"
 #include "store/object_store.hh"
 

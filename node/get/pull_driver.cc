@@ -8,11 +8,11 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "node/base/location_reporter.hh"
+#include "node/base/peer_wire.hh"
 #include "node/get/get_service.hh"
 #include "node/get/use_notices.hh"
-#include "node/network/peer_wire.hh"
-#include "node/network/remote_objects.hh"
-#include "node/put/location_reporter.hh"
+#include "node/lookup/cluster_locator.hh"
 #include "node/scope/lifetimes.hh"
 #include "store/extent_allocator.hh"
 #include "store/object_entry.hh"
@@ -142,7 +142,7 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   // The object was deleted. If this node is reading another node's record of it, that must stop.
   if (has_storage_ && parts_.find_record(id) == nullptr) parts_.storage->remove(id);
   locate(id, located, parts_.now_ns);
-  parts_.cluster->locator().on_no_copies(id);
+  parts_.cluster->locator.on_no_copies(id);
 }
 
 void PullDriver::locate(const ObjectId& id, const directory::Located& located, uint64_t now_ns) {

@@ -3,10 +3,29 @@
 
 #include <utility>
 
+#include "base/log.hh"
+
 namespace obj {
 
-Result<void> Pushes::push(const ObjectId& id, const std::string& address, const DoneCallback& done,
-                          uint64_t deadline_ns) {
+Result<void> Pushes::push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done) {
+  auto send = [this, id, done = std::move(done)](const Result<directory::NodeAnswer>& found) {
+    if (!found) {
+      return done(std::unexpected(found.error()), "the directory did not say where the node is: " +
+                                                      log::Field("", found.error()).value);
+    }
+    if (found->status != directory::NodeStatus::kAlive) {
+      return done(std::unexpected(Error{ErrorCode::kNotFound, 0, "node"}),
+                  "no node " + std::to_string(found->info.node.node) +
+                      " is alive: `objctl nodes` lists those that are");
+    }
+    const auto sent = push_to(id, found->info.address, done, now_ns_ + directory::kQueryTimeoutNs);
+    if (!sent) done(sent, "too many pushes are in flight");
+  };
+  return directory_.find_node(node, now_ns + directory::kQueryTimeoutNs, std::move(send));
+}
+
+Result<void> Pushes::push_to(const ObjectId& id, const std::string& address,
+                             const DoneCallback& done, uint64_t deadline_ns) {
   if (pending_.size() >= kInFlightMax) {
     return std::unexpected(Error{ErrorCode::kLimit, 0, "pushes in flight"});
   }

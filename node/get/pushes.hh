@@ -10,19 +10,20 @@
 #include <unordered_map>
 #include <utility>
 
+#include "base/done_callback.hh"
 #include "base/loop/open_requests.hh"
 #include "base/object_id.hh"
 #include "base/result.hh"
+#include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
-#include "node/base/done_callback.hh"
-#include "node/network/peer_wire.hh"
+#include "node/base/peer_wire.hh"
 
 namespace obj {
 
 // Connections to other nodes stay once they were dialled. A push that is not answered in time, or
 // whose connection ends first, fails; the target may prefetch nevertheless.
 //
-// Lifetime: `transport` must outlive it.
+// Lifetime: the constructor's arguments must outlive it.
 // Threads:  the reactor thread.
 // Limits:   kInFlightMax pushes at once.
 class Pushes {
@@ -32,14 +33,16 @@ class Pushes {
   // Another node asks. False: it cannot be done now.
   using OnAsked = std::function<bool(const ObjectId& id)>;
 
-  Pushes(MessageTransport& transport, TimerQueue& timers, OnAsked on_asked)
+  Pushes(MessageTransport& transport, directory::DirectoryClient& directory, TimerQueue& timers,
+         const uint64_t& now_ns, OnAsked on_asked)
       : transport_(transport),
+        directory_(directory),
+        now_ns_(now_ns),
         on_asked_(std::move(on_asked)),
         pending_(timers, [this](uint64_t tag, bool /*is_late*/) { tell(tag); }) {}
 
-  // The node's address is known. kLimit.
-  Result<void> push(const ObjectId& id, const std::string& address, const DoneCallback& done,
-                    uint64_t deadline_ns);
+  // Asks `node` to prefetch the object. On kLimit, `done` is not called.
+  Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done);
 
   void take(PeerId peer, const peer_wire::Push& push);
   void take(PeerId peer, const peer_wire::Pushed& answer);
@@ -53,11 +56,16 @@ class Pushes {
     std::string why = "the node did not answer in time";
   };
 
+  // The node's address is known. kLimit.
+  Result<void> push_to(const ObjectId& id, const std::string& address, const DoneCallback& done,
+                       uint64_t deadline_ns);
   std::optional<PeerId> peer_at(const std::string& address);
   void end(uint64_t tag, const Result<void>& result, std::string why);
   void tell(uint64_t tag);
 
   MessageTransport& transport_;
+  directory::DirectoryClient& directory_;
+  const uint64_t& now_ns_;
   OnAsked on_asked_;
   OpenRequests<Pending> pending_;
   std::unordered_map<std::string, PeerId> peers_;

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/network/peer_wire.hh"
-#include "node/put/location_reporter.hh"
+#include "node/base/location_reporter.hh"
+#include "node/base/peer_wire.hh"
 
 namespace obj {
 namespace {

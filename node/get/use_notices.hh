@@ -14,7 +14,7 @@
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "node/base/node_parts.hh"
-#include "node/network/peer_wire.hh"
+#include "node/base/peer_wire.hh"
 
 namespace obj {
 

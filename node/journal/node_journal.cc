@@ -11,7 +11,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/os/default_socket.hh"
-#include "node/journal/journal_file.hh"
+#include "spill/journal/journal_file.hh"
 #include "spill/segment_name.hh"
 
 namespace obj {

@@ -15,8 +15,8 @@
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
 #include "node/base/config.hh"
-#include "node/base/journal.hh"
-#include "node/journal/durable_journal.hh"
+#include "spill/journal/durable_journal.hh"
+#include "spill/journal/journal.hh"
 #include "spill/why_away.hh"
 
 namespace obj {

@@ -5,22 +5,23 @@
 #include <optional>
 #include <utility>
 
+#include "directory/client/directory_client.hh"
 #include "node/get/get_service.hh"
-#include "node/network/remote_objects.hh"
+#include "node/get/pull_driver.hh"
 
 namespace obj {
 
 static_assert(ClusterLocator::kIdsMax <= directory::wire::kLookupIdsMax);
 
 ClusterLocator::ClusterLocator(
-    NodeParts& parts, RemoteObjects& cluster, MessageTransport& to_nodes,
+    NodeParts& parts, ClusterParts& cluster, MessageTransport& to_nodes,
     std::function<void(const ObjectId&, const directory::Located&)> on_held)
     : parts_(parts),
       self_(parts.self.node),
       gets_(*parts.gets),
-      directory_(cluster.directory()),
+      directory_(cluster.directory),
       floors_(parts.store.floors()),
-      uses_(cluster.uses()),
+      uses_(cluster.uses),
       holders_(parts, cluster, to_nodes,
                {.on_held = std::move(on_held),
                 .on_not_held = [this](const ObjectId& id) { tell_if_nowhere(id); }}) {}
@@ -117,7 +118,7 @@ uint32_t ClusterLocator::note_use(const ObjectId& id, const directory::Answer& a
 }
 
 bool ClusterLocator::is_cut_off(const directory::Answer& answer) const {
-  const FailedPaths& paths = parts_.cluster->driver().peers().failed_paths();
+  const FailedPaths& paths = parts_.cluster->driver.peers().failed_paths();
   if (paths.empty() || answer.shape.attributes.is_kept()) return false;
   return std::ranges::all_of(answer.shown(), [&](const directory::Location& each) {
     return paths.is_avoided(each.node) && !paths.is_expected(each.node.node, parts_.now_ns);

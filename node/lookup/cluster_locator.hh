@@ -38,7 +38,7 @@ class ClusterLocator {
   using Found = std::function<void(std::span<const Whereabouts>)>;
 
   // `on_held`: the holder of a ticket has named its copy.
-  ClusterLocator(NodeParts& parts, RemoteObjects& cluster, MessageTransport& to_nodes,
+  ClusterLocator(NodeParts& parts, ClusterParts& cluster, MessageTransport& to_nodes,
                  std::function<void(const ObjectId&, const directory::Located&)> on_held);
 
   HolderQueries& holders() { return holders_; }

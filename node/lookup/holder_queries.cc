@@ -6,18 +6,22 @@
 
 #include "base/log.hh"
 #include "directory/location.hh"
-#include "node/network/remote_objects.hh"
+#include "node/get/pull_driver.hh"
+#include "node/get/use_notices.hh"
+#include "node/members/membership.hh"
+#include "node/serve/direct_rules.hh"
+#include "node/serve/held_copies.hh"
 
 namespace obj {
 
-HolderQueries::HolderQueries(NodeParts& parts, RemoteObjects& cluster, MessageTransport& transport,
+HolderQueries::HolderQueries(NodeParts& parts, ClusterParts& cluster, MessageTransport& transport,
                              Events events)
     : parts_(parts),
       cluster_(cluster),
       transport_(transport),
-      directory_(cluster.directory()),
-      deletes_(cluster.deletes()),
-      copies_(cluster.reporter()),
+      directory_(cluster.directory),
+      deletes_(cluster.deletes),
+      copies_(cluster.reporter),
       events_(std::move(events)) {}
 
 // ---- queries ------------------------------------------------------------------------------------
@@ -32,8 +36,8 @@ void HolderQueries::ask(const ObjectId& id, uint32_t holder) {
 }
 
 void HolderQueries::guess(const ObjectId& id) {
-  const uint32_t holder = cluster_.driver().peers().guess();
-  if (holder == 0 || !cluster_.direct_rules().allows_guesses() || find(id) != nullptr ||
+  const uint32_t holder = cluster_.driver.peers().guess();
+  if (holder == 0 || !cluster_.direct_rules.allows_guesses() || find(id) != nullptr ||
       directory_.subscriptions().contains(id)) {
     return;
   }
@@ -95,7 +99,7 @@ void HolderQueries::on_timer(const ObjectId& id) {
 void HolderQueries::end(const ObjectId& id) {
   Query* const query = find(id);
   if (query == nullptr) return;
-  if (query->is_guess) cluster_.driver().peers().forget_guess();
+  if (query->is_guess) cluster_.driver.peers().forget_guess();
   subscribe(id, *query);
   erase(id);
   events_.on_not_held(id);
@@ -156,7 +160,7 @@ void HolderQueries::send(uint32_t node) {
   if (!holder.peer) return;
   peer_wire::HolderQuery query{.tag = last_number_, .reader = parts_.self.node};
   query.wants_bytes =
-      cluster_.direct_rules().is_allowed() && cluster_.driver().peers().sends_in_messages(node);
+      cluster_.direct_rules.is_allowed() && cluster_.driver.peers().sends_in_messages(node);
   for (const ObjectId& id : holder.unsent) {
     query.ids.push_back(id);
     if (query.ids.size() < peer_wire::kQueryIdsMax && &id != &holder.unsent.back()) continue;
@@ -222,7 +226,7 @@ void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
   const bool may_carry = query.wants_bytes && query.ids.size() <= peer_wire::kCarryingIdsMax;
   size_t room_bytes = may_carry ? peer_wire::kCarriedBytesMax : 0;
   // The leader may not know what this node has pulled, and may not have called it absent yet.
-  const bool has_unknown_pulls = directory_.connected() && !cluster_.membership().is_admitted();
+  const bool has_unknown_pulls = directory_.connected() && !cluster_.membership.is_admitted();
   for (const ObjectId& id : query.ids) {
     auto& entry = answer.entries.emplace_back();
     entry.id = id;
@@ -237,7 +241,7 @@ void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
     // A use notice would cost a single get by RDMA as many packets as its query.
     answer.has_counted = query.ids.size() == 1;
     if (answer.has_counted || !entry.bytes.empty()) {
-      cluster_.read_source().on_used(held->copy.slot, held->copy.generation);
+      cluster_.held.on_used(held->copy.slot, held->copy.generation);
     }
   }
   if (!transport_.send(peer, peer_wire::encode(std::move(answer)).bytes())) {
@@ -251,7 +255,7 @@ void HolderQueries::add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& roo
   if (size_bytes == 0 || size_bytes > room_bytes || copy.offset >= parts_.arena.size()) return;
   room_bytes -= size_bytes;
   entry.bytes.assign(reinterpret_cast<const char*>(&parts_.arena[copy.offset]), size_bytes);
-  cluster_.read_source().on_sent(size_bytes);
+  cluster_.held.on_sent(size_bytes);
 }
 
 void HolderQueries::take(PeerId peer, const peer_wire::HolderAnswer& answer) {
@@ -288,7 +292,7 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
     return start_timer(id);
   }
   query->stage = Stage::kHeld;
-  if (answer.has_counted) cluster_.uses().on_counted(answer.holder.node, id);
+  if (answer.has_counted) cluster_.uses.on_counted(answer.holder.node, id);
   // A delete that has overtaken the answer found no copy to remove. A read then finds it stale.
   const bool is_fresh = answer.tag >= query->number && query->removals == deletes_.removals();
   if (!directory.subscriptions().contains(id)) {
@@ -298,7 +302,7 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
   }
   if (is_fresh && !entry.bytes.empty()) {
     const directory::Copy& copy = entry.held->copy;
-    cluster_.driver().offer(
+    cluster_.driver.offer(
         {.node = answer.holder, .id = id, .slot = copy.slot, .generation = copy.generation},
         entry.bytes);
   }

@@ -17,10 +17,10 @@
 #include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
+#include "node/base/location_reporter.hh"
 #include "node/base/node_parts.hh"
+#include "node/base/peer_wire.hh"
 #include "node/delete/delete_agent.hh"
-#include "node/network/peer_wire.hh"
-#include "node/put/location_reporter.hh"
 
 namespace obj {
 
@@ -40,7 +40,7 @@ class HolderQueries : private directory::SubscriptionGate {
   };
 
   // `transport` leads to other nodes.
-  HolderQueries(NodeParts& parts, RemoteObjects& cluster, MessageTransport& transport,
+  HolderQueries(NodeParts& parts, ClusterParts& cluster, MessageTransport& transport,
                 Events events);
   ~HolderQueries() override { directory_.set_gate(nullptr); }
 
@@ -112,7 +112,7 @@ class HolderQueries : private directory::SubscriptionGate {
   void take(const peer_wire::HolderAnswer& answer, const peer_wire::HolderAnswer::Entry& entry);
 
   NodeParts& parts_;
-  RemoteObjects& cluster_;
+  ClusterParts& cluster_;
   MessageTransport& transport_;
   directory::DirectoryClient& directory_;
   DeleteAgent& deletes_;

@@ -7,7 +7,8 @@
 #include <iterator>
 #include <utility>
 
-#include "node/network/remote_objects.hh"
+#include "directory/client/directory_client.hh"
+#include "node/get/pull_driver.hh"
 
 namespace obj {
 namespace {
@@ -63,11 +64,10 @@ void LookupService::end_session(SessionId session) {
 void LookupService::run_due() {
   for (auto batch = batches_.begin(); batch != batches_.end();) {
     if (batch->ask_ns <= parts_.now_ns) ask(batch);
-    if (batch->misses_fast && parts_.cluster != nullptr &&
-        !parts_.cluster->directory().connected()) {
+    if (batch->misses_fast && parts_.cluster != nullptr && !parts_.cluster->directory.connected()) {
       // Its answer would be for other ids than are unknown then.
       if (batch->lookup != 0)
-        parts_.cluster->locator().cancel_lookup(std::exchange(batch->lookup, 0));
+        parts_.cluster->locator.cancel_lookup(std::exchange(batch->lookup, 0));
       batch->ask_ns = parts_.now_ns + kAskAgainNs;
       miss_the_unreachable(*batch);
     }
@@ -95,8 +95,8 @@ void LookupService::ask(Batches::iterator batch) {
   batch->ask_ns = parts_.now_ns + kAskAgainNs;
   if (is_alone || unknown_.empty() || batch->deadline_ns <= parts_.now_ns) return;
   batch->ask_ns = kForeverNs;
-  if (batch->misses_fast) parts_.cluster->driver().peers().probe_paths();
-  batch->lookup = parts_.cluster->locator().look_up(
+  if (batch->misses_fast) parts_.cluster->driver.peers().probe_paths();
+  batch->lookup = parts_.cluster->locator.look_up(
       unknown_, batch_of(batch->session, batch->call),
       [this, batch](std::span<const Whereabouts> found) { on_found(batch, found); });
 }
@@ -127,7 +127,7 @@ void LookupService::on_found(Batches::iterator batch, std::span<const Whereabout
 
 // The directory has no answer for the ids that are still unknown.
 void LookupService::miss_the_unreachable(Batch& batch) const {
-  const FailedPaths& paths = parts_.cluster->driver().peers().failed_paths();
+  const FailedPaths& paths = parts_.cluster->driver.peers().failed_paths();
   for (Whereabouts& found : batch.found) {
     if (!is_place_unknown(found) || found.is_kept) continue;
     if (paths.may_be_restarting(found.presence.metadata_bytes, parts_.now_ns)) continue;
@@ -190,7 +190,7 @@ void LookupService::answer(const Batch& batch) {
 }
 
 LookupService::Batches::iterator LookupService::discard(Batches::iterator batch) {
-  if (batch->lookup != 0) parts_.cluster->locator().cancel_lookup(batch->lookup);
+  if (batch->lookup != 0) parts_.cluster->locator.cancel_lookup(batch->lookup);
   if (batches_.size() == 1) timer_.cancel();
   return batches_.erase(batch);
 }

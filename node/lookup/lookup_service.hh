@@ -11,8 +11,8 @@
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
 #include "node/base/node_parts.hh"
+#include "node/base/operation.hh"
 #include "node/lookup/cluster_locator.hh"
-#include "node/session/operation.hh"
 
 namespace obj {
 

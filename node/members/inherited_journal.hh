@@ -11,8 +11,8 @@
 
 #include "base/byte_codec.hh"
 #include "directory/member_messages.hh"
-#include "node/base/journal.hh"
-#include "node/delete/local_tombstones.hh"
+#include "node/base/local_tombstones.hh"
+#include "spill/journal/journal.hh"
 
 namespace obj {
 

@@ -12,17 +12,17 @@
 #include <vector>
 
 #include "base/byte_codec.hh"
+#include "base/done_callback.hh"
 #include "base/loop/open_requests.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/version_clock.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/member_messages.hh"
-#include "node/base/done_callback.hh"
-#include "node/base/journal.hh"
 #include "node/base/node_parts.hh"
+#include "node/base/unconfirmed_puts.hh"
 #include "node/members/inherited_journal.hh"
 #include "node/members/return_review.hh"
-#include "node/put/unconfirmed_puts.hh"
+#include "spill/journal/journal.hh"
 
 namespace obj {
 

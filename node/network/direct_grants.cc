@@ -18,7 +18,7 @@
 
 namespace obj {
 
-DirectGrants::DirectGrants(DirectReadsMode mode, NodeParts& parts, RemoteObjects& objects,
+DirectGrants::DirectGrants(DirectReadsMode mode, NodeParts& parts, ClusterParts& objects,
                            DataPlane& plane, std::function<bool(SourceNode)> is_neighbour)
     : mode_(mode),
       parts_(parts),
@@ -41,10 +41,10 @@ Result<UniqueFd> DirectGrants::request(uint64_t argument) {
   // Nothing can be sent to it then, so the core may close it.
   ::shutdown(ends[0], SHUT_RD);
   // The directory is asked each time, because a node that is no member is not called absent.
-  if (const char* const obstacle = objects_.direct_rules().obstacle()) {
+  if (const char* const obstacle = objects_.direct_rules.obstacle()) {
     refuse(node, obstacle);
   } else if (open_.use_count() > kOpenMax ||
-             !objects_.directory().find_node(
+             !objects_.directory.find_node(
                  node, monotonic_ns() + directory::kQueryTimeoutNs,
                  std::bind_front(&DirectGrants::on_found, this, request))) {
     refuse(node, "too many connections are being made");
@@ -54,7 +54,7 @@ Result<UniqueFd> DirectGrants::request(uint64_t argument) {
 
 void DirectGrants::on_found(const std::shared_ptr<Request>& request,
                             const Result<directory::NodeAnswer>& answer) {
-  const std::optional<uint32_t> epoch = objects_.direct_rules().grant(request->node);
+  const std::optional<uint32_t> epoch = objects_.direct_rules.grant(request->node);
   if (!epoch || !answer || answer->status != directory::NodeStatus::kAlive) {
     return refuse(request->node, "the leader does not know it to be present");
   }
@@ -113,7 +113,7 @@ void DirectGrants::on_dialled(const Request& request, session::DirectGrant grant
 void DirectGrants::revoke_worse_routes(uint64_t now_ns) {
   std::erase_if(downgraded_, [this](SourceNode holder) {
     if (plane_.reads_over_tcp(holder)) return false;
-    objects_.direct_rules().revoke(holder.node);
+    objects_.direct_rules.revoke(holder.node);
     return true;
   });
   std::erase_if(routes_, [this](const auto& entry) {
@@ -123,7 +123,7 @@ void DirectGrants::revoke_worse_routes(uint64_t now_ns) {
     const bool is_worse = std::ranges::any_of(entry.second, [&](const verbs::ClientRoute& route) {
       return best.empty() ? route.is_second_best : std::ranges::count(best, route) == 0;
     });
-    if (is_worse) objects_.direct_rules().revoke(holder.node);
+    if (is_worse) objects_.direct_rules.revoke(holder.node);
     return is_worse || best.empty();
   });
   if (!downgraded_.empty() || !routes_.empty()) verbs_check_.fire_by(now_ns + kVerbsCheckNs);

@@ -17,10 +17,12 @@
 #include "base/os/unique_fd.hh"
 #include "base/result.hh"
 #include "client/session/hello.hh"
+#include "directory/client/directory_client.hh"
 #include "fabric/verbs/client_routes.hh"
 #include "node/base/config.hh"
+#include "node/base/node_parts.hh"
 #include "node/network/data_plane.hh"
-#include "node/network/remote_objects.hh"
+#include "node/serve/direct_rules.hh"
 
 namespace obj {
 
@@ -32,7 +34,7 @@ namespace obj {
 class DirectGrants {
  public:
   // `is_neighbour`: objd copies from that node's memory.
-  DirectGrants(DirectReadsMode mode, NodeParts& parts, RemoteObjects& objects, DataPlane& plane,
+  DirectGrants(DirectReadsMode mode, NodeParts& parts, ClusterParts& objects, DataPlane& plane,
                std::function<bool(SourceNode)> is_neighbour);
 
   // Returns the client's end of a socket that brings a session::DirectGrant, or ends. kSystem.
@@ -70,7 +72,7 @@ class DirectGrants {
 
   const DirectReadsMode mode_;
   NodeParts& parts_;
-  RemoteObjects& objects_;
+  ClusterParts& objects_;
   DataPlane& plane_;
   const std::function<bool(SourceNode)> is_neighbour_;
   const std::shared_ptr<const char> open_ = std::make_shared<char>();  // each request has a copy

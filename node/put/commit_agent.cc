@@ -10,10 +10,10 @@
 
 #include "base/fields.hh"
 #include "directory/wire/layout.hh"
+#include "node/base/location_reporter.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/get/pull_driver.hh"
-#include "node/network/remote_objects.hh"
-#include "node/put/location_reporter.hh"
+#include "node/members/membership.hh"
 #include "node/put/put_service.hh"
 #include "node/replicas/replication.hh"
 
@@ -22,13 +22,13 @@ namespace obj {
 namespace commits = directory::commits;
 using replication::Reply;
 
-CommitAgent::CommitAgent(NodeParts& parts, RemoteObjects& cluster, Replication& replication)
+CommitAgent::CommitAgent(NodeParts& parts, ClusterParts& cluster, Replication& replication)
     : parts_(parts),
-      directory_(cluster.directory()),
-      deletes_(cluster.deletes()),
-      review_(cluster.membership().review()),
+      directory_(cluster.directory),
+      deletes_(cluster.deletes),
+      review_(cluster.membership.review()),
       replication_(replication),
-      fetches_(parts, cluster.driver(), std::bind_front(&CommitAgent::on_fetched, this)) {
+      fetches_(parts, cluster.driver, std::bind_front(&CommitAgent::on_fetched, this)) {
   directory_.listen(directory::Topic::kCommits, *this);
 }
 
@@ -190,7 +190,7 @@ void CommitAgent::take(const commits::Publish& publish) {
     if (is_foreign) deletes_.on_evicted(put.id);
     const std::optional<Placement> published = staged.publish(put);
     if (published && is_foreign) {
-      parts_.cluster->reporter().report_sealed(*published);
+      parts_.cluster->reporter.report_sealed(*published);
       replication_.keeper().count_copy(publish.is_repair ? replication::Action::kKeepForRepair
                                                          : replication::Action::kKeepForPut);
     }

@@ -28,7 +28,7 @@ class Replication;
 // Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
 class CommitAgent : private directory::TopicListener {
  public:
-  CommitAgent(NodeParts& parts, RemoteObjects& cluster, Replication& replication);
+  CommitAgent(NodeParts& parts, ClusterParts& cluster, Replication& replication);
 
   void begin(const Placement& staged);
   void send(const directory::commits::ToLeader& message) { mail_.add(message); }

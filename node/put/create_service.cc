@@ -7,8 +7,8 @@
 #include <string>
 
 #include "base/parse.hh"
-#include "node/network/remote_objects.hh"
 #include "node/put/put_service.hh"
+#include "node/replicas/replication.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -47,7 +47,7 @@ void CreateService::create(RequestId request, const op::Create& create) {
 }
 
 bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
-  if (parts_.cluster != nullptr && parts_.cluster->replication().is_closed()) {
+  if (parts_.cluster != nullptr && parts_.cluster->replication.is_closed()) {
     parts_.answer(request, Outcome::kUnavailable,
                   "this node is stopping and takes no puts: use another node, or try again when "
                   "objd has started");
@@ -103,7 +103,7 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
     if (!detail.empty()) detail += "; ";
     detail += parts_.memory_holders();
     const std::string pool =
-        parts_.cluster != nullptr ? parts_.cluster->replication().giver().why_no_help() : "";
+        parts_.cluster != nullptr ? parts_.cluster->replication.giver().why_no_help() : "";
     if (!pool.empty()) detail += "; " + pool;
   } else if (error.code == ErrorCode::kTooLarge) {
     const uint64_t capacity_bytes = parts_.store.ledger().capacity_bytes;

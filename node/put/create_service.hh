@@ -10,9 +10,9 @@
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
 #include "node/base/node_parts.hh"
+#include "node/base/operation.hh"
 #include "node/get/get_service.hh"
 #include "node/put/memory_governor.hh"
-#include "node/session/operation.hh"
 
 namespace obj {
 

@@ -9,7 +9,6 @@
 #include "base/fields.hh"
 #include "base/log.hh"
 #include "base/parse.hh"
-#include "node/network/remote_objects.hh"
 
 namespace obj {
 namespace {
@@ -118,7 +117,7 @@ bool MemoryGovernor::on_topic_message(size_t directory, std::span<const std::byt
   on_notice(directory, *notice);
   if (notice->pressure == Pressure::kFull) return true;
   // Without new reports, no node would find the objects that the directory had no room for.
-  directory::DirectoryClient& client = parts_.cluster->directory();
+  directory::DirectoryClient& client = parts_.cluster->directory;
   const uint64_t refused = client.reports_refused();
   if (std::exchange(refused_reports_, refused) != refused) client.report_all_again();
   return true;

@@ -5,7 +5,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
-#include "node/network/remote_objects.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 
@@ -102,7 +102,7 @@ std::optional<PutFailure> OpenPuts::overdue(const OpenPut& put) const {
   if (now_ns < put.deadline_ns) return std::nullopt;
   const uint32_t replicas = put.object.attributes->replicas;
   const std::string why =
-      parts_.cluster != nullptr ? parts_.cluster->replication().why_no_leader() : "";
+      parts_.cluster != nullptr ? parts_.cluster->replication.why_no_leader() : "";
   if (put.stage == OpenPut::Stage::kReporting && put.is_hidden && why.empty()) {
     return PutFailure{Outcome::kExists, "another node has a put of this id, and may be silent"};
   }

@@ -6,9 +6,12 @@
 #include <optional>
 #include <utility>
 
+#include "directory/client/directory_client.hh"
+#include "node/delete/delete_agent.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/get/get_service.hh"
-#include "node/network/remote_objects.hh"
+#include "node/members/membership.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 
@@ -30,7 +33,7 @@ bool must_be_shown(const OpenPut& put) {
 void PutService::on_admitted() {
   puts_.for_each([this](const OpenPut& put) {
     if (put.awaits_replicas && !put.is_replacing())
-      parts_.cluster->replication().replicate(put.object, false);
+      parts_.cluster->replication.replicate(put.object, false);
   });
 }
 
@@ -51,13 +54,13 @@ void PutService::add(const FilledPut& filled) {
 // This node has handed an earlier put of the id to another node, so the put may have to fail as it
 // would if that were still here.
 bool PutService::is_given_away(const FilledPut& filled) const {
-  if (parts_.cluster == nullptr || parts_.cluster->replication().giver().given_ids().empty())
+  if (parts_.cluster == nullptr || parts_.cluster->replication.giver().given_ids().empty())
     return false;
   const auto object = parts_.store.look(filled.ref);
   if (!object || object->creator != filled.request.session) return false;
   // A client waits for the seal of a plain put without a deadline, and cannot cancel it.
   const AttributesRef& attributes = object->placement.attributes;
-  return attributes && parts_.cluster->replication().has_given(object->placement.id) &&
+  return attributes && parts_.cluster->replication.has_given(object->placement.id) &&
          attributes != AttributesRef::of_owner(attributes->owner);
 }
 
@@ -65,7 +68,7 @@ bool PutService::is_given_away(const FilledPut& filled) const {
 void PutService::claim(const FilledPut& filled, bool is_exclusive) {
   const OpenPut& put =
       puts_.add(filled, parts_.store.look(filled.ref).value().placement, Stage::kClaiming);
-  parts_.cluster->exclusive_puts().claim(
+  parts_.cluster->exclusive_puts.claim(
       {.id = put.id()}, is_exclusive ? filled.deadline_ns : parts_.now_ns, parts_.now_ns,
       [this, key = put.key, is_exclusive](const ClaimAnswer& answer) {
         const OpenPut* const claiming = puts_.find(key);
@@ -85,7 +88,7 @@ Version PutService::on_claimed(const OpenPut& put, bool is_exclusive, const Clai
     parts_.answer(filled.request, exists ? Outcome::kExists : Outcome::kUnavailable, answer.why);
     return 0;
   }
-  if (answer.grant) parts_.cluster->replication().giver().forget_given(id);
+  if (answer.grant) parts_.cluster->replication.giver().forget_given(id);
   seal(filled);
   return 0;  // a plain put supersedes nothing
 }
@@ -95,7 +98,7 @@ Version PutService::seal(const FilledPut& filled, uint32_t lost) {
   if (parts_.cluster != nullptr) {
     const bool may_wait = may_have_pending_ || filled.terms.is_visible();
     const auto object = may_wait ? parts_.store.look(filled.ref) : std::nullopt;
-    parts_.cluster->replication().set_version_apart(
+    parts_.cluster->replication.set_version_apart(
         object && must_wait(object->placement.attributes, filled.terms));
   }
   const auto sealed = parts_.store.seal(filled.ref, filled.request.session);
@@ -118,7 +121,7 @@ Version PutService::seal(const FilledPut& filled, uint32_t lost) {
   put.lost = lost;
   put.object.origin = parts_.puts.origin_of(put.object);
   put.awaits_replicas = put.object.attributes->replicas > 1;
-  if (put.awaits_replicas) return parts_.cluster->replication().replicate(put.object, false);
+  if (put.awaits_replicas) return parts_.cluster->replication.replicate(put.object, false);
   if (!put.object.attributes.is_durable()) return on_copied(put, {});
   parts_.storage->spiller().request(
       put.id(), [this, key = put.key](const Result<void>& result, const std::string& why) {
@@ -178,10 +181,10 @@ void PutService::on_copied(OpenPut& put, const PutFailure& end) {
 }
 
 void PutService::confirm(OpenPut& put) {
-  parts_.cluster->membership().when_confirmed([this, key = put.key] {
+  parts_.cluster->membership.when_confirmed([this, key = put.key] {
     OpenPut* const reported = puts_.find(key, Stage::kReporting);
     if (reported == nullptr || reported->is_cancelled || reported->look_up_ns) return;
-    if (!must_be_shown(*reported) || !parts_.cluster->replication().is_leader_gathering()) {
+    if (!must_be_shown(*reported) || !parts_.cluster->replication.is_leader_gathering()) {
       return succeed(*reported);
     }
     reported->look_up_ns = 0;
@@ -199,8 +202,8 @@ bool PutService::on_conflict(const ObjectId& id) {
 }
 
 void PutService::look_up(OpenPut& put) {
-  directory::DirectoryClient& directory = parts_.cluster->directory();
-  const Replication& leader = parts_.cluster->replication();
+  directory::DirectoryClient& directory = parts_.cluster->directory;
+  const Replication& leader = parts_.cluster->replication;
   if (!leader.is_connected() || leader.is_leader_gathering() || directory.is_deleting(put.id()))
     return;
   const auto done = [this, key = put.key](const Result<directory::Located>& shown) {
@@ -246,18 +249,18 @@ void PutService::succeed(OpenPut& put) {
     return finish(put.key);
   }
   if (std::exchange(put.awaits_replicas, false))
-    parts_.cluster->replication().replicate(put.object, true);
+    parts_.cluster->replication.replicate(put.object, true);
   put.failure = {};
   if (put.lost == 0) return finish(put.key);
   put.stage = Stage::kSuperseding;
   put.deadline_ns = parts_.now_ns + OpenPuts::kRemovalNs;
-  parts_.cluster->exclusive_puts().supersede(put.name(), put.lost,
-                                             [this, key = put.key] { finish(key); });
+  parts_.cluster->exclusive_puts.supersede(put.name(), put.lost,
+                                           [this, key = put.key] { finish(key); });
 }
 
 void PutService::fail(OpenPut& put, PutFailure failure) {
   if (std::exchange(put.awaits_replicas, false))
-    parts_.cluster->replication().replicate(put.object, true);
+    parts_.cluster->replication.replicate(put.object, true);
   put.stage = Stage::kRemoving;
   put.failure = std::move(failure);
   put.deadline_ns = parts_.now_ns + OpenPuts::kRemovalNs;
@@ -273,7 +276,7 @@ void PutService::remove_elsewhere(OpenPut& put) {
     if (result) finish(key);
   };
   put.is_removal_open =
-      parts_.cluster->deletes().remove_put(put.tombstone(), parts_.now_ns, done).has_value();
+      parts_.cluster->deletes.remove_put(put.tombstone(), parts_.now_ns, done).has_value();
 }
 
 void PutService::finish(const OpenPut::Key& key) {

@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "node/delete/delete_agent.hh"
 #include "node/delete/object_deleter.hh"
-#include "node/network/remote_objects.hh"
+#include "node/members/membership.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 
@@ -50,7 +52,7 @@ void Replacer::claim(OpenPut& put) {
     on_claimed(put, {});
     return;
   }
-  parts_.cluster->exclusive_puts().claim(
+  parts_.cluster->exclusive_puts.claim(
       {.id = put.id(),
        .is_replacing = true,
        .if_version = put.filled.terms.condition(),
@@ -108,15 +110,15 @@ void Replacer::put_aside(const OpenPut& put, Version own, bool is_behind_replace
   if (!is_behind_replace || !held || held->version != own || !held->is_primary ||
       held->attributes.is_replacing() || held->attributes->is_exclusive ||
       !put.filled.access.may_change(held->attributes->owner)) {
-    return parts_.cluster->membership().review().hide({put.id(), own});
+    return parts_.cluster->membership.review().hide({put.id(), own});
   }
   log::warn("hidden_put_removed", {{"id", to_hex(put.id())},
                                    {"name", held->attributes->name},
                                    {"mend", "use a replace for every put of a key that changes"}});
   const auto tombstone = directory::Tombstone::of_put(put.id(), own, held->origin);
   parts_.deleter->delete_up_to(tombstone);
-  (void)parts_.cluster->deletes().remove_put(tombstone, parts_.now_ns,
-                                             [](const Result<void>&, const std::string&) {});
+  (void)parts_.cluster->deletes.remove_put(tombstone, parts_.now_ns,
+                                           [](const Result<void>&, const std::string&) {});
 }
 
 // This node's own put, or a plain one that a ticket has brought, if it is newer than the condition;
@@ -150,7 +152,7 @@ std::optional<PutFailure> Replacer::objection(const OpenPut& put) const {
   if (!parts_.store.staged().find(put.object.ref, creator)) {
     return PutFailure{Outcome::kNotFound};  // its scope has ended
   }
-  if (parts_.cluster != nullptr && parts_.cluster->replication().is_closed()) {
+  if (parts_.cluster != nullptr && parts_.cluster->replication.is_closed()) {
     return stopping();
   }
   if (!parts_.store.staged().can_link(id))
@@ -179,7 +181,7 @@ std::optional<PutFailure> Replacer::objection(const OpenPut& put) const {
 // put that needs no copies, the grant was the commit.
 Version Replacer::stage(OpenPut& put) {
   const AttributesRef attributes = put.object.attributes;
-  if (parts_.cluster != nullptr) parts_.cluster->replication().set_version_apart(true);
+  if (parts_.cluster != nullptr) parts_.cluster->replication.set_version_apart(true);
   const Version version = parts_.store.clock().stamp();
   // Storage tells records apart by their origin, so each attempt has its own.
   const auto attempt =
@@ -190,9 +192,9 @@ Version Replacer::stage(OpenPut& put) {
   put.awaits_replicas = attributes->replicas > 1;
   put.awaits_storage = attributes->is_durable;
   put.is_leaders = needs_copies(attributes) && parts_.cluster != nullptr &&
-                   parts_.cluster->replication().has_commits();
+                   parts_.cluster->replication.has_commits();
   if (put.is_leaders) {
-    parts_.cluster->replication().commits().begin(put.object);
+    parts_.cluster->replication.commits().begin(put.object);
   } else if (put.awaits_storage) {
     parts_.staged.store(put.name(), [](const Result<void>&, const std::string&) {});
   } else {
@@ -214,10 +216,10 @@ void Replacer::commit(OpenPut& put) {
     put.failure = {};
     put.short_at_ns = 0;
     put.deadline_ns = std::max(put.deadline_ns, parts_.now_ns + OpenPuts::kRemovalNs);
-    return parts_.cluster->replication().commits().send(directory::commits::Commit{put.name()});
+    return parts_.cluster->replication.commits().send(directory::commits::Commit{put.name()});
   }
   if (parts_.cluster != nullptr) {
-    const std::string why = parts_.cluster->replication().why_no_leader();
+    const std::string why = parts_.cluster->replication.why_no_leader();
     if (!why.empty())
       return fail(put, {Outcome::kUnavailable, "the replace needs a leader, but " + why});
   }
@@ -326,7 +328,7 @@ void Replacer::remove_older(OpenPut& put) {
     // The journal may still count its record as one that the leader has not heard of.
     if (parts_.cluster != nullptr && ended.object.attributes.is_durable()) {
       ended.is_removal_open = true;
-      return parts_.cluster->membership().when_confirmed([this, key] {
+      return parts_.cluster->membership.when_confirmed([this, key] {
         puts_.succeed(*puts_.find(key));
         end(*puts_.find(key));
       });
@@ -346,8 +348,7 @@ void Replacer::remove_older(OpenPut& put) {
       .replace = {.put = name},
       .has_replicas = put.object.attributes->replicas > 1};
   ended.request.own.may_return = parts_.tombstones->may_return(name.id);
-  put.is_removal_open =
-      parts_.cluster->deletes().end_replace(ended, parts_.now_ns, done).has_value();
+  put.is_removal_open = parts_.cluster->deletes.end_replace(ended, parts_.now_ns, done).has_value();
 }
 
 // ---- ends ---------------------------------------------------------------------------------------
@@ -388,14 +389,14 @@ void Replacer::fail(OpenPut& put, PutFailure failure) {
   put.failure = std::move(failure);
   give_back(put);
   if (is_staged && put.is_leaders)
-    parts_.cluster->replication().commits().send(directory::commits::Abort{put.name()});
+    parts_.cluster->replication.commits().send(directory::commits::Abort{put.name()});
   if (put.is_leaders || put.object.version == 0) {
     puts_.fail(put, put.failure);
     return end(put);
   }
   if (parts_.cluster != nullptr) {  // which ends the claim
-    (void)parts_.cluster->deletes().remove_put(put.tombstone(), parts_.now_ns,
-                                               [](const Result<void>&, const std::string&) {});
+    (void)parts_.cluster->deletes.remove_put(put.tombstone(), parts_.now_ns,
+                                             [](const Result<void>&, const std::string&) {});
   }
   parts_.deleter->secure(
       directory::Tombstone::of_staged(put.name()), false,

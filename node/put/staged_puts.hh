@@ -9,8 +9,8 @@
 #include <optional>
 #include <vector>
 
+#include "base/done_callback.hh"
 #include "directory/delete_messages.hh"
-#include "node/base/done_callback.hh"
 #include "store/object_store.hh"
 
 namespace obj {

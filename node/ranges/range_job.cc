@@ -8,11 +8,12 @@
 
 #include "base/check.hh"
 #include "client/session/hello.hh"
+#include "directory/client/directory_client.hh"
 #include "fabric/pull/source_order.hh"
+#include "node/base/location_reporter.hh"
 #include "node/get/pull_driver.hh"
 #include "node/get/remote_restores.hh"
-#include "node/network/remote_objects.hh"
-#include "node/put/location_reporter.hh"
+#include "node/get/use_notices.hh"
 #include "node/ranges/range_task.hh"
 
 namespace obj {
@@ -21,14 +22,14 @@ using session::RangeVerdict;
 
 RangeSources::RangeSources(NodeParts& of, const BufferTable& registered,
                            std::function<void(uint64_t)> advance, ReadCompletions& completions,
-                           RemoteObjects* others)
+                           ClusterParts* others)
     : parts(of),
       buffers(registered),
       timer(of.timers, std::move(advance)),
       records(of, completions),
       cluster(others),
-      peers(others != nullptr ? &others->driver().peers() : nullptr),
-      scheduler(others != nullptr ? &others->driver().manager().scheduler() : nullptr) {}
+      peers(others != nullptr ? &others->driver.peers() : nullptr),
+      scheduler(others != nullptr ? &others->driver.manager().scheduler() : nullptr) {}
 
 // A range does not wait for what pulls have taken since its last turn, or a long pull would starve
 // it. Pulls get their turn when that debt is paid, unless a completion wakes the ranges just then.
@@ -120,7 +121,7 @@ void RangeJob::advance(const LaneShares& shares) {
   }
   advancing_.clear();
   if (!unlocated_.empty()) send_lookups();
-  if (watches_directory() && !sources_.cluster->directory().connected() &&
+  if (watches_directory() && !sources_.cluster->directory.connected() &&
       !sources_.peers->failed_paths().may_be_restarting(0, sources_.now_ns)) {
     end_lookups();
   }
@@ -229,7 +230,7 @@ void RangeJob::send_lookups() {
     const auto some = rest.first(std::min(rest.size(), ids.size()));
     rest = rest.subspan(some.size());
     for (size_t i = 0; i < some.size(); i++) ids[i] = entries_[some[i]].task.id();
-    lookups_.push_back(sources_.cluster->directory().lookup_batch(
+    lookups_.push_back(sources_.cluster->directory.lookup_batch(
         std::span(ids).first(some.size()),
         [this, indices = std::vector(some.begin(), some.end())](directory::wire::Answers answers) {
           on_located(indices, answers);
@@ -241,7 +242,7 @@ void RangeJob::send_lookups() {
 void RangeJob::on_located(std::span<const uint32_t> indices, directory::wire::Answers answers) {
   sources_.timer.wake();
   has_progress_ = true;
-  const directory::DirectoryClient& client = sources_.cluster->directory();
+  const directory::DirectoryClient& client = sources_.cluster->directory;
   for (const uint32_t index : indices) {
     Entry& entry = entries_[index];
     OBJ_CHECK(answers.next(entry.located));
@@ -258,7 +259,7 @@ void RangeJob::on_located(std::span<const uint32_t> indices, directory::wire::An
 }
 
 void RangeJob::cancel_lookups() {
-  for (const auto ticket : lookups_) sources_.cluster->directory().cancel_batch(ticket);
+  for (const auto ticket : lookups_) sources_.cluster->directory.cancel_batch(ticket);
   lookups_.clear();
 }
 
@@ -314,7 +315,7 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
   NodeParts& parts = sources_.parts;
   const FailedPaths& paths = sources_.peers->failed_paths();
   std::vector<Source>& untried = entry.untried.sources;
-  const directory::DirectoryClient& client = sources_.cluster->directory();
+  const directory::DirectoryClient& client = sources_.cluster->directory;
   // A holder may have become absent during the read of another copy.
   std::erase_if(untried, [&](const Source& each) { return client.is_absent(each.node.node); });
   const uint64_t piece = task.request().offset / session::kLaneDataBytes;
@@ -350,7 +351,7 @@ std::optional<RangeJob::Next> RangeJob::pick_replaced(Entry& entry, const Object
     return std::nullopt;
   const session::RangeHolder named = entry.task.request().holder;
   const std::optional<SourceNode> holder = sources_.peers->find(named.node, named.life);
-  if (!holder || sources_.cluster->directory().is_absent(named.node)) return std::nullopt;
+  if (!holder || sources_.cluster->directory.is_absent(named.node)) return std::nullopt;
   entry.path = Path::kOtherNode;
   return entry.task.use_replaced(*holder, found);
 }
@@ -358,7 +359,7 @@ std::optional<RangeJob::Next> RangeJob::pick_replaced(Entry& entry, const Object
 // The verdict names an absent holder, so that the call fails as if it had tried that node.
 void RangeJob::note_no_source(Entry& entry) {
   for (const directory::Location& each : entry.located.shown()) {
-    if (!sources_.cluster->directory().is_absent(each.node.node)) continue;
+    if (!sources_.cluster->directory.is_absent(each.node.node)) continue;
     entry.task.use({.node = each.node});
     return entry.task.note_failure(RangeVerdict::kUnreachable);
   }
@@ -532,7 +533,7 @@ bool RangeJob::cancel_reads(bool is_urgent) {
 // The holder sees a two-sided read, but not its place in a batch.
 void RangeJob::note_uses(uint64_t batch, const Uses& later, Uses* deferred) {
   if (sources_.cluster == nullptr) return;
-  UseNotices& uses = sources_.cluster->uses();
+  UseNotices& uses = sources_.cluster->uses;
   const auto note = [&](uint32_t holder, const ObjectId& id) {
     if (deferred == nullptr) return uses.note(holder, id, batch);
     deferred->emplace_back(holder, id);
@@ -552,7 +553,7 @@ bool RangeJob::is_miss(const Entry& entry, const session::RangeResult& result) c
   const directory::Answer& located = entry.located;
   bool is_away = false;
   if (result.verdict == kNoDirectory) {
-    is_away = entry.is_located || !sources_.cluster->directory().connected();
+    is_away = entry.is_located || !sources_.cluster->directory.connected();
   } else if (result.verdict == kSilent) {
     is_away = located.status == directory::LookupStatus::kSilent;
   } else if (result.verdict == kUnreachable || result.verdict == kStalled) {

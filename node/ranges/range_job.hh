@@ -24,11 +24,10 @@ namespace obj {
 
 class PeerTable;
 class ReadScheduler;
-class RemoteObjects;
 
 struct RangeSources {
   RangeSources(NodeParts& of, const BufferTable& registered, std::function<void(uint64_t)> advance,
-               ReadCompletions& completions, RemoteObjects* others);
+               ReadCompletions& completions, ClusterParts* others);
 
   // When a job may post its next reads from other nodes; 0 if no bandwidth limit is set.
   uint64_t next_turn_ns() const;
@@ -41,7 +40,7 @@ struct RangeSources {
   const BufferTable& buffers;
   Timer timer;  // advances the jobs
   RecordReads records;
-  RemoteObjects* cluster;  // null, as the next two, if the node is alone
+  ClusterParts* cluster;  // null, as the next two, if the node is alone
   PeerTable* peers;
   ReadScheduler* scheduler;
   size_t remote_reads = 0;  // in flight

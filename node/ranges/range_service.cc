@@ -3,16 +3,16 @@
 
 #include <algorithm>
 
+#include "node/get/pull_driver.hh"
 #include "node/get/use_notices.hh"
-#include "node/network/remote_objects.hh"
 
 namespace obj {
 
 using session::kLaneRangesMax;
 
-void RangeService::attach(RemoteObjects& cluster) {
-  cluster.driver().peers().attach_ranges(*this);
-  stall_ns_ = cluster.driver().options().pull_timeout_ns();
+void RangeService::attach(ClusterParts& cluster) {
+  cluster.driver.peers().attach_ranges(*this);
+  stall_ns_ = cluster.driver.options().pull_timeout_ns();
 }
 
 // A client reuses a lane with an open request only when it has given up on that request.

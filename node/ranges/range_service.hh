@@ -13,8 +13,8 @@
 #include "base/clock.hh"
 #include "node/base/answers.hh"
 #include "node/base/node_parts.hh"
+#include "node/base/operation.hh"
 #include "node/ranges/range_job.hh"
-#include "node/session/operation.hh"
 
 namespace obj {
 
@@ -30,7 +30,7 @@ class RangeService : private ReadCompletions {
       : answers_(answers), buffers_(buffers), parts_(parts) {}
 
   // Before the first request.
-  void attach(RemoteObjects& cluster);
+  void attach(ClusterParts& cluster);
 
   // Answers the request once, now or later, unless its session ends first.
   void read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/clock.hh"
-#include "node/network/remote_objects.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 
@@ -24,15 +24,15 @@ void DrainService::handle(RequestId request, const op::Drain& drain, const Acces
     waits_.push_back({request, deadline_after_ms(parts_.now_ns, drain.timeout_ms)});
     return timer_.wake();
   }
-  if (parts_.cluster->replication().is_closed()) {
+  if (parts_.cluster->replication.is_closed()) {
     return parts_.answer(request, Outcome::kUnavailable,
                          "this node is stopping, and hands its objects on by itself");
   }
   if (drain.action != DrainAction::kCancel) {
-    parts_.cluster->replication().start_drain(drain.action == DrainAction::kStartEvicting,
-                                              parts_.now_ns);
+    parts_.cluster->replication.start_drain(drain.action == DrainAction::kStartEvicting,
+                                            parts_.now_ns);
   } else {
-    parts_.cluster->replication().cancel_drain();
+    parts_.cluster->replication.cancel_drain();
     advance();
   }
   parts_.answer(request, Outcome::kOk);
@@ -51,7 +51,7 @@ void DrainService::advance() {
 
 // False: it goes on waiting.
 bool DrainService::answer(const Wait& wait) const {
-  const DrainStatus& drain = parts_.cluster->replication().drainer().status();
+  const DrainStatus& drain = parts_.cluster->replication.drainer().status();
   if (drain.stage == DrainStatus::Stage::kDrained) {
     parts_.answer(wait.request, Outcome::kOk);
   } else if (drain.is_taking_back && drain.outcome != Outcome::kCancelled) {

@@ -7,7 +7,7 @@
 
 #include "base/loop/timer_queue.hh"
 #include "node/base/node_parts.hh"
-#include "node/session/operation.hh"
+#include "node/base/operation.hh"
 
 namespace obj {
 

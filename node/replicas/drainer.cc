@@ -10,8 +10,9 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/parse.hh"
-#include "node/network/remote_objects.hh"
-#include "node/put/location_reporter.hh"
+#include "node/base/location_reporter.hh"
+#include "node/members/membership.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 namespace {
@@ -327,7 +328,7 @@ void Drainer::close(const ObjectId& id, bool is_answered) {
 // Objects may have been sealed, promoted or found in storage since the last list.
 void Drainer::finish_if_empty() {
   if (connected_ns_ == kForeverNs) return;
-  if (parts_.cluster->membership().is_saving_drain()) return timer_.watch();
+  if (parts_.cluster->membership.is_saving_drain()) return timer_.watch();
   if (parts_.puts.staged_count() > 0) {
     status_.why = "it waits until the leader has decided the replaces that are staged here";
     return;

@@ -20,19 +20,19 @@ constexpr uint64_t kQuietWaitNs = 500'000'000;
 
 }  // namespace
 
-NodeStop::NodeStop(NodeParts& parts, RemoteObjects& objects, StoredAtStop stored,
+NodeStop::NodeStop(NodeParts& parts, ClusterParts& objects, StoredAtStop stored,
                    uint64_t timeout_ms, uint64_t now_ns)
     : parts_(parts),
       objects_(objects),
-      drainer_(objects.replication().drainer()),
+      drainer_(objects.replication.drainer()),
       stored_(stored),
       is_after_drain_(drainer_.status().stage == DrainStatus::Stage::kDrained),
       is_drain_(parts.is_draining() || stored.is_ephemeral),
       deadline_ns_(now_ns + std::max(timeout_ms, is_after_drain_ ? kEraseMsMin : 0) * 1'000'000),
       log_wait_ns_(now_ns + kQuietWaitNs),
       stall_ns_((deadline_ns_ - now_ns) / 4),
-      hands_on_(deadline_ns_ > now_ns && (is_drain_ || objects.replication().giver().is_on())) {
-  objects_.replication().close();
+      hands_on_(deadline_ns_ > now_ns && (is_drain_ || objects.replication.giver().is_on())) {
+  objects_.replication.close();
   if (!hands_on_) return;
   parts_.store.listeners().add(*this);
   drainer_.leave({.need_of = std::bind_front(&NodeStop::need_of, this),
@@ -57,7 +57,7 @@ bool NodeStop::store(const ObjectId& id) {
   Storage* const storage = parts_.storage;
   const auto object = parts_.store.look_up(id);
   if (storage == nullptr || !object || has_storage_stalled_) return false;
-  const bool is_guest = objects_.replication().host().is_guest(object->placement.ref.slot);
+  const bool is_guest = objects_.replication.host().is_guest(object->placement.ref.slot);
   const bool is_unwanted =
       has_storage_failed_ || storage->room_bytes() == 0 || (is_guest && !stores_guests_);
   if (is_unwanted && !object->is_being_spilled) return false;
@@ -74,7 +74,7 @@ bool NodeStop::store(const ObjectId& id) {
 
 void NodeStop::watch_storage(uint64_t now_ns) {
   if (!hands_on_ || is_drain_ || parts_.storage == nullptr) return;
-  if (!objects_.replication().is_connected() && !std::exchange(stores_guests_, true)) {
+  if (!objects_.replication.is_connected() && !std::exchange(stores_guests_, true)) {
     drainer_.start_over();
   }
   if (writes_ == 0 || now_ns < written_ns_ + stall_ns_) return;
@@ -98,7 +98,7 @@ bool NodeStop::is_handing_on(uint64_t now_ns) {
     alarm_.wake();
     return true;
   }
-  const Replication& replication = objects_.replication();
+  const Replication& replication = objects_.replication;
   if (!replication.is_connected() && now_ns >= log_wait_ns_ && drainer_.is_busy()) {
     log_wait_ns_ = kForeverNs;
     log::warn(
@@ -112,13 +112,13 @@ bool NodeStop::is_handing_on(uint64_t now_ns) {
 
 bool NodeStop::waits() const {
   // A commit may count on a staged copy.
-  if (parts_.puts.staged_count() > 0 && (hands_on_ || objects_.membership().is_admitted())) {
+  if (parts_.puts.staged_count() > 0 && (hands_on_ || objects_.membership.is_admitted())) {
     return true;
   }
   if (!hands_on_) return false;
   // The records of a node that has just started are withheld until it has joined.
   const bool has_unlisted =
-      stored_.is_ephemeral && !objects_.replication().has_session() &&
+      stored_.is_ephemeral && !objects_.replication.has_session() &&
       parts_.storage->spilled().totals().objects + parts_.puts.withheld_count() > 0;
   return drainer_.is_busy() || (writes_ > 0 && !has_storage_stalled_) || has_unlisted;
 }
@@ -127,7 +127,7 @@ bool NodeStop::waits() const {
 // that outlived the node's membership would be withheld after the next start.
 // True: none is left.
 bool NodeStop::erase_secured(size_t count_max) {
-  if (!objects_.replication().has_session()) return true;
+  if (!objects_.replication.has_session()) return true;
   bool needs_sync = false;
   for (; count_max > 0; count_max--) {
     const std::optional<ObjectId> next = drainer_.take_secured();
@@ -136,7 +136,7 @@ bool NodeStop::erase_secured(size_t count_max) {
     needs_sync = needs_sync || parts_.find_record(id) != nullptr;
     parts_.store.withdraw(id);
     if (parts_.find_record(id) != nullptr) parts_.storage->drop_record(id);
-    objects_.deletes().on_evicted(id);
+    objects_.deletes.on_evicted(id);
     parts_.admission.wake();
     erased_++;
   }
@@ -152,7 +152,7 @@ bool NodeStop::may_erased_return() const {
 void NodeStop::end_handing_on() {
   erase_secured(SIZE_MAX);
   drainer_.end();
-  objects_.replication().stop();
+  objects_.replication.stop();
   if (erased_ > 0) log::info("objects_handed_on", {{"objects", erased_}});
 }
 
@@ -164,7 +164,7 @@ bool NodeStop::say_goodbye() {
       (storage->spilled().totals().objects > 0 || parts_.puts.withheld_count() > 0 ||
        parts_.puts.staged_count() > 0 || parts_.store.ledger().being_spilled.objects > 0 ||
        !storage->are_all_open() || may_erased_return());
-  objects_.membership().say_goodbye(!has_stored);
+  objects_.membership.say_goodbye(!has_stored);
   return !has_stored;
 }
 

@@ -9,7 +9,8 @@
 
 #include "base/loop/timer_queue.hh"
 #include "node/base/node_parts.hh"
-#include "node/network/remote_objects.hh"
+#include "node/delete/delete_agent.hh"
+#include "node/members/membership.hh"
 #include "node/replicas/drainer.hh"
 #include "store/store_listener.hh"
 
@@ -29,7 +30,7 @@ struct StoredAtStop {
 class NodeStop : private StoreListener {
  public:
   // From now on the node takes no puts and no copies.
-  NodeStop(NodeParts& parts, RemoteObjects& objects, StoredAtStop stored, uint64_t timeout_ms,
+  NodeStop(NodeParts& parts, ClusterParts& objects, StoredAtStop stored, uint64_t timeout_ms,
            uint64_t now_ns);
   NodeStop(const NodeStop&) = delete;
   NodeStop& operator=(const NodeStop&) = delete;
@@ -59,7 +60,7 @@ class NodeStop : private StoreListener {
   [[nodiscard]] bool may_erased_return() const;
 
   NodeParts& parts_;
-  RemoteObjects& objects_;
+  ClusterParts& objects_;
   Drainer& drainer_;
   const StoredAtStop stored_;
   const bool is_after_drain_;

@@ -5,13 +5,13 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "directory/client/directory_client.hh"
+#include "node/base/location_reporter.hh"
 #include "node/get/get_service.hh"
-#include "node/network/remote_objects.hh"
-#include "node/put/location_reporter.hh"
 #include "node/replicas/replication.hh"
 #include "node/scope/lifetimes.hh"
-#include "store/object_entry.hh"
 #include "store/extent_allocator.hh"
+#include "store/object_entry.hh"
 
 namespace obj {
 namespace {
@@ -368,7 +368,7 @@ PoolGiver::OfferState PoolGiver::offer(const Placement& object, const replicatio
   const bool is_stored = object.attributes.is_durable() || parts_.find_record(object.id);
   needed_until_ns_ = now_ns() + kStallNs;
   if (!may_fit || is_stored || !link_.has_pool() || refused_.contains(object.id) ||
-      parts_.cluster->directory().is_deleting(object.id)) {
+      parts_.cluster->directory.is_deleting(object.id)) {
     return OfferState::kUnwanted;
   }
   if (!has_window(guest.bytes)) return OfferState::kLater;

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "node/network/remote_objects.hh"
+#include "directory/client/directory_client.hh"
 #include "node/scope/lifetimes.hh"
 #include "store/object_entry.hh"
 
@@ -67,7 +67,7 @@ std::optional<Placement> PoolHost::take(const Placement& copy, const replication
   ObjectStore& store = parts_.store;
   // The leader has made it one, because the giver's copy has gone.
   if (copy.role == CopyRole::kPrimary) return guest.is_kept ? store.keep(copy.ref) : copy;
-  if (!takes_guests_ || parts_.cluster->directory().is_deleting(copy.id) ||
+  if (!takes_guests_ || parts_.cluster->directory.is_deleting(copy.id) ||
       !is_within_quota(guest, copy.data_bytes + copy.metadata_bytes)) {
     return std::nullopt;
   }

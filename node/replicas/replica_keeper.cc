@@ -8,8 +8,9 @@
 #include <vector>
 
 #include "base/log.hh"
+#include "node/base/location_reporter.hh"
+#include "node/delete/delete_agent.hh"
 #include "node/get/get_service.hh"
-#include "node/network/remote_objects.hh"
 #include "node/replicas/replication.hh"
 #include "store/object_entry.hh"
 
@@ -61,7 +62,7 @@ void ReplicaKeeper::on_order(const replication::Order& order) {
     const Reply outcome = release(order);
     if (outcome == Reply::kDone) {
       // This node can no longer name the nodes that have read the object by ticket.
-      parts_.cluster->deletes().on_evicted(order.id);
+      parts_.cluster->deletes.on_evicted(order.id);
       link_.giver().on_released(order.id, is_here ? extent_bytes(info->placement) : 0);
     }
     reply(order, outcome);
@@ -241,9 +242,7 @@ Reply ReplicaKeeper::demote(ObjectRef ref) {
 }
 
 // Tells the directory of a copy whose role has changed.
-void ReplicaKeeper::report(const Placement& copy) {
-  parts_.cluster->reporter().report_sealed(copy);
-}
+void ReplicaKeeper::report(const Placement& copy) { parts_.cluster->reporter.report_sealed(copy); }
 
 void ReplicaKeeper::set_draining(bool is_draining) {
   is_draining_ = is_draining;

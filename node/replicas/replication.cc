@@ -8,7 +8,7 @@
 #include "base/fields.hh"
 #include "directory/replication_messages.hh"
 #include "node/base/node_parts.hh"
-#include "node/network/remote_objects.hh"
+#include "node/get/pull_driver.hh"
 #include "node/put/put_service.hh"
 
 namespace obj {
@@ -62,15 +62,15 @@ const replication::Order* order_in(const replication::ToNode& message, replicati
 
 }  // namespace
 
-Replication::Replication(NodeParts& parts, RemoteObjects& cluster, std::string failure_domain,
+Replication::Replication(NodeParts& parts, ClusterParts& cluster, std::string failure_domain,
                          PoolMode pool, uint64_t seed)
     : parts_(parts),
-      directory_(cluster.directory()),
-      membership_(cluster.membership()),
+      directory_(cluster.directory),
+      membership_(cluster.membership),
       failure_domain_(std::move(failure_domain)),
       timer_(parts.timers, [this](uint64_t now_ns) { run(now_ns); }),
       digests_(parts),
-      keeper_(parts, cluster.driver(), *this, digests_),
+      keeper_(parts, cluster.driver, *this, digests_),
       drainer_(parts, *this, digests_, timer_, seed),
       host_(parts, pool == PoolMode::kOn),
       giver_(parts, *this, host_, pool != PoolMode::kOff),

@@ -38,7 +38,7 @@ class Replication : private directory::TopicListener {
 
   using Members = std::vector<replication::MemberInfo>;
 
-  Replication(NodeParts& parts, RemoteObjects& cluster, std::string failure_domain, PoolMode pool,
+  Replication(NodeParts& parts, ClusterParts& cluster, std::string failure_domain, PoolMode pool,
               uint64_t seed);
 
   void on_admitted() { timer_.wake(); }

@@ -8,14 +8,15 @@
 #include <utility>
 
 #include "base/log.hh"
-#include "node/network/remote_objects.hh"
+#include "node/members/membership.hh"
+#include "node/replicas/replication.hh"
 
 namespace obj {
 
 // Until the leader answers, an object counts as safe only if an heir has confirmed it.
 StopLosses::StopLosses(NodeParts& parts, bool is_after_drain, bool loses_records) : parts_(parts) {
   const Replication* const replication =
-      parts.cluster != nullptr ? &parts.cluster->replication() : nullptr;
+      parts.cluster != nullptr ? &parts.cluster->replication : nullptr;
   const auto add = [&](const auto& copy, bool is_foreign) {
     const bool is_safe =
         is_after_drain || (replication != nullptr && replication->drainer().is_secured(copy.id));
@@ -52,7 +53,7 @@ StopLosses::StopLosses(NodeParts& parts, bool is_after_drain, bool loses_records
 
 bool StopLosses::is_asking() const {
   return answered_ < objects_.size() && parts_.cluster != nullptr &&
-         parts_.cluster->membership().is_admitted();
+         parts_.cluster->membership.is_admitted();
 }
 
 // The analyzer loses track of a std::function that is moved into another.
@@ -62,15 +63,15 @@ void StopLosses::ask_for_next() {
   const size_t count = std::min(objects_.size() - answered_, directory::membership::kListMax);
   std::vector<directory::PutName> puts;
   for (const Object& each : std::span(objects_).subspan(answered_, count)) puts.push_back(each.put);
-  parts_.cluster->membership().confirm(true, std::move(puts),
-                                       [this](const std::vector<uint8_t>* held) {
-                                         if (held == nullptr) return;
-                                         for (const uint8_t is_held : *held) {
-                                           objects_[answered_].is_certain = true;
-                                           objects_[answered_++].is_lost = is_held == 0;
-                                         }
-                                         ask_for_next();
-                                       });
+  parts_.cluster->membership.confirm(true, std::move(puts),
+                                     [this](const std::vector<uint8_t>* held) {
+                                       if (held == nullptr) return;
+                                       for (const uint8_t is_held : *held) {
+                                         objects_[answered_].is_certain = true;
+                                         objects_[answered_++].is_lost = is_held == 0;
+                                       }
+                                       ask_for_next();
+                                     });
 }
 // NOLINTEND(clang-analyzer-cplusplus.NewDeleteLeaks)
 

@@ -11,7 +11,6 @@
 #include <string>
 #include <unordered_map>
 
-#include "node/node_core.hh"
 #include "node/replicas/pool_host.hh"
 #include "node/restart/inheritance.hh"
 #include "node/restart/successor.hh"
@@ -19,6 +18,7 @@
 #include "node/session/buffer_service.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
+#include "node/wiring/node_core.hh"
 #include "store/object_table.hh"
 
 namespace obj {

@@ -15,9 +15,9 @@
 #include "base/os/scope_locks.hh"
 #include "base/os/unique_fd.hh"
 #include "client/session/hello.hh"
-#include "node/base/journal.hh"
 #include "node/scope/scope_members.hh"
 #include "node/session/session_set.hh"
+#include "spill/journal/journal.hh"
 
 namespace obj {
 

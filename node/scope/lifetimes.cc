@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/delete/delete_agent.hh"
 #include "node/delete/object_deleter.hh"
-#include "node/network/remote_objects.hh"
 
 namespace obj {
 
@@ -76,7 +76,7 @@ void Lifetimes::remove_late_puts(uint64_t now_ns) {
       late_puts_.push_back(put);
       remove_at_ns_ = parts_.store.clock().now_ns() + kRemoveAgainNs;
     };
-    if (!parts_.cluster->deletes().remove_put(put, now_ns, std::move(done))) {
+    if (!parts_.cluster->deletes.remove_put(put, now_ns, std::move(done))) {
       remove_at_ns_ = now_ns + kRemoveAgainNs;
       return;
     }

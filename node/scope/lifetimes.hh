@@ -17,10 +17,10 @@
 
 #include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
+#include "directory/host/journal_decision_store.hh"
 #include "directory/server/scope_coordinator.hh"
+#include "node/base/local_puts.hh"
 #include "node/base/node_parts.hh"
-#include "node/journal/journal_decision_store.hh"
-#include "node/put/local_puts.hh"
 #include "node/scope/lifetime_index.hh"
 #include "node/scope/scope_table.hh"
 #include "node/storage/spilled_objects.hh"

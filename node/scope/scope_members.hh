@@ -17,8 +17,8 @@
 
 #include "base/loop/timer_queue.hh"
 #include "node/base/node_parts.hh"
+#include "node/base/operation.hh"
 #include "node/scope/lifetimes.hh"
-#include "node/session/operation.hh"
 
 namespace obj {
 

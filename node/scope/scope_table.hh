@@ -20,8 +20,8 @@
 #include "base/version_clock.hh"
 #include "directory/scope_message.hh"
 #include "directory/topic.hh"
-#include "node/base/journal.hh"
 #include "node/storage/storage.hh"
+#include "spill/journal/journal.hh"
 
 namespace obj {
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "node/put/location_reporter.hh"
+#include "node/base/location_reporter.hh"
 
 namespace obj {
 

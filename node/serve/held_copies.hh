@@ -11,7 +11,7 @@
 #include "directory/topic.hh"
 #include "fabric/read_source.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/serve/read_leases.hh"
+#include "node/base/read_leases.hh"
 #include "store/object_store.hh"
 #include "store/shared/table_view.hh"
 

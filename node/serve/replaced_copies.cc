@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <iterator>
 
-#include "node/put/location_reporter.hh"
+#include "node/base/location_reporter.hh"
 
 namespace obj {
 

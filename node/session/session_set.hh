@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/session/session_set.hh -- all sessions: who is here, what they pin, and the two directions
-// of their rings. RequestPump takes the requests in, and SessionSet sends the answers out.
+// node/session/session_set.hh -- all sessions: who is here, what they pin, and the answers that
+// go out to them.
 #pragma once
 
 #include <cstdint>
@@ -10,15 +10,12 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/loop/event_source.hh"
 #include "node/base/answers.hh"
 #include "node/session/session.hh"
 #include "store/readers.hh"
 #include "store/shared/control_header.hh"
 
 namespace obj {
-
-class Dispatcher;
 
 // Lifetime: `control` must outlive it.  Threads: the reactor thread.
 class SessionSet : public Readers, public Answers {
@@ -112,47 +109,6 @@ class SessionSet : public Readers, public Answers {
   uint64_t ended_count_ = 0;
   uint64_t breaches_ = 0;
   ClientReads reads_;
-};
-
-// Takes requests from all sessions' rings to the service, in turn.
-//
-// While no client asks or ends it leaves the service alone: to advance that with time is its
-// owner's task.
-//
-// Lifetime: everything passed to the constructor must outlive it.  Threads: the reactor thread.
-class RequestPump : public EventSource {
- public:
-  // Requests of one call that are taken in a turn, whatever the turn's limit: as many as a client
-  // has in flight by default.
-  static constexpr uint32_t kCallMax = session::kMoreRequestsMax;
-
-  // `on_gone` is told each session that is about to be removed: who watches its bell must let go.
-  RequestPump(ControlHeader& control, SessionSet& sessions, Dispatcher& service,
-              std::function<void(SessionId)> on_gone);
-
-  // While it is paused, requests stay in their rings.
-  void set_paused(bool is_paused) { is_paused_ = is_paused; }
-
-  int fd() const override { return -1; }  // each session has a bell of its own
-  uint32_t progress(uint32_t events_max) override;
-  bool arm() override;
-  void disarm() override;
-
- private:
-  // Takes up to `events_max` requests of one session, and then those of a call that it is amid, or
-  // two such calls could each hold what the other needs. A breach ends the session.
-  uint32_t serve(Session& session, uint32_t events_max, uint64_t now_ns);
-  uint32_t serve_all(uint32_t events_max);
-  bool has_requests() const;
-  uint32_t bury_ended();  // how many
-
-  ControlHeader& control_;
-  SessionSet& sessions_;
-  Dispatcher& service_;
-  std::function<void(SessionId)> on_gone_;
-  bool is_paused_ = false;
-  std::vector<Session*> turn_;     // scratch: sessions may end while we go through them
-  std::vector<SessionId> buried_;  // scratch
 };
 
 }  // namespace obj

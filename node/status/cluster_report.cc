@@ -11,9 +11,9 @@
 
 #include "base/log.hh"
 #include "fabric/ucx/gate/gate.hh"
-#include "node/network/peer_tests.hh"
 #include "node/network/direct_grants.hh"
 #include "node/network/direct_plane.hh"
+#include "node/network/peer_tests.hh"
 #include "node/replicas/replication.hh"
 
 namespace obj {
@@ -245,7 +245,7 @@ Json traffic_json(Cluster& cluster, const DirectTotals& direct) {
 
 Json direct_json(Cluster& cluster, const DirectTotals& direct) {
   const DirectGrants& grants = cluster.direct_grants();
-  const char* const obstacle = cluster.objects().direct_rules().obstacle();
+  const char* const obstacle = cluster.objects().direct_rules.obstacle();
   return {{"reads", direct.reads},
           {"tcp_bytes", direct.tcp_bytes},
           {"verbs_bytes", direct.verbs_bytes},
@@ -266,7 +266,7 @@ std::string incarnation_text(uint64_t incarnation) {
 
 std::string transfers_report(Cluster* cluster, uint64_t now_ns) {
   if (cluster == nullptr) return alone();
-  PullManager& pulls = cluster->objects().driver().manager();
+  PullManager& pulls = cluster->objects().driver.manager();
   Json list = Json::array();
   for (const TransferDescription& transfer : pulls.transfers(now_ns)) {
     list.push_back(json_of(transfer));
@@ -282,7 +282,7 @@ void report_nodes(Cluster* cluster, uint64_t now_ns, const ReportReader& done) {
   const auto answer = [cluster, self,
                        done](const Result<std::vector<directory::NodeAnswer>>& nodes) {
     if (!nodes) return done(failure(nodes.error()));
-    cluster->objects().replication().list_members(
+    cluster->objects().replication.list_members(
         [cluster, self, done, all = *nodes](const Replication::Members& members) {
           const std::vector<ReadPath> paths = cluster->read_paths();
           Json list = Json::array();
@@ -291,7 +291,7 @@ void report_nodes(Cluster* cluster, uint64_t now_ns, const ReportReader& done) {
         });
   };
   const auto asked =
-      cluster->objects().directory().list_nodes(now_ns + directory::kQueryTimeoutNs, answer);
+      cluster->objects().directory.list_nodes(now_ns + directory::kQueryTimeoutNs, answer);
   if (!asked) done(failure(asked.error()));
 }
 
@@ -315,7 +315,7 @@ void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
                   {"copies", copies}}));
   };
   const auto asked =
-      cluster->objects().directory().lookup(id, now_ns + directory::kQueryTimeoutNs, answer);
+      cluster->objects().directory.lookup(id, now_ns + directory::kQueryTimeoutNs, answer);
   if (!asked) done(failure(asked.error()));
 }
 
@@ -324,8 +324,8 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
   const ucx::GateCounts gates = ucx::Gate::counts();
   const SameHostCounts same_host = cluster.same_host();
   const PayloadCounts payload = cluster.payload();
-  const Replication& replication = objects.replication();
-  const directory::Health& health = objects.losses().health().last();
+  const Replication& replication = objects.replication;
+  const directory::Health& health = objects.losses.health().last();
   return text_of(
       {{"node", cluster.self().node},
        {"address", cluster.address()},
@@ -336,12 +336,12 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"downgrades", json_of(cluster.downgrades(), now_ns)},
        {"directory", cluster.directory_address()},
        {"directory_embedded", cluster.has_directory()},
-       {"directory_connected", objects.directory().connected()},
-       {"directory_trouble", text_or_null(objects.directory().trouble())},
-       {"directories", json_of(objects.directory().replicas())},
-       {"has_leader", objects.directory().has_leader()},
-       {"leader", leader_json(objects.directory())},
-       {"leader_trouble", leader_trouble_json(objects.directory())},
+       {"directory_connected", objects.directory.connected()},
+       {"directory_trouble", text_or_null(objects.directory.trouble())},
+       {"directories", json_of(objects.directory.replicas())},
+       {"has_leader", objects.directory.has_leader()},
+       {"leader", leader_json(objects.directory)},
+       {"leader_trouble", leader_trouble_json(objects.directory)},
        {"leader_figures", json_of(health.figures)},
        {"etcd", json_of(health.etcd)},
        {"store_failing", !health.store_trouble.empty()},
@@ -350,19 +350,19 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"absent_nodes", health.absent_nodes},
        {"missing_objects", health.missing_objects},
        {"lost_objects", health.lost_objects},
-       {"losses", objects.losses().health().losses()},
-       {"reports_refused", objects.directory().reports_refused()},
+       {"losses", objects.losses.health().losses()},
+       {"reports_refused", objects.directory.reports_refused()},
        {"failure_domain", text_or_null(replication.failure_domain())},
        {"draining", replication.drainer().status().stage != DrainStatus::Stage::kOff},
        {"drain", json_of(replication.drainer().status())},
        {"replicas", replicas_json(replication)},
        {"pool", pool_json(replication)},
-       {"tombstones", objects.deletes().tombstones()},
-       {"withheld_objects", objects.membership().review().withheld()},
-       {"unconfirmed_dropped", objects.membership().review().dropped()},
-       {"pulls", objects.driver().pulls().running_pulls()},
-       {"wanted_objects", objects.driver().pulls().wanted_objects()},
-       {"in_flight_bytes", objects.driver().pulls().in_flight_bytes()},
+       {"tombstones", objects.deletes.tombstones()},
+       {"withheld_objects", objects.membership.review().withheld()},
+       {"unconfirmed_dropped", objects.membership.review().dropped()},
+       {"pulls", objects.driver.pulls().running_pulls()},
+       {"wanted_objects", objects.driver.pulls().wanted_objects()},
+       {"in_flight_bytes", objects.driver.pulls().in_flight_bytes()},
        {"reads_in_flight", objects.reads_in_flight()},
        {"pulled_bytes", objects.pulled_bytes() + direct.tcp_bytes + direct.verbs_bytes},
        {"traffic", traffic_json(cluster, direct)},

@@ -10,8 +10,8 @@
 #include <string>
 
 #include "base/object_id.hh"
-#include "node/network/cluster.hh"
 #include "node/session/session.hh"
+#include "node/wiring/cluster.hh"
 
 namespace obj {
 

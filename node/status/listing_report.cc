@@ -11,6 +11,7 @@
 #include "base/listing.hh"
 #include "base/log.hh"
 #include "directory/listed.hh"
+#include "node/get/loss_watch.hh"
 
 namespace obj {
 namespace {
@@ -104,7 +105,7 @@ ListPage page_of_node(const NodeParts& parts, const ListQuery& query) {
   return std::move(builder.page);
 }
 
-void look_up_in_cluster(RemoteObjects& cluster, const ObjectId& id, uint64_t now_ns,
+void look_up_in_cluster(ClusterParts& cluster, const ObjectId& id, uint64_t now_ns,
                         const ClusterListing::Done& done) {
   const auto answer = [id, done](const Result<directory::Located>& located) {
     if (located && !located->copies.empty()) return done(page_of_one(listed_object(id, *located)));
@@ -114,7 +115,7 @@ void look_up_in_cluster(RemoteObjects& cluster, const ObjectId& id, uint64_t now
     if (located || located.error().code == ErrorCode::kNotFound) return done(page_of_one({}));
     done({.error = "the directory did not answer: " + log::Field("", located.error()).value});
   };
-  const auto asked = cluster.directory().lookup(id, now_ns + directory::kQueryTimeoutNs, answer);
+  const auto asked = cluster.directory.lookup(id, now_ns + directory::kQueryTimeoutNs, answer);
   if (!asked) answer(std::unexpected(asked.error()));
 }
 
@@ -133,7 +134,7 @@ void report_listing(const NodeParts& parts, const ListQuery& query, uint64_t now
   parts.store.clock().advance(now_ns);
   if (!query.is_cluster || parts.cluster == nullptr) return complete(page_of_node(parts, query));
   if (query.id) return look_up_in_cluster(*parts.cluster, *query.id, now_ns, complete);
-  parts.cluster->listing().list(query, now_ns, complete);
+  parts.cluster->listing.list(query, now_ns, complete);
 }
 
 namespace {

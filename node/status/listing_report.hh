@@ -7,8 +7,9 @@
 
 #include "base/listing.hh"
 #include "client/session/stored_page.hh"
+#include "directory/client/directory_client.hh"
 #include "node/base/node_parts.hh"
-#include "node/network/remote_objects.hh"
+#include "node/lookup/cluster_listing.hh"
 #include "node/storage/spilled_objects.hh"
 
 namespace obj {

@@ -189,7 +189,7 @@ Json json_of(const DurationHistogram& histogram) {
 
 Json get_latency_json(const StatusSources& sources) {
   PullLatency latency;
-  if (sources.cluster != nullptr) latency = sources.cluster->objects().driver().latency();
+  if (sources.cluster != nullptr) latency = sources.cluster->objects().driver.latency();
   if (sources.storage != nullptr) {
     latency.restore.add(sources.storage->storage().restorer().counters().latency);
   }

@@ -7,11 +7,11 @@
 
 #include "node/base/buffer_table.hh"
 #include "node/base/config.hh"
-#include "node/network/cluster.hh"
-#include "node/session/dispatcher.hh"
 #include "node/session/session_set.hh"
 #include "node/status/auditor.hh"
 #include "node/storage/storage_host.hh"
+#include "node/wiring/cluster.hh"
+#include "node/wiring/dispatcher.hh"
 #include "store/host/arena.hh"
 #include "store/object_store.hh"
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "node/base/done_callback.hh"
+#include "base/done_callback.hh"
 #include "node/storage/spiller.hh"
 #include "spill/spill_tier.hh"
 

@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/done_callback.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/base/done_callback.hh"
 #include "node/storage/file_copies.hh"
 #include "node/storage/spilled_objects.hh"
 #include "spill/spill_tier.hh"

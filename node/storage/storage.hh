@@ -17,11 +17,11 @@
 #include <vector>
 
 #include "base/containers/seeded_id_hash.hh"
+#include "base/done_callback.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
 #include "directory/tombstone.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/base/done_callback.hh"
 #include "node/storage/range_reader.hh"
 #include "node/storage/removal_sync.hh"
 #include "node/storage/restorer.hh"

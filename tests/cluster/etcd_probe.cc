@@ -21,10 +21,10 @@
 
 #include "base/clock.hh"
 #include "base/parse.hh"
+#include "directory/etcd/etcd_decision_store.hh"
+#include "directory/etcd/fenced_log.hh"
+#include "directory/etcd/gateway.hh"
 #include "directory/server/decisions.hh"
-#include "node/etcd/etcd_decision_store.hh"
-#include "node/etcd/fenced_log.hh"
-#include "node/etcd/gateway.hh"
 #include "spill/s3/curl_transport.hh"
 
 namespace obj::etcd_probe {

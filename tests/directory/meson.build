@@ -25,3 +25,14 @@ gtest_programs += {
   'dependencies': directory_dep,
   'options': {'suite': 'unit', 'timeout': 120},
 }
+
+gtest_programs += {
+  'folder': 'directory',
+  'name': 'decision_stores',
+  'tests': ['etcd_election', 'etcd_gateway', 'file_decision_store', 'journal_decision_store', 'packed_log'],
+  'dependencies': directory_host_dep,
+  'options': {'suite': 'unit', 'timeout': 120},
+  'options_of': {
+    'file_decision_store': with_threads + {'env': {'RELEASE_0_2': meson.current_source_dir() / 'release_0_2'}},
+  },
+}

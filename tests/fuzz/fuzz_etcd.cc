@@ -20,10 +20,10 @@
 
 #include "base/check.hh"
 #include "base/os/unique_fd.hh"
-#include "node/etcd/election.hh"
-#include "node/etcd/fenced_log.hh"
-#include "node/etcd/gateway.hh"
-#include "node/etcd/packed_log.hh"
+#include "directory/etcd/election.hh"
+#include "directory/etcd/fenced_log.hh"
+#include "directory/etcd/gateway.hh"
+#include "directory/etcd/packed_log.hh"
 #include "tests/fuzz/fuzz_input.hh"
 
 namespace obj::etcd {

@@ -7,8 +7,8 @@
 
 #include "base/byte_codec.hh"
 #include "base/check.hh"
-#include "node/journal/journal_file.hh"
 #include "spill/checksum.hh"
+#include "spill/journal/journal_file.hh"
 
 namespace {
 

@@ -7,7 +7,7 @@
 #include <span>
 
 #include "base/check.hh"
-#include "node/network/peer_wire.hh"
+#include "node/base/peer_wire.hh"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   using obj::peer_wire::encode;

@@ -18,10 +18,11 @@
 
 #include "base/check.hh"
 #include "node/base/daemon_pins.hh"
+#include "node/base/operation.hh"
 #include "node/ranges/range_service.hh"
-#include "node/session/dispatcher.hh"
-#include "node/session/operation.hh"
 #include "node/storage/storage.hh"
+#include "node/wiring/dispatcher.hh"
+#include "node/wiring/request_pump.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/base/fake_workers.hh"

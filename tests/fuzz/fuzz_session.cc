@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "node/session/operation.hh"
+#include "node/base/operation.hh"
 #include "node/session/session.hh"
 #include "tests/fuzz/fuzz_request_input.hh"
 

@@ -64,6 +64,24 @@ class CheckLayers(PlantedTree):
                 self.plant(name, '  #  include "node/node.hh"\n')
                 self.expect_found(f"{name}:1: base/ may not include node/node.hh")
 
+    def test_lets_a_floor_of_the_node_include_itself_and_those_below(self):
+        self.plant("node/get/a.cc", '#include "node/put/a.hh"\n#include "node/base/a.hh"\n')
+        self.assertEqual(self.check("check_layers.py"), (0, "layers: ok\n"))
+
+    def test_finds_each_floor_of_the_node_that_includes_the_next(self):
+        files = ["node/base/a.hh", "node/serve/a.hh", "node/get/a.hh", "node/wiring/a.hh", "node/a.hh"]
+        for lower, upper in zip(files, files[1:]):
+            self.plant(lower, f'#include "{upper}"\n')
+            self.expect_found(f"may not include {upper}")
+
+    def test_finds_a_folder_of_the_node_without_a_floor(self):
+        self.plant("node/attic/a.cc", "")
+        self.expect_found("node/attic/a.cc: its folder has no floor")
+
+    def test_finds_an_exception_that_is_no_longer_needed(self):
+        self.plant("node/base/node_parts.hh", "")
+        self.expect_found("remove node/storage/storage.hh from UPWARD")
+
     def test_refuses_a_root_without_sources(self):
         self.expect_found("wrong root?")
 

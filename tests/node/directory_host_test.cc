@@ -2,7 +2,7 @@
 // Goal: a directory that cannot listen says which port it wanted, why it has it not, and what
 // mends it.
 // Method: real ones, on addresses and devices that are not there.
-#include "node/directory_host.hh"
+#include "directory/host/directory_host.hh"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 //
 // The store, the table and the admission queue are real, over a small arena; the test is the client
 // and the clock.
-#include "node/session/dispatcher.hh"
+#include "node/wiring/dispatcher.hh"
 
 #include <gtest/gtest.h>
 
@@ -714,7 +714,7 @@ TEST_F(RemoteCalls, only_the_object_that_exceeds_the_arena_fails_of_waits_prefet
   ask(1, 1, op::Prefetch{id_of(2), -1, false});
   sessions_.answers.clear();
   ask(1, 2, op::Wait{id_of(1), -1});
-  Replication& replication = cluster_.objects().replication();
+  Replication& replication = cluster_.objects().replication;
   replication.keeper().on_order(
       replication::Order{id_of(1), 1, 1, replication::Action::kKeepForPut});
   EXPECT_TRUE(replication.keeper().is_fetching());

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/base/journal.hh"
+#include "spill/journal/journal.hh"
 
 namespace obj {
 

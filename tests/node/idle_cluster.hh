@@ -6,8 +6,8 @@
 #include <cstdint>
 
 #include "node/get/get_service.hh"
-#include "node/network/remote_objects.hh"
 #include "node/scope/lifetimes.hh"
+#include "node/wiring/remote_objects.hh"
 #include "tests/directory/fake_network.hh"
 #include "tests/sim/fake_reads.hh"
 
@@ -22,7 +22,7 @@ class IdleCluster {
         objects_(parts_, to_directory_, to_nodes_, options(), now_ns) {
     to_directory_.set_handler(objects_.directory_handler());
     to_nodes_.set_handler(objects_.node_handler());
-    reads_.attach(objects_.read_completions(), objects_.read_source(), node.arena);
+    reads_.attach(objects_.read_completions(), objects_.held, node.arena);
     objects_.attach(reads_);
     node.self = kSelf;
     node.cluster = parts_.cluster = &objects_;
@@ -56,14 +56,14 @@ class IdleCluster {
 
   // Null: the object is not wanted.
   const Want* wants_of(const ObjectId& id) const {
-    const WantedObject* const object = objects_.driver().pulls().find_wanted(id);
+    const WantedObject* const object = objects_.driver.pulls().find_wanted(id);
     return object != nullptr ? object->wants : nullptr;
   }
   bool is_wanted(const ObjectId& id) const { return wants_of(id) != nullptr; }
   bool is_pulling(const ObjectId& id) const {
-    return is_wanted(id) && objects_.driver().pulls().find_wanted(id)->active_class().has_value();
+    return is_wanted(id) && objects_.driver.pulls().find_wanted(id)->active_class().has_value();
   }
-  bool is_claimed(const ObjectId& id) { return objects_.driver().claims().is_claimed(id); }
+  bool is_claimed(const ObjectId& id) { return objects_.driver.claims().is_claimed(id); }
 
  private:
   static constexpr SourceNode kSelf{1, 1};
@@ -86,7 +86,7 @@ class IdleCluster {
     parts_.lifetimes = &lifetimes_;
     return parts_;
   }
-  PullManager& manager() { return objects_.driver().manager(); }
+  PullManager& manager() { return objects_.driver.manager(); }
 
   TimerQueue timers_;
   NodeParts parts_;  // as the node's own, but with those timers

@@ -18,9 +18,9 @@
 #include "base/loop/reactor.hh"
 #include "base/loop/worker_pool.hh"
 #include "base/os/default_socket.hh"
-#include "node/journal/durable_journal.hh"
-#include "node/journal/journal_file.hh"
 #include "node/journal/node_journal.hh"
+#include "spill/journal/durable_journal.hh"
+#include "spill/journal/journal_file.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::journal_test {

@@ -7,7 +7,7 @@
 
 #include <string>
 
-#include "node/directory_host.hh"
+#include "directory/host/directory_host.hh"
 #include "node/node.hh"
 #include "tests/fabric/ucx/name_server.hh"
 #include "tests/temp_dir.hh"

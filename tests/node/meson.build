@@ -46,14 +46,3 @@ gtest_programs += {
     'session': with_threads,
   },
 }
-
-gtest_programs += {
-  'folder': 'node',
-  'name': 'decision_stores',
-  'tests': ['etcd_election', 'etcd_gateway', 'file_decision_store', 'journal_decision_store', 'packed_log'],
-  'dependencies': [journal_dep, etcd_dep, directory_dep],
-  'options': {'suite': 'unit', 'timeout': 120},
-  'options_of': {
-    'file_decision_store': with_threads + {'env': {'RELEASE_0_2': meson.current_source_dir() / 'release_0_2'}},
-  },
-}

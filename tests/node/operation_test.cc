@@ -2,7 +2,7 @@
 // tests/node/operation_test.cc -- what decode() lets through, and what it calls a breach.
 //
 // Each field is set to its last good and first bad value.
-#include "node/session/operation.hh"
+#include "node/base/operation.hh"
 
 #include <gtest/gtest.h>
 

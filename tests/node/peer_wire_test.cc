@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/node/peer_wire_test.cc -- the messages between nodes, as bytes.
-#include "node/network/peer_wire.hh"
+#include "node/base/peer_wire.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: a lease lasts as long as a reader counts on, ends by itself, and there are never too many.
-#include "node/serve/read_leases.hh"
+#include "node/base/read_leases.hh"
 
 #include <gtest/gtest.h>
 

@@ -3,8 +3,9 @@
 //
 // Real sessions and the real service; the test is the client, and the rest of the cluster.
 #include "base/clock.hh"
-#include "node/session/dispatcher.hh"
 #include "node/session/session_set.hh"
+#include "node/wiring/dispatcher.hh"
+#include "node/wiring/request_pump.hh"
 #include "tests/base/fake_workers.hh"
 
 #include <gtest/gtest.h>

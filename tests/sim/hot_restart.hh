@@ -44,7 +44,7 @@ class HotRestart {
       stage_ = stage;
       until_ns_ = now_ns + patience_ns;
     };
-    Membership& membership = node.objects.membership();
+    Membership& membership = node.objects.membership;
     if (stage_ == Stage::kSettling) {
       if (node.service.parts().is_draining() || (is_busy && is_late)) return Event::kRefused;
       if (is_busy) return Event::kNone;
@@ -54,7 +54,7 @@ class HotRestart {
       return Event::kSettled;
     }
     if (stage_ == Stage::kAnnouncing && (is_late || !membership.is_announcing())) {
-      node.objects.replication().stop();
+      node.objects.replication.stop();
       node.objects.stop(now_ns);
       enter(Stage::kEndingTransfers);
     } else if (stage_ == Stage::kEndingTransfers && (is_late || !has_transfers(node))) {
@@ -89,7 +89,7 @@ class HotRestart {
       }
     };
     WholeNode& successor = cluster.start_node(number, options);
-    adopt_guests(successor.objects.replication().host(), successor.store, *inheritance);
+    adopt_guests(successor.objects.replication.host(), successor.store, *inheritance);
     successor.serves_clients = false;
   }
 
@@ -117,8 +117,8 @@ class HotRestart {
     return node.objects.reads_in_flight() + node.ranges.remote_reads_in_flight() > 0;
   }
   static bool has_heard_of_deletes(WholeNode& node) {
-    directory::DirectoryClient& directory = node.objects.directory();
-    Membership& membership = node.objects.membership();
+    directory::DirectoryClient& directory = node.objects.directory;
+    Membership& membership = node.objects.membership;
     return (!directory.connected() && directory.trouble()) ||
            (membership.is_up_to_date() && !membership.review().is_starting());
   }
@@ -126,7 +126,7 @@ class HotRestart {
   static std::unique_ptr<Inheritance> save(WholeNode& node, uint64_t now_ns) {
     ManifestFile out;
     node.store.mover().advance();
-    save_guests(node.objects.replication().host(), node.store, out);
+    save_guests(node.objects.replication.host(), node.store, out);
     while (node.tier && node.tier->complete(SIZE_MAX) > 0) {  // as a tier does before it closes
     }
     const SavedStore store = Parts(node.table(), node.core()).handover.save_node(out);

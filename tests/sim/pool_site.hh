@@ -46,7 +46,7 @@ class Site {
     cluster.run_ms(500);
   }
   WholeNode& node(uint32_t number) { return cluster.node(number); }
-  Replication& pool(uint32_t number) { return node(number).objects.replication(); }
+  Replication& pool(uint32_t number) { return node(number).objects.replication; }
   uint64_t given(uint32_t number) { return pool(number).giver().counters().given.objects; }
   uint64_t guests(uint32_t number) { return pool(number).host().guests().objects; }
 

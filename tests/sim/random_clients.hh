@@ -118,7 +118,7 @@ class RandomClients {
     const uint32_t node = any_node();
     if (is_over || !site_.takes_calls(node)) return;
     // As if no node took the guests.
-    Replication& pool = site_.cluster.node(node).objects.replication();
+    Replication& pool = site_.cluster.node(node).objects.replication;
     if (dice_.chance(6)) pool.giver().overflow().make_room(pool.host().guests().bytes / 2, 0);
     const op::Create create{whole_id(UINT32_MAX - squeezes_), WholeNodeOptions().arena_bytes, 0,
                             90};

@@ -328,7 +328,7 @@ class RecordedCluster {
                             cluster.node(number).service.parts().staged.size() == 0;
     note("node " + std::to_string(number) + " has stopped");
     observe();
-    node.has_left = cluster.node(number).objects.membership().has_left();
+    node.has_left = cluster.node(number).objects.membership.has_left();
     node.disk.unsynced.clear();
     for (const directory::PutName& put : cluster.node(number).parts().puts.all_withheld()) {
       node.withheld_at_stop.insert(put.id);
@@ -463,7 +463,7 @@ class RecordedCluster {
       std::vector<Absence>& absences = history.absences[number];
       const bool has_joined =
           cluster.has(number) && is_linked(number, leading) &&
-          (node.has_joined || cluster.node(number).objects.membership().is_admitted());
+          (node.has_joined || cluster.node(number).objects.membership.is_admitted());
       if (has_joined && !node.has_joined) {
         absences.back().end = now();
         node.has_left = false;

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "node/journal/journal_file.hh"
 #include "node/restart/manifest.hh"
+#include "spill/journal/journal_file.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::released_state_test {
@@ -30,7 +30,7 @@ TEST(Release03, a_journal_names_its_store_and_no_drain) {
   for (const auto& [key, value] : contents.state) disk.at(key.first)[key.second] = value;
   WholeCluster cluster;
   WholeNode& node = cluster.start_node(1, {.journal_disk = &disk});
-  EXPECT_EQ(node.objects.directory().mark().store, 0xa6b8531f9f485c29U);
+  EXPECT_EQ(node.objects.directory.mark().store, 0xa6b8531f9f485c29U);
   EXPECT_FALSE(node.parts().is_draining());
 }
 

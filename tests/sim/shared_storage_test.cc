@@ -177,7 +177,7 @@ TEST_F(SharedDisk, who_asked_where_it_was_does_not_read_the_record_of_what_is_de
   for (uint32_t id = 1; id <= 8; id++) put_and_spill(1, id, 12 * kKiB);
   ASSERT_FALSE(node(1).store.look_up(whole_id(1)).has_value()) << "in memory still";
   bool is_located = false;
-  const auto asked = node(2).objects.directory().lookup(
+  const auto asked = node(2).objects.directory.lookup(
       whole_id(1), cluster.now_ns() + directory::kQueryTimeoutNs,
       [&](const auto& located) { is_located = located.has_value(); });
   ASSERT_TRUE(asked.has_value());
@@ -220,7 +220,7 @@ TEST_F(SharedDiskOfTwoDirectories, a_delete_in_a_dead_nodes_name_reaches_one_tha
   cluster.kill_directory(0);
   cluster.run_ms(5000);
   EXPECT_EQ(ask(2, op::Get{whole_id(1), 50, 0}).completion.outcome, Outcome::kNotFound);
-  EXPECT_TRUE(node(2).objects.directory().connected());
+  EXPECT_TRUE(node(2).objects.directory.connected());
 }
 
 TEST_F(SharedDisk, an_object_that_is_deleted_while_it_is_read_does_not_come_back) {

@@ -450,7 +450,7 @@ TEST_F(Calls, an_object_that_loses_its_source_keeps_no_memory_from_others) {
   put(1, 1, 30 * kPage);
   put(2, 2, kPage);
   ASSERT_TRUE(cluster.settle());
-  node(1).objects.driver().manager().set_pull_bandwidth(1, 0);
+  node(1).objects.driver.manager().set_pull_bandwidth(1, 0);
   put(2, 5, kPage);
   MultiGet admitted = get({1, 2, 5});
   MultiGet behind = get({3});

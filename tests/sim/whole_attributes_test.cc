@@ -60,7 +60,7 @@ TEST(WholeAttributes, long_names_survive_reports_an_inventory_and_lookups) {
         answers++;
         EXPECT_TRUE(located && *located->shape.attributes == named(i)) << i;
       };
-      ASSERT_TRUE(asker.objects.directory().lookup(
+      ASSERT_TRUE(asker.objects.directory.lookup(
           whole_id(i), cluster.now_ns() + directory::kQueryTimeoutNs, check));
     }
     ASSERT_TRUE(cluster.run_until([&] { return answers == kObjects; }));

@@ -70,8 +70,8 @@ class WholeBroadcast : public ::testing::Test {
     ASSERT_FALSE(holder.store.describe(id_));
   }
   void limit(uint32_t reader, uint64_t bytes_per_s) {
-    cluster_.node(reader).objects.driver().manager().set_pull_bandwidth(bytes_per_s,
-                                                                        cluster_.now_ns());
+    cluster_.node(reader).objects.driver.manager().set_pull_bandwidth(bytes_per_s,
+                                                                      cluster_.now_ns());
   }
   void get(uint32_t reader) {
     gets_[reader] = cluster_.node(reader).ask(op::Get{id_, kPatienceMs, 0});

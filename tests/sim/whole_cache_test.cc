@@ -57,7 +57,7 @@ class WholeCache : public testing::Test {
   }
   bool is_in_directory(uint32_t id) {
     std::optional<bool> has_copies;
-    EXPECT_TRUE(node().objects.directory().lookup(
+    EXPECT_TRUE(node().objects.directory.lookup(
         whole_id(id), cluster_.now_ns() + directory::kQueryTimeoutNs,
         [&](const auto& located) { has_copies = located && !located->copies.empty(); }));
     EXPECT_TRUE(cluster_.run_until([&] { return has_copies.has_value(); }));

@@ -14,8 +14,8 @@
 #include <deque>
 
 #include "directory/server/directory_server.hh"
-#include "tests/sim/whole_node.hh"
 #include "tests/directory/fake_decision_store.hh"
+#include "tests/sim/whole_node.hh"
 
 namespace obj::sim {
 
@@ -133,9 +133,9 @@ class WholeCluster {
   bool settle() {
     return run_until([this] {
       for (auto& [number, node] : nodes_) {
-        const directory::DirectoryClient& client = node->objects.directory();
+        const directory::DirectoryClient& client = node->objects.directory;
         if (!client.caught_up()) return false;
-        if (client.has_leader() && !node->objects.membership().is_admitted()) return false;
+        if (client.has_leader() && !node->objects.membership.is_admitted()) return false;
       }
       return true;
     });

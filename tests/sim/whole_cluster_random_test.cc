@@ -73,7 +73,7 @@ class RandomRun {
         node.release(get.cell);
       }
       EXPECT_EQ(node.objects.reads_in_flight(), 0u);
-      EXPECT_EQ(node.objects.driver().pulls().wanted_objects(), 0u);
+      EXPECT_EQ(node.objects.driver.pulls().wanted_objects(), 0u);
       EXPECT_EQ(node.store.ledger().unsealed.objects, 0u);
     }
   }

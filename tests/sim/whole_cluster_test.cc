@@ -97,7 +97,7 @@ TEST_F(WholeClusterTest, a_client_has_its_answer_before_its_call_is_taken_apart)
   bool was_flushed = false;
   reader.clients.on_flush = [&] {
     if (reader.clients.answers.empty() || std::exchange(was_flushed, true)) return;
-    EXPECT_TRUE(reader.objects.directory().subscriptions().contains(whole_id(7)));
+    EXPECT_TRUE(reader.objects.directory.subscriptions().contains(whole_id(7)));
   };
   get_and_check(2, 7);
   EXPECT_TRUE(was_flushed);
@@ -175,7 +175,7 @@ TEST_F(WholeClusterTest, a_new_directory_without_the_owner_never_means_not_found
   cluster_.node(1).freeze(true);
   cluster_.run_ms(100);
   cluster_.start_directory();
-  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(2).objects.directory().caught_up(); }));
+  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(2).objects.directory.caught_up(); }));
   EXPECT_EQ(outcome(2, get(2, 7, 300)), Outcome::kTimeout);
 }
 
@@ -227,7 +227,7 @@ TEST_F(WholeClusterTest, many_gets_of_one_object_are_one_transfer) {
   for (int i = 0; i < 1000; i++) tags.push_back(get(2, 7));
   size_t most_pulls = 0;
   cluster_.run_until([&] {
-    most_pulls = std::max(most_pulls, cluster_.node(2).objects.driver().pulls().running_pulls());
+    most_pulls = std::max(most_pulls, cluster_.node(2).objects.driver.pulls().running_pulls());
     return cluster_.node(2).answer(tags.back()) != nullptr;
   });
   for (const uint32_t tag : tags) EXPECT_EQ(outcome(2, tag), Outcome::kOk);
@@ -268,7 +268,7 @@ TEST_F(WholeClusterTest, what_exists_nowhere_does_not_withhold_what_is_prefetche
   cluster_.run_ms(50);
   EXPECT_TRUE(holds(2, 1));
   cluster_.run_ms(300);
-  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 0u);
+  EXPECT_EQ(cluster_.node(2).objects.driver.pulls().wanted_objects(), 0u);
 }
 
 TEST_F(WholeClusterTest, one_lost_object_of_a_multi_get_does_not_cost_the_others) {
@@ -462,9 +462,9 @@ TEST_F(WholeClusterTest, a_prefetch_of_what_never_comes_ends) {
   start(2);
   cluster_.node(2).ask(op::Prefetch{whole_id(7), 300, false});
   cluster_.run_ms(100);
-  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 1u);
+  EXPECT_EQ(cluster_.node(2).objects.driver.pulls().wanted_objects(), 1u);
   cluster_.run_ms(400);
-  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 0u);
+  EXPECT_EQ(cluster_.node(2).objects.driver.pulls().wanted_objects(), 0u);
 }
 
 // The node was told where the object is, once: that is no reason to give up on a new put.
@@ -473,7 +473,7 @@ TEST_F(WholeClusterTest, a_get_waits_for_a_new_put_although_the_located_holder_d
   put(1, 7, 500);
   bool is_located = false;
   const auto note = [&](const auto& located) { is_located = located.has_value(); };
-  ASSERT_TRUE(cluster_.node(2).objects.directory().lookup(
+  ASSERT_TRUE(cluster_.node(2).objects.directory.lookup(
       whole_id(7), cluster_.now_ns() + directory::kQueryTimeoutNs, note));
   ASSERT_TRUE(cluster_.run_until([&] { return is_located; }));
   cluster_.kill_node(1);
@@ -492,7 +492,7 @@ TEST_F(WholeClusterTest, what_is_wanted_and_not_there_costs_no_time) {
   for (uint32_t id = 0; id < kWanted; id++) {
     cluster_.node(1).ask(op::Prefetch{whole_id(id), -1, id + 1 < kWanted});
   }
-  const auto& pulls = cluster_.node(1).objects.driver().pulls();
+  const auto& pulls = cluster_.node(1).objects.driver.pulls();
   ASSERT_TRUE(cluster_.run_until([&] { return pulls.wanted_objects() == kWanted; }));
   cluster_.step_ns = 1'000'000;
   const std::clock_t begin = std::clock();
@@ -505,7 +505,7 @@ TEST_F(WholeClusterTest, what_clients_view_is_looked_at_only_while_a_call_lacks_
   put(1, 7, 40'000);
   put(3, 9, 40'000);
   WholeNode& reader = cluster_.node(2);
-  reader.objects.driver().manager().set_pull_bandwidth(1000, 0);
+  reader.objects.driver.manager().set_pull_bandwidth(1000, 0);
   const uint32_t slow = get(2, 7);
   const auto looks_in_a_while = [&] {
     const uint64_t before = reader.store.counters().pin_scans;
@@ -513,7 +513,7 @@ TEST_F(WholeClusterTest, what_clients_view_is_looked_at_only_while_a_call_lacks_
     return reader.store.counters().pin_scans - before;
   };
   ASSERT_TRUE(
-      cluster_.run_until([&] { return reader.objects.driver().pulls().running_pulls() == 1; }));
+      cluster_.run_until([&] { return reader.objects.driver.pulls().running_pulls() == 1; }));
   EXPECT_EQ(looks_in_a_while(), 0u);
   get(2, 8);  // nobody has it
   EXPECT_EQ(looks_in_a_while(), 0u);
@@ -666,7 +666,7 @@ TEST_F(WholeClusterTest, a_cancelled_get_ends_the_pull_and_leaks_nothing) {
   EXPECT_EQ(outcome(2, tag), Outcome::kCancelled);
   EXPECT_TRUE(cluster_.run_until([&] {
     auto& node = cluster_.node(2);
-    return node.objects.driver().pulls().wanted_objects() == 0 &&
+    return node.objects.driver.pulls().wanted_objects() == 0 &&
            node.objects.reads_in_flight() == 0 && node.store.ledger().unsealed.objects == 0;
   }));
 }
@@ -675,10 +675,10 @@ TEST_F(WholeClusterTest, a_client_that_goes_away_takes_its_wishes_along) {
   start(2);
   for (uint32_t id = 0; id < 20; id++) get(2, id, -1, id % 5 != 4);
   cluster_.run_ms(20);
-  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 20u);
+  EXPECT_EQ(cluster_.node(2).objects.driver.pulls().wanted_objects(), 20u);
   cluster_.node(2).service.end_session(1);
   cluster_.run_ms(20);
-  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 0u);
+  EXPECT_EQ(cluster_.node(2).objects.driver.pulls().wanted_objects(), 0u);
 }
 
 TEST_F(WholeClusterTest, a_node_that_was_stopped_past_its_lease_is_read_from_again) {
@@ -710,7 +710,7 @@ TEST_F(WholeClusterTest, a_node_that_a_new_directory_does_not_know_yet_is_not_ta
   cluster_.run_ms(10);
   cluster_.start_directory();
   cluster_.fabric.failures_per_1000 = 0;
-  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(2).objects.directory().connected(); }));
+  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(2).objects.directory.connected(); }));
   cluster_.run_ms(300);
   cluster_.node(1).freeze(false);
   EXPECT_EQ(outcome(2, tag), Outcome::kOk);
@@ -750,7 +750,7 @@ TEST_F(WholeClusterTest, a_get_cancelled_as_its_last_read_completes_leaves_nothi
   cluster_.node(2).ask(op::Cancel{tag});
   cluster_.run_ms(10);
   EXPECT_TRUE(holds(2, 7)) << "then it was cancelled too early";
-  EXPECT_EQ(cluster_.node(2).objects.driver().pulls().wanted_objects(), 0u);
+  EXPECT_EQ(cluster_.node(2).objects.driver.pulls().wanted_objects(), 0u);
   EXPECT_EQ(cluster_.node(2).store.ledger().unsealed.objects, 0u);
 }
 
@@ -775,7 +775,7 @@ TEST_F(WholeClusterTest, a_get_cancelled_as_it_asks_for_memory_again_ends) {
   put(1, 7, 500);
   cluster_.node(2).ask(op::Create{whole_id(7), 500, 0, 0});
   const uint32_t tag = get(2, 7);
-  const PullManager& pulls = cluster_.node(2).objects.driver().pulls();
+  const PullManager& pulls = cluster_.node(2).objects.driver.pulls();
   ASSERT_TRUE(cluster_.run_until([&] { return pulls.running_pulls() > 0; }));
   cluster_.step();
   ASSERT_TRUE(cluster_.run_until(
@@ -818,13 +818,13 @@ TEST_F(WholeClusterTest, what_is_sent_keeps_its_memory_though_deleted_while_it_i
     return sight && sight->ready_bytes > 0;
   }));
   const ObjectRef ref = node.store.look_up(whole_id(7))->placement.ref;
-  ReadSource& source = node.objects.read_source();
+  ReadSource& source = node.objects.held;
   const auto held = source.hold({{}, whole_id(7), ref.slot, ref.generation});
   ASSERT_TRUE(held.has_value());
   cluster_.kill_directory();
   node.ask(op::Delete{whole_id(7)});
   ASSERT_TRUE(
-      cluster_.run_until([&] { return node.objects.driver().pulls().wanted_objects() == 0; }));
+      cluster_.run_until([&] { return node.objects.driver.pulls().wanted_objects() == 0; }));
 
   EXPECT_FALSE(node.put(whole_id(8), whole_content(8, kBytes)));
   const auto content = whole_content(7, kBytes);
@@ -840,7 +840,7 @@ TEST_F(WholeClusterTest, a_deleted_object_stays_while_its_owner_sends_it) {
   put(1, 7, kBytes);
   WholeNode& owner = cluster_.node(1);
   const ObjectRef ref = owner.store.look_up(whole_id(7))->placement.ref;
-  ReadSource& source = owner.objects.read_source();
+  ReadSource& source = owner.objects.held;
   const auto held = source.hold({{}, whole_id(7), ref.slot, ref.generation});
   ASSERT_TRUE(held);
   EXPECT_EQ(outcome(1, owner.ask(op::Delete{whole_id(7)})), Outcome::kOk);
@@ -897,7 +897,7 @@ TEST_F(WholeClusterTest, an_owner_under_pressure_spares_what_is_read_if_it_is_to
   options.pull.max_bytes_in_flight = 1'000;
   cluster_.fabric.carries_claims = false;
   start(2, options);
-  cluster_.node(2).objects.direct_rules().allow_clients(false);  // a guess would count as a use
+  cluster_.node(2).objects.direct_rules.allow_clients(false);  // a guess would count as a use
   // The first read of all waits until the owner's address is known, and its lease with it.
   put(1, 1, 100);
   get_and_check(2, 1);

@@ -75,7 +75,7 @@ class Site {
     node(at).release(0);
     return serial;
   }
-  ReturnReview& review(uint32_t at) { return node(at).objects.membership().review(); }
+  ReturnReview& review(uint32_t at) { return node(at).objects.membership.review(); }
   size_t stored_removals() {
     return cluster.decisions().entries(directory::DecisionTable::kRemovals);
   }
@@ -240,7 +240,7 @@ TEST_F(Deletes, beyond_the_leaders_limit_wait_on_their_node) {
   for (uint32_t id = 1; id <= directory::deletes::kRequestsMax + 1'000; id++) {
     tags.push_back(node(1).ask(op::Delete{whole_id(id)}));
   }
-  EXPECT_FALSE(cluster.run_until([&] { return !node(1).objects.membership().is_admitted(); }, 500));
+  EXPECT_FALSE(cluster.run_until([&] { return !node(1).objects.membership.is_admitted(); }, 500));
   for (const uint32_t tag : tags) ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
 }
 
@@ -256,7 +256,7 @@ TEST_F(Deletes, reach_a_reader_that_came_by_ticket_and_has_reported_nothing) {
         .id = whole_id(id), .timeout_ms = 1000, .pin_cell = 0, .hints = {.holder = 2}};
     ASSERT_EQ(await(3, node(3).ask(get)).completion.outcome, Outcome::kOk);
     node(3).release(0);
-    ASSERT_FALSE(node(3).objects.directory().caught_up());
+    ASSERT_FALSE(node(3).objects.directory.caught_up());
     ASSERT_TRUE(erase(deleter, id));
     EXPECT_FALSE(node(3).holds(whole_id(id))) << "deleted on node " << deleter;
     cluster.step_ns = 2'000'000;
@@ -344,7 +344,7 @@ TEST_F(Deletes, a_put_is_visible_only_when_the_journal_has_stopped_sparing_it) {
   cluster.run_ms(100);
   put_and_spill(2, 1, 11);
   bool is_visible = false;
-  node(2).objects.membership().when_confirmed([&] { is_visible = true; });
+  node(2).objects.membership.when_confirmed([&] { is_visible = true; });
   cluster.run_ms(100);
   node(2).journal.is_stalled = true;
   restart_directory();
@@ -374,7 +374,7 @@ TEST_F(Deletes, that_are_repeated_spare_an_acknowledged_put_even_if_its_report_w
     ASSERT_TRUE(put(2, id, 22));
     node(2).freeze_directory_link(false);
     ASSERT_TRUE(cluster.settle());
-    ASSERT_TRUE(node(2).objects.membership().puts().empty());
+    ASSERT_TRUE(node(2).objects.membership.puts().empty());
     cut_off(2, true);
     cluster.run_ms(1200);
     cut_off(2, false);
@@ -403,7 +403,7 @@ class NewStore : public Deletes {
   void let_it_join() {
     cut_off(2, false);
     cluster.run_ms(6000);
-    ASSERT_TRUE(node(2).objects.membership().is_admitted());
+    ASSERT_TRUE(node(2).objects.membership.is_admitted());
   }
 };
 
@@ -680,12 +680,12 @@ TEST_F(Deletes, are_recorded_in_the_journal_while_storage_refuses_removals) {
   node(2).tier->refuses_removals = true;
   ASSERT_TRUE(erase(1, 1));
   cluster.run_ms(5000);
-  EXPECT_EQ(node(1).objects.deletes().tombstones(), 0U);
-  EXPECT_EQ(node(2).objects.deletes().tombstones(), 1U);
+  EXPECT_EQ(node(1).objects.deletes.tombstones(), 0U);
+  EXPECT_EQ(node(2).objects.deletes.tombstones(), 1U);
   start_and_settle({2});
   EXPECT_EQ(read(2, 1), 0U);
   cluster.run_ms(3000);
-  EXPECT_EQ(node(2).objects.deletes().tombstones(), 0U);
+  EXPECT_EQ(node(2).objects.deletes.tombstones(), 0U);
 }
 
 TEST_F(Deletes, an_exclusive_put_does_not_replace_a_withheld_object) {
@@ -787,8 +787,8 @@ TEST_F(Deletes, wait_for_no_lease_and_store_nothing_for_a_node_that_has_left) {
   start_and_settle({1, 2});
   ASSERT_TRUE(put(2, 1, 11));
   ASSERT_TRUE(cluster.settle());
-  node(2).objects.membership().say_goodbye(true);
-  ASSERT_TRUE(cluster.run_until([&] { return node(2).objects.membership().has_left(); }, 100));
+  node(2).objects.membership.say_goodbye(true);
+  ASSERT_TRUE(cluster.run_until([&] { return node(2).objects.membership.has_left(); }, 100));
   node(2).freeze(true);
   EXPECT_LT(ms_of_delete(1, 1), 200U);
   EXPECT_EQ(stored_removals(), 0U);
@@ -903,12 +903,12 @@ class RandomRun : private Site {
     if (health_[at] == Health::kFrozen) node(at).freeze(true);
     if (health_[at] == Health::kCutOff) cut_off(at, true, directories_);
   }
-  bool has_unconfirmed_puts(uint32_t at) { return !node(at).objects.membership().puts().empty(); }
+  bool has_unconfirmed_puts(uint32_t at) { return !node(at).objects.membership.puts().empty(); }
   // No leader may take over while such a put is out of its reach. After a crash or a jump of the
   // clock, the node could not tell that the put precedes a delete: exception 2 of
   // docs/lifetimes.md.
   bool has_unheard_puts(uint32_t at) {
-    Membership& membership = node(at).objects.membership();
+    Membership& membership = node(at).objects.membership;
     return has_unconfirmed_puts(at) &&
            (!membership.is_admitted() || membership.puts().first_ns() <= rejoined_ns_);
   }
@@ -939,7 +939,7 @@ class RandomRun : private Site {
     if (is_out(health_[at])) return;
     if (health_[at] != Health::kWell) {
       cluster.run_ms(20);
-      if (!node(at).objects.membership().is_admitted()) return;
+      if (!node(at).objects.membership.is_admitted()) return;
       cluster.run_ms(100);
       health_[at] = Health::kWell;
     }
@@ -947,7 +947,7 @@ class RandomRun : private Site {
     objects_[id].is_free ? put_anew(at, id) : delete_and_go_on(at, id);
   }
   void put_anew(uint32_t at, uint32_t id) {
-    if (!node(at).objects.membership().is_admitted()) return;
+    if (!node(at).objects.membership.is_admitted()) return;
     ASSERT_TRUE(put(at, id, ++serial_)) << "node " << at << " still has the deleted object " << id;
     writers_[serial_] = at;
     Object& object = objects_[id];
@@ -971,7 +971,7 @@ class RandomRun : private Site {
     const uint32_t other = 1 + below(kNodes);
     if (health_[other] != Health::kWell) return;
     if (below(4) == 0 && std::ranges::count_if(health_, is_out) < 2) return kill(other);
-    if (!node(other).objects.membership().is_admitted()) return;
+    if (!node(other).objects.membership.is_admitted()) return;
     object.is_free&& below(2) == 0 ? put_anew(other, id) : check_read(other, id, 10);
   }
 
@@ -980,8 +980,7 @@ class RandomRun : private Site {
     if (serial == 0) return;
     // Exception 1: a node without a leader may fetch what another absent node holds or has stored.
     const uint32_t writer = writers_.at(serial);
-    if (writer != at && is_out(health_[writer]) && !node(at).objects.directory().has_leader())
-      return;
+    if (writer != at && is_out(health_[writer]) && !node(at).objects.directory.has_leader()) return;
     reads++;
     EXPECT_GT(serial, objects_[id].deleted_up_to) << "node " << at << " read deleted object " << id;
   }
@@ -1001,7 +1000,7 @@ class RandomRun : private Site {
     }
     cluster.run_ms(8000);
     for (uint32_t at = 1; at <= kNodes; at++) {
-      EXPECT_EQ(node(at).objects.deletes().tombstones(), 0U) << "node " << at;
+      EXPECT_EQ(node(at).objects.deletes.tombstones(), 0U) << "node " << at;
       for (uint32_t id = 0; id < kIds; id++) {
         check_read(at, id, 50);
         if (objects_[id].live != 0) {

@@ -131,7 +131,7 @@ TEST_F(WholeLimit, nodes_evict_for_the_directory_and_then_refuse_puts) {
   EXPECT_TRUE(last_.detail.contains("directory is at its memory_limit")) << last_.detail;
   ASSERT_TRUE(cluster_.settle());
   EXPECT_LE(limit_.used_bytes(), kLimitBytes);
-  EXPECT_EQ(keeper.objects.directory().reports_refused(), 0U);
+  EXPECT_EQ(keeper.objects.directory.reports_refused(), 0U);
   EXPECT_TRUE(cluster_.run_until(
       [&] { return put(keeper, 30'001, Retention::kKeep).completion.outcome == Outcome::kOk; },
       5000));

@@ -67,11 +67,10 @@ class WholeLosses : public testing::Test {
            std::ranges::equal(cluster.node(node).bytes(answer), whole_content(id, 100, version));
   }
   uint32_t subscribe(uint32_t node) {
-    return cluster.node(node).objects.losses().subscribe(kScope,
-                                                         [this](const directory::Loss& loss) {
-                                                           if (has_room) events.push_back(loss);
-                                                           return has_room;
-                                                         });
+    return cluster.node(node).objects.losses.subscribe(kScope, [this](const directory::Loss& loss) {
+      if (has_room) events.push_back(loss);
+      return has_room;
+    });
   }
   session::Presence look_up(uint32_t node, uint32_t id) {
     const uint32_t tag = cluster.node(node).ask(op::Lookup{{whole_id(id)}, 100});
@@ -101,7 +100,7 @@ class WholeLosses : public testing::Test {
     }
     return objects;
   }
-  ClusterHealth& health(uint32_t node) { return cluster.node(node).objects.losses().health(); }
+  ClusterHealth& health(uint32_t node) { return cluster.node(node).objects.losses.health(); }
   uint64_t ms_since(uint64_t began_ns) const { return (cluster.now_ns() - began_ns) / 1'000'000; }
 
   WholeCluster cluster;
@@ -221,7 +220,7 @@ TEST_F(WholeLosses, gets_fail_when_the_last_subscriber_goes) {
   cluster.kill_node(2);
   const uint32_t waiting = start_get(1, 1);
   cluster.run_ms(2 * kLossMs);
-  cluster.node(1).objects.losses().unsubscribe(first);
+  cluster.node(1).objects.losses.unsubscribe(first);
   cluster.run_ms(kLossMs);
   EXPECT_EQ(cluster.node(1).answer(waiting), nullptr);
   cluster.kill_node(3);
@@ -312,7 +311,7 @@ TEST_F(WholeLosses, an_absent_node_and_a_failing_store_are_told_to_all_until_the
                   .nodes_absent = 1, .absent_nodes = {2}, .store_trouble = "the disk is full"}));
   }
   cluster.decisions().write_failure.clear();
-  cluster.node(1).objects.membership().forget(2, cluster.now_ns(), [](const auto&, const auto&) {});
+  cluster.node(1).objects.membership.forget(2, cluster.now_ns(), [](const auto&, const auto&) {});
   cluster.run_ms(1000);
   EXPECT_EQ(troubles(3), directory::Health{});
   EXPECT_EQ(health(3).last().figures.value().last_store_error, "the disk is full");
@@ -338,7 +337,7 @@ TEST_F(WholeLosses, the_leader_tells_its_figures_and_lists_no_node_that_has_left
         EXPECT_FALSE(each.release.empty());
       }
     };
-    EXPECT_TRUE(cluster.node(1).objects.directory().list_nodes(kForeverNs, note, sample));
+    EXPECT_TRUE(cluster.node(1).objects.directory.list_nodes(kForeverNs, note, sample));
     cluster.run_ms(200);
     return numbers;
   };
@@ -352,7 +351,7 @@ TEST_F(WholeLosses, the_leader_tells_its_figures_and_lists_no_node_that_has_left
 TEST_F(WholeLosses, a_returning_member_holds_up_only_the_ids_that_it_held) {
   put(2, 1, kept());
   cluster.kill_node(2);
-  cluster.start_node(2).objects.directory().hold_inventory(true);
+  cluster.start_node(2).objects.directory.hold_inventory(true);
   cluster.run_ms(500);
   ASSERT_TRUE(cluster.directory_state().rebuilding());
   const std::array ids{whole_id(1), whole_id(2)};

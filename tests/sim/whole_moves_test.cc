@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "node/put/location_reporter.hh"
+#include "node/base/location_reporter.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 

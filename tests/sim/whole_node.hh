@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "client/session/hello.hh"
-#include "node/node_core.hh"
 #include "node/replicas/node_stop.hh"
 #include "node/replicas/stop_losses.hh"
+#include "node/wiring/node_core.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/base/fake_workers.hh"
@@ -136,9 +136,9 @@ class WholeNode {
                 now_ns) {
     to_directory_.set_handler(objects.directory_handler());
     to_nodes_.set_handler(objects.node_handler());
-    reads_.attach(objects.read_completions(), objects.read_source(), arena_);
+    reads_.attach(objects.read_completions(), objects.held, arena_);
     objects.attach(reads_);
-    objects.direct_rules().allow_clients(true);
+    objects.direct_rules.allow_clients(true);
     core_.attach(objects, network_);
     now_ns_ = now_ns;
   }
@@ -286,8 +286,8 @@ class WholeNode {
       is_leaving_ = stop->say_goodbye();
       enter(StopStage::kLeaving);
     } else if (stop_stage_ == StopStage::kLeaving &&
-               (is_late || !is_leaving_ || objects.membership().has_left() ||
-                !objects.directory().has_leader())) {
+               (is_late || !is_leaving_ || objects.membership.has_left() ||
+                !objects.directory.has_leader())) {
       enter(StopStage::kStopped);
     }
   }

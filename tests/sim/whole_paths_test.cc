@@ -32,7 +32,7 @@ class Paths : public ::testing::TestWithParam<Call> {
       options.pull.object_chunk_size = 1024;
       cluster_.start_node(number, options);
     }
-    reader().objects.direct_rules().allow_clients(false);  // a guess stays with one holder
+    reader().objects.direct_rules.allow_clients(false);  // a guess stays with one holder
     reader().range_lanes = std::make_shared<session::RangeLane[]>(1);
     EXPECT_TRUE(cluster_.settle());
     for (uint32_t id = 1; id <= kObjects; id++) {
@@ -122,11 +122,11 @@ TEST_P(Paths, nothing_is_remembered_of_a_dead_node) {
   const uint32_t holder = preferred_holder();
   cut(holder);
   ASSERT_EQ(count_slow_reads(12, 20'000), 1U);
-  ASSERT_FALSE(reader().objects.driver().peers().failed_paths().empty());
+  ASSERT_FALSE(reader().objects.driver.peers().failed_paths().empty());
   cluster_.kill_node(holder);
   cluster_.run_ms(FailedPaths::kLongestProbeNs / kMs);
   EXPECT_EQ(count_slow_reads(2, 20'000), 0U);
-  EXPECT_TRUE(reader().objects.driver().peers().failed_paths().empty());
+  EXPECT_TRUE(reader().objects.driver.peers().failed_paths().empty());
 }
 
 INSTANTIATE_TEST_SUITE_P(Calls, Paths,

@@ -537,7 +537,7 @@ class LimitedRanges : public Ranges {
     put(kHolder, 1, 8 * kMiB);
     EXPECT_TRUE(cluster.settle());
   }
-  PullManager& pulls() { return reader().objects.driver().manager(); }
+  PullManager& pulls() { return reader().objects.driver.manager(); }
   uint64_t ms_to_read(const std::vector<Wanted>& wanted) {
     const uint64_t begin_ns = cluster.now_ns();
     expect_read(wanted, 60'000);
@@ -604,7 +604,7 @@ class RangeBesideGet : public Ranges {
     start(kThird, 8 * kMiB);
     put(kHolder, 1, 6 * kMiB);
     EXPECT_TRUE(cluster.settle());
-    cluster.node(kThird).objects.driver().manager().set_pull_bandwidth(kMiB, cluster.now_ns());
+    cluster.node(kThird).objects.driver.manager().set_pull_bandwidth(kMiB, cluster.now_ns());
   }
   // `fault` runs after the range's first lane. No read of the range is in flight if `is_idle`.
   void expect_same_end(const std::function<void()>& fault, bool is_idle, int status,
@@ -653,9 +653,9 @@ TEST_F(RangeBesideGet, both_wait_for_a_holder_that_has_announced_a_restart) {
   after_lane = [&] {
     if (announced_ns != 0) return;
     announced_ns = cluster.now_ns();
-    holder().objects.membership().announce_restart();
+    holder().objects.membership.announce_restart();
     cluster.run_ms(20);
-    EXPECT_FALSE(holder().objects.membership().is_announcing());
+    EXPECT_FALSE(holder().objects.membership.is_announcing());
     cluster.kill_node(kHolder);
   };
   EXPECT_EQ(read({{1, 0, 6 * kMiB}}, kTimeoutMs).front().status, OBJ_ETIMEOUT);
@@ -785,7 +785,7 @@ TEST_F(KeptRanges, a_range_waits_for_a_holder_that_may_return) {
 }
 
 TEST_F(KeptRanges, a_range_waits_for_a_subscriber_to_put_a_lost_object_again) {
-  reader().objects.losses().subscribe(kScope, [](const directory::Loss&) { return true; });
+  reader().objects.losses.subscribe(kScope, [](const directory::Loss&) { return true; });
   cluster.kill_node(kHolder);
   in_ms(kLossMs + 1000, [this] { put(kThird, 2, 500, 1); });
   const std::vector<Got> got = read({{1, 0, 10}, {2, 0, 500}});
@@ -1043,7 +1043,7 @@ TEST_F(FastMisses, all_is_absent_without_a_directory_also_for_a_call_that_is_und
 }
 
 TEST_F(FastMisses, a_holder_that_has_announced_a_restart_is_waited_for) {
-  holder().objects.membership().announce_restart();
+  holder().objects.membership.announce_restart();
   cluster.run_ms(20);
   cluster.kill_node(kHolder);
   expect_wait(1);
@@ -1138,7 +1138,7 @@ TEST_F(RegisteredRanges, keep_to_the_bandwidth_limit) {
   start(kReader);
   put(kHolder, 1, 8 * kMiB);
   ASSERT_TRUE(cluster.settle());
-  reader().objects.driver().manager().set_pull_bandwidth(10 * kMiB, cluster.now_ns());
+  reader().objects.driver.manager().set_pull_bandwidth(10 * kMiB, cluster.now_ns());
   const uint64_t begin_ns = cluster.now_ns();
   expect_read({{1, 0, 8 * kMiB}});
   EXPECT_NEAR(static_cast<double>(cluster.now_ns() - begin_ns) / kMs, 710, 30);

@@ -10,7 +10,7 @@
 #include <optional>
 #include <vector>
 
-#include "node/put/location_reporter.hh"
+#include "node/base/location_reporter.hh"
 #include "node/ranges/record_reads.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "store/file/fallback_file.hh"

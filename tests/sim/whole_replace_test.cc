@@ -152,7 +152,7 @@ class Replace : public ::testing::Test, public Site {
     for (uint32_t at = 1; at <= kNodes; at++) {
       if (!cluster.has(at)) continue;
       EXPECT_EQ(read(at), number) << "node " << at << ": " << why;
-      EXPECT_EQ(node(at).objects.membership().review().withheld(), 0U) << "node " << at;
+      EXPECT_EQ(node(at).objects.membership.review().withheld(), 0U) << "node " << at;
       EXPECT_TRUE(
           cluster.run_until([&] { return node(at).store.ledger().unsealed.objects == 0; }, 1000))
           << "node " << at << " keeps a staged copy";
@@ -527,12 +527,12 @@ TEST_F(Staged, a_stop_waits_for_it) {
 }
 
 TEST_F(Staged, a_drain_waits_for_it) {
-  node(2).objects.replication().start_drain(false, cluster.now_ns());
+  node(2).objects.replication.start_drain(false, cluster.now_ns());
   cluster.run_ms(3000);
-  EXPECT_EQ(node(2).objects.replication().drainer().status().stage, DrainStatus::Stage::kRunning);
+  EXPECT_EQ(node(2).objects.replication.drainer().status().stage, DrainStatus::Stage::kRunning);
   cancel();
   EXPECT_TRUE(cluster.run_until([&] {
-    return node(2).objects.replication().drainer().status().stage == DrainStatus::Stage::kDrained;
+    return node(2).objects.replication.drainer().status().stage == DrainStatus::Stage::kDrained;
   }));
 }
 
@@ -872,7 +872,7 @@ TEST_F(Replace, an_exclusive_put_leaves_a_racing_put_on_a_node_that_withholds_an
   ASSERT_EQ(await(2, start_put(node(2), 2, 3, replacing(), only_version(version(2, 2)))),
             Outcome::kExists);
   cluster.run_ms(500);
-  ASSERT_EQ(node(2).objects.membership().review().withheld(), 1U);
+  ASSERT_EQ(node(2).objects.membership.review().withheld(), 1U);
   const uint32_t winner = start_put(node(1), 1, 1, exclusive());
   cluster.step();
   const uint32_t racing = start_put(node(2), 1, 7, {});

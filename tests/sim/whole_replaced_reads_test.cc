@@ -64,7 +64,7 @@ class ReplacedReads : public ::testing::TestWithParam<std::tuple<bool, uint32_t>
     cluster_.start_node(kThird, {.arena_bytes = arena_bytes});
     ASSERT_TRUE(cluster_.settle());
     reader().range_lanes = std::make_shared<session::RangeLane[]>(kLanes);
-    reader().objects.driver().manager().set_pull_bandwidth(kBytesPerS, cluster_.now_ns());
+    reader().objects.driver.manager().set_pull_bandwidth(kBytesPerS, cluster_.now_ns());
     put(kHolder, 1, 1);
   }
   WholeNode& reader() { return cluster_.node(kReader); }
@@ -318,7 +318,7 @@ TEST_P(ReplacedReads, a_range_into_a_registered_buffer_finishes_with_its_value) 
 
 TEST_P(ReplacedReads, a_range_begins_although_each_turn_takes_longer_than_a_value_lasts) {
   start();
-  reader().objects.driver().manager().set_pull_bandwidth(2 * kMiB, cluster_.now_ns());
+  reader().objects.driver.manager().set_pull_bandwidth(2 * kMiB, cluster_.now_ns());
   put(kHolder, 2, 1, 2 * kMiB);
   ASSERT_EQ(value_for(get(0, 2)), 1U);
   EXPECT_NE(read_range(false), kNoValue);
@@ -328,7 +328,7 @@ TEST_P(ReplacedReads, a_range_begins_although_each_turn_takes_longer_than_a_valu
 // Each chunk takes longer than a value lasts, so no check ever sees its slot linked.
 TEST_P(ReplacedReads, reads_over_a_slow_link_finish_after_one_transfer) {
   start();
-  reader().objects.driver().manager().set_pull_bandwidth(0, cluster_.now_ns());
+  reader().objects.driver.manager().set_pull_bandwidth(0, cluster_.now_ns());
   cluster_.fabric.slow_steps[kReader] = 450;
   const uint32_t tag = get();
   await_while_replacing(tag);

@@ -174,7 +174,7 @@ TEST_F(Replicas, a_failed_put_asks_for_its_removal_without_a_pause) {
   start(2);
   cluster.kill_directory();
   ASSERT_EQ(put(1, 1, kept(2)), Outcome::kUnavailable);
-  const DeleteAgent& deletes = node(1).objects.deletes();
+  const DeleteAgent& deletes = node(1).objects.deletes;
   for (int repeats = 0; repeats < 3; repeats++) {
     if (!cluster.run_until([&] { return !deletes.has_open(); }, 6'000)) continue;
     EXPECT_TRUE(cluster.run_until([&] { return deletes.has_open(); }, 200));
@@ -278,12 +278,12 @@ TEST_F(Replicas, the_summary_is_partial_until_a_new_directory_has_counted) {
   restart_directory();
   for (int steps = 0; holders(1).size() < 2 && !HasFailure(); steps++) {
     ASSERT_LT(steps, 60'000);
-    EXPECT_NE(node(1).objects.replication().summary(), replication::Summary{});
-    EXPECT_NE(node(2).objects.replication().summary(), replication::Summary{});
+    EXPECT_NE(node(1).objects.replication.summary(), replication::Summary{});
+    EXPECT_NE(node(2).objects.replication.summary(), replication::Summary{});
     cluster.step();
   }
   cluster.run_ms(500);
-  EXPECT_EQ(node(2).objects.replication().summary(), replication::Summary{});
+  EXPECT_EQ(node(2).objects.replication.summary(), replication::Summary{});
 }
 
 TEST_F(Replicas, a_put_replaces_plain_objects_and_a_frozen_target) {
@@ -310,13 +310,13 @@ TEST_F(Replicas, a_slow_holder_causes_no_repair_and_a_returning_one_no_surplus) 
   node(slow).freeze(true);
   cluster.run_ms(kLossMs - 500);
   EXPECT_EQ(holders(1).size(), 2u);
-  EXPECT_EQ(node(1).objects.replication().summary().under_replicated, 1u);
+  EXPECT_EQ(node(1).objects.replication.summary().under_replicated, 1u);
   ASSERT_TRUE(settles_at(1, 3));
   node(slow).freeze(false);
   EXPECT_TRUE(settles_at(1, 2));
   cluster.run_ms(1000);
   EXPECT_EQ(holders(1).size(), 2u);
-  EXPECT_EQ(node(1).objects.replication().summary().under_replicated, 0u);
+  EXPECT_EQ(node(1).objects.replication.summary().under_replicated, 0u);
 }
 
 TEST_F(Replicas, a_holder_that_restarts_empty_gets_its_copy_again) {
@@ -336,7 +336,7 @@ TEST_F(Replicas, an_unread_prefetch_does_not_hold_back_a_repair) {
   }
   cluster.kill_node(2);
   cluster.run_ms(500);
-  ASSERT_GT(node(3).objects.driver().pulls().wanted_objects(), 0u);
+  ASSERT_GT(node(3).objects.driver.pulls().wanted_objects(), 0u);
   EXPECT_TRUE(settles_at(1, 2));
 }
 
@@ -375,7 +375,7 @@ TEST(ReplicaRepair, a_delete_or_a_new_put_at_any_moment_leaves_no_old_copy) {
     const uint32_t spare = 5 - victim;
     site.cluster.kill_node(victim);
     ASSERT_TRUE(site.cluster.run_until(
-        [&] { return site.node(spare).objects.driver().pulls().wanted_objects(); }));
+        [&] { return site.node(spare).objects.driver.pulls().wanted_objects(); }));
     for (uint32_t step = 0; step < steps; step++) site.cluster.step();
     ASSERT_EQ(site.outcome(1, site.node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
     if (steps % 2 == 0) {
@@ -409,13 +409,12 @@ TEST_F(Replicas, an_object_that_expires_during_its_repair_leaves_no_copy) {
   attributes.ttl_ms = 2 * kLossMs;
   ASSERT_EQ(put(1, 1, attributes), Outcome::kOk);
   cluster.start_node(2, {.pull = {.object_chunk_size = 64}, .clock_skew_ns = -1'000'000'000});
-  node(2).objects.driver().manager().set_pull_bandwidth(PullClass::kPrefetch, 100,
-                                                        cluster.now_ns());
+  node(2).objects.driver.manager().set_pull_bandwidth(PullClass::kPrefetch, 100, cluster.now_ns());
   ASSERT_TRUE(cluster.run_until([&] { return node(2).store.ledger().unsealed.objects == 1; }));
   cluster.run_ms(3 * kLossMs);
   EXPECT_TRUE(is_nowhere(1));
   EXPECT_EQ(node(2).store.ledger().unsealed.objects, 0u);
-  EXPECT_EQ(node(1).objects.replication().summary(), replication::Summary{});
+  EXPECT_EQ(node(1).objects.replication.summary(), replication::Summary{});
 }
 
 TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
@@ -425,7 +424,7 @@ TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
   const uint32_t origin = parts.held_origin(whole_id(1)).value();
   const auto survives = [&](uint64_t age_ns) {
     const uint64_t stamp_ns = parts.timers.now_ns() - age_ns;
-    node(1).objects.replication().keeper().on_order(
+    node(1).objects.replication.keeper().on_order(
         replication::Order{whole_id(1), origin, 1, replication::Action::kRelease, false, stamp_ns});
     return !is_nowhere(1);
   };
@@ -498,12 +497,12 @@ TEST_F(Durable, a_repair_counts_only_when_it_is_stored) {
   node(4).disk_completions_max = 0;
   cluster.kill_node(2);
   cluster.run_ms(3 * kLossMs);
-  EXPECT_EQ(node(1).objects.replication().summary().under_replicated, 1u);
+  EXPECT_EQ(node(1).objects.replication.summary().under_replicated, 1u);
   node(4).disk_completions_max = SIZE_MAX;
   cluster.run_ms(1000);
   EXPECT_EQ(stored_at(1), (Nodes{1, 2, 4}));
   EXPECT_FALSE(node(3).holds(whole_id(1)));
-  EXPECT_EQ(node(1).objects.replication().summary().under_replicated, 0u);
+  EXPECT_EQ(node(1).objects.replication.summary().under_replicated, 0u);
 }
 
 TEST(DurableOrphan, is_stored_again_whether_its_reader_has_storage_or_not) {
@@ -762,7 +761,7 @@ TEST_F(Drain, two_nodes_do_not_rely_on_each_other) {
   const uint32_t second = begin_drain(2);
   ASSERT_EQ(outcome(1, first), Outcome::kOk);
   ASSERT_EQ(outcome(2, second), Outcome::kOk);
-  EXPECT_EQ(node(1).objects.replication().drainer().status().short_objects, 1u);
+  EXPECT_EQ(node(1).objects.replication.drainer().status().short_objects, 1u);
   EXPECT_EQ(drain(3), Outcome::kUnavailable);
   cluster.kill_node(1);
   cluster.kill_node(2);

@@ -31,7 +31,7 @@ class WholeReportsTest : public ::testing::Test {
   }
 
   directory::DirectoryClient& client(uint32_t node) {
-    return cluster_.node(node).objects.directory();
+    return cluster_.node(node).objects.directory;
   }
   uint64_t sent(uint32_t node) { return cluster_.node(node).directory_messages(); }
   void put(uint32_t id) {

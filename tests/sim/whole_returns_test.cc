@@ -36,7 +36,7 @@ class Returns : public ::testing::Test {
   }
 
   WholeNode& node(uint32_t number) { return cluster.node(number); }
-  ReturnReview& review() { return node(2).objects.membership().review(); }
+  ReturnReview& review() { return node(2).objects.membership.review(); }
   void start() {
     cluster.start_node(2, options);
     ASSERT_TRUE(cluster.settle());
@@ -86,7 +86,7 @@ class Returns : public ::testing::Test {
   }
   void rejoin() {
     node(2).cut_off(false);
-    ASSERT_TRUE(cluster.run_until([&] { return node(2).objects.membership().is_admitted(); }));
+    ASSERT_TRUE(cluster.run_until([&] { return node(2).objects.membership.is_admitted(); }));
     cluster.run_ms(100);
   }
   void kill_and_forget() {
@@ -251,7 +251,7 @@ TEST_F(Returns, the_doubt_covers_no_put_since_the_start_and_no_older_put_that_ar
   node(1).ask(op::Drain{session::DrainAction::kStart, 0});
   ASSERT_EQ(outcome(1, op::Drain{session::DrainAction::kWait, -1}), Outcome::kOk) << why;
   ASSERT_EQ(outcome(2, op::Spill{whole_id(3)}), Outcome::kOk);
-  node(1).objects.membership().say_goodbye(true);
+  node(1).objects.membership.say_goodbye(true);
   cluster.run_ms(100);
   cluster.kill_node(1);
   cluster.kill_node(2);
@@ -281,7 +281,7 @@ TEST_F(Returns, a_node_is_admitted_only_when_its_doubt_is_durable) {
   cluster.start_node(2, options).journal.is_stalled = true;
   cluster.run_ms(500);
   ASSERT_TRUE(review().has_heard());
-  EXPECT_FALSE(node(2).objects.membership().is_admitted());
+  EXPECT_FALSE(node(2).objects.membership.is_admitted());
   start();
   EXPECT_EQ(review().withheld(), 1U);
 }

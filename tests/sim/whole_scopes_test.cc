@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "base/attributes.hh"
-#include "node/journal/journal_file.hh"
+#include "spill/journal/journal_file.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
@@ -318,7 +318,7 @@ TEST(WholeScopes, only_a_nodes_first_member_of_a_scope_that_may_end_needs_the_di
   EXPECT_EQ(world.put({1, 2}, 4, {"models"}), Outcome::kOk);
   const auto refused = world.await({1}, world.ask({1}, op::OpenScope{"other"}));
   EXPECT_EQ(refused.completion.outcome, Outcome::kUnavailable);
-  EXPECT_TRUE(refused.detail.ends_with(world.node(1).objects.directory().why_no_leader()))
+  EXPECT_TRUE(refused.detail.ends_with(world.node(1).objects.directory.why_no_leader()))
       << refused.detail;
   EXPECT_TRUE(world.node(1).lifetimes.uses().of(scope_id_of("other")).is_empty());
 }
@@ -687,7 +687,7 @@ TEST_P(Restored, store_still_doubts_a_node_that_was_forgotten_before_the_backup)
   expect_both_objects();
   start(4);
   cluster.run_ms(3'000);
-  EXPECT_EQ(node(4).objects.membership().review().withheld(), 1U);
+  EXPECT_EQ(node(4).objects.membership.review().withheld(), 1U);
 }
 
 INSTANTIATE_TEST_SUITE_P(InAJournalOrInEtcd, Restored, testing::Values(1, 3));
@@ -730,7 +730,7 @@ TEST(WholeScopes, an_ended_scope_is_stored_only_for_an_absent_member_that_knew_i
   EXPECT_EQ(world.stored_scopes(), 1U);
 
   std::optional<bool> is_forgotten;
-  world.node(1).objects.membership().forget(
+  world.node(1).objects.membership.forget(
       3, world.cluster.now_ns(),
       [&](const Result<void>& result, const std::string&) { is_forgotten = result.has_value(); });
   world.cluster.run_ms(1'000);
@@ -1069,7 +1069,7 @@ class RandomRun {
     const bool are_connected = world_.cluster.run_until([&] {
       for (uint32_t number = 1; number <= kAnchorNodes; number++) {
         for (size_t index = 0; index < directories_; index++) {
-          if (!world_.node(number).objects.directory().replicas()[index].is_connected) return false;
+          if (!world_.node(number).objects.directory.replicas()[index].is_connected) return false;
         }
       }
       return true;

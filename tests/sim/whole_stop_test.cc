@@ -188,7 +188,7 @@ TEST_F(Stop, a_drained_node_erases_its_records_and_works_when_it_returns) {
   EXPECT_FALSE(is_member(1));
   ASSERT_EQ(ask(2, op::Delete{whole_id(0)}), Outcome::kOk);
   restart(1, with_disk(disk));
-  EXPECT_EQ(node(1).objects.membership().review().withheld(), 0U);
+  EXPECT_EQ(node(1).objects.membership.review().withheld(), 0U);
   EXPECT_EQ(put(1, 0, kKept).completion.outcome, Outcome::kOk);
   EXPECT_TRUE(reads(1, 1));
   EXPECT_EQ(drain(1), Outcome::kOk);
@@ -372,7 +372,7 @@ TEST_F(Stop, a_node_that_returns_just_before_its_leader_dies_withholds_nothing) 
     cluster.stop_node(1);
     cluster.decisions().commit_delay_ns = 150 * kMs;
     cluster.start_node(1, with_disk(disk));
-    ASSERT_TRUE(cluster.run_until([&] { return node(1).objects.membership().is_admitted(); }));
+    ASSERT_TRUE(cluster.run_until([&] { return node(1).objects.membership.is_admitted(); }));
     ASSERT_EQ(fill(1, id, 1, kKept), 1U);
     cluster.start_directory();
     cluster.run_ms(5000);
@@ -447,7 +447,7 @@ TEST_F(Stop, missing_replicas_are_never_0_after_a_holder_has_died_in_its_restart
   ASSERT_EQ(fill(1, 0, 1, twice_), 1U);
   const auto is_zero = [&] { return pool(1).summary() == replication::Summary{}; };
   ASSERT_TRUE(cluster.run_until(is_zero));
-  node(2).objects.membership().announce_restart();
+  node(2).objects.membership.announce_restart();
   cluster.run_ms(300);
   cluster.kill_node(2);
   EXPECT_FALSE(cluster.run_until(is_zero, 40'000));

@@ -381,7 +381,7 @@ TEST_F(WholeTickets, a_ticket_needs_no_directory_and_brings_the_true_attributes)
     put(2, id, 0, attributes);
     const uint32_t tag = node(1).ask(get(id, {.holder = 2}));
     cluster.after_step = [&] {
-      EXPECT_FALSE(node(1).objects.directory().subscriptions().contains(whole_id(id)));
+      EXPECT_FALSE(node(1).objects.directory.subscriptions().contains(whole_id(id)));
     };
     EXPECT_TRUE(has_read(1, tag, id));
     cluster.run_ms(50);
@@ -526,7 +526,7 @@ TEST_F(WholeTickets, a_large_object_is_read_on_the_word_of_the_directory_if_ther
     cluster.freeze_directory(is_frozen);
     const uint32_t tag = node(1).ask(get(id, {.holder = 2}));
     ASSERT_TRUE(cluster.run_until([&] { return node(1).store.look_up(whole_id(id)).has_value(); }));
-    EXPECT_EQ(node(1).objects.directory().known(whole_id(id)) == nullptr, is_frozen);
+    EXPECT_EQ(node(1).objects.directory.known(whole_id(id)) == nullptr, is_frozen);
     EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
     EXPECT_LT(took_ms, 100U);
   }
@@ -611,7 +611,7 @@ TEST_F(WholeSmallGets, take_two_messages_beside_a_one_sided_read) {
   cluster.fabric.via = ReadVia::kVerbs;
   put(2, 3);
   ASSERT_TRUE(cluster.settle());
-  node(1).objects.driver().peers().forget_guess();
+  node(1).objects.driver.peers().forget_guess();
   ASSERT_TRUE(reads(1, 3, {}));
   warm_up();
   for (const uint32_t id : {1U, 2U}) put(2, id);

@@ -301,7 +301,7 @@ TEST_F(Window, stays_bounded_when_storage_completes_a_read_now_and_then) {
   cluster.step_ns = 50'000'000;
   store(1, 8 * kMiB);
   start(kHolder, 64 * kKiB).disk_completions_max = 0;
-  RecordSource& records = *holder().objects.read_source().records();
+  RecordSource& records = *holder().objects.held.records();
   const RecordRequest request{.id = whole_id(1), .origin = 1, .size_bytes = kMiB};
   for (int round = 0; round < 40; round++) {
     const RecordSource::Ticket ticket = records.request(request, [](const auto&) {});
@@ -345,7 +345,7 @@ TEST_F(Window, storage_that_never_answers_ends_the_get_with_the_holders_name) {
 TEST_F(Window, answers_any_request_once_and_only_with_the_objects_bytes) {
   const std::vector<std::byte> payload = store(1, 2 * kMiB + 100).payload;
   start(kHolder, 64 * kKiB);
-  RecordSource& records = *holder().objects.read_source().records();
+  RecordSource& records = *holder().objects.held.records();
   std::mt19937_64 random(test_seed());
   const auto any_of = [&](std::initializer_list<uint64_t> values) {
     return values.begin()[random() % values.size()];

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "node/base/etcd_options.hh"
+#include "directory/etcd/etcd_options.hh"
 #include "tools/daemon/setting.hh"
 
 namespace obj {

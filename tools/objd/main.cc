@@ -16,9 +16,9 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "node/late_parts.hh"
-#include "node/network/tcp_warning.hh"
 #include "node/node.hh"
+#include "node/wiring/late_parts.hh"
+#include "node/wiring/tcp_warning.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/open_files.hh"

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "base/log.hh"
-#include "node/late_parts.hh"
 #include "node/restart/restart.hh"
 #include "node/restart/successor.hh"
+#include "node/wiring/late_parts.hh"
 
 namespace obj {
 namespace {

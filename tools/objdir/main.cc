@@ -5,9 +5,9 @@
 #include <iostream>
 
 #include "base/log.hh"
-#include "node/directory_host.hh"
-#include "node/late_parts.hh"
+#include "directory/host/directory_host.hh"
 #include "node/process_memory.hh"
+#include "node/wiring/late_parts.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/open_files.hh"

@@ -3,5 +3,5 @@ objdir = executable('objdir',
   'main.cc',
   'settings.cc',
   cpp_args: '-DOBJD_VERSION="' + meson.project_version() + '"',
-  dependencies: [mimalloc, directory_host_dep, process_memory_dep, daemon_dep],
+  dependencies: [mimalloc, late_parts_dep, process_memory_dep, daemon_dep],
   install: true)

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/log.hh"
-#include "node/directory_host.hh"
+#include "directory/host/directory_host.hh"
 #include "tools/daemon/command_line.hh"
 
 namespace obj {

@@ -9,9 +9,10 @@
 
 #include "base/clock.hh"
 #include "node/session/acceptor.hh"
-#include "node/session/dispatcher.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
+#include "node/wiring/dispatcher.hh"
+#include "node/wiring/request_pump.hh"
 #include "store/host/arena.hh"
 #include "store/object_store.hh"
 #include "store/object_table.hh"

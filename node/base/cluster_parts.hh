@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/base/cluster_parts.hh -- the classes of a node that work with other nodes. A source includes
+// the headers of those that it calls.
+#pragma once
+
+namespace obj {
+
+namespace directory {
+class DirectoryClient;
+}
+class ClusterListing;
+class ClusterLocator;
+class DeleteAgent;
+class DirectRules;
+class ExclusivePuts;
+class HeldCopies;
+class LocationReporter;
+class LossWatch;
+class Membership;
+class PullDriver;
+class Pushes;
+class ReplacedCopies;
+class Replication;
+class UseNotices;
+
+// RemoteObjects owns them, and constructs them in this order.
+struct ClusterParts {
+  directory::DirectoryClient& directory;
+  ClusterListing& listing;
+  Membership& membership;
+  DirectRules& direct_rules;
+  DeleteAgent& deletes;
+  Pushes& pushes;
+  UseNotices& uses;
+  LocationReporter& reporter;
+  ExclusivePuts& exclusive_puts;
+  LossWatch& losses;
+  PullDriver& driver;
+  ClusterLocator& locator;
+  ReplacedCopies& replaced;
+  HeldCopies& held;
+  Replication& replication;
+};
+
+}  // namespace obj

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/base/location_reporter.hh -- tells the directory what this node holds, and carries out
+// the directory's orders about those copies.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "directory/client/directory_client.hh"
+#include "node/base/left_records.hh"
+#include "node/base/node_parts.hh"
+#include "node/base/unconfirmed_puts.hh"
+#include "node/delete/delete_agent.hh"
+
+namespace obj {
+
+// A copy of this node as it is reported. A put of this node has no origin yet: it gets one.
+directory::ObjectShape shape_of(const Placement& placement, SourceNode self);
+directory::ObjectShape shape_of(const SpillCopy& copy);
+directory::Copy copy_of(const Placement& placement, directory::CopyState state);
+// A record on shared storage, as the directory keeps it. REQUIRES: copy.state is kShared.
+directory::Copy copy_of(const SharedPlace& place);
+SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer);
+
+// REQUIRES: Storage listens to the store before this does, so that on_gone() finds its record up to
+//           date.
+// Lifetime: the constructor's arguments must outlive it.
+// Threads:  the reactor thread.
+class LocationReporter : private StoreListener, private RecordListener {
+ public:
+  LocationReporter(NodeParts& parts, directory::DirectoryClient& directory, UnconfirmedPuts& puts,
+                   DeleteAgent& deletes);
+  ~LocationReporter() override;
+
+  // Also for a copy whose role has changed.
+  void report_sealed(const Placement& placement);
+  // This node's whole copy of the object, in memory or storage, as it is reported.
+  std::optional<directory::CopyReport> find_copy(const ObjectId& id) const;
+
+  // These two are described in DirectoryClientOwner.
+  size_t next_of_inventory(uint64_t& cursor, std::span<directory::CopyReport> chunk);
+  void on_promote_order(const directory::PromoteOrder& order);
+
+ private:
+  struct StoredEntry {
+    ObjectId id;
+    bool is_shared_record;  // otherwise a copy that is only in storage
+  };
+
+  // StoreListener.
+  void on_sealed(const Placement& placement) override {
+    report_sealed(placement);
+    if (placement.origin != 0) return;
+    puts_.add(placement.version);  // a client has put it here
+    directory_.follow_put(placement.version);
+  }
+  void on_gone(const Placement& placement, Departure why) override;
+  void on_relocated(const Placement&, const Placement& to) override { report_sealed(to); }
+
+  // RecordListener.
+  void on_recorded(const SpilledObject& object) override;
+  void on_forgotten(const SpilledObject& object) override;
+  void on_left_removed(const LeftRecord& record) override {
+    directory_.withdraw_stored(record.copy.id, record.place.writer());
+  }
+  void on_left_found(const std::vector<LeftRecord>& records) override {
+    orphans_.on_found(records);
+  }
+
+  directory::Copy sealed_copy(const Placement& placement) const;
+  std::optional<directory::CopyReport> shared_record(const SpilledObject& object) const;
+  void report_spilled(const SpillCopy& copy);
+  void list_storage();
+  size_t next_in_storage(uint64_t& cursor, std::span<directory::CopyReport> chunk);
+
+  NodeParts& parts_;
+  directory::DirectoryClient& directory_;
+  UnconfirmedPuts& puts_;
+  DeleteAgent& deletes_;
+  LeftRecords orphans_;
+  std::vector<StoredEntry> stored_;  // of the resync that is running
+  std::vector<Placement> sealed_;    // scratch
+};
+
+}  // namespace obj

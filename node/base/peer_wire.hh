@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/base/peer_wire.hh -- the messages of Service::kNode: pushes, queries to the holder that
+// a ticket names, and notices of uses. Each answer repeats the tag of its request.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <variant>
+#include <vector>
+
+#include "base/fields.hh"
+#include "base/version_clock.hh"
+#include "directory/location.hh"
+
+namespace obj {
+
+// No arena holds a larger object, so a shape or an offset above this is refused.
+inline constexpr uint64_t kDataBytesMax = uint64_t{1} << 48;
+
+}  // namespace obj
+
+namespace obj::peer_wire {
+
+// Asks the node to prefetch the object.
+struct Push {
+  uint64_t tag = 0;
+  ObjectId id{};
+  static auto fields(auto& m) { return std::tie(m.tag, m.id); }
+};
+
+struct Pushed {
+  uint64_t tag = 0;
+  bool is_refused = false;
+  static auto fields(auto& m) { return std::tie(m.tag, m.is_refused); }
+};
+
+// An answer with so many of the longest attributes still fits into a message.
+inline constexpr size_t kQueryIdsMax = 48;
+// So does an answer with so many ids that carries so many bytes of their objects.
+inline constexpr size_t kCarryingIdsMax = 16;
+inline constexpr size_t kCarriedBytesMax = 32 << 10;
+
+struct HolderQuery {
+  uint64_t tag = 0;
+  directory::NodeId reader = directory::kNoNode;
+  std::vector<ObjectId> ids{};
+  bool wants_bytes = false;
+  static auto fields(auto& m) { return std::tie(m.tag, m.reader, m.ids, m.wants_bytes); }
+  bool is_valid() const { return ids.size() <= kQueryIdsMax; }
+};
+
+struct HeldCopy {
+  directory::ObjectShape shape{};
+  directory::Copy copy{};  // without its role
+
+  static auto fields(auto& m) {
+    return std::tie(m.shape.data_bytes, m.shape.metadata_bytes, m.shape.origin, m.shape.version,
+                    m.shape.attributes, m.copy.offset, m.copy.generation, m.copy.slot,
+                    m.copy.state);
+  }
+  bool is_valid() const {
+    return shape.data_bytes <= kDataBytesMax && shape.metadata_bytes <= INT32_MAX &&
+           shape.version <= VersionClock::kObservedMax && copy.offset <= kDataBytesMax &&
+           copy.generation <= directory::kCopyGenerationMax &&
+           copy.state != directory::CopyState::kShared &&
+           (copy.state == directory::CopyState::kSpilled) == (copy.slot == directory::kSpilledSlot);
+  }
+};
+
+struct HolderAnswer {
+  struct Entry {
+    ObjectId id{};
+    std::optional<HeldCopy> held{};
+    bool is_shown = false;  // by the directory
+    std::string bytes{};    // all of that copy, as a pull reads them, or none
+    static auto fields(auto& m) { return std::tie(m.id, m.held, m.is_shown, m.bytes); }
+  };
+
+  uint64_t tag = 0;
+  SourceNode holder{};
+  Version clock = 0;
+  std::vector<Entry> entries{};
+  bool has_counted = false;  // its only entry as a use
+
+  static auto fields(auto& m) {
+    return std::tie(m.tag, m.holder.node, m.holder.incarnation, m.clock, m.entries, m.has_counted);
+  }
+};
+
+inline constexpr size_t kNoticeUsesMax = 2048;  // about 40 KiB
+
+// The sender has used these objects of the receiver. It has no answer, and needs
+// directory::wire::kFeatureUses.
+struct UseNotice {
+  struct Use {
+    ObjectId id{};
+    bool follows = false;  // it is the next of the same batch as the sender's last use
+    static auto fields(auto& m) { return std::tie(m.id, m.follows); }
+  };
+
+  std::vector<Use> uses{};
+  static auto fields(auto& m) { return std::tie(m.uses); }
+  bool is_valid() const { return uses.size() <= kNoticeUsesMax; }
+};
+
+using Message = std::variant<Push, Pushed, HolderQuery, HolderAnswer, UseNotice>;
+
+inline ByteWriter encode(const Message& message) { return encode_message(message); }
+
+}  // namespace obj::peer_wire
