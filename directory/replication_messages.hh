@@ -76,8 +76,8 @@ enum class AnswerCode : uint8_t {
 
 inline bool is_shortage(AnswerCode code) { return code >= AnswerCode::kTooFewNodes; }
 
-// What a put must be like to stand in for another put of its id.
-struct Likeness {
+// A put must match this to stand in for another put of its id.
+struct Fingerprint {
   ObjectId digest{};  // of data and metadata
   // It must not be freed for a reason that the other put lacks.
   ScopeId scope = kNoScope;
@@ -91,11 +91,13 @@ struct Likeness {
 struct Terms {
   bool must_store = false;
   bool must_keep = false;
-  std::optional<Likeness> likeness{};  // any put of the id that is like this counts
+  std::optional<Fingerprint> fingerprint{};  // any put of the id that matches it counts
   // Its node stops without a drain. One that is not kept takes only free memory.
   std::optional<Guest> guest{};
 
-  static auto fields(auto& m) { return std::tie(m.must_store, m.must_keep, m.likeness, m.guest); }
+  static auto fields(auto& m) {
+    return std::tie(m.must_store, m.must_keep, m.fingerprint, m.guest);
+  }
 };
 
 // ---- from a node --------------------------------------------------------------------------------

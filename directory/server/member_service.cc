@@ -84,10 +84,10 @@ uint64_t MemberService::owe(NodeId node, const Tombstone& tombstone) {
 }
 
 // A member's cursor precedes its first entry in the store.
-uint64_t MemberService::owe_uncharted(const Tombstone& tombstone) {
-  if (members_.uncharted().empty()) return 0;
+uint64_t MemberService::owe_unreported(const Tombstone& tombstone) {
+  if (members_.unreported().empty()) return 0;
   if (may_lack_cursors_) {
-    for (const NodeId node : std::set(members_.uncharted())) {
+    for (const NodeId node : std::set(members_.unreported())) {
       update(node, [this](Members::Entry& entry) {
         if (entry.is_linked() || entry.record.is_written_off || entry.record.owes_log) return;
         entry.record.owes_log = true;
@@ -508,7 +508,7 @@ void MemberService::step(uint64_t now_ns) {
 uint64_t MemberService::next_deadline_ns() const {
   if (!state_.is_leading()) return kForeverNs;
   if (!mail_.empty() || queues_.has_work()) return 0;
-  const bool waits = members_.is_any_irregular() || !pending_.empty();
+  const bool waits = members_.is_any_unsynced() || !pending_.empty();
   return std::min({rounds_.next_deadline_ns(), waits ? maintain_ns_ : kForeverNs,
                    notices_.size() > 0 ? notices_ns_ : kForeverNs});
 }
@@ -575,7 +575,7 @@ void MemberService::count_unaccounted() {
            !entry.record.is_lost && state_.now_ns() - entry.absent_since_ns < loss_ns;
   };
   state_.set_awaits_members(members_.is_any_expected() || members_.is_any_joining() ||
-                            std::ranges::any_of(members_.uncharted(), may_return));
+                            std::ranges::any_of(members_.unreported(), may_return));
 }
 
 // ---- mail ---------------------------------------------------------------------------------------

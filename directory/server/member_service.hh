@@ -116,7 +116,7 @@ class MemberService : public DirectoryService {
   // Stores the removal for the member, or writes the member off. Returns the store's change.
   uint64_t owe(NodeId node, const Tombstone& tombstone);
   // The same, in one record, for all members that are away and whose copies are unknown.
-  uint64_t owe_uncharted(const Tombstone& tombstone);
+  uint64_t owe_unreported(const Tombstone& tombstone);
   // Calls owe(), and sends the order if the member is connected. No delete waits for the order.
   void owe_and_order(NodeId node, const Tombstone& tombstone) {
     owe(node, tombstone);
@@ -221,7 +221,7 @@ class MemberService : public DirectoryService {
   ByteWriter notices_;       // for all members; each gets them before its next mail at the latest
   uint64_t notices_ns_ = 0;  // when they may be spread
   std::vector<Reply> replies_;
-  bool may_lack_cursors_ = false;  // a member has changed since the last owe_uncharted()
+  bool may_lack_cursors_ = false;  // a member has changed since the last owe_unreported()
 
   bool owes_round_ = false;    // before the next delete, and no earlier
   uint64_t needed_round_ = 0;  // by the next delete

@@ -68,7 +68,7 @@ class Members {
     bool is_joining() const { return is_awaited() && stage < MemberStage::kClearing; }
 
     // The table does not show all that it holds, or it is not present.
-    bool is_irregular() const { return stage != MemberStage::kPresent || !are_copies_known; }
+    bool is_unsynced() const { return stage != MemberStage::kPresent || !are_copies_known; }
 
     MemberRecord record;
     MemberStage stage = MemberStage::kAway;
@@ -83,14 +83,14 @@ class Members {
   const std::map<NodeId, Entry>& all() const { return entries_; }
   const std::set<NodeId>& absent() const { return absent_; }
   // The members whose copies are not all known.
-  const std::set<NodeId>& uncharted() const { return uncharted_; }
-  bool is_any_irregular() const {
-    return !absent_.empty() || !uncharted_.empty() || !linked_irregular_.empty();
+  const std::set<NodeId>& unreported() const { return unreported_; }
+  bool is_any_unsynced() const {
+    return !absent_.empty() || !unreported_.empty() || !linked_unsynced_.empty();
   }
-  // The irregular members that a removal of the id must treat one by one. The others either never
+  // The unsynced members that a removal of the id must treat one by one. The others either never
   // held it, or get it from the shared log.
   std::set<NodeId> concerned_by(const ObjectId& id) const {
-    std::set<NodeId> nodes = linked_irregular_;
+    std::set<NodeId> nodes = linked_unsynced_;
     for (const auto& [node, put] : silent_holders(id)) nodes.insert(node);
     return nodes;
   }
@@ -133,9 +133,9 @@ class Members {
     if (entry.is_joining()) joining_++;
     if (entry.is_linked() && entry.is_stopping) stopping_++;
     if (entry.record.is_absent) absent_.insert(node);
-    if (!entry.are_copies_known) uncharted_.insert(node);
-    if (entry.is_irregular() && entry.is_linked()) linked_irregular_.insert(node);
-    if (entry.is_irregular() && !entry.held.empty()) holding_.insert(node);
+    if (!entry.are_copies_known) unreported_.insert(node);
+    if (entry.is_unsynced() && entry.is_linked()) linked_unsynced_.insert(node);
+    if (entry.is_unsynced() && !entry.held.empty()) holding_.insert(node);
   }
   void erase(NodeId node) {
     const auto entry = entries_.extract(node);
@@ -146,7 +146,7 @@ class Members {
     const auto found = entries_.find(node);
     if (found == entries_.end()) return;
     found->second.held[id] = put;
-    if (found->second.is_irregular()) holding_.insert(node);
+    if (found->second.is_unsynced()) holding_.insert(node);
   }
   // The silent members that held the id, with their puts.
   std::vector<std::pair<NodeId, Held>> silent_holders(const ObjectId& id) const {
@@ -161,7 +161,7 @@ class Members {
   // The last of those members, or else the first member whose copies are not all known, or kNoNode.
   NodeId likely_holder(const ObjectId& id) const {
     if (const auto holders = silent_holders(id); !holders.empty()) return holders.back().first;
-    return uncharted_.empty() ? kNoNode : *uncharted_.begin();
+    return unreported_.empty() ? kNoNode : *unreported_.begin();
   }
   // The highest version that an exclusive put may supersede on a member. One that has been present
   // since a put was made was not lost with it.
@@ -181,16 +181,16 @@ class Members {
     if (entry.is_expected()) expected_--;
     if (entry.is_joining()) joining_--;
     if (entry.is_linked() && entry.is_stopping) stopping_--;
-    for (auto* const index : {&absent_, &uncharted_, &linked_irregular_, &holding_}) {
+    for (auto* const index : {&absent_, &unreported_, &linked_unsynced_, &holding_}) {
       index->erase(entry.record.node);
     }
   }
 
   std::map<NodeId, Entry> entries_;
   std::set<NodeId> absent_;
-  std::set<NodeId> uncharted_;
-  std::set<NodeId> linked_irregular_;
-  std::set<NodeId> holding_;  // the irregular ones that may have something in `held`
+  std::set<NodeId> unreported_;
+  std::set<NodeId> linked_unsynced_;
+  std::set<NodeId> holding_;  // the unsynced ones that may have something in `held`
   size_t heard_ = 0;
   size_t counted_ = 0;
   size_t expected_ = 0;

@@ -123,7 +123,7 @@ void Drainer::on_answer(const replication::Answer& answer) {
   if (answer.code == AnswerCode::kSecured) {
     note_secured(item, answer);
   } else if (answer.code == AnswerCode::kOtherPut && may_stand_in && !is_winning(item)) {
-    return ask_with_likeness(found->second);
+    return ask_with_fingerprint(found->second);
   } else if (is_leaving()) {
     return on_refused_stop(item, answer);
   } else if (answer.code == AnswerCode::kOtherPut) {
@@ -149,7 +149,7 @@ void Drainer::note_secured(const Item& item, const replication::Answer& answer) 
 }
 
 // Another node has put the id too, which is enough if the bytes are equal.
-void Drainer::ask_with_likeness(Item& item) {
+void Drainer::ask_with_fingerprint(Item& item) {
   item.is_hashed = true;
   digests_.compute(item.id, item.origin, [this, item](const std::optional<ObjectId>& digest) {
     timer_.wake();
@@ -163,10 +163,10 @@ void Drainer::ask_with_likeness(Item& item) {
       return close(item.id, true);
     }
     replication::Request request = request_for(item);
-    request.terms.likeness = {.digest = *digest,
-                              .scope = put->attributes->scope,
-                              .has_ttl = put->attributes->ttl_ms != 0,
-                              .is_cache = put->attributes.is_cache()};
+    request.terms.fingerprint = {.digest = *digest,
+                                 .scope = put->attributes->scope,
+                                 .has_ttl = put->attributes->ttl_ms != 0,
+                                 .is_cache = put->attributes.is_cache()};
     link_.send(request);
   });
 }

@@ -117,7 +117,7 @@ class Drainer {
   bool has_urgent() const;
   void give_up();
   replication::Request request_for(const Item& item) const;
-  void ask_with_likeness(Item& item);
+  void ask_with_fingerprint(Item& item);
   void skip(const Item& item, session::Outcome outcome, const char* why);
   bool is_gone(const Item& item) const;
   void count_done(const Item& item);

@@ -27,7 +27,7 @@ Reply reply_for(session::Outcome outcome) {
   return outcome == kOutOfMemory || outcome == kTooLarge ? Reply::kNoRoom : Reply::kFailed;
 }
 
-bool lasts_as_long(const AttributesRef& own, const replication::Likeness& other) {
+bool lasts_as_long(const AttributesRef& own, const replication::Fingerprint& other) {
   return (own->scope == kNoScope || own->scope == other.scope) &&
          (own->ttl_ms == 0 || other.has_ttl) && (!own.is_cache() || other.is_cache);
 }
@@ -148,14 +148,14 @@ void ReplicaKeeper::check_put(const replication::Order& order, bool is_fetched) 
   const auto put = parts_.held_put(order.id);
   if (!put) return reply(order, Reply::kFailed, "its copy was removed meanwhile");
   if (withholds_newer(parts_, order.id, put->version)) return reply(order, Reply::kOtherPut);
-  const auto& likeness = order.terms.likeness;
-  if (!likeness && put->origin == order.origin) return keep_here(order, is_fetched);
-  if (!likeness || !lasts_as_long(put->attributes, *likeness))
+  const auto& fingerprint = order.terms.fingerprint;
+  if (!fingerprint && put->origin == order.origin) return keep_here(order, is_fetched);
+  if (!fingerprint || !lasts_as_long(put->attributes, *fingerprint))
     return reply(order, Reply::kOtherPut);
   replication::Order own = order;
   own.origin = put->origin;
   digests_.compute(own.id, own.origin,
-                   [this, own, is_fetched, wanted = likeness->digest,
+                   [this, own, is_fetched, wanted = fingerprint->digest,
                     since = forgotten_](const std::optional<ObjectId>& digest) {
                      if (since != forgotten_) return;
                      if (digest == wanted) return keep_here(own, is_fetched);

@@ -152,7 +152,7 @@ TEST(GoldenMessages, members_from_the_leader) {
   EXPECT_EQ(all.missing(), 0U);
 }
 
-constexpr replication::Terms kTerms{true, false, replication::Likeness{kId, 7, false, true}};
+constexpr replication::Terms kTerms{true, false, replication::Fingerprint{kId, 7, false, true}};
 constexpr replication::Guest kGuest{1, 2, true, false, true, false, 3, 4};
 constexpr replication::Vacancy kVacancy{1, 2, 3, {4, 5}, {6, 7}};
 

@@ -246,7 +246,7 @@ void Reconciler::reconcile(Job& job) {
   const std::optional<PutView> put = host_.describe(job.id);
   forget_outdated(job, put);
   decline_misplaced(job, put);
-  answer_strangers(job, put);
+  answer_unmatched(job, put);
   if (!put) {
     job.short_since_ns = kForeverNs;
     if (!host_.is_leading()) job.absent.clear();  // it would never learn that they are lost
@@ -371,29 +371,29 @@ bool Reconciler::is_confirmed(const SentOrder& order, const PutView& put) {
 }
 
 bool Reconciler::can_serve(const Waiter& waiter, const PutView& put) {
-  return waiter.request.origin == put.origin || waiter.request.terms.likeness.has_value();
+  return waiter.request.origin == put.origin || waiter.request.terms.fingerprint.has_value();
 }
 
-// A stranger asks about a put that the directory does not show. Its request can overtake its
-// report, so it waits before it fails. It also waits for a shown put that may yet fail.
-void Reconciler::answer_strangers(Job& job, const std::optional<PutView>& put) {
+// An unmatched waiter asks about a put that the directory does not show. Its request can overtake
+// its report, so it waits before it fails. It also waits for a shown put that may yet fail.
+void Reconciler::answer_unmatched(Job& job, const std::optional<PutView>& put) {
   if (job.waiters.empty()) return;
-  const auto is_stranger = [&](const Waiter& waiter) { return !put || !can_serve(waiter, *put); };
+  const auto is_unmatched = [&](const Waiter& waiter) { return !put || !can_serve(waiter, *put); };
   const bool may_yet_show = host_.is_rebuilding() || (!put && host_.has_any_put(job.id));
   bool is_undecided = false;
   for (Waiter& waiter : job.waiters) {
-    const bool starts_anew = !waiter.is_take_back() && (!is_stranger(waiter) || may_yet_show);
+    const bool starts_anew = !waiter.is_take_back() && (!is_unmatched(waiter) || may_yet_show);
     if (starts_anew || waiter.since_ns == kForeverNs) waiter.since_ns = now_ns_;
-    is_undecided |= waiter.is_put() && !is_stranger(waiter);
+    is_undecided |= waiter.is_put() && !is_unmatched(waiter);
   }
   answer(job, {.id = job.id},
-         [&](const Waiter& waiter) { return waiter.is_take_back() && is_stranger(waiter); });
+         [&](const Waiter& waiter) { return waiter.is_take_back() && is_unmatched(waiter); });
   if (host_.is_rebuilding()) return;
   answer(job, {.id = job.id, .code = put ? AnswerCode::kOtherPut : AnswerCode::kUnknown},
          [&](const Waiter& waiter) {
            if (!put) return now_ns_ >= waiter.since_ns + kReportNs;
-           if (!is_stranger(waiter) || waiter.request.purpose == Purpose::kDrain)
-             return is_stranger(waiter);
+           if (!is_unmatched(waiter) || waiter.request.purpose == Purpose::kDrain)
+             return is_unmatched(waiter);
            return !is_undecided && now_ns_ >= waiter.since_ns + kShortageDelayNs;
          });
 }
@@ -516,8 +516,8 @@ void Reconciler::tell_shortage(Job& job, const Constraints& constraints, const W
   const Answer shortage = name_shortage(job, constraints, waiter, wanted);
   if (host_.is_rebuilding() || job.blocked_since_ns == kForeverNs) job.blocked_since_ns = now_ns_;
   // The draining node comes back with a digest.
-  const bool needs_likeness = shortage.code == AnswerCode::kOtherPut && !job.terms.likeness;
-  if (!needs_likeness && now_ns_ < job.blocked_since_ns + kShortageDelayNs) return;
+  const bool needs_fingerprint = shortage.code == AnswerCode::kOtherPut && !job.terms.fingerprint;
+  if (!needs_fingerprint && now_ns_ < job.blocked_since_ns + kShortageDelayNs) return;
   job.blocked_since_ns = kForeverNs;
   if (!waiter.is_put()) return finish(job, shortage);
   tell(waiter, shortage);
@@ -767,7 +767,7 @@ void Reconciler::begin_trim(Job& job, const PutView& put) {
 
 Constraints Reconciler::constraints_for(const Job& job, const PutView& put) {
   Constraints constraints{
-      .put = put, .chosen = ordered_nodes(job), .takes_rivals = job.terms.likeness.has_value()};
+      .put = put, .chosen = ordered_nodes(job), .takes_rivals = job.terms.fingerprint.has_value()};
   for (const Refusal& refusal : job.refusals) constraints.excluded.push_back(refusal.node);
   return constraints;
 }

@@ -191,7 +191,7 @@ class Reconciler {
 
   static bool is_confirmed(const SentOrder& order, const PutView& put);
   static bool can_serve(const Waiter& waiter, const PutView& put);
-  void answer_strangers(Job& job, const std::optional<PutView>& put);
+  void answer_unmatched(Job& job, const std::optional<PutView>& put);
   void add_heir(NodeId node, NodeId heir);
   void answer_secondaries(Job& job, const PutView& put);
   void secure(Job& job, const PutView& put, const Waiter& waiter);

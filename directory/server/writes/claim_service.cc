@@ -277,7 +277,7 @@ NodeId ClaimService::awaited_holder(const ObjectId& id, Version shown) const {
   for (const auto& [node, held] : members.silent_holders(id)) {
     if ((held.put == 0 || held.put > shown) && may_return(node)) return node;
   }
-  for (const NodeId node : members.uncharted()) {
+  for (const NodeId node : members.unreported()) {
     if (may_return(node)) return node;
   }
   return kNoNode;

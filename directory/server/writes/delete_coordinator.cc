@@ -281,7 +281,7 @@ bool DeleteCoordinator::is_blind(const deletes::Request& request) {
   const bool is_missing = missing_->find(request.id) != nullptr;
   if (state_.holdings().has_put(request.id) || is_missing) return false;
   const Members& members = state_.members();
-  return std::ranges::any_of(members.uncharted(), [&](NodeId node) {
+  return std::ranges::any_of(members.unreported(), [&](NodeId node) {
     return members.holds_unknown(node) && !members.find(node)->record.is_written_off;
   });
 }
@@ -310,7 +310,7 @@ void DeleteCoordinator::decide(Delete& open) {
       open.request.own.may_return = true;
   });
   name_puts(open);
-  reach_irregular_members(open);
+  reach_unsynced_members(open);
   for (const Tombstone& put : open.puts) state_.removals().remember(put, kNoNode, state_.now_ns());
   if (open.all.version != 0) {
     state_.removals().remember(open.all_for(kNoNode), open.asker, state_.now_ns());
@@ -379,13 +379,13 @@ void DeleteCoordinator::name_puts(Delete& open) {
 }
 
 // The table does not show all that these members hold.
-void DeleteCoordinator::reach_irregular_members(Delete& open) {
+void DeleteCoordinator::reach_unsynced_members(Delete& open) {
   const ObjectId& id = open.request.id;
   Members& members = state_.members();
   state_.holdings().for_each_put(
       id, [](NodeId, Version, const Copy&) {});  // notes what silent nodes held
-  const std::set<NodeId> irregular = members.concerned_by(id);
-  for (const NodeId node : irregular) {
+  const std::set<NodeId> unsynced = members.concerned_by(id);
+  for (const NodeId node : unsynced) {
     const std::optional<Members::Held> held = members.take_held(node, id);
     if (!held) continue;
     if (held->put == 0 && open.all.version != 0) {
@@ -400,14 +400,14 @@ void DeleteCoordinator::reach_irregular_members(Delete& open) {
     add_once(open.puts, put);
     add_once(open.holdings, {node, put});
   }
-  for (const NodeId node : irregular) {
+  for (const NodeId node : unsynced) {
     for (const Tombstone& put : open.puts) give_order(open, node, {.tombstone = put});
     const Tombstone all = open.all_for(node);
     if (all.version != 0) give_order(open, node, {.tombstone = all});
     if (!members.find(node)->is_awaited()) owe(open, node);
   }
   const Tombstone for_others = open.all.version != 0 ? open.all_for(kNoNode) : open.own();
-  open.change = std::max(open.change, members_.owe_uncharted(for_others));
+  open.change = std::max(open.change, members_.owe_unreported(for_others));
 }
 
 // Orders the holders and the subscribers. Repeating it reaches those that have shown up since.
@@ -495,7 +495,7 @@ bool DeleteCoordinator::supersede(const PutName& winner) {
     members_.owe_and_order(node, tombstone);
     if (tombstone.names_put()) superseded_change_ = state_.removals().last_change();
   }
-  members_.owe_uncharted(Tombstone::of_older(winner));
+  members_.owe_unreported(Tombstone::of_older(winner));
   return state_.decisions().is_stored_or_failing(superseded_change_);
 }
 

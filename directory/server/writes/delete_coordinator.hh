@@ -146,7 +146,7 @@ class DeleteCoordinator : public DirectoryService {
   void decide(Delete& open);
   void name_puts(Delete& open);
   void remove_puts(Delete& open);
-  void reach_irregular_members(Delete& open);
+  void reach_unsynced_members(Delete& open);
   void give_order(Delete& open, NodeId node, const FreeOrder& order);
   void queue_order(Delete& open, NodeId node, const FreeOrder& order);
   void owe(Delete& open, NodeId node);
