@@ -269,7 +269,7 @@ TEST_F(ReconcilerTest, bounds_the_repairs_in_flight_and_finishes_them_all) {
   run_ms(300);
   uint32_t repaired = 0;
   for (; !orders_.empty(); repaired++) {
-    ASSERT_EQ(orders_.size(), std::min<size_t>(Reconciler::kBackgroundMax, kObjects - repaired));
+    ASSERT_EQ(orders_.size(), std::min<size_t>(Repairs::kBackgroundMax, kObjects - repaired));
     uint32_t number = 0;
     std::memcpy(&number, orders_.begin()->first.first.bytes.data(), sizeof number);
     end(2, number);
