@@ -1,6 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
 executable('bench_directory_directory_state', 'directory_state_bench.cc',
   dependencies: [bench_deps, directory_dep])
-executable('bench_directory_directory_over_ucx', 'directory_over_ucx_bench.cc',
-  dependencies: [bench_deps, directory_host_dep])
 executable('bench_directory_scale', 'scale_bench.cc', dependencies: [bench_deps, directory_dep])

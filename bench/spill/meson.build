@@ -1,9 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-# No Google Benchmark: each figure is one long run beside its yardstick, fio.
-executable('bench_spill_rates', 'spill_rates.cc',
-  dependencies: [bench_deps, spill_dep],
-  build_by_default: true)
-
 executable('bench_spill_checksum', 'checksum_bench.cc',
   dependencies: [bench_deps, spill_dep],
   build_by_default: true)
