@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # ci/demo_steps.sh -- the output of ci/demo, and its parts that use RDMA or MPI. Sourced by ci/demo.
 # The caller is in the project's root, has the programs in PATH, and sets $scratch to a temporary directory.
+# It sets $headers and $libraries to the folders of libobj, and $python to an interpreter with the package.
 # shellcheck shell=bash disable=SC2154
 # shellcheck source=ci/private_objd.sh
 . ci/private_objd.sh
@@ -14,31 +15,65 @@ show() {
   (cd "$scratch" && "$@" 2>&1) | sed 's/^/       /'
 }
 
+# Each of these three says that a step is left out, and fails, if the step's tool is missing.
+has() { command -v "$1" > /dev/null || ! note "(Left out: $1 is not in PATH.)"; }
+has_header() { [ -e "$headers/obj/obj.h" ] || ! note "(Left out: obj/obj.h is not in $headers.)"; }
+has_python() { [ -n "$python" ] || ! note "(Left out: python3 cannot import objd and numpy.)"; }
+
+# compile COMPILER SOURCE: makes a program of an example, in $scratch.
+compile() {
+  "$1" -O2 "$2" -o "$scratch/$(basename "$2" .c)" -I"$headers" -L"$libraries" -Wl,-rpath,"$libraries" -lobj
+}
+
 # active_rdma_ports: prints this machine's active ports as DEVICE:PORT, on one line.
 active_rdma_ports() {
   { grep -ls ': ACTIVE' /sys/class/infiniband/*/ports/*/state || true; } \
     | awk -F/ '{ print $5 ":" $7 }' | paste -sd ' '
 }
 
-# several_nodes ARENA_MIB: starts three nodes and moves files between them, among these README.md and part.bin
-# of $scratch. The nodes keep running. With transport = auto, objd itself falls back to TCP and says why.
-several_nodes() {
-  local node_mib=$1 ports options=() files file node started ms wanted
-  ports=$(active_rdma_ports)
-  if [ -n "$ports" ]; then
-    note "This machine has RDMA (active: $ports), so the nodes read each other over verbs. --same-host off"
-    note "keeps them from copying from each other's shared memory, as daemons on one host otherwise do."
-    options=(--same-host off)
-    ulimit -S -l hard  # verbs pins each arena
-  else
-    note "This machine has no RDMA device with an active port, so the nodes copy from each other's shared"
-    note "memory. \`ci/demo --rdma\` shows one-sided RDMA reads, in a guest that brings its own device."
-  fi
-  note "Each node has an arena of $node_mib MiB. The first one runs the directory, which knows who has what."
-  note "\$ objd --listen 127.0.0.1:0 ${options[*]:+${options[*]} }--directory-listen 127.0.0.1:0   # the others: --directory HOST:PORT"
+# start_cluster COUNT ARENA_MIB. With transport = auto, objd itself falls back to TCP and says why.
+start_cluster() {
+  ulimit -S -l hard  # verbs pins each arena
   # Only messages use the listen address. Reads use the port's own address, so no TCP port opens to the network.
-  start_nodes objd "$scratch" 3 --object-store-memory "${node_mib}M" "${options[@]}"
+  start_nodes objd "$scratch" "$1" --object-store-memory "$2M" --same-host off
   wait_for_nodes objctl
+}
+
+# two_nodes ARENA_MIB FILE_MIB: makes part.bin in $scratch, and moves it between two nodes, which then stop.
+two_nodes() {
+  local ports
+  ports=$(active_rdma_ports)
+  note "Two daemons run, as if on two machines. The first one runs the directory, which knows who has what."
+  note "--same-host off keeps them from copying from each other's shared memory, as daemons on one host do."
+  note "\$ objd --socket node1/objd.sock --listen 127.0.0.1:0 --same-host off --directory-listen 127.0.0.1:0"
+  note "\$ objd --socket node2/objd.sock --listen 127.0.0.1:0 --same-host off --directory HOST:PORT"
+  start_cluster 2 "$1"
+  head -c "$2M" /dev/urandom > "$scratch/part.bin"
+  show objctl --socket node1/objd.sock put --no-progress --name part part.bin
+  show objctl --socket node2/objd.sock get --no-progress --timeout 30000 name:part copy.bin
+  show sha256sum part.bin copy.bin
+  cmp "$scratch/part.bin" "$scratch/copy.bin"
+  note "The counters of node 2 say which transport moved the bytes:"
+  if has python3; then
+    objctl --socket "${node_sockets[1]}" status --json | python3 ci/demo_transport.py | sed 's/^/       /'
+  fi
+  if [ -z "$ports" ]; then
+    note "This machine has no RDMA device with an active port. \`ci/demo --rdma\` shows one-sided RDMA reads,"
+    note "in a guest that brings its own device."
+  elif grep -q event=transport_downgrade "$scratch"/node*/objd.log; then
+    note "This machine has RDMA (active: $ports), but the nodes could not use it for the reason above."
+    note "\`objctl doctor\` below examines the device and prints the fix."
+  fi
+  stop_nodes
+  rm -rf "$scratch"/node[12] "$scratch/copy.bin"
+}
+
+# several_nodes ARENA_MIB: starts three nodes and moves files between them, among these README.md and part.bin
+# of $scratch. The nodes keep running.
+several_nodes() {
+  local files file node started ms wanted
+  note "Each node has an arena of $1 MiB."
+  start_cluster 3 "$1"
   show objctl --socket node1/objd.sock nodes
   note "Three files go in on node 1: the README, the program objd itself, and random bytes."
   cp "$(command -v objd)" "$scratch/objd.bin"
@@ -62,15 +97,6 @@ several_nodes() {
         "$node" "$file" "$(stat -c %s "$scratch/$file")" "$ms" "${wanted:0:12}"
     done
   done
-  note "The daemons' counters say which transport moved the bytes:"
-  for node in 2 3; do
-    printf '       node %d  ' "$node"
-    objctl --socket "${node_sockets[node - 1]}" status --json | python3 ci/demo_transport.py
-  done
-  if [ -n "$ports" ] && grep -q event=transport_downgrade "$scratch"/node*/objd.log; then
-    note "Verbs could not be used for the reason above, so the nodes went on over TCP. \`objctl doctor\` below"
-    note "examines the device and prints the fix. \`ci/demo --rdma\` shows verbs in a guest."
-  fi
   note "Now every node has a copy. The primary one stays; the secondary ones make room when memory runs short."
   show objctl --socket node3/objd.sock where name:part.bin
   show objctl --socket node1/objd.sock nodes
@@ -96,11 +122,12 @@ fill_from_one_node() {
   show objctl --socket node1/objd.sock rm --prefix piece/
 }
 
-# restart_under_a_reader BUILD: restarts the first node of several_nodes while a program reads from it.
+# restart_under_a_reader: restarts the first node of several_nodes while a program reads from it.
 restart_under_a_reader() {
   note "A program on node 1 holds a view and reads in a loop. Meanwhile the node is restarted, as for an upgrade:"
   cp ci/demo_restart.py "$scratch"
-  PYTHONPATH=$1/python show /usr/bin/python3 -B demo_restart.py node1/objd.sock
+  has_python || return 0
+  show "$python" -B demo_restart.py node1/objd.sock
   grep event=took_over "$scratch/node1/objd.log" | sed 's/^/       /' || true
   wait_for_nodes objctl
 }
@@ -120,15 +147,8 @@ outlive_a_node() {
   cmp "$scratch/objd.bin" "$scratch/model.bin"
 }
 
-# mpi_job BUILD ARGUMENT...: runs objrun with these arguments as four ranks. The programs of examples/mpi
-# are in its working directory.
+# mpi_job ARGUMENT...: runs objrun with these arguments as four ranks.
 mpi_job() {
-  local build=$1 name
-  shift
-  for name in broadcast shuffle; do
-    [ -e "$scratch/$name" ] || mpicc -O2 "examples/mpi/$name.c" -o "$scratch/$name" -Iclient/include \
-      -L"$build/client" -Wl,-rpath,"$build/client" -lobj
-  done
   # Any user, any number of cores, and no network.
   OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 OMPI_MCA_rmaps_base_oversubscribe=1 \
     OMPI_MCA_oob_tcp_if_include=lo OMPI_MCA_pml=ob1 OMPI_MCA_btl=self,vader \
@@ -141,9 +161,9 @@ stop_guest() {
   if [ -n "$guest_pid" ] && kill -TERM "$guest_pid" 2> /dev/null; then wait "$guest_pid"; fi
 }
 
-# rdma_in_guest BUILD FILE: runs ci/demo_rdma.py in the QEMU guest.
+# rdma_in_guest FILE: runs ci/demo_rdma.py in the QEMU guest.
 rdma_in_guest() {
-  local build=$1 file=$2 run=$PWD/ci/rxe/run name size_mib guest_mib free_mib sha256
+  local file=$1 run=$PWD/ci/rxe/run name size_mib guest_mib free_mib sha256
   name=files/${file##*/}
   size_mib=$(($(stat -L -c %s "$file") >> 20))
   guest_mib=$((1024 + size_mib * 6))  # two arenas hold two versions, and /run holds one
@@ -155,7 +175,7 @@ rdma_in_guest() {
   fi
   # The guest has its own /run and /dev/shm, so it gets copies in a folder that is shared wherever it lies.
   mkdir "$scratch/files"
-  cp -L "$build"/{tools/objd/objd,tools/objctl/objctl,client/libobj{.so.0,-verbs.so}} \
+  cp -L "$(command -v objd)" "$(command -v objctl)" "$libraries"/libobj{.so.0,-verbs.so} \
     ci/demo_{rdma,transport}.py "$scratch"
   cp -L "$file" "$scratch/$name"
   sha256=$(sha256sum < "$scratch/$name")

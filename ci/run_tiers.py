@@ -6,7 +6,7 @@ A tier is an executable file. It writes one line per test case to the file $CI_R
 ci/outcomes.py); its output goes to build/ci-logs/NAME.log. Its second comment line says what it is
 for. Further lines may say "# time limit: N s", "# long" (only --long or --tier runs it), and
 "# packages: GROUP" (a group of ci/setup, installed only when the tier runs). $CI_BUILD says
-which optimised build it tests (see ci/tier_steps.sh).
+which optimised build it tests (see ci/tier_steps.sh), and $CI_QUICK is 1 under --quick.
 Called by ci/test, which explains the arguments.
 """
 import argparse
@@ -119,8 +119,14 @@ def main():
     parser = argparse.ArgumentParser(prog="ci/test")
     parser.add_argument("--list", action="store_true")
     parser.add_argument("--long", action="store_true")
+    parser.add_argument("--quick", action="store_true")
     parser.add_argument("--tier", action="append", default=[])
     arguments = parser.parse_args()
+    os.environ["CI_QUICK"] = "1" if arguments.quick else ""
+    if arguments.quick:
+        if arguments.long or arguments.tier:
+            parser.error("--quick chooses its own tests, so leave out --long and --tier")
+        arguments.tier = ["release"]
     tiers = choose(arguments.tier, arguments.long or arguments.list)
     if arguments.list:
         for tier in tiers:

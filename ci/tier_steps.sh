@@ -3,7 +3,8 @@
 # shellcheck shell=bash
 set -euo pipefail
 
-jobs=$(nproc)
+# A compiler takes up to 2.5 GB, and more compilers than CPUs only slow each other down.
+jobs=$(awk -v cpus="$(nproc)" '/^MemAvailable/ { fit = int($2 / 2500000); print fit < 1 ? 1 : fit < cpus ? fit : cpus }' /proc/meminfo)
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR=$PWD  # what one clone has compiled serves the next, wherever it lies
 
 # The project's files by pattern, committed or about to be, whoever owns the clone.
@@ -29,6 +30,8 @@ configure() {
 release=build-${CI_BUILD:-release}
 if [ "$release" = build-quick ] && [ -e build/configured-by-demo ]; then release=build; fi
 quick_options=(-Ddebug=false -Doptimization=2 -Ddaemon_lto=false -Dbenchmarks=false)
+# With many CPUs, the largest unit would bound the build.
+if [ "$(nproc)" -ge 8 ]; then quick_options+=(-Dunity_size=16); fi
 configure_release() {
   local options=(--buildtype=release)
   if [ "$release" != build-release ]; then options=("${quick_options[@]}" -Dtests=true); fi

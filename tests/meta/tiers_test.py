@@ -50,6 +50,12 @@ class Driver(PlantedTiers):
         self.assertEqual(ran, ["setup --with uml", "quick random", "slow random"])
         self.assertEqual(printed[-1], "2 passed, 0 failed, 0 skipped")
 
+    def test_quick_runs_only_the_tier_release_and_tells_it_so(self):
+        self.script("ci/tiers/3-release", TIER.format(name="release$CI_QUICK", marks=""))
+        self.assertEqual(self.run_test("--quick")[1], ["setup", "release1 fixed"])
+        self.assertEqual(self.run_test(CI_QUICK="1")[1][1:], ["quick fixed", "release fixed"])
+        self.assertEqual(self.run_test("--quick", "--long")[1], [])
+
     def test_long_keeps_a_given_seed(self):
         self.assertEqual(self.run_test("--long", OBJ_SEED="7")[1][1:], ["quick 7", "slow 7"])
 
