@@ -94,7 +94,7 @@ def main() -> None:
     # Ray's sockets need a short path.
     with tempfile.TemporaryDirectory(prefix="adapters-", dir="/tmp") as folder:
         os.environ.update(
-            PATH=f"{build}/tools/objd:{build}/bench/adapters:{os.environ['PATH']}:{sys.prefix}/bin",
+            PATH=f"{build}/tools/objd:{os.environ['PATH']}:{sys.prefix}/bin",
             PYTHONPATH=f"{HERE}:{HERE.parent}/peers:{build}/python", PYTHONDONTWRITEBYTECODE="1",
             TMPDIR=folder, RAY_TMPDIR=folder, UCX_TLS="tcp", GLOO_SOCKET_IFNAME="lo",
             OMP_NUM_THREADS="1", HF_HUB_OFFLINE="1")

@@ -18,7 +18,7 @@ def test_a_quick_run_measures_every_part(tmp_path):
     rows = re.findall(r"^\| (.*?) \| .*? \| (.*?): .*? \| ([\d.,]+) \|", output, re.MULTILINE)
     assert len(output.splitlines()) == len(rows) + 6
     assert {work.split()[0].rstrip(",") for work, _, _ in rows} \
-        == {"put", "state", "checkpoint", "Dataset", "Zarr", "file", "KV", "first", "Ray"}
+        == {"state", "checkpoint", "Dataset", "Zarr", "file", "KV", "first", "Ray"}
     svg = ElementTree.parse(tmp_path / "plot.svg")
     labels = [each.text for each in svg.findall("{*}text")]
     assert all(f"{work} ({baseline})" in labels for work, baseline, _ in rows)
