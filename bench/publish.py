@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures and writes the tables of docs/performance.md, and the README's selection of them.
+"""Measures and writes the tables of docs/performance.md, docs/internals/figures.md and the README.
 
 A table stands between the lines "<!-- NAME -->" and "<!-- end -->". Use a release build and an
 idle machine.
@@ -14,7 +14,9 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "docs" / "peers.svg"
-TABLES = ["figures", "verbs", "peers", "instructions", "scale", "trouble", "adapters"]
+FIGURES = ROOT / "docs/internals/figures.md"
+TABLES = {"figures": FIGURES, "verbs": FIGURES, "instructions": FIGURES, "scale": FIGURES,
+          "peers": PAGE, "trouble": PAGE, "adapters": PAGE}
 # The README's figures, each with plain words for itself and for its baseline.
 HEADLINES = {
     "local_get_hit_10k": ("local get and release, 1 KiB", "a round trip through shared memory"),
@@ -49,11 +51,17 @@ def headlines(page: str) -> str:
                       "|---|---|---|", *rows])
 
 
-def reads(page: str) -> str:
-    """Returns the README's selection of the comparison with the peers."""
-    starts = ("| work |", "|---", "| remote get, 4 KiB", "| remote read")
-    return "\n".join(line for line in block(page, "peers")[1].splitlines()
-                     if line.startswith(starts))
+def split_aims(text: str) -> tuple[str, str]:
+    """Returns the text without the last two columns of its table, and a table of the aims there."""
+    results, aims = [], []
+    for line in text.splitlines():
+        if line.startswith("|"):
+            _, work, *values, aim, met, _ = line.split("|")
+            line = "|".join(["", work, *values, ""])
+            if aim.strip() != "-":
+                aims.append(f"|{work}|{aim}|{met}|")
+        results.append(line)
+    return "\n".join(results), "\n".join(aims)
 
 
 def output(*command: str | pathlib.Path) -> str:
@@ -69,7 +77,7 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
     if table == "figures":
         return output(*markdown)
     if table == "verbs":
-        on_host = block(PAGE.read_text(), "figures")[1]
+        on_host = block(FIGURES.read_text(), "figures")[1]
         names = [name for name in re.findall(r"^verbs_\w+", output(*figures, "--list"), re.M)
                  if f"`{name}`" not in on_host]
         if not names:
@@ -99,11 +107,12 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
 
 
 def publish(table: str, text: str) -> None:
-    fill(PAGE, table, text)
+    if table == "adapters":
+        text, aims = split_aims(text)
+        fill(FIGURES, "adapter aims", aims)
+    fill(TABLES[table], table, text)
     if table in ("figures", "verbs"):
-        fill(README, "headlines", headlines(PAGE.read_text()))
-    if table == "peers":
-        fill(README, "reads", reads(PAGE.read_text()))
+        fill(README, "headlines", headlines(FIGURES.read_text()))
 
 
 def main() -> None:

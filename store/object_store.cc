@@ -84,7 +84,7 @@ bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
 }
 
 // Each object of a multi-get is created, sealed, held and released. Those four are flattened for
-// the limits of docs/performance.md, and their large, rare callees are marked noinline.
+// the limits of docs/internals/figures.md, and their large, rare callees are marked noinline.
 [[gnu::flatten]] Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t work_max,
                                                        Search search) {
   room_.begin_request();

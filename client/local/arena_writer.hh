@@ -18,8 +18,8 @@ namespace obj::client {
 // has filled the arena's memory. On 4 KiB pages a first put then copies at 3.3 GB/s instead of 9.6.
 // So a range is mapped in one call just ahead of the copy, which gives 5.8-6.2 (Xeon, Linux 6.18,
 // 2026-11). On 2 MiB pages there are few faults, but 64 MiB of them are mapped at once in 27 us;
-// what it gains is in docs/performance.md. What was mapped is noted, one bit for each kChunkBytes,
-// and not asked for again.
+// what it gains is in docs/internals/figures.md. What was mapped is noted, one bit for each
+// kChunkBytes, and not asked for again.
 //
 // Lifetime: `arena` must outlive it.
 // Threads:  any; two that map the same range do harmless work twice.

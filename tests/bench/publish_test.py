@@ -20,13 +20,20 @@ class Publish(unittest.TestCase):
             publish.fill(page, "a", "| new |\n")
             self.assertEqual(page.read_text(), f"title\n<!-- a -->\n\n| new |\n\n{rest}")
 
-    def test_the_readme_has_the_values_of_the_performance_page(self):
-        page, readme = publish.PAGE.read_text(), publish.README.read_text()
-        for name in publish.TABLES:
-            self.assertTrue(publish.block(page, name)[1].strip())
+    def test_separates_the_aims_from_the_results(self):
+        results, aims = publish.split_aims(
+            "machine\n| work | time | aim | met |\n|---|---|---|---|\n"
+            "| a | 1 s | >= 2 | yes |\n| b | 3 s | - | - |\n")
+        self.assertEqual(results, "machine\n| work | time |\n|---|---|\n| a | 1 s |\n| b | 3 s |")
+        self.assertEqual(aims, "| work | aim | met |\n|---|---|---|\n| a | >= 2 | yes |")
+
+    def test_each_table_is_on_its_page(self):
+        for name, page in {**publish.TABLES, "adapter aims": publish.FIGURES}.items():
+            self.assertTrue(publish.block(page.read_text(), name)[1].strip())
+
+    def test_the_readme_has_the_published_values(self):
+        page, readme = publish.FIGURES.read_text(), publish.README.read_text()
         self.assertEqual(publish.block(readme, "headlines")[1].strip(), publish.headlines(page))
-        self.assertEqual(publish.block(readme, "reads")[1].strip(), publish.reads(page))
-        self.assertIn("| remote read, 4 KiB of a random holder |", readme)
         for label, _ in publish.HEADLINES.values():
             self.assertIn(f"| {label} |", readme)
         self.assertIn(f"]({publish.PLOT.relative_to(publish.ROOT)})", readme)
