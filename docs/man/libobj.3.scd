@@ -22,6 +22,34 @@ when it is complete: from its seal until it is deleted or evicted.
 This page is an overview. The header has the full contract of each call. _obj/obj.hh_ wraps the calls for C++17,
 and _obj/obj.F90_ is a module for Fortran. In CMake, *find_package(obj)* defines obj::obj, obj::cxx and obj::fortran.
 
+# COMMON CALLS
+
+Most programs need only these twelve calls. EXAMPLES has a whole program.
+
+*obj_open*(), *obj_close*()
+	Connect to this node's objd, and disconnect. See OPENING AND CLOSING.
+
+*obj_id_from_name*()
+	Derives an object's id from a name. See IDS.
+
+*obj_put*(), *obj_put_with*()
+	Copy bytes into a new object. The second takes options, such as replicas. See PUTTING and PUT OPTIONS.
+
+*obj_create*(), *obj_seal*()
+	Allocate an object that the caller fills in place, and make it visible. See PUTTING.
+
+*obj_get*(), *obj_release*()
+	View an object of any node in this node's shared memory, and end that view. See GETTING.
+
+*obj_read_ranges*()
+	Copies parts of objects into the caller's buffers. See BYTE RANGES.
+
+*obj_delete*()
+	Deletes an object on all nodes. See DELETING AND PINNING.
+
+*obj_last_error*()
+	Says why a call has failed. See MESSAGES.
+
 # CONVENTIONS
 
 *Errors*
