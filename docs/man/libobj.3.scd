@@ -519,8 +519,9 @@ so a producer can send it in any message. It pins nothing and grants no access. 
 object of this node, without a message to objd if the object is in memory. *objctl*(1) takes the text of a ticket.
 
 A get by ticket asks that node for the object, and not the directory. It finds a put as soon as the put has returned, also
-with OBJ_GET_IF_EXISTS. It works while the directory is down or frozen if this node knows the holder's address. Nodes
-learn all addresses within seconds unless *warm_connections* is 0.
+with OBJ_GET_IF_EXISTS. It works while the directory is down or frozen if this node knows the holder's address. Unless
+*warm_connections* is 0, a node learns a sample of the addresses within seconds: those of 64 nodes, or of
+*warm_connections* nodes if that is more. It asks the directory for any other when it needs it.
 
 If the node lacks the object or cannot be reached, objd asks the directory at once. It also does so if the object has not
 arrived after 20 ms. A stale or forged ticket therefore gives what a get of its id gives: after a delete nothing, and after

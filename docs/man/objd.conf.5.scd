@@ -364,7 +364,8 @@ Lists
 	several sources. Default: 1M.
 
 *max_bytes_in_flight* = _SIZE_
-	The maximum total size of this node's outstanding reads. Default: 256M.
+	The maximum total size of the outstanding reads of this node's pulls. Byte ranges do not count, and neither
+	do the fetches of a replace's staged copies. Default: 256M.
 
 *pull_timeout_ms* = _MILLISECONDS_
 	A pull or a read of byte ranges switches to another source if one delivers nothing for this long, and the
