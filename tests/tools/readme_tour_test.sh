@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Goal: the shell commands of the README and of the first guide work when they are pasted at once,
+# Goal: the shell commands of the README and of two guides work when they are pasted at once,
 # even if objd is slow to start.
 # Method: run them with smaller sizes and a delayed objd. The two machines are two folders on the loopback.
 # Usage: readme_tour_test.sh SOURCE_ROOT OBJD OBJCTL EXAMPLE_BATCHES
@@ -14,7 +14,7 @@ stop_daemons() {
 }
 trap 'stop_daemons; rm -rf "$dir"' EXIT
 
-mkdir "$dir"/{bin,readme,one,two}
+mkdir "$dir"/{bin,readme,disk,one,two}
 : > "$dir/pids"
 printf '#!/bin/sh\necho $$ >> "%s"\nsleep 1\nexec "%s" "$@"\n' "$dir/pids" "$objd" > "$dir/bin/objd"
 chmod +x "$dir/bin/objd"
@@ -39,6 +39,9 @@ cmp /bin/bash "$dir/readme/copy.bin"
 
 commands "$guide" 'A tour' | run one
 cmp "$dir/one/model.bin" "$dir/one/copy.bin"
+
+commands "$root/docs/guide/storage.md" 'A disk' | run disk
+cmp /bin/bash "$dir/disk/copy.bin"
 
 # The directory listens on the port after the node's, so both must be free.
 port=$(python3 -c '
