@@ -10,12 +10,26 @@ import objd
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 GUIDE = (SOURCE / "docs/guide/python.md").read_text()
+README = (SOURCE / "README.md").read_text()
+
+
+def test_each_code_block_of_the_readme_has_a_test():
+    blocks = re.findall(r"^ *(?:```|~~~)(?s:.*?)^ *(?:```|~~~)$|(?:^(?: {4}|\t).*\n)+", README,
+                        re.MULTILINE)
+    tested = [
+        r"(    ci/(demo|test) +#.*\n)+",  # CI runs these
+        r"(?s)```python\n.*objd\.start.*",  # the next test
+        r"(    \$ .*\n)+",  # tests/tools/readme_tour_test.sh
+        r"(?s)```python\n.*CheckpointWriter.*",  # tests/python/hosts/training_test.py
+    ]
+    assert len(blocks) == len(tested), "give each block a test, and list it here"
+    for pattern, block in zip(tested, blocks):
+        assert re.fullmatch(pattern, block)
 
 
 def test_the_put_and_get_of_the_readme_run():
-    code = re.search(r"^```python\n(.*?)^```$", (SOURCE / "README.md").read_text(),
-                     re.DOTALL | re.MULTILINE)[1]
-    command = [sys.executable, "-c", code.replace('"1G"', '"16M"')]
+    code = re.search(r"^```python\n(.*?)^```$", README, re.DOTALL | re.MULTILINE)[1]
+    command = [sys.executable, "-c", code]
     assert subprocess.check_output(command, timeout=120) == b"499500\n"
 
 

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Goal: the shell commands of the README and of two guides work when they are pasted at once,
 # even if objd is slow to start.
-# Method: run them with smaller sizes and a delayed objd. The two machines are two folders on the loopback.
+# Method: run them with free ports and a delayed objd, and those of the first guide with smaller sizes.
+# Its two machines are two folders on the loopback.
 # Usage: readme_tour_test.sh SOURCE_ROOT OBJD OBJCTL EXAMPLE_BATCHES
 set -euo pipefail
 root=$(realpath "$1") objd=$(realpath "$2") objctl=$(realpath "$3") example=$(realpath "$4")
@@ -34,9 +35,6 @@ run() {
   stop_daemons
 }
 
-commands "$root/README.md" 'Put and get' | run readme
-cmp /bin/bash "$dir/readme/copy.bin"
-
 commands "$guide" 'A tour' | run one
 cmp "$dir/one/model.bin" "$dir/one/copy.bin"
 
@@ -44,7 +42,8 @@ commands "$root/docs/guide/storage.md" 'A disk' | run disk
 cmp /bin/bash "$dir/disk/copy.bin"
 
 # The directory listens on the port after the node's, so both must be free.
-port=$(python3 -c '
+free_port() {
+  python3 -c '
 import socket
 while True:
     with socket.create_server(("127.0.0.1", 0)) as node, socket.socket() as directory:
@@ -54,7 +53,16 @@ while True:
         except (OSError, OverflowError):
             continue
     print(port)
-    break')
+    break'
+}
+
+port=$(free_port)
+commands "$root/README.md" 'Put and get' | sed "
+  s|:7471|:$port|; s|:7472|:$((port + 1))|
+  s| objd | objd ${OBJ_TEST_TRANSPORT:+--transport $OBJ_TEST_TRANSPORT }|" | run readme
+cmp /bin/bash "$dir/readme/copy.bin"
+
+port=$(free_port)
 commands "$guide" 'Two machines' | sed -E "
   s|scp -p secret 10.0.0.2:|cp -p secret ../two|
   s|10.0.0.1:7461|127.0.0.1:$port|; s|10.0.0.1:7462|127.0.0.1:$((port + 1))|; s|10.0.0.2:7461|127.0.0.1:0|

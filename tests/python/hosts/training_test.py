@@ -223,12 +223,13 @@ def test_the_code_of_the_guide_runs(store, tmp_path):
                    env={**os.environ, "OBJD_SOCKET": store.socket})
 
 
-def test_the_checkpoint_of_the_readme_is_on_two_nodes(nodes, monkeypatch):  # noqa: F811
+def test_the_checkpoint_of_the_readme_is_on_two_nodes(nodes, monkeypatch, tmp_path):  # noqa: F811
     _, code = re.findall(r"^```python\n(.*?)^```$", (SOURCE / "README.md").read_text(),
                          re.DOTALL | re.MULTILINE)
-    monkeypatch.setenv("OBJD_SOCKET", nodes[0].socket)
-    model, other = torch.nn.Linear(8, 8), torch.nn.Linear(8, 8)
-    exec(code, {"model": model})
+    monkeypatch.chdir(tmp_path)
+    os.symlink(nodes[0].socket, "one.sock")
+    names, other = {}, torch.nn.Linear(8, 8)
+    exec(code, names)
     assert len(code.splitlines()) == 5 and len(nodes[1].list("run-7/")) == 3
     dcp.load(other.state_dict(), storage_reader=CheckpointReader(nodes[1], "run-7"))
-    assert torch.equal(other.weight, model.weight)
+    assert torch.equal(other.weight, names["state"]["weight"])
