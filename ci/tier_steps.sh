@@ -44,7 +44,10 @@ configure_nounity() { configure build-nounity -Dunity=off -Ddebug=false -Doptimi
 build() { ninja -C "$1" -j "$jobs"; }
 
 # build_suites DIR SUITE...: only what the tests of these suites run.
-build_suites() { python3 ci/programs_of.py "$@" | xargs --no-run-if-empty ninja -C "$1" -j "$jobs"; }
+build_suites() {
+  ninja -C "$1" build.ninja  # brings the list of tests up to date
+  python3 ci/programs_of.py "$@" | xargs --no-run-if-empty ninja -C "$1" -j "$jobs"
+}
 
 # unpack_commit COMMIT: sets `old` to a folder whose source/ is that commit. The tier skips without it.
 # OBJ_OLD_COMMITS may name a folder of such folders, with COMMIT/source and a finished COMMIT/build.
