@@ -58,6 +58,9 @@ class RecordedCluster {
       return each.second.has_joined && takes_calls(each.first);
     });
   }
+  bool has_scopes_in_journal(uint32_t node) const {
+    return !nodes_.at(node).journal.at(static_cast<size_t>(JournalTable::kScopes)).empty();
+  }
   // Each call gives a later time.
   Time now() { return last_ = std::max(last_ + 1, cluster.now_ns()); }
 

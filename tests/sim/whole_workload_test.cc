@@ -73,6 +73,7 @@ class RandomRun {
     if (is_serving) leave_scopes();
     if (is_serving) remove_everything();
     if (is_serving) expect_empty_nodes();
+    if (is_serving) expect_no_traces();
     std::vector<Violation> all = broken_promises(site_.history);
     all.insert(all.end(), found_.begin(), found_.end());
     return all;
@@ -312,12 +313,34 @@ class RandomRun {
       WholeNode& node = site_.cluster.node(number);
       const auto is_empty = [&] {
         const Ledger& ledger = node.store.ledger();
-        return ledger.free_bytes == ledger.capacity_bytes && node.lifetimes.index().size() == 0 &&
-               node.lifetimes.uses().all().empty();
+        return ledger.free_bytes == ledger.capacity_bytes && ledger.unsealed.objects == 0 &&
+               node.lifetimes.index().size() == 0 && node.lifetimes.uses().all().empty();
       };
       expect(run_until(is_empty), "something is left on node " + std::to_string(number));
       node.store.check_invariants();
     }
+  }
+  // A pushed object is wanted for a minute, and a new leader keeps the end of a scope that it does
+  // not know for ten. So these steps are long, and are not recorded.
+  void expect_no_traces() {
+    site_.cluster.step_ns = 50 * kMs;
+    site_.cluster.run_until([this] { return !first_trace(); }, 660'000);
+    if (const auto trace = first_trace()) expect(false, *trace);
+  }
+  std::optional<std::string> first_trace() {
+    // Exception 5: a directory that has lost its disk does not know all scopes.
+    const bool knows_scopes = site_.history.wipes.empty();
+    if (knows_scopes && site_.cluster.decisions(0).entries(directory::DecisionTable::kScopes) > 0)
+      return "scopes are still stored";
+    for (uint32_t number = 1; number <= shape_.nodes; number++) {
+      WholeNode& node = site_.cluster.node(number);
+      const std::string who = "node " + std::to_string(number);
+      if (node.objects.reads_in_flight() > 0) return who + " still reads";
+      if (node.objects.driver.pulls().wanted_objects() > 0) return who + " still wants an object";
+      if (node.objects.deletes.tombstones() > 0) return who + " still has a tombstone";
+      if (knows_scopes && site_.has_scopes_in_journal(number)) return who + " still stores a scope";
+    }
+    return std::nullopt;
   }
   std::optional<uint32_t> first_owed_name() {
     const size_t index = site_.leader().value() - shape_.nodes - 1;
