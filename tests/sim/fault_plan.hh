@@ -65,6 +65,7 @@ struct Faults {
   std::set<std::pair<uint32_t, uint32_t>> dropping{};   // links, from one host to another
   std::set<std::pair<uint32_t, uint32_t>> resetting{};  // from a node to a directory
   bool fails_commits = false;
+  bool is_flaky = false;  // any connection may break, and any read may fail
 
   void add(const Faults& other) {
     dead |= other.dead;
@@ -80,6 +81,7 @@ struct Faults {
     dropping.insert(other.dropping.begin(), other.dropping.end());
     resetting.insert(other.resetting.begin(), other.resetting.end());
     fails_commits = fails_commits || other.fails_commits;
+    is_flaky = is_flaky || other.is_flaky;
   }
 };
 
@@ -175,7 +177,8 @@ class FaultPlan {
     if (roll < 48) return {"slow" + hosts_text(only(node)), {.with_slow_reads = only(node)}};
     if (roll < 60) return any_partition(host);
     if (roll < 68) return any_partition(only(node) | only(directory));
-    if (roll < 78) return any_partition(dice_.below(all_hosts()) & all_hosts());
+    if (roll < 75) return any_partition(dice_.below(all_hosts()) & all_hosts());
+    if (roll < 80) return {"break connections and reads", {.is_flaky = true}};
     const std::string link = hosts_text(only(node) | only(directory));
     if (roll < 85) {
       return {"drop between" + link, {.dropping = {{node, directory}, {directory, node}}}};

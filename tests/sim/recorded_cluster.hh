@@ -66,6 +66,7 @@ class RecordedCluster {
 
   void step() {
     cluster.step();
+    if (faults_.is_flaky) observe_nodes();  // an absence may last only a few steps
     observe_news();
     if (++steps_ % kStepsPerRecount == 0) recount();
     for (const auto& [number, node] : nodes_) {
@@ -105,6 +106,8 @@ class RecordedCluster {
   void set_faults(const Faults& faults) {
     observe();
     const Faults before = std::exchange(faults_, faults);
+    cluster.network.cuts_per_1000 = faults.is_flaky ? 5 : 0;
+    cluster.fabric.failures_per_1000 = faults.is_flaky ? 100 : 0;
     for (uint32_t host = 1; host <= shape_.hosts(); host++) {
       const auto has = [host](NodeSet set) { return (set & only(host)) != 0; };
       if (has(faults.dead & ~before.dead)) kill(host);
@@ -455,6 +458,7 @@ class RecordedCluster {
     return !takes_calls(node) || is_link_disturbed(node, to);
   }
   bool is_link_disturbed(uint32_t node, std::optional<uint32_t> to) const {
+    if (faults_.is_flaky) return true;
     return (to &&
             ((faults_.frozen & only(*to)) != 0 || faults_.dropping.contains({node, *to}) ||
              faults_.dropping.contains({*to, node}) || faults_.resetting.contains({node, *to})));
