@@ -39,7 +39,8 @@ struct Shape {
   bool is_elected = false;
   NodeSet with_storage = 0;
   bool is_pooled = false;
-  bool is_ephemeral = false;  // a stop ends its node's storage
+  bool is_ephemeral = false;      // a stop ends its node's storage
+  bool has_small_chunks = false;  // an object takes several reads
 
   uint32_t hosts() const { return nodes + directories; }
   bool is_node(uint32_t host) const { return host <= nodes; }
@@ -174,7 +175,8 @@ class FaultPlan {
       return {"stall the storage of" + hosts_text(only(node)),
               {.with_stalled_storage = only(node)}};
     }
-    if (roll < 48) return {"slow" + hosts_text(only(node)), {.with_slow_reads = only(node)}};
+    if (roll < 48 && !shape_.has_small_chunks)
+      return {"slow" + hosts_text(only(node)), {.with_slow_reads = only(node)}};
     if (roll < 60) return any_partition(host);
     if (roll < 68) return any_partition(only(node) | only(directory));
     if (roll < 75) return any_partition(dice_.below(all_hosts()) & all_hosts());

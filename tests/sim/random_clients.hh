@@ -137,6 +137,17 @@ class RandomClients {
     const NodeSet first = only(any_node());
     return site_.start_job(scope, dice_.chance(50) ? first : first | only(any_node()));
   }
+  // A member leaves the last job, and another one keeps its objects alive.
+  // REQUIRES: all nodes have joined, and no call is open.
+  void shrink_job() {
+    const size_t job = site_.history.jobs.size() - 1;
+    const std::vector<uint32_t> members = nodes_in(site_.history.jobs[job].nodes);
+    if (members.size() < 2) return;
+    const uint32_t node = members[dice_.below(members.size())];
+    site_.note("node " + std::to_string(node) + " leaves job " + std::to_string(job));
+    site_.cluster.node(node).service.end_session(RecordedCalls::session_of(job));
+    site_.history.jobs[job].nodes &= ~only(node);
+  }
   void end_job() {
     const uint32_t node = any_node();
     if (last_end_ != nullptr || !site_.takes_calls(node)) return;

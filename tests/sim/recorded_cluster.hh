@@ -229,7 +229,10 @@ class RecordedCluster {
 
   WholeNodeOptions options_of(uint32_t number) {
     Node& node = nodes_[number];
-    return {.warm_connections = 1,
+    PullOptions pull;
+    if (shape_.has_small_chunks) pull.object_chunk_size = 40;
+    return {.pull = pull,
+            .warm_connections = 1,
             .disk = shape_.has_storage(number) ? &node.disk : nullptr,
             .journal_disk = &node.journal,
             .clock_skew_ns = node.skew_ns,

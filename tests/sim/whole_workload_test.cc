@@ -47,6 +47,8 @@ class RandomRun {
     fabric.proves = dice_.chance(50);
     fabric.via = fabric.proves ? ReadVia::kUcx : ReadVia::kVerbs;
     fabric.steps_max = dice_.one_of(std::array<uint32_t, 3>{4, 20, 60});
+    // Small chunks make small windows, with which slow reads would miss every timeout.
+    if (shape_.has_small_chunks) fabric.steps_max = 4;
     const Time commit_delay = dice_.one_of(std::array<Time, 3>{0, 20 * kMs, 150 * kMs});
     for (size_t index = 0; index < shape_.directories; index++) {
       site_.cluster.decisions(index).commit_delay_ns = commit_delay;
@@ -54,6 +56,7 @@ class RandomRun {
     site_.note(std::to_string(shape_.nodes) + " nodes, storage on " +
                nodes_text(shape_.with_storage) + (shape_.is_ephemeral ? " until a stop" : "") +
                (shape_.is_pooled ? ", a pool, " : ", no pool, ") +
+               (shape_.has_small_chunks ? "small chunks, " : "") +
                std::to_string(shape_.directories) + " directories" +
                (shape_.is_elected ? " with etcd" : "") + ", reads of up to " +
                time_text(fabric.steps_max * RecordedCluster::kStep) + " s, commits of " +
@@ -63,6 +66,7 @@ class RandomRun {
   std::vector<Violation> run() {
     bool is_serving = recover();
     for (int round = 0; round < kRounds && is_serving; round++) {
+      if (round > 0 && dice_.chance(50)) clients_.shrink_job();
       expect(clients_.start_job(), "a scope could not be opened");
       work_under(plan_.any_episodes(site_.now() + 1'000 * kMs, site_.leader()));
       is_serving = recover();
@@ -108,11 +112,13 @@ class RandomRun {
 
  private:
   Shape any_shape() {
-    Shape shape{.nodes = 3 + dice_.below(3), .directories = dice_.chance(40) ? 1U : 3U};
+    Shape shape{.nodes = 3 + dice_.below(3),
+                .directories = dice_.one_of(std::array{1U, 1U, 2U, 3U, 3U})};
     shape.is_elected = shape.directories > 1 && dice_.chance(75);
     shape.with_storage = dice_.one_of(std::array<NodeSet, 3>{0, 0b111110, 2 * dice_.below(32)});
     shape.is_pooled = dice_.chance(60);
     shape.is_ephemeral = dice_.chance(20);
+    shape.has_small_chunks = dice_.chance(25);
     return shape;
   }
 
