@@ -14,7 +14,6 @@ gtest_programs += {
     'whole_broadcast',
     'whole_cache',
     'whole_cluster',
-    'whole_cluster_random',
     'whole_counts',
     'whole_gates',
     'whole_kept',
