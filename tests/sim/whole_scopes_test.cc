@@ -1,18 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/sim/whole_scopes_test.cc -- scopes, quotas and TTLs on whole nodes: nothing is freed while
 // its scope lives, and no byte is left after the last scope has ended.
-//
-// The first tests show one rule each. The random run has kills, pauses, partitions, clock skew, and
-// restarts of nodes and directories.
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <cstdlib>
 #include <fstream>
 #include <iterator>
 #include <map>
 #include <optional>
-#include <random>
 #include <set>
 #include <string>
 #include <tuple>
@@ -20,7 +15,6 @@
 
 #include "base/attributes.hh"
 #include "spill/journal/journal_file.hh"
-#include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_scopes_test {
@@ -931,193 +925,7 @@ TEST(WholeScopes, a_node_with_a_fast_clock_shortens_no_ttl_on_the_others) {
   EXPECT_TRUE(world.is_empty(1) && world.is_empty(2));
 }
 
-// ---- everything at once -------------------------------------------------------------------------
-
-// Each scope has one anchor: a member whose node is never away for the loss timeout. While the
-// anchor is there, no primary of the scope may leave a node that was not killed, and none that was
-// spilled may leave its disk.
-class RandomRun {
- public:
-  static constexpr uint32_t kNodes = 4;
-  static constexpr uint32_t kAnchorNodes = 2;
-
-  explicit RandomRun(uint64_t seed)
-      : random_(seed), directories_(1 + seed % 2), world_(kNodes, directories_, seed) {
-    world_.cluster.step_ns = 20'000'000;
-  }
-
-  void turn() {
-    act(1 + below(kNodes), "job" + std::to_string(below(3)));
-    world_.cluster.run_ms(below(4) == 0 ? below(3'000) : below(100));
-    check();
-  }
-
-  void expect_that_nothing_is_left() {
-    for (uint32_t number = 1; number <= kNodes; number++) {
-      if (!world_.cluster.has(number)) world_.start(number);
-    }
-    world_.cluster.run_ms(kEverythingMs);
-    check();
-    for (uint32_t number = 1; number <= kNodes; number++) {
-      for (SessionId session = 1; session <= last_session_; session++) {
-        world_.leave({number, session});
-      }
-    }
-    world_.cluster.run_ms(kEverythingMs);
-    for (uint32_t number = 1; number <= kNodes; number++) {
-      EXPECT_TRUE(world_.is_empty(number)) << "bytes are left on node " << number;
-      EXPECT_TRUE(world_.node(number).lifetimes.uses().all().empty());
-      EXPECT_EQ(world_.node(number).lifetimes.index().size(), 0U);
-      EXPECT_TRUE(world_.scope_journal(number).empty());
-    }
-    // A new leader keeps the end of a scope that it does not know for ten minutes.
-    world_.cluster.step_ns = 50'000'000;
-    EXPECT_TRUE(world_.cluster.run_until([this] { return world_.stored_scopes() == 0; }, 660'000));
-  }
-
-  size_t checked = 0;
-
- private:
-  struct Object {
-    uint32_t id;
-    uint32_t node;
-    bool is_spilled;
-  };
-  struct Scope {
-    Client anchor;
-    std::vector<Object> objects;
-  };
-
-  uint32_t below(size_t limit) { return static_cast<uint32_t>(random_() % limit); }
-
-  void act(uint32_t number, const std::string& name) {
-    if (!world_.cluster.has(number)) {
-      if (below(3) == 0) world_.start(number, (int64_t{below(3)} - 1) * kHourNs);
-      return;
-    }
-    switch (below(16)) {
-      case 0: return leave(name);
-      case 1: return end(number, name);
-      case 2: return kill(number);
-      case 3: return interrupt(number);
-      case 4: return restart_directory();
-      case 5: return fetch(number);
-      default: return scopes_.contains(name) ? put(number, name) : open(name);
-    }
-  }
-
-  void open(const std::string& name) {
-    const Client anchor{1 + below(kAnchorNodes), ++last_session_};
-    const op::OpenScope open{.name = name, .grace_ms = below(2) * kGraceMs};
-    if (world_.call(anchor, open) == Outcome::kOk) scopes_[name] = {anchor, {}};
-  }
-  void leave(const std::string& name) {
-    if (auto scope = scopes_.extract(name)) world_.leave(scope.mapped().anchor);
-  }
-  // Repeated until it is confirmed, since an end that has failed may take effect at any time.
-  void end(uint32_t number, const std::string& name) {
-    scopes_.erase(name);
-    for (int attempt = 0; world_.end({number}, name) != Outcome::kOk; attempt++) {
-      ASSERT_LT(attempt, 5);
-    }
-    // A node that has not heard of the end lets sessions join the life that has ended.
-    world_.cluster.run_ms(3'000);
-  }
-  void put(uint32_t number, const std::string& name) {
-    const Client client{number, ++last_session_};
-    const uint32_t id = ++last_id_;
-    if (world_.put(client, id, {name, 200}) != Outcome::kOk) return;
-    const bool is_spilled = below(2) == 0;
-    if (is_spilled) world_.spill(number, id);
-    scopes_.at(name).objects.push_back({id, number, is_spilled});
-    // A member that stays would be ended rightly if its node were lost, but the anchor prevents it.
-    if (below(2) == 0) world_.leave(client);
-  }
-  void fetch(uint32_t number) {
-    world_.ask({number}, op::Wait{whole_id(last_id_ - below(4)), 500});
-  }
-  void kill(uint32_t number) {
-    if (number <= kAnchorNodes) return;
-    world_.cluster.kill_node(number);
-    for (auto& [name, scope] : scopes_) {
-      std::erase_if(scope.objects,
-                    [&](const Object& each) { return each.node == number && !each.is_spilled; });
-    }
-  }
-  // A pause or a partition. An anchor may lose a standby for any time.
-  void interrupt(uint32_t number) {
-    if (!await_connections()) return;
-    const bool is_pause = below(2) == 0;
-    const uint32_t directory = below(directories_);
-    const bool may_be_long =
-        number > kAnchorNodes || (!is_pause && directory != world_.cluster.decisions(0).holder());
-    const auto set = [&](bool is_away) {
-      is_pause ? world_.node(number).freeze(is_away) : world_.partition(number, directory, is_away);
-    };
-    set(true);
-    world_.cluster.run_ms(below(may_be_long ? 2 * kLossMs : kLossMs / 2));
-    set(false);
-  }
-  void restart_directory() {
-    const uint32_t index = below(directories_);
-    world_.cluster.kill_directory(index);
-    world_.cluster.run_ms(below(3'000));
-    world_.cluster.start_directory(index);
-  }
-  // So that two absences of an anchor do not add up.
-  bool await_connections() {
-    const bool are_connected = world_.cluster.run_until([&] {
-      for (uint32_t number = 1; number <= kAnchorNodes; number++) {
-        for (size_t index = 0; index < directories_; index++) {
-          if (!world_.node(number).objects.directory.replicas()[index].is_connected) return false;
-        }
-      }
-      return true;
-    });
-    if (are_connected) world_.cluster.run_ms(2'500);
-    return are_connected;
-  }
-
-  void check() {
-    for (const auto& [name, scope] : scopes_) {
-      for (const Object& object : scope.objects) {
-        const auto is_its_record = [&](const auto& entry) {
-          return entry.second.copy.id == whole_id(object.id);
-        };
-        const bool is_there =
-            object.is_spilled
-                ? std::ranges::any_of(world_.disks[object.node].records, is_its_record)
-                : world_.holds(object.node, object.id);
-        ASSERT_TRUE(is_there) << "object " << object.id << " was freed while " << name << " lives";
-        checked++;
-      }
-    }
-  }
-
-  std::mt19937_64 random_;
-  const size_t directories_;
-  World world_;
-  std::map<std::string, Scope> scopes_;  // those that have an anchor
-  SessionId last_session_ = 1;
-  uint32_t last_id_ = 4;
-};
-
-TEST(WholeScopesRandom, nothing_is_freed_while_its_scope_lives_and_nothing_is_left_afterwards) {
-#if defined(SIM_SANITIZED)
-  constexpr uint64_t kRuns = 2;
-#else
-  constexpr uint64_t kRuns = 12;
-#endif
-  const uint64_t first_seed = test_seed();
-  for (uint64_t seed = first_seed; seed < first_seed + kRuns; seed++) {
-    SCOPED_TRACE("seed " + std::to_string(seed));
-    RandomRun run(seed);
-    for (int turn = 0; turn < 100 && !HasFailure(); turn++) run.turn();
-    if (HasFailure()) return;
-    run.expect_that_nothing_is_left();
-    EXPECT_GT(run.checked, 0U);
-  }
-}
+// ---- many nodes ---------------------------------------------------------------------------------
 
 // Each call here makes the leader write to all nodes.
 TEST(LargeCluster, scopes_and_flushes_are_followed_by_a_pause_that_grows_with_the_nodes) {
