@@ -347,7 +347,21 @@ std::expected<void, std::string> Node::start_storage() {
   return {};
 }
 
+Result<void> Node::create_hint_table() {
+  const uint64_t size_bytes = HintTable::bytes_for(memory_->hints());
+  OBJ_TRY(UniqueFd file, create_memory_file("objd-hints", size_bytes, PageSize::kSystem));
+  OBJ_TRY(hint_memory_, Mapping::map(file.get(), size_bytes, Mapping::Access::kReadWrite, 1));
+  OBJ_TRY(hint_file_, for_readers(std::move(file)));
+  core_.parts().hints = HintTable::create(hint_memory_.bytes(), memory_->hints());
+  core_.parts().hinted_direct_reads = [this] { return sessions_.direct_reads().hints_right; };
+  return {};
+}
+
 std::expected<void, std::string> Node::start_cluster(const Inheritance* inheritance) {
+  if (const auto made = create_hint_table(); !made) {
+    return std::unexpected("the table of hints: " + log::Field("", made.error()).value +
+                           "; lower hints_max");
+  }
   const OwnMemory memory{table_.file().get(), arena_.read_only_file().get(), incarnation_};
   const NetworkParts network{
       table_,
@@ -965,6 +979,9 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
       return answer("");
     case StatusTopic::kRestart: return begin_restart(session);
     case StatusTopic::kControlSegment: return lines_.at(session)->answer_with(table_.file().get());
+    case StatusTopic::kHintTable:
+      if (cluster_) return lines_.at(session)->answer_with(hint_file_.get());
+      [[fallthrough]];  // to its refusal
     case StatusTopic::kDirectConnection:
       return lines_.at(session)->answer_with(
           cluster_ ? cluster_->direct_grants().request(session::argument_of<uint64_t>(query))

@@ -114,6 +114,7 @@ class Node : private HelloHandler, private LineEvents {
   void say_goodbye(NodeStop& stop);
   void drain_cluster();
   void turn_cluster(int sleep_ms_max);
+  Result<void> create_hint_table();
   void turn_cluster_until(const std::function<bool()>& is_done);  // for 3 s at most
 
   // HelloHandler.
@@ -145,6 +146,8 @@ class Node : private HelloHandler, private LineEvents {
   Arena arena_;
   std::unique_ptr<ProcessMemory> memory_;
   ObjectTable table_;
+  UniqueFd hint_file_{-1};  // these two only in a cluster
+  Mapping hint_memory_;
   std::string table_pages_;
   NumaPlan numa_;
   std::optional<FallbackFile> fallback_;  // nothing: there is none

@@ -14,6 +14,7 @@
 #include "base/parse.hh"
 #include "store/host/system_memory.hh"
 #include "store/object_table.hh"
+#include "store/shared/hint_table.hh"
 
 // Null in a program without mimalloc, such as a sanitizer build.
 extern "C" [[gnu::weak]] void mi_collect(bool force);
@@ -41,18 +42,33 @@ std::expected<std::unique_ptr<ProcessMemory>, std::string> open_gauge(uint64_t l
   return std::make_unique<ProcessMemory>(std::move(statm), limit_bytes, fixed_bytes);
 }
 
+// The one page of a table without hints is part of kProgramBytes.
+uint64_t hint_bytes(uint32_t hints) {
+  return HintTable::bytes_for(hints) - HintTable::bytes_for(0);
+}
+
 // Nothing of it grows with the objects.
 std::expected<uint64_t, std::string> fixed_bytes_of(const NodeConfig& config, uint64_t limit_bytes,
                                                     uint64_t arena_bytes) {
   const uint64_t table_bytes = ObjectTable::segment_bytes_for(config.objects_max);
-  const uint64_t own_bytes = kProgramBytes + arena_bytes / kPageTableShare;
+  const uint32_t hints = config.cluster.is_alone() ? 0 : config.cluster.hints_max.value_or(0);
+  const uint64_t own_bytes = kProgramBytes + arena_bytes / kPageTableShare + hint_bytes(hints);
   const uint64_t fixed_bytes = arena_bytes + table_bytes + own_bytes;
   if (fixed_bytes + MemoryLimit::kRoomBytesMin <= limit_bytes) return fixed_bytes;
   return std::unexpected(limit_text(limit_bytes, config.memory_limit_bytes > 0) +
                          ", but the arena needs " + size_text(arena_bytes) + ", the object table " +
                          size_text(table_bytes) + " and objd itself at least " +
                          size_text(own_bytes + MemoryLimit::kRoomBytesMin) +
-                         ": raise the limit, or lower object_store_memory or objects_max");
+                         ": raise the limit, or lower object_store_memory or objects_max" +
+                         (hints > 0 ? " or hints_max" : ""));
+}
+
+// The table takes a sixteenth of the room at most, so it never keeps a node from starting.
+uint32_t default_hints(const NodeConfig& config, uint64_t room_bytes) {
+  auto hints = static_cast<uint32_t>(
+      std::clamp<uint64_t>(uint64_t{4} * config.objects_max, 1 << 18, HintTable::kEntriesDefault));
+  while (hint_bytes(hints) > room_bytes / 16) hints /= 2;
+  return hints;
 }
 
 }  // namespace
@@ -75,7 +91,12 @@ std::expected<std::unique_ptr<ProcessMemory>, std::string> ProcessMemory::open(
       is_set || arena.page_size() == PageSize::kSystem || (system && system->counts_hugetlb);
   const auto fixed = fixed_bytes_of(config, limit_bytes, is_counted ? arena.bytes().size() : 0);
   if (!fixed) return std::unexpected(fixed.error());
-  return open_gauge(limit_bytes, *fixed);
+  const bool chooses = !config.cluster.is_alone() && !config.cluster.hints_max;
+  const uint32_t chosen =
+      chooses ? default_hints(config, limit_bytes - *fixed - MemoryLimit::kRoomBytesMin) : 0;
+  auto memory = open_gauge(limit_bytes, *fixed + hint_bytes(chosen));
+  if (memory) (*memory)->hints_ = config.cluster.hints_max.value_or(chosen);
+  return memory;
 }
 
 std::expected<std::unique_ptr<ProcessMemory>, std::string> ProcessMemory::open_for_directory(

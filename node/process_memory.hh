@@ -31,6 +31,8 @@ class ProcessMemory : private MemoryGauge {
       : statm_(std::move(statm)), limit_(*this, limit_bytes, fixed_bytes) {}
 
   [[nodiscard]] MemoryLimit& limit() { return limit_; }
+  // The entries of the table of hints, which the limit counts.
+  [[nodiscard]] uint32_t hints() const { return hints_; }
 
  private:
   uint64_t private_bytes() override;
@@ -38,6 +40,7 @@ class ProcessMemory : private MemoryGauge {
 
   UniqueFd statm_;
   MemoryLimit limit_;
+  uint32_t hints_ = 0;
 };
 
 }  // namespace obj

@@ -78,14 +78,7 @@ Result<ObjectTable> ObjectTable::create(const ObjectTableOptions& options) {
 
   ObjectTable table;
   table.lay_out(memory->mapping.bytes(), options, options.hash_seed.value_or(seed));
-  const auto sealed = forbid_new_writers(memory->file);
-  if (sealed) {
-    table.file_ = std::move(memory->file);
-  } else if (sealed.error().system_errno == EINVAL) {
-    OBJ_TRY(table.file_, reopen_read_only(memory->file));
-  } else {
-    return std::unexpected(sealed.error());
-  }
+  OBJ_TRY(table.file_, for_readers(std::move(memory->file)));
   table.mapping_ = std::move(memory->mapping);
   return table;
 }

@@ -180,6 +180,7 @@ class ObjectTable {
             .version = version,
             .attributes = attributes};
   }
+  ObjectId id(uint32_t slot) const { return id_words(slot).id(); }
   uint64_t offset(uint32_t slot) const { return slots_[slot].offset.load(kOwn); }
   uint64_t ready_bytes(uint32_t slot) const { return slots_[slot].ready_bytes.load(kOwn); }
   // REQUIRES: the slot is not Free.

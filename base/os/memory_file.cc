@@ -92,4 +92,11 @@ Result<UniqueFd> reopen_read_only(const UniqueFd& file) {
   return read_only;
 }
 
+Result<UniqueFd> for_readers(UniqueFd file) {
+  const auto sealed = forbid_new_writers(file);
+  if (sealed) return file;
+  if (sealed.error().system_errno == EINVAL) return reopen_read_only(file);
+  return std::unexpected(sealed.error());
+}
+
 }  // namespace obj

@@ -34,4 +34,7 @@ Result<void> forbid_new_writers(const UniqueFd& file);
 // a process of another user cannot re-open it for writing through /proc/self/fd.
 Result<UniqueFd> reopen_read_only(const UniqueFd& file);
 
+// The file for processes that may only read it: by the first of these two that the kernel has.
+Result<UniqueFd> for_readers(UniqueFd file);
+
 }  // namespace obj

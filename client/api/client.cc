@@ -134,6 +134,7 @@ void Client::let_go() {
   if (holds_ == Holds::kAll && !link_.control.replace_by_zeros(kReadOnly)) return;
   holds_ = Holds::kArena;
   direct_.connections.close_idle();
+  direct_.hints.let_go();
   const uint32_t used = std::min(header_of(link_).pin_cells_used.load(), link_.layout.pins_max);
   while (clear_cells_ < used && reader_.pin_word(clear_cells_) == 0) clear_cells_++;
   if (clear_cells_ < used || open_buffers_.load(std::memory_order_relaxed) > 0) return;

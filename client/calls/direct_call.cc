@@ -13,6 +13,7 @@
 #include "client/calls/get_calls.hh"
 #include "client/calls/lookup_calls.hh"
 #include "client/calls/range_batch.hh"
+#include "client/direct/process_floors.hh"
 
 namespace obj::client {
 namespace {
@@ -40,10 +41,17 @@ uint64_t plus(uint64_t sum, uint64_t size_bytes) {
 
 }  // namespace
 
-DirectCall::DirectCall(Client& client, std::span<obj_range> ranges,
+uint32_t ticket_node(const Client& client, const obj_range_options& options, size_t index) {
+  if (options.tickets == nullptr) return 0;
+  const auto ticket = Ticket::decode(std::bit_cast<Ticket::Bytes>(options.tickets[index]));
+  return ticket && ticket->node != client.node() ? ticket->node : 0;
+}
+
+DirectCall::DirectCall(Client& client, const HintTable& table, std::span<obj_range> ranges,
                        const obj_range_options& options, uint64_t now_ns, uint64_t deadline_ns)
     : client_(client),
       direct_(client.direct()),
+      table_(table),
       ranges_(ranges),
       options_(options),
       now_ns_(now_ns),
@@ -57,7 +65,7 @@ DirectCall::DirectCall(Client& client, std::span<obj_range> ranges,
   obj_range* const range = ranges_.data();
   const std::optional<BufferUse> use = client_.buffers().use(range->buffer, range->size_bytes);
   if (use && range->size_bytes > kRegisteredBytesMax) return;
-  Group group{{&range, 1}};
+  Group group{{&range, 1}, HintKey(id_of(range->id))};
   find_holders({&group, 1});
   if (group.node == 0) return;
   Read read = read_of(*range, group.is_by_ticket, use ? &*use : nullptr);
@@ -79,7 +87,7 @@ void DirectCall::read(std::span<obj_range* const> misses, std::span<const Buffer
   std::vector<Group> groups;
   groups.reserve(misses.size());
   for (auto rest = misses; !rest.empty(); rest = rest.subspan(groups.back().ranges.size())) {
-    groups.push_back({first_group(rest)});
+    groups.push_back({first_group(rest), HintKey(id_of(rest[0]->id))});
   }
   find_holders(groups);
   // A holder counts the uses in the order of the asks, and later entries must leave it first.
@@ -110,23 +118,27 @@ void DirectCall::read(std::span<obj_range* const> misses, std::span<const Buffer
   }
   run(all, reads.size() == misses.size());
   for (size_t i = 0; i < all.size(); i++) finish(all[i], groups_of[i]);
+  // The groups are sorted by node, so the last ones say nothing of the next call.
+  if (all.size() > 1) direct_.hints.forget_guess();
 }
 
 // ---- finding the holders ------------------------------------------------------------------------
 
 void DirectCall::find_holders(std::span<Group> groups) {
   const bool may_guess = direct_.connections.mode() == DirectMode::kOn;
+  const uint32_t guess = direct_.hints.guess();
   size_t unknown = 0;
   uint64_t unknown_bytes = 0;
   for (Group& group : groups) {
-    const obj_range& first = *group.ranges.front();
-    if (options_.tickets != nullptr) {
-      const auto bytes = std::bit_cast<Ticket::Bytes>(options_.tickets[index_of(&first)]);
-      const std::optional<Ticket> ticket = Ticket::decode(bytes);
-      group.node = may_guess && ticket && ticket->node != client_.node() ? ticket->node : 0;
+    if (may_guess && options_.tickets != nullptr) {
+      group.node = ticket_node(client_, options_, index_of(group.ranges.front()));
       group.is_by_ticket = group.node != 0;
     }
-    if (group.node == 0 && may_guess) group.node = direct_.hints.holder_of(id_of(first.id));
+    if (may_guess && group.node == 0) {
+      const uint32_t hint = table_.holder_of(group.key);
+      group.is_by_hint = hint != 0;
+      group.node = hint != 0 ? hint : guess;
+    }
     if (group.node != 0) continue;
     unknown++;
     for (const obj_range* const range : group.ranges) {
@@ -142,7 +154,7 @@ void DirectCall::find_holders(std::span<Group> groups) {
     if (group.node == 0) ids.push_back(group.ranges.front()->id);
   }
   std::vector<obj_presence> found(ids.size());
-  std::vector<uint32_t> holders(ids.size());
+  std::vector<LookupBatch::Holder> holders(ids.size());
   const auto timeout_ms = static_cast<int32_t>(
       std::min(kLookupNsMax, (deadline_ns_ - std::min(now_ns_, deadline_ns_)) / 2) / 1'000'000);
   const uint32_t flags = (options_.flags & OBJ_RANGE_MISS_FAST) != 0 ? OBJ_LOOKUP_MISS_FAST : 0;
@@ -150,9 +162,14 @@ void DirectCall::find_holders(std::span<Group> groups) {
   static_cast<void>(
       run_batch(client_, std::make_unique<LookupBatch>(client_, ids, timeout_ms, flags, found,
                                                        std::span<uint64_t>(), holders)));
+  // A ticket's holder may have what the directory does not know yet.
+  const bool takes_absence =
+      table_.exists() && options_.tickets == nullptr && (options_.flags & OBJ_RANGE_NO_WAIT) != 0;
   auto holder = holders.begin();
   for (Group& group : groups) {
-    if (group.node == 0) group.node = *holder++;
+    if (group.node != 0) continue;
+    if (holder->is_absent && takes_absence) attempts_.push_back({group.ranges.front(), true});
+    group.node = holder++->node;
   }
   transfers_.set_time(monotonic_ns());
 }
@@ -176,20 +193,21 @@ void DirectCall::run(std::span<Transfer> all, bool has_all_ids) {
 
 void DirectCall::finish(Transfer& transfer, std::span<const Group> groups) {
   transfer.loan.close();
-  HolderHints& hints = direct_.hints;
   std::span<const Read> reads = transfer.reads;
   uint64_t count = 0;
+  uint64_t hinted = 0;
   uint64_t size_bytes = 0;
   for (const Group& group : groups) {
     const std::span<const Read> its = reads.first(group.ranges.size());
     reads = reads.subspan(its.size());
     const Read& first = its.front();
-    if (!first.head.is_hit()) {
-      if (first.is_done) hints.on_miss(first.ask.id);
+    if (!first.head.is_hit() || !table_.accepts(group.key, first.head.version) ||
+        !process_floors.take(group.key, first.head.version)) {
+      if (transfer.is_started) note_miss(group);
       continue;
     }
-    hints.on_hit(group.node);
-    if (!hints.accepts(first.ask.id, first.head.version)) continue;
+    direct_.hints.on_read(group.node);
+    hinted += group.is_by_hint ? 1 : 0;
     if (!is_whole(group, its)) {
       note_begun(transfer, group, its);
       continue;
@@ -207,6 +225,14 @@ void DirectCall::finish(Transfer& transfer, std::span<const Group> groups) {
                                           static_cast<uint32_t>(count));
   counts.reads.fetch_add(count, std::memory_order_relaxed);
   counts.bytes.fetch_add(size_bytes, std::memory_order_relaxed);
+  if (hinted > 0) direct_.segment.hints_right.fetch_add(hinted, std::memory_order_relaxed);
+}
+
+[[gnu::noinline]] void DirectCall::note_miss(const Group& group) {
+  direct_.hints.on_read(0);
+  if (!group.is_by_hint) return;
+  direct_.segment.hints_wrong.fetch_add(1, std::memory_order_relaxed);
+  attempts_.push_back({group.ranges.front()});
 }
 
 [[gnu::noinline]] void DirectCall::note_begun(const Transfer& transfer, const Group& group,
@@ -221,11 +247,12 @@ void DirectCall::finish(Transfer& transfer, std::span<const Group> groups) {
   const uint32_t origin = head.metadata_bytes != 0  // see direct::kWantsOrigin
                               ? head.metadata_bytes
                               : put_origin(group.node, life, head.slot, head.generation);
-  begun_.push_back({group.ranges.front(),
-                    head.data_bytes,
-                    head.version,
-                    origin,
-                    {group.node, static_cast<uint32_t>(life)}});
+  attempts_.push_back({group.ranges.front(),
+                       false,
+                       head.data_bytes,
+                       head.version,
+                       origin,
+                       {group.node, static_cast<uint32_t>(life)}});
 }
 
 // All ranges of the id have what they asked for, from one copy.

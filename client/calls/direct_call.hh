@@ -16,21 +16,23 @@
 
 namespace obj::client {
 
+// The node of that range's ticket. 0: it has none, or names this node. REQUIRES: it is valid.
+uint32_t ticket_node(const Client& client, const obj_range_options& options, size_t index);
+
 // A direct read can only succeed. The ranges of an id get OBJ_OK together, from one copy, or else
 // keep their status and are left to objd. Their buffers may have been written by then.
 class DirectCall {
  public:
   // `ranges`: all of the call. REQUIRES: the options' tickets are valid.
-  DirectCall(Client& client, std::span<obj_range> ranges, const obj_range_options& options,
-             uint64_t now_ns, uint64_t deadline_ns);
+  DirectCall(Client& client, const HintTable& table, std::span<obj_range> ranges,
+             const obj_range_options& options, uint64_t now_ns, uint64_t deadline_ns);
 
   // For a call with one range, whose object is not in the table. It allocates nothing.
   void read_only_range();
   // `misses` are grouped by id. `uses`: as RangeMisses::uses.
   void read(std::span<obj_range* const> misses, std::span<const BufferUse> uses);
   [[nodiscard]] bool was_cancelled() const { return transfers_.was_cancelled(); }
-  // The puts with which objd must go on.
-  std::vector<BegunPut> take_begun() { return std::move(begun_); }
+  std::vector<DirectAttempt> take_attempts() { return std::move(attempts_); }
 
  private:
   // Calls above this size into registered buffers stay with objd, which has several connections
@@ -43,8 +45,10 @@ class DirectCall {
   // The ranges of one id.
   struct Group {
     std::span<obj_range* const> ranges;
+    HintKey key;
     uint32_t node = 0;
     bool is_by_ticket = false;
+    bool is_by_hint = false;
   };
 
   [[nodiscard]] size_t index_of(const obj_range* range) const {
@@ -54,6 +58,7 @@ class DirectCall {
   void look_up(std::span<Group> groups);
   void run(std::span<Transfer> all, bool has_all_ids);
   void finish(Transfer& transfer, std::span<const Group> groups);
+  void note_miss(const Group& group);
   void note_begun(const Transfer& transfer, const Group& group,
                   std::span<const direct::Read> reads);
   [[nodiscard]] bool takes_version(const obj_range* range, uint64_t version) const {
@@ -65,12 +70,13 @@ class DirectCall {
 
   Client& client_;
   DirectReads& direct_;
+  const HintTable table_;
   const std::span<obj_range> ranges_;
   const obj_range_options& options_;
   const uint64_t now_ns_;
   const uint64_t deadline_ns_;
   Transfers transfers_;
-  std::vector<BegunPut> begun_;
+  std::vector<DirectAttempt> attempts_;
 };
 
 }  // namespace obj::client

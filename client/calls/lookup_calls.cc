@@ -7,6 +7,7 @@
 #include "client/calls/answers.hh"
 #include "client/calls/batch_results.hh"
 #include "client/calls/get_calls.hh"
+#include "client/direct/process_floors.hh"
 
 namespace obj::client {
 namespace {
@@ -27,7 +28,7 @@ obj_presence presence_from(const session::Presence& found) {
 
 LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
                          uint32_t flags, std::span<obj_presence> found,
-                         std::span<uint64_t> versions, std::span<uint32_t> holders)
+                         std::span<uint64_t> versions, std::span<Holder> holders)
     : Batch(deadline_of_call(timeout_ms)),
       client_(client),
       misses_fast_((flags & OBJ_LOOKUP_MISS_FAST) != 0),
@@ -54,9 +55,9 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
   std::ranges::reverse(ids_);
   if (misses_.size() > 1) number_ = next_batch_number();
   versions.empty() ? answers_.resize(misses_.size()) : versioned_.resize(misses_.size());
-  if (!misses_.empty() && client.direct().connections.mode() != DirectMode::kOff) {
+  const bool wants_names = !misses_.empty() && !(holders.empty() && versions.empty());
+  if (wants_names && client.direct().connections.mode() != DirectMode::kOff) {
     named_.resize((misses_.size() - 1) / session::kVersionedLookupIdsMax + 1);
-    client.direct().with_hints([](HolderHints& hints) { hints.reserve(); });
   }
 }
 
@@ -66,6 +67,7 @@ std::optional<size_t> LookupBatch::next(const Room&, Order& order) {
   order.deadline_ns = deadline_ns();
   order.batch = number_;
   order.misses_fast = misses_fast_;
+  order.is_for_read = !holders_.empty();
   order.with_versions = !versions_.empty();
   order.lookups = static_cast<uint32_t>(
       std::min<size_t>(ids_.size() - started_, order.with_versions ? session::kVersionedLookupIdsMax
@@ -90,16 +92,16 @@ void LookupBatch::on_end(size_t entry, Operation& operation) {
   if (!named_.empty()) note_holders(entry, operation.order());
 }
 
+// The floors of the process outlast a restart of objd, and one of release 0.3 publishes none.
 void LookupBatch::note_holders(size_t entry, const Order& order) {
-  client_.direct().with_hints([&](HolderHints& hints) {
-    for (size_t i = 0; i < order.lookups; i++) {
-      const uint32_t node = order.holders->nodes[i];
-      const bool is_replacing = (order.holders->replacing >> i & 1) != 0;
-      hints.on_looked_up(id_of(ids_[entry + i]), node,
-                         is_replacing && !versions_.empty() ? versions_[entry + i] : 0);
-      if (!holders_.empty()) holders_[misses_[entry + i]] = node;
+  const session::LookupHolders& named = *order.holders;
+  for (size_t i = 0; i < order.lookups; i++) {
+    if (!holders_.empty()) {
+      holders_[misses_[entry + i]] = {named.nodes[i], (named.absent >> i & 1) != 0};
+    } else if ((named.replacing >> i & 1) != 0) {
+      process_floors.take(HintKey(id_of(ids_[entry + i])), versions_[entry + i]);
     }
-  });
+  }
 }
 
 // For the local objects that objd was asked about. It has counted them in the opposite order.

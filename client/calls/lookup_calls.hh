@@ -18,11 +18,17 @@ namespace obj::client {
 // Answers for the objects in this node's memory at once, and asks objd for the others.
 class LookupBatch final : public Batch {
  public:
+  // As in session::LookupHolders.
+  struct Holder {
+    uint32_t node = 0;
+    bool is_absent = false;
+  };
+
   // `found` has one element for each id, and so has `versions` unless it is empty. Only objd knows
   // versions. `holders` likewise: it gets a node for a direct read, or stays as it is.
   LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms, uint32_t flags,
               std::span<obj_presence> found, std::span<uint64_t> versions = {},
-              std::span<uint32_t> holders = {});
+              std::span<Holder> holders = {});
 
   bool has_more() const override { return started_ < misses_.size() && !is_stopped(); }
   bool may_abandon() const override { return true; }
@@ -41,13 +47,13 @@ class LookupBatch final : public Batch {
   const bool misses_fast_;
   const std::span<obj_presence> found_;
   const std::span<uint64_t> versions_;
-  const std::span<uint32_t> holders_;
+  const std::span<Holder> holders_;
   std::vector<size_t> misses_;                         // indices in `found_`
   std::vector<obj_id> ids_;                            // of the misses
   std::vector<session::Presence> answers_;             // for the misses
   std::vector<session::VersionedPresence> versioned_;  // replaces answers_ if versions are wanted
-  std::vector<session::LookupHolders> named_;  // for each request; empty without direct reads
-  uint32_t number_ = 0;                        // see Order::batch
+  std::vector<session::LookupHolders> named_;          // for each request; may be empty
+  uint32_t number_ = 0;                                // see Order::batch
   size_t started_ = 0;
   size_t answered_ = 0;
   uint32_t silent_node_ = 0;  // has one of the objects

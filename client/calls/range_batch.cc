@@ -47,6 +47,21 @@ session::RangeFailure unjudged_failure(const session::RangeResult& result) {
   return {0, 0, flags, verdict, result.holder};
 }
 
+// A ticket is tried again while the directory is away.
+session::RangeResult before_attempt(const session::RangeFailure& last,
+                                    const session::RangeAdvice& advice) {
+  const bool is_advised = last.verdict == RangeVerdict::kOk ||
+                          (last.verdict == RangeVerdict::kNoDirectory && advice.ticket.node != 0);
+  return is_advised ? std::bit_cast<session::RangeResult>(advice)
+                    : std::bit_cast<session::RangeResult>(last);
+}
+
+// The part of a piece that lies in the range's window.
+uint64_t bytes_inside(const RangeBatch::Piece& piece, const Window& window) {
+  return std::min<uint64_t>(piece.size_bytes,
+                            window.size_bytes - std::min(window.size_bytes, piece.begin));
+}
+
 }  // namespace
 
 std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges) {
@@ -81,11 +96,21 @@ void RangeBatch::add(obj_range& range, BufferPlace place, uint64_t if_version) {
   entries_.push_back({&range, objects_.size() - 1, first_window(range), place, if_version});
 }
 
-// A range whose place is unknown, or overflows, is asked for without bytes, which tells the size.
+void RangeBatch::resume(const DirectAttempt& attempt) {
+  Object& object = objects_.back();
+  object.advice.skips_hint = 1;
+  object.holder = attempt.holder;
+  if (attempt.version != 0) object.put = Put{attempt.object_bytes, attempt.version, attempt.origin};
+  if (!attempt.is_absent) return;
+  take_failure(entries_.back(), {0, 0, 0, RangeVerdict::kAbsent, {}});
+  skip_inactive();
+}
+
+// A range whose pieces cannot be placed is asked for without bytes, which tells the size.
 Window RangeBatch::first_window(const obj_range& range) const {
-  const bool overflows = range.size_bytes > UINT64_MAX - range.offset;
-  if (overflows || counts_from_end(range)) return kNoWindow;
-  return {range.offset, range.size_bytes};
+  const uint64_t bytes_max =
+      counts_from_end(range) ? session::kLaneDataBytes : UINT64_MAX - range.offset;
+  return range.size_bytes <= bytes_max ? Window{range.offset, range.size_bytes} : kNoWindow;
 }
 
 void RangeBatch::skip_inactive() {
@@ -112,9 +137,10 @@ uint32_t RangeBatch::fill(session::RangeLane& lane, std::vector<Piece>& pieces) 
     request = {{}, window.offset + entry.sent_bytes, size_bytes,
                at, objects_[entry.object].holder,    0};
     std::memcpy(request.id, range.id.bytes, sizeof request.id);
-    lane.results[pieces.size()] = std::bit_cast<session::RangeResult>(entry.failure);
+    lane.results[pieces.size()] = before_attempt(entry.failure, objects_[entry.object].advice);
     lane.results[pieces.size()].origin = put ? put->origin : 0;
-    pieces.push_back({round_[next_], &range, entry.sent_bytes, size_bytes, at, is_direct});
+    pieces.push_back(
+        {round_[next_], &range, entry.sent_bytes, size_bytes, at, is_direct, put.has_value()});
     if (is_direct) {
       request.at = entry.place.number;
       request.in_buffer = session::kInBuffer | (entry.place.offset + entry.sent_bytes);
@@ -133,12 +159,15 @@ void RangeBatch::copy(const session::RangeLane& lane, std::span<const Piece> pie
   for (size_t i = 0; i < pieces.size(); i++) {
     const Piece& piece = pieces[i];
     const session::RangeResult result = lane.results[i];
-    const bool has_bytes = result.verdict == RangeVerdict::kReplaced ||
-                           (result.verdict == RangeVerdict::kOk &&
-                            window_of(*piece.range, result.object_bytes, flags_));
-    if (piece.is_direct || piece.size_bytes == 0 || !has_bytes) continue;
+    const bool is_replaced = result.verdict == RangeVerdict::kReplaced;
+    if (piece.is_direct || (!is_replaced && result.verdict != RangeVerdict::kOk)) continue;
+    const Window window = window_of(*piece.range, result.object_bytes, flags_).value_or(kNoWindow);
+    // The result of a piece that names a replaced put has the size of the next put.
+    const uint64_t size_bytes =
+        is_replaced && piece.is_placed ? piece.size_bytes : bytes_inside(piece, window);
+    if (size_bytes == 0) continue;
     streaming_copy(static_cast<std::byte*>(piece.range->buffer) + piece.begin, lane.data + piece.at,
-                   piece.size_bytes);
+                   size_bytes);
   }
 }
 
@@ -179,7 +208,7 @@ void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::Ran
   const std::optional<Window> window = window_of(range, result.object_bytes, flags_);
   if (!window) return conclude(entry, OBJ_ERANGE, true);
   entry.window = *window;
-  if (result.verdict == RangeVerdict::kOk) entry.done_bytes += piece.size_bytes;
+  if (result.verdict == RangeVerdict::kOk) entry.done_bytes += bytes_inside(piece, *window);
   if (entry.done_bytes == window->size_bytes) return conclude(entry, OBJ_OK, true);
   if (result.verdict == RangeVerdict::kOk) return;
   has_learned_size_ = true;
@@ -195,6 +224,7 @@ void RangeBatch::take_replaced(Entry& entry, const Piece& piece, uint32_t origin
 
 void RangeBatch::start_again(Object& object) {
   object.put.reset();
+  object.advice.skips_hint = 1;
   for (Entry& entry : entries_of(object)) {
     entry.window = first_window(*entry.range);
     entry.done_bytes = 0;

@@ -65,20 +65,22 @@ struct BufferPlace {
   uint64_t offset = 0;
 };
 
-// A put that a direct read has begun and not finished.
-struct BegunPut {
+// What the direct part of a call has learnt of an id that it leaves to objd.
+struct DirectAttempt {
   const obj_range* range;  // the first of its id
-  uint64_t object_bytes;
-  uint64_t version;
-  uint32_t origin;
-  session::RangeHolder holder;
+  bool is_absent = false;  // so says the directory, and the call does not wait
+  // The put that it has begun and not finished, unless the version is 0.
+  uint64_t object_bytes = 0;
+  uint64_t version = 0;
+  uint32_t origin = 0;
+  session::RangeHolder holder{};
 };
 
 // A *round* asks once for all that is missing of each open range, in pieces that fit a lane. A
 // range whose piece fails continues in the next round, unless objd calls the failure final. If a
 // piece is from another put than an earlier piece of its id, all ranges of that id start again. A
-// range that counts from the end first asks for the object's size. Later pieces name the put of the
-// first, so that objd can go on with it after a replace.
+// long range that counts from the end first asks for the object's size. Later pieces name the put
+// of the first, so that objd can go on with it after a replace.
 class RangeBatch {
  public:
   // A lane names so many bytes in registered buffers at most.
@@ -91,6 +93,7 @@ class RangeBatch {
     uint32_t size_bytes;
     uint32_t at;     // in the lane's data
     bool is_direct;  // objd writes it to the range's buffer
+    bool is_placed;  // the object's size was known
   };
   struct Failure {
     session::RangeVerdict verdict = session::RangeVerdict::kLate;
@@ -110,11 +113,14 @@ class RangeBatch {
   // Before the first fill(). The range's status is OBJ_ETIMEOUT until more is known.
   // REQUIRES: the ranges of one id are added one after the other.
   void add(obj_range& range, BufferPlace place = {}, uint64_t if_version = 0);
-  // The id of the last add() goes on with that put.
-  void resume(const BegunPut& begun) {
-    objects_.back().put = Put{begun.object_bytes, begun.version, begun.origin};
-    objects_.back().holder = begun.holder;
+  // These two follow the last add() of an id. See session::RangeAdvice.
+  void advise(uint32_t ticket_node, uint64_t version_min) {
+    objects_.back().advice.ticket.node = ticket_node;
+    objects_.back().advice.version_min = version_min;
   }
+  void resume(const DirectAttempt& attempt);
+  // Whether objd should cut the ranges to their objects.
+  bool clips() const { return (flags_ & (OBJ_RANGE_CLIP | OBJ_RANGE_FROM_END)) != 0; }
   size_t object_count() const { return objects_.size(); }
   bool has_unsent() const { return next_ < round_.size(); }
   // Writes the next requests of this round to the lane, and their pieces to `pieces`.
@@ -132,14 +138,14 @@ class RangeBatch {
   bool has_learned_size() const { return has_learned_size_; }
   // Ends the open ranges with this status.
   void fail_open(int status);
-  // Calls `visit(id, node, version, size_bytes)` for each object whose first range has succeeded.
+  // Calls `visit(node, size_bytes)` for each object whose first range has succeeded.
   // `node` is 0 if no other node has sent its bytes.
   template <class Visit>
   void for_each_read(Visit visit) const {
     for (const Object& object : objects_) {
       const Entry& first = entries_[object.first_entry];
       if (first.range->status != OBJ_OK || !object.put) continue;
-      visit(first.range->id, object.holder.node, object.put->version, first.done_bytes);
+      visit(object.holder.node, first.done_bytes);
     }
   }
   // REQUIRES: the range has failed.
@@ -160,6 +166,7 @@ class RangeBatch {
     size_t entry_count = 0;
     std::optional<Put> put{};       // of all bytes and sizes that its ranges have got
     session::RangeHolder holder{};  // where it was found last
+    session::RangeAdvice advice{};
   };
   struct Entry {
     obj_range* range;

@@ -2,7 +2,9 @@
 #include "client/calls/range_call.hh"
 
 #include <algorithm>
+#include <array>
 #include <cinttypes>
+#include <cstdio>
 #include <functional>
 #include <memory>
 #include <ranges>
@@ -14,6 +16,7 @@
 #include "client/calls/batch_results.hh"
 #include "client/calls/direct_call.hh"
 #include "client/calls/get_calls.hh"
+#include "client/direct/process_floors.hh"
 
 namespace obj::client {
 namespace {
@@ -162,38 +165,47 @@ Status cancel_ranges(std::span<obj_range> ranges) {
   return fail(first, "obj_read_ranges: %s", text_of_stop(OBJ_ECANCELLED));
 }
 
-Status read_by_daemon(Client& client, std::span<obj_range> ranges, RangeMisses misses,
-                      uint64_t deadline_ns, bool is_local, const obj_range_options& options) {
+void prepare_direct_reads(Client& client, const NodesRead& nodes) {
   // One call of this size is worth a connection.
   constexpr uint64_t kHeavyBytes = 1 << 20;
-  DirectConnections& connections = client.direct().connections;
+  DirectReads& direct = client.direct();
+  for (const auto& [node, size_bytes] : nodes) {
+    direct.connections.on_read_by_daemon(node, size_bytes >= kHeavyBytes, monotonic_ns());
+  }
+  if (direct.connections.empty()) return;
+  direct.hints.map_table(client.table().header().incarnation, client.status_channel());
+}
+
+Status read_by_daemon(Client& client, std::span<obj_range> ranges, RangeMisses misses,
+                      uint64_t deadline_ns, bool is_local, const obj_range_options& options) {
   NodesRead nodes;
-  const bool notes_nodes = connections.mode() != DirectMode::kOff;
+  const bool notes_nodes = client.direct().connections.mode() != DirectMode::kOff;
   const auto is_cancelled = [&] { return options.is_cancelled(options.context) != 0; };
   const Status status =
       run_batch(client,
                 std::make_unique<RangeCall>(client, ranges, std::move(misses), deadline_ns,
                                             is_local, options, notes_nodes ? &nodes : nullptr),
                 options.is_cancelled != nullptr ? std::function<bool()>(is_cancelled) : nullptr);
-  // After a failure, a refusal by objd would overwrite the caller's error text.
-  for (const auto& [node, size_bytes] : status == OBJ_OK ? nodes : NodesRead()) {
-    connections.on_read_by_daemon(node, size_bytes >= kHeavyBytes, monotonic_ns());
-  }
-  return status;
+  if (nodes.empty()) return status;
+  // A refusal by objd would overwrite the caller's error text.
+  std::array<char, kSentenceBytes> text;
+  if (status != OBJ_OK) std::snprintf(text.data(), text.size(), "%s", last_error());
+  prepare_direct_reads(client, nodes);
+  return status == OBJ_OK ? OBJ_OK : fail(status, "%s", text.data());
 }
 
 // The most common call needs no lists.
-Status read_remote_range(Client& client, obj_range& range, int32_t timeout_ms,
-                         const obj_range_options& options) {
+Status read_remote_range(Client& client, const HintTable& hints, obj_range& range,
+                         int32_t timeout_ms, const obj_range_options& options) {
   const std::span ranges(&range, 1);
   const uint64_t now_ns = monotonic_ns();
   const uint64_t deadline_ns = deadline_of_call(timeout_ms, now_ns);
-  DirectCall direct(client, ranges, options, now_ns, deadline_ns);
+  DirectCall direct(client, hints, ranges, options, now_ns, deadline_ns);
   direct.read_only_range();
   if (!has_failed(range)) return OBJ_OK;
   if (direct.was_cancelled()) return cancel_ranges(ranges);
   RangeMisses misses = read_what_is_local(client, ranges, options);
-  misses.begun = direct.take_begun();
+  misses.attempts = direct.take_attempts();
   return read_by_daemon(client, ranges, std::move(misses), deadline_ns, false, options);
 }
 
@@ -204,20 +216,22 @@ Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_
   const DirectConnections& connections = client.direct().connections;
   const bool may_be_direct =
       timeout_ms != 0 && !connections.empty() && connections.mode() != DirectMode::kOff;
-  if (may_be_direct && ranges.size() == 1 && !lacks_buffer(ranges[0]) &&
+  const HintTable* const hints =
+      may_be_direct ? client.direct().hints.table_of(client.table().header().incarnation) : nullptr;
+  if (hints != nullptr && ranges.size() == 1 && !lacks_buffer(ranges[0]) &&
       !client.reader().sees(id_of(ranges[0].id))) {
-    return read_remote_range(client, ranges[0], timeout_ms, options);
+    return read_remote_range(client, *hints, ranges[0], timeout_ms, options);
   }
   RangeMisses misses = read_what_is_local(client, ranges, options);
   if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
   const uint64_t deadline_ns = deadline_of_call(timeout_ms);
-  if (may_be_direct) {
-    DirectCall direct(client, ranges, options, monotonic_ns(), deadline_ns);
+  if (hints != nullptr) {
+    DirectCall direct(client, *hints, ranges, options, monotonic_ns(), deadline_ns);
     direct.read(misses.ranges, misses.uses);
     if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
     if (direct.was_cancelled()) return cancel_ranges(ranges);
     std::erase_if(misses.ranges, [](const obj_range* range) { return !has_failed(*range); });
-    misses.begun = direct.take_begun();
+    misses.attempts = direct.take_attempts();
   }
   return read_by_daemon(client, ranges, std::move(misses), deadline_ns, timeout_ms == 0, options);
 }
@@ -239,17 +253,26 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
       nodes_(nodes),
       misses_fast_((options.flags & OBJ_RANGE_MISS_FAST) != 0),
       uses_(std::move(misses.uses)),
-      batch_(deadline_ns(), is_local, options.flags, client.has(session::kFeatureJudgedRanges)),
-      is_over_(misses.ranges.empty()) {
-  std::ranges::sort(misses.begun, {}, &BegunPut::range);
-  for (obj_range* const range : misses.ranges) {
-    const BufferUse* const use =
-        uses_.empty() ? nullptr : &uses_[static_cast<size_t>(range - ranges.data())];
-    batch_.add(*range, use != nullptr ? BufferPlace{use->number, use->offset} : BufferPlace{},
-               version_for(range, ranges, options));
-    const auto begun = std::ranges::lower_bound(misses.begun, range, {}, &BegunPut::range);
-    if (begun != misses.begun.end() && begun->range == range) batch_.resume(*begun);
+      batch_(deadline_ns(), is_local, options.flags, client.has(session::kFeatureJudgedRanges)) {
+  std::ranges::sort(misses.attempts, {}, &DirectAttempt::range);
+  const auto index_of = [&](const obj_range* range) {
+    return static_cast<size_t>(range - ranges.data());
+  };
+  for (std::span<obj_range* const> rest = misses.ranges; !rest.empty();) {
+    const std::span<obj_range* const> group = first_group(rest);
+    rest = rest.subspan(group.size());
+    for (obj_range* const range : group) {
+      const BufferUse* const use = uses_.empty() ? nullptr : &uses_[index_of(range)];
+      batch_.add(*range, use != nullptr ? BufferPlace{use->number, use->offset} : BufferPlace{},
+                 version_for(range, ranges, options));
+    }
+    const obj_range* const first = group.front();
+    batch_.advise(ticket_node(client, options, index_of(first)),
+                  process_floors.of(HintKey(id_of(first->id))));
+    const auto tried = std::ranges::lower_bound(misses.attempts, first, {}, &DirectAttempt::range);
+    if (tried != misses.attempts.end() && tried->range == first) batch_.resume(*tried);
   }
+  is_over_ = !batch_.has_open();
   if (batch_.object_count() > 1) number_ = next_batch_number();
   // next() must not allocate, and a long range in a buffer is several pieces of one lane.
   const size_t direct_pieces =
@@ -280,6 +303,7 @@ std::optional<size_t> RangeCall::next(const Room&, Order& order) {
   order.lane = *lane;
   order.batch = number_;
   order.misses_fast = misses_fast_;
+  order.clips = batch_.clips();
   order.count = static_cast<uint32_t>(flight.pieces.size());
   order.fills_buffer = std::ranges::any_of(flight.pieces, &RangeBatch::Piece::is_direct);
   return sent_++;
@@ -291,16 +315,18 @@ bool RangeCall::begin_round() {
   if (now_ns < resumes_ns_) return false;
   is_over_ = now_ns >= deadline_ns() && resumes_ns_ != 0;
   resumes_ns_ = kForeverNs;
+  round_ns_ = now_ns;
   if (!is_over_) batch_.next_round(now_ns);
   return !is_over_;
 }
 
 void RangeCall::end_round(uint64_t now_ns) {
   // A range that has only waited for its object's size goes on at once, even without time.
-  if (std::exchange(is_first_round_, false) && batch_.has_learned_size()) {
+  if (round_ns_ == 0 && batch_.has_learned_size()) {
     resumes_ns_ = 0;
   } else if (now_ns < deadline_ns() && batch_.has_open()) {
-    resumes_ns_ = std::min(now_ns + pause_ns_, deadline_ns());
+    // objd may have waited for a put during the round, which then was the pause.
+    resumes_ns_ = std::min((round_ns_ != 0 ? round_ns_ : now_ns) + pause_ns_, deadline_ns());
     pause_ns_ = std::min(2 * pause_ns_, kLongestPauseNs);
   }
   is_over_ = resumes_ns_ == kForeverNs || !batch_.has_open();
@@ -342,16 +368,16 @@ bool RangeCall::release() {
   return lanes.has_queue() && is_stopped();
 }
 
-// Hints are not worth a failure, so a lack of memory only ends them.
+// Connections are not worth a failure, so a lack of memory only delays them.
 void RangeCall::note_holders() try {
-  client_.direct().with_hints([this](HolderHints& hints) {
-    batch_.for_each_read([&](const obj_id& id, uint32_t node, uint64_t version, uint64_t bytes) {
-      hints.on_read(id_of(id), node, version);
-      if (node == 0) return;
-      const auto known = std::ranges::find(*nodes_, node, &NodesRead::value_type::first);
-      (known != nodes_->end() ? *known : nodes_->emplace_back(node, 0)).second += bytes;
-    });
+  HolderHints& hints = client_.direct().hints;
+  batch_.for_each_read([&](uint32_t node, uint64_t size_bytes) {
+    hints.on_read(node);
+    if (node == 0) return;
+    const auto known = std::ranges::find(*nodes_, node, &NodesRead::value_type::first);
+    (known != nodes_->end() ? *known : nodes_->emplace_back(node, 0)).second += size_bytes;
   });
+  if (nodes_->size() > 1) hints.forget_guess();
 } catch (const std::bad_alloc&) {
   nodes_->clear();
 }

@@ -25,7 +25,7 @@ namespace obj::client {
 struct RangeMisses {
   std::vector<obj_range*> ranges;  // grouped by id
   std::vector<BufferUse> uses;     // of all ranges, in their order; empty if none is in a buffer
-  std::vector<BegunPut> begun{};
+  std::vector<DirectAttempt> attempts{};
 };
 
 // The nodes from which objd has read for a call, with the bytes of each.
@@ -83,8 +83,8 @@ class RangeCall final : public Batch {
   size_t received_ = 0;
   bool is_unfenced_ = false;  // objd has gone while it was filling a registered buffer
   bool is_over_ = false;
-  uint32_t number_ = 0;  // see Order::batch
-  bool is_first_round_ = true;
+  uint32_t number_ = 0;    // see Order::batch
+  uint64_t round_ns_ = 0;  // when this round began; 0: it is the first
   uint64_t pause_ns_ = kFirstPauseNs;
   uint64_t resumes_ns_ = kForeverNs;  // kForeverNs: a round is under way
 };

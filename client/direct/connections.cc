@@ -15,8 +15,6 @@
 namespace obj::client {
 namespace {
 
-// objd has answered a moment ago. If it is busy now, a later call asks again.
-constexpr uint64_t kAskNs = 20'000'000;
 // A grant or an answer of the holder that has not come by then never will.
 constexpr uint64_t kSetUpNs = 10'000'000'000;
 // A process without the plug-in, the device or locked memory seldom gains them.

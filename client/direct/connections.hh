@@ -30,6 +30,8 @@ class DirectConnections {
   // Of all clients of a process. With 64 ranks on each of 1,000 nodes, a holder could otherwise be
   // asked for 64,000.
   static constexpr uint32_t kCountMax = 64;
+  // objd has answered a moment ago. If it is busy now, a later call asks again.
+  static constexpr uint64_t kAskNs = 20'000'000;
 
   // A connection that one call owns. Unless keep() is called, it counts as failed and is closed.
   class Loan {

@@ -3,9 +3,6 @@
 // See docs/internals/direct.md.
 #pragma once
 
-#include <cstdint>
-#include <mutex>
-
 #include "client/direct/connections.hh"
 #include "client/direct/holder_hints.hh"
 #include "client/session/layout.hh"
@@ -14,16 +11,8 @@ namespace obj::client {
 
 // Threads: any.
 struct DirectReads {
-  // Calls `use` with the hints, as their only writer.
-  template <class Use>
-  auto with_hints(Use use) {
-    const std::lock_guard lock(mutex);
-    return use(hints);
-  }
-
   DirectConnections connections;
   session::SegmentHeader& segment;  // has the counts
-  std::mutex mutex{};
   HolderHints hints{};
 };
 

@@ -21,6 +21,7 @@ void Transfers::start(Transfer& transfer) {
   }
   Channel& channel = transfer.loan.channel();
   transfer.holder_incarnation = grant.holder_incarnation;
+  transfer.is_started = true;
   transfer.is_over_verbs = grant.is_for_verbs != 0;
   transfer.pace = Pace(clock_.now_ns, clock_.deadline_ns, channel.resend_ns());
   if (!channel.start(transfer.reads, clock_)) return transfer.loan.close();

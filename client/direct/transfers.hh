@@ -50,6 +50,7 @@ struct Transfer {
   DirectConnections::Loan loan;
   std::span<direct::Read> reads;
   uint64_t holder_incarnation = 0;  // 0: unknown
+  bool is_started = false;
   bool is_over_verbs = false;
   bool is_quiet = false;  // the last sleep has shown that nothing has come
   Pace pace{};

@@ -180,12 +180,20 @@ Request Operation::request(uint64_t now_ns) const {
       request.get.if_exists = order_.hints.if_exists ? 1 : 0;
       break;
     case RequestOp::kLookup:
-      request.lookup = {remaining_ms(order_.deadline_ns, now_ns), order_.lookups, order_.batch,
-                        order_.with_versions ? 1U : 0U, order_.misses_fast ? 1U : 0U};
+      request.lookup = {remaining_ms(order_.deadline_ns, now_ns),
+                        order_.lookups,
+                        order_.batch,
+                        order_.with_versions ? 1U : 0U,
+                        order_.misses_fast ? 1U : 0U,
+                        order_.is_for_read ? 1U : 0U};
       break;
     case RequestOp::kReadRanges:
-      request.ranges = {remaining_ms(order_.deadline_ns, now_ns), order_.lane, order_.count,
-                        order_.batch, order_.misses_fast ? 1U : 0U};
+      request.ranges = {remaining_ms(order_.deadline_ns, now_ns),
+                        order_.lane,
+                        order_.count,
+                        order_.batch,
+                        order_.misses_fast ? 1U : 0U,
+                        order_.clips ? 1U : 0U};
       break;
     case RequestOp::kViewVersion: request.view.pin = order_.pin; break;
     case RequestOp::kForget:

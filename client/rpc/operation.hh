@@ -107,6 +107,8 @@ struct Order {
   uint32_t lane = 0;                          // kReadRanges
   uint32_t count = 0;
   bool misses_fast = false;  // kLookup, kReadRanges
+  bool is_for_read = false;  // kLookup
+  bool clips = false;        // kReadRanges
   uint32_t batch = 0;        // kLookup, kReadRanges: the number of a call with several objects
   bool fills_buffer =
       false;  // kReadRanges: objd writes the user's memory, so it is never abandoned

@@ -106,10 +106,11 @@ enum class StatusTopic : uint32_t {
   // `id` begins with a node's number, and the caller's NUMA node + 1 or 0, 32 bits each. Answered
   // with a socket that brings a DirectGrant, or ends.
   kDirectConnection = 25,
+  kHintTable = 26,  // answered with that descriptor
 };
 constexpr bool is_known(StatusTopic topic) {
   return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes ||
-         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kDirectConnection);
+         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kHintTable);
 }
 
 struct StatusQuery {

@@ -108,11 +108,12 @@ struct VersionedPresence {
 inline constexpr uint32_t kVersionedLookupIdsMax = 32;
 static_assert(kVersionedLookupIdsMax * sizeof(VersionedPresence) <= kOptionsBlockBytes);
 
-// Follows the results of a kLookup in its options block, if objd has a DirectMode. Both are by the
+// Follows the results of a kLookup in its options block, if objd has a DirectMode. All are by the
 // id's place in the request.
 struct LookupHolders {
   uint64_t replacing;             // 0: a bit for each id whose put is a replace
   uint32_t nodes[kLookupIdsMax];  // 8: another node that has it in memory, or 0
+  uint64_t absent;  // 264: a bit for each id that is neither found nor lost; only with a HintTable
 };
 inline constexpr uint32_t kLookupHoldersOffset = kLookupIdsMax * sizeof(Presence);
 static_assert(kLookupHoldersOffset + sizeof(LookupHolders) <= kOptionsBlockBytes);
@@ -165,6 +166,7 @@ struct Request {
     uint32_t batch;          // 32: the same for all requests of a call with several objects; else 0
     uint32_t with_versions;  // 36: 1: a VersionedPresence replaces each id
     uint32_t misses_fast;    // 40: 1: OBJ_LOOKUP_MISS_FAST; an earlier objd ignores it
+    uint32_t is_for_read;    // 44: 1: a direct read follows, so objd may read ahead
   };
   struct Pin {
     char owner[kOwnerBytesMax + 1];  // 24: NUL-terminated, 1..31 bytes
@@ -190,6 +192,7 @@ struct Request {
     uint32_t count;        // 32: of the lane's requests
     uint32_t batch;        // 36: as that of Lookup
     uint32_t misses_fast;  // 40: likewise
+    uint32_t clips;        // 44: 1: objd may cut a range to its object, as direct::extent_of() does
   };
   struct View {
     uint64_t pin;  // 24: the word in the view's pin cell
@@ -327,6 +330,8 @@ struct SegmentHeader {
   alignas(64) std::atomic<uint32_t> pin_cells_used;  // 320
   alignas(64) DirectCounts direct_tcp;               // 384
   DirectCounts direct_verbs;                         // 400
+  std::atomic<uint64_t> hints_right;                 // 416: of direct reads; relaxed
+  std::atomic<uint64_t> hints_wrong;                 // 424
 };
 static_assert(sizeof(SegmentHeader) == 448 && std::is_standard_layout_v<SegmentHeader>);
 

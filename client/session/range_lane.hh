@@ -78,6 +78,17 @@ struct RangeFailure {
 };
 static_assert(sizeof(RangeFailure) == sizeof(RangeResult));
 
+// What the client sends in its place before the first failure. An objd of release 0.3 ignores it,
+// and a libobj of that release sends zeros.
+struct RangeAdvice {
+  uint64_t version_min = 0;                  // 0: that a hint or a ticket may lead to
+  uint64_t skips_hint = 0;                   // 8: 1: the call has tried it
+  uint32_t origin = 0;                       // 16: see RangeLane
+  RangeVerdict verdict = RangeVerdict::kOk;  // 20
+  RangeHolder ticket{};                      // 24: only its node
+};
+static_assert(sizeof(RangeAdvice) == sizeof(RangeResult));
+
 inline constexpr uint32_t kRangeIsFinal = 1;        // it gets no further attempt
 inline constexpr uint32_t kRangeForgetsHolder = 2;  // further requests of its id name no holder
 

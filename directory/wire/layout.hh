@@ -28,13 +28,14 @@ inline constexpr uint64_t kFeatureHiddenPuts = 0x100000;  // ChangeKind::kHidden
 inline constexpr uint64_t kFeatureOwners = 0x8000;    // a leader applies base/access.hh to deletes
 inline constexpr uint64_t kFeaturePool = 0x4000;      // see docs/internals/replicas.md
 inline constexpr uint64_t kFeatureRestarts = 0x1000;  // membership::Restarting
+inline constexpr uint64_t kFeatureReadAhead = 0x400000;  // peer_wire::AheadQuery
 // A daemon adds it if its gate works. See "Closing" in docs/internals/gate.md.
 inline constexpr uint64_t kFeatureGate = 0x200000;
 inline constexpr Protocol kDirectoryProtocol{
     .oldest = kVersion,
     .newest = kVersion,
     .features = kFeatureHiddenPuts | kFeatureReplace | kFeatureUses | kFeatureCommits |
-                kFeatureOwners | kFeaturePool | kFeatureRestarts};
+                kFeatureOwners | kFeaturePool | kFeatureRestarts | kFeatureReadAhead};
 
 // In Header::type: a receiver that does not know the type or topic must end the connection.
 inline constexpr uint16_t kRequiredType = 0x8000;

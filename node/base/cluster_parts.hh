@@ -8,12 +8,16 @@ namespace obj {
 namespace directory {
 class DirectoryClient;
 }
+class AwaitedPuts;
 class ClusterListing;
 class ClusterLocator;
 class DeleteAgent;
 class DirectRules;
 class ExclusivePuts;
 class HeldCopies;
+class HintFetcher;
+class Hints;
+class HolderLinks;
 class LocationReporter;
 class LossWatch;
 class Membership;
@@ -35,6 +39,10 @@ struct ClusterParts {
   LocationReporter& reporter;
   ExclusivePuts& exclusive_puts;
   LossWatch& losses;
+  HolderLinks& links;
+  Hints& hints;
+  HintFetcher& hint_fetcher;
+  AwaitedPuts& awaited;
   PullDriver& driver;
   ClusterLocator& locator;
   ReplacedCopies& replaced;

@@ -85,9 +85,10 @@ struct ClusterConfig {
   PoolMode pool = PoolMode::kOn;
   uint32_t stop_timeout_s = 20;
   PullBandwidth pull_bandwidth;
-  bool same_host = true;           // daemons on one host read from each other's memory
-  uint32_t warm_connections = 64;  // nodes that are connected to before a read needs it
-  uint32_t heartbeat_ms = 200;     // a peer that misses four is dead
+  bool same_host = true;              // daemons on one host read from each other's memory
+  uint32_t warm_connections = 64;     // nodes that are connected to before a read needs it
+  std::optional<uint32_t> hints_max;  // nothing: by the size of the node
+  uint32_t heartbeat_ms = 200;        // a peer that misses four is dead
 
   bool is_alone() const { return listen.empty(); }
   bool runs_directory() const { return directories.empty() || !directory_listen.empty(); }

@@ -53,6 +53,7 @@ class LocationReporter : private StoreListener, private RecordListener {
   // StoreListener.
   void on_sealed(const Placement& placement) override {
     report_sealed(placement);
+    parts_.raise_floor(placement.id, placement.version, placement.attributes);
     if (placement.origin != 0) return;
     puts_.add(placement.version);  // a client has put it here
     directory_.follow_put(placement.version);

@@ -28,6 +28,7 @@
 #include "store/object_store.hh"
 #include "store/readers.hh"
 #include "store/room/admission.hh"
+#include "store/shared/hint_table.hh"
 
 namespace obj {
 
@@ -120,6 +121,12 @@ struct NodeParts {
   bool is_withheld(const ObjectId& id) const { return puts.withheld(id).has_value(); }
   bool is_cold(const ObjectId& id) const { return find_cold(id) != nullptr; }
 
+  // Call it before a client learns of this put. If it is a replace, no hint or guess on this node
+  // leads to an older one afterwards.
+  void raise_floor(const ObjectId& id, Version version, const AttributesRef& attributes) {
+    if (attributes.is_replacing()) hints.raise_floor(HintKey(id), version);
+  }
+
   // The name of a scope, or "id:" and its id in hex if this node does not know the name.
   std::string scope_text(ScopeId scope) const;
 
@@ -165,6 +172,8 @@ struct NodeParts {
 
   // Whether a client has connected before the node had its file for guests. It may be empty.
   std::function<bool()> has_client_without_file{};
+  HintTable hints{};  // set it before the cluster is built
+  std::function<uint64_t()> hinted_direct_reads = [] { return 0; };  // of all clients so far
   Readers* serving_threads = nullptr;  // null unless the node takes direct connections
 
   ServiceCounters counters{};

@@ -102,8 +102,12 @@ Result<Operation> decode_lookup(const Request& request, std::span<const std::byt
   const uint32_t count_max =
       with_versions ? session::kVersionedLookupIdsMax : session::kLookupIdsMax;
   if (count == 0 || count > count_max || start >= blocks.size()) return invalid("count");
-  op::Lookup lookup{std::vector<ObjectId>(count), request.lookup.timeout_ms, request.lookup.batch,
-                    with_versions, request.lookup.misses_fast != 0};
+  op::Lookup lookup{std::vector<ObjectId>(count),
+                    request.lookup.timeout_ms,
+                    request.lookup.batch,
+                    with_versions,
+                    request.lookup.misses_fast != 0,
+                    request.lookup.is_for_read != 0};
   std::memcpy(static_cast<void*>(lookup.ids.data()), blocks.data() + start,
               count * sizeof(ObjectId));
   return lookup;
@@ -187,7 +191,8 @@ Result<Operation> decode(const Request& request, const Layout& layout,
                             request.ranges.timeout_ms,
                             request.ranges.batch,
                             request.ranges.misses_fast != 0,
-                            layout.range_lanes};
+                            layout.range_lanes,
+                            request.ranges.clips != 0};
     case RequestOp::kSpill: return op::Spill{id};
     case RequestOp::kRestore: return op::Restore{id, request.get.timeout_ms};
     case RequestOp::kOpenScope: return decode_open_scope(request, options);

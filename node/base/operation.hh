@@ -103,6 +103,7 @@ struct Lookup {
   uint32_t batch = 0;  // see session::Request
   bool with_versions = false;
   bool misses_fast = false;
+  bool is_for_read = false;
 };
 struct Cancel {
   uint32_t target_tag;
@@ -130,6 +131,7 @@ struct ReadRanges {
   uint32_t batch = 0;
   bool misses_fast = false;
   uint32_t session_lanes = session::kRangeLanesMax;
+  bool clips = false;
 };
 struct Spill {
   ObjectId id;

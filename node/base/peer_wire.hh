@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/base/peer_wire.hh -- the messages of Service::kNode: pushes, queries to the holder that
-// a ticket names, and notices of uses. Each answer repeats the tag of its request.
+// node/base/peer_wire.hh -- the messages of Service::kNode: pushes, queries to holders,
+// notices of uses, and read-ahead. An answer repeats the tag of its request.
 #pragma once
 
 #include <cstddef>
@@ -48,7 +48,10 @@ struct HolderQuery {
   directory::NodeId reader = directory::kNoNode;
   std::vector<ObjectId> ids{};
   bool wants_bytes = false;
-  static auto fields(auto& m) { return std::tie(m.tag, m.reader, m.ids, m.wants_bytes); }
+  bool is_for_ranges = false;  // the reader makes no copy, and reports its uses
+  static auto fields(auto& m) {
+    return std::tie(m.tag, m.reader, m.ids, m.wants_bytes, m.is_for_ranges);
+  }
   bool is_valid() const { return ids.size() <= kQueryIdsMax; }
 };
 
@@ -106,7 +109,26 @@ struct UseNotice {
   bool is_valid() const { return uses.size() <= kNoticeUsesMax; }
 };
 
-using Message = std::variant<Push, Pushed, HolderQuery, HolderAnswer, UseNotice>;
+inline constexpr size_t kAheadIdsMax = 512;
+
+// Asks which objects the node has got just before and after this one. It needs
+// directory::wire::kFeatureReadAhead.
+struct AheadQuery {
+  ObjectId id{};
+  static auto fields(auto& m) { return std::tie(m.id); }
+};
+
+struct AheadAnswer {
+  directory::NodeId holder = directory::kNoNode;
+  std::string ids{};  // one after the other
+  static auto fields(auto& m) { return std::tie(m.holder, m.ids); }
+  bool is_valid() const {
+    return ids.size() % sizeof(ObjectId) == 0 && ids.size() <= kAheadIdsMax * sizeof(ObjectId);
+  }
+};
+
+using Message =
+    std::variant<Push, Pushed, HolderQuery, HolderAnswer, UseNotice, AheadQuery, AheadAnswer>;
 
 inline ByteWriter encode(const Message& message) { return encode_message(message); }
 

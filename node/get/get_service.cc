@@ -381,15 +381,14 @@ void GetService::follow_hints(Call& call) {
   }
 }
 
-// A silent node delays the get until its query ends, so one with little time asks the directory.
 void GetService::guess_holder(const Call& call) {
   const CallMember& member = call.members.front();
   if (parts_.cluster == nullptr || call.is_background() || member.is_linked() ||
       member.state != CallMember::State::kMissing ||
-      call.deadline_ns < parts_.now_ns + 10 * HolderQueries::kWithoutDirectoryNs) {
+      call.deadline_ns < parts_.now_ns + HolderQueries::kGuessingCallNsMin) {
     return;
   }
-  parts_.cluster->locator.holders().guess(member.id);
+  parts_.cluster->locator.guess(member.id);
 }
 
 // No node has the object.

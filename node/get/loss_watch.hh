@@ -55,6 +55,7 @@ class LossWatch : private directory::TopicListener {
 
   // False: no object that this node waits for is missing or lost.
   bool has_states() const { return !states_.empty(); }
+  bool has_state(const ObjectId& id) const { return states_.contains(id); }
   // The node has a new request for the object.
   void on_requested(const ObjectId& id, uint64_t now_ns);
   // The node no longer waits for the object.

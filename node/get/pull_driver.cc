@@ -10,6 +10,7 @@
 #include "base/log.hh"
 #include "node/base/location_reporter.hh"
 #include "node/base/peer_wire.hh"
+#include "node/get/awaited_puts.hh"
 #include "node/get/get_service.hh"
 #include "node/get/use_notices.hh"
 #include "node/lookup/cluster_locator.hh"
@@ -102,6 +103,7 @@ Result<uint64_t> PullDriver::want(Want& want, const ObjectId& id, uint64_t now_n
   if (is_stopped_) {
     return std::unexpected(Error{ErrorCode::kDisconnected, 0, "this node is ending"});
   }
+  if (!parts_.cluster->awaited.empty()) parts_.cluster->awaited.release(id);
   if (losses_.has_states()) losses_.on_requested(id, now_ns);
   has_sparing_wants_ |= want.purpose == Want::Purpose::kSparingReplica;
   return manager().want(want, id, now_ns);
@@ -138,7 +140,15 @@ bool PullDriver::spares_only_copies(const ObjectId& id) const {
 // ---- what happened ------------------------------------------------------------------------------
 
 void PullDriver::on_locations(const ObjectId& id, const directory::Located& located) {
-  if (!located.copies.empty()) return locate(id, located, parts_.now_ns);
+  // A hint would add a hundredth to the cost of each object of a large multi-get.
+  constexpr size_t kHintedPullsMax = 256;
+  AwaitedPuts& awaited = parts_.cluster->awaited;
+  if (!awaited.empty() && awaited.on_locations(id, located)) return;
+  if (!located.copies.empty()) {
+    if (manager_.wanted_objects() <= kHintedPullsMax)
+      parts_.cluster->locator.on_copies(id, located);
+    return locate(id, located, parts_.now_ns);
+  }
   // The object was deleted. If this node is reading another node's record of it, that must stop.
   if (has_storage_ && parts_.find_record(id) == nullptr) parts_.storage->remove(id);
   locate(id, located, parts_.now_ns);

@@ -8,13 +8,15 @@
 #include "directory/client/directory_client.hh"
 #include "node/get/get_service.hh"
 #include "node/get/pull_driver.hh"
+#include "node/lookup/hint_fetcher.hh"
+#include "node/lookup/hints.hh"
 
 namespace obj {
 
 static_assert(ClusterLocator::kIdsMax <= directory::wire::kLookupIdsMax);
 
 ClusterLocator::ClusterLocator(
-    NodeParts& parts, ClusterParts& cluster, MessageTransport& to_nodes,
+    NodeParts& parts, ClusterParts& cluster,
     std::function<void(const ObjectId&, const directory::Located&)> on_held)
     : parts_(parts),
       self_(parts.self.node),
@@ -22,7 +24,9 @@ ClusterLocator::ClusterLocator(
       directory_(cluster.directory),
       floors_(parts.store.floors()),
       uses_(cluster.uses),
-      holders_(parts, cluster, to_nodes,
+      hints_(cluster.hints),
+      fetcher_(cluster.hint_fetcher),
+      holders_(parts, cluster,
                {.on_held = std::move(on_held),
                 .on_not_held = [this](const ObjectId& id) { tell_if_nowhere(id); }}) {}
 
@@ -63,7 +67,17 @@ void ClusterLocator::on_confirmed(const ObjectId& id, uint64_t last_get,
   if (is_absent) tell_nowhere(id, last_get);
 }
 
+// Only a get of one small object follows hints to its end, so only that reads ahead.
+void ClusterLocator::on_copies(const ObjectId& id, const directory::Located& located) {
+  const uint32_t holder = hints_.learn(id, located.copies);
+  if (id != last_guessed_ || located.shape.data_bytes >= directory::kBroadcastBytesMin) return;
+  last_guessed_ = {};
+  fetcher_.on_lookup(0);
+  fetcher_.on_new_hint(id, holder);
+}
+
 void ClusterLocator::on_no_copies(const ObjectId& id) {
+  hints_.learn(id, {});
   holders_.doubt(id);
   tell_if_nowhere(id);
 }
@@ -80,22 +94,28 @@ void ClusterLocator::tell_nowhere(const ObjectId& id, uint64_t last_get) {
 
 // ---- lookups ------------------------------------------------------------------------------------
 
-uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, Found found) {
-  auto on_answers = [this, batch, asked = std::vector(ids.begin(), ids.end()),
+uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, bool is_for_read,
+                                 Found found) {
+  auto on_answers = [this, batch, is_for_read, asked = std::vector(ids.begin(), ids.end()),
                      found = std::move(found)](directory::wire::Answers answers) {
     found_.clear();
+    if (is_for_read) fetcher_.on_lookup(batch);
     directory::Answer answer;
     for (const ObjectId& id : asked) {
       const auto presence = answers.next(answer) ? presence_of(id, answer) : session::Presence{};
       const bool exists = presence.place > session::Place::kCreating;
       const bool is_replacing = exists && answer.shape.attributes.is_replacing();
       if (is_replacing) floors_.raise(id, answer.shape.version);
+      parts_.raise_floor(id, answer.shape.version, answer.shape.attributes);
+      const uint32_t new_hint = hints_.learn(id, answer.shown());
+      if (is_for_read) fetcher_.on_new_hint(id, new_hint);
       const bool is_remote = presence.place == session::Place::kRemoteMemory;
       found_.push_back({{presence, exists ? answer.shape.version : 0},
                         is_remote ? note_use(id, answer, batch) : 0,
                         is_replacing,
                         answer.status == directory::LookupStatus::kMissing,
-                        exists && is_cut_off(answer)});
+                        exists && is_cut_off(answer),
+                        answer.status == directory::LookupStatus::kUnknown});
     }
     uses_.flush();
     found(found_);

@@ -24,6 +24,7 @@ struct Whereabouts : session::VersionedPresence {
   bool is_replacing = false;
   bool is_kept = false;     // told only of an object whose holder is silent
   bool is_cut_off = false;  // it is not kept, and this node reaches none of its holders
+  bool is_absent = false;   // as in session::LookupHolders
 };
 
 // It calls an object absent only if the directory has said so after the get began, and the holder
@@ -38,10 +39,14 @@ class ClusterLocator {
   using Found = std::function<void(std::span<const Whereabouts>)>;
 
   // `on_held`: the holder of a ticket has named its copy.
-  ClusterLocator(NodeParts& parts, ClusterParts& cluster, MessageTransport& to_nodes,
+  ClusterLocator(NodeParts& parts, ClusterParts& cluster,
                  std::function<void(const ObjectId&, const directory::Located&)> on_held);
 
   HolderQueries& holders() { return holders_; }
+  // A get of one object is about to request it from PullDriver. See HolderQueries::guess().
+  void guess(const ObjectId& id) { holders_.guess(last_guessed_ = id); }
+  // A subscription shows these copies.
+  void on_copies(const ObjectId& id, const directory::Located& located);
   // A subscription shows no copies of the object.
   void on_no_copies(const ObjectId& id);
 
@@ -52,7 +57,7 @@ class ClusterLocator {
   // Asks the directory about 1 to kIdsMax ids in one message, and returns a number above 0 for
   // cancel_lookup(). It has no deadline. `found` is called at most once, and must not call this
   // class. The holders count the objects as used, in the `batch` of batch_of().
-  uint64_t look_up(std::span<const ObjectId> ids, uint64_t batch, Found found);
+  uint64_t look_up(std::span<const ObjectId> ids, uint64_t batch, bool is_for_read, Found found);
   void cancel_lookup(uint64_t number) { directory_.cancel_batch(number); }
 
  private:
@@ -71,7 +76,10 @@ class ClusterLocator {
   directory::DirectoryClient& directory_;
   VersionFloors& floors_;
   UseNotices& uses_;
+  Hints& hints_;
+  HintFetcher& fetcher_;
   HolderQueries holders_;
+  ObjectId last_guessed_;
   // The ids that confirm() has in flight. A value above 0 is the deadline of the gets that began
   // since, which need another lookup.
   FlatMap<ObjectId, uint64_t, SeededIdHash> confirming_{16, SeededIdHash::random()};

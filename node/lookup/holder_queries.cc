@@ -4,21 +4,20 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/log.hh"
 #include "directory/location.hh"
 #include "node/get/pull_driver.hh"
 #include "node/get/use_notices.hh"
+#include "node/lookup/hints.hh"
 #include "node/members/membership.hh"
 #include "node/serve/direct_rules.hh"
 #include "node/serve/held_copies.hh"
 
 namespace obj {
 
-HolderQueries::HolderQueries(NodeParts& parts, ClusterParts& cluster, MessageTransport& transport,
-                             Events events)
+HolderQueries::HolderQueries(NodeParts& parts, ClusterParts& cluster, Events events)
     : parts_(parts),
       cluster_(cluster),
-      transport_(transport),
+      links_(cluster.links),
       directory_(cluster.directory),
       deletes_(cluster.deletes),
       copies_(cluster.reporter),
@@ -30,19 +29,22 @@ void HolderQueries::ask(const ObjectId& id, uint32_t holder) {
   directory_.set_gate(this);
   Query& query = queries_[id];
   query.holder = holder;
-  query.is_guess = false;
+  query.is_guess = query.is_hint = false;
   if (!query.is_deferred) query.defer_until_ns = now_ns() + kWithoutDirectoryNs;
   enqueue(id, query);
 }
 
 void HolderQueries::guess(const ObjectId& id) {
-  const uint32_t holder = cluster_.driver.peers().guess();
+  const uint32_t hint = cluster_.hints.holder_of(id);
+  const uint32_t holder = hint != 0 ? hint : cluster_.driver.peers().guess();
   if (holder == 0 || !cluster_.direct_rules.allows_guesses() || find(id) != nullptr ||
       directory_.subscriptions().contains(id)) {
     return;
   }
   ask(id, holder);
-  queries_[id].is_guess = true;
+  Query& query = queries_[id];
+  query.is_guess = true;
+  query.is_hint = hint != 0;
 }
 
 void HolderQueries::doubt(const ObjectId& id) {
@@ -65,9 +67,7 @@ void HolderQueries::enqueue(const ObjectId& id, Query& query) {
   query.removals = deletes_.removals();
   query.next_ask_ns = now_ns() + kWithoutDirectoryNs;
   query.stage = Stage::kAsked;
-  Holder& holder = holders_[query.holder];
-  if (holder.unsent.empty()) sendable_.push_back(query.holder);
-  holder.unsent.push_back(id);
+  unsent_[query.holder].push_back(id);
   timer_.wake();
   start_timer(id);
 }
@@ -83,14 +83,17 @@ void HolderQueries::run_due() {
     deadlines_.pop_front();
     on_timer(id);
   }
-  for (const uint32_t node : std::exchange(sendable_, {})) send(node);
+  send_queries();
   if (!deadlines_.empty()) timer_.fire_by(deadlines_.front().due_ns);
 }
 
 void HolderQueries::on_timer(const ObjectId& id) {
   Query* const query = find(id);
   if (query == nullptr || now_ns() < query->defer_until_ns) return;
-  if (query->is_guess && query->stage == Stage::kAsked) return end(id);
+  if (query->is_guess && query->stage == Stage::kAsked) {
+    cluster_.hints.on_slow(query->holder);
+    return end(id);
+  }
   subscribe(id, *query);
   if (!directory_.subscriptions().contains(id)) return erase(id);  // nobody wants it any more
   if (query->stage == Stage::kPutOff && now_ns() >= query->next_ask_ns) enqueue(id, *query);
@@ -100,6 +103,7 @@ void HolderQueries::end(const ObjectId& id) {
   Query* const query = find(id);
   if (query == nullptr) return;
   if (query->is_guess) cluster_.driver.peers().forget_guess();
+  if (query->is_hint) cluster_.hints.count(false);
   subscribe(id, *query);
   erase(id);
   events_.on_not_held(id);
@@ -110,7 +114,7 @@ void HolderQueries::erase(const ObjectId& id) {
   if (!queries_.empty()) return;
   directory_.set_gate(nullptr);
   deadlines_.clear();
-  if (sendable_.empty()) timer_.cancel();
+  if (unsent_.empty()) timer_.cancel();
 }
 
 // ---- subscriptions ------------------------------------------------------------------------------
@@ -152,71 +156,42 @@ void HolderQueries::subscribe_all() {
 
 // ---- holders ------------------------------------------------------------------------------------
 
-void HolderQueries::send(uint32_t node) {
-  const auto found = holders_.find(node);
-  if (found == holders_.end() || found->second.is_being_found) return;
-  Holder& holder = found->second;
-  if (!holder.peer && !connect(node, holder)) return give_up(node);
-  if (!holder.peer) return;
-  peer_wire::HolderQuery query{.tag = last_number_, .reader = parts_.self.node};
-  query.wants_bytes =
-      cluster_.direct_rules.is_allowed() && cluster_.driver.peers().sends_in_messages(node);
-  for (const ObjectId& id : holder.unsent) {
-    query.ids.push_back(id);
-    if (query.ids.size() < peer_wire::kQueryIdsMax && &id != &holder.unsent.back()) continue;
-    if (!transport_.send(*holder.peer, peer_wire::encode(query).bytes())) {
-      transport_.hang_up(*holder.peer);
-      return give_up(node);
+void HolderQueries::send_queries() {
+  for (const auto& [node, ids] : std::exchange(unsent_, {})) {
+    const bool wants_bytes =
+        cluster_.direct_rules.is_allowed() && cluster_.driver.peers().sends_in_messages(node);
+    for (std::span rest(ids); !rest.empty();) {
+      const auto some = rest.first(std::min(rest.size(), peer_wire::kQueryIdsMax));
+      rest = rest.subspan(some.size());
+      links_.send(node,
+                  peer_wire::HolderQuery{
+                      last_number_, parts_.self.node, {some.begin(), some.end()}, wants_bytes});
     }
-    query.ids.clear();
   }
-  holder.unsent.clear();
 }
 
-// Dials the node, or asks the directory for its address. False: neither is possible.
-bool HolderQueries::connect(uint32_t node, Holder& holder) {
-  if (const auto* const address = directory_.addresses().find(node)) {
-    const auto dialled = transport_.dial(address->text);
-    if (dialled) holder.peer = *dialled;
-    return dialled.has_value();
-  }
-  const auto asked = directory_.find_node(node, now_ns() + directory::kQueryTimeoutNs,
-                                          [this, node](const auto&) { on_found(node); });
-  holder.is_being_found = asked.has_value();
-  return holder.is_being_found;
+uint64_t HolderQueries::question(uint32_t holder, std::vector<ObjectId> ids, OnAnswer done) {
+  const uint64_t tag = kQuestionTag | next_number();
+  questions_.emplace(tag, Question{holder, std::move(done)});
+  links_.send(
+      holder,
+      peer_wire::HolderQuery{
+          .tag = tag, .reader = parts_.self.node, .ids = std::move(ids), .is_for_ranges = true});
+  return tag;
 }
 
-void HolderQueries::on_found(uint32_t node) {
-  if (directory_.addresses().find(node) == nullptr) return give_up(node);
-  holders_[node].is_being_found = false;
-  sendable_.push_back(node);
-  timer_.wake();
-}
-
-void HolderQueries::give_up(uint32_t node) {
-  const auto holder = holders_.extract(node);
-  if (holder.empty()) return;
-  // Without a connection, all its queries are unsent.
-  std::vector<ObjectId> ids = std::move(holder.mapped().unsent);
-  if (holder.mapped().peer) {
-    for (const auto& [id, query] : queries_) ids.push_back(id);
-  }
+void HolderQueries::on_lost(const HolderLinks::Nodes& nodes) {
+  std::vector<ObjectId> ids;
+  for (const auto& [id, query] : queries_) ids.push_back(id);
   for (const ObjectId& id : ids) {
     const Query* const query = find(id);
-    if (query != nullptr && query->holder == node) end(id);
+    if (query != nullptr && nodes.contains(query->holder)) end(id);
   }
-}
-
-void HolderQueries::on_peer_down(PeerId peer) {
-  const auto holder =
-      std::ranges::find_if(holders_, [peer](const auto& each) { return each.second.peer == peer; });
-  if (holder == holders_.end()) return;
-  const uint32_t node = holder->first;
-  give_up(node);
-  // It may have died, or restarted at another address. DirectoryClient notes the answer.
-  const auto asked =
-      directory_.find_node(node, now_ns() + directory::kQueryTimeoutNs, [](const auto&) {});
-  if (!asked) log::debug("node_question", {{"node", node}, {"", asked.error()}});
+  std::erase_if(questions_, [&](const auto& each) {
+    const bool is_lost = nodes.contains(each.second.holder);
+    if (is_lost) each.second.done(nullptr);
+    return is_lost;
+  });
 }
 
 // ---- messages -----------------------------------------------------------------------------------
@@ -233,20 +208,18 @@ void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
     auto held = copies_.find_copy(id);
     if (!held || (has_unknown_pulls && held->copy.role == CopyRole::kSecondary)) continue;
     entry.held = {std::move(held->shape), held->copy};
-    deletes_.on_ticket_read(query.reader, id);
+    if (!query.is_for_ranges) deletes_.on_ticket_read(query.reader, id);
     if (held->copy.state != directory::CopyState::kSealed) continue;
     const ShownMark& mark = parts_.store.table().marks()[held->copy.slot];
     entry.is_shown = shown_version(mark.load(std::memory_order_relaxed)) != 0;
     add_bytes(entry, room_bytes);
     // A use notice would cost a single get by RDMA as many packets as its query.
-    answer.has_counted = query.ids.size() == 1;
+    answer.has_counted = query.ids.size() == 1 && !query.is_for_ranges;
     if (answer.has_counted || !entry.bytes.empty()) {
       cluster_.held.on_used(held->copy.slot, held->copy.generation);
     }
   }
-  if (!transport_.send(peer, peer_wire::encode(std::move(answer)).bytes())) {
-    transport_.hang_up(peer);
-  }
+  links_.reply(peer, std::move(answer));
 }
 
 void HolderQueries::add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& room_bytes) {
@@ -259,12 +232,14 @@ void HolderQueries::add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& roo
 }
 
 void HolderQueries::take(PeerId peer, const peer_wire::HolderAnswer& answer) {
-  const auto holder = holders_.find(answer.holder.node);
-  // Another node has taken over the holder's address.
-  if (holder == holders_.end() || holder->second.peer != peer) return transport_.hang_up(peer);
+  if (!links_.check_sender(peer, answer.holder.node)) return;
   parts_.store.clock().observe(answer.clock);
   directory_.addresses().on_restarted(answer.holder);
-  for (const auto& entry : answer.entries) take(answer, entry);
+  if ((answer.tag & kQuestionTag) == 0) {
+    for (const auto& entry : answer.entries) take(answer, entry);
+  } else if (const auto asked = questions_.extract(answer.tag)) {
+    asked.mapped().done(asked.mapped().holder == answer.holder.node ? &answer : nullptr);
+  }
 }
 
 void HolderQueries::take(const peer_wire::HolderAnswer& answer,
@@ -279,6 +254,9 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
     subscribe(id, *query);
     return events_.on_not_held(id);
   }
+  if (query->is_guess && !parts_.hints.accepts(HintKey(id), entry.held->shape.version))
+    return end(id);
+  if (std::exchange(query->is_hint, false)) cluster_.hints.count(true);
   query->last_denied = 0;
   directory::DirectoryClient& directory = directory_;
   const bool is_behind = directory.is_absent(answer.holder.node) || directory.is_deleting(id);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/lookup/holder_queries.hh -- locates an object by asking the node that its ticket or a guess
-// names, and answers such queries. See docs/internals/reads.md.
+// node/lookup/holder_queries.hh -- locates an object by asking the node that its ticket, a hint or
+// a guess names, and answers such queries. See docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>
@@ -21,6 +21,7 @@
 #include "node/base/node_parts.hh"
 #include "node/base/peer_wire.hh"
 #include "node/delete/delete_agent.hh"
+#include "node/lookup/holder_links.hh"
 
 namespace obj {
 
@@ -32,6 +33,8 @@ class HolderQueries : private directory::SubscriptionGate {
  public:
   // For so long, a query keeps its object's subscription back.
   static constexpr uint64_t kWithoutDirectoryNs = 20'000'000;
+  // A silent node delays a call for that time, so one with less than this asks the directory.
+  static constexpr uint64_t kGuessingCallNsMin = 10 * kWithoutDirectoryNs;
 
   struct Events {
     std::function<void(const ObjectId&, const directory::Located&)> on_held;
@@ -39,14 +42,12 @@ class HolderQueries : private directory::SubscriptionGate {
     std::function<void(const ObjectId&)> on_not_held;
   };
 
-  // `transport` leads to other nodes.
-  HolderQueries(NodeParts& parts, ClusterParts& cluster, MessageTransport& transport,
-                Events events);
+  HolderQueries(NodeParts& parts, ClusterParts& cluster, Events events);
   ~HolderQueries() override { directory_.set_gate(nullptr); }
 
   void ask(const ObjectId& id, uint32_t holder);
-  // Asks the node that has had the last small objects, if there is one. Only a put that the
-  // directory shows counts. REQUIRES: PullDriver is about to get a want for it.
+  // Asks the node of the id's hint, or else the one that has had the last small objects. Only a put
+  // that the directory shows counts. REQUIRES: PullDriver is about to get a want for it.
   void guess(const ObjectId& id);
   // Numbers gets and questions in one sequence, which shows what began before a question was sent.
   uint64_t next_number() { return ++last_number_; }
@@ -57,11 +58,19 @@ class HolderQueries : private directory::SubscriptionGate {
   // Sends the subscriptions that were kept back.
   void subscribe_all();
 
+  // For ranges, which subscribe to nothing. `done` is called from a later step, with null if the
+  // holder is out of reach. There is no deadline. Returns a number for cancel_question().
+  using OnAnswer = std::function<void(const peer_wire::HolderAnswer*)>;
+  uint64_t question(uint32_t holder, std::vector<ObjectId> ids, OnAnswer done);
+  void cancel_question(uint64_t number) { questions_.erase(number); }
+
   void take(PeerId peer, const peer_wire::HolderQuery& query);
   void take(PeerId peer, const peer_wire::HolderAnswer& answer);
-  void on_peer_down(PeerId peer);
+  void on_lost(const HolderLinks::Nodes& nodes);
 
  private:
+  static constexpr uint64_t kQuestionTag = uint64_t{1} << 63;
+
   enum class Stage : uint8_t {
     kAsked,
     kHeld,
@@ -76,12 +85,12 @@ class HolderQueries : private directory::SubscriptionGate {
     uint64_t defer_until_ns = 0;
     bool is_deferred = false;  // the object's subscription is kept back
     bool is_guess = false;
+    bool is_hint = false;   // a guess by the table that is yet to be counted
     uint64_t removals = 0;  // DeleteAgent's, at the last ask()
   };
-  struct Holder {
-    std::optional<PeerId> peer;
-    bool is_being_found = false;
-    std::vector<ObjectId> unsent;
+  struct Question {
+    uint32_t holder;
+    OnAnswer done;
   };
   struct Deadline {
     ObjectId id;
@@ -103,17 +112,14 @@ class HolderQueries : private directory::SubscriptionGate {
   void end(const ObjectId& id);
   void erase(const ObjectId& id);
 
-  void send(uint32_t node);
-  bool connect(uint32_t node, Holder& holder);
-  void on_found(uint32_t node);
-  void give_up(uint32_t node);
+  void send_queries();
 
   void add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& room_bytes);
   void take(const peer_wire::HolderAnswer& answer, const peer_wire::HolderAnswer::Entry& entry);
 
   NodeParts& parts_;
   ClusterParts& cluster_;
-  MessageTransport& transport_;
+  HolderLinks& links_;
   directory::DirectoryClient& directory_;
   DeleteAgent& deletes_;
   const LocationReporter& copies_;
@@ -122,9 +128,9 @@ class HolderQueries : private directory::SubscriptionGate {
   uint64_t last_number_ = 0;
   bool is_subscribing_ = false;  // the gate is open
   FlatMap<ObjectId, Query, SeededIdHash> queries_{16, SeededIdHash::random()};
-  std::map<uint32_t, Holder> holders_;
-  std::vector<uint32_t> sendable_;  // holders with unsent ids
-  std::deque<Deadline> deadlines_;  // the earliest first
+  std::map<uint64_t, Question> questions_;            // by tag
+  std::map<uint32_t, std::vector<ObjectId>> unsent_;  // by holder
+  std::deque<Deadline> deadlines_;                    // the earliest first
 };
 
 }  // namespace obj

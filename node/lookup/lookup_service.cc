@@ -25,6 +25,7 @@ void LookupService::look_up(RequestId request, const op::Lookup& lookup) {
   Batch& batch = batch_for(request.session, lookup);
   batch.requests.push_back({request.tag, lookup.ids.size(), lookup.with_versions});
   batch.call = lookup.batch;
+  batch.is_for_read = lookup.is_for_read;
   batch.ids.insert(batch.ids.end(), lookup.ids.begin(), lookup.ids.end());
   batch.found.resize(batch.ids.size());
   timer_.wake();
@@ -97,7 +98,7 @@ void LookupService::ask(Batches::iterator batch) {
   batch->ask_ns = kForeverNs;
   if (batch->misses_fast) parts_.cluster->driver.peers().probe_paths();
   batch->lookup = parts_.cluster->locator.look_up(
-      unknown_, batch_of(batch->session, batch->call),
+      unknown_, batch_of(batch->session, batch->call), batch->is_for_read,
       [this, batch](std::span<const Whereabouts> found) { on_found(batch, found); });
 }
 
@@ -162,6 +163,7 @@ Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere) 
 // This node may lose its copy before the next get.
 void LookupService::note_shown(const ObjectId& id, Version version,
                                const AttributesRef& attributes) const {
+  parts_.raise_floor(id, version, attributes);
   if (attributes.is_replacing() && parts_.cluster != nullptr)
     parts_.store.floors().raise(id, version);
 }
@@ -181,6 +183,7 @@ void LookupService::answer(const Batch& batch) {
       std::memcpy(&results[i * each_bytes],
                   static_cast<const session::VersionedPresence*>(&found[i]), each_bytes);
       holders.replacing |= uint64_t{found[i].is_replacing} << i;
+      holders.absent |= uint64_t{found[i].is_absent} << i;
       holders.nodes[i] = found[i].holder;
     }
     std::memcpy(&results[session::kLookupHoldersOffset], &holders, sizeof holders);

@@ -50,6 +50,7 @@ class LookupService {
     uint64_t ask_ns = 0;               // 0: not asked yet; kForeverNs: an answer is awaited
     uint64_t lookup = 0;               // the ClusterLocator's number for that answer
     uint32_t call = 0;                 // op::Lookup::batch of its last request
+    bool is_for_read = false;          // likewise
   };
   using Batches = std::list<Batch>;
 

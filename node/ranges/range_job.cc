@@ -2,11 +2,9 @@
 #include "node/ranges/range_job.hh"
 
 #include <algorithm>
-#include <array>
 #include <bit>
 #include <cstring>
 
-#include "base/check.hh"
 #include "client/session/hello.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/pull/source_order.hh"
@@ -57,6 +55,7 @@ void RangeJob::begin(SessionId session, session::RangeLane& lane, const Terms& t
   open_ = terms.count;
   buffers_.clear();
   holders_.clear();
+  locator_.begin(terms.count, {terms.call, terms.misses_fast, terms.may_wait});
   if (entries_.size() < terms.count) entries_.resize(terms.count);
   const auto before = std::bit_cast<session::RangeFailure>(lane.results[0]);
   const bool was_put_off = before.verdict == RangeVerdict::kLate;
@@ -67,7 +66,7 @@ void RangeJob::begin(SessionId session, session::RangeLane& lane, const Terms& t
     entry.task.begin(lane.requests[index],
                      takes_replaced ? std::optional(lane.results[index].origin) : std::nullopt);
     entry.stage = Stage::kNew;
-    entry.is_located = false;
+    entry.is_located = entry.is_from_holder = false;
     entry.via.reset();
     if (find_destination(session, entry)) {
       ready_.push_back(index);
@@ -120,7 +119,7 @@ void RangeJob::advance(const LaneShares& shares) {
     }
   }
   advancing_.clear();
-  if (!unlocated_.empty()) send_lookups();
+  locator_.advance(sources_.now_ns);
   if (watches_directory() && !sources_.cluster->directory.connected() &&
       !sources_.peers->failed_paths().may_be_restarting(0, sources_.now_ns)) {
     end_lookups();
@@ -158,6 +157,11 @@ void RangeJob::schedule(uint32_t index, Next next) {
   ready_.push_back(index);
 }
 
+bool RangeJob::set_put(RangeTask& task, const ObjectShape& shape) const {
+  sources_.parts.raise_floor(task.id(), shape.version, shape.attributes);
+  return task.set_put(shape, terms_.clips);
+}
+
 void RangeJob::close(Entry& entry) {
   entry.stage = Stage::kDone;
   open_--;
@@ -182,7 +186,7 @@ void RangeJob::look_here(uint32_t index) {
   }
   const ObjectShape shape = shape_of(shape_of(record->copy));
   if (const auto next = pick_replaced(entry, shape)) return carry_out(index, *next);
-  if (!task.set_put(shape)) return close(entry);
+  if (!set_put(task, shape)) return close(entry);
   if (terms_.is_local) {
     task.note_failure(RangeVerdict::kLate);
     return close(entry);
@@ -197,7 +201,7 @@ void RangeJob::copy_from_memory(uint32_t index, const Placement& placement) {
   RangeTask& task = entry.task;
   const ObjectShape shape = shape_of(shape_of(placement, parts.self));
   if (const auto next = pick_replaced(entry, shape)) return carry_out(index, *next);
-  if (!task.set_put(shape)) return close(entry);
+  if (!set_put(task, shape)) return close(entry);
   if (placement.offset >= parts.arena.size()) {  // in the fallback file
     entry.path = Path::kOwnRecord;
     return carry_out(index, task.use_own_record());
@@ -210,7 +214,7 @@ void RangeJob::copy_from_memory(uint32_t index, const Placement& placement) {
   close(entry);
 }
 
-// ---- the directory ------------------------------------------------------------------------------
+// ---- other nodes --------------------------------------------------------------------------------
 
 void RangeJob::locate(uint32_t index) {
   Entry& entry = entries_[index];
@@ -221,50 +225,34 @@ void RangeJob::locate(uint32_t index) {
     return close(entry);
   }
   entry.stage = Stage::kLocating;
-  unlocated_.push_back(index);
-}
-
-void RangeJob::send_lookups() {
-  std::array<ObjectId, directory::wire::kLookupIdsMax> ids;
-  for (std::span<const uint32_t> rest = unlocated_; !rest.empty();) {
-    const auto some = rest.first(std::min(rest.size(), ids.size()));
-    rest = rest.subspan(some.size());
-    for (size_t i = 0; i < some.size(); i++) ids[i] = entries_[some[i]].task.id();
-    lookups_.push_back(sources_.cluster->directory.lookup_batch(
-        std::span(ids).first(some.size()),
-        [this, indices = std::vector(some.begin(), some.end())](directory::wire::Answers answers) {
-          on_located(indices, answers);
-        }));
+  RangeTask& task = entry.task;
+  auto advice = std::bit_cast<session::RangeAdvice>(lane_->results[index]);
+  // This round has found no trace of the object yet, here or at a holder.
+  const bool is_fresh = task.result().verdict == RangeVerdict::kAbsent && !entry.is_from_holder &&
+                        (terms_.features & session::kFeatureJudgedRanges) != 0;
+  if (is_fresh && advice.verdict == RangeVerdict::kAbsent && task.request().holder.node == 0) {
+    return locator_.await(index, task.id(), entry.located, sources_.now_ns);
   }
-  unlocated_.clear();
+  if (!is_fresh || advice.verdict != RangeVerdict::kOk) advice = {.skips_hint = 1};
+  if (!terms_.follows_hints || task.has_begun() || task.request().size_bytes > kHintedBytesMax) {
+    advice.skips_hint = 1;
+  }
+  locator_.find(index, task.id(), advice, entry.located);
 }
 
-void RangeJob::on_located(std::span<const uint32_t> indices, directory::wire::Answers answers) {
-  sources_.timer.wake();
+void RangeJob::on_located(uint32_t index, bool is_from_holder) {
+  Entry& entry = entries_[index];
   has_progress_ = true;
-  const directory::DirectoryClient& client = sources_.cluster->directory;
-  for (const uint32_t index : indices) {
-    Entry& entry = entries_[index];
-    OBJ_CHECK(answers.next(entry.located));
-    // The answer may be older than a delete that this node has begun.
-    if (entry.located.status != directory::LookupStatus::kRetry &&
-        client.is_deleting(entry.task.id())) {
-      entry.located.status = directory::LookupStatus::kUnknown;
-    }
-    entry.is_located = true;
-    entry.shared = entry.located.shown();
-    fill_record(entry.located.shape, entry.shared, sources_.parts.self, client, entry.untried);
-    schedule(index, Next::kPickSource);
-  }
-}
-
-void RangeJob::cancel_lookups() {
-  for (const auto ticket : lookups_) sources_.cluster->directory.cancel_batch(ticket);
-  lookups_.clear();
+  entry.is_located = true;
+  entry.is_from_holder = is_from_holder;
+  entry.shared = entry.located.shown();
+  fill_record(entry.located.shape, entry.shared, sources_.parts.self, sources_.cluster->directory,
+              entry.untried);
+  schedule(index, Next::kPickSource);
 }
 
 void RangeJob::end_lookups() {
-  cancel_lookups();
+  locator_.cancel();
   for (Entry& entry : std::span(entries_).first(terms_.count)) {
     if (entry.stage != Stage::kLocating) continue;
     if (!entry.task.has_failed()) entry.task.note_failure(RangeVerdict::kNoDirectory);
@@ -311,7 +299,7 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
   const std::optional<ObjectShape>& shape = entry.untried.shape;
   if (!shape) return Next::kDone;
   if (const auto next = pick_replaced(entry, *shape)) return *next;
-  if (!task.set_put(*shape)) return Next::kDone;
+  if (!set_put(task, *shape)) return Next::kDone;
   NodeParts& parts = sources_.parts;
   const FailedPaths& paths = sources_.peers->failed_paths();
   std::vector<Source>& untried = entry.untried.sources;
@@ -371,6 +359,10 @@ void RangeJob::note_no_source(Entry& entry) {
 void RangeJob::carry_out(uint32_t index, Next next) {
   Entry& entry = entries_[index];
   if (next == Next::kPickSource) {
+    if (entry.is_from_holder && entry.task.has_failed()) {
+      entry.task.forget_failures();  // so that a hint changes no verdict
+      entry.is_located = false;
+    }
     if (!entry.is_located) return locate(index);
     next = pick_source(entry);
   }
@@ -453,6 +445,11 @@ void RangeJob::on_read_done(uint32_t index, const Result<ReadProof>& result, Rea
   Entry& entry = entries_[index];
   if (result && entry.path == Path::kOtherNode) {
     entry.via = via;
+    // Of several copies, this one was the best.
+    if (const Source& copy = entry.task.source();
+        entry.is_located && entry.located.copies_shown > 1 && !copy.is_record()) {
+      sources_.parts.hints.set_holder(HintKey(entry.task.id()), copy.node.node);
+    }
     sources_.peers->on_delivered(entry.task.source().node, via, entry.task.request().size_bytes);
   }
   if (!result && entry.task.source().is_replaced_put()) {
@@ -498,19 +495,20 @@ void RangeJob::give_up_waiting() {
 }
 
 void RangeJob::stop() {
-  cancel_lookups();
   ready_.clear();
   throttled_.clear();
   crowded_.clear();
   for (uint32_t index = 0; index < terms_.count; index++) {
     Entry& entry = entries_[index];
     const Stage stage = entry.stage;
-    if (stage != Stage::kDone) {
+    if (stage == Stage::kDone) continue;
+    if (!locator_.is_waiting(index)) {
       entry.task.note_failure(stage == Stage::kLocating ? RangeVerdict::kNoDirectory
                                                         : RangeVerdict::kLate);
-      close(entry);
     }
+    close(entry);
   }
+  locator_.cancel();
   cancel_reads(false);
 }
 

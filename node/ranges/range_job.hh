@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "client/session/range_lane.hh"
-#include "directory/client/batch_lookups.hh"
 #include "node/base/buffer_table.hh"
 #include "node/base/node_parts.hh"
 #include "node/ranges/lane_shares.hh"
+#include "node/ranges/range_locator.hh"
 #include "node/ranges/range_task.hh"
 #include "node/ranges/record_reads.hh"
 
@@ -65,6 +65,10 @@ class RangeJob {
     bool is_local;  // only this node's memory and fallback file count
     bool misses_fast;
     uint16_t features;  // of the client
+    bool clips;
+    bool follows_hints;  // it has the time for a silent holder
+    bool may_wait;       // these two as in RangeLocator::Terms
+    uint64_t call;
   };
 
   // REQUIRES: !is_reading(), and `lane` stays mapped until that holds again.
@@ -77,7 +81,7 @@ class RangeJob {
   // Adds this job to the census for another one. `lane`: its number.
   void show(uint32_t lane, LaneShares& shares) const;
   // It must end its lookups when the directory goes away.
-  bool watches_directory() const { return terms_.misses_fast && !lookups_.empty(); }
+  bool watches_directory() const { return terms_.misses_fast && locator_.has_asked_directory(); }
   // The later of that time and the last at which bytes came from a node that it reads from.
   uint64_t quiet_since_ns(uint64_t progress_ns) const;
   // Reads wait for RangeSources::next_turn_ns().
@@ -112,6 +116,9 @@ class RangeJob {
   static constexpr uint64_t kSilentPathNs = 50'000'000;
   static constexpr uint64_t kDeliveringNs = 1'000'000'000;
 
+  // The pieces of a longer range are spread over all copies, which only the directory knows.
+  static constexpr uint32_t kHintedBytesMax = session::kLaneDataBytes - 1;
+
   // A job copies this much from the arena in one step, and under a bandwidth limit posts this much.
   static constexpr uint32_t kTurnBytes = session::kLaneDataBytes;
 
@@ -126,6 +133,7 @@ class RangeJob {
     Next next = Next::kDone;  // while it is kReady
     Path path = Path::kOwnRecord;
     bool is_located = false;
+    bool is_from_holder = false;  // `located` is or was its answer
     bool is_in_flight = false;
     bool is_cancelled = false;
     std::optional<ReadVia> via{};  // that brought bytes from another node
@@ -140,9 +148,8 @@ class RangeJob {
   void look_here(uint32_t index);
   void copy_from_memory(uint32_t index, const Placement& placement);
   void locate(uint32_t index);
-  void send_lookups();
-  void on_located(std::span<const uint32_t> indices, directory::wire::Answers answers);
-  void cancel_lookups();
+  void on_located(uint32_t index, bool is_from_holder);
+  bool set_put(RangeTask& task, const ObjectShape& shape) const;
   void note_no_copy(Entry& entry);
   Next pick_source(Entry& entry);
   std::optional<Next> pick_replaced(Entry& entry, const ObjectShape& found);
@@ -179,8 +186,8 @@ class RangeJob {
   std::vector<uint32_t> crowded_;    // likewise
   std::vector<uint32_t> holders_;    // whose share it has had
   std::vector<uint32_t> advancing_;  // scratch
-  std::vector<uint32_t> unlocated_;  // scratch
-  std::vector<directory::BatchLookups::Ticket> lookups_;
+  RangeLocator locator_{sources_.parts, sources_.timer,
+                        std::bind_front(&RangeJob::on_located, this)};
 };
 
 }  // namespace obj

@@ -3,8 +3,10 @@
 
 #include <algorithm>
 
+#include "node/get/awaited_puts.hh"
 #include "node/get/pull_driver.hh"
 #include "node/get/use_notices.hh"
+#include "node/lookup/holder_queries.hh"
 
 namespace obj {
 
@@ -12,6 +14,7 @@ using session::kLaneRangesMax;
 
 void RangeService::attach(ClusterParts& cluster) {
   cluster.driver.peers().attach_ranges(*this);
+  cluster.awaited.set_on_put([this] { sources_->timer.wake(); });
   stall_ns_ = cluster.driver.options().pull_timeout_ns();
 }
 
@@ -28,12 +31,19 @@ void RangeService::read(RequestId request, const op::ReadRanges& read, const Sha
   Lane& lane = lane_for(request.session, read.lane);
   if (lane.open) answer(lane, session::Outcome::kCancelled);
   lane.memory = lanes;
-  lane.open = Open{request.tag,
-                   {read.count, read.timeout_ms == 0, read.misses_fast, features},
-                   read.session_lanes,
-                   deadline_after_ms(now_ns, read.timeout_ms),
-                   batch_of(request.session, read.batch)};
-  if (const Open* const last = request_before(lane.open->batch, UINT64_MAX)) {
+  const uint64_t deadline_ns = deadline_after_ms(now_ns, read.timeout_ms);
+  const auto own_lanes = std::ranges::count(busy_, request.session, &Lane::session);
+  const RangeJob::Terms terms{
+      .count = read.count,
+      .is_local = read.timeout_ms == 0,
+      .misses_fast = read.misses_fast,
+      .features = features,
+      .clips = read.clips,
+      .follows_hints = deadline_ns >= now_ns + HolderQueries::kGuessingCallNsMin,
+      .may_wait = 4 * own_lanes <= read.session_lanes,
+      .call = batch_of(request.session, read.batch)};
+  lane.open = Open{request.tag, terms, read.session_lanes, deadline_ns};
+  if (const Open* const last = request_before(lane.open->terms.call, UINT64_MAX)) {
     lane.open->place = last->place + 1;
   }
   advance(lane, now_ns);
@@ -59,7 +69,7 @@ RangeService::Open* RangeService::request_before(uint64_t batch, uint64_t place)
   if (batch == 0) return nullptr;
   Open* nearest = nullptr;
   for (Lane* const lane : busy_) {
-    if (!lane->open || lane->open->batch != batch || lane->open->place >= place) continue;
+    if (!lane->open || lane->open->terms.call != batch || lane->open->place >= place) continue;
     if (nearest == nullptr || lane->open->place > nearest->place) nearest = &*lane->open;
   }
   return nearest;
@@ -175,10 +185,10 @@ void RangeService::end(Lane& lane, session::Outcome outcome) {
     if (lane.job.fills_buffer()) return;
     if (outcome == session::Outcome::kOk) {
       lane.job.write_results();
-      Open* const earlier = request_before(open.batch, open.place);
+      Open* const earlier = request_before(open.terms.call, open.place);
       const bool defers = earlier != nullptr &&
                           earlier->later_uses.size() + open.later_uses.size() < kDeferredUsesMax;
-      lane.job.note_uses(open.batch, open.later_uses, defers ? &earlier->later_uses : nullptr);
+      lane.job.note_uses(open.terms.call, open.later_uses, defers ? &earlier->later_uses : nullptr);
     }
   }
   answer(lane, outcome);

@@ -53,7 +53,6 @@ class RangeService : private ReadCompletions {
     RangeJob::Terms terms;
     uint32_t session_lanes;
     uint64_t deadline_ns;
-    uint64_t batch;  // see batch_of()
     bool is_begun = false;
     std::optional<session::Outcome> outcome{};  // it has ended, and waits for its reads
     uint64_t place = 0;                         // among the open requests of its batch

@@ -13,18 +13,30 @@ using session::RangeVerdict;
 void RangeTask::begin(const session::RangeRequest& request, std::optional<uint32_t> begun) {
   begun_ = begun;
   request_ = request;
+  asked_ = {request.offset, request.size_bytes};
+  std::memcpy(id_.bytes.data(), request_.id, sizeof request_.id);
+  forget_failures();
+}
+
+void RangeTask::forget_failures() {
   result_ = {};
   result_.verdict = RangeVerdict::kAbsent;
-  std::memcpy(id_.bytes.data(), request_.id, sizeof request_.id);
   read_ = {};
   has_failed_ = false;
 }
 
-bool RangeTask::set_put(const ObjectShape& shape) {
+bool RangeTask::set_put(const ObjectShape& shape, bool clips) {
   shape_ = shape;
   const uint64_t data_bytes = result_.object_bytes = shape.data_bytes;
   result_.origin = shape.origin;
   result_.version = shape.version;
+  // The client has placed the pieces of a put that it has begun.
+  if (clips && asked_.size_bytes > 0 && !has_begun()) {
+    const auto inside =
+        direct::extent_of({.offset = asked_.offset, .size_bytes = asked_.size_bytes}, data_bytes);
+    request_.offset = inside.offset;
+    request_.size_bytes = static_cast<uint32_t>(inside.size_bytes);
+  }
   const bool is_inside =
       request_.offset <= data_bytes && request_.size_bytes <= data_bytes - request_.offset;
   if (is_inside && request_.size_bytes > 0) return true;

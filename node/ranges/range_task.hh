@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "client/session/range_lane.hh"
+#include "fabric/direct/wire.hh"
 #include "fabric/pull/copy_read.hh"
 #include "fabric/read_transport.hh"
 
@@ -38,7 +39,8 @@ class RangeTask {
   bool is_repeating() const { return has_failed_ && source().is_replaced_put(); }
 
   // False, and the verdict is final: the range is outside the object or empty, so nothing is read.
-  bool set_put(const ObjectShape& shape);
+  // `clips`: see session::Request::Ranges.
+  bool set_put(const ObjectShape& shape, bool clips);
   // REQUIRES, for both: set_put() has returned true for the put of this copy.
   Next use(const Source& source);
   // A record in storage that this node reaches, or an object in its fallback file.
@@ -50,6 +52,7 @@ class RangeTask {
   Next on_check_done(const Result<SlotSighting>& result);
   // The current source has failed. The most hopeful failure among the sources is the verdict.
   void note_failure(session::RangeVerdict why);
+  void forget_failures();
 
   ReadOrder order(ReadCookie cookie, std::byte* destination) const;
   const ObjectId& id() const { return id_; }
@@ -65,7 +68,8 @@ class RangeTask {
   Next end_replaced(bool is_read);
   void set_verdict(session::RangeVerdict verdict);
 
-  session::RangeRequest request_{};
+  session::RangeRequest request_{};  // as it is read
+  direct::Extent asked_{};
   session::RangeResult result_{};
   ObjectId id_;
   ObjectShape shape_;

@@ -109,7 +109,6 @@ void Replication::on_directory_queried(size_t /*directory*/) {
 // node's number, and bit 12 says whether the put is pending. Plain puts follow each other too fast
 // for 12 bits of the number: the clock would run ahead.
 void Replication::set_version_apart(bool is_pending) {
-  constexpr Version kPendingBit = 4096;
   const Version node_mask = is_pending ? kPendingBit - 1 : 255;
   VersionClock& clock = parts_.store.clock();
   Version next = clock.now() + 1;

@@ -25,7 +25,7 @@ const char* DirectRules::obstacle() const {
 
 std::optional<uint32_t> DirectRules::grant(directory::NodeId holder) const {
   if (obstacle() != nullptr || directory_.is_absent(holder)) return std::nullopt;
-  return header_.holder_epochs[holder % kHolderEpochs].load(std::memory_order_relaxed);
+  return epoch_of(holder);
 }
 
 void DirectRules::revoke(directory::NodeId holder) {
@@ -78,6 +78,7 @@ void DirectRules::on_acknowledged(std::span<const directory::CopyReport> reports
     ShownMark& mark = marks[copy.slot];
     if (mark.load(std::memory_order_relaxed) != kMarkHidden) {
       mark.store(report.shape.version, std::memory_order_release);
+      if (copy.role != CopyRole::kSecondary) order_.add(copy.slot, report.shape.version);
     }
   }
 }

@@ -11,6 +11,7 @@
 #include "directory/client/directory_client.hh"
 #include "node/base/node_parts.hh"
 #include "node/members/membership.hh"
+#include "node/serve/put_order.hh"
 
 namespace obj {
 
@@ -41,6 +42,9 @@ class DirectRules {
   [[nodiscard]] bool allows_guesses() const { return obstacle() == nullptr; }
   // The epoch for a new connection to this holder. Nothing: there may be none now.
   [[nodiscard]] std::optional<uint32_t> grant(directory::NodeId holder) const;
+  [[nodiscard]] uint32_t epoch_of(directory::NodeId holder) const {
+    return header_.holder_epochs[holder % kHolderEpochs].load(std::memory_order_relaxed);
+  }
   // Ends the use of the connections to this holder, and to a few others.
   void revoke(directory::NodeId holder);
 
@@ -49,6 +53,7 @@ class DirectRules {
   // As in DirectoryClientOwner.
   void on_acknowledged(std::span<const directory::CopyReport> reports);
   void on_hidden(const ObjectId& id, const directory::Copy& copy);
+  PutOrder& order() { return order_; }
   // Call it on each tick.
   void keep_house();
 
@@ -61,6 +66,7 @@ class DirectRules {
   ControlHeader& header_;
   const directory::DirectoryClient& directory_;
   const Membership& membership_;
+  PutOrder order_;
   bool is_allowed_ = false;
   bool has_leader_ = false;  // at the last tick
   // Hidden puts in this node's storage or fallback file. Its clients must go on reading those, and

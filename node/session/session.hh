@@ -39,6 +39,8 @@ struct DirectTotals {
   uint64_t reads = 0;
   uint64_t tcp_bytes = 0;
   uint64_t verbs_bytes = 0;
+  uint64_t hints_right = 0;
+  uint64_t hints_wrong = 0;
 };
 
 // Memory and rings of one session. It decides nothing and knows no object: it moves requests and
@@ -126,6 +128,8 @@ class Session {
     constexpr auto kOrder = std::memory_order_relaxed;
     const auto& header = *at<session::SegmentHeader>(0);
     totals.reads += header.direct_tcp.reads.load(kOrder) + header.direct_verbs.reads.load(kOrder);
+    totals.hints_right += header.hints_right.load(kOrder);
+    totals.hints_wrong += header.hints_wrong.load(kOrder);
     totals.tcp_bytes += header.direct_tcp.bytes.load(kOrder);
     totals.verbs_bytes += header.direct_verbs.bytes.load(kOrder);
   }

@@ -243,6 +243,14 @@ Json traffic_json(Cluster& cluster, const DirectTotals& direct) {
           {"verbs", traffic_json(received, ReadVia::kVerbs, Json(), direct.verbs_bytes)}};
 }
 
+Json hints_json(const ClusterParts& cluster, const DirectTotals& direct) {
+  return {{"capacity", cluster.hints.capacity()},
+          {"right", cluster.hints.right() + direct.hints_right},
+          {"wrong", cluster.hints.wrong() + direct.hints_wrong},
+          {"read_ahead_blocks", cluster.hint_fetcher.blocks()},
+          {"read_ahead_ids", cluster.hint_fetcher.ids()}};
+}
+
 Json direct_json(Cluster& cluster, const DirectTotals& direct) {
   const DirectGrants& grants = cluster.direct_grants();
   const char* const obstacle = cluster.objects().direct_rules.obstacle();
@@ -367,6 +375,7 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"pulled_bytes", objects.pulled_bytes() + direct.tcp_bytes + direct.verbs_bytes},
        {"traffic", traffic_json(cluster, direct)},
        {"direct", direct_json(cluster, direct)},
+       {"hints", hints_json(objects, direct)},
        {"payload", {{"core_bytes", payload.core_bytes}, {"worker_bytes", payload.worker_bytes}}},
        {"same_host",
         {{"neighbours", same_host.neighbours},

@@ -26,9 +26,10 @@ directory::DirectoryClientOptions with_clock(directory::DirectoryClientOptions o
 RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                              MessageTransport& to_nodes, const RemoteOptions& options,
                              uint64_t now_ns)
-    : ClusterParts{directory_, listing_, membership_, direct_rules_,   deletes_,
-                   pushes_,    uses_,    reporter_,   exclusive_puts_, losses_,
-                   driver_,    locator_, replaced_,   held_,           replication_},
+    : ClusterParts{directory_, listing_,  membership_,   direct_rules_,   deletes_,
+                   pushes_,    uses_,     reporter_,     exclusive_puts_, losses_,
+                   links_,     hints_,    hint_fetcher_, awaited_,        driver_,
+                   locator_,   replaced_, held_,         replication_},
       parts_(parts),
       now_ns_(now_ns),
       directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
@@ -55,14 +56,19 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                   driver_.locate(id, located, now_ns_);
                 }),
       reporter_(parts, directory_, membership_.puts(), deletes_),
+      links_(to_nodes, directory_, parts.timers,
+             [this](const HolderLinks::Nodes& nodes) {
+               locator_.holders().on_lost(nodes);
+               hint_fetcher_.on_lost(nodes);
+             }),
       driver_(parts, directory_, restores_, losses_, uses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
-      locator_(parts, *this, to_nodes,
+      locator_(parts, *this,
                [this](const ObjectId& id, const directory::Located& located) {
                  driver_.locate(id, located, now_ns_);
                }),
-      peers_(to_nodes, pushes_, locator_.holders(), uses_),
+      peers_(to_nodes, *this),
       claims_(parts, replaced_),
       records_(parts, &claims_, &replaced_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
@@ -90,6 +96,7 @@ void RemoteObjects::step(uint64_t now_ns) {
 void RemoteObjects::keep_house(uint64_t now_ns) {
   membership_.keep_house();
   direct_rules_.keep_house();
+  hints_.keep_house(now_ns);
   deletes_.keep_house(now_ns);
   losses_.health().check(replication_.summary().under_replicated, now_ns);
   const Ledger& ledger = parts_.store.ledger();

@@ -21,6 +21,7 @@
 #include "node/base/node_parts.hh"
 #include "node/base/peer_wire.hh"
 #include "node/delete/delete_agent.hh"
+#include "node/get/awaited_puts.hh"
 #include "node/get/loss_watch.hh"
 #include "node/get/pull_driver.hh"
 #include "node/get/pushes.hh"
@@ -28,6 +29,8 @@
 #include "node/get/use_notices.hh"
 #include "node/lookup/cluster_listing.hh"
 #include "node/lookup/cluster_locator.hh"
+#include "node/lookup/hint_fetcher.hh"
+#include "node/lookup/hints.hh"
 #include "node/lookup/holder_queries.hh"
 #include "node/members/membership.hh"
 #include "node/put/exclusive_puts.hh"
@@ -43,8 +46,8 @@ namespace obj {
 // Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
 class PeerRouter : public MessageHandler {
  public:
-  PeerRouter(MessageTransport& transport, Pushes& pushes, HolderQueries& holders, UseNotices& uses)
-      : transport_(transport), pushes_(pushes), holders_(holders), uses_(uses) {}
+  PeerRouter(MessageTransport& transport, ClusterParts& parts)
+      : transport_(transport), parts_(parts) {}
 
   void on_peer_up(PeerId /*peer*/, bool /*is_ours*/) override {}
   void on_message(PeerId peer, std::span<const std::byte> bytes) override {
@@ -54,27 +57,27 @@ class PeerRouter : public MessageHandler {
       return transport_.hang_up(peer);
     }
     const auto pass_on = [&](const auto& message) {
-      if constexpr (requires { pushes_.take(peer, message); }) {
-        pushes_.take(peer, message);
-      } else if constexpr (requires { uses_.take(peer, message); }) {
-        uses_.take(peer, message);
+      if constexpr (requires { parts_.pushes.take(peer, message); }) {
+        parts_.pushes.take(peer, message);
+      } else if constexpr (requires { parts_.uses.take(peer, message); }) {
+        parts_.uses.take(peer, message);
+      } else if constexpr (requires { parts_.hint_fetcher.take(peer, message); }) {
+        parts_.hint_fetcher.take(peer, message);
       } else {
-        holders_.take(peer, message);
+        parts_.locator.holders().take(peer, message);
       }
     };
     for (const peer_wire::Message& message : *messages) std::visit(pass_on, message);
   }
   void on_peer_down(PeerId peer, const Error& why) override {
-    pushes_.on_peer_down(peer, why);
-    holders_.on_peer_down(peer);
-    uses_.on_peer_down(peer);
+    parts_.pushes.on_peer_down(peer, why);
+    parts_.links.on_peer_down(peer);
+    parts_.uses.on_peer_down(peer);
   }
 
  private:
   MessageTransport& transport_;
-  Pushes& pushes_;
-  HolderQueries& holders_;
-  UseNotices& uses_;
+  ClusterParts& parts_;
 };
 
 struct RemoteOptions {
@@ -162,6 +165,10 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   ExclusivePuts exclusive_puts_{directory_, parts_.store.floors(), parts_.timers};
   ProgressResponder progress_{parts_.store, directory_};
   LossWatch losses_{directory_, parts_.timers, loss_events()};
+  HolderLinks links_;
+  Hints hints_{parts_, direct_rules_};
+  HintFetcher hint_fetcher_{parts_, *this};
+  AwaitedPuts awaited_{directory_, losses_, parts_.timers};
   PullDriver driver_;
   ClusterLocator locator_;
   PeerRouter peers_;

@@ -74,6 +74,7 @@ struct WholeNodeOptions {
   uint32_t slots = 256;
   PullOptions pull{};
   uint32_t warm_connections = 0;
+  uint32_t hints_max = 4096;
   std::vector<std::string> directories = {"directory:1"};
   uint64_t withheld_features = 0;      // of the directory's protocol, as if one side were older
   std::function<void()> close_gate{};  // empty: it has no gate
@@ -303,6 +304,9 @@ class WholeNode {
   NodeParts& adopt(const WholeNodeOptions& options) {
     if (options.file != nullptr) core_.attach(*options.file, kForeverNs);
     if (options.adopt) options.adopt(table_, core_, arena_, storage.get());
+    hint_memory_.resize(HintTable::bytes_for(options.hints_max) / sizeof(CacheLine));
+    core_.parts().hints =
+        HintTable::create(std::as_writable_bytes(std::span(hint_memory_)), options.hints_max);
     return core_.parts();
   }
   static RemoteOptions remote_options(SourceNode self, const WholeNodeOptions& options,
@@ -328,6 +332,10 @@ class WholeNode {
   const SourceNode self_;
   ObjectTable table_;
   std::vector<std::byte> arena_;
+  struct alignas(64) CacheLine {
+    std::array<std::byte, 64> bytes;
+  };
+  std::vector<CacheLine> hint_memory_;
   std::vector<std::byte> staging_;
   mutable std::vector<std::byte> from_file_;
   directory::FakeEndpoint to_directory_;

@@ -381,6 +381,13 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        [&](const std::string& value) {
          return apply_number(value, 0, 256, cluster.warm_connections);
        }},
+      {"hints_max", "objects of other nodes whose holders this node remembers, or auto; 0: none",
+       "auto",
+       [&](const std::string& value) {
+         cluster.hints_max.reset();
+         return value == "auto" ? Problem()
+                                : apply_number(value, 0, 1 << 30, cluster.hints_max.emplace());
+       }},
       {"transport", "what reads of other nodes go over: auto, verbs (RDMA) or ucx", "auto",
        [&](const std::string& value) {
          return apply_choice(value, kTransports, cluster.transport);
