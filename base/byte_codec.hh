@@ -2,6 +2,7 @@
 // base/byte_codec.hh -- writes and reads small little-endian messages, field by field.
 #pragma once
 
+#include <algorithm>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
@@ -10,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "base/check.hh"
@@ -21,6 +23,16 @@ static_assert(std::endian::native == std::endian::little);
 
 class ByteWriter {
  public:
+  ByteWriter() = default;
+  ByteWriter(const ByteWriter&) = default;
+  ByteWriter(ByteWriter&& other) noexcept
+      : bytes_(std::move(other.bytes_)), size_(std::exchange(other.size_, 0)) {}
+  ByteWriter& operator=(ByteWriter other) noexcept {
+    bytes_.swap(other.bytes_);
+    size_ = other.size_;
+    return *this;
+  }
+
   ByteWriter& u8(uint8_t value) { return fixed(value); }
   ByteWriter& u16(uint16_t value) { return fixed(value); }
   ByteWriter& u32(uint32_t value) { return fixed(value); }
@@ -39,30 +51,42 @@ class ByteWriter {
     return u16(static_cast<uint16_t>(value.size())).raw(std::as_bytes(std::span(value)));
   }
   ByteWriter& raw(std::span<const std::byte> value) {
-    const size_t start = bytes_.size();
-    bytes_.resize(start + value.size());
-    if (!value.empty()) std::memcpy(bytes_.data() + start, value.data(), value.size());
+    if (!value.empty()) std::memcpy(extend(value.size()), value.data(), value.size());
+    return *this;
+  }
+  template <class Value>
+  ByteWriter& fixed(Value value) {
+    std::memcpy(extend(sizeof value), &value, sizeof value);
     return *this;
   }
 
   // Sets the u16 that ends at `start` to the number of bytes written since.
   void set_length_before(size_t start) {
-    OBJ_CHECK(bytes_.size() - start <= UINT16_MAX);
-    const auto length = static_cast<uint16_t>(bytes_.size() - start);
+    OBJ_CHECK(size_ - start <= UINT16_MAX);
+    const auto length = static_cast<uint16_t>(size_ - start);
     std::memcpy(bytes_.data() + start - sizeof length, &length, sizeof length);
   }
 
-  std::span<const std::byte> bytes() const { return bytes_; }
-  size_t size() const { return bytes_.size(); }
-  void clear() { bytes_.clear(); }
+  std::span<const std::byte> bytes() const { return {bytes_.data(), size_}; }
+  size_t size() const { return size_; }
+  void clear() { size_ = 0; }
 
  private:
-  template <class Value>
-  ByteWriter& fixed(const Value& value) {
-    return raw(std::as_bytes(std::span(&value, 1)));
+  static constexpr size_t kFirstBytes = 64;
+
+  // Returns the place of `count` more bytes.
+  [[gnu::always_inline]] std::byte* extend(size_t count) {
+    if (size_ + count > bytes_.size()) [[unlikely]]
+      grow(count);
+    size_ += count;
+    return bytes_.data() + (size_ - count);
+  }
+  [[gnu::noinline]] void grow(size_t count) {
+    bytes_.resize(size_ + std::max({count, size_, kFirstBytes}));
   }
 
   std::vector<std::byte> bytes_;
+  size_t size_ = 0;  // of the written part of `bytes_`
 };
 
 // Reads untrusted bytes. After the first fault every field is zero or empty, so a decoder can read

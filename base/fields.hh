@@ -65,7 +65,7 @@ void write_field(ByteWriter& out, const T& value) {
   } else if constexpr (std::is_enum_v<T>) {
     out.choice(value);
   } else if constexpr (std::integral<T> || std::same_as<T, ObjectId>) {
-    out.raw(std::as_bytes(std::span(&value, 1)));
+    out.fixed(value);
   } else if constexpr (std::same_as<T, std::string>) {
     out.text(value);
   } else if constexpr (std::same_as<T, AttributesRef>) {
