@@ -305,11 +305,15 @@ void DeleteCoordinator::decide(Delete& open) {
   open.earlier = std::exchange(latest_[request.id], open.number);
 
   // A replace follows its report, so a writer that still shows the old put has fetched it again.
-  state_.holdings().for_each_put(request.id, [&](NodeId holder, Version put, const Copy& /*copy*/) {
-    if (open.replace.put.version != 0 && holder == open.asker && put == request.own.put)
-      open.request.own.may_return = true;
+  // This walk also notes what silent nodes held.
+  Version later = 0;
+  state_.holdings().for_each_put(request.id, [&](NodeId holder, Version put, const Copy& copy) {
+    if (holder != open.asker) return;
+    if (open.replace.put.version != 0 && put == request.own.put) open.request.own.may_return = true;
+    if (put > request.called && put != request.own.put && copy.role == CopyRole::kPrimary)
+      later = put;
   });
-  name_puts(open);
+  name_puts(open, later);
   reach_unsynced_members(open);
   for (const Tombstone& put : open.puts) state_.removals().remember(put, kNoNode, state_.now_ns());
   if (open.all.version != 0) {
@@ -354,7 +358,8 @@ bool DeleteCoordinator::has_later_grant(const deletes::Request& request) {
                              [&](const auto& each) { return each.second.put > called; });
 }
 
-void DeleteCoordinator::name_puts(Delete& open) {
+// `later` is a put that the asker has made since its call, or 0.
+void DeleteCoordinator::name_puts(Delete& open, Version later) {
   const deletes::Request& request = open.request;
   if (request.own.put != 0) open.puts.push_back(open.own());
   if (request.called == 0) return;
@@ -364,12 +369,7 @@ void DeleteCoordinator::name_puts(Delete& open) {
   } else {
     open.all = {.id = request.id, .version = state_.clock().stamp()};
     // A client may put the id again without waiting for its delete.
-    state_.holdings().for_each_put(request.id, [&](NodeId holder, Version put, const Copy& copy) {
-      if (holder == open.asker && put > request.called && put != request.own.put &&
-          copy.role == CopyRole::kPrimary) {
-        open.all.spared = put;
-      }
-    });
+    open.all.spared = later;
   }
   state_.holdings().for_each_copy(
       request.id, [&](const ObjectShape& shape, const Location& /*location*/) {
@@ -382,8 +382,6 @@ void DeleteCoordinator::name_puts(Delete& open) {
 void DeleteCoordinator::reach_unsynced_members(Delete& open) {
   const ObjectId& id = open.request.id;
   Members& members = state_.members();
-  state_.holdings().for_each_put(
-      id, [](NodeId, Version, const Copy&) {});  // notes what silent nodes held
   const std::set<NodeId> unsynced = members.concerned_by(id);
   for (const NodeId node : unsynced) {
     const std::optional<Members::Held> held = members.take_held(node, id);

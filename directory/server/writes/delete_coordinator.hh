@@ -144,7 +144,7 @@ class DeleteCoordinator : public DirectoryService {
   bool is_blind(const deletes::Request& request);
   bool has_later_grant(const deletes::Request& request);
   void decide(Delete& open);
-  void name_puts(Delete& open);
+  void name_puts(Delete& open, Version later);
   void remove_puts(Delete& open);
   void reach_unsynced_members(Delete& open);
   void give_order(Delete& open, NodeId node, const FreeOrder& order);
