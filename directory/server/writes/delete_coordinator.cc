@@ -75,8 +75,9 @@ bool DeleteCoordinator::on_message(NodeId from, std::span<const std::byte> messa
 }
 
 bool DeleteCoordinator::take(NodeId from, const deletes::Request& request) {
-  if (open_of_[from] >= deletes::kRequestsMax) return false;
-  open_of_[from]++;
+  size_t& count = open_of_[from];
+  if (count >= deletes::kRequestsMax) return false;
+  count++;
   add({.asker = from, .request = request});
   // Its withdrawal follows, and is no loss.
   if (request.own.put != 0) state_.tell_of_delete(open_.at(last_number_).own());
@@ -106,7 +107,7 @@ void DeleteCoordinator::add(Delete open) {
   open.number = ++last_number_;
   open.is_in_freed = open.request.own.put != 0 && !open.request.own.is_primary;
   if (open.is_in_freed) freed_[open.request.id]++;
-  open_[last_number_] = std::move(open);
+  open_.try_emplace(last_number_, std::move(open));
   arrived_.push_back(last_number_);
   is_behind_ = true;
 }

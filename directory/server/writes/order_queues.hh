@@ -34,6 +34,7 @@ class OrderQueues {
     std::deque<Item> items;
     size_t sent = 0;  // of `items`
     uint64_t applied = 0;
+    bool is_touched = false;  // its node is in `touched_`
     TopicBatch<deletes::ToNode> batch;
   };
 
@@ -71,6 +72,7 @@ class OrderQueues {
       const auto found = queues_.find(node);
       if (found == queues_.end()) continue;
       Queue& queue = found->second;
+      queue.is_touched = false;
       for (; queue.sent < std::min(queue.items.size(), kWindow); queue.sent++) {
         const Item& item = queue.items[queue.sent];
         if (item.replace.put.version != 0) queue.batch.add(item.replace);
@@ -87,8 +89,9 @@ class OrderQueues {
   static constexpr size_t kWindow = 16'384;
 
   Queue& touch(NodeId node) {
-    touched_.insert(node);
-    return queues_.at(node);
+    Queue& queue = queues_.at(node);
+    if (!std::exchange(queue.is_touched, true)) touched_.insert(node);
+    return queue;
   }
 
   NodeChannel& channel_;
