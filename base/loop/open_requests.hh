@@ -39,8 +39,8 @@ class OpenRequests {
   // The tag that the next add() returns.
   uint64_t next_tag() const { return last_tag_ + 1; }
   // The lowest tag in the table that is at least `tag`, or else next_tag().
-  uint64_t first_from(uint64_t tag) const {
-    const auto found = entries_.lower_bound(tag);
+  uint64_t first_from(uint64_t tag) {
+    const auto found = locate(tag) != entries_.end() ? last_found_ : entries_.lower_bound(tag);
     return found == entries_.end() ? next_tag() : found->first;
   }
 
@@ -52,9 +52,8 @@ class OpenRequests {
     return last_tag_;
   }
   Request take(uint64_t tag) {
-    auto taken = entries_.extract(tag);
-    OBJ_CHECK(!taken.empty());
-    by_due_.erase(taken.mapped().due);
+    by_due_.erase(entry_of(tag).due);
+    auto taken = entries_.extract(last_found_++);
     return std::move(taken.mapped().request);
   }
   // Gives the request a new tag, so that answers to its earlier sends no longer count.
@@ -63,12 +62,12 @@ class OpenRequests {
     return add(take(tag), deadline);
   }
 
-  Request& at(uint64_t tag) { return entries_.at(tag).request; }
+  Request& at(uint64_t tag) { return entry_of(tag).request; }
   Request* find(uint64_t tag) {
-    const auto found = entries_.find(tag);
+    const auto found = locate(tag);
     return found == entries_.end() ? nullptr : &found->second.request;
   }
-  uint64_t deadline_ns(uint64_t tag) const { return entries_.at(tag).deadline_ns; }
+  uint64_t deadline_ns(uint64_t tag) { return entry_of(tag).deadline_ns; }
   // Calls visit(tag, request), the oldest tag first. It may call set_due(), but not add or take.
   template <class Visit>
   void for_each(Visit&& visit) {
@@ -82,7 +81,7 @@ class OpenRequests {
 
   // kForeverNs: it only waits for its answer.
   void set_due(uint64_t tag, uint64_t due_ns) {
-    Entry& entry = entries_.at(tag);
+    Entry& entry = entry_of(tag);
     due_ns = std::min(due_ns, entry.deadline_ns);
     if (due_ns != entry.due->first) {
       auto place = by_due_.extract(entry.due);
@@ -105,6 +104,19 @@ class OpenRequests {
     uint64_t deadline_ns;
     ByDue::iterator due;
   };
+  using Entries = std::map<uint64_t, Entry>;
+
+  // Callers mostly use one tag several times, and take the requests in the order of their tags.
+  Entries::iterator locate(uint64_t tag) {
+    if (last_found_ == entries_.end() || last_found_->first != tag)
+      last_found_ = entries_.find(tag);
+    return last_found_;
+  }
+  Entry& entry_of(uint64_t tag) {
+    const auto found = locate(tag);
+    OBJ_CHECK(found != entries_.end());
+    return found->second;
+  }
 
   void run(uint64_t now_ns) {
     for (size_t count = 0; !by_due_.empty(); count++) {
@@ -117,7 +129,8 @@ class OpenRequests {
   const OnDue on_due_;
   Timer timer_;
   uint64_t last_tag_ = 0;
-  std::map<uint64_t, Entry> entries_;
+  Entries entries_;
+  Entries::iterator last_found_ = entries_.end();
   ByDue by_due_;
 };
 
