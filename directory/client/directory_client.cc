@@ -234,6 +234,12 @@ void DirectoryClient::send_after_reports(Topic topic, std::span<const std::byte>
   hurry_reports();
 }
 
+void DirectoryClient::bundle_until_flush() {
+  if (bundling_ != nullptr || !has_leader()) return;
+  bundling_ = &asked_->link();
+  bundling_->begin_bundle();
+}
+
 // An inventory is all of the reports.
 void DirectoryClient::send_waiting() {
   while (!after_reports_.empty() && !is_listing() && !subscriptions_.can_join() &&
@@ -482,6 +488,10 @@ void DirectoryClient::send_due() {
     review();
   } else {
     send_subscriptions();
+  }
+  if (DirectoryLink* const link = std::exchange(bundling_, nullptr)) {
+    link->end_bundle();
+    if (!link->ready()) wake();
   }
 }
 

@@ -130,7 +130,7 @@ class DirectoryClient : public MessageHandler {
   }
   // 0: there is something to send now.
   uint64_t next_step_ns() const {
-    if (has_new_put_) return 0;
+    if (has_new_put_ || bundling_ != nullptr) return 0;
     return std::min({review_ns_, report_timer_.due_ns(), subscriptions_due_ns()});
   }
 
@@ -235,6 +235,8 @@ class DirectoryClient : public MessageHandler {
   }
   // The same, behind the reports and subscriptions so far. It is lost with the connection.
   void send_after_reports(Topic topic, std::span<const std::byte> message);
+  // All that goes to the leader until the end of the next flush() travels as one message.
+  void bundle_until_flush();
   // With a listener for Topic::kMembers, a new leader gets no reports before this call.
   void report_to_leader() {
     holds_reports_ = false;
@@ -401,6 +403,8 @@ class DirectoryClient : public MessageHandler {
   SendTimer report_timer_;
   bool has_new_put_ = false;      // it is queued, and flush() is yet to set the timer
   uint64_t stream_until_ns_ = 0;  // a put before this time is part of a stream
+
+  DirectoryLink* bundling_ = nullptr;  // flush() is yet to end its bundle
 
   // Questions.
   wire::MessageWriter writer_{options_.link.clock};

@@ -7,6 +7,7 @@
 #include "base/clock.hh"
 #include "base/check.hh"
 #include "base/log.hh"
+#include "directory/wire/bundle.hh"
 
 namespace obj::directory {
 
@@ -65,6 +66,7 @@ uint64_t DirectoryLink::next_step_ns() const {
 }
 
 void DirectoryLink::dial(uint64_t now_ns) {
+  end_bundle();  // what the last connection has left is lost with it
   const auto peer = transport_.dial(address_);
   if (!peer) return go_down(peer.error());
   peer_ = *peer;
@@ -143,8 +145,19 @@ void DirectoryLink::on_down(const Error& why, uint64_t now_ns) {
 
 void DirectoryLink::send(std::span<const std::byte> message) {
   OBJ_CHECK(state_ != State::kDown);
+  if (is_bundling_) {
+    if (wire::add_to_bundle(bundle_, message)) return;
+    end_bundle();
+    if (!ready()) return;
+  }
   const auto sent = transport_.send(peer_, message);
   if (!sent) fail(sent.error());
+}
+
+void DirectoryLink::end_bundle() {
+  is_bundling_ = false;
+  if (ready() && bundle_.type() == wire::Type::kBundle) send(bundle_.finish());
+  bundle_.clear();
 }
 
 void DirectoryLink::fail(const Error& why) {

@@ -76,6 +76,9 @@ class DirectoryLink {
 
   // Queues a message. If that fails, the link is down. REQUIRES: is up.
   void send(std::span<const std::byte> message);
+  // The messages between these two calls travel as one, if the directory can take that.
+  void begin_bundle() { is_bundling_ = (directory_features() & wire::kFeatureBundles) != 0; }
+  void end_bundle();
   // Hangs up and dials again after the delay.
   void fail(const Error& why);
 
@@ -139,6 +142,8 @@ class DirectoryLink {
   Jitter jitter_;
   Backoff redial_;
   wire::MessageWriter writer_{options_.clock};
+  bool is_bundling_ = false;
+  wire::MessageWriter bundle_;
 };
 
 }  // namespace obj::directory

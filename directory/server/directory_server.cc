@@ -16,6 +16,7 @@
 #include "directory/server/writes/claim_service.hh"
 #include "directory/server/writes/commit_service.hh"
 #include "directory/server/writes/delete_coordinator.hh"
+#include "directory/wire/bundle.hh"
 
 namespace obj::directory {
 namespace {
@@ -193,6 +194,12 @@ void DirectoryServer::on_peer_up(PeerId peer, bool) {
 }
 
 void DirectoryServer::on_message(PeerId id, std::span<const std::byte> message) {
+  const auto bundled = wire::unbundle(message);
+  if (bundled.empty()) receive(id, message);
+  for (const auto each : bundled) receive(id, each);
+}
+
+void DirectoryServer::receive(PeerId id, std::span<const std::byte> message) {
   Peer* peer = find(id);
   if (peer == nullptr) return;
   const uint64_t began_ns = options_.work_clock_ns();

@@ -117,6 +117,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void defer(Peer& peer, std::span<const std::byte> message);
   uint32_t go_on();
 
+  void receive(PeerId id, std::span<const std::byte> message);
   // True: done with the message. False: call again with the same one.
   bool handle(Peer& peer, std::span<const std::byte> bytes);
   bool take(Peer& peer, const wire::Register& message);

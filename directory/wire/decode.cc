@@ -194,6 +194,7 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kSubscribed:
       return decode_numbered<Subscribed, LocationChange>(header, body, kMessageBytesMax);
     case Type::kChanges: return decode_unnumbered<Changes, LocationChange>(header, body);
+    case Type::kBundle: return invalid("bundle");  // see unbundle()
     case Type::kTopic: return decode_topic(header, body);
     case Type::kPromoteOrders: return decode_unnumbered<PromoteOrders, PromoteOrder>(header, body);
     case Type::kNodes: return decode_list<Nodes, NodeAnswers, NodeAnswer>(header, body, kNodesMax);

@@ -29,13 +29,15 @@ inline constexpr uint64_t kFeatureOwners = 0x8000;    // a leader applies base/a
 inline constexpr uint64_t kFeaturePool = 0x4000;      // see docs/internals/replicas.md
 inline constexpr uint64_t kFeatureRestarts = 0x1000;  // membership::Restarting
 inline constexpr uint64_t kFeatureReadAhead = 0x400000;  // peer_wire::AheadQuery
+inline constexpr uint64_t kFeatureBundles = 0x1000000;   // a directory takes Type::kBundle
 // A daemon adds it if its gate works. See "Closing" in docs/internals/gate.md.
 inline constexpr uint64_t kFeatureGate = 0x200000;
 inline constexpr Protocol kDirectoryProtocol{
     .oldest = kVersion,
     .newest = kVersion,
-    .features = kFeatureHiddenPuts | kFeatureReplace | kFeatureUses | kFeatureCommits |
-                kFeatureOwners | kFeaturePool | kFeatureRestarts | kFeatureReadAhead};
+    .features = kFeatureReplace | kFeatureUses | kFeatureCommits | kFeatureHiddenPuts |
+                kFeatureOwners | kFeaturePool | kFeatureRestarts | kFeatureReadAhead |
+                kFeatureBundles};
 
 // In Header::type: a receiver that does not know the type or topic must end the connection.
 inline constexpr uint16_t kRequiredType = 0x8000;
@@ -52,6 +54,7 @@ enum class Type : uint16_t {
   kNodeQuery = 10,
   kNodeList = 11,
   kTopic = 13,  // in both directions
+  kBundle = 16,
 
   kRegistered = 129,
   kReported = 131,

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "directory/member_messages.hh"
+#include "directory/wire/bundle.hh"
 #include "tests/directory/fake_decision_store.hh"
 #include "tests/directory/scripted_transport.hh"
 #include "tests/directory/test_directory.hh"
@@ -73,6 +74,26 @@ TEST(DirectoryServer, registers_with_epoch_lease_and_number) {
   EXPECT_EQ(registered.applied_sequence, 0u);
   EXPECT_EQ(registered.status, wire::RegisterStatus::kAccepted);
   EXPECT_TRUE(registered.inventory_needed);
+}
+
+TEST(DirectoryServer, takes_a_bundle_in_order_and_refuses_a_nested_or_malformed_one) {
+  Service service;
+  for (const PeerId peer : {1U, 2U, 3U}) service.join(peer);
+  wire::MessageWriter bundle;
+  wire::add_to_bundle(bundle, wire::encode_bare(service.writer, Type::kInventoryBegin, 3));
+  wire::add_to_bundle(bundle, wire::encode_bare(service.writer, Type::kInventoryEnd, 4));
+  service.say(1, bundle.finish());
+  const auto sent = service.sent_to(1);
+  ASSERT_EQ(sent.size(), 2U);
+  EXPECT_EQ(sent[1].as<wire::Reported>().sequence, 4U);
+
+  wire::MessageWriter nested;
+  wire::add_to_bundle(nested, bundle.finish());
+  service.say(2, nested.finish());
+  bundle.add_body(uint16_t{1});  // a length without its message
+  service.say(3, bundle.finish());
+  EXPECT_TRUE(service.transport.take_sent().empty());
+  EXPECT_EQ(service.transport.hung_up, (std::vector<PeerId>{2, 3}));
 }
 
 TEST(DirectoryServer, tells_an_older_incarnation_why_before_it_hangs_up) {
