@@ -218,6 +218,7 @@ void DeleteAgent::name_readers(const directory::Tombstone& put, Mail& mail) {
 // Storage that cannot confirm the removals leaves them to the journal.
 void DeleteAgent::acknowledge(std::vector<directory::Tombstone> applied) {
   directory_.hurry_reports();  // other directories show these copies until they hear of their end
+  directory_.bundle_until_flush();
   const auto done = [this, connection = connection_,
                      count = static_cast<uint32_t>(applied.size())](bool is_durable) {
     if (connection != connection_) return;

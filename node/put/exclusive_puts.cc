@@ -175,6 +175,9 @@ void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const st
     return other.put.id == pending.put.id && !other.is_second_step() && !other.floor;
   });
   if (is_taken || is_claimed_again) return;
+  // The report of the put and the request to remove the older ones follow in this turn.
+  if (taken != 0 && pending.put.is_replacing && !pending.put.is_staged)
+    directory_.bundle_until_flush();
   end_claim(pending.put.id, taken, taken != 0 && answer.lost != directory::kNoNode);
 }
 

@@ -148,7 +148,7 @@ class PutCosts : public DeleteCosts {
   }
 };
 
-TEST_F(PutCosts, a_replace_with_one_copy_sends_the_directory_six_messages_and_stores_nothing) {
+TEST_F(PutCosts, a_replace_with_one_copy_sends_the_directory_three_messages_and_stores_nothing) {
   start(3);
   await(start_put(1, true));
   ASSERT_EQ(ask(kReader, op::Get{whole_id(1), 10'000, 0}), Outcome::kOk);
@@ -158,17 +158,21 @@ TEST_F(PutCosts, a_replace_with_one_copy_sends_the_directory_six_messages_and_st
   std::vector<std::string> senders;
   cluster.network.on_send = [&](const std::string& from, std::span<const std::byte> bytes) {
     const auto message = directory::wire::decode(bytes);
-    if (!message || std::holds_alternative<directory::wire::Heartbeat>(*message)) return;
-    const auto* const topic = std::get_if<directory::wire::TopicMessage>(&*message);
+    if (message && std::holds_alternative<directory::wire::Heartbeat>(*message)) return;
+    const auto* const topic =
+        message ? std::get_if<directory::wire::TopicMessage>(&*message) : nullptr;
     // A node tells of its room, whatever it does.
     if (topic != nullptr && topic->topic == directory::Topic::kReplicas) return;
     if (from.ends_with("/directory")) senders.push_back(from);
   };
   await(start_put(1, true));
-  cluster.network.on_send = nullptr;
-  EXPECT_GE(senders.size(), 4U) << "a claim, a report, a request and an acknowledgement";
-  EXPECT_LE(senders.size(), 6U) << ::testing::PrintToString(senders);
+  // The claim, the writer's bundle and the reader's bundle.
+  EXPECT_EQ(senders.size(), 3U) << ::testing::PrintToString(senders);
   RecordProperty("messages", static_cast<int>(senders.size()));
+  senders.clear();
+  await(start_put(1, true));
+  cluster.network.on_send = nullptr;
+  EXPECT_EQ(senders.size(), 2U) << "only the writer has the old value";
   EXPECT_EQ(cluster.decisions(0).changes_stored(), stored);
 }
 
