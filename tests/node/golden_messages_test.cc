@@ -23,6 +23,7 @@
 #include "directory/replication_messages.hh"
 #include "directory/scope_message.hh"
 #include "directory/topic.hh"
+#include "directory/wire/bundle.hh"
 #include "directory/wire/loss_message.hh"
 #include "fabric/direct/wire.hh"
 #include "fabric/shm/same_host_wire.hh"
@@ -466,6 +467,10 @@ TEST(GoldenMessages, fixed_ones_to_the_directory) {
                "4f4a445205000b002800000000000000090000000000000000000000000000000200000000000000");
   expect_fixed(wire::encode_topic(writer, {directory::Topic::kRoom, from_hex("b1b2")}),
                "4f4a445205000d00220000000000000008000000000000000000000000000000b1b2");
+  wire::MessageWriter bundle;
+  wire::add_to_bundle(bundle, from_hex("b1b2"));
+  expect_bytes(bundle.finish(),
+               "4f4a4452050010002400000000000000000000000000000000000000000000000200b1b2");
 }
 
 TEST(GoldenMessages, fixed_ones_from_the_directory) {
