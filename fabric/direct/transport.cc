@@ -30,6 +30,10 @@ constexpr uint64_t kWaitingBytes = 512 << 10;
 // With more holders at once, their first connections keep the workers busy.
 constexpr uint64_t kFurtherConnectionsMax = 512;
 constexpr uint64_t kRedialNs = 1'000'000'000;
+// A connection has stalled if it owes bytes and brings none during so many checks. They are counted
+// instead of the time, so that a pause of this process does not look like a stall.
+constexpr uint32_t kStallChecks = 5;
+constexpr uint64_t kStallCheckNs = 500'000'000;
 
 // A hand-off costs the core some tens of microseconds, and completions wait for its end.
 constexpr uint64_t kWorkerTurnNs = 2'000'000;
@@ -100,6 +104,7 @@ struct Transport::Connection final : FdHandler, std::enable_shared_from_this<Con
   size_t asked = 0;    // in those
   uint64_t bytes = 0;  // likewise
   Turn turn;
+  uint32_t silent_checks = 0;
   bool is_watched = false;
   bool is_in_job = false;
   bool is_dropped = false;
@@ -108,6 +113,7 @@ struct Transport::Connection final : FdHandler, std::enable_shared_from_this<Con
 Transport::Transport(TransportParts parts)
     : parts_(std::move(parts)),
       timer_(parts_.timers, [this](uint64_t now_ns) { run_timer(now_ns); }),
+      stall_timer_(parts_.timers, [this](uint64_t now_ns) { drop_stalled(now_ns); }),
       queue_(parts_.workers.count() > 0
                  ? parts_.workers.open(JobKind::kBytes, parts_.workers.count())
                  : nullptr) {}
@@ -187,6 +193,25 @@ void Transport::drop_all(SourceNode node) {
   const auto holder = holders_.find(node);
   if (holder == holders_.end()) return;
   for (const auto& connection : std::vector(holder->second.connections)) drop(connection);
+}
+
+// A firewall that has forgotten one connection has probably forgotten the holder's idle ones too,
+// and each would stall another read. A connection in a job has bytes, but may wait for a worker.
+void Transport::drop_stalled(uint64_t now_ns) {
+  std::vector<std::shared_ptr<Connection>> lost;
+  for (const auto& [node, holder] : holders_) {
+    const size_t earlier = lost.size();
+    for (const auto& each : holder.connections) {
+      if (each->flights.empty()) continue;
+      stall_timer_.fire_by(now_ns + kStallCheckNs);
+      if (!each->is_in_job && ++each->silent_checks >= kStallChecks) lost.push_back(each);
+    }
+    if (lost.size() == earlier) continue;
+    for (const auto& each : holder.connections) {
+      if (each->flights.empty()) lost.push_back(each);
+    }
+  }
+  for (const auto& connection : lost) drop(connection);
 }
 
 // ---- sending ------------------------------------------------------------------------------------
@@ -270,6 +295,7 @@ bool Transport::send_flight(Holder& holder, Connection& connection) {
   }
   connection.asked += flight.reads.size();
   connection.bytes += flight.bytes;
+  stall_timer_.fire_by(stall_timer_.now_ns() + kStallCheckNs);
   return flight.batch.send(connection.socket.get(), flight.reads, false).has_value();
 }
 
@@ -305,6 +331,7 @@ void Transport::after_turn(const std::shared_ptr<Connection>& connection) {
   const bool was_in_job = std::exchange(connection->is_in_job, false);
   const Connection::Turn turn = connection->turn;
   if (turn.bytes > 0) {
+    connection->silent_checks = 0;
     parts_.on_traffic(connection->node);
     parts_.completions.on_bytes_arriving(connection->node, false);
   }

@@ -95,6 +95,7 @@ class Transport final : public ReadTransport {
   void on_dialled(SourceNode node, Result<UniqueFd> socket);
   void drop(const std::shared_ptr<Connection>& connection);
   void drop_all(SourceNode node);
+  void drop_stalled(uint64_t now_ns);
 
   void run_timer(uint64_t now_ns);
   void send_all();
@@ -108,6 +109,7 @@ class Transport final : public ReadTransport {
 
   const TransportParts parts_;
   Timer timer_;
+  Timer stall_timer_;
   std::map<SourceNode, Holder> holders_;
   std::vector<SourceNode> sendable_;  // may name a holder twice
   std::unordered_map<ReadCookie, Open> open_;

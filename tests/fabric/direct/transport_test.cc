@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 
+#include <array>
 #include <functional>
 #include <map>
 #include <random>
@@ -48,6 +49,35 @@ class DirectTransport : public testing::TestWithParam<uint32_t>, ReadCompletions
     }
     return is_done();
   }
+  // Only the timers see this time pass.
+  void skip_seconds(uint64_t seconds) {
+    skipped_ns_ += seconds * 1'000'000'000;
+    timers_.run(monotonic_ns() + skipped_ns_);
+  }
+  // Makes a connection for each worker, or one. The test plays their holder, and they are idle.
+  void connect_all() {
+    is_silent_ = true;
+    connect();
+    const size_t count = std::max(GetParam(), 1U);
+    std::set<int> used;
+    for (ReadCookie cookie = 100; used.size() < count && !HasFailure();) {
+      for (size_t i = 0; i < count; i++) read(cookie++, 0, kMiB, true);
+      ASSERT_TRUE(run_until([&] {
+        for (const UniqueFd& socket : silent_) {
+          if (answer_with_miss(socket)) used.insert(socket.get());
+        }
+        return passed_.size() == buffers_.size();
+      }));
+    }
+    passed_.clear();
+    buffers_.clear();
+  }
+  static bool answer_with_miss(const UniqueFd& socket) {
+    std::array<std::byte, sizeof(BatchHeader) + sizeof(Ask)> batch{};
+    const Head miss{};
+    return ::recv(socket.get(), batch.data(), batch.size(), MSG_DONTWAIT) > 0 &&
+           ::send(socket.get(), &miss, sizeof miss, MSG_NOSIGNAL) > 0;
+  }
   void connect() {
     transport_.add_holder(kHolder, address_);
     ASSERT_TRUE(run_until([this] { return transport_.reaches(kHolder); }));
@@ -84,6 +114,8 @@ class DirectTransport : public testing::TestWithParam<uint32_t>, ReadCompletions
   std::optional<Server> server_{std::in_place, holder_.memory, ServerOptions{.threads_max = 2}};
   bool is_silent_ = false;
   std::vector<UniqueFd> silent_;
+  uint64_t skipped_ns_ = 0;
+  bool has_traffic_ = false;
   ucx::SocketAddress address_ = ucx::parse_numeric_address("127.0.0.1:0").value();
   std::map<ReadCookie, std::vector<std::byte>> buffers_;
   std::map<ReadCookie, Result<ReadProof>> results_;
@@ -95,7 +127,7 @@ class DirectTransport : public testing::TestWithParam<uint32_t>, ReadCompletions
   Connector dialler_{reactor_, timers_, {2, 20}, "secret"};
   Transport transport_{{dialler_, reactor_, timers_, *workers_, *this,
                         [this](const ReadOrder& order) { passed_.insert(order.cookie); },
-                        [](SourceNode) {}}};
+                        [this](SourceNode) { has_traffic_ = true; }}};
 };
 INSTANTIATE_TEST_SUITE_P(Workers, DirectTransport, testing::Values(0, 3));
 
@@ -137,6 +169,34 @@ TEST_P(DirectTransport, passes_on_the_reads_of_a_connection_that_breaks_and_dial
   ASSERT_TRUE(run_until_ended());
   EXPECT_EQ(passed_.size(), 1U);
   EXPECT_TRUE(run_until([this] { return transport_.reaches(kHolder); }));
+}
+
+TEST_P(DirectTransport, passes_on_a_stalled_read_and_drops_the_idle_connections_too) {
+  connect_all();
+  for (int i = 0; i < 10; i++) skip_seconds(1);
+  ASSERT_TRUE(transport_.reaches(kHolder));
+  read(1, 0, kMiB);
+  transport_.flush();
+  skip_seconds(60);  // the reader itself was stopped
+  EXPECT_TRUE(passed_.empty());
+  for (int i = 0; i < 4; i++) skip_seconds(1);
+  EXPECT_EQ(passed_, std::set<ReadCookie>{1});
+  EXPECT_FALSE(transport_.reaches(kHolder));
+}
+
+TEST_P(DirectTransport, keeps_a_slow_connection_while_others_stall) {
+  connect_all();
+  for (ReadCookie cookie = 0; cookie < silent_.size(); cookie++) read(cookie, 0, kMiB);
+  transport_.flush();
+  for (int i = 0; i < 10; i++) {
+    has_traffic_ = false;
+    ASSERT_EQ(::send(silent_[0].get(), "", 1, MSG_NOSIGNAL), 1);
+    ASSERT_TRUE(run_until([this] { return has_traffic_; }));
+    skip_seconds(1);
+  }
+  EXPECT_EQ(passed_.size(), buffers_.size() - 1);
+  for (int i = 0; i < 5; i++) skip_seconds(1);
+  EXPECT_EQ(passed_.size(), buffers_.size());
 }
 
 TEST_P(DirectTransport, ends_a_cancelled_read_of_a_silent_holder_and_saves_the_others) {
