@@ -525,8 +525,9 @@ void DirectoryClient::send_each(Questions& questions, size_t count_max, Encode&&
 void DirectoryClient::send_questions() {
   while (batches_.can_send() && connected()) {
     const auto ids = batches_.take_next(++last_cookie_);
-    asked_->link().send(
-        wire::encode_records<ObjectId>(writer_, wire::Type::kLookup, last_cookie_, ids));
+    const bool is_brief = (asked_->link().directory_features() & wire::kFeatureBriefLookups) != 0;
+    const wire::Type type = is_brief ? wire::Type::kBriefLookup : wire::Type::kLookup;
+    asked_->link().send(wire::encode_records<ObjectId>(writer_, type, last_cookie_, ids));
   }
   send_each(lookups_, wire::kLookupIdsMax, [&](const std::vector<ObjectId>& ids) {
     return wire::encode_records<ObjectId>(writer_, wire::Type::kLookup, last_cookie_, ids);
@@ -650,7 +651,7 @@ bool DirectoryClient::take(const wire::Located& message) {
   const auto ids = lookups_.answered(message.cookie);
   wire::Answers answers = message.answers;
   if (!ids) return batches_.take(message);
-  const bool fits = ids->size() == answers.left();
+  const bool fits = ids->size() == answers.left() && !answers.is_brief();
   Answer answer;
   for (const ObjectId& id : *ids) {
     if (fits && answers.next(answer))

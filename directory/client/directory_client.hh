@@ -182,6 +182,7 @@ class DirectoryClient : public MessageHandler {
   Result<void> lookup(const ObjectId& id, uint64_t deadline_ns, OnAnswer<Located> done);
   // Looks up 1 to wire::kLookupIdsMax ids in one message. `done` must not call
   // this class, and the caller handles LookupStatus::kRetry and its own deadline.
+  // Of an answer's attributes, the caller may use only `retention` and `is_replacing`.
   BatchLookups::Ticket lookup_batch(std::span<const ObjectId> ids, BatchLookups::Done done) {
     wake();
     return batches_.add(ids, std::move(done));

@@ -482,6 +482,11 @@ bool DirectoryServer::take(Peer& peer, const wire::Lookup& message) {
   const auto ids = copy_ids(message.ids);
   state_.lookup(ids, answers_);
   losses_->mark_losses(ids, answers_);
+  if (message.is_brief) {
+    reply(peer, wire::encode_records<Answer>(writer_, wire::Type::kBriefLocated, message.cookie,
+                                             std::span(answers_).first(ids.size())));
+    return true;
+  }
   writer_.begin(wire::Type::kLocated, message.cookie);
   for (size_t i = 0; i < ids.size(); i++) {
     // Long names may not all fit. The node asks again for the rest.

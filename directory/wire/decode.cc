@@ -80,9 +80,8 @@ Result<Records<Value>> records(Bytes body, uint32_t count, uint32_t count_max) {
 }
 
 template <class List, class Value>
-Result<List> list(Bytes body, uint32_t count, uint32_t count_max) {
-  if (count > count_max) return invalid("too many records");
-  const List whole(body, count);
+Result<List> list(const List& whole, uint32_t count_max) {
+  if (whole.left() > count_max) return invalid("too many records");
   List reader = whole;
   Value value;
   while (reader.left() > 0) {
@@ -125,6 +124,11 @@ Result<Message> decode_reported(const Header& header, Bytes body) {
   return Reported{header.sequence, fixed.refused, ids};
 }
 
+Result<Message> decode_brief_lookup(const Header& header, Bytes body) {
+  OBJ_TRY(const auto ids, records<ObjectId>(body, header.count, kLookupIdsMax));
+  return Lookup{.cookie = header.sequence, .ids = ids, .is_brief = true};
+}
+
 Result<Message> decode_topic(const Header& header, Bytes body) {
   if (header.sequence >= kTopics) return Unknown{};
   if (header.count != 0) return invalid("topic");
@@ -152,8 +156,8 @@ Result<Message> decode_unnumbered(const Header& header, Bytes body) {
 }
 
 template <class M, class List, class Value>
-Result<Message> decode_list(const Header& header, Bytes body, uint32_t count_max) {
-  OBJ_TRY(const auto values, (list<List, Value>(body, header.count, count_max)));
+Result<Message> decode_list(const Header& header, Bytes body, uint32_t count_max, auto... form) {
+  OBJ_TRY(const auto values, (list<List, Value>(List(body, header.count, form...), count_max)));
   return M{header.sequence, values};
 }
 
@@ -183,6 +187,7 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kInventoryBegin: return decode_bare<InventoryBegin>(header, body);
     case Type::kInventoryEnd: return decode_bare<InventoryEnd>(header, body);
     case Type::kLookup: return decode_numbered<Lookup, ObjectId>(header, body, kLookupIdsMax);
+    case Type::kBriefLookup: return decode_brief_lookup(header, body);
     case Type::kSubscribe: return decode_numbered<Subscribe, ObjectId>(header, body, kIdsMax);
     case Type::kUnsubscribe: return decode_numbered<Unsubscribe, ObjectId>(header, body, kIdsMax);
     case Type::kNodeQuery: return decode_numbered<NodeQuery, NodeId>(header, body, kNodesMax);
@@ -191,6 +196,8 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kClusterFeatures: return decode_fields<ClusterFeatures>(header, body);
     case Type::kReported: return decode_reported(header, body);
     case Type::kLocated: return decode_list<Located, Answers, Answer>(header, body, kLookupIdsMax);
+    case Type::kBriefLocated:
+      return decode_list<Located, Answers, Answer>(header, body, kLookupIdsMax, /*is_brief*/ true);
     case Type::kSubscribed:
       return decode_numbered<Subscribed, LocationChange>(header, body, kMessageBytesMax);
     case Type::kChanges: return decode_unnumbered<Changes, LocationChange>(header, body);
@@ -212,19 +219,17 @@ Result<Message> decode_body(const Header& header, Bytes body) {
 
 }  // namespace
 
-bool Answers::next(Answer& answer) {
+[[gnu::flatten]] bool Answers::next(Answer& answer) {
   AnswerRecord record;
   if (left_ == 0 || !take(rest_, record) || !from_wire(record, answer)) return false;
   for (uint32_t i = 0; i < answer.copies_shown; i++) {
     CopyRecord copy;
     if (!take(rest_, copy) || !from_wire(copy, answer.copies[i])) return false;
   }
-  if (record.attribute_bytes > 0 &&
-      !take_attributes(rest_, record.attribute_bytes, answer.shape.attributes)) {
-    return false;
-  }
   left_--;
-  return true;
+  if (record.attribute_bytes == 0) return true;
+  if (is_brief_) return from_brief_code(record.attribute_bytes, answer.shape.attributes);
+  return take_attributes(rest_, record.attribute_bytes, answer.shape.attributes);
 }
 
 bool NodeAnswers::next(NodeAnswer& answer) {

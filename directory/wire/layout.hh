@@ -32,12 +32,13 @@ inline constexpr uint64_t kFeatureReadAhead = 0x400000;  // peer_wire::AheadQuer
 inline constexpr uint64_t kFeatureBundles = 0x1000000;   // a directory takes Type::kBundle
 // A daemon adds it if its gate works. See "Closing" in docs/internals/gate.md.
 inline constexpr uint64_t kFeatureGate = 0x200000;
+inline constexpr uint64_t kFeatureBriefLookups = 0x800000;  // Type::kBriefLookup
 inline constexpr Protocol kDirectoryProtocol{
     .oldest = kVersion,
     .newest = kVersion,
     .features = kFeatureReplace | kFeatureUses | kFeatureCommits | kFeatureHiddenPuts |
                 kFeatureOwners | kFeaturePool | kFeatureRestarts | kFeatureReadAhead |
-                kFeatureBundles};
+                kFeatureBundles | kFeatureBriefLookups};
 
 // In Header::type: a receiver that does not know the type or topic must end the connection.
 inline constexpr uint16_t kRequiredType = 0x8000;
@@ -54,6 +55,7 @@ enum class Type : uint16_t {
   kNodeQuery = 10,
   kNodeList = 11,
   kTopic = 13,  // in both directions
+  kBriefLookup = 14,
   kBundle = 16,
 
   kRegistered = 129,
@@ -64,6 +66,7 @@ enum class Type : uint16_t {
   kNodes = 139,
   kPromoteOrders = 140,
   kClusterFeatures = 141,
+  kBriefLocated = 142,
 };
 
 struct Header {
@@ -127,7 +130,7 @@ struct AnswerRecord {
   uint32_t copies_known;
   uint8_t status;
   uint8_t copies_shown;
-  uint16_t attribute_bytes;
+  uint16_t attribute_bytes;  // in a brief answer: brief_code()
   uint64_t version;
 };
 static_assert(sizeof(AnswerRecord) == 32 && offsetof(AnswerRecord, status) == 20);

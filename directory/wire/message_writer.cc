@@ -30,9 +30,10 @@ void MessageWriter::add_attributes() {
 }
 
 void MessageWriter::add(const Answer& answer) {
-  add_body(to_wire(answer));
+  const bool is_brief = type() == Type::kBriefLocated;
+  add_body(to_wire(answer, is_brief));
   for (const Location& location : answer.shown()) add_body(to_wire(location));
-  if (answer.shape.attributes) {
+  if (!is_brief && answer.shape.attributes) {
     queue_attributes(answer.shape.attributes);
     add_attributes();
   }

@@ -60,7 +60,7 @@ class MessageWriter {
   void add_all(std::span<const Value> values) {
     for (const Value& value : values) add(value);
   }
-  // An answer with its copies and attributes.
+  // An answer with its copies, and with its attributes unless the message is brief.
   void add(const Answer& answer);
   void add(const NodeAnswer& answer);
   void add_bytes(std::span<const std::byte> bytes) {

@@ -74,7 +74,9 @@ class Records {
 // Records of different sizes, to be read in order.
 class Answers {
  public:
-  Answers(std::span<const std::byte> bytes, uint32_t count) : rest_(bytes), left_(count) {}
+  Answers(std::span<const std::byte> bytes, uint32_t count, bool is_brief = false)
+      : rest_(bytes), left_(count), is_brief_(is_brief) {}
+  [[nodiscard]] bool is_brief() const { return is_brief_; }
   uint32_t left() const { return left_; }
   // False: `answer` is unspecified and there is no next one. After decode() that never happens
   // while left() > 0.
@@ -84,6 +86,7 @@ class Answers {
  private:
   std::span<const std::byte> rest_;
   uint32_t left_;
+  bool is_brief_;
 };
 
 class NodeAnswers {
@@ -129,6 +132,7 @@ struct InventoryEnd {
 struct Lookup {
   uint64_t cookie;
   Records<ObjectId> ids;
+  bool is_brief = false;  // of the attributes, it asks only for `retention` and `is_replacing`
 };
 struct Subscribe {
   uint64_t cookie;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/wire/records.hh"
 
+#include <array>
 #include <utility>
 
 #include "base/check.hh"
@@ -86,14 +87,15 @@ CopyRecord to_wire(const Location& location) {
           .slot = location.copy.slot};
 }
 
-AnswerRecord to_wire(const Answer& answer) {
+AnswerRecord to_wire(const Answer& answer, bool is_brief) {
   return {.data_bytes = answer.shape.data_bytes,
           .metadata_bytes = answer.shape.metadata_bytes,
           .origin = answer.status > LookupStatus::kRetry ? answer.last_holder : answer.shape.origin,
           .copies_known = answer.copies_known,
           .status = static_cast<uint8_t>(answer.status),
           .copies_shown = static_cast<uint8_t>(answer.copies_shown),
-          .attribute_bytes = attribute_bytes(answer.shape),
+          .attribute_bytes =
+              is_brief ? brief_code(answer.shape.attributes) : attribute_bytes(answer.shape),
           .version = answer.shape.version};
 }
 
@@ -113,6 +115,19 @@ bool from_wire(const AnswerRecord& record, Answer& answer) {
   return answer.status >= LookupStatus::kUnknown && answer.status <= LookupStatus::kSilent &&
          record.copies_known == 0 && record.copies_shown == 0 && answer.shape == ObjectShape{} &&
          record.attribute_bytes == 0;
+}
+
+bool from_brief_code(uint16_t code, AttributesRef& attributes) {
+  static const std::array kByCode{
+      AttributesRef(),
+      AttributesRef({.is_replacing = true}),
+      AttributesRef({.retention = Retention::kKeep}),
+      AttributesRef({.retention = Retention::kKeep, .is_replacing = true}),
+      AttributesRef({.retention = Retention::kCache}),
+      AttributesRef({.retention = Retention::kCache, .is_replacing = true})};
+  if (code >= kByCode.size()) return false;
+  attributes = kByCode[code];
+  return true;
 }
 
 ChangeRecord to_wire(const LocationChange& change) {

@@ -54,7 +54,7 @@ ReportRecord to_wire(const CopyReport& report);
 ChangeRecord to_wire(const LocationChange& change);
 PromoteRecord to_wire(const PromoteOrder& order);
 CopyRecord to_wire(const Location& location);
-AnswerRecord to_wire(const Answer& answer);  // without its copies
+AnswerRecord to_wire(const Answer& answer, bool is_brief = false);  // without its copies
 inline const ObjectId& to_wire(const ObjectId& id) { return id; }
 inline uint32_t to_wire(uint32_t number) { return number; }
 
@@ -113,6 +113,14 @@ bool says_nothing(const ChangeRecord& record);
   number = record;
   return true;
 }
+
+// What a brief answer has in place of attributes.
+inline uint16_t brief_code(const AttributesRef& attributes) {
+  return static_cast<uint16_t>((attributes.is_replacing() ? 1 : 0) |
+                               (attributes.is_kept() ? 2 : 0) | (attributes.is_cache() ? 4 : 0));
+}
+// All answers with one code share their attributes. False: no attributes have this code.
+[[nodiscard]] bool from_brief_code(uint16_t code, AttributesRef& attributes);
 
 template <class Value>
 concept HasShape = requires(Value value) { value.shape.attributes; };

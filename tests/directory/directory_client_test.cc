@@ -48,7 +48,8 @@ class Session {
                                          .lease_ms = 1000,
                                          .status = wire::RegisterStatus::kAccepted,
                                          .inventory_needed = inventory_needed,
-                                         .epoch = {1, 1}}));
+                                         .epoch = {1, 1},
+                                         .protocol = protocol}));
   }
   void lose() { client.on_peer_down(peer(), {ErrorCode::kDisconnected, 0, "test"}); }
 
@@ -95,6 +96,7 @@ class Session {
   }
 
   uint64_t now_ns = 0;
+  Protocol protocol = wire::kDirectoryProtocol;  // the directory's
   ScriptedTransport transport;
   RecordingOwner owner;
   wire::MessageWriter writer;
@@ -122,6 +124,21 @@ void report(DirectoryClient& client, const CopyReport& report) {
     client.report(report.id, report.shape, report.copy);
   else
     client.withdraw(report.id, report.copy.slot, report.copy.generation);
+}
+
+TEST(DirectoryClient, a_batch_is_brief_only_for_a_directory_that_has_the_feature) {
+  Session session;
+  session.settle();
+  uint32_t answered = 0;
+  session.client.lookup_batch(std::vector{id_of(1)},
+                              [&](wire::Answers answers) { answered += answers.left(); });
+  session.step_ms(1);
+  session.only(Type::kBriefLookup);
+  session.lose();
+  session.protocol.features &= ~wire::kFeatureBriefLookups;
+  session.connect(false, 2);
+  session.answer(session.only(Type::kLookup).as<wire::Lookup>().cookie, {found({1})});
+  EXPECT_EQ(answered, 1U);
 }
 
 // Behaviour 39.

@@ -108,6 +108,38 @@ TEST(DirectoryServer, tells_an_older_incarnation_why_before_it_hangs_up) {
   EXPECT_EQ(service.transport.hung_up, std::vector<PeerId>{2});
 }
 
+TEST(DirectoryServer, answers_a_whole_brief_lookup_however_long_the_names_are) {
+  Service service;
+  service.join(1);
+  std::vector<uint64_t> numbers;
+  std::vector<CopyReport> expected;
+  for (uint32_t number = 0; number < wire::kLookupIdsMax; number++) {
+    const Attributes brief{.retention = static_cast<Retention>(number % 3),
+                           .is_replacing = number % 2 == 0};
+    Attributes full = brief;
+    full.name = std::string(900, 'n') + std::to_string(number);
+    CopyReport report = sealed(number);
+    report.shape.attributes = AttributesRef(full);
+    service.say_reports(1, 3 + number, {report});
+    service.step_ms(1);
+    report.shape.attributes = AttributesRef(brief);
+    expected.push_back(report);
+    numbers.push_back(number);
+  }
+  service.transport.take_sent();
+  service.say_ids(1, Type::kBriefLookup, 77, numbers);
+  const auto sent = service.sent_to(1);
+  ASSERT_EQ(sent.size(), 1U);
+  auto answers = sent[0].as<wire::Located>().answers;
+  Answer answer;
+  for (const CopyReport& report : expected) {
+    ASSERT_TRUE(answers.next(answer));
+    ASSERT_EQ(answer.status, LookupStatus::kFound);
+    EXPECT_EQ(answer.shape, report.shape);
+    EXPECT_EQ(answer.copies[0].copy, report.copy);
+  }
+}
+
 TEST(DirectoryServer, acknowledges_reports_with_refusals_and_conflicts) {
   Service service;
   service.join(1);

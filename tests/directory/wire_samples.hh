@@ -49,7 +49,9 @@ struct Encoder {
   Encoded operator()(const InventoryEnd& m) {
     return encode_bare(writer, Type::kInventoryEnd, m.sequence);
   }
-  Encoded operator()(const Lookup& m) { return records(Type::kLookup, m.cookie, m.ids); }
+  Encoded operator()(const Lookup& m) {
+    return records(m.is_brief ? Type::kBriefLookup : Type::kLookup, m.cookie, m.ids);
+  }
   Encoded operator()(const Subscribe& m) { return records(Type::kSubscribe, m.cookie, m.ids); }
   Encoded operator()(const Unsubscribe& m) { return records(Type::kUnsubscribe, m.cookie, m.ids); }
   Encoded operator()(const NodeQuery& m) { return records(Type::kNodeQuery, m.cookie, m.nodes); }
@@ -62,7 +64,8 @@ struct Encoder {
     return writer.finish();
   }
   Encoded operator()(const Located& m) {
-    return list(Type::kLocated, m.cookie, m.answers, Answer{});
+    return list(m.answers.is_brief() ? Type::kBriefLocated : Type::kLocated, m.cookie, m.answers,
+                Answer{});
   }
   Encoded operator()(const Subscribed& m) {
     return records(Type::kSubscribed, m.cookie, m.changes);
@@ -170,7 +173,8 @@ inline std::vector<Bytes> sample_messages() {
   keep(encode_records<CopyReport>(writer, Type::kReport, 17, reports));
   keep(encode_bare(writer, Type::kInventoryBegin, 18));
   keep(encode_bare(writer, Type::kInventoryEnd, 19));
-  for (const Type type : {Type::kLookup, Type::kSubscribe, Type::kUnsubscribe}) {
+  for (const Type type :
+       {Type::kLookup, Type::kBriefLookup, Type::kSubscribe, Type::kUnsubscribe}) {
     keep(encode_records<ObjectId>(writer, type, 20, ids));
   }
   const std::vector<uint32_t> numbers{1, 2, 0xffffffff};
@@ -189,9 +193,11 @@ inline std::vector<Bytes> sample_messages() {
   writer.add_body(ReportedBody{3, 0});
   writer.add(ids[0]);
   keep(writer.finish());
-  writer.begin(Type::kLocated, 20);
-  for (const uint32_t copies : {1u, 0u, 8u, 1000u}) writer.add(sample_answer(copies));
-  keep(writer.finish());
+  for (const Type type : {Type::kLocated, Type::kBriefLocated}) {
+    writer.begin(type, 20);
+    for (const uint32_t copies : {1u, 0u, 8u, 1000u}) writer.add(sample_answer(copies));
+    keep(writer.finish());
+  }
   keep(encode_records<LocationChange>(writer, Type::kSubscribed, 20, sample_changes()));
   keep(encode_records<LocationChange>(writer, Type::kChanges, 0, sample_changes()));
   const std::vector<PromoteOrder> promotions{{ids[0], kCopyGenerationMax, 3}, {ids[1], 0, 0}};

@@ -298,6 +298,7 @@ TEST(Wire, refuses_impossible_values) {
       {Type::kLocated, record + 20, 0x0901},  // more copies than are shown
       {Type::kLocated, record + 20, 0x0001},  // found without copies
       {Type::kLocated, record + 32 + 24, 0},  // a copy of nobody
+      {Type::kBriefLocated, record + 22, 6},  // both kept and cache
       {Type::kChanges, record + 64, 0},
       {Type::kChanges, record + 64, 5},
       {Type::kChanges, record + 64, 0x0101},
