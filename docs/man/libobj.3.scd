@@ -327,7 +327,7 @@ another version is OBJ_EEXISTS. objd reads such a range also if its object is in
 
 A process that reads from a node again and again gets a connection of its own to it. A blocking call then reads straight
 from that node's memory into _buffer_, in one round trip, and falls back to objd if that does not succeed. The library
-finds the node from earlier reads and lookups. The option _tickets_ names it: one entry for each range, with a ticket of
+finds the node from the hints of its objd. The option _tickets_ names it, also for an asynchronous call: one entry for each range, with a ticket of
 its object or all zeros. A ticket of another object is OBJ_EINVAL. See *direct_reads* in *objd.conf*(5).
 
 The bytes are verified as those of a get are. All ranges of one id that a call reads are from one put: if the object is

@@ -297,6 +297,12 @@ Lists
 	or within a minute once it knows enough. In a large cluster it chooses those whose numbers follow its own, and
 	connects to the others on demand. At most 256; 0 disables it. Default: 64.
 
+*hints_max* = auto | _COUNT_
+	For how many objects of other nodes this node remembers the holder, so that reads need not ask the
+	directory. Give twice the number of objects that the node reads; *objctl status* shows how often hints were
+	right. Each takes 12 bytes of *memory_limit*, and 0 turns hints off. Default: auto, which is four times
+	*objects_max*, from 262,144 to 2,097,152, and less under a tight *memory_limit*.
+
 *failure_domain* = _NAME_
 	The rack, zone or host that this node shares with others that may fail together with it. The replicas
 	of an object go to different domains as far as there are any with room. At most 63 bytes. Default:
