@@ -4,6 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include <memory>
+
+#include "client/direct/process_floors.hh"
 #include "client/direct/transfers.hh"
 #include "tests/store/test_segment.hh"
 
@@ -11,28 +14,26 @@ namespace obj::client::holder_hints_test {
 
 TEST(HolderHints, guess_while_three_of_the_last_four_ids_were_on_one_node) {
   HolderHints hints;
-  const ObjectId unknown = numbered_id(99);
-  hints.on_read(numbered_id(1), 5, 10);
-  hints.on_read(numbered_id(2), 7, 10);
-  hints.on_hit(7);
-  EXPECT_EQ(hints.holder_of(unknown), 0U);
-  hints.on_hit(7);
-  EXPECT_EQ(hints.holder_of(unknown), 7U);
-  EXPECT_EQ(hints.holder_of(numbered_id(1)), 5U);
-  hints.on_miss(numbered_id(1));
-  EXPECT_EQ(hints.holder_of(numbered_id(1)), 0U);
+  for (const uint32_t node : {5U, 7U, 7U}) hints.on_read(node);
+  EXPECT_EQ(hints.guess(), 0U);
+  hints.on_read(7);
+  EXPECT_EQ(hints.guess(), 7U);
+  hints.on_read(0);
+  EXPECT_EQ(hints.guess(), 0U);
 }
 
-TEST(HolderHints, refuse_the_put_before_a_replace_also_when_its_hint_is_displaced) {
-  HolderHints hints;
-  const ObjectId id = numbered_id(1);
-  hints.on_looked_up(id, 5, 100);
-  EXPECT_FALSE(hints.accepts(id, 99));
-  for (uint64_t other = 2; hints.holder_of(id) != 0; other++) {
-    hints.on_looked_up(numbered_id(other), 6, 0);
+TEST(ProcessFloors, refuse_the_put_before_a_replace_after_any_number_of_older_or_plain_puts) {
+  constexpr Version kStep = 2 * kPendingBit;
+  constexpr Version kReplace = 100'000 * kStep + kPendingBit;
+  const auto floors = std::make_unique<ProcessFloors>();
+  const HintKey key(numbered_id(0));
+  EXPECT_TRUE(floors->take(key, kReplace));
+  for (uint64_t other = 1; other < 100'000; other++) {
+    ASSERT_TRUE(floors->take(HintKey(numbered_id(2 * other)), kReplace - other * kStep));
+    ASSERT_TRUE(floors->take(HintKey(numbered_id(2 * other + 1)), (200'000 + other) * kStep));
   }
-  EXPECT_FALSE(hints.accepts(id, 99));
-  EXPECT_TRUE(hints.accepts(id, 100));
+  EXPECT_FALSE(floors->take(key, kReplace - 1));
+  EXPECT_TRUE(floors->take(key, kReplace));
 }
 
 TEST(Pace, ends_a_read_that_trickles_and_keeps_half_of_a_short_timeout) {

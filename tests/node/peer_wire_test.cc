@@ -37,8 +37,11 @@ TEST(PeerWire, golden_bytes_of_each_message) {
                 "041500010011000100000000000000000000000000000001");
   expect_golden(Pushed{7, true}, "010900070000000000000001");
   expect_golden(HolderQuery{7, 3, {id_number(1)}, true},
-                "021f000700000000000000030000000100010000000000000000000000000000"
-                "0001");
+                "0220000700000000000000030000000100010000000000000000000000000000"
+                "000100");
+  expect_golden(AheadQuery{id_number(1)}, "05100001000000000000000000000000000000");
+  expect_golden(AheadAnswer{2, std::string(16, 'a')},
+                "06160002000000100061616161616161616161616161616161");
   expect_golden(
       HolderAnswer{
           7, {2, 20}, 99, {{id_number(1), sealed_copy(), true, "a"}, {id_number(2)}}, true},
@@ -55,7 +58,7 @@ TEST(PeerWire, release_0_2_wants_no_bytes_and_shows_no_put) {
   const auto query = std::get<HolderQuery>(
       decoded("021e00070000000000000003000000010001000000000000000000000000000000"));
   EXPECT_EQ(query.ids, std::vector{id_number(1)});
-  EXPECT_FALSE(query.wants_bytes);
+  EXPECT_FALSE(query.wants_bytes || query.is_for_ranges);
   const auto answer = std::get<HolderAnswer>(
       decoded("0375000700000000000000020000001400000000000000630000000000000002"
               "00420001000000000000000000000000000000012f0000100000000000000800"

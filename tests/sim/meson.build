@@ -16,6 +16,7 @@ gtest_programs += {
     'whole_cluster',
     'whole_counts',
     'whole_gates',
+    'whole_hints',
     'whole_kept',
     'whole_limit',
     'whole_moves',

@@ -91,7 +91,10 @@ class RandomClients {
       return site_.calls.fetch(kind, node, name, timeout_ms, any_node());
     }
     const uint32_t roll = dice_.below(100);
-    if (roll < 15) return site_.calls.read_range(node, name, timeout_ms, roll < 3);
+    if (roll < 15) {
+      return site_.calls.read_range(node, name, timeout_ms, roll < 3,
+                                    roll > 10 ? names_[name].last_writer : 0);
+    }
     if (roll < 30) {
       site_.calls.look_up({.node = node, .name = name}, timeout_ms, roll < 18);
       return;

@@ -89,14 +89,16 @@ class RecordedCalls {
                  {.request = op::Lookup{{whole_id(call.name)}, timeout_ms, 0, true, misses_fast}});
   }
   // One round of obj_read_ranges(). It does nothing while the node's only lane is in use.
-  void read_range(uint32_t node, uint32_t name, int32_t timeout_ms, bool misses_fast = false) {
+  void read_range(uint32_t node, uint32_t name, int32_t timeout_ms, bool misses_fast = false,
+                  uint32_t ticket = 0) {
     const auto has_lane = [&](const Open& each) { return each.range && each.call->node == node; };
     if (std::ranges::any_of(open_, has_lane)) return;
     SharedLanes& lanes = cluster_.node(node).range_lanes;
     if (!lanes) lanes = std::make_shared<session::RangeLane[]>(1);
     auto range = std::make_unique<Range>(name, deadline_after_ms(cluster_.now_ns(), timeout_ms));
+    range->batch.advise(ticket, 0);
     range->batch.fill(lanes[0], range->pieces);
-    begin({.kind = Call::Kind::kRange, .node = node, .name = name},
+    begin({.kind = Call::Kind::kRange, .node = node, .name = name, .ticket = ticket},
           {.request = op::ReadRanges{0, 1, timeout_ms, 0, misses_fast}, .range = std::move(range)});
   }
   const Call& end_scope(uint32_t node, size_t job) {

@@ -150,7 +150,8 @@ class Ranges : public ::testing::Test {
             batch.deadline_ns() - std::min(batch.deadline_ns(), cluster.now_ns());
         flight.tag = reader().ask(op::ReadRanges{
             flight.lane, static_cast<uint32_t>(flight.pieces.size()),
-            static_cast<int32_t>(left_ns / kMs), 0, (flags & OBJ_RANGE_MISS_FAST) != 0});
+            static_cast<int32_t>(left_ns / kMs), 0, (flags & OBJ_RANGE_MISS_FAST) != 0,
+            session::kRangeLanesMax, batch.clips()});
         continue;
       }
       const Flight& first = flights.front();

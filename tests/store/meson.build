@@ -10,6 +10,7 @@ gtest_programs += {
     'extent_allocator',
     'fallback',
     'file_room',
+    'hint_table',
     'huge_page_pool',
     'intrusive',
     'move_jobs',
@@ -33,6 +34,7 @@ gtest_programs += {
   'dependencies': [store_dep, log_dep],
   'options': {'suite': 'unit', 'timeout': 120},
   'options_of': {
+    'hint_table': with_threads,
     'move_jobs': with_threads,
     'object_table': with_threads,
     'populate': with_threads,
