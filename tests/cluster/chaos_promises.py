@@ -39,6 +39,7 @@ class Call:
     text: str = ""
     is_unknown: bool = False  # the error says that the call may have taken effect
     read: int | None = None  # the number of the put; -1: no put has these bytes
+    hidden_by: "Call | None" = None  # a visible put that had returned before this put began
 
     @property
     def is_ok(self):
@@ -95,6 +96,7 @@ Violation = collections.namedtuple("Violation", "promise name what")
 BYTES = "reads give the bytes of a put"
 KEPT = "nothing is freed without a request"
 DELETED = "nothing deleted is read again"
+HIDDEN = "no other node reads a hidden put"
 ONE_WINNER = "one exclusive put wins"
 NO_LOST_STEP = "a counter loses no step"
 REPLACED = "nothing replaced is read again"
@@ -140,7 +142,8 @@ class Promises:
                 found += self.check_bytes(call) or self.check_current(call)
             elif call.kind in {"get", "audit"} and call.end != NEVER:
                 found += self.check_bytes(call) or [*self.check_kept(call),
-                                                    *self.check_not_deleted(call)]
+                                                    *self.check_not_deleted(call),
+                                                    *self.check_not_hidden(call)]
         return found + [*self.check_steps(), *self.check_agreement()]
 
     # ---- the promises
@@ -217,6 +220,16 @@ class Promises:
             if not self.exception_1(put, removal, get) and not self.exception_2(put, removal):
                 yield Violation(DELETED, get.name, f"{get}\n    after {removal}")
                 return
+
+    def check_not_hidden(self, get):
+        """The directory shows the second put while the holder of the first is absent."""
+        put = self.by_number.get(get.read)
+        first = put and put.hidden_by
+        if not first or get.node == put.node or self.is_requested(first, get.end):
+            return
+        if not any(begin <= get.end and first.begin <= end
+                   for begin, end in self.absences[first.node]):
+            yield Violation(HIDDEN, get.name, f"{get}\n    in place of {first}")
 
     def check_one_winner(self, later):
         def makes_room(first, second):

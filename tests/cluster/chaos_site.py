@@ -100,12 +100,16 @@ class Site(contextlib.ExitStack):
                               capture_output=True, timeout=RESTART_S, check=False)
         return done.stderr or f"status {done.returncode}" if done.returncode else ""
 
-    def direct_reads(self):
-        """Of the nodes that answer."""
+    def read_counts(self):
+        """Of the nodes that answer. A daemon of an earlier release counts no hints."""
         reports = [subprocess.run(["objctl", "--socket", self.socket(node), "status", "--json"],
                                   capture_output=True, check=False).stdout
                    for node in self.nodes if node not in self.paused]
-        return sum(json.loads(each)["cluster"]["direct"]["reads"] for each in reports if each)
+        clusters = [json.loads(each)["cluster"] for each in reports if each]
+        counts = {"direct reads": sum(each["direct"]["reads"] for each in clusters)}
+        if right := [each["hints"]["right"] for each in clusters if "hints" in each]:
+            counts["right hints"] = sum(right)
+        return counts
 
     def drop(self, links):
         """Drops the packets of each (from, to), without telling either host."""

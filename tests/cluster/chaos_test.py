@@ -9,9 +9,12 @@ must be on PATH.
 """
 import argparse
 import collections
+import concurrent.futures
 import contextlib
+import functools
 import hashlib
 import itertools
+import multiprocessing
 import os
 import random
 import struct
@@ -20,8 +23,10 @@ import threading
 import time
 
 import chaos_promises
+import chaos_reads
 import objd
 from chaos_promises import Call, History, Job, Promises, Violation
+from chaos_reads import WAYS
 from chaos_site import GRACE_S, LOSS_S, Site
 from etcd_members import enter_namespaces
 
@@ -102,13 +107,16 @@ class Client:
     def delete(self, name):
         return self.call(Call("delete", self.node, name), lambda store, _: store.delete(name))
 
-    def get(self, name, ticket=None, kind="get", timeout=0.3, is_range=False):
+    def get(self, name, ticket=None, kind="get", timeout=0.3, way="get", process=None):
+        """`process` is an executor that reads in this session's place."""
         def action(store, call):
-            read = store.read if is_range else store.get_buffer
-            data = bytes(read(ticket or name, timeout, if_exists=True))
+            others = {each.name for each in self.history.calls[-40:]} - {"", name}
+            arguments = way, ticket or name, timeout, others
+            data = (process.submit(chaos_reads.read_at, store.socket, *arguments).result()
+                    if process else chaos_reads.read(store, *arguments))
             number, = HEAD.unpack_from(data.ljust(HEAD.size))
             call.read = number if data == value_of(number) else -1
-        return self.call(Call(kind, self.node, name), action)
+        return self.call(Call(kind, self.node, name, options={"way": way}), action)
 
     def count(self, name=COUNTER):
         """A counter that was lost begins anew, and the number of that call tells it apart."""
@@ -152,7 +160,7 @@ class Run(contextlib.ExitStack):
         self.auditors = [self.client(node) for node in site.nodes]
         self.found = []
         self.tickets = {}
-        self.direct_reads = 0  # at least; a node forgets its count when it ends
+        self.read_counts = {}  # at least; a node forgets its counts when it ends
         self.stop = threading.Event()
         self.began = time.monotonic()
 
@@ -200,7 +208,7 @@ class Run(contextlib.ExitStack):
     def read(self, client, dice):
         name = self.any_name(dice)
         client.get(name, self.tickets.get(name) if dice.random() < 0.4 else None,
-                   is_range=dice.random() < 0.5)
+                   way=dice.choice(WAYS))
 
     def replace(self, client, dice):
         """Nobody deletes these names, so a read has no excuse for finding none."""
@@ -209,7 +217,34 @@ class Run(contextlib.ExitStack):
                        durable=self.site.has_storage and dice.random() < 0.5)
 
     def read_replaced(self, client, dice):
-        client.get(dice.choice(REPLACED), is_range=dice.random() < 0.7)
+        client.get(dice.choice(REPLACED), way=dice.choice(WAYS))
+
+    def outdate(self, old, new, process, reader, dice):
+        """The reader's node learns that `old` has a name. Then that put is replaced, or deleted,
+        or `old` has a hidden one. A read corrects the hint, so each change has its own name."""
+        for change in "replace", "delete", "hide":
+            name = f"hinted{next(Client.numbers)}"
+            put = old.replace(name) if change == "replace" else old.put(name, visible=True)
+            if not put.is_ok:
+                return
+            for each in None, process:
+                reader.get(name, way="single", process=each)
+            if change == "replace":
+                new.replace(name)
+            elif new.delete(name).is_ok and change == "hide":
+                if (first := new.put(name, visible=True)).is_ok:
+                    old.put(name).hidden_by = first
+            for each in dice.sample([None, process], 2):
+                reader.get(name, way=dice.choice(WAYS), process=each)
+            if change == "hide":
+                new.delete(name)
+
+    def outdater(self, node):
+        """Returns outdate() as a step, with two other nodes and a second process of this one."""
+        old, new = (self.client((node + step) % len(self.site.nodes)) for step in (1, 2))
+        process = self.enter_context(concurrent.futures.ProcessPoolExecutor(
+            1, multiprocessing.get_context("spawn")))
+        return functools.partial(self.outdate, old, new, process)
 
     def count(self, client, dice):
         self.stop.wait(0.05 * dice.random())
@@ -265,7 +300,8 @@ class Run(contextlib.ExitStack):
         return []
 
     def disturb(self, kinds, seconds):
-        self.direct_reads = max(self.direct_reads, self.site.direct_reads())
+        for name, count in self.site.read_counts().items():
+            self.read_counts[name] = max(self.read_counts.get(name, 0), count)
         began, leader = time.time(), self.site.leader()
         killed = [node for kind in kinds if kind != "restart" for node in self.inject(kind, leader)]
         if "restart" in kinds:
@@ -304,13 +340,19 @@ class Run(contextlib.ExitStack):
             auditor.audit(name)
 
     def run(self, seconds):
+        outdaters = [self.outdater(node) for node in self.site.nodes]
         threads = [threading.Thread(target=self.work, daemon=True, args=(
             step, self.client(node), random.Random(f"{self.seed} {node} {number}")))
             for node in self.site.nodes
             for number, step in enumerate((self.write, self.replicate, self.replicate, self.read,
-                                           self.count, self.replace, self.read_replaced))]
+                                           self.count, self.replace, self.read_replaced,
+                                           outdaters[node]))]
         if not self.recover():
             return
+        # A node uses no hints while it stores a hidden put, and the writers soon make some.
+        dice = random.Random(self.seed)
+        for outdate, reader in [*zip(outdaters, self.auditors)] * 15:
+            outdate(reader, dice)
         for thread in threads:
             thread.start()
         # Even a short run has a restart, a kill, a pause, a partition, and a fault that outlasts
@@ -438,6 +480,12 @@ def plant_idle_delete(run, name):
     run.auditors[2].get(name, timeout=2)
 
 
+def plant_shown_rival(run, name):
+    first = run.auditors[0].call(Call("put", 0, name), lambda *_: None)
+    run.auditors[1].put(name, visible=True).hidden_by = first
+    run.auditors[2].get(name, timeout=2, way="batch")
+
+
 def plant_two_winners(run, name):
     run.auditors[0].put(name, exclusive=True)
     run.auditors[1].call(Call("put", 1, name, options={"exclusive": True}),
@@ -488,7 +536,7 @@ def plant_outage(run, _):
 
 def test_the_checks(site):
     plants = {chaos_promises.BYTES: plant_wrong_bytes, chaos_promises.KEPT: plant_loss,
-              chaos_promises.DELETED: plant_idle_delete,
+              chaos_promises.DELETED: plant_idle_delete, chaos_promises.HIDDEN: plant_shown_rival,
               chaos_promises.ONE_WINNER: plant_two_winners,
               chaos_promises.NO_LOST_STEP: plant_lost_step,
               chaos_promises.REPLACED: plant_idle_replace,
@@ -531,9 +579,9 @@ def test_the_daemons(site, seed, seconds):
     with Run(site, seed) as run:
         run.run(seconds)
         calls = judge(run)
-    print(f"{len(run.history.restarts)} hot restarts, {run.direct_reads} direct reads")
+    print(f"{len(run.history.restarts)} hot restarts, {run.read_counts}")
     kinds = "put", "put failed", "replace", "delete", "get", "audit", "step"
-    if min(calls[kind] for kind in kinds) < 20 or run.direct_reads == 0:
+    if min(calls[kind] for kind in kinds) < 20 or min(run.read_counts.values()) == 0:
         sys.exit("the clients made too few calls to show anything")
 
 
