@@ -14,7 +14,7 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
-foreach name : ['limits', 'listing', 'update', 'imports', 'direct_returns', 'stops', 'ports',
+foreach name : ['limits', 'listing', 'update', 'imports', 'direct_returns', 'stops', 'ports', 'spread',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
                 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
