@@ -18,6 +18,7 @@ ARRIVAL_SECONDS = ARRIVAL_MS / 1000.0
 cdef class Client:
     cdef Session current  # None before the first call, after a fork and after close
     cdef uint64_t read_bytes  # of the last read(); the next object is likely to have as many
+    cdef uint64_t read_repeats  # how many reads in a row before it had that size too
     cdef object buffer_session  # a weak reference to the session with the registered buffers
     cdef bytes path
     cdef bint read_only
@@ -41,7 +42,7 @@ cdef class Client:
     def read(self, key, timeout=..., *, bint if_exists=False):
         """Returns the bytes of an object, wherever it is. No copy stays on this node.
 
-        Up to 64 KiB, or the size of the last one, take one round trip. The rest is as for get().
+        Up to 64 KiB, or a size that keeps coming, take one round trip. The rest is as for get().
         """
         data = read_whole(self, key, timeout, if_exists)
         if data is not None:

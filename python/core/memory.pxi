@@ -9,7 +9,7 @@ cdef extern from "<sys/mman.h>" nogil:
     """
     enum:
         PROT_READ, PROT_WRITE, MAP_SHARED, MAP_PRIVATE, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE
-        MREMAP_MAYMOVE, MREMAP_FIXED, MADV_POPULATE_WRITE
+        MREMAP_MAYMOVE, MREMAP_FIXED, MADV_POPULATE_WRITE, MADV_HUGEPAGE
     void* MAP_FAILED
     void* mmap(void*, size_t, int, int, int, long)
     void* mremap(void*, size_t, size_t, int, ...)
@@ -22,6 +22,7 @@ cdef extern from "<unistd.h>" nogil:
 cdef enum:
     # Below this size, a copy or a few page faults cost less than a system call that avoids them.
     LARGE_BYTES = 65536
+    HUGE_BYTES = 4194304  # so many bytes contain a whole huge page of 2 MiB
 
 
 cdef size_t page_offset(const void* address) nogil:
@@ -37,6 +38,15 @@ cdef int populate(char* data, size_t size) nogil:
     if size < LARGE_BYTES:
         return 0
     return madvise(data - page_offset(data), page_offset(data) + size, MADV_POPULATE_WRITE)
+
+
+cdef bytes new_bytes(Py_ssize_t size):
+    """Returns bytes for the caller to fill. Huge pages save a large buffer most page faults."""
+    cdef bytes result = PyBytes_FromStringAndSize(NULL, size)
+    cdef char* data = result
+    if size >= HUGE_BYTES:
+        madvise(data - page_offset(data), page_offset(data) + size, MADV_HUGEPAGE)
+    return result
 
 
 @cython.final

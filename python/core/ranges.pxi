@@ -4,6 +4,8 @@
 cdef enum:
     RANGE_REQUESTS = 4  # that libobj has in flight for one call
     READ_BYTES_MIN = 65536  # that read() asks for before it knows the size
+    READ_SPARE_BYTES_MAX = 786432  # a copy of more costs more than a second round trip
+    READ_REPEATS_MIN = 8  # of one size, after which read() expects exactly that size
 
 
 @cython.final
@@ -30,7 +32,7 @@ cdef object set_range_target(obj_range* entry, target):
     """Returns what owns the buffer: new bytes if `target` is a size, or else a view of it."""
     cdef Py_buffer memory
     if type(target) is int:
-        owner = PyBytes_FromStringAndSize(NULL, target)
+        owner = new_bytes(target)
         entry.buffer = <char*>owner
         entry.size_bytes = target
         return owner
@@ -86,12 +88,18 @@ cdef class RangeCall(Call):
     cdef size_t weight(self):
         return RANGE_REQUESTS
 
-    cdef int begin(self, Session session) except -1:
-        cdef obj_range* entries = <obj_range*><char*>self.array
+    cdef obj_range_options range_options(self) except *:
         cdef obj_range_options options = default_range_options
-        cdef int status
         options.flags = self.flags
         options.if_versions = <const uint64_t*><char*>self.versions
+        if self.some_tickets is not None:
+            options.tickets = <const obj_ticket*><char*>self.some_tickets
+        return options
+
+    cdef int begin(self, Session session) except -1:
+        cdef obj_range* entries = <obj_range*><char*>self.array
+        cdef obj_range_options options = self.range_options()
+        cdef int status
         with nogil:
             status = obj_read_ranges_async(session.client, entries, self.count, self.timeout_ms,
                                            &options, &self.handle)
@@ -127,42 +135,59 @@ cdef int read_ranges_now(Client client, Session session, obj_range* entries, siz
     return status
 
 
+cdef uint64_t first_read_bytes(Client client):
+    """Returns how much read() asks for before it knows the size.
+
+    Only the bytes of one call are from one put, so a call that was too short is wasted. It is
+    therefore either likely to suffice, or small beside the object.
+    """
+    cdef uint64_t size = 0
+    if client.read_repeats >= READ_REPEATS_MIN:
+        size = client.read_bytes
+    elif client.read_bytes <= READ_SPARE_BYTES_MAX // 2:
+        size = min(4 * client.read_bytes, <uint64_t>READ_SPARE_BYTES_MAX)
+    return max(size, <uint64_t>READ_BYTES_MIN)
+
+
 cdef object read_whole(Client client, key, timeout, bint if_exists):
-    """Returns an object's data, or None if the object is missing or keeps growing."""
+    """Returns an object's data, or None if the caller must search for the object."""
     cdef obj_range entry
     cdef obj_range_options options = default_range_options
     cdef int32_t timeout_ms = ARRIVAL_MS if timeout is Ellipsis else to_ms(timeout)
+    cdef double end = <double>time.monotonic() + timeout_ms / 1000.0
+    cdef bint waits = timeout is not Ellipsis and not if_exists
     cdef int status
     cdef list message = []
-    options.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_CLIP
+    options.flags = OBJ_RANGE_CLIP | (0 if waits else OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS)
     if isinstance(key, Ticket):
         options.tickets = &(<Ticket>key).value
     to_id(key, &entry.id)
     entry.offset = 0
-    for _ in range(2):
-        entry.size_bytes = max(client.read_bytes, READ_BYTES_MIN)
-        data = PyBytes_FromStringAndSize(NULL, entry.size_bytes)
+    entry.size_bytes = first_read_bytes(client)
+    while True:
+        data = new_bytes(entry.size_bytes)
         entry.buffer = <char*>data
         status = read_ranges_now(client, client.range_session(), &entry, 1, timeout_ms, &options,
                                  message)
-        if status == OBJ_ENOTFOUND:
-            return None
         if status != OBJ_OK:
-            raise _errors.from_status(status, message[0], key, False)
-        client.read_bytes = entry.object_bytes
-        if entry.object_bytes == entry.size_bytes:
-            return data
-        if entry.object_bytes < entry.size_bytes:
-            return PyBytes_FromStringAndSize(<char*>data, entry.object_bytes)
-    return None
+            error = _errors.of_range(status, message[0], key, waits, timeout_ms != 0)
+            if waits or if_exists or not isinstance(error, _errors.NotFoundError):
+                raise error
+            return None
+        if entry.object_bytes <= entry.size_bytes:
+            break
+        entry.size_bytes = entry.object_bytes
+        if timeout_ms > 0:
+            timeout_ms = max(1, to_ms(max(end - time.monotonic(), 0)))
+    client.read_repeats = client.read_repeats + 1 if entry.object_bytes == client.read_bytes else 0
+    client.read_bytes = entry.object_bytes
+    if entry.object_bytes == entry.size_bytes:
+        return data
+    return PyBytes_FromStringAndSize(<char*>data, entry.object_bytes)
 
 
 def run_range_call(Client client not None, RangeCall call not None):
-    cdef obj_range_options options = default_range_options
-    options.flags = call.flags
-    options.if_versions = <const uint64_t*><char*>call.versions
-    if call.some_tickets is not None:
-        options.tickets = <const obj_ticket*><char*>call.some_tickets
+    cdef obj_range_options options = call.range_options()
     cdef Session session = client.range_session()
     cdef list message = []
     cdef int status = read_ranges_now(client, session, <obj_range*><char*>call.array, call.count,

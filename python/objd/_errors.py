@@ -146,3 +146,10 @@ def from_status(status: int, message: str, key: object, waited: bool = False,
     error = kind(message, key)
     error.outcome_unknown = outcome_unknown
     return error
+
+
+def of_range(status: int, message: str, key: object, waits: bool, has_time: bool) -> Exception:
+    """Like from_status(). For a read that waits for no put, a lost object is also missing."""
+    if status == LOST and not waits:
+        return NotFoundAndLostError(message, key)
+    return from_status(status, message, key, waits and has_time)

@@ -162,7 +162,7 @@ class Read:
         call = RangeCall(ranges, timeout, waits, self.clip, self.miss_fast)
         yield call
         message = call.message
-        waited = waits and (timeout is None or timeout > 0)
+        has_time = timeout is None or timeout > 0
         outcomes: list[Any] = []
         for (key, offset, _, _), (status, *got) in zip(ranges, call.take_results()):
             if status == _errors.OK:
@@ -170,8 +170,7 @@ class Read:
                 continue
             # libobj describes only the first failure.
             text, message = message or f"the range at {offset} was not read", ""
-            error = (_errors.NotFoundAndLostError(text, key) if status == _errors.LOST and not waits
-                     else _errors.from_status(status, text, key, waited))
+            error = _errors.of_range(status, text, key, waits, has_time)
             if isinstance(error, _errors.RangeError):
                 error.object_size = got[0]
             outcomes.append(error)

@@ -391,3 +391,18 @@ def test_read_and_get_into_need_no_daemon_once_they_are_direct():
         with stopped(reader):
             assert reader.read(ticket, DEADLINE) == b"def"
             assert reader.get_into("small", target, DEADLINE) == 3 and target == b"abc"
+
+
+@pytest.mark.parametrize("size", [100_000, MIB])
+def test_the_bytes_of_growing_objects_travel_about_once(size):
+    values = {f"growing {number}": LARGE[number:size + 2 * number] for number in range(12)}
+    with cluster() as (holder, reader):
+        holder.put_many(values, visible=True)
+        assert all(reader.read(key, DEADLINE) == value for key, value in values.items())
+        assert 1 <= support.status(reader)["cluster"]["pulled_bytes"] / (12 * size) < 1.2
+
+
+def test_a_read_after_many_of_one_size_has_its_own_size(store):
+    store.put_many({str(size): LARGE[:size] for size in (0, MIB - 1, MIB, MIB + 1)})
+    for other in (0, MIB - 1, MIB + 1):
+        assert all(store.read(str(size)) == LARGE[:size] for size in [MIB] * 10 + [other])
