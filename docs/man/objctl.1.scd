@@ -92,7 +92,11 @@ These options may come before or after the command.
 	4096 or 1M. Several ranges are written one behind the other. Only they travel, and no copy stays on this node,
 	so the object may be larger than its arena. objctl holds the ranges in its own memory, and writes nothing if one
 	goes beyond the end of the object. All ranges are from one put, even if the id is deleted and put again
-	meanwhile. With *--range*, a ticket counts only as its id, so objd asks the directory.
+	meanwhile.
+
+	objctl reads the data of an object that is larger than this node's arena in ranges of 8 MiB, and *--timeout*
+	applies to each. That needs the directory, also with a ticket. If the object is replaced or deleted meanwhile,
+	the command fails: a file stays unchanged, and a pipe has received only bytes of the first put.
 
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.

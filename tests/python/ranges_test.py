@@ -406,3 +406,22 @@ def test_a_read_after_many_of_one_size_has_its_own_size(store):
     store.put_many({str(size): LARGE[:size] for size in (0, MIB - 1, MIB, MIB + 1)})
     for other in (0, MIB - 1, MIB + 1):
         assert all(store.read(str(size)) == LARGE[:size] for size in [MIB] * 10 + [other])
+
+
+def test_objctl_gets_an_object_that_is_larger_than_the_node(nodes, tmp_path):
+    support.objctl(nodes[1], "get", "name:large", tmp_path / "file")
+    assert (tmp_path / "file").read_bytes() == LARGE
+    assert support.objctl(nodes[1], "get", "name:large") == LARGE
+
+
+@pytest.mark.parametrize("deletes", [False, True])
+def test_objctl_writes_no_bytes_of_a_second_put(deletes):
+    with (cluster() as (holder, reader),
+          subprocess.Popen(["objctl", "--socket", reader.socket, "get", "name:large"],
+                           stdout=subprocess.PIPE) as process):
+        first = process.stdout.read(1)  # the full pipe now stops objctl within its first range
+        if deletes:
+            holder.delete("large")
+        holder.put("large", bytes(len(LARGE)), replace=not deletes, visible=True)
+        assert first + process.stdout.read() == LARGE[:8 * MIB]
+        assert process.wait(DEADLINE) != 0

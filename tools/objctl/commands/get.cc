@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/commands/get.cc -- `objctl get`: an object becomes a file, written straight from the
-// arena.
+// arena if it fits there.
 #include <algorithm>
 #include <chrono>
 #include <cstring>
+#include <functional>
 
 #include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
@@ -35,7 +36,7 @@ std::span<const std::byte> bytes_of(const obj_view& view, const GetOptions& opti
 }
 
 bool looks_binary(std::span<const std::byte> bytes) {
-  return std::memchr(bytes.data(), 0, std::min(bytes.size(), kPeekBytes)) != nullptr;
+  return std::memchr(bytes.data(), 0, bytes.size()) != nullptr;
 }
 
 // "Files" in docs/reference/python.md has the format.
@@ -45,16 +46,20 @@ bool is_file_manifest(std::span<const std::byte> bytes) {
   return bytes.size() == kManifestBytes && std::memcmp(bytes.data(), kMagic, sizeof kMagic) == 0;
 }
 
-Outcome<void> write_to(OutputFile& output, std::span<const std::byte> bytes,
+// Returns the bytes of the output at an offset. They are valid until the next call.
+using ChunkSource =
+    std::function<Outcome<std::span<const std::byte>>(uint64_t offset, size_t size_bytes)>;
+
+Outcome<void> write_to(OutputFile& output, uint64_t size_bytes, const ChunkSource& source,
                        const GetOptions& options) {
   const auto shown = options.no_progress ? Progress::Shown::kNever : Progress::Shown::kAuto;
-  Progress progress(output.label(), bytes.size(), shown);
-  while (!bytes.empty()) {
+  Progress progress(output.label(), size_bytes, shown);
+  for (uint64_t offset = 0; offset < size_bytes; offset += kChunkBytes) {
+    const auto chunk = source(offset, std::min(size_bytes - offset, kChunkBytes));
     if (Interruption::noted()) return interrupted(output.label());
-    const auto chunk = bytes.first(std::min(bytes.size(), kChunkBytes));
-    OBJ_DO(write_whole(output.fd(), chunk, output.label()));
-    progress.advance(chunk.size());
-    bytes = bytes.subspan(chunk.size());
+    if (!chunk) return std::unexpected(chunk.error());
+    OBJ_DO(write_whole(output.fd(), *chunk, output.label()));
+    progress.advance(chunk->size());
   }
   return {};
 }
@@ -131,27 +136,65 @@ Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options
   return read_ranges(session, options, OBJ_FOREVER, OBJ_RANGE_NO_WAIT);
 }
 
-Outcome<int> deliver(std::span<const std::byte> bytes, const GetOptions& options,
+Outcome<int> deliver(uint64_t size_bytes, const ChunkSource& source, const GetOptions& options,
                      const GlobalOptions& global) {
   const std::string what = "get " + options.object.spelling;
-  if (options.file.empty() && is_terminal(STDOUT_FILENO) && looks_binary(bytes)) {
-    return std::unexpected(Failure{
-        OBJ_EINVAL, what, "binary data could upset the terminal; name a FILE, or - to insist"});
+  if (options.file.empty() && is_terminal(STDOUT_FILENO)) {
+    OBJ_TRY(const auto head, source(0, std::min(size_bytes, kPeekBytes)));
+    if (looks_binary(head)) {
+      return std::unexpected(Failure{
+          OBJ_EINVAL, what, "binary data could upset the terminal; name a FILE, or - to insist"});
+    }
   }
   const Interruption interruption;
   const auto start = std::chrono::steady_clock::now();
   OBJ_TRY(OutputFile output, OutputFile::open(options.file.empty() ? "-" : options.file));
-  OBJ_DO(write_to(output, bytes, options));
+  OBJ_DO(write_to(output, size_bytes, source, options));
   OBJ_DO(output.commit(options.sync));
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;
   // Where the object itself goes to standard output there is no room for a report.
   if (global.json && output.fd() != STDOUT_FILENO) {
     OBJ_DO(print(json_line({{"id", id_text(options.object.id)},
                             {"file", options.file},
-                            {"bytes", bytes.size()},
+                            {"bytes", size_bytes},
                             {"seconds", took.count()}})));
   }
   return kExitOk;
+}
+
+Outcome<int> deliver(std::span<const std::byte> bytes, const GetOptions& options,
+                     const GlobalOptions& global) {
+  const auto source = [&](uint64_t offset, size_t count) { return bytes.subspan(offset, count); };
+  return deliver(bytes.size(), source, options, global);
+}
+
+// For an object that does not fit into the arena. Each read names the version, so that all chunks
+// are from one put.
+Outcome<int> deliver_by_ranges(const Session& session, const GetOptions& options,
+                               const GlobalOptions& global, const Failure& too_large) {
+  obj_presence found = {};
+  uint64_t version = 0;
+  const int looked_up =
+      obj_lookup_versions(session.get(), &options.object.id, 1,
+                          global.timeout_ms.value_or(kFirstWaitMs), &found, &version);
+  if (looked_up != OBJ_OK || version == 0) return std::unexpected(too_large);
+  OBJ_TRY(const RangeBytes chunk, RangeBytes::allocate(kChunkBytes, too_large.what));
+  obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
+  how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
+  how.if_versions = &version;
+  how.is_cancelled = [](void*) { return Interruption::noted() ? 1 : 0; };
+  const auto source = [&](uint64_t offset, size_t count) -> Outcome<std::span<const std::byte>> {
+    obj_range range = {};
+    range.id = options.object.id;
+    range.offset = offset;
+    range.size_bytes = count;
+    range.buffer = chunk.memory.get();
+    const int status =
+        obj_read_ranges(session.get(), &range, 1, global.timeout_ms.value_or(OBJ_FOREVER), &how);
+    if (status != OBJ_OK) return library_failure(status, too_large.what);
+    return chunk.bytes().first(count);
+  };
+  return deliver(found.data_bytes, source, options, global);
 }
 
 Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
@@ -160,7 +203,11 @@ Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
     OBJ_TRY(const RangeBytes read, get_ranges(session, options, global.timeout_ms));
     return deliver(read.bytes(), options, global);
   }
-  OBJ_TRY(const obj_view view, get_as_asked(session, options, global));
+  const Outcome<obj_view> got = get_as_asked(session, options, global);
+  if (!got && got.error().status == OBJ_ETOOLARGE && !options.metadata_only) {
+    return deliver_by_ranges(session, options, global, got.error());
+  }
+  OBJ_TRY(const obj_view view, got);
   if (is_file_manifest(bytes_of(view, options)) && !global.json) {
     complain(failure_line({OBJ_EINVAL, "get " + options.object.spelling,
                            "this is only the manifest of a large file: read it by objd://"},

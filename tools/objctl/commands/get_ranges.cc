@@ -83,6 +83,8 @@ Outcome<RangeBytes> read_ranges(const Session& session, const GetOptions& option
   const auto start = steady_clock::now();
   obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
   how.flags = flags;
+  const std::vector tickets(options.ranges.size(), options.object.ticket.value_or(obj_ticket{}));
+  how.tickets = tickets.data();
   obj_range sized = {};
   sized.id = options.object.id;
   int status = obj_read_ranges(session.get(), &sized, 1, timeout_ms, &how);
