@@ -180,6 +180,8 @@ These options may come before or after the command.
 	In the arena's bar, *#* is sealed memory, *P* is its owner-pinned part, *u* is objects being created,
 	*w* is deleted objects that are still viewed, and *.* is free.
 
+	Once a node has used location hints, the section CLUSTER shows how often they were right.
+
 *top* [*-n*|*--frames* _COUNT_] [*-d*|*--delay* _SECONDS_]
 	Show state and rates, refreshed every 2 s or every _SECONDS_, until *q* or Ctrl-C. If standard output is
 	not a terminal, or objctl runs in the background, it prints the frames one after another.
@@ -498,7 +500,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, direct, payload, same_host, has_leader, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
+*cluster*: node, address, address_guarded, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, hints, direct, payload, same_host, has_leader, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether UCX's ports admit only peers that prove the secret; see *old_peers* in *objd.conf*(5).
 	refused_connections counts the connections that those ports have refused, and unproved_bytes what UCX has received
@@ -550,6 +552,12 @@ add new ones.
 	describe the outstanding reads, and pulled_bytes is the total since start. same_host has neighbours
 	(daemons on this machine whose memory this one reads), readers (those that read its memory) and
 	read_bytes.
+
+*cluster.hints*: capacity, right, wrong, read_ahead_blocks, read_ahead_ids
+	A location hint names the node that probably has an object, so that a read need not ask the directory.
+	capacity is the number that this node can hold; see hints_max in *objd.conf*(5). right counts the hints whose
+	node had the object, and wrong those whose node did not deliver it. read_ahead_blocks counts the blocks of ids
+	that objd has read ahead from holders, and read_ahead_ids the ids in them. An older objd lacks this section.
 
 *cluster.direct*: reads, tcp_bytes, verbs_bytes, granted, granted_verbs, refused, served_connections, trouble
 	The ranges that this node's clients have read straight from other nodes, and their bytes, which also

@@ -169,6 +169,18 @@ TEST(ClusterPages, show_the_cluster_in_the_status) {
   EXPECT_EQ(cluster_lines(Json::object()), "");
 }
 
+TEST(ClusterPages, show_how_often_hints_were_right) {
+  Json report = status_report();
+  const std::string without = cluster_lines(report);
+  report["cluster"]["hints"] = Json::parse(R"({"right": 0, "wrong": 0})");
+  EXPECT_EQ(cluster_lines(report), without);
+  report["cluster"]["hints"] =
+      Json::parse(R"({"right": 900, "wrong": 300, "read_ahead_ids": 512})");
+  EXPECT_EQ(
+      cluster_lines(report),
+      without + "          900 of 1,200 location hints were right (75%); 512 ids read ahead\n");
+}
+
 TEST(ClusterPages, show_which_of_several_directories_is_asked) {
   Json report = status_report();
   report["cluster"]["directories"] = {{{"address", "a:1"}, {"connected", false}, {"asked", false}},

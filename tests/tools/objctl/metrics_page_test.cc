@@ -49,6 +49,14 @@ TEST(MetricsPage, tells_directories_apart_whose_paths_are_equal_in_json) {
   EXPECT_TRUE(page.contains("{directory=\"/a #2\"} 2\n")) << page;
 }
 
+TEST(MetricsPage, has_the_hints_of_a_daemon_that_reports_them) {
+  const Json status = Json::parse(R"({"cluster": {"hints": {"right": 9, "wrong": 2}}})");
+  const std::string page = metrics_page(status, Json());
+  EXPECT_TRUE(has_line(page, "objd_cluster_hints_right_total 9")) << page;
+  EXPECT_TRUE(has_line(page, "objd_cluster_hints_wrong_total 2")) << page;
+  EXPECT_FALSE(metrics_page(Json::parse(R"({"cluster": {}})"), Json()).contains("_hints_"));
+}
+
 TEST(MetricsPage, takes_any_report) {
   for (const char* part : {"arena", "ledger", "blockers", "sessions", "cluster", "storage"}) {
     for (const Json& odd : {Json(), Json(1), Json("text"), Json::array({1}), Json::object()}) {

@@ -219,6 +219,15 @@ std::string direct_line(const Json& direct) {
                      size_cell(field(direct, "verbs_bytes")));
 }
 
+std::string hints_line(const Json& hints) {
+  const Json& right = field(hints, "right");
+  const Json used = as_count(right).value_or(0) + as_count(field(hints, "wrong")).value_or(0);
+  if (used == 0) return "";
+  return fmt::format("          {} of {} location hints were right ({}); {} ids read ahead\n",
+                     count_cell(right), count_cell(used), share_text(right, used),
+                     count_cell(field(hints, "read_ahead_ids")));
+}
+
 }  // namespace
 
 std::string withheld_lines(const Json& section) {
@@ -252,8 +261,8 @@ std::string cluster_lines(const Json& status) {
       directory_text(cluster), leader_line(cluster), count_cell(field(cluster, "pulls")),
       count_cell(field(cluster, "wanted_objects")), size_cell(field(cluster, "in_flight_bytes")),
       count_cell(field(cluster, "reads_in_flight")),
-      direct_line(field(cluster, "direct")) + loss_lines(cluster) + replica_lines(cluster) +
-          withheld_lines(cluster));
+      direct_line(field(cluster, "direct")) + hints_line(field(cluster, "hints")) +
+          loss_lines(cluster) + replica_lines(cluster) + withheld_lines(cluster));
 }
 
 std::string nodes_page(const Json& report) {

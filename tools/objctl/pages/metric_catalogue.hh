@@ -291,6 +291,15 @@ constexpr std::array<FieldMetric, 7> kDirectMetrics = {{
      "Direct connections that other nodes and their clients have to this one."},
 }};
 
+constexpr std::array<FieldMetric, 5> kHintMetrics = {{
+    {"capacity", "objd_cluster_hints_capacity", "Location hints that this node can hold."},
+    {"right", "objd_cluster_hints_right_total", "Hints whose node had the object."},
+    {"wrong", "objd_cluster_hints_wrong_total", "Hints whose node did not deliver the object."},
+    {"read_ahead_blocks", "objd_cluster_hints_read_ahead_blocks_total",
+     "Blocks of ids that were read ahead from holders."},
+    {"read_ahead_ids", "objd_cluster_hints_read_ahead_ids_total", "The ids in those blocks."},
+}};
+
 constexpr std::array<FieldMetric, 3> kSameHostMetrics = {{
     {"neighbours", "objd_cluster_same_host_neighbours",
      "Daemons on this machine whose memory this one reads."},

@@ -152,6 +152,7 @@ void add_cluster(Exposition& page, const Json& cluster, bool omits_holders) {
   add_fields(page, field(cluster, "downgrades"), kDowngradeMetrics);
   add_fields(page, field(cluster, "payload"), kPayloadMetrics);
   add_fields(page, field(cluster, "direct"), kDirectMetrics);
+  add_fields(page, field(cluster, "hints"), kHintMetrics);
   add_fields(page, field(cluster, "same_host"), kSameHostMetrics);
   add_traffic(page, field(cluster, "traffic"), omits_holders);
 }
