@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The calls of a store as coroutines."""
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
@@ -88,7 +89,15 @@ class AsyncStore:
                                                            if_exists=if_exists, clip=True)
             _filling.check_fit(key, sizes[0], target)
             return sizes[0]
-        return _filling.fill(target, (await self._pin_all((key,), timeout, if_exists))[0])
+        began = time.monotonic()
+        try:
+            return _filling.fill(target, (await self._pin_all((key,), timeout, if_exists))[0])
+        except _errors.TooLargeError as error:
+            [found] = await self.lookup([key], _ranges.time_left(timeout, began))
+            _filling.check_plain(key, target, found, error)
+        await self.read_ranges_into([(key, 0, target)], _ranges.time_left(timeout, began),
+                                    if_exists=True, if_version=found.version)
+        return found.size
 
     async def get_buffers(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,
                           if_exists: bool = False) -> list[memoryview]:

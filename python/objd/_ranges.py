@@ -31,6 +31,12 @@ class _Got(NamedTuple):
     buffer: Any
 
 
+def time_left(timeout: Timeout, began: float) -> float | None:
+    """Returns the rest of a timeout. It is never 0, which would read only this node's memory."""
+    seconds = ARRIVAL_SECONDS if isinstance(timeout, EllipsisType) else timeout
+    return None if seconds is None else max(began + seconds - time.monotonic(), 0.001)
+
+
 def run(client: Client, steps: Steps) -> list[Any]:
     try:
         while True:

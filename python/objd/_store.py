@@ -14,7 +14,7 @@ from objd._base_store import BaseStore, Key
 from objd._batches import several as _several
 from objd._core import Ticket, describe, make_ticket
 from objd._daemon import PrivateDaemon
-from objd._errors import ExistsError, NotFoundError
+from objd._errors import ExistsError, NotFoundError, TooLargeError
 from objd._listing import Entry
 from objd._lookup import Presence
 from objd._ref import Ref, new_ref
@@ -120,7 +120,15 @@ class Store(BaseStore):
                                               clip=True)[0]
             _filling.check_fit(key, size, target)
             return size
-        return _filling.fill(target, self._pin(key, timeout, if_exists))
+        began = time.monotonic()
+        try:
+            return _filling.fill(target, self._pin(key, timeout, if_exists))
+        except TooLargeError as error:
+            [found] = self.lookup([key], _ranges.time_left(timeout, began))
+            _filling.check_plain(key, target, found, error)
+        self.read_ranges_into([(key, 0, target)], _ranges.time_left(timeout, began), if_exists=True,
+                              if_version=found.version)
+        return found.size
 
     def get_buffers(self, keys: Iterable[Key | Ticket], timeout: float | None | EllipsisType = ...,
                     *, if_exists: bool = False) -> list[memoryview]:

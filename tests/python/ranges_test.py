@@ -425,3 +425,20 @@ def test_objctl_writes_no_bytes_of_a_second_put(deletes):
         holder.put("large", bytes(len(LARGE)), replace=not deletes, visible=True)
         assert first + process.stdout.read() == LARGE[:8 * MIB]
         assert process.wait(DEADLINE) != 0
+
+
+@pytest.mark.parametrize("awaits", [False, True])
+def test_an_array_takes_bytes_that_are_larger_than_the_node(awaits):
+    with cluster() as (holder, reader):
+        def get_into(*given):
+            return asyncio.run(reader.aio.get_into(*given)) if awaits else reader.get_into(*given)
+
+        array = np.zeros(len(LARGE), "u1")
+        holder.put("signed", np.ones(len(LARGE), "i1"), visible=True)
+        with pytest.raises(objd.TooLargeError, match="memoryview"):
+            get_into("signed", array)
+        with pytest.raises(ValueError, match=f"{len(LARGE)} bytes"):
+            get_into("large", array[1:])
+        assert not array.any()
+        assert get_into("signed", memoryview(array)) == len(LARGE) and array.all()
+        assert get_into("large", array) == len(LARGE) and array.tobytes() == LARGE
