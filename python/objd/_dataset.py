@@ -8,12 +8,14 @@ from typing import Any
 
 import torch
 
-from objd import _batches, _naming, _samples
+from objd import _batches, _catalog, _encoding, _naming, _samples
 from objd._batches import Deadline
+from objd._core import Pin
 from objd._errors import Error, ExistsError, NotFoundInTimeError
 from objd._naming import Name, StoreLike
 
 _LOAD_BATCH = 256
+_LOOK_AHEAD_SECONDS = 0.1
 _POLL_SECONDS = 0.5  # how soon a waiting process notices that the loading one has died
 # Each put of a load waits for room as long as `timeout`, but within these limits.
 _PUT_SECONDS_MIN, _PUT_SECONDS_MAX = 1.0, 60.0
@@ -54,6 +56,7 @@ class Dataset(torch.utils.data.Dataset):
             raise ValueError(f"the data set {name!r} has {length} samples, but the source has "
                              f"{len(source)}: use another name, or delete() the old one")
         self._length: int = length
+        self.__catalog = _catalog.read_if_needed(store, f"{name}/samples/catalog")
 
     def __init_subclass__(cls, **options: Any) -> None:
         """A DataLoader prefers __getitems__(), which must not skip a subclass's __getitem__()."""
@@ -67,21 +70,33 @@ class Dataset(torch.utils.data.Dataset):
         return self._length
 
     def __getitem__(self, index: int) -> Any:
-        sample = self._store.get(self._key(index), writable=True)
+        sample = (self._store.get(self._key(index), writable=True) if self.__catalog is None
+                  else _encoding.decode(self.__fetch([index])[0], True))
         return sample if self.__transform is None else self.__transform(sample)
 
     def __getitems__(self, indices: Iterable[int]) -> list[Any]:
-        samples = self._decoder.decode(_batches.pin_all(self._store, self._keys(indices), ...))
+        samples = self._decoder.decode(self.__fetch(list(indices)))
         return samples if self.__transform is None else list(map(self.__transform, samples))
 
     def prefetch(self, indices: Iterable[int]) -> None:
-        """Starts to bring these samples to this node, in order, and returns at once."""
-        self._store.prefetch(self._keys(indices))
+        """Starts to bring these samples to this node, in order, and returns at once.
+
+        If the data set exceeds this node's memory, it only looks up where they are.
+        """
+        if self.__catalog is None:
+            self._store.prefetch(self._keys(indices))
+        else:
+            self._store.lookup(self._keys(indices), _LOOK_AHEAD_SECONDS)
 
     def delete(self) -> None:
         """Frees the samples on all nodes. The name can then be loaded again."""
         self._store.delete(f"{self._name}/length")
         self._store.delete_prefix(f"{self._name}/samples/")
+
+    def __fetch(self, indices: list[int]) -> list[Pin]:
+        if self.__catalog is None:
+            return _batches.pin_all(self._store, self._keys(indices), ...)
+        return self.__catalog.read(self._store, self._keys(indices), indices)
 
     def _one_by_one(self, indices: Iterable[Any]) -> list[Any]:
         """The subclass may give indices another meaning, so the prefetch is only a guess."""
@@ -132,7 +147,9 @@ class Dataset(torch.utils.data.Dataset):
         store.put(f"{name}/length", len(source), replicas=replicas, exclusive=True, timeout=seconds)
 
     def _put_samples(self, source: Sequence[Any], replicas: int, seconds: float) -> None:
+        writer = _catalog.Writer(self._store, replicas, seconds)
         for start in range(0, len(source), _LOAD_BATCH):
             indices = range(start, min(start + _LOAD_BATCH, len(source)))
             samples = {f"{self._name}/samples/{index}": source[index] for index in indices}
-            self._store.put_many(samples, replicas=replicas, timeout=seconds)
+            writer.put(samples)
+        writer.finish(f"{self._name}/samples/catalog")

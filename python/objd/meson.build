@@ -34,7 +34,7 @@ foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft
                 '_errors.py', '_fork.py', '_listing.py', '_ref.py', '_scope.py', '_losses.py', '_rebuild.py',
                 '_async_store.py', '_awaiting.py', '_ranges.py', '_writes.py', '_lookup.py', '_orphans.py',
                 '_checkpoint.py', '_checkpoint_reader.py', '_export.py', '_packs.py', '_planners.py', '_saves.py',
-                '_shard_reads.py', '_dataset.py', '_samples.py', 'torch.py', '_naming.py', '_reports.py',
+                '_shard_reads.py', '_catalog.py', '_dataset.py', '_samples.py', 'torch.py', '_naming.py', '_reports.py',
                 '_kv_link.py', '_kv_lmcache.py', '_kv_sglang.py', '_prefix_cache.py', 'kv.py', 'ray.py',
                 '_arrow.py', '_buffers.py', '_filling.py', '_registered.py', '_tensors.py', '_updates.py',
                 '_files.py', 'fsspec.py', 'zarr.py', '_base_store.py', '_store.py', '_tcp_warning.py', 'py.typed']

@@ -18,6 +18,7 @@ import torch.distributed.checkpoint as dcp
 import objd
 import support
 from cluster_test import nodes  # noqa: F401
+from clusters import cluster
 from objd.torch import CheckpointReader, CheckpointWriter, Dataset
 from support import MIB, Background
 
@@ -180,6 +181,25 @@ def test_a_loader_gets_what_an_index_gets(store, kind, factor):
         assert all((batch == -factor).all() for batch in torch.utils.data.DataLoader(source, 4))
     samples.delete()
     assert store.list() == [] and len(kind(store, "set", [torch.ones(2)])) == 1
+
+
+@pytest.mark.parametrize("make", [
+    lambda number: (torch.full((8000,), float(number)), number % 3),
+    lambda number: np.full((100, 80 + number), number, "u4" if number % 2 else "f4").T,
+    lambda number: f"{number:4}" * 8000])
+def test_a_node_keeps_no_copies_of_a_data_set_that_exceeds_it(make):
+    with cluster({}, {"memory": "4M"}, {}) as (holder, small, large):
+        Dataset(holder, "set", [make(number) for number in range(200)])
+        samples, expected = Dataset(small, "set"), repr([make(7), make(199), make(7)])
+        samples.prefetch(range(200))
+        assert repr(samples.__getitems__([7, -1, np.int64(7)])) == expected
+        assert repr([samples[7], samples[-1], samples[7]]) == expected
+        assert small.list("set/samples/") == []
+        assert repr(Dataset(large, "set")[7]) == repr(make(7)) and "set/samples/7" in large
+        holder["set/samples/7"] = make(8)
+        assert repr(samples[7]) == repr(make(8))
+        holder.delete("set/samples/catalog")
+        assert repr(Dataset(small, "set")[9]) == repr(make(9))
 
 
 def test_a_data_set_waits_for_room_only_for_its_timeout(store):
