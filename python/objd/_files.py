@@ -36,6 +36,7 @@ MAGIC = FILE_MAGIC
 # The magic number, the size of the file and of a part, and the state.
 MANIFEST = struct.Struct("<8sQQQ")
 _RETRY_SECONDS = 0.001
+_PROBE_SECONDS = 0.05  # a read waits for an unsealed object, which is no file yet
 
 
 class State(enum.IntEnum):
@@ -157,6 +158,23 @@ class Files:
         result = io.BytesIO(bytes(len(wanted)))  # BytesIO returns its bytes without a copy
         self.read_into(file, wanted.start, result.getbuffer())
         return result.getvalue()
+
+    def read_small(self, name: str, start: int | None, end: int | None) -> bytes | None:
+        """Reads a file without parts by the node's hints. None leaves it to read_newest()."""
+        try:
+            [size] = self.store.read_ranges_into([(name, 0, bytearray())], _PROBE_SECONDS,
+                                                 if_exists=True)
+        except (Error, ValueError):
+            return None
+        if size == MANIFEST.size:
+            return None
+        wanted = range(size)[start:end]
+        result = io.BytesIO(bytes(len(wanted)))
+        with contextlib.suppress(NotFoundError):
+            if self.store.read_ranges_into([(name, wanted.start, result.getbuffer())], self.timeout,
+                                           if_exists=True, clip=True) == [size]:
+                return result.getvalue()
+        return None
 
     def read_newest(self, name: str, start: int | None, end: int | None) -> bytes:
         while True:

@@ -170,7 +170,9 @@ class FileSystem(AbstractFileSystem):
 
     def cat_file(self, path: str, start: int | None = None, end: int | None = None,
                  **_: Any) -> bytes:
-        return self._files.read_newest(self._strip_protocol(path), start, end)
+        path = self._strip_protocol(path)
+        data = self._files.read_small(path, start, end)
+        return self._files.read_newest(path, start, end) if data is None else data
 
     def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **options: Any) -> None:
         _naming.warn_of_ignored(options, _OPTIONS, "pass it to the file system, not to one call")

@@ -513,3 +513,13 @@ def test_the_code_of_the_guide_runs():
     blocks = re.findall(r"^```python\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)
     assert blocks
     subprocess.run([sys.executable, "-c", "\n".join(blocks)], check=True, timeout=240)
+
+
+def test_a_small_file_is_read_without_its_description(nodes, monkeypatch):
+    writer, reader = map(files_of, nodes)
+    with nodes[0].create("unsealed", 5), pytest.raises(FileNotFoundError):
+        reader.cat_file("unsealed")
+    writer.pipe_file("small", b"abcdef")
+    monkeypatch.setattr("objd._files._PROBE_SECONDS", DEADLINE)
+    monkeypatch.delattr(objd.Store, "describe")
+    assert (reader.cat_file("small"), reader.cat_file("small", -4, -1)) == (b"abcdef", b"cde")
