@@ -91,6 +91,7 @@ counts_packages=(valgrind)
 # to get it.
 peers_packages=(
   redis-server python3-redis python3-hiredis python3-mpi4py openmpi-bin  # bench/peers/compare.py
-  iproute2 util-linux # its network namespace
+  memcached libopenmpi-dev  # bench/spread/measure.py, which also runs Redis
+  iproute2 util-linux # their network namespaces
   "${counts_packages[@]}"
 )

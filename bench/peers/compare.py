@@ -45,17 +45,22 @@ def parse_arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
+def require_optimised(build: pathlib.Path) -> None:
+    options = {option["name"]: option["value"] for option in
+               json.loads((build / "meson-info/intro-buildoptions.json").read_text())}
+    is_fast = options["optimization"] in ("2", "3") and options["b_sanitize"] == "none"
+    if not is_fast:
+        raise ComparisonError(f"{build} is a debug or sanitizer build; use one of "
+                              "`meson setup --buildtype=release`, or --quick")
+
+
 def check_arguments(arguments: argparse.Namespace) -> None:
     build = pathlib.Path(arguments.build)
     if not (build / "tools/objd/objd").exists() or not any(build.glob("python/objd/_core*.so")):
         raise ComparisonError(f"{build} lacks objd or its Python package; build them, or name "
                               "another folder with --build")
-    options = {option["name"]: option["value"] for option in
-               json.loads((build / "meson-info/intro-buildoptions.json").read_text())}
-    is_fast = options["optimization"] in ("2", "3") and options["b_sanitize"] == "none"
-    if arguments.plan == "full" and not is_fast:
-        raise ComparisonError(f"{build} is a debug or sanitizer build; use one of "
-                              "`meson setup --buildtype=release`, or --quick")
+    if arguments.plan == "full":
+        require_optimised(build)
     if os.path.isdir(arguments.plot) or not os.access(os.path.dirname(arguments.plot), os.W_OK):
         raise ComparisonError(f"cannot write {arguments.plot}; name another file with --plot")
 

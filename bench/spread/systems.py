@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Starts the servers and the client of each system. The network namespace is the run's own."""
+import contextlib
+import json
+import os
+import re
+import socket
+import subprocess
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from compare import ComparisonError
+
+_DIRECTORY = "127.0.0.1:6000"
+_SPARE_MIB = 128  # of each node, for the keys that serve one row
+# The first port, and the command without its port.
+SERVERS = {
+    "Redis": (7000, ["redis-server", "--bind", "127.0.0.1", "--save", "", "--port"]),
+    "memcached": (8000, ["memcached", "--listen=127.0.0.1", "--threads=1", "--user=root",
+                         "--memory-limit=65536", "--max-reqs-per-event=1000", "--port"]),
+}
+
+
+class Round(NamedTuple):
+    median_seconds: float
+    mean_seconds: float
+    cpu_seconds: float  # of all processes, for one call
+    ranges: float
+    direct_ranges: float = 0
+
+
+def parse_round(line: str) -> Round:
+    if not line:
+        raise ComparisonError("a client has failed")
+    return Round(*map(float, line.split()))
+
+
+def version_of(program: str) -> str:
+    text = subprocess.check_output([program, "--version"], text=True)
+    return str(re.findall(r"\d+\.\d+\.\d+", text)[0])
+
+
+class System(contextlib.ExitStack):
+    def __init__(self) -> None:
+        super().__init__()
+        self._servers: list[subprocess.Popen[str]] = []
+        self.client_arguments: list[str] = []
+
+    def _start(self, *command: str, **streams: Any) -> subprocess.Popen[str]:
+        process = self.enter_context(subprocess.Popen(command, text=True, **streams))
+        self.callback(process.kill)
+        return process
+
+    def _start_server(self, *command: str) -> None:
+        self._servers.append(self._start(*command, stdout=subprocess.DEVNULL))
+
+    def _start_client(self, name: str, addresses: list[str],
+                      is_ready: Callable[[str], bool]) -> None:
+        deadline = time.monotonic() + 60
+        while not all(map(is_ready, addresses)):
+            if time.monotonic() > deadline or any(server.poll() for server in self._servers):
+                raise ComparisonError(f"{name} did not start")
+            time.sleep(0.1)
+        self.client_arguments = [" ".join(str(server.pid) for server in self._servers), *addresses]
+        self._client = self._start("spread_work", name, *self.client_arguments,
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def run(self, work: str, keys: int = 1, calls: int = 1) -> Round:
+        assert self._client.stdout
+        print(work, keys, calls, file=self._client.stdin, flush=True)
+        return parse_round(self._client.stdout.readline())
+
+
+class Peer(System):
+    def start(self, name: str, holders: int) -> None:
+        first_port, command = SERVERS[name]
+        ports = [str(first_port + holder) for holder in range(holders)]
+        for port in ports:
+            self._start_server(*command, port)
+        self._start_client(name, ports, self._listens)
+
+    @staticmethod
+    def _listens(port: str) -> bool:
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", int(port))) == 0
+
+
+class Objd(System):
+    def start(self, holders: int, keys: int, flags: list[str]) -> None:
+        common = [f"--config={os.devnull}", "--net-devices=lo", "--log-level=error"]
+        self._start_server("objdir", *common, f"--listen={_DIRECTORY}", "--lease-ms=60000",
+                           "--rebuild-grace-ms=100")
+        sockets = [os.path.abspath(f"{node}.sock") for node in range(1 + holders)]
+        self._reader = sockets[0]
+        memory_mib = _SPARE_MIB + keys // holders * 5 // 1024  # 5 KiB for each key
+        for path in sockets:
+            self._start_server(
+                "objd", *common, f"--socket={path}", f"--object-store-memory={memory_mib}M",
+                f"--objects-max={65536 + keys}", "--listen=127.0.0.1:0", "--same-host=off",
+                "--transport=ucx", f"--directory={_DIRECTORY}", "--heartbeat-ms=5000", *flags)
+        self._start_client("objd", sockets, lambda path: bool(self._status(path).get("has_leader")))
+
+    @staticmethod
+    def _status(path: str) -> dict[str, Any]:
+        text = subprocess.run(["objctl", "--socket", path, "status", "--json"],
+                              capture_output=True).stdout
+        return dict(json.loads(text or "{}").get("cluster", {}))
+
+    def run(self, work: str, keys: int = 1, calls: int = 1) -> Round:
+        before = self._status(self._reader)["direct"]["reads"]
+        result = super().run(work, keys, calls)
+        return result._replace(direct_ranges=self._status(self._reader)["direct"]["reads"] - before)
