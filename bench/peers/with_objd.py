@@ -18,6 +18,7 @@ class ObjdNode(Node):
         directory = {"directory_listen" if rank == HOLDER else "directory": _DIRECTORY}
         self._store = objd.start(plan.memory_bytes, listen="127.0.0.1:0", net_devices="lo",
                                  transport="ucx", same_host="off", **directory)
+        self._buffer = memoryview(bytearray(max(plan.counts)))  # reused, like the window of MPI
 
     def version(self) -> str:
         return objd.__version__
@@ -33,7 +34,7 @@ class ObjdNode(Node):
         return self._store.get_buffer(handle, DEADLINE_SECONDS)
 
     def read(self, handle: Any) -> Data:
-        return self._store.read(handle, DEADLINE_SECONDS)
+        return self._buffer[:self._store.get_into(handle, self._buffer, DEADLINE_SECONDS)]
 
     def get_many(self, handles: list[Any]) -> Sequence[Data]:
         return self._store.get_buffers(handles, DEADLINE_SECONDS)
