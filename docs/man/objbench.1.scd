@@ -293,7 +293,7 @@ yardstick_value, ratio, target, holds, samples, note. "yardstick" is the name of
 where a figure was not measured or its target does not apply.
 
 *--markdown* prints a line about the machine and a Markdown table. The notes, and the figures that were not measured,
-go to standard error.
+go to standard error. The range of several runs follows each median in brackets.
 
 The daemons have objd's default pages, and objbench reserves none for them. The *local_put* figures never use the huge page
 pool, so they show what a user without root gets.
@@ -364,7 +364,8 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 	Objects a second, 10,000 of 4 KiB in one call. Target: at least 100,000 a second.
 
 *ucx_tcp_get_4k_cached*, *ucx_tcp_get_4k_cold*
-	One get of 4 KiB: us, p50; cached means by a ticket, which names the holder, and cold by id. Baseline of cached:
+	One get of 4 KiB: us, p50; cached means by a ticket, which names the holder, and cold by id, without hints
+	or guesses. The figure is refused if the directory's count of messages shows another path. Baseline of cached:
 	three processes that only pass 4 KiB on. The first signals the second through shared memory, and the second
 	fetches 4 KiB from the third over TCP. Baseline of cold: the same plus one round trip of 64-byte active
 	messages, which is twice what *ucx_perftest -t ucp_am_lat* prints. Targets: ratio at most 1.3, and at most 1.6.

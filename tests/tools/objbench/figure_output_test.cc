@@ -45,6 +45,11 @@ TEST(MarkdownOf, is_one_row_and_none_for_a_figure_that_was_not_measured) {
   EXPECT_EQ(markdown_of(not_measured(kFigure, "no disk")), "");
 }
 
+TEST(MarkdownOf, gives_the_ranges_of_the_value_and_of_the_baseline) {
+  EXPECT_THAT(markdown_of(judge(kFigure, {{3, 433, 1, ""}, {5, 59, 1, ""}, {2, 400, 1, ""}})),
+              HasSubstr("| 3 us (2-5) | some yardstick: 400 us (59-433) |"));
+}
+
 TEST(JsonOf, is_one_line) {
   const std::string line = json_of(measured());
   EXPECT_EQ(line.find('\n'), line.size() - 1);

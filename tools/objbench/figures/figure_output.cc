@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -22,6 +23,13 @@ std::string number(double value) {
 std::string number(const std::optional<double>& value, const char* unit) {
   if (!value) return "-";
   return *unit == '\0' ? number(*value) : number(*value) + " " + unit;
+}
+
+// " (59.2-433)", and nothing for a single run.
+std::string range_of_runs(const std::vector<double>& values) {
+  if (values.size() < 2) return "";
+  const auto [least, most] = std::ranges::minmax(values);
+  return fmt::format(" ({}-{})", number(least), number(most));
 }
 
 std::string holds_text(const std::optional<bool>& holds) {
@@ -71,7 +79,8 @@ std::string markdown_of(const FigureResult& result) {
   const std::string ratio = result.ratio ? fmt::format("{:.2f}", *result.ratio) : "-";
   const char* const met = !result.holds ? "no aim here" : *result.holds ? "yes" : "**no**";
   return fmt::format("| `{}` | {} | {} | {} | {} | {} |\n", figure.name,
-                     number(result.value, figure.unit), baseline, ratio, target_text(figure), met);
+                     number(result.value, figure.unit) + range_of_runs(result.values),
+                     baseline + range_of_runs(result.yardsticks), ratio, target_text(figure), met);
 }
 
 std::string json_of(const FigureResult& result) {

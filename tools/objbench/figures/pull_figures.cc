@@ -50,14 +50,7 @@ constexpr uint32_t kManyRounds = 5;
 constexpr size_t kGets = 2000;
 
 Outcome<Measurement> measure_get_4k(const Surroundings& surroundings, Locations locations) {
-  auto outcome = on_remote_stage(
-      surroundings, {}, [locations](const RemoteStage& stage) -> Outcome<Measurement> {
-        OBJ_TRY(const auto latencies, small_get_latencies_us(stage, locations, kGets));
-        return Measurement{median(latencies),
-                           {},
-                           latencies.size(),
-                           fmt::format("p50; p99 {:.1f} us", percentile(latencies, 0.99))};
-      });
+  auto outcome = small_get_latency(surroundings, {}, locations, kGets);
   if (!outcome) return outcome;
   OBJ_TRY(const double bare_us, bare_get_us());
   outcome->yardstick = bare_us;

@@ -2,6 +2,7 @@
 #include "tools/objbench/figures/remote_gets.hh"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <span>
 
@@ -14,6 +15,47 @@ namespace {
 constexpr size_t kSmallGetBytes = 4096;
 constexpr size_t kWarmUpGets = 200;
 constexpr int32_t kRemoteTimeoutMs = 60'000;
+// A get with so little time does not guess a holder: see GetService::guess_holder().
+constexpr int32_t kNoGuessTimeoutMs = 190;
+
+// The messages that the directory has handled. It tells its nodes about once a second.
+Outcome<uint64_t> directory_requests(const Client& client) {
+  ::sleep(2);
+  OBJ_TRY(const nlohmann::json status, client.status());
+  return status.value("/cluster/leader_figures/requests"_json_pointer, uint64_t{0});
+}
+
+Outcome<double> small_get_us(const RemoteStage& stage, const obj_id& id, Locations locations) {
+  if (locations == Locations::kUnknown) {
+    return timed_get_us(stage.reader, id, kSmallGetBytes, nullptr, kNoGuessTimeoutMs);
+  }
+  obj_ticket ticket;
+  OBJ_DO(succeeded(obj_ticket_make(stage.source.get(), &id, &ticket), "obj_ticket_make"));
+  return timed_get_us(stage.reader, id, kSmallGetBytes, &ticket);
+}
+
+Outcome<Measurement> time_small_gets(const RemoteStage& stage, Locations locations, size_t count) {
+  const std::vector<obj_id> ids = random_ids(kWarmUpGets + count);
+  OBJ_DO(store_reported(stage.source, ids, kSmallGetBytes));
+  OBJ_TRY(const uint64_t before, directory_requests(stage.reader));
+  std::vector<double> latencies;
+  for (const obj_id& id : ids) {
+    OBJ_TRY(const double elapsed_us, small_get_us(stage, id, locations));
+    latencies.push_back(elapsed_us);
+  }
+  OBJ_TRY(const uint64_t after, directory_requests(stage.reader));
+  const double requests = static_cast<double>(after - before) / static_cast<double>(ids.size());
+  const std::string path = fmt::format("{:.2f} messages to the directory for each get", requests);
+  // The count includes the reports of the new copies, which travel in batches.
+  if (locations == Locations::kUnknown ? requests < 0.9 : requests > 0.5) {
+    return std::unexpected("the gets took another path, with " + path);
+  }
+  latencies.erase(latencies.begin(), latencies.begin() + kWarmUpGets);
+  return Measurement{median(latencies),
+                     {},
+                     count,
+                     fmt::format("p50; p99 {:.1f} us; {}", percentile(latencies, 0.99), path)};
+}
 
 }  // namespace
 
@@ -66,21 +108,12 @@ Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size
   return speeds;
 }
 
-Outcome<std::vector<double>> small_get_latencies_us(const RemoteStage& stage, Locations locations,
-                                                    size_t count) {
-  const std::vector<obj_id> ids = random_ids(kWarmUpGets + count);
-  OBJ_DO(store_reported(stage.source, ids, kSmallGetBytes));
-  std::vector<double> latencies;
-  for (const obj_id& id : ids) {
-    obj_ticket ticket;
-    OBJ_DO(succeeded(obj_ticket_make(stage.source.get(), &id, &ticket), "obj_ticket_make"));
-    OBJ_TRY(const double elapsed_us,
-            timed_get_us(stage.reader, id, kSmallGetBytes,
-                         locations == Locations::kInTicket ? &ticket : nullptr));
-    latencies.push_back(elapsed_us);
-  }
-  latencies.erase(latencies.begin(), latencies.begin() + kWarmUpGets);
-  return latencies;
+Outcome<Measurement> small_get_latency(const Surroundings& surroundings, RemoteStageOptions options,
+                                       Locations locations, size_t count) {
+  if (locations == Locations::kUnknown) options.arguments.emplace_back("--hints-max=0");
+  return on_remote_stage(surroundings, options, [&](const RemoteStage& stage) {
+    return time_small_gets(stage, locations, count);
+  });
 }
 
 Outcome<std::vector<double>> read_latencies_us(const Client& reader, std::span<const obj_id> ids,
@@ -123,6 +156,9 @@ Outcome<Measurement> direct_read_latency(const RemoteStage& stage, size_t size_b
   OBJ_TRY(const uint64_t before, direct_reads_of(stage.reader));
   OBJ_TRY(const auto latencies, read_latencies_us(stage.reader, ids, size_bytes));
   OBJ_TRY(const uint64_t after, direct_reads_of(stage.reader));
+  if (after - before < count * 9 / 10) {
+    return std::unexpected(fmt::format("only {} of {} reads were direct", after - before, count));
+  }
   return Measurement{
       median(latencies),
       {},

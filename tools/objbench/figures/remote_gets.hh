@@ -25,9 +25,10 @@ Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size
 
 enum class Locations : uint8_t { kInTicket, kUnknown };
 
-// us of gets of 4 KiB, one at a time, after some that are not counted.
-Outcome<std::vector<double>> small_get_latencies_us(const RemoteStage& stage, Locations locations,
-                                                    size_t count);
+// The median us of single gets of 4 KiB on a new stage. Fails if the directory's count of messages
+// does not fit `locations`.
+Outcome<Measurement> small_get_latency(const Surroundings& surroundings, RemoteStageOptions options,
+                                       Locations locations, size_t count);
 
 // us of a read of each object, one at a time, into ordinary memory.
 Outcome<std::vector<double>> read_latencies_us(const Client& reader, std::span<const obj_id> ids,

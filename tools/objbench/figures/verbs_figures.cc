@@ -129,14 +129,9 @@ Outcome<SourceCpu> source_cpu(const Surroundings& surroundings, const RdmaDevice
 
 Outcome<Measurement> small_verbs_get(const Surroundings& surroundings, Locations locations) {
   OBJ_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
-  const auto get = [&](const RemoteStage& stage) -> Outcome<Measurement> {
-    OBJ_TRY(const auto latencies, small_get_latencies_us(stage, locations, kVerbsGets));
-    const std::string note =
-        fmt::format("on {}, p50; p99 {:.1f} us", device.text(), percentile(latencies, 0.99));
-    return Measurement{median(latencies), {}, kVerbsGets, note};
-  };
-  OBJ_TRY(Measurement figure,
-          on_remote_stage(surroundings, stage_options(device, 0, "verbs"), get));
+  OBJ_TRY(Measurement figure, small_get_latency(surroundings, stage_options(device, 0, "verbs"),
+                                                locations, kVerbsGets));
+  figure.note = fmt::format("on {}, {}", device.text(), figure.note);
   OBJ_TRY(figure.yardstick,
           run_ib_read_lat(
               {.device = device, .size_bytes = kVerbsSmallBytes, .iterations = kVerbsGets}));

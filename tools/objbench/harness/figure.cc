@@ -29,21 +29,6 @@ bool is_within(const Target& target, double number) {
   return false;
 }
 
-double median_value(const std::vector<Measurement>& runs) {
-  std::vector<double> values;
-  for (const Measurement& run : runs) values.push_back(run.value);
-  return median(std::move(values));
-}
-
-std::optional<double> median_yardstick(const std::vector<Measurement>& runs) {
-  std::vector<double> values;
-  for (const Measurement& run : runs) {
-    if (run.yardstick) values.push_back(*run.yardstick);
-  }
-  if (values.empty()) return {};
-  return median(std::move(values));
-}
-
 // The note of the run in the middle, and how far the runs lie apart.
 std::string note_of(const std::vector<Measurement>& runs) {
   std::vector<const Measurement*> ordered;
@@ -59,9 +44,14 @@ std::string note_of(const std::vector<Measurement>& runs) {
 
 FigureResult judge(const Figure& figure, const std::vector<Measurement>& runs) {
   OBJ_CHECK(!runs.empty());
-  FigureResult result{&figure, median_value(runs), median_yardstick(runs), {}, {},
-                      0,       note_of(runs)};
-  for (const Measurement& run : runs) result.samples += run.samples;
+  FigureResult result{&figure, {}, {}, {}, {}, 0, note_of(runs)};
+  for (const Measurement& run : runs) {
+    result.samples += run.samples;
+    result.values.push_back(run.value);
+    if (run.yardstick) result.yardsticks.push_back(*run.yardstick);
+  }
+  result.value = median(result.values);
+  if (!result.yardsticks.empty()) result.yardstick = median(result.yardsticks);
   if (result.yardstick && *result.yardstick > 0) result.ratio = *result.value / *result.yardstick;
   const bool is_of_ratio = figure.target.of == Target::Of::kRatio;
   const std::optional<double> judged = is_of_ratio ? result.ratio : result.value;

@@ -56,7 +56,9 @@ struct FigureResult {
   std::optional<double> ratio;
   std::optional<bool> holds;
   uint64_t samples = 0;
-  std::string note;  // or why it was not measured
+  std::string note;                 // or why it was not measured
+  std::vector<double> values = {};  // of each run
+  std::vector<double> yardsticks = {};
 };
 
 // REQUIRES: runs is not empty.
