@@ -16,15 +16,13 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "docs" / "peers.svg"
 FIGURES = ROOT / "docs/internals/figures.md"
 TABLES = {"figures": FIGURES, "verbs": FIGURES, "instructions": FIGURES, "scale": FIGURES,
-          "peers": PAGE, "trouble": PAGE, "adapters": PAGE}
-# The README's figures, each with plain words for itself and for its baseline.
-HEADLINES = {
-    "local_get_hit_10k": ("local get and release, 1 KiB", "a round trip through shared memory"),
-    "local_put_64m": ("local put, 64 MiB", "the fastest copy in memory"),
-    "ucx_tcp_get_4k_cold": ("remote get over TCP, 4 KiB", "the same hops without objd"),
-    "verbs_pull_64m": ("remote get over soft-RoCE, 64 MiB", "`ib_read_bw`"),
-    "spill_read_1m": ("read of 1 MiB objects from disk", "`fio`"),
-}
+          "spread": PAGE, "peers": PAGE, "trouble": PAGE, "adapters": PAGE}
+# The rows of the table "spread" that the README shows.
+HEADLINES = ["first read", "repeated read", "first read of 128 keys", "repeated read of 128 keys",
+             "256 shuffled samples, by reads", "256 shuffled samples, by gets", "miss",
+             "lookup of 128 keys, half absent", "replace", "delete of 1,000 keys",
+             "hand-off of 4 KiB"]
+HEADLINE_COLUMNS = 5  # the work, and the median time of each system
 
 
 def block(page: str, name: str) -> re.Match[str]:
@@ -40,15 +38,13 @@ def fill(path: pathlib.Path, name: str, text: str) -> None:
     path.write_text(f"{page[:start]}\n{text.strip()}\n\n{page[end:]}")
 
 
-def headlines(page: str) -> str:
-    """Returns the README's selection of the page's figures, under their machine."""
-    cells = {name: (value, baseline.rpartition(": ")[2]) for name, value, baseline in
-             re.findall(r"^\| `(\w+)` \| (.*?) \| (.*?) \|", page, re.MULTILINE)}
-    rows = [f"| {label} | {cells[name][0]} | {baseline}: {cells[name][1]} |"
-            for name, (label, baseline) in HEADLINES.items() if name in cells]
-    machine = block(page, "figures")[1].strip().splitlines()[0]
-    return "\n".join([machine, "", "| operation | result | baseline in the same run |",
-                      "|---|---|---|", *rows])
+def headlines(text: str) -> str:
+    """Returns the README's part of the table "spread", under its machine."""
+    machine, *lines = text.strip().splitlines()
+    rows = [line.split("|")[1:1 + HEADLINE_COLUMNS] for line in lines if line.startswith("|")]
+    by_label = {row[0]: row for row in rows}
+    chosen = rows and [*rows[:2], *(by_label[label] for label in HEADLINES)]
+    return "\n".join([machine, "", *(f"|{'|'.join(row)}|" for row in chosen)]).strip()
 
 
 def split_aims(text: str) -> tuple[str, str]:
@@ -86,6 +82,8 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
         lines = output("env", limit, ROOT / "ci/rxe/run", *markdown, *names).splitlines()
         print(*(line for line in lines if not line.startswith("|")), sep="\n", file=sys.stderr)
         return "\n".join(line for line in lines if line.startswith("|"))
+    if table == "spread":
+        return output(ROOT / "bench/spread/measure.py", "--build", arguments.build, "--all-peers")
     if table == "peers":
         text = output(ROOT / "bench/peers/compare.py", "--build", arguments.build, "--plot", PLOT,
                       "--ray-python", arguments.ray_python)
@@ -101,7 +99,8 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
     path = ":".join([*(f"{tools}/{name}" for name in ("objd", "objdir", "objctl")),
                      f"{arguments.build}/bench/python", os.environ["PATH"]])
     scripts = (["tests/cluster/trouble_test.py"] if table == "trouble"
-               else ["bench/python/instructions.py", "bench/python/direct_counts.py"])
+               else ["bench/python/instructions.py", "bench/python/direct_counts.py",
+                     "bench/python/unhinted_counts.py"])
     return "".join(output("env", f"PATH={path}", f"PYTHONPATH={arguments.build}/python",
                           ROOT / script) for script in scripts)
 
@@ -111,8 +110,8 @@ def publish(table: str, text: str) -> None:
         text, aims = split_aims(text)
         fill(FIGURES, "adapter aims", aims)
     fill(TABLES[table], table, text)
-    if table in ("figures", "verbs"):
-        fill(README, "headlines", headlines(FIGURES.read_text()))
+    if table == "spread":
+        fill(README, "headlines", headlines(text))
 
 
 def main() -> None:
