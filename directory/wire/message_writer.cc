@@ -24,7 +24,7 @@ void MessageWriter::queue_attributes(const AttributesRef& attributes) {
 
 void MessageWriter::add_attributes() {
   if (size_ + attributes_.size() > bytes_.size()) grow(size_ + attributes_.size());
-  std::ranges::copy(attributes_.bytes(), bytes_.data() + size_);
+  std::copy_n(attributes_.bytes().data(), attributes_.size(), bytes_.data() + size_);
   size_ += attributes_.size();
   attributes_.clear();
 }

@@ -116,7 +116,8 @@ void ReadMessageWriter::add_answer(uint32_t number, AnswerKind kind,
                                    std::span<const std::byte> content) {
   OBJ_CHECK(type_ == ReadMessageType::kAnswers && has_room(bytes_of_answer(content.size())));
   append(AnswerRecord{number, kind, {}, static_cast<uint32_t>(content.size()), 0});
-  std::ranges::copy(content, bytes_.data() + size_);
+  // GCC 12's std::ranges::copy() copies a span byte by byte.
+  std::copy_n(content.data(), content.size(), bytes_.data() + size_);
   size_ += content.size();
   count_++;
 }

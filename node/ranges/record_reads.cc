@@ -109,7 +109,7 @@ void RecordReads::read_through_window(Posted& posted) {
                               .size_bytes = order.size_bytes};
   posted.ticket = server_.request(request, [this, &posted](const Result<RecordReply>& reply) {
     if (!reply) return end(posted, std::unexpected(reply.error()));
-    std::ranges::copy(reply->bytes, posted.order.destination);
+    std::copy_n(reply->bytes.data(), reply->bytes.size(), posted.order.destination);
     counters_.copied_bytes += reply->bytes.size();
     end(posted, reply->sighting);
   });
