@@ -20,7 +20,7 @@ OrStatus<obj_range_options> checked_range_options(const char* name,
                                                   const obj_range_options* given) {
   constexpr obj_range_options kDefaults = OBJ_RANGE_OPTIONS_INIT;
   constexpr uint32_t kFlags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP |
-                              OBJ_RANGE_TELL_LOSS | OBJ_RANGE_MISS_FAST;
+                              OBJ_RANGE_TELL_LOSS | OBJ_RANGE_MISS_FAST | OBJ_RANGE_METADATA;
   if (given == nullptr) return kDefaults;
   constexpr size_t kFirstBytes = offsetof(obj_range_options, if_versions);
   auto options = known_part(*given, kDefaults, kFirstBytes, name, "OBJ_RANGE_OPTIONS_INIT");

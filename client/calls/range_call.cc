@@ -32,13 +32,14 @@ std::optional<uint32_t> read_local_ranges(Client& client, std::span<obj_range* c
   obj_view view;
   const auto attempt = client.reader().try_view<false>(id_of(ranges.front()->id), view);
   if (attempt != LocalReader::Attempt::kViewed) return std::nullopt;
+  const bool in_metadata = (flags & OBJ_RANGE_METADATA) != 0;
+  const auto* const bytes = static_cast<const std::byte*>(in_metadata ? view.metadata : view.data);
   for (obj_range* const range : ranges) {
-    range->object_bytes = view.data_bytes;
-    const std::optional<Window> window = window_of(*range, view.data_bytes, flags);
+    range->object_bytes = in_metadata ? view.metadata_bytes : view.data_bytes;
+    const std::optional<Window> window = window_of(*range, range->object_bytes, flags);
     range->status = window ? OBJ_OK : OBJ_ERANGE;
     if (!window) continue;
-    std::copy_n(static_cast<const std::byte*>(view.data) + window->offset, window->size_bytes,
-                static_cast<std::byte*>(range->buffer));
+    std::copy_n(bytes + window->offset, window->size_bytes, static_cast<std::byte*>(range->buffer));
   }
   const uint32_t slot = LocalReader::slot_of(view);
   client.reader().release(view);
@@ -214,8 +215,8 @@ Status read_remote_range(Client& client, const HintTable& hints, obj_range& rang
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options) {
   const DirectConnections& connections = client.direct().connections;
-  const bool may_be_direct =
-      timeout_ms != 0 && !connections.empty() && connections.mode() != DirectMode::kOff;
+  const bool may_be_direct = timeout_ms != 0 && (options.flags & OBJ_RANGE_METADATA) == 0 &&
+                             !connections.empty() && connections.mode() != DirectMode::kOff;
   const HintTable* const hints =
       may_be_direct ? client.direct().hints.table_of(client.table().header().incarnation) : nullptr;
   if (hints != nullptr && ranges.size() == 1 && !lacks_buffer(ranges[0]) &&
@@ -252,6 +253,7 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
       ranges_(ranges),
       nodes_(nodes),
       misses_fast_((options.flags & OBJ_RANGE_MISS_FAST) != 0),
+      in_metadata_((options.flags & OBJ_RANGE_METADATA) != 0),
       uses_(std::move(misses.uses)),
       batch_(deadline_ns(), is_local, options.flags, client.has(session::kFeatureJudgedRanges)) {
   std::ranges::sort(misses.attempts, {}, &DirectAttempt::range);
@@ -303,6 +305,7 @@ std::optional<size_t> RangeCall::next(const Room&, Order& order) {
   order.lane = *lane;
   order.batch = number_;
   order.misses_fast = misses_fast_;
+  order.in_metadata = in_metadata_;
   order.clips = batch_.clips();
   order.count = static_cast<uint32_t>(flight.pieces.size());
   order.fills_buffer = std::ranges::any_of(flight.pieces, &RangeBatch::Piece::is_direct);
@@ -341,6 +344,9 @@ void RangeCall::copy_results(size_t entry) {
 void RangeCall::on_end(size_t entry, Operation& operation) {
   is_unfenced_ |= operation.order().fills_buffer && operation.is_disconnected();
   if (is_stopped()) return;
+  if (in_metadata_ && operation.succeeded() && operation.answer().metadata_bytes == 0) {
+    return stop(OBJ_EREFUSED);
+  }
   Flight& ended = flight_of(entry);
   ended.is_back = true;
   RangeLanes& lanes = client_.range_lanes();
@@ -418,6 +424,7 @@ std::string RangeCall::explain(const obj_range& range) const {
   }
   if (is_over_ || range.status != stop_cause()) return range_failure_text(batch_.failure_of(range));
   if (stop_cause() == OBJ_ETIMEOUT) return "objd does not answer (stopped or overloaded?)";
+  if (stop_cause() == OBJ_EREFUSED) return "this objd reads no metadata: upgrade and restart it";
   if (stop_cause() != OBJ_ELIMIT) return text_of_stop(stop_cause());
   return "other calls kept all " + std::to_string(client_.layout().range_lanes) +
          " range lanes of this client, or all its requests: use a further client";

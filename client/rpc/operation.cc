@@ -193,7 +193,8 @@ Request Operation::request(uint64_t now_ns) const {
                         order_.count,
                         order_.batch,
                         order_.misses_fast ? 1U : 0U,
-                        order_.clips ? 1U : 0U};
+                        order_.clips ? 1U : 0U,
+                        order_.in_metadata ? 1U : 0U};
       break;
     case RequestOp::kViewVersion: request.view.pin = order_.pin; break;
     case RequestOp::kForget:

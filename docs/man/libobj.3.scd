@@ -347,6 +347,10 @@ copy is gone. If _is_cancelled_ is set, the calling thread runs it with _context
 directory is away or rebuilds, or if its object is not kept and no holder can be reached. It still waits for a node that has
 announced a restart. An objd before release 0.3 waits in all these cases.
 
+With *OBJ_RANGE_METADATA*, the ranges lie in the objects' metadata instead of their data, and _object_bytes_ is its size.
+Use _if_versions_ to read both parts from one put. With an objd before release 0.4, only objects in this node's memory can be
+read that way, and without _if_versions_; the others are OBJ_EREFUSED.
+
 With *OBJ_RANGE_FROM_END*, an _offset_ that is negative as an _int64_t_ counts from the end of the object. With
 *OBJ_RANGE_CLIP*, a range begins at the start of its object at the earliest and stops at its end, instead of being
 OBJ_ERANGE. *obj_range_bytes*() returns how many bytes a range has read. Either kind of range may take a second round trip.

@@ -132,6 +132,7 @@ struct ReadRanges {
   bool misses_fast = false;
   uint32_t session_lanes = session::kRangeLanesMax;
   bool clips = false;
+  bool in_metadata = false;
 };
 struct Spill {
   ObjectId id;

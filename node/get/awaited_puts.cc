@@ -20,8 +20,8 @@ bool AwaitedPuts::on_locations(const ObjectId& id, const directory::Located& loc
   if (found == ids_.end()) return false;
   const bool is_subscriber = found->second.is_subscriber;
   if (!located.copies.empty()) {
+    on_put_(id, located);
     release(id);
-    on_put_();
   }
   return is_subscriber;
 }

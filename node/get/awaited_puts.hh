@@ -26,7 +26,8 @@ class AwaitedPuts {
         timer_(timers, [this](uint64_t now_ns) { expire(now_ns); }) {}
 
   // It is called when an awaited id has a copy.
-  void set_on_put(std::function<void()> on_put) { on_put_ = std::move(on_put); }
+  using OnPut = std::function<void(const ObjectId&, const directory::Located&)>;
+  void set_on_put(OnPut on_put) { on_put_ = std::move(on_put); }
   // Each round of a read renews it. `is_wanted`: by a get.
   void await(const ObjectId& id, bool is_wanted, uint64_t now_ns);
   [[nodiscard]] bool is_awaited(const ObjectId& id) const { return ids_.contains(id); }
@@ -54,7 +55,7 @@ class AwaitedPuts {
 
   directory::DirectoryClient& directory_;
   LossWatch& losses_;
-  std::function<void()> on_put_;
+  OnPut on_put_;
   std::map<ObjectId, Awaited> ids_;
   Timer timer_;
 };

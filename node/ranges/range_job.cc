@@ -60,13 +60,15 @@ void RangeJob::begin(SessionId session, session::RangeLane& lane, const Terms& t
   const auto before = std::bit_cast<session::RangeFailure>(lane.results[0]);
   const bool was_put_off = before.verdict == RangeVerdict::kLate;
   wanted_since_ns_ = was_put_off ? before.verdict_since_ns : sources_.now_ns;
-  const bool takes_replaced = (terms.features & session::kFeatureReplacedRanges) != 0;
+  // Where the metadata of a replaced put begins is unknown.
+  const bool takes_replaced =
+      (terms.features & session::kFeatureReplacedRanges) != 0 && !terms.placing.in_metadata;
   for (uint32_t index = 0; index < terms.count; index++) {
     Entry& entry = entries_[index];
     entry.task.begin(lane.requests[index],
                      takes_replaced ? std::optional(lane.results[index].origin) : std::nullopt);
     entry.stage = Stage::kNew;
-    entry.is_located = entry.is_from_holder = false;
+    entry.is_located = entry.is_partial = false;
     entry.via.reset();
     if (find_destination(session, entry)) {
       ready_.push_back(index);
@@ -159,7 +161,7 @@ void RangeJob::schedule(uint32_t index, Next next) {
 
 bool RangeJob::set_put(RangeTask& task, const ObjectShape& shape) const {
   sources_.parts.raise_floor(task.id(), shape.version, shape.attributes);
-  return task.set_put(shape, terms_.clips);
+  return task.set_put(shape, terms_.placing);
 }
 
 void RangeJob::close(Entry& entry) {
@@ -228,7 +230,7 @@ void RangeJob::locate(uint32_t index) {
   RangeTask& task = entry.task;
   auto advice = std::bit_cast<session::RangeAdvice>(lane_->results[index]);
   // This round has found no trace of the object yet, here or at a holder.
-  const bool is_fresh = task.result().verdict == RangeVerdict::kAbsent && !entry.is_from_holder &&
+  const bool is_fresh = task.result().verdict == RangeVerdict::kAbsent && !entry.is_partial &&
                         (terms_.features & session::kFeatureJudgedRanges) != 0;
   if (is_fresh && advice.verdict == RangeVerdict::kAbsent && task.request().holder.node == 0) {
     return locator_.await(index, task.id(), entry.located, sources_.now_ns);
@@ -240,11 +242,11 @@ void RangeJob::locate(uint32_t index) {
   locator_.find(index, task.id(), advice, entry.located);
 }
 
-void RangeJob::on_located(uint32_t index, bool is_from_holder) {
+void RangeJob::on_located(uint32_t index, bool is_partial) {
   Entry& entry = entries_[index];
   has_progress_ = true;
   entry.is_located = true;
-  entry.is_from_holder = is_from_holder;
+  entry.is_partial = is_partial;
   entry.shared = entry.located.shown();
   fill_record(entry.located.shape, entry.shared, sources_.parts.self, sources_.cluster->directory,
               entry.untried);
@@ -359,7 +361,7 @@ void RangeJob::note_no_source(Entry& entry) {
 void RangeJob::carry_out(uint32_t index, Next next) {
   Entry& entry = entries_[index];
   if (next == Next::kPickSource) {
-    if (entry.is_from_holder && entry.task.has_failed()) {
+    if (entry.is_partial && entry.task.has_failed()) {
       entry.task.forget_failures();  // so that a hint changes no verdict
       entry.is_located = false;
     }

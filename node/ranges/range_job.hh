@@ -65,7 +65,7 @@ class RangeJob {
     bool is_local;  // only this node's memory and fallback file count
     bool misses_fast;
     uint16_t features;  // of the client
-    bool clips;
+    RangeTask::Placing placing;
     bool follows_hints;  // it has the time for a silent holder
     bool may_wait;       // these two as in RangeLocator::Terms
     uint64_t call;
@@ -75,6 +75,7 @@ class RangeJob {
   void begin(SessionId session, session::RangeLane& lane, const Terms& terms);
   // Posts the lookups, reads and checks that are due. `shares`: of the session's other lanes.
   void advance(const LaneShares& shares);
+  RangeLocator& locator() { return locator_; }
   bool has_work() const { return !ready_.empty(); }
   // Reads wait for their holder's share of the lanes.
   bool is_crowded() const { return !crowded_.empty(); }
@@ -133,7 +134,7 @@ class RangeJob {
     Next next = Next::kDone;  // while it is kReady
     Path path = Path::kOwnRecord;
     bool is_located = false;
-    bool is_from_holder = false;  // `located` is or was its answer
+    bool is_partial = false;  // `located` names one copy, and a lookup may name others
     bool is_in_flight = false;
     bool is_cancelled = false;
     std::optional<ReadVia> via{};  // that brought bytes from another node
@@ -148,7 +149,7 @@ class RangeJob {
   void look_here(uint32_t index);
   void copy_from_memory(uint32_t index, const Placement& placement);
   void locate(uint32_t index);
-  void on_located(uint32_t index, bool is_from_holder);
+  void on_located(uint32_t index, bool is_partial);
   bool set_put(RangeTask& task, const ObjectShape& shape) const;
   void note_no_copy(Entry& entry);
   Next pick_source(Entry& entry);

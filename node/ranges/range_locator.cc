@@ -15,6 +15,19 @@ namespace obj {
 
 using directory::LookupStatus;
 
+namespace {
+
+directory::Answer answer_with(const directory::ObjectShape& shape,
+                              const directory::Location& copy) {
+  return {.status = LookupStatus::kFound,
+          .shape = shape,
+          .copies_known = 1,
+          .copies_shown = 1,
+          .copies = {copy}};
+}
+
+}  // namespace
+
 void RangeLocator::begin(uint32_t count, const Terms& terms) {
   terms_ = terms;
   searches_.assign(count, {});
@@ -49,9 +62,9 @@ void RangeLocator::cancel() {
   for (Search& search : searches_) search.holder = 0;
 }
 
-void RangeLocator::end(uint32_t index, bool is_from_holder) {
+void RangeLocator::end(uint32_t index, bool is_partial) {
   searches_[index] = {};
-  on_found_(index, is_from_holder);
+  on_found_(index, is_partial);
 }
 
 // ---- holders ------------------------------------------------------------------------------------
@@ -103,8 +116,7 @@ void RangeLocator::on_holder_answer(const Indices& indices, const peer_wire::Hol
     if (!search.is_by_ticket) parts_.cluster->hints.count(is_held);
     if (is_held) {
       const auto& [shape, copy] = answer->entries[i].held.value();
-      *search.answer = {LookupStatus::kFound, directory::kNoNode, shape, 1, 1, {}};
-      search.answer->copies[0] = {answer->holder, copy};
+      *search.answer = answer_with(shape, {answer->holder, copy});
     }
     is_held || search.is_denied ? end(indices[i], is_held) : ask_directory(indices[i]);
   }
@@ -199,6 +211,19 @@ void RangeLocator::await(uint32_t index, const ObjectId& id, directory::Answer& 
   searches_[index] = {id, &answer};
   waiting_.push_back(index);
   wait_ends_ns_ = terms_.may_wait ? now_ns + kWaitNs : 0;
+}
+
+// The news is younger than the call, whose first round has found no copy.
+void RangeLocator::on_put(const ObjectId& id, const directory::Located& located) {
+  const directory::Location& first = located.copies.front();
+  if (first.copy.state != directory::CopyState::kSealed || first.node.node == parts_.self.node)
+    return;
+  std::erase_if(waiting_, [&](uint32_t index) {
+    if (searches_[index].id != id) return false;
+    *searches_[index].answer = answer_with(located.shape, first);
+    end(index, true);
+    return true;
+  });
 }
 
 bool RangeLocator::is_waiting(uint32_t index) const {

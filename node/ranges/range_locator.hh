@@ -26,8 +26,8 @@ class RangeLocator {
     bool misses_fast = false;
     bool may_wait = false;  // for a put, which keeps the lane from other calls
   };
-  // The answer of that range is filled. One from a holder names only that holder's copy.
-  using OnFound = std::function<void(uint32_t index, bool is_from_holder)>;
+  // The answer of that range is filled. If it `is_partial`, a lookup may name further copies.
+  using OnFound = std::function<void(uint32_t index, bool is_partial)>;
 
   // `timer` must call advance().
   RangeLocator(NodeParts& parts, Timer& timer, OnFound on_found)
@@ -39,6 +39,7 @@ class RangeLocator {
             directory::Answer& answer);
   // For a range whose last round found no copy.
   void await(uint32_t index, const ObjectId& id, directory::Answer& answer, uint64_t now_ns);
+  void on_put(const ObjectId& id, const directory::Located& located);
   void advance(uint64_t now_ns);
   void cancel();
 
@@ -74,7 +75,7 @@ class RangeLocator {
   void on_looked_up(const Indices& indices, directory::wire::Answers answers);
   void on_directory_answer(uint32_t index);
   void end_waits(uint64_t now_ns);
-  void end(uint32_t index, bool is_from_holder);
+  void end(uint32_t index, bool is_partial);
 
   NodeParts& parts_;
   Timer& timer_;

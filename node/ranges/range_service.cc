@@ -14,7 +14,10 @@ using session::kLaneRangesMax;
 
 void RangeService::attach(ClusterParts& cluster) {
   cluster.driver.peers().attach_ranges(*this);
-  cluster.awaited.set_on_put([this] { sources_->timer.wake(); });
+  cluster.awaited.set_on_put([this](const ObjectId& id, const directory::Located& located) {
+    sources_->timer.wake();
+    for (Lane* const lane : busy_) lane->job.locator().on_put(id, located);
+  });
   stall_ns_ = cluster.driver.options().pull_timeout_ns();
 }
 
@@ -38,7 +41,7 @@ void RangeService::read(RequestId request, const op::ReadRanges& read, const Sha
       .is_local = read.timeout_ms == 0,
       .misses_fast = read.misses_fast,
       .features = features,
-      .clips = read.clips,
+      .placing = {read.clips, read.in_metadata},
       .follows_hints = deadline_ns >= now_ns + HolderQueries::kGuessingCallNsMin,
       .may_wait = 4 * own_lanes <= read.session_lanes,
       .call = batch_of(request.session, read.batch)};
@@ -198,6 +201,7 @@ void RangeService::answer(Lane& lane, session::Outcome outcome) {
   session::Completion completion{};
   completion.tag = lane.open->tag;
   completion.outcome = outcome;
+  completion.metadata_bytes = lane.open->terms.placing.in_metadata ? 1 : 0;
   drop_request(lane);
   completion.state = lane.job.is_reading() ? session::kLaneIsBusy : 0;
   answers_.complete(lane.session, completion, {});

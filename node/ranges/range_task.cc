@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "fabric/pull/pull_options.hh"
+#include "store/shared/slot.hh"
 
 namespace obj {
 
@@ -25,20 +26,21 @@ void RangeTask::forget_failures() {
   has_failed_ = false;
 }
 
-bool RangeTask::set_put(const ObjectShape& shape, bool clips) {
+bool RangeTask::set_put(const ObjectShape& shape, Placing placing) {
   shape_ = shape;
-  const uint64_t data_bytes = result_.object_bytes = shape.data_bytes;
+  const uint64_t whole_bytes = result_.object_bytes =
+      placing.in_metadata ? shape.metadata_bytes : shape.data_bytes;
   result_.origin = shape.origin;
   result_.version = shape.version;
   // The client has placed the pieces of a put that it has begun.
-  if (clips && asked_.size_bytes > 0 && !has_begun()) {
-    const auto inside =
-        direct::extent_of({.offset = asked_.offset, .size_bytes = asked_.size_bytes}, data_bytes);
-    request_.offset = inside.offset;
-    request_.size_bytes = static_cast<uint32_t>(inside.size_bytes);
-  }
-  const bool is_inside =
-      request_.offset <= data_bytes && request_.size_bytes <= data_bytes - request_.offset;
+  const auto [offset, size_bytes] =
+      placing.clips && asked_.size_bytes > 0 && !has_begun()
+          ? direct::extent_of({.offset = asked_.offset, .size_bytes = asked_.size_bytes},
+                              whole_bytes)
+          : asked_;
+  request_.offset = offset + (placing.in_metadata ? metadata_offset(shape.data_bytes) : 0);
+  request_.size_bytes = static_cast<uint32_t>(size_bytes);
+  const bool is_inside = offset <= whole_bytes && size_bytes <= whole_bytes - offset;
   if (is_inside && request_.size_bytes > 0) return true;
   result_.verdict = is_inside ? RangeVerdict::kOk : RangeVerdict::kOutside;
   return false;

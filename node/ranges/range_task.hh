@@ -22,6 +22,11 @@ class RangeTask {
  public:
   // What the driver must do next.
   enum class Next : uint8_t { kPickSource, kPostRead, kPostCheck, kDone };
+  // As in session::Request::Ranges.
+  struct Placing {
+    bool clips;
+    bool in_metadata;
+  };
 
   // The verdict is kAbsent until more is known. `begun`: the origin of the put that the call has
   // begun to read, or 0. Nothing: the client does not know kReplaced.
@@ -39,8 +44,7 @@ class RangeTask {
   bool is_repeating() const { return has_failed_ && source().is_replaced_put(); }
 
   // False, and the verdict is final: the range is outside the object or empty, so nothing is read.
-  // `clips`: see session::Request::Ranges.
-  bool set_put(const ObjectShape& shape, bool clips);
+  bool set_put(const ObjectShape& shape, Placing placing);
   // REQUIRES, for both: set_put() has returned true for the put of this copy.
   Next use(const Source& source);
   // A record in storage that this node reaches, or an object in its fallback file.

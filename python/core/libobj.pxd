@@ -33,7 +33,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_RANGE_FROM_END
         OBJ_RANGE_CLIP
         OBJ_RANGE_TELL_LOSS
-        OBJ_RANGE_MISS_FAST
+        OBJ_RANGE_MISS_FAST, OBJ_RANGE_METADATA
         OBJ_LOOKUP_MISS_FAST
         OBJ_OK
         OBJ_ENOTFOUND

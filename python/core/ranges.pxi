@@ -57,14 +57,16 @@ cdef class RangeCall(Call):
     cdef bytearray versions  # of uint64_t
     cdef bytearray some_tickets  # of struct obj_ticket; None unless a key is one
 
-    def __init__(self, list ranges not None, timeout, bint waits, bint clip, bint miss_fast):
+    def __init__(self, list ranges not None, timeout, bint waits, bint clip, bint miss_fast,
+                 bint in_metadata):
         cdef size_t index
         self.kind = OTHER_CALL
         self.count = len(ranges)
         self.timeout_ms = to_ms(timeout)
         self.flags = ((0 if waits else OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS)
                       | (OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP if clip else 0)
-                      | (OBJ_RANGE_MISS_FAST if miss_fast else 0))
+                      | (OBJ_RANGE_MISS_FAST if miss_fast else 0)
+                      | (OBJ_RANGE_METADATA if in_metadata else 0))
         self.array = bytearray(self.count * sizeof(obj_range))
         cdef obj_range* entries = <obj_range*><char*>self.array
         cdef list owners = []

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The calls of a store as coroutines."""
-import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
@@ -9,6 +8,7 @@ from objd import (
     _awaiting, _batches, _core, _encoding, _errors, _filling, _listing, _lookup, _ranges, _updates,
     _writes)
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
+from objd._value_reads import ValueRead
 
 _Key = TypeVar("_Key", bound=str | Id)
 _GetKey = str | Id | Ticket
@@ -89,15 +89,18 @@ class AsyncStore:
                                                            if_exists=if_exists, clip=True)
             _filling.check_fit(key, sizes[0], target)
             return sizes[0]
-        began = time.monotonic()
-        try:
-            return _filling.fill(target, (await self._pin_all((key,), timeout, if_exists))[0])
-        except _errors.TooLargeError as error:
-            [found] = await self.lookup([key], _ranges.time_left(timeout, began))
-            _filling.check_plain(key, target, found, error)
-        await self.read_ranges_into([(key, 0, target)], _ranges.time_left(timeout, began),
-                                    if_exists=True, if_version=found.version)
-        return found.size
+        read, sizes = ValueRead(key, target, timeout), []
+        if read.is_large_array():
+            [found] = await self.lookup([key], read.seconds(), miss_fast=True)
+            sizes = await self._read(read.in_place(found))
+        while not sizes:
+            try:
+                return _filling.fill(target,
+                                     (await self._pin_all((key,), read.timeout(), if_exists))[0])
+            except _errors.TooLargeError as error:
+                [found] = await self.lookup([key], read.seconds())
+                sizes = await self._read(read.by_copy(found, error))
+        return int(sizes[0])
 
     async def get_buffers(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,
                           if_exists: bool = False) -> list[memoryview]:

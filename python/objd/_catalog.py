@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the samples of a data set by ranges, which leave no copies on this node.
 
-A range has only an object's data. The *catalog* of a data set therefore has the metadata of each
+Only data is read directly. The *catalog* of a data set therefore has the metadata of each
 sample, with the size and version that it belongs to.
 """
 import array
@@ -15,28 +15,12 @@ from objd import _batches, _encoding, _reports, _writes
 from objd._core import Id, Pin
 from objd._errors import Error, ExistsError, RangeError
 from objd._store import Store
+from objd._value_reads import Copy
 
 _TOTAL = struct.Struct("<Q")  # the bytes of all samples; a stored catalog begins with it
 _METADATA_BYTES_MAX = 16 << 20  # of all distinct metadata, which each reader holds
 _SECONDS = 1.0  # a data set works without its catalog, so nothing waits long for it
 _NO_ID = Id(bytes(16))
-
-
-class _Copy(bytearray):
-    """The data of a sample, with what decoding needs of a Pin."""
-
-    __slots__ = ("whole_metadata",)
-    whole_metadata: bytes
-    id = _NO_ID
-
-    def metadata(self, size_max: int) -> bytes:
-        return self.whole_metadata[:size_max]
-
-    def view(self) -> memoryview:
-        return memoryview(self)
-
-    def private(self, size: int) -> memoryview:
-        return memoryview(self)[:size]
 
 
 class Writer:
@@ -82,9 +66,8 @@ class Catalog:
 
     def read(self, store: Store, keys: Sequence[str], indices: Sequence[int]) -> list[Pin]:
         """Gets the samples instead if one was put again after the load."""
-        copies = [_Copy(self._sizes[index]) for index in indices]
-        for copy, index in zip(copies, indices):
-            copy.whole_metadata = self._metadata[self._kinds[index]]
+        copies = [Copy(_NO_ID, self._sizes[index], self._metadata[self._kinds[index]])
+                  for index in indices]
         try:
             store.read_ranges_into([(key, 0, copy) for key, copy in zip(keys, copies)],
                                    if_version=[self._versions[index] for index in indices])

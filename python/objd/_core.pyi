@@ -127,7 +127,7 @@ class VersionCall(Call):
 @final
 class RangeCall(Call):
     def __init__(self, ranges: list[tuple[str | Id, int, Any, int | None]], timeout: float | None,
-                 waits: bool, clip: bool, miss_fast: bool) -> None: ...
+                 waits: bool, clip: bool, miss_fast: bool, in_metadata: bool) -> None: ...
 
 def put_call(keys: tuple[str | Id, ...],
              objects: list[tuple[list[bytes | bytearray | memoryview], bytes]],

@@ -25,7 +25,6 @@ FILE_MAGIC = b"\x93objdfs\0"
 _MANIFEST_BYTES = 32
 _HEADER = struct.Struct("<8s16sII")  # magic, id, kind, number of sizes that follow
 DESCRIPTION = 24  # where the metadata goes on after the id
-PLAIN_METADATA_SIZES = (0, _HEADER.size)  # of the objects that are no pickles
 _SIZE_BYTES = 8
 _BYTES, _BYTEARRAY, _STR, _PICKLE, _TENSORS = range(1, 6)
 # libobj aligns the data to 64 bytes, which suits every dtype and every vector instruction.

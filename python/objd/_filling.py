@@ -9,7 +9,6 @@ from typing import Any
 
 from objd import _buffers, _encoding, _errors, _tensors
 from objd._core import Id, Pin
-from objd._lookup import Presence
 
 _Step = Callable[[], object]
 
@@ -25,24 +24,6 @@ def check_fit(key: str | Id, object_size: int, target: Any) -> None:
         error = _errors.RangeError(f"the object has {object_size} bytes, and the buffer only "
                                    f"{size}", key)
         error.object_size = object_size
-        raise error
-
-
-def check_plain(key: str | Id, target: Any, found: Presence, error: _errors.TooLargeError) -> None:
-    """Raises unless a range read can fill the target with an object that is too large to get.
-
-    A range has no metadata, which alone tells the dtype, shape and order of a stored array.
-    """
-    if not found.exists or not _has_elements(target):
-        raise error
-    if found.metadata_size not in _encoding.PLAIN_METADATA_SIZES:
-        raise _errors.TooLargeError(
-            f"{error.args[0]}; only a get can check its dtype and shape: pass memoryview(array) to "
-            "read its bytes unchecked", key) from None
-    if found.size != target.nbytes:
-        raise ValueError(f"the target is {_describe(target)}, but the stored value has "
-                         f"{found.size} bytes") from None
-    if _is_array(target) and (not target.flags.c_contiguous or target.dtype.hasobject):
         raise error
 
 

@@ -31,12 +31,6 @@ class _Got(NamedTuple):
     buffer: Any
 
 
-def time_left(timeout: Timeout, began: float) -> float | None:
-    """Returns the rest of a timeout. It is never 0, which would read only this node's memory."""
-    seconds = ARRIVAL_SECONDS if isinstance(timeout, EllipsisType) else timeout
-    return None if seconds is None else max(began + seconds - time.monotonic(), 0.001)
-
-
 def run(client: Client, steps: Steps) -> list[Any]:
     try:
         while True:
@@ -59,6 +53,7 @@ class Read:
     clip: bool
     if_version: Versions = None
     miss_fast: bool = False  # only with if_exists
+    in_metadata: bool = False
 
     def as_bytes(self, ranges: Iterable[_Given]) -> Steps:
         wanted = self._with_versions(
@@ -165,7 +160,7 @@ class Read:
         return outcomes
 
     def _attempt(self, ranges: list[_Range], timeout: float | None, waits: bool) -> Steps:
-        call = RangeCall(ranges, timeout, waits, self.clip, self.miss_fast)
+        call = RangeCall(ranges, timeout, waits, self.clip, self.miss_fast, self.in_metadata)
         yield call
         message = call.message
         has_time = timeout is None or timeout > 0

@@ -19,6 +19,7 @@ from objd._listing import Entry
 from objd._lookup import Presence
 from objd._ref import Ref, new_ref
 from objd._scope import Scope
+from objd._value_reads import ValueRead
 
 _Key = TypeVar("_Key", bound=Key)
 
@@ -120,15 +121,17 @@ class Store(BaseStore):
                                               clip=True)[0]
             _filling.check_fit(key, size, target)
             return size
-        began = time.monotonic()
-        try:
-            return _filling.fill(target, self._pin(key, timeout, if_exists))
-        except TooLargeError as error:
-            [found] = self.lookup([key], _ranges.time_left(timeout, began))
-            _filling.check_plain(key, target, found, error)
-        self.read_ranges_into([(key, 0, target)], _ranges.time_left(timeout, began), if_exists=True,
-                              if_version=found.version)
-        return found.size
+        read, sizes = ValueRead(key, target, timeout), []
+        if read.is_large_array():
+            [found] = self.lookup([key], read.seconds(), miss_fast=True)
+            sizes = _ranges.run(self, read.in_place(found))
+        while not sizes:
+            try:
+                return _filling.fill(target, self._pin(key, read.timeout(), if_exists))
+            except TooLargeError as error:
+                [found] = self.lookup([key], read.seconds())
+                sizes = _ranges.run(self, read.by_copy(found, error))
+        return int(sizes[0])
 
     def get_buffers(self, keys: Iterable[Key | Ticket], timeout: float | None | EllipsisType = ...,
                     *, if_exists: bool = False) -> list[memoryview]:

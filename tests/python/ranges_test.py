@@ -428,17 +428,42 @@ def test_objctl_writes_no_bytes_of_a_second_put(deletes):
 
 
 @pytest.mark.parametrize("awaits", [False, True])
-def test_an_array_takes_bytes_that_are_larger_than_the_node(awaits):
+def test_get_into_takes_values_that_are_larger_than_the_node(awaits):
     with cluster() as (holder, reader):
         def get_into(*given):
             return asyncio.run(reader.aio.get_into(*given)) if awaits else reader.get_into(*given)
 
-        array = np.zeros(len(LARGE), "u1")
-        holder.put("signed", np.ones(len(LARGE), "i1"), visible=True)
-        with pytest.raises(objd.TooLargeError, match="memoryview"):
+        array, signed = np.zeros(len(LARGE), "u1"), np.frombuffer(LARGE, "i1")
+        holder.put_many({"signed": signed, "state": {"w": signed, "step": 7}}, visible=True)
+        with pytest.raises(ValueError, match="int8"):
             get_into("signed", array)
-        with pytest.raises(ValueError, match=f"{len(LARGE)} bytes"):
+        with pytest.raises(ValueError, match=str(len(LARGE))):
             get_into("large", array[1:])
         assert not array.any()
-        assert get_into("signed", memoryview(array)) == len(LARGE) and array.all()
         assert get_into("large", array) == len(LARGE) and array.tobytes() == LARGE
+        for key in "signed", holder.ticket("signed"):
+            target = np.zeros_like(signed)
+            assert get_into(key, target) == len(LARGE) and (target == signed).all()
+        state = {"w": np.zeros_like(signed), "step": 0}
+        get_into("state", state)
+        assert (state["w"] == signed).all() and state["step"] == 7
+
+
+def test_get_into_reads_a_large_array_without_a_copy_on_the_node():
+    square = np.arange(600 * 600.0).reshape(600, 600)
+    with cluster() as (holder, reader):
+        holder.put_many({"rows": square, "columns": square.T}, visible=True)
+        for key, wanted, place in ("rows", square, "remote"), ("columns", square.T, "local"):
+            target = np.zeros((600, 600))
+            assert reader.get_into(key, target) == square.nbytes and (target == wanted).all()
+            assert reader.lookup([key])[0].place.startswith(place)
+
+
+def test_ranges_of_metadata_are_the_same_here_and_on_another_node():
+    with cluster() as (holder, reader):
+        holder.put("odd", np.arange(3, dtype="u1"), visible=True)
+        whole = objd._encoding.encode(objd.Id.from_name("odd"), np.arange(3, dtype="u1"))[1]
+        for store in holder, reader:
+            read = objd._ranges.Read(DEADLINE, False, True, True, in_metadata=True)
+            spans = [("odd", 0, 9999), ("odd", -5, 2), ("odd", 9999, 1)]
+            assert objd._ranges.run(store, read.as_bytes(spans)) == [whole, whole[-5:-3], b""]

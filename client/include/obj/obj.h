@@ -335,6 +335,9 @@ struct obj_range {
  * directory is away or rebuilds, or if its object is not kept and no holder can be reached. It
  * still waits for a node that has announced a restart. */
 #define OBJ_RANGE_MISS_FAST 16u
+/* The ranges lie in their objects' metadata, whose size object_bytes then is. They are never read
+ * directly. An objd before release 0.4 makes those that need it OBJ_EREFUSED. */
+#define OBJ_RANGE_METADATA 32u
 
 struct obj_ticket;
 
