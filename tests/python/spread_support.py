@@ -16,6 +16,8 @@ from support import DEADLINE, wait_until
 SCALE = int(os.environ.get("OBJ_SPREAD_SCALE", "1"))  # multiplies the numbers of keys
 SIZE = 64
 Counts = collections.namedtuple("Counts", "direct wake_ups messages")
+# They close after each case, because a process has only 64 direct connections.
+case_handles = contextlib.ExitStack()
 
 
 def figures(store):
@@ -75,7 +77,7 @@ class Cluster(contextlib.ExitStack):
 
     def reader(self, **settings):
         """Returns the handle of a new node, with a direct connection to each holder."""
-        store = self.node(**settings)
+        store = case_handles.enter_context(objd.connect(self.node(**settings).socket))
         self.connect(store)
         return store
 

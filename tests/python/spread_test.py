@@ -13,12 +13,18 @@ import pytest
 
 import objd
 import support
-from spread_support import (SCALE, SIZE, Cluster, Meter, awaited, blocking, core_stopped,
-                            direct_reads, figures, gets, in_batches, whole)
+from spread_support import (SCALE, SIZE, Cluster, Meter, awaited, blocking, case_handles,
+                            core_stopped, direct_reads, figures, gets, in_batches, whole)
 from support import DEADLINE, Background, wait_until
 
 WAYS = [(1, blocking), (50, blocking), (1, awaited), (20, awaited), (50, awaited), (1, gets)]
 numbers = itertools.count()
+
+
+@pytest.fixture(autouse=True)
+def closes_its_readers():
+    with case_handles:
+        yield
 
 
 @pytest.fixture(scope="module")
@@ -313,7 +319,8 @@ def test_reads_that_wait_do_not_poll_the_directory(four, keys):
 def headless():
     """A cluster whose directory has ended, and a node that knows the holders' addresses."""
     with Cluster() as cluster:
-        reader = cluster.open(2).reader()
+        reader = cluster.open(2).node()
+        cluster.connect(reader)
         for holder, names in cluster.greetings.items():
             reader.get(holder.ticket(names[0]), DEADLINE)
         os.kill(support.status(cluster.head)["pid"], signal.SIGKILL)

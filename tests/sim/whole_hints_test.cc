@@ -162,8 +162,7 @@ TEST_F(Hinted, a_malformed_or_foreign_answer_costs_its_connection_and_leaves_no_
     const ByteWriter answer =
         peer_wire::encode(peer_wire::AheadAnswer{kHolder, std::string(size, 0)});
     EXPECT_EQ(decode_batch<peer_wire::Message>(answer.bytes()).has_value(), size == 16);
-    ASSERT_TRUE(
-        endpoint.send(endpoint.dial(address_of(kReader)).value(), answer.bytes()));
+    ASSERT_TRUE(endpoint.send(endpoint.dial(address_of(kReader)).value(), answer.bytes()));
   }
   cluster.run_ms(10);
   EXPECT_EQ(stranger.hang_ups, 3);
@@ -198,8 +197,15 @@ TEST_F(Hinted, a_hint_leads_to_no_put_below_the_floor_of_the_node_or_the_process
   put(kHolder, 1, 3);
   ASSERT_EQ(read(1, {.count = 3}), kHolder);
   cluster.node(kHolder).freeze_directory_link(true);
-  put(kOther, 1, 3, {.is_replacing = true});
-  const Version second = cluster.node(kOther).store.look_up(whole_id(2))->placement.version;
+  WholeNode& writer = cluster.node(kOther);
+  for (const uint32_t id : {1U, 2U, 3U}) {
+    const op::Create create{whole_id(id), 1, 0, 0, AttributesRef({.is_replacing = true})};
+    const session::Completion created = writer.answer(writer.ask(create))->completion;
+    writer.fill(created.offset, std::array{std::byte{kOther}});
+    writer.ask(op::Seal{{created.slot, created.generation}, 10'000});
+  }
+  cluster.run_ms(30);
+  const Version second = writer.store.look_up(whole_id(2))->placement.version;
   ask(kReader, op::Lookup{{whole_id(1)}, 100});
   reader().parts().hints.set_holder(HintKey(whole_id(1)), kHolder);  // as its read-ahead would
   ASSERT_EQ(read(3), kHolder) << "the control: the holder still serves the old puts";
@@ -212,7 +218,7 @@ TEST_F(Hinted, a_forgotten_node_that_has_missed_a_delete_is_not_asked) {
   start();
   put(kHolder, 1);
   for (int round = 0; round < 2; round++) ASSERT_EQ(read(1), kHolder);
-  cluster.node(kHolder).freeze_directory_link(true);
+  cluster.node(kHolder).freeze(true);
   ASSERT_EQ(ask(kOther, op::Delete{whole_id(1)}), session::Outcome::kOk);
   ASSERT_EQ(ask(kOther, op::Forget{kHolder}), session::Outcome::kOk);
   cluster.run_ms(1'000);
@@ -269,7 +275,7 @@ TEST_F(Hinted, a_read_that_waits_subscribes_and_ends_with_the_put) {
   };
   EXPECT_EQ(read(1, {.flags = 0}), kHolder);
   EXPECT_LT(cluster.now_ns(), put_ns + 5 * kMs);
-  EXPECT_LE(questions, 4U);
+  EXPECT_EQ(questions, 2U);
   EXPECT_EQ(read(2, {.flags = 0}), OBJ_ENOTFOUND);
   cluster.run_ms(1'000);
   reader().objects.directory.subscriptions().for_each(

@@ -57,6 +57,7 @@ class Paths : public ::testing::TestWithParam<Call> {
              std::ranges::equal(reader().bytes(answer), expected);
     }
     session::RangeLane& lane = reader().range_lanes[0];
+    lane.results[0] = {};
     lane.requests[0] = {{}, 0, bytes_, 0, {}, 0};
     std::memcpy(lane.requests[0].id, whole_id(id).bytes.data(), sizeof lane.requests[0].id);
     await(reader(), reader().ask(op::ReadRanges{0, 1, timeout_ms}));

@@ -333,7 +333,7 @@ TEST_F(Ranges, from_the_end_follow_a_new_put_of_another_size) {
     put(kHolder, 1, 3000, 1);
     cluster.settle();
   };
-  const std::vector<Got> got = read({{1, -uint64_t{8}, 8}, {1, 0, 2000}});
+  const std::vector<Got> got = read({{1, -uint64_t{8}, 2 * kMiB}, {1, 0, 2000}});
   ASSERT_EQ(got[0].bytes.size(), 8U);
   ASSERT_EQ(got[1].bytes.size(), 2000U);
   EXPECT_TRUE(got[0].is_part_of(objects.at(1), 2992));
@@ -1036,7 +1036,7 @@ TEST_F(FastMisses, all_is_absent_without_a_directory_also_for_a_call_that_is_und
   cluster.after_step = [&, at_ns = cluster.now_ns() + 30 * kMs] {
     if (cluster.now_ns() == at_ns) cluster.kill_directory();
   };
-  EXPECT_EQ(status_of({1, 0, 10}, 200), OBJ_ENOTFOUND);
+  EXPECT_EQ(status_of({1, 0, 10}, 199), OBJ_ENOTFOUND);  // too short to follow its hint
   cluster.after_step = nullptr;
   cluster.run_ms(30);
   EXPECT_NE(reader().answer(lookup), nullptr);

@@ -58,6 +58,7 @@ class Nodes final : public objbench::BlockCache {
     session::RangeLane& lane = at(node).range_lanes[0];
     in_parts(blocks, [&](Blocks part, uint32_t batch) {
       const auto count = static_cast<uint32_t>(part.size());
+      std::fill_n(lane.results, count, session::RangeResult{});
       for (uint32_t i = 0; i < count; i++) {
         lane.requests[i] = {{}, 0, kBytes, i * kBytes, {}, 0};
         std::memcpy(&lane.requests[i].id[0], id_of(part[i]).bytes.data(), ObjectId::kBytes);
@@ -173,7 +174,7 @@ TEST_P(RemoteUse, is_told_again_after_the_holder_has_restarted) {
 INSTANTIATE_TEST_SUITE_P(Ways, RemoteUse, testing::Values(Way::kLookup, Way::kRanges, Way::kGet));
 
 TEST(RemoteUses, share_their_messages) {
-  Nodes nodes(2);
+  Nodes nodes(2, {.hints_max = 0});  // a hinted read sends a query of its own
   ASSERT_TRUE(nodes.put(0, blocks_from(0, kRoom)));
   nodes.cluster.step_ns = 10'000;
   const uint64_t before = nodes.at(1).messages_to_nodes();
