@@ -5,6 +5,7 @@
 #include "client/calls/blocking_run.hh"
 #include "client/calls/fallback_calls.hh"
 #include "client/session/hello.hh"
+#include "client/direct/process_floors.hh"
 
 namespace obj::client {
 
@@ -43,6 +44,11 @@ Status fill_view(Client& client, uint32_t cell, const session::Completion& answe
   return OBJ_OK;
 }
 
+GetHints under_floor(const Client& client, const ObjectId& id, GetHints hints) {
+  if (hints.holder == 0 && process_floors.of(HintKey(id)) != 0) hints.holder = client.node();
+  return hints;
+}
+
 Status get_slowly(Client& client, const ObjectId& id, int32_t timeout_ms,
                   LocalReader::Attempt attempt, obj_view& view, GetHints hints) {
   if (attempt == LocalReader::Attempt::kNoCell) return report_no_cell(client);
@@ -53,7 +59,7 @@ Status get_slowly(Client& client, const ObjectId& id, int32_t timeout_ms,
   order.deadline_ns = deadline_of_call(timeout_ms);
   order.timeout_ms = timeout_ms;
   order.pin_cell = *cell;
-  order.hints = hints;
+  order.hints = under_floor(client, id, hints);
   const auto finished = run(client, order);
   if (!finished) return finished.error();
   return fill_view(client, **finished, view);

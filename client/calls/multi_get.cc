@@ -175,7 +175,7 @@ std::optional<size_t> MultiGet::next(const Room& room, Order& order) {
 void MultiGet::name(const Member& member, Order& order) const {
   const Ticket& target = *targets_[member.index];
   order.id = target.id;
-  order.hints = {target.node, if_exists_};
+  order.hints = under_floor(client_, target.id, {target.node, if_exists_});
 }
 
 size_t MultiGet::next_get(Order& order) {

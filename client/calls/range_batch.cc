@@ -25,6 +25,10 @@ bool has_no_copy(RangeVerdict verdict) {
          verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost;
 }
 
+bool is_cut_short(RangeVerdict verdict) {
+  return verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory;
+}
+
 int status_of(RangeVerdict verdict, bool is_final) {
   if (!is_final) {
     const bool is_absent = verdict == RangeVerdict::kAbsent || verdict == RangeVerdict::kHolderDied;
@@ -47,11 +51,11 @@ session::RangeFailure unjudged_failure(const session::RangeResult& result) {
   return {0, 0, flags, verdict, result.holder};
 }
 
-// A ticket is tried again while the directory is away.
+// A ticket is tried again while the directory is away, and after its read was put off.
 session::RangeResult before_attempt(const session::RangeFailure& last,
                                     const session::RangeAdvice& advice) {
-  const bool is_advised = last.verdict == RangeVerdict::kOk ||
-                          (last.verdict == RangeVerdict::kNoDirectory && advice.ticket.node != 0);
+  const bool is_advised =
+      last.verdict == RangeVerdict::kOk || (is_cut_short(last.verdict) && advice.ticket.node != 0);
   return is_advised ? std::bit_cast<session::RangeResult>(advice)
                     : std::bit_cast<session::RangeResult>(last);
 }
@@ -92,13 +96,15 @@ void RangeBatch::add(obj_range& range, BufferPlace place, uint64_t if_version) {
     objects_.push_back({entries_.size()});
   }
   objects_.back().entry_count++;
+  // An older put at a hinted holder does not show that this version is gone.
+  if (if_version != 0) advise(0, if_version);
   round_.push_back(entries_.size());
   entries_.push_back({&range, objects_.size() - 1, first_window(range), place, if_version});
 }
 
 void RangeBatch::resume(const DirectAttempt& attempt) {
   Object& object = objects_.back();
-  object.advice.skips_hint = 1;
+  object.advice.follows_hint = 0;
   object.holder = attempt.holder;
   if (attempt.version != 0) object.put = Put{attempt.object_bytes, attempt.version, attempt.origin};
   if (!attempt.is_absent) return;
@@ -152,6 +158,12 @@ uint32_t RangeBatch::fill(session::RangeLane& lane, std::vector<Piece>& pieces) 
     if (size_bytes == left_bytes) next_++;
   }
   return at;
+}
+
+uint32_t RangeBatch::request_flags() const {
+  return ((flags_ & (OBJ_RANGE_CLIP | OBJ_RANGE_FROM_END)) != 0 ? session::kRangesClip : 0) |
+         ((flags_ & OBJ_RANGE_METADATA) != 0 ? session::kRangesInMetadata : 0) |
+         (has_unsent() ? 0 : session::kRangesEndRound);
 }
 
 // Bytes that take() rejects are written again, or belong to a range that fails.
@@ -224,7 +236,7 @@ void RangeBatch::take_replaced(Entry& entry, const Piece& piece, uint32_t origin
 
 void RangeBatch::start_again(Object& object) {
   object.put.reset();
-  object.advice.skips_hint = 1;
+  object.advice.follows_hint = 0;
   for (Entry& entry : entries_of(object)) {
     entry.window = first_window(*entry.range);
     entry.done_bytes = 0;
@@ -241,8 +253,7 @@ void RangeBatch::take_failure(Entry& entry, session::RangeFailure failure) {
     failure.verdict = is_local_ ? RangeVerdict::kAbsent : RangeVerdict::kLate;
   }
   const RangeVerdict verdict = failure.verdict;
-  const bool is_cut_short = verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory;
-  if (is_cut_short && is_last_moment_) return conclude(entry, entry.range->status, false);
+  if (is_cut_short(verdict) && is_last_moment_) return conclude(entry, entry.range->status, false);
   if ((flags_ & OBJ_RANGE_NO_WAIT) == 0 || !has_no_copy(verdict)) {
     const bool is_final = (failure.flags & session::kRangeIsFinal) != 0;
     entry.failure = failure;

@@ -115,12 +115,13 @@ class RangeBatch {
   void add(obj_range& range, BufferPlace place = {}, uint64_t if_version = 0);
   // These two follow the last add() of an id. See session::RangeAdvice.
   void advise(uint32_t ticket_node, uint64_t version_min) {
-    objects_.back().advice.ticket.node = ticket_node;
-    objects_.back().advice.version_min = version_min;
+    session::RangeAdvice& advice = objects_.back().advice;
+    advice.ticket.node = ticket_node;
+    advice.version_min = std::max(advice.version_min, version_min);
   }
   void resume(const DirectAttempt& attempt);
-  // Whether objd should cut the ranges to their objects.
-  bool clips() const { return (flags_ & (OBJ_RANGE_CLIP | OBJ_RANGE_FROM_END)) != 0; }
+  // For the request of the last fill().
+  uint32_t request_flags() const;
   size_t object_count() const { return objects_.size(); }
   bool has_unsent() const { return next_ < round_.size(); }
   // Writes the next requests of this round to the lane, and their pieces to `pieces`.
@@ -138,14 +139,14 @@ class RangeBatch {
   bool has_learned_size() const { return has_learned_size_; }
   // Ends the open ranges with this status.
   void fail_open(int status);
-  // Calls `visit(node, size_bytes)` for each object whose first range has succeeded.
+  // Calls `visit(id, node, version, size_bytes)` for each object whose first range has succeeded.
   // `node` is 0 if no other node has sent its bytes.
   template <class Visit>
   void for_each_read(Visit visit) const {
     for (const Object& object : objects_) {
       const Entry& first = entries_[object.first_entry];
       if (first.range->status != OBJ_OK || !object.put) continue;
-      visit(object.holder.node, first.done_bytes);
+      visit(first.range->id, object.holder.node, object.put->version, first.done_bytes);
     }
   }
   // REQUIRES: the range has failed.
@@ -166,7 +167,7 @@ class RangeBatch {
     size_t entry_count = 0;
     std::optional<Put> put{};       // of all bytes and sizes that its ranges have got
     session::RangeHolder holder{};  // where it was found last
-    session::RangeAdvice advice{};
+    session::RangeAdvice advice{.follows_hint = 1};
   };
   struct Entry {
     obj_range* range;

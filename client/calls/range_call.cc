@@ -253,7 +253,6 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
       ranges_(ranges),
       nodes_(nodes),
       misses_fast_((options.flags & OBJ_RANGE_MISS_FAST) != 0),
-      in_metadata_((options.flags & OBJ_RANGE_METADATA) != 0),
       uses_(std::move(misses.uses)),
       batch_(deadline_ns(), is_local, options.flags, client.has(session::kFeatureJudgedRanges)) {
   std::ranges::sort(misses.attempts, {}, &DirectAttempt::range);
@@ -305,8 +304,7 @@ std::optional<size_t> RangeCall::next(const Room&, Order& order) {
   order.lane = *lane;
   order.batch = number_;
   order.misses_fast = misses_fast_;
-  order.in_metadata = in_metadata_;
-  order.clips = batch_.clips();
+  order.range_flags = batch_.request_flags();
   order.count = static_cast<uint32_t>(flight.pieces.size());
   order.fills_buffer = std::ranges::any_of(flight.pieces, &RangeBatch::Piece::is_direct);
   return sent_++;
@@ -344,7 +342,8 @@ void RangeCall::copy_results(size_t entry) {
 void RangeCall::on_end(size_t entry, Operation& operation) {
   is_unfenced_ |= operation.order().fills_buffer && operation.is_disconnected();
   if (is_stopped()) return;
-  if (in_metadata_ && operation.succeeded() && operation.answer().metadata_bytes == 0) {
+  if ((operation.order().range_flags & session::kRangesInMetadata) != 0 && operation.succeeded() &&
+      operation.answer().metadata_bytes == 0) {
     return stop(OBJ_EREFUSED);
   }
   Flight& ended = flight_of(entry);
@@ -377,7 +376,8 @@ bool RangeCall::release() {
 // Connections are not worth a failure, so a lack of memory only delays them.
 void RangeCall::note_holders() try {
   HolderHints& hints = client_.direct().hints;
-  batch_.for_each_read([&](uint32_t node, uint64_t size_bytes) {
+  batch_.for_each_read([&](const obj_id& id, uint32_t node, Version version, uint64_t size_bytes) {
+    process_floors.take(HintKey(id_of(id)), version);  // as after a lookup
     hints.on_read(node);
     if (node == 0) return;
     const auto known = std::ranges::find(*nodes_, node, &NodesRead::value_type::first);

@@ -74,7 +74,6 @@ class RangeCall final : public Batch {
   const std::span<obj_range> ranges_;
   NodesRead* const nodes_;
   const bool misses_fast_;
-  const bool in_metadata_;
   std::vector<BufferUse> uses_;
   RangeBatch batch_;
   RangeLanes::Claim claim_;

@@ -193,8 +193,7 @@ Request Operation::request(uint64_t now_ns) const {
                         order_.count,
                         order_.batch,
                         order_.misses_fast ? 1U : 0U,
-                        order_.clips ? 1U : 0U,
-                        order_.in_metadata ? 1U : 0U};
+                        order_.range_flags};
       break;
     case RequestOp::kViewVersion: request.view.pin = order_.pin; break;
     case RequestOp::kForget:

@@ -108,8 +108,7 @@ struct Order {
   uint32_t count = 0;
   bool misses_fast = false;  // kLookup, kReadRanges
   bool is_for_read = false;  // kLookup
-  bool in_metadata = false;  // kReadRanges
-  bool clips = false;        // kReadRanges
+  uint32_t range_flags = 0;  // kReadRanges
   uint32_t batch = 0;        // kLookup, kReadRanges: the number of a call with several objects
   bool fills_buffer =
       false;  // kReadRanges: objd writes the user's memory, so it is never abandoned

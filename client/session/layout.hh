@@ -192,8 +192,7 @@ struct Request {
     uint32_t count;        // 32: of the lane's requests
     uint32_t batch;        // 36: as that of Lookup
     uint32_t misses_fast;  // 40: likewise
-    uint32_t clips;        // 44: 1: objd may cut a range to its object, as direct::extent_of() does
-    uint32_t in_metadata;  // 48: 1: OBJ_RANGE_METADATA; Completion::metadata_bytes repeats it
+    uint32_t flags;        // 44: kRangesClip and its like, which an objd of 0.3 ignores
   };
   struct View {
     uint64_t pin;  // 24: the word in the view's pin cell

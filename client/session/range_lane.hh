@@ -14,6 +14,11 @@ inline constexpr uint32_t kRangeLanesMax = 16;
 inline constexpr uint32_t kLaneRangesMax = 256;
 inline constexpr uint32_t kLaneDataBytes = 1u << 20;
 
+// The flags of a kReadRanges.
+inline constexpr uint32_t kRangesClip = 1;  // objd may cut a range as direct::extent_of() does
+inline constexpr uint32_t kRangesInMetadata = 2;  // objd confirms it in Completion::metadata_bytes
+inline constexpr uint32_t kRangesEndRound = 4;    // a pause follows, so objd may wait for a put
+
 // Another node. Both fields are 0 if there is none.
 struct RangeHolder {
   uint32_t node;
@@ -82,7 +87,7 @@ static_assert(sizeof(RangeFailure) == sizeof(RangeResult));
 // and a libobj of that release sends zeros.
 struct RangeAdvice {
   uint64_t version_min = 0;                  // 0: that a hint or a ticket may lead to
-  uint64_t skips_hint = 0;                   // 8: 1: the call has tried it
+  uint64_t follows_hint = 0;                 // 8: 1: the call has not tried it yet
   uint32_t origin = 0;                       // 16: see RangeLane
   RangeVerdict verdict = RangeVerdict::kOk;  // 20
   RangeHolder ticket{};                      // 24: only its node

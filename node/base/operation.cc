@@ -192,8 +192,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
                             request.ranges.batch,
                             request.ranges.misses_fast != 0,
                             layout.range_lanes,
-                            request.ranges.clips != 0,
-                            request.ranges.in_metadata != 0};
+                            request.ranges.flags};
     case RequestOp::kSpill: return op::Spill{id};
     case RequestOp::kRestore: return op::Restore{id, request.get.timeout_ms};
     case RequestOp::kOpenScope: return decode_open_scope(request, options);

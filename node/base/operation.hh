@@ -131,8 +131,7 @@ struct ReadRanges {
   uint32_t batch = 0;
   bool misses_fast = false;
   uint32_t session_lanes = session::kRangeLanesMax;
-  bool clips = false;
-  bool in_metadata = false;
+  uint32_t flags = 0;  // session::kRangesClip and its like
 };
 struct Spill {
   ObjectId id;

@@ -384,7 +384,7 @@ void GetService::follow_hints(Call& call) {
 void GetService::guess_holder(const Call& call) {
   const CallMember& member = call.members.front();
   if (parts_.cluster == nullptr || call.is_background() || member.is_linked() ||
-      member.state != CallMember::State::kMissing ||
+      member.hints.holder != 0 || member.state != CallMember::State::kMissing ||
       call.deadline_ns < parts_.now_ns + HolderQueries::kGuessingCallNsMin) {
     return;
   }

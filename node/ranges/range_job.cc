@@ -235,9 +235,9 @@ void RangeJob::locate(uint32_t index) {
   if (is_fresh && advice.verdict == RangeVerdict::kAbsent && task.request().holder.node == 0) {
     return locator_.await(index, task.id(), entry.located, sources_.now_ns);
   }
-  if (!is_fresh || advice.verdict != RangeVerdict::kOk) advice = {.skips_hint = 1};
+  if (!is_fresh || advice.verdict != RangeVerdict::kOk) advice = {};
   if (!terms_.follows_hints || task.has_begun() || task.request().size_bytes > kHintedBytesMax) {
-    advice.skips_hint = 1;
+    advice.follows_hint = 0;
   }
   locator_.find(index, task.id(), advice, entry.located);
 }
@@ -361,7 +361,8 @@ void RangeJob::note_no_source(Entry& entry) {
 void RangeJob::carry_out(uint32_t index, Next next) {
   Entry& entry = entries_[index];
   if (next == Next::kPickSource) {
-    if (entry.is_partial && entry.task.has_failed()) {
+    if (entry.is_partial && entry.task.has_failed() &&
+        entry.task.result().verdict != RangeVerdict::kLate) {
       entry.task.forget_failures();  // so that a hint changes no verdict
       entry.is_located = false;
     }

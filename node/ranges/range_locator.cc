@@ -38,7 +38,7 @@ void RangeLocator::find(uint32_t index, const ObjectId& id, const session::Range
   const uint32_t ticket = advice.ticket.node != parts_.self.node ? advice.ticket.node : 0;
   searches_[index] = {id, &answer, advice.version_min, ticket, ticket != 0};
   if (ticket != 0) return for_holders_.push_back(index);
-  advice.skips_hint == 0 ? for_hints_.push_back(index) : ask_directory(index);
+  advice.follows_hint != 0 ? for_hints_.push_back(index) : ask_directory(index);
 }
 
 void RangeLocator::advance(uint64_t now_ns) {
@@ -184,6 +184,7 @@ void RangeLocator::on_looked_up(const Indices& indices, directory::wire::Answers
                                                   : on_directory_answer(index);
   }
   for (const uint32_t index : unanswered) {
+    if (!searches_[index].asks_directory) continue;  // two earlier answers had asked it again
     unanswered.size() < indices.size() ? for_directory_.push_back(index)
                                        : on_directory_answer(index);
   }

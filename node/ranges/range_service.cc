@@ -41,9 +41,11 @@ void RangeService::read(RequestId request, const op::ReadRanges& read, const Sha
       .is_local = read.timeout_ms == 0,
       .misses_fast = read.misses_fast,
       .features = features,
-      .placing = {read.clips, read.in_metadata},
+      .placing = {(read.flags & session::kRangesClip) != 0,
+                  (read.flags & session::kRangesInMetadata) != 0},
       .follows_hints = deadline_ns >= now_ns + HolderQueries::kGuessingCallNsMin,
-      .may_wait = 4 * own_lanes <= read.session_lanes,
+      .may_wait =
+          (read.flags & session::kRangesEndRound) != 0 && 4 * own_lanes <= read.session_lanes,
       .call = batch_of(request.session, read.batch)};
   lane.open = Open{request.tag, terms, read.session_lanes, deadline_ns};
   if (const Open* const last = request_before(lane.open->terms.call, UINT64_MAX)) {

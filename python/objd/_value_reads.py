@@ -39,7 +39,9 @@ class ValueRead:
     """One call of get_into(). Its steps return the size of the data, or nothing if it must get."""
 
     def __init__(self, key: Any, target: Any, timeout: Timeout) -> None:
-        self._key = key
+        self._has_ticket = isinstance(key, Ticket)
+        # A ticket may lead to another put than the one that the lookup names.
+        self._key = key.id if self._has_ticket else key
         self._target = target
         self._timeout = timeout
         self._began = time.monotonic()
@@ -59,7 +61,7 @@ class ValueRead:
         return (type(target) is getattr(sys.modules.get("numpy"), "ndarray", None)
                 and target.nbytes >= _ARRAY_BYTES_MIN and target.dtype.kind in "biufc"
                 and target.flags.c_contiguous and target.flags.writeable
-                and self._timeout != 0 and not isinstance(self._key, Ticket))
+                and self._timeout != 0 and not self._has_ticket)
 
     def in_place(self, found: Presence) -> Steps:
         """Reads into the array if a put of it, or of bytes, would have the same metadata."""
@@ -70,7 +72,7 @@ class ValueRead:
             [metadata] = yield from self._metadata(found)
             read_only = self._target.view()
             read_only.flags.writeable = False
-            if any(metadata == _encoding.encode(self._id(), each)[1]
+            if any(metadata == _encoding.encode(Id.from_name(self._key), each)[1]
                    for each in (self._target, read_only, b"", memoryview(b""))):
                 return (yield from self._data(found, self._target))
         return []
@@ -81,13 +83,10 @@ class ValueRead:
             raise too_large
         with contextlib.suppress(_errors.ExistsError):
             [metadata] = yield from self._metadata(found)
-            copy = Copy(self._id(), found.size, metadata)
+            copy = Copy(Id.from_name(self._key), found.size, metadata)
             yield from self._data(found, copy)
             return [_filling.fill(self._target, cast(Pin, copy))]
         return []
-
-    def _id(self) -> Id:
-        return self._key.id if isinstance(self._key, Ticket) else Id.from_name(self._key)
 
     def _metadata(self, found: Presence) -> Steps:
         read = Read(self.timeout(), False, True, False, found.version, in_metadata=True)

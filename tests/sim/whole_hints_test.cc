@@ -61,6 +61,7 @@ class Hinted : public ::testing::Test {
     uint32_t flags = OBJ_RANGE_NO_WAIT;
     uint32_t ticket = 0;
     Version version_min = 0;
+    Version if_version = 0;
     uint32_t count = 1;  // of ids
   };
   // Returns the node that has put the last id, or else its status.
@@ -71,7 +72,7 @@ class Hinted : public ::testing::Test {
     std::vector<obj_range> ranges(how.count);
     for (uint32_t i = 0; i < how.count; i++) {
       ranges[i] = {std::bit_cast<obj_id>(whole_id(first + i)), 0, 1, &bytes[i], 0, 0, 0};
-      batch.add(ranges[i]);
+      batch.add(ranges[i], {}, how.if_version);
       batch.advise(how.ticket, how.version_min);
     }
     session::RangeLane& lane = reader().range_lanes[0];
@@ -81,7 +82,8 @@ class Hinted : public ::testing::Test {
       ask(kReader,
           op::ReadRanges{0, static_cast<uint32_t>(pieces.size()),
                          static_cast<int32_t>((batch.deadline_ns() - cluster.now_ns()) / kMs), 0,
-                         (how.flags & OBJ_RANGE_MISS_FAST) != 0});
+                         (how.flags & OBJ_RANGE_MISS_FAST) != 0, session::kRangeLanesMax,
+                         batch.request_flags()});
       batch.copy(lane, pieces);
       batch.take(lane.results, pieces);
       cluster.run_ms(1);
@@ -212,6 +214,9 @@ TEST_F(Hinted, a_hint_leads_to_no_put_below_the_floor_of_the_node_or_the_process
   EXPECT_EQ(read(1), kOther);
   reader().parts().hints.set_holder(HintKey(whole_id(2)), kHolder);
   EXPECT_EQ(read(2, {.version_min = second}), kOther);
+  const Version third = writer.store.look_up(whole_id(3))->placement.version;
+  reader().parts().hints.set_holder(HintKey(whole_id(3)), kHolder);
+  EXPECT_EQ(read(3, {.if_version = third}), kOther);
 }
 
 TEST_F(Hinted, a_forgotten_node_that_has_missed_a_delete_is_not_asked) {

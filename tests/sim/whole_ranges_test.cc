@@ -151,7 +151,7 @@ class Ranges : public ::testing::Test {
         flight.tag = reader().ask(op::ReadRanges{
             flight.lane, static_cast<uint32_t>(flight.pieces.size()),
             static_cast<int32_t>(left_ns / kMs), 0, (flags & OBJ_RANGE_MISS_FAST) != 0,
-            session::kRangeLanesMax, batch.clips()});
+            session::kRangeLanesMax, batch.request_flags()});
         continue;
       }
       const Flight& first = flights.front();
@@ -318,6 +318,18 @@ TEST_F(Ranges, may_count_from_the_end_and_be_clipped) {
   flags = OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP;
   expect({1, last(8), 100}, kSize - 8, 8);
   expect({1, last(2 * kSize), 100}, 0, 100);
+}
+
+TEST_F(Ranges, a_round_waits_for_puts_once_however_many_requests_it_has) {
+  start(kHolder, 8 * kMiB);
+  start(kReader);
+  std::vector<Wanted> wanted;
+  for (uint32_t id = 1; id <= 64; id++) wanted.push_back({id, 0, kMiB});
+  int lanes = 0;
+  after_lane = [&] {
+    if (++lanes == 64) put(kHolder, 64, kMiB);
+  };
+  EXPECT_EQ(read(wanted, 800).back().status, OBJ_OK);
 }
 
 TEST_F(Ranges, from_the_end_follow_a_new_put_of_another_size) {

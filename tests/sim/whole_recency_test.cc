@@ -174,7 +174,7 @@ TEST_P(RemoteUse, is_told_again_after_the_holder_has_restarted) {
 INSTANTIATE_TEST_SUITE_P(Ways, RemoteUse, testing::Values(Way::kLookup, Way::kRanges, Way::kGet));
 
 TEST(RemoteUses, share_their_messages) {
-  Nodes nodes(2, {.hints_max = 0});  // a hinted read sends a query of its own
+  Nodes nodes(2);
   ASSERT_TRUE(nodes.put(0, blocks_from(0, kRoom)));
   nodes.cluster.step_ns = 10'000;
   const uint64_t before = nodes.at(1).messages_to_nodes();

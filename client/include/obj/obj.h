@@ -16,17 +16,20 @@
  *               it must be the last call on its client. Views, buffers and requests may move
  *               between threads; two threads must not use the same one at once. Getting and
  *               releasing an object that is in this node's memory takes no lock.
- *   Restarts    `objctl restart` only makes calls wait. After a stop or a crash of objd, calls
- * return OBJ_EDISCONNECTED, and the first call that finds a new objd reconnects. Views of the old
- * one stay readable until they are released; its buffers and requests fail. The client keeps the
- * old objd's memory until a call has noticed its end and no view or buffer points into it. Signals
- * The library starts no threads and installs no signal handlers. fork()      In the child every
- * call on a client opened by the parent returns OBJ_EFORKED and changes nothing of the parent's;
- * bytes of views that the parent holds stay readable there while the parent holds them. The child
- * may obj_close() the handle and open its own. Units       Sizes and offsets are bytes in uint64_t,
- * named *_bytes. Times are milliseconds in int32_t, named *_ms; OBJ_FOREVER means no limit, 0 means
- * do not wait, and so does any other negative time: what is left of a deadline may be passed as it
- * is. Silence     If objd is there but does not answer (stopped, starved of CPU), a call gives up
+ *   Restarts    `objctl restart` only makes calls wait. After a stop or a crash of objd, calls return
+ *               OBJ_EDISCONNECTED, and the first call that finds a new objd reconnects. Views of the
+ *               old one stay readable until they are released; its buffers and requests fail. The
+ *               client keeps the old objd's memory until a call has noticed its end and no view or
+ *               buffer points into it.
+ *   Signals     The library starts no threads and installs no signal handlers.
+ *   fork()      In the child every call on a client opened by the parent returns OBJ_EFORKED and
+ *               changes nothing of the parent's; bytes of views that the parent holds stay readable
+ *               there while the parent holds them. The child may obj_close() the handle and open
+ *               its own.
+ *   Units       Sizes and offsets are bytes in uint64_t, named *_bytes. Times are milliseconds in
+ *               int32_t, named *_ms; OBJ_FOREVER means no limit, 0 means do not wait, and so
+ *               does any other negative time: what is left of a deadline may be passed as it is.
+ *   Silence     If objd is there but does not answer (stopped, starved of CPU), a call gives up
  *               with OBJ_ETIMEOUT 10 s after the time that it was given, or after its start if it
  *               takes none; what it asked for may still happen. Calls with OBJ_FOREVER wait on.
  *   Options     NULL means defaults. Otherwise start from OBJ_*_OPTIONS_INIT, which records the
@@ -49,34 +52,34 @@ extern "C" {
 #endif
 
 #define OBJ_ID_BYTES 16
-#define OBJ_OWNER_BYTES_MAX 31  /* longest owner name, without its NUL */
-#define OBJ_NAME_BYTES_MAX 1024 /* longest name that is stored, without its NUL */
-#define OBJ_SCOPE_BYTES_MAX 255 /* longest name of a scope, without its NUL */
+#define OBJ_OWNER_BYTES_MAX 31          /* longest owner name, without its NUL */
+#define OBJ_NAME_BYTES_MAX 1024         /* longest name that is stored, without its NUL */
+#define OBJ_SCOPE_BYTES_MAX 255         /* longest name of a scope, without its NUL */
 #define OBJ_REPLICAS_MAX 16
 #define OBJ_METADATA_BYTES_MAX 0x7fffffffu
 #define OBJ_FOREVER (-1)
 
 /* Values are part of the ABI: append, never renumber. */
 enum obj_error {
-  OBJ_OK = 0,
-  OBJ_ENOTFOUND = -1,     /* no sealed object with that id, and the time given ran out */
-  OBJ_ETIMEOUT = -2,      /* the time given ran out while the object was on its way */
-  OBJ_ENOMEM = -3,        /* no room in time; obj_last_error() names who holds the memory */
-  OBJ_EDISCONNECTED = -4, /* objd is gone; a later call reconnects if it is back */
-  OBJ_EINVAL = -5,        /* an argument breaks the contract written at the function */
-  OBJ_ESYSTEM = -6,       /* a system call failed; see obj_last_error() */
-  OBJ_EEXISTS = -7,       /* the id is taken, also by an unsealed object, or its version differs */
-  OBJ_EREADONLY = -8,     /* the client was opened with OBJ_READ_ONLY */
-  OBJ_EFORKED = -9,       /* this client belongs to the parent process */
-  OBJ_ELIMIT = -10,       /* a limit of obj_open_options is reached: the message names it */
-  OBJ_EREFUSED = -11,     /* objd refused the session: version, limits or permission */
-  OBJ_ETOOLARGE = -12,    /* can never fit in this node's arena */
-  OBJ_ECANCELLED = -13,   /* ended by obj_cancel() */
-  OBJ_ENOTOWNER = -14,    /* another user's, not the creator, no such pin, or the scope has ended */
-  OBJ_EUNAVAILABLE = -15, /* other nodes or storage are needed and cannot be reached, or failed */
-  OBJ_EDAMAGED = -16,     /* it was spilled to storage, and its record there is damaged or gone */
-  OBJ_ELOST = -17,        /* the last copy of a kept object is gone; the message names its node */
-  OBJ_ERANGE = -18,       /* a byte range does not lie within its object */
+	OBJ_OK = 0,
+	OBJ_ENOTFOUND = -1,     /* no sealed object with that id, and the time given ran out */
+	OBJ_ETIMEOUT = -2,      /* the time given ran out while the object was on its way */
+	OBJ_ENOMEM = -3,        /* no room in time; obj_last_error() names who holds the memory */
+	OBJ_EDISCONNECTED = -4, /* objd is gone; a later call reconnects if it is back */
+	OBJ_EINVAL = -5,        /* an argument breaks the contract written at the function */
+	OBJ_ESYSTEM = -6,       /* a system call failed; see obj_last_error() */
+	OBJ_EEXISTS = -7,       /* the id is taken, also by an unsealed object, or its version differs */
+	OBJ_EREADONLY = -8,     /* the client was opened with OBJ_READ_ONLY */
+	OBJ_EFORKED = -9,       /* this client belongs to the parent process */
+	OBJ_ELIMIT = -10,       /* a limit of obj_open_options is reached: the message names it */
+	OBJ_EREFUSED = -11,     /* objd refused the session: version, limits or permission */
+	OBJ_ETOOLARGE = -12,    /* can never fit in this node's arena */
+	OBJ_ECANCELLED = -13,   /* ended by obj_cancel() */
+	OBJ_ENOTOWNER = -14,    /* another user's, not the creator, no such pin, or the scope has ended */
+	OBJ_EUNAVAILABLE = -15, /* other nodes or storage are needed and cannot be reached, or failed */
+	OBJ_EDAMAGED = -16,     /* it was spilled to storage, and its record there is damaged or gone */
+	OBJ_ELOST = -17,        /* the last copy of a kept object is gone; the message names its node */
+	OBJ_ERANGE = -18,       /* a byte range does not lie within its object */
 };
 
 struct obj_client;
@@ -84,39 +87,39 @@ struct obj_request;
 
 /* Any 16 bytes are a valid id. */
 struct obj_id {
-  uint8_t bytes[OBJ_ID_BYTES];
+	uint8_t bytes[OBJ_ID_BYTES];
 };
 
 /* Bytes of one pinned object. Writing to them is a SIGSEGV. Fill in nothing; obj_get() does. */
 struct obj_view {
-  const void* data;     /* data_bytes, aligned to 64 (4096 from 4 KiB up); never NULL */
-  const void* metadata; /* metadata_bytes bytes, aligned to 8; never NULL */
-  uint64_t data_bytes;
-  uint64_t metadata_bytes;
-  uint64_t private_[2]; /* the library's: the pin */
+	const void *data;        /* data_bytes, aligned to 64 (4096 from 4 KiB up); never NULL */
+	const void *metadata;    /* metadata_bytes bytes, aligned to 8; never NULL */
+	uint64_t data_bytes;
+	uint64_t metadata_bytes;
+	uint64_t private_[2];    /* the library's: the pin */
 };
 
 /* Writable bytes of one object under construction. obj_create() fills it in. */
 struct obj_buffer {
-  void* data;     /* data_bytes bytes, aligned as in obj_view; never NULL */
-  void* metadata; /* metadata_bytes bytes, aligned to 8; never NULL */
-  uint64_t data_bytes;
-  uint64_t metadata_bytes;
-  uint64_t private_[2]; /* the library's: slot and generation */
+	void *data;              /* data_bytes bytes, aligned as in obj_view; never NULL */
+	void *metadata;          /* metadata_bytes bytes, aligned to 8; never NULL */
+	uint64_t data_bytes;
+	uint64_t metadata_bytes;
+	uint64_t private_[2];    /* the library's: slot and generation */
 };
 
 /* ---- messages ------------------------------------------------------------------------------ */
 
 /* The name of a status, e.g. "OBJ_ENOTFOUND". Never NULL; static. */
-const char* obj_status_name(int status);
+const char *obj_status_name(int status);
 
 /* A sentence for the last call of this thread that failed: cause and mend. Never NULL; valid until
  * this thread's next call into the library. */
-const char* obj_last_error(void);
+const char *obj_last_error(void);
 
 /*
- * 1 if that call may have taken effect, or may yet; 0 if it has changed nothing. Its status does
- * not tell. For a batch, and for obj_wait_all(), it is 1 if that holds for any entry or request.
+ * 1 if that call may have taken effect, or may yet; 0 if it has changed nothing. Its status does not
+ * tell. For a batch, and for obj_wait_all(), it is 1 if that holds for any entry or request.
  */
 int obj_outcome_unknown(void);
 
@@ -125,25 +128,25 @@ int obj_outcome_unknown(void);
 int obj_entry_outcome_unknown(size_t entry);
 
 /* The library's version, "MAJOR.MINOR.PATCH". */
-const char* obj_version(void);
+const char *obj_version(void);
 
 /* ---- ids ----------------------------------------------------------------------------------- */
 
 /* 128 random bits. */
-void obj_id_random(struct obj_id* id);
+void obj_id_random(struct obj_id *id);
 
 /* The 16 bytes at `bytes`, as they are. */
-void obj_id_from_bytes(const void* bytes, struct obj_id* id);
+void obj_id_from_bytes(const void *bytes, struct obj_id *id);
 
 /* XXH3-128 (canonical byte order) of the name's bytes: equal names give equal ids in every process
  * and language. Not cryptographic: do not let strangers choose names that must not collide. */
-void obj_id_from_name(const char* name, struct obj_id* id);
+void obj_id_from_name(const char *name, struct obj_id *id);
 
 /* 32 hex digits and a NUL into `text`. */
-void obj_id_to_hex(const struct obj_id* id, char text[2 * OBJ_ID_BYTES + 1]);
+void obj_id_to_hex(const struct obj_id *id, char text[2 * OBJ_ID_BYTES + 1]);
 
 /* OBJ_EINVAL unless `text` is exactly 32 hex digits. */
-int obj_id_from_hex(const char* text, struct obj_id* id);
+int obj_id_from_hex(const char *text, struct obj_id *id);
 
 /* ---- open and close ------------------------------------------------------------------------ */
 
@@ -158,27 +161,28 @@ int obj_id_from_hex(const char* text, struct obj_id* id);
 #define OBJ_PREFAULT 2u
 
 struct obj_open_options {
-  uint32_t struct_bytes; /* set by OBJ_OPEN_OPTIONS_INIT */
-  uint32_t flags;        /* OBJ_READ_ONLY | OBJ_PREFAULT, or 0 */
-  uint32_t pins_max;     /* views held at once; 0: 16384 */
-  uint32_t requests_max; /* operations in flight at once, a power of two; 0: 4096 */
-  int32_t spin_us;       /* how long a call spins before it sleeps; -1: 200, or 0 on one CPU */
-  int32_t timeout_ms;    /* for the hello; 0: 5000 */
-  const char* name;      /* shown by objctl; NULL: the program's name */
+	uint32_t struct_bytes;  /* set by OBJ_OPEN_OPTIONS_INIT */
+	uint32_t flags;         /* OBJ_READ_ONLY | OBJ_PREFAULT, or 0 */
+	uint32_t pins_max;      /* views held at once; 0: 16384 */
+	uint32_t requests_max;  /* operations in flight at once, a power of two; 0: 4096 */
+	int32_t spin_us;        /* how long a call spins before it sleeps; -1: 200, or 0 on one CPU */
+	int32_t timeout_ms;     /* for the hello; 0: 5000 */
+	const char *name;       /* shown by objctl; NULL: the program's name */
 };
-#define OBJ_OPEN_OPTIONS_INIT {sizeof(struct obj_open_options), 0, 0, 0, -1, 0, NULL}
+#define OBJ_OPEN_OPTIONS_INIT { sizeof(struct obj_open_options), 0, 0, 0, -1, 0, NULL }
 
 /*
  * obj_open() -- connect to the objd of this node.
  *
- *   socket_path  of objd; NULL: $OBJD_SOCKET, else this user's own ($XDG_RUNTIME_DIR/objd/objd.sock
- * or /tmp/objd-UID/objd.sock) if there is one, else the machine's, /run/objd/objd.sock client out
+ *   socket_path  of objd; NULL: $OBJD_SOCKET, else this user's own ($XDG_RUNTIME_DIR/objd/objd.sock or
+ *                /tmp/objd-UID/objd.sock) if there is one, else the machine's, /run/objd/objd.sock
+ *   client       out
  *
  * OBJ_EDISCONNECTED if nothing listens there, OBJ_EREFUSED if objd said no or, where nobody named
  * the socket, is another user's, OBJ_ENOMEM (RLIMIT_AS), OBJ_ETIMEOUT, OBJ_ESYSTEM, OBJ_EINVAL.
  */
-int obj_open(const char* socket_path, const struct obj_open_options* options,
-             struct obj_client** client);
+int obj_open(const char *socket_path, const struct obj_open_options *options,
+	     struct obj_client **client);
 
 /*
  * obj_close() -- end the session: releases all views, aborts unsealed objects, cancels requests.
@@ -187,7 +191,7 @@ int obj_open(const char* socket_path, const struct obj_open_options* options,
  * buffers and requests of the client are invalid afterwards, and their bytes unmapped. NULL is
  * allowed. Must not run beside another call on the same client.
  */
-void obj_close(struct obj_client* client);
+void obj_close(struct obj_client *client);
 
 /* ---- put ----------------------------------------------------------------------------------- */
 
@@ -204,8 +208,8 @@ void obj_close(struct obj_client* client);
  *
  * OBJ_EEXISTS, OBJ_ENOMEM, OBJ_ETOOLARGE, OBJ_EREADONLY, OBJ_EDISCONNECTED, OBJ_EINVAL.
  */
-int obj_put(struct obj_client* client, const struct obj_id* id, const void* data,
-            uint64_t data_bytes, const void* metadata, uint64_t metadata_bytes, int32_t timeout_ms);
+int obj_put(struct obj_client *client, const struct obj_id *id, const void *data,
+	    uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes, int32_t timeout_ms);
 
 /*
  * obj_create() -- reserve an object and return its writable bytes, to be filled in place.
@@ -213,8 +217,8 @@ int obj_put(struct obj_client* client, const struct obj_id* id, const void* data
  * Nobody sees the object until obj_seal(). The bytes start with undefined content. If this process
  * dies or closes first, the object is gone. Errors as obj_put().
  */
-int obj_create(struct obj_client* client, const struct obj_id* id, uint64_t data_bytes,
-               uint64_t metadata_bytes, int32_t timeout_ms, struct obj_buffer* buffer);
+int obj_create(struct obj_client *client, const struct obj_id *id, uint64_t data_bytes,
+	       uint64_t metadata_bytes, int32_t timeout_ms, struct obj_buffer *buffer);
 
 /*
  * obj_seal() -- make the object visible. Do not write to the buffer any more: readers would see it.
@@ -224,10 +228,10 @@ int obj_create(struct obj_client* client, const struct obj_id* id, uint64_t data
  * stays unsealed until obj_close(). So do OBJ_EINVAL and OBJ_EFORKED; in every other case the
  * buffer is used up.
  */
-int obj_seal(struct obj_client* client, struct obj_buffer* buffer);
+int obj_seal(struct obj_client *client, struct obj_buffer *buffer);
 
 /* Give the memory back unsealed. What becomes of the buffer is as with obj_seal(). */
-int obj_abort(struct obj_client* client, struct obj_buffer* buffer);
+int obj_abort(struct obj_client *client, struct obj_buffer *buffer);
 
 #define OBJ_PUT_KEEP 1u      /* never dropped to make room; it may be spilled or moved */
 #define OBJ_PUT_CACHE 2u     /* dropped before other objects, and from storage when that is full */
@@ -238,16 +242,16 @@ int obj_abort(struct obj_client* client, struct obj_buffer* buffer);
 #define OBJ_PUT_IF_VERSION 64u /* REPLACE, but only the version `if_version`; else OBJ_EEXISTS */
 
 struct obj_put_options {
-  uint32_t struct_bytes; /* set by OBJ_PUT_OPTIONS_INIT */
-  uint32_t flags;        /* OBJ_PUT_..., or 0 */
-  uint32_t replicas;     /* nodes that hold it when the put returns; 0: 1. More implies KEEP */
-  uint32_t reserved;     /* 0 */
-  uint64_t ttl_ms;       /* it is freed so long after its seal, at most 100 years; 0: never */
-  const char* name;      /* stored with it; the id is obj_id_from_name() of it. NULL: none */
-  const char* scope;     /* the scope that owns it; "": none; NULL: $OBJD_SCOPE, if that is set */
-  uint64_t if_version;   /* with OBJ_PUT_IF_VERSION; 0: the object must not exist */
+	uint32_t struct_bytes;  /* set by OBJ_PUT_OPTIONS_INIT */
+	uint32_t flags;         /* OBJ_PUT_..., or 0 */
+	uint32_t replicas;      /* nodes that hold it when the put returns; 0: 1. More implies KEEP */
+	uint32_t reserved;      /* 0 */
+	uint64_t ttl_ms;        /* it is freed so long after its seal, at most 100 years; 0: never */
+	const char *name;       /* stored with it; the id is obj_id_from_name() of it. NULL: none */
+	const char *scope;      /* the scope that owns it; "": none; NULL: $OBJD_SCOPE, if that is set */
+	uint64_t if_version;    /* with OBJ_PUT_IF_VERSION; 0: the object must not exist */
 };
-#define OBJ_PUT_OPTIONS_INIT {sizeof(struct obj_put_options), 0, 0, 0, 0, NULL, NULL, 0}
+#define OBJ_PUT_OPTIONS_INIT { sizeof(struct obj_put_options), 0, 0, 0, 0, NULL, NULL, 0 }
 
 /*
  * obj_put_with(), obj_create_with() -- obj_put() and obj_create() with options.
@@ -270,12 +274,12 @@ struct obj_put_options {
  * unknown, it takes effect wholly or not at all. See obj_delete() for the exceptions. It excludes
  * OBJ_PUT_EXCLUSIVE. Replacing, exclusive and replicated puts are visible without OBJ_PUT_VISIBLE.
  */
-int obj_put_with(struct obj_client* client, const struct obj_id* id, const void* data,
-                 uint64_t data_bytes, const void* metadata, uint64_t metadata_bytes,
-                 int32_t timeout_ms, const struct obj_put_options* options);
-int obj_create_with(struct obj_client* client, const struct obj_id* id, uint64_t data_bytes,
-                    uint64_t metadata_bytes, int32_t timeout_ms,
-                    const struct obj_put_options* options, struct obj_buffer* buffer);
+int obj_put_with(struct obj_client *client, const struct obj_id *id, const void *data,
+		 uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
+		 int32_t timeout_ms, const struct obj_put_options *options);
+int obj_create_with(struct obj_client *client, const struct obj_id *id, uint64_t data_bytes,
+		    uint64_t metadata_bytes, int32_t timeout_ms,
+		    const struct obj_put_options *options, struct obj_buffer *buffer);
 
 /* ---- get ----------------------------------------------------------------------------------- */
 
@@ -293,8 +297,8 @@ int obj_create_with(struct obj_client* client, const struct obj_id* id, uint64_t
  * OBJ_EDAMAGED (it was spilled, and cannot be read back), OBJ_EDISCONNECTED, OBJ_EINVAL. After an
  * error nothing is pinned. OBJ_ELOST: it was kept, and died with a node; any other is waited for.
  */
-int obj_get(struct obj_client* client, const struct obj_id* id, int32_t timeout_ms,
-            struct obj_view* view);
+int obj_get(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+	    struct obj_view *view);
 
 /*
  * obj_get_many() -- obj_get() of `count` ids under one timeout, asked for together.
@@ -306,18 +310,18 @@ int obj_get(struct obj_client* client, const struct obj_id* id, int32_t timeout_
  * here at once: what does not fit together is OBJ_ETOOLARGE. Duplicate ids have a view each. The
  * call holds no view while it waits, so calls that each fit into the arena never block each other.
  */
-int obj_get_many(struct obj_client* client, const struct obj_id* ids, size_t count,
-                 int32_t timeout_ms, struct obj_view* views, int* statuses);
+int obj_get_many(struct obj_client *client, const struct obj_id *ids, size_t count,
+		 int32_t timeout_ms, struct obj_view *views, int *statuses);
 
 /* One range of obj_read_ranges(). */
 struct obj_range {
-  struct obj_id id;
-  uint64_t offset;       /* in the object's data */
-  uint64_t size_bytes;   /* 0 asks only for the object's size */
-  void* buffer;          /* takes size_bytes; may be NULL if that is 0 */
-  uint64_t object_bytes; /* out, with OBJ_OK and OBJ_ERANGE: the size of the object's data */
-  int32_t status;        /* out */
-  uint32_t reserved;
+	struct obj_id id;
+	uint64_t offset;       /* in the object's data */
+	uint64_t size_bytes;   /* 0 asks only for the object's size */
+	void *buffer;          /* takes size_bytes; may be NULL if that is 0 */
+	uint64_t object_bytes; /* out, with OBJ_OK and OBJ_ERANGE: the size of the object's data */
+	int32_t status;        /* out */
+	uint32_t reserved;
 };
 
 /* obj_range_options.flags: an object that no node has is OBJ_ENOTFOUND at once. A silent node has
@@ -328,8 +332,7 @@ struct obj_range {
 /* A range is cut to its object instead of being OBJ_ERANGE: it begins within the object, and stops
  * at its end. obj_range_bytes() tells how much was read. */
 #define OBJ_RANGE_CLIP 4u
-/* With OBJ_RANGE_NO_WAIT: a kept object whose last copy is gone is OBJ_ELOST, and not
- * OBJ_ENOTFOUND. */
+/* With OBJ_RANGE_NO_WAIT: a kept object whose last copy is gone is OBJ_ELOST, and not OBJ_ENOTFOUND. */
 #define OBJ_RANGE_TELL_LOSS 8u
 /* For caches. It implies OBJ_RANGE_NO_WAIT. A range is also OBJ_ENOTFOUND at once while the
  * directory is away or rebuilds, or if its object is not kept and no holder can be reached. It
@@ -342,20 +345,20 @@ struct obj_range {
 struct obj_ticket;
 
 struct obj_range_options {
-  uint32_t struct_bytes;
-  uint32_t flags;
-  /* If not NULL, the calling thread runs it about every 50 ms. A result other than 0 ends
-   * the ranges that are not complete with OBJ_ECANCELLED. */
-  int (*is_cancelled)(void* context);
-  void* context;
-  /* If not NULL, one for each range: the version that its object must have, or 0 for any. A
-   * range of another version is OBJ_EEXISTS. It is copied by the call. */
-  const uint64_t* if_versions;
-  /* If not NULL, one for each range: a ticket of its object, or all zeros. The call then
-   * reads from that node without the directory. Another ticket is OBJ_EINVAL. They are copied. */
-  const struct obj_ticket* tickets;
+	uint32_t struct_bytes;
+	uint32_t flags;
+	/* If not NULL, the calling thread runs it about every 50 ms. A result other than 0 ends
+	 * the ranges that are not complete with OBJ_ECANCELLED. */
+	int (*is_cancelled)(void *context);
+	void *context;
+	/* If not NULL, one for each range: the version that its object must have, or 0 for any. A
+	 * range of another version is OBJ_EEXISTS. It is copied by the call. */
+	const uint64_t *if_versions;
+	/* If not NULL, one for each range: a ticket of its object, or all zeros. The call then
+	 * reads from that node without the directory. Another ticket is OBJ_EINVAL. They are copied. */
+	const struct obj_ticket *tickets;
 };
-#define OBJ_RANGE_OPTIONS_INIT {sizeof(struct obj_range_options), 0, NULL, NULL, NULL, NULL}
+#define OBJ_RANGE_OPTIONS_INIT { sizeof(struct obj_range_options), 0, NULL, NULL, NULL, NULL }
 
 /*
  * obj_read_ranges() -- copy byte ranges of objects into the caller's buffers, under one timeout.
@@ -373,12 +376,11 @@ struct obj_range_options {
  * it lacks a buffer, or else as obj_get() would return. The buffer of a failed range may have been
  * written, but none is after the call. Returns 0 if all were read, or else the first other status.
  */
-int obj_read_ranges(struct obj_client* client, struct obj_range* ranges, size_t count,
-                    int32_t timeout_ms, const struct obj_range_options* options);
+int obj_read_ranges(struct obj_client *client, struct obj_range *ranges, size_t count,
+		    int32_t timeout_ms, const struct obj_range_options *options);
 
-/* The bytes at the start of the range's buffer that a read has filled; 0 if the range has failed.
- */
-uint64_t obj_range_bytes(const struct obj_range* range);
+/* The bytes at the start of the range's buffer that a read has filled; 0 if the range has failed. */
+uint64_t obj_range_bytes(const struct obj_range *range);
 
 /*
  * obj_alloc() -- a registered buffer: `size_bytes` of zeroed memory, aligned to a page, that objd
@@ -391,7 +393,7 @@ uint64_t obj_range_bytes(const struct obj_range* range);
  * OBJ_ELIMIT if the node's buffers would exceed registered_memory_max; OBJ_EREFUSED if objd is of
  * an earlier release.
  */
-int obj_alloc(struct obj_client* client, uint64_t size_bytes, void** memory);
+int obj_alloc(struct obj_client *client, uint64_t size_bytes, void **memory);
 
 /*
  * obj_register() -- the same for memory of the caller's own, whose content stays.
@@ -403,28 +405,27 @@ int obj_alloc(struct obj_client* client, uint64_t size_bytes, void** memory);
  * Keep the mapping until obj_unregister(). Reads into the buffer fail once the file has been shrunk
  * or has had a hole punched. OBJ_EINVAL also if the memory overlaps another registered buffer.
  */
-int obj_register(struct obj_client* client, void* memory, uint64_t size_bytes, int fd,
-                 uint64_t offset);
+int obj_register(struct obj_client *client, void *memory, uint64_t size_bytes, int fd,
+		 uint64_t offset);
 
 /*
  * Free a buffer of obj_alloc(), or unregister one of obj_register(); obj_close() does so for all.
- * OBJ_EINVAL, and no effect, if `memory` is not its start or a read into it has not ended. After
- * any other error the buffer is gone, and objd may count it until obj_close(). Work after objd is
- * gone.
+ * OBJ_EINVAL, and no effect, if `memory` is not its start or a read into it has not ended. After any
+ * other error the buffer is gone, and objd may count it until obj_close(). Work after objd is gone.
  */
-int obj_free(struct obj_client* client, void* memory);
-int obj_unregister(struct obj_client* client, void* memory);
+int obj_free(struct obj_client *client, void *memory);
+int obj_unregister(struct obj_client *client, void *memory);
 
 /* Unpin. The view is emptied; releasing an emptied view is OBJ_EINVAL. Works after objd is gone. */
-int obj_release(struct obj_client* client, struct obj_view* view);
+int obj_release(struct obj_client *client, struct obj_view *view);
 
 /* Release those of `count` views that are not empty. */
-int obj_release_many(struct obj_client* client, struct obj_view* views, size_t count);
+int obj_release_many(struct obj_client *client, struct obj_view *views, size_t count);
 
 /* Map a view's data once more, writable and copy-on-write. Unmap it before the view is released.
  * OBJ_EUNAVAILABLE if the view lies in hugetlb pages or in the fallback file: copy it instead. */
-int obj_map_private(struct obj_client* client, const struct obj_view* view, void** data);
-void obj_unmap_private(void* data, uint64_t data_bytes);
+int obj_map_private(struct obj_client *client, const struct obj_view *view, void **data);
+void obj_unmap_private(void *data, uint64_t data_bytes);
 
 /*
  * obj_inherit() -- in a forked child, pin the parent's views through a client of the child's.
@@ -435,12 +436,12 @@ void obj_unmap_private(void* data, uint64_t data_bytes);
  * The views are then released through `client`. OBJ_ELIMIT if that has too few pins or has used
  * some, and OBJ_EDISCONNECTED if the daemon of the views has ended.
  */
-int obj_inherit(struct obj_client* client, const struct obj_client* inherited,
-                struct obj_view* views, size_t count);
+int obj_inherit(struct obj_client *client, const struct obj_client *inherited,
+		struct obj_view *views, size_t count);
 
 /* 1 into *present if a sealed object with that id is on this node, in memory or storage, else 0.
  * Not a promise for later. */
-int obj_contains(struct obj_client* client, const struct obj_id* id, int* present);
+int obj_contains(struct obj_client *client, const struct obj_id *id, int *present);
 
 /*
  * obj_wait() -- until at least `wanted` of the `count` objects are here, sealed, or time is up.
@@ -455,8 +456,8 @@ int obj_contains(struct obj_client* client, const struct obj_id* id, int* presen
  * The list may have any length. If more are missing than requests_max less 4, objd watches a part
  * of them at a time, and an object is noticed later: see libobj(3).
  */
-int obj_wait(struct obj_client* client, const struct obj_id* ids, size_t count, size_t wanted,
-             int32_t timeout_ms, uint8_t* ready, size_t* ready_count);
+int obj_wait(struct obj_client *client, const struct obj_id *ids, size_t count, size_t wanted,
+	     int32_t timeout_ms, uint8_t *ready, size_t *ready_count);
 
 /* ---- other nodes ---------------------------------------------------------------------------- */
 
@@ -469,17 +470,16 @@ int obj_wait(struct obj_client* client, const struct obj_id* ids, size_t count, 
  * all ids of an epoch may be named. OBJ_ELIMIT: 4 million wait, of all clients of the node. A node
  * alone: OBJ_ENOTFOUND for ids not here.
  */
-int obj_prefetch(struct obj_client* client, const struct obj_id* ids, size_t count,
-                 int32_t timeout_ms);
+int obj_prefetch(struct obj_client *client, const struct obj_id *ids, size_t count,
+		 int32_t timeout_ms);
 
 /*
  * obj_push() -- have the node `node` (as `objctl nodes` lists it) prefetch an object.
  *
  * 0 when that node was asked; it then brings the object as if its own client had called
- * obj_prefetch(). OBJ_EUNAVAILABLE if the node is unknown or does not answer. OBJ_EINVAL if it is
- * 0.
+ * obj_prefetch(). OBJ_EUNAVAILABLE if the node is unknown or does not answer. OBJ_EINVAL if it is 0.
  */
-int obj_push(struct obj_client* client, const struct obj_id* id, uint32_t node);
+int obj_push(struct obj_client *client, const struct obj_id *id, uint32_t node);
 
 /*
  * obj_drain_start() -- refuse puts on this node, and hand all its objects to other nodes.
@@ -487,13 +487,13 @@ int obj_push(struct obj_client* client, const struct obj_id* id, uint32_t node);
  * Returns at once, and the drain outlives the client. Each object keeps its retention, and one that
  * was in storage is in storage afterwards. OBJ_EUNAVAILABLE: the node is alone.
  */
-int obj_drain_start(struct obj_client* client);
+int obj_drain_start(struct obj_client *client);
 
 /* The other nodes drop objects of their own that are not kept, if they need the room. */
 #define OBJ_DRAIN_EVICT 1u
 
 /* obj_drain_start() with OBJ_DRAIN_... flags. OBJ_EINVAL for an unknown flag. */
-int obj_drain_start_with(struct obj_client* client, uint32_t flags);
+int obj_drain_start_with(struct obj_client *client, uint32_t flags);
 
 /*
  * obj_drain_wait() -- wait until this node can be stopped without loss.
@@ -502,10 +502,10 @@ int obj_drain_start_with(struct obj_client* client, uint32_t flags);
  * and OBJ_ECANCELLED, nothing is lost, the node takes puts again, and the others give back what it
  * had handed to them. So too after OBJ_EEXISTS: they have other bytes under the id in the message.
  */
-int obj_drain_wait(struct obj_client* client, int32_t timeout_ms);
+int obj_drain_wait(struct obj_client *client, int32_t timeout_ms);
 
 /* End a drain, also a complete one: the node takes puts again. 0 if there is none. */
-int obj_drain_cancel(struct obj_client* client);
+int obj_drain_cancel(struct obj_client *client);
 
 /*
  * obj_forget_node() -- remove a dead node from the cluster, so that nothing is stored for it.
@@ -513,7 +513,7 @@ int obj_drain_cancel(struct obj_client* client);
  * If it returns, it withholds the objects that no other node has. OBJ_EUNAVAILABLE: that node is
  * alive or no member, this node is alone, or no leader answers; the message says which.
  */
-int obj_forget_node(struct obj_client* client, uint32_t node);
+int obj_forget_node(struct obj_client *client, uint32_t node);
 
 /*
  * obj_restart() -- replace objd by the installed program, which takes over objects and clients.
@@ -521,27 +521,27 @@ int obj_forget_node(struct obj_client* client, uint32_t node);
  * OBJ_EUNAVAILABLE or OBJ_ENOTOWNER: objd goes on as it was, and the message says why.
  * OBJ_EDISCONNECTED: the handover failed, which is like a crash. After OBJ_ETIMEOUT it goes on.
  */
-int obj_restart(struct obj_client* client, int32_t timeout_ms);
+int obj_restart(struct obj_client *client, int32_t timeout_ms);
 
 /* ---- lookups and tickets -------------------------------------------------------------------- */
 
 /* Where the nearest copy of an object is. */
 enum obj_place {
-  OBJ_PLACE_UNKNOWN = 0, /* it is not on this node, and the directory did not say in time */
-  OBJ_PLACE_NOWHERE = 1,
-  OBJ_PLACE_CREATING = 2, /* this node has it unsealed, and no other node has it */
-  OBJ_PLACE_LOCAL_MEMORY = 3,
-  OBJ_PLACE_LOCAL_STORAGE = 4,
-  OBJ_PLACE_REMOTE_MEMORY = 5,
-  OBJ_PLACE_REMOTE_STORAGE = 6,
-  OBJ_PLACE_SHARED_STORAGE = 7, /* only on storage that several nodes reach */
+	OBJ_PLACE_UNKNOWN = 0,  /* it is not on this node, and the directory did not say in time */
+	OBJ_PLACE_NOWHERE = 1,
+	OBJ_PLACE_CREATING = 2, /* this node has it unsealed, and no other node has it */
+	OBJ_PLACE_LOCAL_MEMORY = 3,
+	OBJ_PLACE_LOCAL_STORAGE = 4,
+	OBJ_PLACE_REMOTE_MEMORY = 5,
+	OBJ_PLACE_REMOTE_STORAGE = 6,
+	OBJ_PLACE_SHARED_STORAGE = 7, /* only on storage that several nodes reach */
 };
 
 struct obj_presence {
-  int32_t status;      /* OBJ_OK: it exists. OBJ_ENOTFOUND: it does not. Else: unknown */
-  uint32_t place;      /* enum obj_place */
-  uint64_t data_bytes; /* these two are 0 if the place is UNKNOWN or NOWHERE */
-  uint64_t metadata_bytes;
+	int32_t status;          /* OBJ_OK: it exists. OBJ_ENOTFOUND: it does not. Else: unknown */
+	uint32_t place;          /* enum obj_place */
+	uint64_t data_bytes;     /* these two are 0 if the place is UNKNOWN or NOWHERE */
+	uint64_t metadata_bytes;
 };
 
 /*
@@ -554,8 +554,8 @@ struct obj_presence {
  * OBJ_ETIMEOUT while the directory is unreachable or rebuilds, or while an object's only holder is
  * silent and not lost yet. See OBJ_GET_IF_EXISTS for new puts.
  */
-int obj_lookup(struct obj_client* client, const struct obj_id* ids, size_t count,
-               int32_t timeout_ms, struct obj_presence* found);
+int obj_lookup(struct obj_client *client, const struct obj_id *ids, size_t count,
+	       int32_t timeout_ms, struct obj_presence *found);
 
 /*
  * obj_lookup_versions() -- obj_lookup(), and each object's version. It always asks objd.
@@ -564,44 +564,43 @@ int obj_lookup(struct obj_client* client, const struct obj_id* ids, size_t count
  *
  * A version names one put of an id, and is the same on all nodes. Compare it only for equality.
  */
-int obj_lookup_versions(struct obj_client* client, const struct obj_id* ids, size_t count,
-                        int32_t timeout_ms, struct obj_presence* found, uint64_t* versions);
+int obj_lookup_versions(struct obj_client *client, const struct obj_id *ids, size_t count,
+			int32_t timeout_ms, struct obj_presence *found, uint64_t *versions);
 
 /* For caches: an object is OBJ_ENOTFOUND at once, where OBJ_RANGE_MISS_FAST would say so. */
 #define OBJ_LOOKUP_MISS_FAST 1u
 
 /* obj_lookup() with flags: OBJ_LOOKUP_MISS_FAST, or 0. With `versions`, obj_lookup_versions(). */
-int obj_lookup_with(struct obj_client* client, const struct obj_id* ids, size_t count,
-                    int32_t timeout_ms, uint32_t flags, struct obj_presence* found,
-                    uint64_t* versions);
+int obj_lookup_with(struct obj_client *client, const struct obj_id *ids, size_t count,
+		    int32_t timeout_ms, uint32_t flags, struct obj_presence *found,
+		    uint64_t *versions);
 
 /*
- * Return OBJ_ENOTFOUND as soon as the directory says that no node has the object, instead of
- * waiting for a put. The timeout still covers the directory's answer and the transfer. The
- * directory hears of a put on another node shortly after that put has returned: to read such an
- * object at once, use its ticket. An object whose holder is silent still exists, until that node is
- * lost.
+ * Return OBJ_ENOTFOUND as soon as the directory says that no node has the object, instead of waiting
+ * for a put. The timeout still covers the directory's answer and the transfer. The directory hears
+ * of a put on another node shortly after that put has returned: to read such an object at once,
+ * use its ticket. An object whose holder is silent still exists, until that node is lost.
  */
 #define OBJ_GET_IF_EXISTS 1u
 
 /* obj_get(), obj_get_many() and obj_get_async() with flags: OBJ_GET_IF_EXISTS, or 0. */
-int obj_get_with(struct obj_client* client, const struct obj_id* id, int32_t timeout_ms,
-                 uint32_t flags, struct obj_view* view);
-int obj_get_many_with(struct obj_client* client, const struct obj_id* ids, size_t count,
-                      int32_t timeout_ms, uint32_t flags, struct obj_view* views, int* statuses);
-int obj_get_with_async(struct obj_client* client, const struct obj_id* id, int32_t timeout_ms,
-                       uint32_t flags, struct obj_view* view, struct obj_request** request);
+int obj_get_with(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+		 uint32_t flags, struct obj_view *view);
+int obj_get_many_with(struct obj_client *client, const struct obj_id *ids, size_t count,
+		      int32_t timeout_ms, uint32_t flags, struct obj_view *views, int *statuses);
+int obj_get_with_async(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+		       uint32_t flags, struct obj_view *view, struct obj_request **request);
 
 /*
  * obj_get_versioned() -- obj_get_with(), and the version of exactly these bytes, also if the object
  * is replaced meanwhile. It always asks objd: OBJ_EREFUSED if that is older than release 0.3.
  */
-int obj_get_versioned(struct obj_client* client, const struct obj_id* id, int32_t timeout_ms,
-                      uint32_t flags, struct obj_view* view, uint64_t* version);
+int obj_get_versioned(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+		      uint32_t flags, struct obj_view *view, uint64_t *version);
 
 /* The same version, for a view of any get. Hold the view until the request is complete. */
-int obj_view_version_async(struct obj_client* client, const struct obj_view* view,
-                           uint64_t* version, struct obj_request** request);
+int obj_view_version_async(struct obj_client *client, const struct obj_view *view,
+			   uint64_t *version, struct obj_request **request);
 
 #define OBJ_TICKET_BYTES 32
 #define OBJ_TICKET_TEXT_BYTES 72 /* "ticket:", 64 hex digits and a NUL */
@@ -609,35 +608,35 @@ int obj_view_version_async(struct obj_client* client, const struct obj_view* vie
 /* Names an object and a node that holds it. Send it as plain bytes, to any host of the cluster. It
  * pins nothing and grants nothing. */
 struct obj_ticket {
-  uint8_t bytes[OBJ_TICKET_BYTES];
+	uint8_t bytes[OBJ_TICKET_BYTES];
 };
 
 /* A ticket for a sealed object of this node. Sends no message if the object is in memory.
  * OBJ_ENOTFOUND: it is neither in memory nor in storage here. */
-int obj_ticket_make(struct obj_client* client, const struct obj_id* id, struct obj_ticket* ticket);
+int obj_ticket_make(struct obj_client *client, const struct obj_id *id, struct obj_ticket *ticket);
 
 /* The id that a ticket names. OBJ_EINVAL: the bytes are no ticket, or its id is damaged. */
-int obj_ticket_id(const struct obj_ticket* ticket, struct obj_id* id);
+int obj_ticket_id(const struct obj_ticket *ticket, struct obj_id *id);
 
-void obj_ticket_to_text(const struct obj_ticket* ticket, char text[OBJ_TICKET_TEXT_BYTES]);
+void obj_ticket_to_text(const struct obj_ticket *ticket, char text[OBJ_TICKET_TEXT_BYTES]);
 /* OBJ_EINVAL unless `text` is that of a ticket which obj_ticket_id() accepts. */
-int obj_ticket_from_text(const char* text, struct obj_ticket* ticket);
+int obj_ticket_from_text(const char *text, struct obj_ticket *ticket);
 
 /*
  * obj_get_by_ticket() -- obj_get_with() of the ticket's id, from the node that the ticket names.
  *
- * objd asks the directory only if that node lacks the object, or if the object has not arrived
- * after 20 ms. A stale ticket therefore gives what a get of its id gives. A ticket that
- * obj_ticket_id() refuses has the status OBJ_EINVAL, and the others of the call are still got.
+ * objd asks the directory only if that node lacks the object, or if the object has not arrived after
+ * 20 ms. A stale ticket therefore gives what a get of its id gives. A ticket that obj_ticket_id()
+ * refuses has the status OBJ_EINVAL, and the others of the call are still got.
  */
-int obj_get_by_ticket(struct obj_client* client, const struct obj_ticket* ticket,
-                      int32_t timeout_ms, uint32_t flags, struct obj_view* view);
-int obj_get_many_by_ticket(struct obj_client* client, const struct obj_ticket* tickets,
-                           size_t count, int32_t timeout_ms, uint32_t flags, struct obj_view* views,
-                           int* statuses);
-int obj_get_by_ticket_async(struct obj_client* client, const struct obj_ticket* ticket,
-                            int32_t timeout_ms, uint32_t flags, struct obj_view* view,
-                            struct obj_request** request);
+int obj_get_by_ticket(struct obj_client *client, const struct obj_ticket *ticket,
+		      int32_t timeout_ms, uint32_t flags, struct obj_view *view);
+int obj_get_many_by_ticket(struct obj_client *client, const struct obj_ticket *tickets,
+			   size_t count, int32_t timeout_ms, uint32_t flags, struct obj_view *views,
+			   int *statuses);
+int obj_get_by_ticket_async(struct obj_client *client, const struct obj_ticket *ticket,
+			    int32_t timeout_ms, uint32_t flags, struct obj_view *view,
+			    struct obj_request **request);
 
 /* ---- storage -------------------------------------------------------------------------------- */
 
@@ -649,7 +648,7 @@ int obj_get_by_ticket_async(struct obj_client* client, const struct obj_ticket* 
  * whenever room is wanted. An object whose primary copy is another node's is left to that node.
  * OBJ_ENOTFOUND: it is not here. OBJ_EUNAVAILABLE: there is no spill_directory, or storage fails.
  */
-int obj_spill(struct obj_client* client, const struct obj_id* id);
+int obj_spill(struct obj_client *client, const struct obj_id *id);
 
 /*
  * obj_restore() -- have an object that is in this node's storage back in memory.
@@ -657,7 +656,7 @@ int obj_spill(struct obj_client* client, const struct obj_id* id);
  * 0 when it is there, though it may leave again. OBJ_ENOTFOUND if it is neither in memory nor in
  * storage here, OBJ_ETIMEOUT (no room in time), OBJ_EDAMAGED, OBJ_EUNAVAILABLE (storage fails).
  */
-int obj_restore(struct obj_client* client, const struct obj_id* id, int32_t timeout_ms);
+int obj_restore(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms);
 
 /* ---- delete, pin --------------------------------------------------------------------------- */
 
@@ -685,7 +684,7 @@ int obj_restore(struct obj_client* client, const struct obj_id* id, int32_t time
  * under construction goes when its creator seals or aborts it. Deleting an object that does not
  * exist is a success. Pins by owner name do not protect from obj_delete().
  */
-int obj_delete(struct obj_client* client, const struct obj_id* id);
+int obj_delete(struct obj_client *client, const struct obj_id *id);
 
 /*
  * obj_pin() -- keep an object in memory on behalf of `owner`, beyond the life of this client.
@@ -698,21 +697,21 @@ int obj_delete(struct obj_client* client, const struct obj_id* id);
  * it. OBJ_ELIMIT if 64 owners have pinned it, or 65,536 owners something. While nobody views a
  * pinned object, objd may move it: only a view keeps an address valid.
  */
-int obj_pin(struct obj_client* client, const struct obj_id* id, const char* owner);
+int obj_pin(struct obj_client *client, const struct obj_id *id, const char *owner);
 
 /* OBJ_ENOTFOUND if the object is not here, OBJ_ENOTOWNER if `owner` has no pin on it. */
-int obj_unpin(struct obj_client* client, const struct obj_id* id, const char* owner);
+int obj_unpin(struct obj_client *client, const struct obj_id *id, const char *owner);
 
 /* ---- scopes -------------------------------------------------------------------------------- */
 
 /* A field of -1 leaves that setting of the scope as it is. */
 struct obj_scope_options {
-  uint32_t struct_bytes; /* set by OBJ_SCOPE_OPTIONS_INIT */
-  int32_t lasting;       /* 1: it stays until obj_scope_end(); 0: until its members are gone */
-  int64_t grace_ms;      /* how long it outlives its last member; at most 365 days */
-  int64_t quota_bytes;   /* for its primary and unsealed objects on each node; 0: no limit */
+	uint32_t struct_bytes;  /* set by OBJ_SCOPE_OPTIONS_INIT */
+	int32_t lasting;        /* 1: it stays until obj_scope_end(); 0: until its members are gone */
+	int64_t grace_ms;       /* how long it outlives its last member; at most 365 days */
+	int64_t quota_bytes;    /* for its primary and unsealed objects on each node; 0: no limit */
 };
-#define OBJ_SCOPE_OPTIONS_INIT {sizeof(struct obj_scope_options), -1, -1, -1}
+#define OBJ_SCOPE_OPTIONS_INIT { sizeof(struct obj_scope_options), -1, -1, -1 }
 
 /*
  * obj_scope_open() -- make this client a member of a scope, and start the scope if there is none.
@@ -724,11 +723,11 @@ struct obj_scope_options {
  *
  * OBJ_EUNAVAILABLE if the directory does not answer, OBJ_ELIMIT, OBJ_EREADONLY, OBJ_EINVAL.
  */
-int obj_scope_open(struct obj_client* client, const char* name,
-                   const struct obj_scope_options* options);
+int obj_scope_open(struct obj_client *client, const char *name,
+		   const struct obj_scope_options *options);
 
 /* Ends the membership, as obj_close() and the process's end do. Succeeds also for a non-member. */
-int obj_scope_close(struct obj_client* client, const char* name);
+int obj_scope_close(struct obj_client *client, const char *name);
 
 /*
  * obj_scope_end() -- free the objects of a scope now, on all nodes, whoever is a member.
@@ -738,14 +737,14 @@ int obj_scope_close(struct obj_client* client, const char* name);
  * Members' puts into it return OBJ_ENOTOWNER until they open it again, which starts it afresh.
  * Errors as obj_scope_open(); after OBJ_EUNAVAILABLE the scope may still end.
  */
-int obj_scope_end(struct obj_client* client, const char* name);
+int obj_scope_end(struct obj_client *client, const char *name);
 
 /* ---- lost objects -------------------------------------------------------------------------- */
 
 struct obj_loss {
-  struct obj_id id;
-  uint32_t node;                     /* its last holder, as `objctl nodes` lists it */
-  char name[OBJ_NAME_BYTES_MAX + 1]; /* empty if it has none */
+	struct obj_id id;
+	uint32_t node;                     /* its last holder, as `objctl nodes` lists it */
+	char name[OBJ_NAME_BYTES_MAX + 1]; /* empty if it has none */
 };
 
 /*
@@ -758,35 +757,35 @@ struct obj_loss {
  * instead of failing with OBJ_ELOST. The events begin with what is lost already, and one may come
  * twice. The subscription ends with the client. OBJ_ELIMIT: objd has no descriptor left for it.
  */
-int obj_subscribe_losses(struct obj_client* client, const char* scope, int* fd);
+int obj_subscribe_losses(struct obj_client *client, const char *scope, int *fd);
 
 /* The next event, without waiting. OBJ_ENOTFOUND: none waits. OBJ_EDISCONNECTED: none will come. */
-int obj_read_loss(int fd, struct obj_loss* loss);
+int obj_read_loss(int fd, struct obj_loss *loss);
 
 /* ---- looking around ------------------------------------------------------------------------ */
 
 enum obj_state {
-  OBJ_STATE_CREATING = 1, /* not sealed yet */
-  OBJ_STATE_SEALED = 2,
-  OBJ_STATE_EVICTING = 3, /* being evicted, this very moment */
-  OBJ_STATE_SPILLED = 4,  /* sealed, in storage and not in memory: see obj_list_stored() */
-  OBJ_STATE_LOST = 5,     /* kept, and its last copy is gone: only with OBJ_LIST_LOST */
-  OBJ_STATE_PREFIX = 6,   /* no object, but a common prefix: only from obj_list_items() */
+	OBJ_STATE_CREATING = 1, /* not sealed yet */
+	OBJ_STATE_SEALED = 2,
+	OBJ_STATE_EVICTING = 3, /* being evicted, this very moment */
+	OBJ_STATE_SPILLED = 4,  /* sealed, in storage and not in memory: see obj_list_stored() */
+	OBJ_STATE_LOST = 5,     /* kept, and its last copy is gone: only with OBJ_LIST_LOST */
+	OBJ_STATE_PREFIX = 6,   /* no object, but a common prefix: only from obj_list_items() */
 };
 
 struct obj_info {
-  struct obj_id id;
-  uint32_t state;      /* enum obj_state */
-  uint32_t owner_pins; /* owners by name; 0 in obj_list() */
-  uint64_t data_bytes;
-  uint64_t metadata_bytes;
-  uint64_t generation; /* of the slot; changes for a new object, and when objd moves it */
-  uint32_t views;      /* held by clients, all processes; 0 in obj_list() */
-  int32_t creator_pid; /* while CREATING; else, and in obj_list(), 0 */
+	struct obj_id id;
+	uint32_t state;          /* enum obj_state */
+	uint32_t owner_pins;     /* owners by name; 0 in obj_list() */
+	uint64_t data_bytes;
+	uint64_t metadata_bytes;
+	uint64_t generation;     /* of the slot; changes for a new object, and when objd moves it */
+	uint32_t views;          /* held by clients, all processes; 0 in obj_list() */
+	int32_t creator_pid;     /* while CREATING; else, and in obj_list(), 0 */
 };
 
 /* OBJ_ENOTFOUND if no object of that id is here in any state. */
-int obj_stat(struct obj_client* client, const struct obj_id* id, struct obj_info* info);
+int obj_stat(struct obj_client *client, const struct obj_id *id, struct obj_info *info);
 
 /*
  * obj_list() -- the objects in memory here, some at a time, without a message to objd.
@@ -797,8 +796,8 @@ int obj_stat(struct obj_client* client, const struct obj_id* id, struct obj_info
  * Objects that come or go meanwhile may or may not be listed; each is listed at most once unless
  * its slot is reused between two calls. Deleted ones are not listed, whoever still views them.
  */
-int obj_list(struct obj_client* client, uint64_t* cursor, struct obj_info* infos, size_t capacity,
-             size_t* count);
+int obj_list(struct obj_client *client, uint64_t *cursor, struct obj_info *infos, size_t capacity,
+	     size_t *count);
 
 /*
  * obj_list_stored() -- the objects that are in this node's storage and not in memory, likewise.
@@ -806,38 +805,38 @@ int obj_list(struct obj_client* client, uint64_t* cursor, struct obj_info* infos
  * A call may bring none before the end is reached. Objects that come or go meanwhile may or may not
  * be listed.
  */
-int obj_list_stored(struct obj_client* client, uint64_t* cursor, struct obj_info* infos,
-                    size_t capacity, size_t* count);
+int obj_list_stored(struct obj_client *client, uint64_t *cursor, struct obj_info *infos,
+		    size_t capacity, size_t *count);
 
 /* An object with the options of its put. */
 struct obj_entry {
-  struct obj_info info; /* as in obj_list(); in the cluster, SEALED means in some node's memory */
-  uint32_t flags;       /* OBJ_PUT_... */
-  uint32_t replicas;    /* that were asked for; at least 1 */
-  uint32_t copies;      /* nodes that have it; 1 without OBJ_CLUSTER */
-  union {
-    uint32_t reserved;
-    uint32_t last_node; /* of a LOST object: the node of its last copy; else 0 */
-  };
-  uint64_t ttl_ms;                     /* what is left of it, at least 1; 0: it has none */
-  char scope[OBJ_SCOPE_BYTES_MAX + 1]; /* empty: none */
-  char name[OBJ_NAME_BYTES_MAX + 1];   /* empty: none. Any bytes: escape it before you show it */
+	struct obj_info info;   /* as in obj_list(); in the cluster, SEALED means in some node's memory */
+	uint32_t flags;         /* OBJ_PUT_... */
+	uint32_t replicas;      /* that were asked for; at least 1 */
+	uint32_t copies;        /* nodes that have it; 1 without OBJ_CLUSTER */
+	union {
+		uint32_t reserved;
+		uint32_t last_node; /* of a LOST object: the node of its last copy; else 0 */
+	};
+	uint64_t ttl_ms;        /* what is left of it, at least 1; 0: it has none */
+	char scope[OBJ_SCOPE_BYTES_MAX + 1]; /* empty: none */
+	char name[OBJ_NAME_BYTES_MAX + 1];   /* empty: none. Any bytes: escape it before you show it */
 };
 
 /* How far a listing has come. Start from all zeros. */
 struct obj_cursor {
-  uint32_t done;    /* out: 1 after the last page */
-  uint32_t ordered; /* out: 1 if named objects come first, by ascending bytes of the name */
-  uint64_t private_[2];
-  char after[OBJ_NAME_BYTES_MAX + 1]; /* may be set at the start: only greater names are listed */
+	uint32_t done;          /* out: 1 after the last page */
+	uint32_t ordered;       /* out: 1 if named objects come first, by ascending bytes of the name */
+	uint64_t private_[2];
+	char after[OBJ_NAME_BYTES_MAX + 1]; /* may be set at the start: only greater names are listed */
 };
 
 /* Ask the directory, and not only this node. A node that is alone answers for itself. */
 #define OBJ_CLUSTER 1u
 /* obj_delete_prefix(): the prefix may be empty. */
 #define OBJ_ALL_NAMES 2u
-/* obj_list_entries(), one of them with OBJ_CLUSTER: the lost objects instead of the others; only
- * the objects that fewer nodes keep than their puts asked for. */
+/* obj_list_entries(), one of them with OBJ_CLUSTER: the lost objects instead of the others; only the
+ * objects that fewer nodes keep than their puts asked for. */
 #define OBJ_LIST_LOST 4u
 #define OBJ_LIST_UNDER_REPLICATED 8u
 
@@ -848,8 +847,8 @@ struct obj_cursor {
  *
  * OBJ_ENOTFOUND; OBJ_EUNAVAILABLE if the directory, or the object's only holder, does not answer.
  */
-int obj_describe(struct obj_client* client, const struct obj_id* id, uint32_t flags,
-                 struct obj_entry* entry);
+int obj_describe(struct obj_client *client, const struct obj_id *id, uint32_t flags,
+		 struct obj_entry *entry);
 
 /*
  * obj_list_entries() -- one page of the objects in memory and storage, with names and options.
@@ -864,40 +863,38 @@ int obj_describe(struct obj_client* client, const struct obj_id* id, uint32_t fl
  * still rebuilding after 8 s, or was replaced among the unnamed objects; only then must the listing
  * start again.
  */
-int obj_list_entries(struct obj_client* client, const char* prefix, uint32_t flags,
-                     struct obj_cursor* cursor, struct obj_entry* entries, size_t capacity,
-                     size_t* count);
+int obj_list_entries(struct obj_client *client, const char *prefix, uint32_t flags,
+		     struct obj_cursor *cursor, struct obj_entry *entries, size_t capacity,
+		     size_t *count);
 
 /* An entry with the version and the owner of its put. */
 struct obj_item {
-  struct obj_entry entry;
-  uint64_t version;     /* 0 for a common prefix, and for a put that is not sealed yet */
-  uint32_t has_owner;   /* 0: the object records none */
-  uint32_t owner;       /* the id of the user who made the put */
-  uint64_t reserved[2]; /* zero */
+	struct obj_entry entry;
+	uint64_t version;       /* 0 for a common prefix, and for a put that is not sealed yet */
+	uint32_t has_owner;     /* 0: the object records none */
+	uint32_t owner;         /* the id of the user who made the put */
+	uint64_t reserved[2];   /* zero */
 };
 
 /* obj_describe() with the version and the owner. */
-int obj_describe_item(struct obj_client* client, const struct obj_id* id, uint32_t flags,
-                      struct obj_item* item);
+int obj_describe_item(struct obj_client *client, const struct obj_id *id, uint32_t flags,
+		      struct obj_item *item);
 
 /*
  * obj_list_items() -- obj_list_entries() with versions and a delimiter.
  *
- *   delimiter  NULL: none. Else not empty, and not with OBJ_LIST_LOST; only named objects are
- * listed
+ *   delimiter  NULL: none. Else not empty, and not with OBJ_LIST_LOST; only named objects are listed
  *
  * Names that have the delimiter behind `prefix` are listed as their common prefix, which ends with
  * that delimiter: one item in the order of the names, with the state OBJ_STATE_PREFIX. A common
  * prefix that is not greater than cursor->after is left out.
  */
-int obj_list_items(struct obj_client* client, const char* prefix, const char* delimiter,
-                   uint32_t flags, struct obj_cursor* cursor, struct obj_item* items,
-                   size_t capacity, size_t* count);
+int obj_list_items(struct obj_client *client, const char *prefix, const char *delimiter,
+		   uint32_t flags, struct obj_cursor *cursor, struct obj_item *items, size_t capacity,
+		   size_t *count);
 
 /*
- * obj_delete_prefix() -- obj_delete() of each object in the cluster whose name begins with
- * `prefix`.
+ * obj_delete_prefix() -- obj_delete() of each object in the cluster whose name begins with `prefix`.
  *
  *   flags    OBJ_ALL_NAMES, or 0; without it an empty prefix is OBJ_EINVAL
  *   cursor   NULL: all of them. Else in/out: one page for each call, until cursor->done
@@ -906,15 +903,13 @@ int obj_list_items(struct obj_client* client, const char* prefix, const char* de
  * It is not atomic: an object that is put meanwhile may stay. Errors as obj_list_entries() and
  * obj_delete().
  */
-int obj_delete_prefix(struct obj_client* client, const char* prefix, uint32_t flags,
-                      struct obj_cursor* cursor, uint64_t* deleted);
+int obj_delete_prefix(struct obj_client *client, const char *prefix, uint32_t flags,
+		      struct obj_cursor *cursor, uint64_t *deleted);
 
-#define OBJ_STATUS_AUDIT 1u /* the same, with a recount of the ledger; slow */
-#define OBJ_STATUS_TRANSFERS                                                                    \
-  2u                          /* the pulls that run: source, rate, progress, what they wait for \
-                               */
-#define OBJ_STATUS_NODES 3u   /* the nodes of the cluster, as the directory knows them */
-#define OBJ_STATUS_SCOPES 13u /* the scopes of the cluster: members, objects and bytes */
+#define OBJ_STATUS_AUDIT 1u     /* the same, with a recount of the ledger; slow */
+#define OBJ_STATUS_TRANSFERS 2u /* the pulls that run: source, rate, progress, what they wait for */
+#define OBJ_STATUS_NODES 3u     /* the nodes of the cluster, as the directory knows them */
+#define OBJ_STATUS_SCOPES 13u   /* the scopes of the cluster: members, objects and bytes */
 
 /*
  * obj_status() -- the daemon's state as JSON text: arena, ledger, sessions, configuration.
@@ -925,19 +920,19 @@ int obj_delete_prefix(struct obj_client* client, const char* prefix, uint32_t fl
  *
  * What the directory would have to say and did not is an "error" in the text.
  */
-int obj_status(struct obj_client* client, uint32_t topic, char* text, size_t capacity,
-               size_t* needed_bytes);
+int obj_status(struct obj_client *client, uint32_t topic, char *text, size_t capacity,
+	       size_t *needed_bytes);
 
 /* obj_locate() -- where the copies of an object are, as JSON text like obj_status()'s. */
-int obj_locate(struct obj_client* client, const struct obj_id* id, char* text, size_t capacity,
-               size_t* needed_bytes);
+int obj_locate(struct obj_client *client, const struct obj_id *id, char *text, size_t capacity,
+	       size_t *needed_bytes);
 
 /*
  * obj_record_url() -- where an object lies in this node's storage, as a URL like
  * file:///DIRECTORY/SEGMENT?offset=N&size=M. Text as obj_status()'s; empty: it has no record there.
  */
-int obj_record_url(struct obj_client* client, const struct obj_id* id, char* text, size_t capacity,
-                   size_t* needed_bytes);
+int obj_record_url(struct obj_client *client, const struct obj_id *id, char *text, size_t capacity,
+		   size_t *needed_bytes);
 
 /*
  * obj_test_peer() -- have objd test its path to another node: messages, a short read over TCP, and
@@ -948,8 +943,8 @@ int obj_record_url(struct obj_client* client, const struct obj_id* id, char* tex
  * Returns 0 also when a step of the test fails. Each call runs a new test, so pass a buffer of
  * 64 KiB at once. A good path takes about a second, a broken one up to 21 s and 3 s a rail.
  */
-int obj_test_peer(struct obj_client* client, const char* address, char* text, size_t capacity,
-                  size_t* needed_bytes);
+int obj_test_peer(struct obj_client *client, const char *address, char *text, size_t capacity,
+		  size_t *needed_bytes);
 
 /* ---- non-blocking calls, in MPI's shape ------------------------------------------------------ */
 
@@ -963,30 +958,30 @@ int obj_test_peer(struct obj_client* client, const char* address, char* text, si
  * other call that waits for some milliseconds. When objd is gone, requests are still collected,
  * with OBJ_EDISCONNECTED if they did not complete before.
  */
-int obj_put_async(struct obj_client* client, const struct obj_id* id, const void* data,
-                  uint64_t data_bytes, const void* metadata, uint64_t metadata_bytes,
-                  int32_t timeout_ms, struct obj_request** request);
-int obj_create_async(struct obj_client* client, const struct obj_id* id, uint64_t data_bytes,
-                     uint64_t metadata_bytes, int32_t timeout_ms, struct obj_buffer* buffer,
-                     struct obj_request** request);
-int obj_put_with_async(struct obj_client* client, const struct obj_id* id, const void* data,
-                       uint64_t data_bytes, const void* metadata, uint64_t metadata_bytes,
-                       int32_t timeout_ms, const struct obj_put_options* options,
-                       struct obj_request** request);
-int obj_create_with_async(struct obj_client* client, const struct obj_id* id, uint64_t data_bytes,
-                          uint64_t metadata_bytes, int32_t timeout_ms,
-                          const struct obj_put_options* options, struct obj_buffer* buffer,
-                          struct obj_request** request);
-int obj_seal_async(struct obj_client* client, struct obj_buffer* buffer,
-                   struct obj_request** request);
-int obj_get_async(struct obj_client* client, const struct obj_id* id, int32_t timeout_ms,
-                  struct obj_view* view, struct obj_request** request);
-int obj_delete_async(struct obj_client* client, const struct obj_id* id,
-                     struct obj_request** request);
-int obj_spill_async(struct obj_client* client, const struct obj_id* id,
-                    struct obj_request** request);
-int obj_restore_async(struct obj_client* client, const struct obj_id* id, int32_t timeout_ms,
-                      struct obj_request** request);
+int obj_put_async(struct obj_client *client, const struct obj_id *id, const void *data,
+		  uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
+		  int32_t timeout_ms, struct obj_request **request);
+int obj_create_async(struct obj_client *client, const struct obj_id *id, uint64_t data_bytes,
+		     uint64_t metadata_bytes, int32_t timeout_ms, struct obj_buffer *buffer,
+		     struct obj_request **request);
+int obj_put_with_async(struct obj_client *client, const struct obj_id *id, const void *data,
+		       uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
+		       int32_t timeout_ms, const struct obj_put_options *options,
+		       struct obj_request **request);
+int obj_create_with_async(struct obj_client *client, const struct obj_id *id, uint64_t data_bytes,
+			  uint64_t metadata_bytes, int32_t timeout_ms,
+			  const struct obj_put_options *options, struct obj_buffer *buffer,
+			  struct obj_request **request);
+int obj_seal_async(struct obj_client *client, struct obj_buffer *buffer,
+		   struct obj_request **request);
+int obj_get_async(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+		  struct obj_view *view, struct obj_request **request);
+int obj_delete_async(struct obj_client *client, const struct obj_id *id,
+		     struct obj_request **request);
+int obj_spill_async(struct obj_client *client, const struct obj_id *id,
+		    struct obj_request **request);
+int obj_restore_async(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+		      struct obj_request **request);
 
 /*
  * obj_test() -- make progress; if *request is complete, free it, set it to NULL and say so.
@@ -994,7 +989,7 @@ int obj_restore_async(struct obj_client* client, const struct obj_id* id, int32_
  *   done    out: 1 if complete (also if *request is NULL), else 0
  *   status  out, may be NULL: the operation's result; written only when done
  */
-int obj_test(struct obj_client* client, struct obj_request** request, int* done, int* status);
+int obj_test(struct obj_client *client, struct obj_request **request, int *done, int *status);
 
 /*
  * obj_wait_all() -- until all are complete or time is up. NULL entries count as complete.
@@ -1006,8 +1001,8 @@ int obj_test(struct obj_client* client, struct obj_request** request, int* done,
  * may do so yet, for a later call to say so. A failed operation's status may be OBJ_ETIMEOUT, too:
  * then all are NULL.
  */
-int obj_wait_all(struct obj_client* client, struct obj_request** requests, size_t count,
-                 int32_t timeout_ms, int* statuses);
+int obj_wait_all(struct obj_client *client, struct obj_request **requests, size_t count,
+		 int32_t timeout_ms, int *statuses);
 
 /*
  * obj_wait_any() -- until one is complete: frees it and sets it to NULL, as obj_test() does.
@@ -1017,22 +1012,22 @@ int obj_wait_all(struct obj_client* client, struct obj_request** requests, size_
  *
  * OBJ_ETIMEOUT if none is complete in time.
  */
-int obj_wait_any(struct obj_client* client, struct obj_request** requests, size_t count,
-                 int32_t timeout_ms, size_t* index, int* status);
+int obj_wait_any(struct obj_client *client, struct obj_request **requests, size_t count,
+		 int32_t timeout_ms, size_t *index, int *status);
 
 /* Ask an operation to end early. It still completes, with OBJ_ECANCELLED or with its result, and
  * must be collected. */
-int obj_cancel(struct obj_client* client, struct obj_request* request);
+int obj_cancel(struct obj_client *client, struct obj_request *request);
 
 /* ---- batches ------------------------------------------------------------------------------- */
 
 struct obj_put_entry {
-  const struct obj_id* id;   /* may be NULL if the options have a name */
-  const struct iovec* parts; /* the object's data is their concatenation */
-  size_t part_count;         /* any number; `parts` may be NULL if it is 0 */
-  const void* metadata;      /* may be NULL if metadata_bytes is 0 */
-  uint64_t metadata_bytes;
-  const struct obj_put_options* options; /* as for obj_put_with(); may be NULL */
+	const struct obj_id *id;               /* may be NULL if the options have a name */
+	const struct iovec *parts;             /* the object's data is their concatenation */
+	size_t part_count;                     /* any number; `parts` may be NULL if it is 0 */
+	const void *metadata;                  /* may be NULL if metadata_bytes is 0 */
+	uint64_t metadata_bytes;
+	const struct obj_put_options *options; /* as for obj_put_with(); may be NULL */
 };
 
 /*
@@ -1046,8 +1041,8 @@ struct obj_put_entry {
  * the others get OBJ_EEXISTS, or its status if it fails. If all of them have OBJ_PUT_REPLACE and no
  * condition, the last one is put, and all get its status.
  */
-int obj_put_many(struct obj_client* client, const struct obj_put_entry* entries, size_t count,
-                 int32_t timeout_ms, int* statuses);
+int obj_put_many(struct obj_client *client, const struct obj_put_entry *entries, size_t count,
+		 int32_t timeout_ms, int *statuses);
 
 /*
  * obj_delete_many() -- obj_delete() of `count` ids, which share their messages to other nodes.
@@ -1056,8 +1051,8 @@ int obj_put_many(struct obj_client* client, const struct obj_put_entry* entries,
  *
  * 0 if all were deleted; else the first non-zero status, all written. Ids may repeat.
  */
-int obj_delete_many(struct obj_client* client, const struct obj_id* ids, size_t count,
-                    int* statuses);
+int obj_delete_many(struct obj_client *client, const struct obj_id *ids, size_t count,
+		    int *statuses);
 
 /*
  * The same, obj_get_many_with() and obj_get_many_by_ticket(), as one request each. Its status is
@@ -1066,44 +1061,43 @@ int obj_delete_many(struct obj_client* client, const struct obj_id* ids, size_t 
  * cancelled: release the views then. These requests wait for their turn if requests_max operations
  * are in flight, and they end by themselves if objd is silent.
  */
-int obj_put_many_async(struct obj_client* client, const struct obj_put_entry* entries, size_t count,
-                       int32_t timeout_ms, int* statuses, struct obj_request** request);
-int obj_delete_many_async(struct obj_client* client, const struct obj_id* ids, size_t count,
-                          int* statuses, struct obj_request** request);
-int obj_get_many_async(struct obj_client* client, const struct obj_id* ids, size_t count,
-                       int32_t timeout_ms, uint32_t flags, struct obj_view* views, int* statuses,
-                       struct obj_request** request);
-int obj_get_many_by_ticket_async(struct obj_client* client, const struct obj_ticket* tickets,
-                                 size_t count, int32_t timeout_ms, uint32_t flags,
-                                 struct obj_view* views, int* statuses,
-                                 struct obj_request** request);
+int obj_put_many_async(struct obj_client *client, const struct obj_put_entry *entries, size_t count,
+		       int32_t timeout_ms, int *statuses, struct obj_request **request);
+int obj_delete_many_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+			  int *statuses, struct obj_request **request);
+int obj_get_many_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+		       int32_t timeout_ms, uint32_t flags, struct obj_view *views, int *statuses,
+		       struct obj_request **request);
+int obj_get_many_by_ticket_async(struct obj_client *client, const struct obj_ticket *tickets,
+				 size_t count, int32_t timeout_ms, uint32_t flags,
+				 struct obj_view *views, int *statuses, struct obj_request **request);
 
 /*
  * obj_lookup() and obj_read_ranges() as one request each, under the same rules. obj_cancel() ends
  * them at once. Ranges of objects in this node's memory are copied before the call returns, and
  * options->is_cancelled must be NULL.
  */
-int obj_lookup_async(struct obj_client* client, const struct obj_id* ids, size_t count,
-                     int32_t timeout_ms, struct obj_presence* found, struct obj_request** request);
-int obj_lookup_versions_async(struct obj_client* client, const struct obj_id* ids, size_t count,
-                              int32_t timeout_ms, struct obj_presence* found, uint64_t* versions,
-                              struct obj_request** request);
-int obj_lookup_with_async(struct obj_client* client, const struct obj_id* ids, size_t count,
-                          int32_t timeout_ms, uint32_t flags, struct obj_presence* found,
-                          uint64_t* versions, struct obj_request** request);
-int obj_read_ranges_async(struct obj_client* client, struct obj_range* ranges, size_t count,
-                          int32_t timeout_ms, const struct obj_range_options* options,
-                          struct obj_request** request);
+int obj_lookup_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+		     int32_t timeout_ms, struct obj_presence *found, struct obj_request **request);
+int obj_lookup_versions_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+			      int32_t timeout_ms, struct obj_presence *found, uint64_t *versions,
+			      struct obj_request **request);
+int obj_lookup_with_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+			  int32_t timeout_ms, uint32_t flags, struct obj_presence *found,
+			  uint64_t *versions, struct obj_request **request);
+int obj_read_ranges_async(struct obj_client *client, struct obj_range *ranges, size_t count,
+			  int32_t timeout_ms, const struct obj_range_options *options,
+			  struct obj_request **request);
 
 /* obj_wait() for one object. The request fails as obj_get() would, and pins nothing. */
-int obj_wait_object_async(struct obj_client* client, const struct obj_id* id, int32_t timeout_ms,
-                          struct obj_request** request);
+int obj_wait_object_async(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+			  struct obj_request **request);
 
 /* ---- event loops --------------------------------------------------------------------------- */
 
 struct obj_completion {
-  void* context; /* as given to obj_watch() */
-  int status;    /* the request's result */
+	void *context; /* as given to obj_watch() */
+	int status;    /* the request's result */
 };
 
 /*
@@ -1114,7 +1108,7 @@ struct obj_completion {
  * and then without a cause, and for good once objd is gone. Each call returns the same descriptor.
  * Do not read or close it: obj_close() closes it. OBJ_ESYSTEM: the process has too few descriptors.
  */
-int obj_completion_fd(struct obj_client* client, int* fd);
+int obj_completion_fd(struct obj_client *client, int *fd);
 
 /*
  * obj_watch() -- leave a request to obj_collect(), also one that is complete already.
@@ -1123,7 +1117,7 @@ int obj_completion_fd(struct obj_client* client, int* fd);
  * silent, the request ends with OBJ_ETIMEOUT as a blocking call does. After a failure (OBJ_EINVAL,
  * OBJ_ESYSTEM, OBJ_ENOMEM) the request is as it was.
  */
-int obj_watch(struct obj_client* client, struct obj_request* request, void* context);
+int obj_watch(struct obj_client *client, struct obj_request *request, void *context);
 
 /*
  * obj_collect() -- make progress without waiting, and free watched requests that are complete.
@@ -1134,8 +1128,8 @@ int obj_watch(struct obj_client* client, struct obj_request* request, void* cont
  * descriptor stays readable while more are left; with EPOLLET, call until count is 0. The call
  * copies the bytes of large puts. OBJ_EDISCONNECTED: objd is gone, and all requests were reported.
  */
-int obj_collect(struct obj_client* client, struct obj_completion* completions, size_t capacity,
-                size_t* count);
+int obj_collect(struct obj_client *client, struct obj_completion *completions, size_t capacity,
+		size_t *count);
 
 #ifdef __GNUC__
 #pragma GCC visibility pop
