@@ -193,8 +193,11 @@ Request plausible_request(std::mt19937_64& random) {
       break;
     case kLookup:
       request.lookup = {static_cast<int32_t>(pick({0, 1, UINT32_MAX})),
-                        static_cast<uint32_t>(pick({0, 1, 64, 65})), 0,
-                        static_cast<uint32_t>(pick({0, 1})), static_cast<uint32_t>(pick({0, 1}))};
+                        static_cast<uint32_t>(pick({0, 1, 64, 65})),
+                        0,
+                        static_cast<uint32_t>(pick({0, 1})),
+                        static_cast<uint32_t>(pick({0, 1})),
+                        static_cast<uint32_t>(pick({0, 1}))};
       break;
     case kPush: request.push.node = static_cast<uint32_t>(pick({0, 1, 7, UINT32_MAX})); break;
     case kCancel: request.cancel.target_tag = static_cast<uint32_t>(random() % 16); break;
