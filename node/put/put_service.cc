@@ -96,10 +96,14 @@ Version PutService::on_claimed(const OpenPut& put, bool is_exclusive, const Clai
 // Returns the object's version, or 0 if the seal has failed. One durable copy needs no directory.
 Version PutService::seal(const FilledPut& filled, uint32_t lost) {
   if (parts_.cluster != nullptr) {
-    const bool may_wait = may_have_pending_ || filled.terms.is_visible();
-    const auto object = may_wait ? parts_.store.look(filled.ref) : std::nullopt;
+    // A pending version moves the clock by 8 us. A batch of visible puts would run ahead of the
+    // time, and lose to puts that follow its answer. Only release 0.2 needs such versions for them.
+    const bool is_set_apart =
+        filled.terms.is_visible() &&
+        (parts_.cluster->directory.cluster_features() & directory::wire::kFeatureCommits) == 0;
+    const auto object = may_have_pending_ ? parts_.store.look(filled.ref) : std::nullopt;
     parts_.cluster->replication.set_version_apart(
-        object && must_wait(object->placement.attributes, filled.terms));
+        is_set_apart || (object && must_wait(object->placement.attributes, {})));
   }
   const auto sealed = parts_.store.seal(filled.ref, filled.request.session);
   if (!sealed) {

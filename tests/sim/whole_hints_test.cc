@@ -194,6 +194,22 @@ TEST_F(Hinted, a_hint_leads_to_no_put_that_the_directory_hides) {
   EXPECT_EQ(read(1), kOther);
 }
 
+TEST_F(Hinted, a_put_that_follows_a_batch_of_visible_ones_is_hidden) {
+  start();
+  WholeNode& first = cluster.node(kHolder);
+  uint32_t tag = 0;
+  for (uint32_t id = 1; id <= 200; id++) {
+    const session::Completion made =
+        first.answer(first.ask(op::Create{whole_id(id), 1, 0, 0}))->completion;
+    first.fill(made.offset, std::array{std::byte{kHolder}});
+    tag =
+        first.ask(op::Seal{{made.slot, made.generation}, 1'000, {0, session::PutTerms::kVisible}});
+  }
+  ASSERT_TRUE(cluster.run_until([&] { return first.answer(tag) != nullptr; }));
+  put(kOther, 200);
+  EXPECT_EQ(read(200), kHolder);
+}
+
 TEST_F(Hinted, a_hint_leads_to_no_put_below_the_floor_of_the_node_or_the_process) {
   start();
   put(kHolder, 1, 3);
