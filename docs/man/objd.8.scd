@@ -54,7 +54,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--etcd*, *--etcd-prefix*, *--etcd-ca-file*, *--etcd-cert-file*, *--etcd-key-file*,
 *--tombstone-retention-s*, *--unconfirmed-objects*,
 *--port-range*, *--allowed-networks*, *--old-peers*, *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
-*--ucx-transports*, *--warm-connections*, *--failure-domain*, *--pool*, *--transport*,
+*--ucx-transports*, *--warm-connections*, *--hints-max*, *--failure-domain*, *--pool*, *--transport*,
 *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
 *--rdma-relaxed-ordering*, *--rdma-lanes*, *--rdma-timeout*, *--rdma-retries*, *--rdma-mtu*,
 *--direct-reads*, *--object-chunk-size*, *--max-bytes-in-flight*,

@@ -59,17 +59,24 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
       request.get.if_exists = request.tag / 2 % 2;
       break;
     case kLookup:
-      request.lookup = {static_cast<int32_t>(input.pick({0, 20, UINT32_MAX})), input.below(66),
-                        input.below(3), input.below(2), input.below(2)};
+      request.lookup = {static_cast<int32_t>(input.pick({0, 20, UINT32_MAX})),
+                        input.below(66),
+                        input.below(3),
+                        input.below(2),
+                        input.below(2),
+                        input.below(2)};
       break;
     case kPin:
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;
     case kCancel: request.cancel.target_tag = input.below(18); break;
     case kViewVersion: request.view.pin = input.take<uint64_t>(); break;
     case kReadRanges:
-      request.ranges = {static_cast<int32_t>(input.pick({0, 1, 20, UINT32_MAX})), input.below(5),
-                        static_cast<uint32_t>(input.pick({0, 1, 3, 256, 257})), input.below(3),
-                        input.below(2)};
+      request.ranges = {static_cast<int32_t>(input.pick({0, 1, 20, UINT32_MAX})),
+                        input.below(5),
+                        static_cast<uint32_t>(input.pick({0, 1, 3, 256, 257})),
+                        input.below(3),
+                        input.below(2),
+                        input.below(8)};
       break;
     case kForget:
     case kPush: request.push.node = input.below(3); break;

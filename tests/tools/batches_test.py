@@ -117,11 +117,12 @@ class Batches(unittest.TestCase):
         absent = self.ctl(reader, "get", "name:gone", "--range", "5:1")
         self.assertIn(b"no node has it", absent.stderr)
 
-    def test_a_get_of_an_object_larger_than_the_arena_points_to_ranges(self):
+    def test_a_get_of_an_object_larger_than_the_arena_writes_its_file(self):
         reader = Node(self, OBJD, OBJCTL, first=self.holder, memory="4M")
         self.ctl(self.holder, "put-many", "-", text="name:x large\n")
         got = self.ctl(reader, "get", "name:x", "out", "--timeout", "60000")
-        self.assertIn(b"read it in byte ranges", got.stderr)
+        self.assertEqual(got.returncode, 0, got.stderr)
+        self.assertEqual((self.folder / "out").read_bytes(), (self.folder / "large").read_bytes())
 
     def test_batches_larger_than_the_arena_and_than_one_part(self):
         lines = "".join(f"name:{count} {'a ' * count} large\n" for count in range(11))
