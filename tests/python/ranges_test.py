@@ -433,17 +433,17 @@ def test_get_into_takes_values_that_are_larger_than_the_node(awaits):
         def get_into(*given):
             return asyncio.run(reader.aio.get_into(*given)) if awaits else reader.get_into(*given)
 
-        array, signed = np.zeros(len(LARGE), "u1"), np.frombuffer(LARGE, "i1")
+        array, signed = np.zeros(len(LARGE), "u1"), np.frombuffer(LARGE, "i1")[:5 * MIB]
         holder.put_many({"signed": signed, "state": {"w": signed, "step": 7}}, visible=True)
         with pytest.raises(ValueError, match="int8"):
-            get_into("signed", array)
+            get_into("signed", array[:5 * MIB])
         with pytest.raises(ValueError, match=str(len(LARGE))):
             get_into("large", array[1:])
         assert not array.any()
         assert get_into("large", array) == len(LARGE) and array.tobytes() == LARGE
         for key in "signed", holder.ticket("signed"):
             target = np.zeros_like(signed)
-            assert get_into(key, target) == len(LARGE) and (target == signed).all()
+            assert get_into(key, target) == 5 * MIB and (target == signed).all()
         state = {"w": np.zeros_like(signed), "step": 0}
         get_into("state", state)
         assert (state["w"] == signed).all() and state["step"] == 7
