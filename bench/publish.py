@@ -42,7 +42,7 @@ def headlines(text: str) -> str:
     """Returns the README's part of the table "spread", under its machine."""
     machine, *lines = text.strip().splitlines()
     rows = [line.split("|")[1:1 + HEADLINE_COLUMNS] for line in lines if line.startswith("|")]
-    by_label = {row[0]: row for row in rows}
+    by_label = {row[0].strip(): row for row in rows}
     chosen = rows and [*rows[:2], *(by_label[label] for label in HEADLINES)]
     return "\n".join([machine, "", *(f"|{'|'.join(row)}|" for row in chosen)]).strip()
 

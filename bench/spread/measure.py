@@ -103,7 +103,7 @@ def table_row(label: str, results: Rounds, peers: list[str]) -> str:
              f"{time_text(min(medians['objd']))} to {time_text(max(medians['objd']))}",
              time_text(own.mean_seconds),
              *compared({name: mean.cpu_seconds for name, mean in means.items()})]
-    return f"|{'|'.join(cells)}|"
+    return f"| {' | '.join(cells)} |"
 
 
 def installed_peers(arguments: argparse.Namespace) -> dict[str, str]:

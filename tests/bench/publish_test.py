@@ -45,8 +45,9 @@ class Publish(unittest.TestCase):
                    "Redis": [measure.Round(2, 2, 16, 100)]}
         rows = {label: measure.table_row(label, results, peers)
                 for label in [*(row.label for row in measure.ROWS), *measure.HAND_OFFS]}
-        times = "|first read|4 s|**2 s** (0.5x)|-|-|"
-        self.assertEqual(rows["first read"], times + "25.0%|3 s to 9 s|5 s|**8 s**|16 s (2x)|-|-|")
+        times = "| first read | 4 s | **2 s** (0.5x) | - | - |"
+        self.assertEqual(rows["first read"],
+                         times + " 25.0% | 3 s to 9 s | 5 s | **8 s** | 16 s (2x) | - | - |")
         table = "\n".join(["machine", "versions", "", measure.table_head(peers), *rows.values()])
         self.assertEqual(publish.headlines(table).splitlines()[:5], [
             "machine", "", "| work | objd | Redis | memcached | Open MPI |",
