@@ -41,16 +41,18 @@ cmp "$dir/one/model.bin" "$dir/one/copy.bin"
 commands "$root/docs/guide/storage.md" 'A disk' | run disk
 cmp /bin/bash "$dir/disk/copy.bin"
 
-# The directory listens on the port after the node's, so both must be free.
+# The directory listens on the port after the node's, so both must be free. They lie below the ports that
+# the kernel gives to other tests meanwhile.
 free_port() {
   python3 -c '
-import socket
+import random, socket
 while True:
-    with socket.create_server(("127.0.0.1", 0)) as node, socket.socket() as directory:
-        port = node.getsockname()[1]
+    with socket.socket() as node, socket.socket() as directory:
+        port = random.randrange(20000, 30000)
         try:
+            node.bind(("127.0.0.1", port))
             directory.bind(("127.0.0.1", port + 1))
-        except (OSError, OverflowError):
+        except OSError:
             continue
     print(port)
     break'
