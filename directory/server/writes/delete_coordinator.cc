@@ -510,6 +510,9 @@ bool DeleteCoordinator::end(Delete& open) {
   const Decisions& decisions = state_.decisions();
   if (!decisions.is_stored_or_failing(std::max(open.change, members_.absence_change())))
     return false;
+  // A member that has reported since the decision may have a put that the repeat has spared.
+  if (open.request.is_repeat && open.request.called != 0 && !open.is_bounded())
+    open.is_overtaken = has_later_grant(open.request);
   answer(open, decisions.is_stored(open.change) ? DeleteOutcome::kDone : DeleteOutcome::kNotStored);
   return true;
 }
