@@ -9,12 +9,17 @@ import subprocess
 import sys
 import unittest
 
-from loopback_nodes import Node, new_folder
+from loopback_nodes import Node, new_folder, wait_until
 
 OBJD, OBJCTL = sys.argv[1:3]
 ALICE, BOB, CAROL, ADMINS = 61901, 61902, 61903, 61999
 # The users may not be allowed into the folder of the build.
 SEARCH = ["--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"]
+
+
+def await_refusal(node, user, action):
+    """A thread writes the log, so the line may follow the answer."""
+    wait_until(lambda: f"command_refused user={user} action={action}" in node.log.read_text())
 
 
 class Owners(unittest.TestCase):
@@ -56,7 +61,7 @@ class Owners(unittest.TestCase):
             self.may_not(BOB, node, "drain")
             self.may_not(BOB, node, "forget", "77")
             for action in "delete", "replace", "end", "change", "drain", "forget":
-                self.assertIn(f"command_refused user={BOB} action={action}", node.log.read_text())
+                await_refusal(node, BOB, action)
         self.assertEqual(self.does(BOB, two, "get", "name:a", "-"), "x")
         self.does(ALICE, two, "put", "-", "--name", "a", "--replace")
         self.does(CAROL, two, "rm", "name:a")
@@ -78,7 +83,7 @@ class Owners(unittest.TestCase):
         self.does(ALICE, node, "put", "-", "--name", "a", "--scope", "train")
         self.does(BOB, node, "pin", "name:a", "--owner", longest)
         self.assertIn("only an administrator", self.call(ALICE, node, "restart").stderr)
-        self.assertIn(f"command_refused user={ALICE} action=restart", node.log.read_text())
+        await_refusal(node, ALICE, "restart")
         self.does(CAROL, node, "restart")
         self.may_not(BOB, node, "rm", "name:a")
         self.may_not(BOB, node, "scope", "end", "train")
