@@ -1043,6 +1043,30 @@ TEST_F(RepeatedDelete, spares_a_later_put_on_a_node_that_is_joining_again) {
   expect_everywhere(2);
 }
 
+TEST_F(RepeatedDelete, has_an_unknown_outcome_if_the_spared_put_shows_before_its_end) {
+  const auto has_copy = [&] {
+    return !cluster.directory_state().describe(whole_id(1)).copies.empty();
+  };
+  const directory::Members& members = cluster.directory_state().members();
+  ASSERT_TRUE(cluster.run_until([&] { return members.is_absent(3); }));
+  ASSERT_EQ(put(4, 3, {}), Outcome::kOk) << why;
+  ASSERT_TRUE(cluster.run_until(has_copy));
+  cut_off(3, false);
+  ASSERT_TRUE(cluster.run_until([&] { return members.find(3)->is_linked(); }));
+  node(3).freeze(true);
+  cut_off(1, false);
+  ASSERT_TRUE(cluster.run_until([&] { return members.find(1)->is_linked(); }));
+  node(4).freeze(true);  // the delete waits for this holder
+  ASSERT_TRUE(cluster.run_until([&] { return !has_copy(); }));
+  node(3).freeze(false);
+  ASSERT_TRUE(cluster.run_until(has_copy));
+  ASSERT_EQ(node(1).answer(removal_), nullptr);
+  node(4).freeze(false);
+  EXPECT_EQ(await(1, removal_), Outcome::kUnavailable);
+  EXPECT_TRUE(is_unknown);
+  expect_everywhere(2);
+}
+
 TEST_F(Replace, no_put_takes_an_id_whose_delete_still_waits_for_a_holder) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(1, 1, exclusive()), Outcome::kOk);
