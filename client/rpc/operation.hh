@@ -81,6 +81,7 @@ struct Order {
   uint64_t deadline_ns = 0;
   uint64_t data_bytes = 0;  // kPut, kCreate; kReadRanges: of its lane
   uint32_t metadata_bytes = 0;
+  uint32_t range_flags = 0;        // kReadRanges
   const void* data = nullptr;      // kPut: the user's, borrowed until the operation is done
   std::span<const iovec> parts{};  // kPut: if there are any, they stand in for `data`
   const void* metadata = nullptr;
@@ -106,10 +107,9 @@ struct Order {
   uint32_t node = 0;                          // kPush, kForget
   uint32_t lane = 0;                          // kReadRanges
   uint32_t count = 0;
+  uint32_t batch = 0;        // kLookup, kReadRanges: the number of a call with several objects
   bool misses_fast = false;  // kLookup, kReadRanges
   bool is_for_read = false;  // kLookup
-  uint32_t range_flags = 0;  // kReadRanges
-  uint32_t batch = 0;        // kLookup, kReadRanges: the number of a call with several objects
   bool fills_buffer =
       false;  // kReadRanges: objd writes the user's memory, so it is never abandoned
   session::DrainAction drain{};                  // kDrain
