@@ -75,6 +75,9 @@ enum class DrainAction : uint32_t {
 inline constexpr uint16_t kMore = 1;
 // The daemon takes so many such requests as one call.
 inline constexpr uint32_t kMoreRequestsMax = kRequestsDefault;
+// Request.flags, kGet and kWait only: it waits for a version above Request::Get::after. Such a
+// kWait is answered when any node has that version, and fetches nothing.
+inline constexpr uint16_t kNewer = 0x100;
 
 // The ids of one kLookup. Two such requests fill a message to the directory.
 inline constexpr uint32_t kLookupIdsMax = 64;
@@ -159,6 +162,7 @@ struct Request {
     uint32_t member;     // 36: kGet of a call: the object's place among those that were added
     uint32_t holder;     // 40: kGet, kCallAdd: the node that a ticket names, or 0
     uint32_t if_exists;  // 44: kGet, kCallAdd: 1: do not wait for a put
+    uint64_t after;      // 48: with kNewer
   };
   struct Lookup {
     int32_t timeout_ms;      // 24
@@ -202,7 +206,7 @@ struct Request {
   };
 
   RequestOp op;     // 0
-  uint16_t flags;   // 2: kMore or zero
+  uint16_t flags;   // 2: kMore, kNewer or zero
   uint32_t tag;     // 4: < requests_max, not in use by another operation; echoed in the completion
   uint8_t id[16];   // 8
   union {           // 24
@@ -258,6 +262,13 @@ enum class Effect : uint32_t {
 
 // Daemon to client, 64 bytes. Fields that an answer does not use are zero.
 struct Completion {
+  // The answer to a kGet or kWait has the version in place of `owner_pins` and `views`.
+  uint64_t version() const { return uint64_t{views} << 32 | owner_pins; }
+  void set_version(uint64_t version) {
+    owner_pins = static_cast<uint32_t>(version);
+    views = static_cast<uint32_t>(version >> 32);
+  }
+
   uint32_t tag;             // 0
   Outcome outcome;          // 4
   uint16_t state;           // 6: kStat: SlotState, or kStateSpilled; kOutOfMemory: see above

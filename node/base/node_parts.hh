@@ -127,6 +127,12 @@ struct NodeParts {
     if (attributes.is_replacing()) hints.raise_floor(HintKey(id), version);
   }
 
+  // The same for a client that learns only the version. No later get returns an older put either,
+  // even if this node loses its copy.
+  void note_shown(const ObjectId& id, Version version, const AttributesRef& attributes) {
+    raise_floor(id, version, attributes);
+    if (attributes.is_replacing() && cluster != nullptr) store.floors().raise(id, version);
+  }
   // The name of a scope, or "id:" and its id in hex if this node does not know the name.
   std::string scope_text(ScopeId scope) const;
 

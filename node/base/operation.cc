@@ -113,6 +113,17 @@ Result<Operation> decode_lookup(const Request& request, std::span<const std::byt
   return lookup;
 }
 
+[[gnu::noinline]] Result<Operation> decode_flagged(const Request& request, const Layout& layout) {
+  if (request.op == RequestOp::kCancel) return invalid("flags");  // it cannot be answered
+  if (request.flags != session::kNewer) return op::Unsupported{};
+  op::GetNewer get{id_of(request), request.get.after, request.get.timeout_ms};
+  if (request.op == RequestOp::kWait) return get;
+  if (request.op != RequestOp::kGet) return op::Unsupported{};
+  if (request.get.pin_cell >= layout.pins_max) return invalid("pin_cell");
+  get.pin_cell = request.get.pin_cell;
+  return get;
+}
+
 // Empty if it is not 1..kOwnerBytesMax bytes and a NUL.
 std::string owner_of(const Request& request) {
   const auto& owner = request.pin.owner;
@@ -128,10 +139,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
   const bool may_have_more = request.op == RequestOp::kGet || request.op == RequestOp::kPrefetch;
   const bool more = may_have_more && request.flags == session::kMore;
   if (request.tag >= layout.requests_max) return invalid("tag");
-  if (request.flags != 0 && !more) {
-    if (request.op == RequestOp::kCancel) return invalid("flags");  // it cannot be answered
-    return op::Unsupported{};
-  }
+  if (request.flags != 0 && !more) return decode_flagged(request, layout);
   const ObjectId id = id_of(request);
   // Not a switch over known enumerators alone: the value comes from the client.
   switch (request.op) {

@@ -62,6 +62,12 @@ struct Get {
   uint32_t member = 0;
   GetHints hints{};
 };
+struct GetNewer {
+  ObjectId id;
+  uint64_t after;
+  int32_t timeout_ms;
+  std::optional<uint32_t> pin_cell{};  // nothing: only the version is wanted
+};
 struct CallAdd {
   uint32_t call;
   ObjectId id;
@@ -163,7 +169,7 @@ using Operation =
                  op::Pin, op::Unpin, op::Stat, op::Lookup, op::Cancel, op::Prefetch, op::Push,
                  op::Drain, op::Forget, op::ReadRanges, op::Spill, op::Restore, op::CallAdd,
                  op::CallWait, op::CallEnd, op::OpenScope, op::CloseScope, op::EndScope,
-                 op::ViewVersion, op::Unsupported>;
+                 op::ViewVersion, op::GetNewer, op::Unsupported>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

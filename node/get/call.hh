@@ -128,8 +128,10 @@ struct Call {
   SessionId session = 0;
   Kind kind = Kind::kGet;
   uint64_t deadline_ns = kForeverNs;
-  bool has_hints = false;  // some member has
-  std::string owner;       // kPin
+  bool has_hints = false;    // some member has
+  bool wants_newer = false;  // kGet: only a version above `after` answers it
+  Version after = 0;
+  std::string owner;  // kPin
   std::vector<CallMember> members;
   std::vector<std::string> reasons;
 

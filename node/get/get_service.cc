@@ -81,6 +81,16 @@ Outcome GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cel
   return miss.outcome;
 }
 
+void GetService::fetch_newer(const VersionWatch::Get& get) {
+  parts_.counters.slow_gets++;
+  Call& call = add_single(get.request, Call::Kind::kGet, get.id, 0);
+  call.deadline_ns = get.deadline_ns;
+  call.wants_newer = true;
+  call.after = get.after;
+  call.members.front().pin_cell = get.pin_cell.value();
+  start(call);
+}
+
 void GetService::wait(RequestId request, const op::Wait& wait) {
   parts_.counters.waits++;
   if (const auto found = parts_.store.find_sealed(wait.id)) {
@@ -137,7 +147,7 @@ Call& GetService::add_single(RequestId request, Call::Kind kind, const ObjectId&
 bool GetService::cancel(RequestId request) {
   start_arriving();
   CallMember* const member = calls_.find(request.session, request.tag);
-  if (member == nullptr) return false;
+  if (member == nullptr) return watch_.cancel(request);
   Call& call = *member->call;
   calls_.forget_request(*member);
   if (call.kind == Call::Kind::kLongGet) {
@@ -161,6 +171,7 @@ void GetService::end_session(SessionId session) {
   auto next = long_gets_.lower_bound({session, 0});
   while (next != long_gets_.end() && next->first.first == session) next = discard(next);
   long_ids_.erase(session);
+  watch_.end_session(session);
   for (Call* const call : calls_.take_session(session)) discard(*call);
 }
 
@@ -427,6 +438,7 @@ bool GetService::find_all(Call& call) {
 
 void GetService::finish(Call& call) {
   if (!call.has_client()) return finish_unrequested(call);
+  if (call.wants_newer && return_to_watch(call)) return;
   if (call.kind <= Call::Kind::kLongGet) count_gets(call);
   if (call.kind == Call::Kind::kLongGet) {
     const uint32_t tag = call.members.front().tag;
@@ -442,6 +454,18 @@ void GetService::finish(Call& call) {
   }
   if (call.kind == Call::Kind::kGet) admission_.on_delivered(call.size(), parts_.now_ns);
   discard(call);
+}
+
+// True: the newer version has gone during the get, which has found an older one or none.
+[[gnu::noinline]] bool GetService::return_to_watch(Call& call) {
+  const CallMember& member = call.members.front();
+  const std::optional<Placement> found = peek_sealed(parts_.store, member);
+  if (found ? found->version > call.after : member.outcome != Outcome::kNotFound) return false;
+  const VersionWatch::Get get{
+      {call.session, member.tag}, member.id, call.after, call.deadline_ns, member.pin_cell};
+  discard(call);
+  watch_.park(get);
+  return true;
 }
 
 // It works from the call's sums, so that a get that succeeds costs nothing for each object.
@@ -509,7 +533,9 @@ inline void GetService::answer(RequestId request, const CallMember& member) {
 inline void GetService::answer(RequestId request, const Placement& found) {
   if (parts_.store.table().moving() == found.ref) [[unlikely]]
     return after_move_.push_back({request, found});
-  parts_.answers.complete(request.session, completion_of(request.tag, found), {});
+  session::Completion completion = completion_of(request.tag, found);
+  completion.set_version(found.version);
+  parts_.answers.complete(request.session, completion, {});
 }
 
 [[gnu::noinline]] void GetService::answer_after_move() {
@@ -568,6 +594,7 @@ bool GetService::keep_replaced(CallMember& member) {
 void GetService::on_deleted(const ObjectId& id, bool is_replaced) {
   has_seen_replace_ = has_seen_replace_ || is_replaced;
   misses_.on_deleted(id);
+  watch_.on_change(id);
   calls_.for_each_member(id, [&](CallMember& member) {
     const bool was_here =
         member.state == CallMember::State::kInMemory || member.state == CallMember::State::kStored;
@@ -588,6 +615,7 @@ bool GetService::on_lost(const ObjectId& id, const std::string& why) {
   // A pull from the lost holder may still have its memory.
   const auto here = parts_.store.look_up(id);
   if (here && here->creator != kPullSession) return false;
+  watch_.on_lost(id, why);
   calls_.for_each_member(id, [&](CallMember& member) {
     if (member.state != CallMember::State::kMissing || !member.call->has_client()) return;
     parts_.counters.remote_failures++;
@@ -619,6 +647,7 @@ void GetService::on_restore_failed(const ObjectId& id, const Error& error, const
 }
 
 void GetService::on_record_dropped(const ObjectId& id) {
+  watch_.on_change(id);
   calls_.for_each_member(id, [this](CallMember& member) {
     if (member.state == CallMember::State::kStored) loader_.look_again(member);
   });
@@ -635,6 +664,7 @@ void GetService::on_withheld_gone(const ObjectId& id) {
 }
 
 void GetService::on_record_found(const ObjectId& id) {
+  watch_.on_change(id);
   calls_.for_each_member(id, [this](CallMember& member) {
     if (is_absent(member)) loader_.look_again(member);
   });

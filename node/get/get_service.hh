@@ -20,6 +20,7 @@
 #include "node/get/call_admission.hh"
 #include "node/get/calls.hh"
 #include "node/get/miss_reasons.hh"
+#include "node/get/version_watch.hh"
 
 namespace obj {
 
@@ -55,6 +56,10 @@ class GetService : public RestoreListener {
   void wait(RequestId request, const op::Wait& wait);
   void pin(RequestId request, const op::Pin& pin);
   void restore(RequestId request, const op::Restore& restore);
+  // A get of a newer version waits in watch(). That calls fetch_newer() when such a version exists.
+  VersionWatch& watch() { return watch_; }
+  const VersionWatch& watch() const { return watch_; }
+  void fetch_newer(const VersionWatch::Get& get);
   // A long get: see "Multi-gets" in docs/internals/session_protocol.md.
   void add_to_call(RequestId request, const op::CallAdd& add);
   void wait_for_call(RequestId request, const op::CallWait& wait);
@@ -166,6 +171,7 @@ class GetService : public RestoreListener {
   void expire(Call& call);
   void keep_transfers(const Call& call, uint64_t until_ns);
   void finish(Call& call);
+  bool return_to_watch(Call& call);
   void count_gets(Call& call);
   void count_get(session::Outcome outcome);
   void finish_unrequested(Call& call);
@@ -182,6 +188,7 @@ class GetService : public RestoreListener {
   CallTable calls_;
   CallLoader loader_;
   CallAdmission admission_;
+  VersionWatch watch_{parts_};
   Timer alarm_{parts_.timers};
   Call* arriving_ = nullptr;              // a multi-get whose last request has not come
   LongGets long_gets_;                    // by session and the client's number

@@ -103,7 +103,7 @@ Result<uint64_t> PullDriver::want(Want& want, const ObjectId& id, uint64_t now_n
   if (is_stopped_) {
     return std::unexpected(Error{ErrorCode::kDisconnected, 0, "this node is ending"});
   }
-  if (!parts_.cluster->awaited.empty()) parts_.cluster->awaited.release(id);
+  if (parts_.cluster->awaited.is_awaited(id)) shared_.push_back(id);
   if (losses_.has_states()) losses_.on_requested(id, now_ns);
   has_sparing_wants_ |= want.purpose == Want::Purpose::kSparingReplica;
   return manager().want(want, id, now_ns);
@@ -142,8 +142,11 @@ bool PullDriver::spares_only_copies(const ObjectId& id) const {
 void PullDriver::on_locations(const ObjectId& id, const directory::Located& located) {
   // A hint would add a hundredth to the cost of each object of a large multi-get.
   constexpr size_t kHintedPullsMax = 256;
-  AwaitedPuts& awaited = parts_.cluster->awaited;
-  if (!awaited.empty() && awaited.on_locations(id, located)) return;
+  if (AwaitedPuts& awaited = parts_.cluster->awaited; awaited.is_awaited(id)) {
+    calls_.watch().on_change(id);
+    awaited.on_locations(id, located);
+    if (manager_.find_wanted(id) == nullptr) return;
+  }
   if (!located.copies.empty()) {
     if (manager_.wanted_objects() <= kHintedPullsMax)
       parts_.cluster->locator.on_copies(id, located);
@@ -245,6 +248,7 @@ void PullDriver::work(bool is_due, uint64_t now_ns) {
   is_awake_ = true;
   if (!completions_.empty()) tell_completions();
   while (true) {
+    if (!shared_.empty()) locate_shared();
     if (manager_.take_located()) calls_.on_located_batch(now_ns_);
     if (std::exchange(is_due, false) || manager_.has_news()) {
       manager_.advance(now_ns_, actions_);
@@ -345,9 +349,24 @@ inline void PullDriver::carry_out(const PullAction& action) {
 void PullDriver::handle(const pull_action::Subscribe& action) { directory_.subscribe(action.id); }
 
 void PullDriver::handle(const pull_action::Unsubscribe& action) {
+  if (!claims_.empty()) claims_.end(action.id);
+  if (parts_.cluster->awaited.is_awaited(action.id)) return leave_subscription(action.id);
   directory_.unsubscribe(action.id);
   if (losses_.has_states()) losses_.forget(action.id);
-  if (!claims_.empty()) claims_.end(action.id);
+}
+
+// AwaitedPuts goes on with it. A get by ticket may have kept it back so far.
+[[gnu::noinline]] void PullDriver::leave_subscription(const ObjectId& id) {
+  parts_.cluster->locator.holders().on_unsubscribed(id);
+  if (!directory_.subscriptions().contains(id)) directory_.subscribe(id);
+  if (manager_.find_wanted(id) != nullptr) shared_.push_back(id);
+}
+
+// A subscription that runs already brings no snapshot.
+[[gnu::noinline]] void PullDriver::locate_shared() {
+  for (const ObjectId& id : std::exchange(shared_, {})) {
+    if (const directory::Located* const known = directory_.known(id)) locate(id, *known, now_ns_);
+  }
 }
 
 void PullDriver::handle(const pull_action::ReportStale& action) {

@@ -149,6 +149,8 @@ class PullDriver : public directory::LocationListener,
   void handle(const pull_action::Release& action);
   void handle(const pull_action::ShowReady& action);
   void handle(const pull_action::PostRead& action);
+  void leave_subscription(const ObjectId& id);
+  void locate_shared();
   bool take_offer(const ReadOrder& order);
   void handle(const pull_action::PostCheck& action);
   void handle(const pull_action::CancelPart& action);
@@ -200,6 +202,7 @@ class PullDriver : public directory::LocationListener,
   // Not pulled again before stalls_timer_ fires, or the directory shows a newer put.
   std::map<ObjectId, Version> refused_;
   std::set<ObjectId> displacing_;
+  std::vector<ObjectId> shared_;  // newly wanted, under a subscription of AwaitedPuts
   // Given up, but on their way to other nodes still.
   std::unordered_set<uint64_t> lingering_;  // pin words
   size_t parts_in_flight_ = 0;

@@ -57,6 +57,8 @@ class HolderQueries : private directory::SubscriptionGate {
   void doubt(const ObjectId& id);
   // Sends the subscriptions that were kept back.
   void subscribe_all();
+  // No get wants the id any more.
+  void on_unsubscribed(const ObjectId& id) override;
 
   // For ranges, which subscribe to nothing. `done` is called from a later step, with null if the
   // holder is out of reach. There is no deadline. Returns a number for cancel_question().
@@ -99,7 +101,6 @@ class HolderQueries : private directory::SubscriptionGate {
 
   // SubscriptionGate.
   bool defers(const ObjectId& id) override;
-  void on_unsubscribed(const ObjectId& id) override;
 
   // Of the request or the step that is being handled.
   uint64_t now_ns() const { return parts_.store.clock().now_ns(); }

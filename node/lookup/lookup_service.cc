@@ -143,13 +143,13 @@ Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere) 
   if (local && local->sealed) {
     parts_.store.uses().refresh(local->placement.ref);
     const Placement& here = local->placement;
-    note_shown(id, here.version, here.attributes);
+    parts_.note_shown(id, here.version, here.attributes);
     return {{{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version},
             0,
             here.attributes.is_replacing()};
   }
   if (const SpillCopy* const copy = parts_.find_cold(id)) {
-    note_shown(id, copy->version, copy->attributes);
+    parts_.note_shown(id, copy->version, copy->attributes);
     return {{{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version},
             0,
             copy->attributes.is_replacing()};
@@ -158,14 +158,6 @@ Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere) 
   if (parts_.is_withheld(id)) return {};
   if (!local) return elsewhere;
   return {{{local->placement.data_bytes, local->placement.metadata_bytes, Place::kCreating}}};
-}
-
-// This node may lose its copy before the next get.
-void LookupService::note_shown(const ObjectId& id, Version version,
-                               const AttributesRef& attributes) const {
-  parts_.raise_floor(id, version, attributes);
-  if (attributes.is_replacing() && parts_.cluster != nullptr)
-    parts_.store.floors().raise(id, version);
 }
 
 void LookupService::answer(const Batch& batch) {

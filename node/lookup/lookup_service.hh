@@ -60,7 +60,6 @@ class LookupService {
   void on_found(Batches::iterator batch, std::span<const Whereabouts> found);
   void miss_the_unreachable(Batch& batch) const;
   Whereabouts find_here(const ObjectId& id, Whereabouts elsewhere) const;
-  void note_shown(const ObjectId& id, Version version, const AttributesRef& attributes) const;
   void answer(const Batch& batch);
   Batches::iterator discard(Batches::iterator batch);
 

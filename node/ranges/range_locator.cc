@@ -207,8 +207,7 @@ void RangeLocator::on_directory_answer(uint32_t index) {
 
 void RangeLocator::await(uint32_t index, const ObjectId& id, directory::Answer& answer,
                          uint64_t now_ns) {
-  const ClusterParts& cluster = *parts_.cluster;
-  cluster.awaited.await(id, cluster.driver.pulls().find_wanted(id) != nullptr, now_ns);
+  parts_.cluster->awaited.await(id, now_ns);
   searches_[index] = {id, &answer};
   waiting_.push_back(index);
   wait_ends_ns_ = terms_.may_wait ? now_ns + kWaitNs : 0;

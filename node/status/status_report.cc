@@ -224,7 +224,8 @@ Json sessions_json(const StatusSources& sources, std::span<const Blocker> blocke
                     {"read_only", peer.read_only},
                     {"views", views[session->id()]},
                     {"in_flight", session->open_operations()},
-                    {"waiting", sources.service.gets().calls().requests(session->id())},
+                    {"waiting", sources.service.gets().calls().requests(session->id()) +
+                                    sources.service.gets().watch().size(session->id())},
                     {"unsealed_objects", unsealed[session->id()].objects},
                     {"unsealed_bytes", unsealed[session->id()].bytes},
                     {"age_s", seconds_between(session->opened_ns(), now_ns)}});
@@ -258,7 +259,8 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
               {"blockers", blockers_json(sources, blockers)},
               {"waiting",
                {{"creates", sources.service.parts().admission.waiting()},
-                {"gets", sources.service.gets().calls().requests()}}},
+                {"gets", sources.service.gets().calls().requests() +
+                             sources.service.gets().watch().size()}}},
               {"counters", counters_json(sources)},
               {"reads", reads_json(sources)},
               {"buffers",

@@ -92,6 +92,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
         creates_.abort(request, args);
       },
       [&](const op::Get& args) { gets_.get(request, args); },
+      [&](const op::GetNewer& args) { gets_.watch().add(request, args); },
       [&](const op::CallAdd& args) { gets_.add_to_call(request, args); },
       [&](const op::CallWait& args) { gets_.wait_for_call(request, args); },
       [&](const op::CallEnd& args) { gets_.end_call(request, args); },

@@ -168,7 +168,9 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   HolderLinks links_;
   Hints hints_{parts_, direct_rules_};
   HintFetcher hint_fetcher_{parts_, *this};
-  AwaitedPuts awaited_{directory_, losses_, parts_.timers};
+  AwaitedPuts awaited_{directory_, losses_, parts_.timers, [this](const ObjectId& id) {
+                         return driver_.pulls().find_wanted(id) != nullptr;
+                       }};
   PullDriver driver_;
   ClusterLocator locator_;
   PeerRouter peers_;
