@@ -15,6 +15,7 @@ using session::kLaneRangesMax;
 void RangeService::attach(ClusterParts& cluster) {
   cluster.driver.peers().attach_ranges(*this);
   cluster.awaited.set_on_put([this](const ObjectId& id, const directory::Located& located) {
+    if (busy_.empty()) return;
     sources_->timer.wake();
     for (Lane* const lane : busy_) lane->job.locator().on_put(id, located);
   });
