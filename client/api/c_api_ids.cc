@@ -31,6 +31,7 @@ const char* obj_status_name(int status) {
     case OBJ_EDAMAGED: return "OBJ_EDAMAGED";
     case OBJ_ELOST: return "OBJ_ELOST";
     case OBJ_ERANGE: return "OBJ_ERANGE";
+    case OBJ_EEND: return "OBJ_EEND";
   }
   return "unknown status";
 }

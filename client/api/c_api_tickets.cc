@@ -179,6 +179,24 @@ int obj_view_version_async(obj_client* client, const obj_view* view, uint64_t* v
   });
 }
 
+int obj_get_newer(obj_client* client, const obj_id* id, uint64_t after, int32_t timeout_ms,
+                  obj_view* view, uint64_t* version) {
+  if (any_null(client, id, version)) return null_argument("obj_get_newer");
+  return with(client, [&](Client& session) {
+    const auto order = newer_order(session, id_of(*id), after, timeout_ms, view, *version);
+    return order ? get_newer(session, *order) : order.error();
+  });
+}
+
+int obj_get_newer_async(obj_client* client, const obj_id* id, uint64_t after, int32_t timeout_ms,
+                        obj_view* view, uint64_t* version, obj_request** request) {
+  if (any_null(client, id, version, request)) return null_argument("obj_get_newer_async");
+  return start(client, request, [&](Client& session) {
+    return start_get_newer(session,
+                           newer_order(session, id_of(*id), after, timeout_ms, view, *version));
+  });
+}
+
 int obj_ticket_make(obj_client* client, const obj_id* id, obj_ticket* ticket) {
   if (any_null(client, id, ticket)) return null_argument("obj_ticket_make");
   return with(client, [&](Client& session) -> int {

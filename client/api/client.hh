@@ -34,6 +34,7 @@
 #include "client/rpc/exchange.hh"
 #include "client/rpc/progress.hh"
 #include "client/session/layout.hh"
+#include "client/stream/shared_scopes.hh"
 
 struct obj_client;
 
@@ -190,4 +191,5 @@ struct obj_client final : obj::client::Client {
       : Client(epoch, std::move(link), request), sessions(*this, request) {}
 
   obj::client::SessionChain sessions;
+  obj::client::SharedScopes stream_scopes;
 };

@@ -101,6 +101,7 @@ Status explain(const Operation& operation, Status status) {
   const char* const id = hex.data();
   const char* const detail = operation.detail.get();
   if (status == OBJ_EREFUSED) {
+    if (order.version != nullptr) return report_unsupported("get_newer and streams");
     return report_unsupported(order.kind == Order::Kind::kViewVersion ? "a get with a version"
                                                                       : "this request");
   }

@@ -40,6 +40,7 @@ Status collect(Client& client, obj_request& operation, bool is_reported = true) 
   } else if (order.kind == Order::Kind::kViewVersion && operation.succeeded()) {
     *static_cast<uint64_t*>(order.out) = operation.answer().generation;
   }
+  if (order.version != nullptr && status == OBJ_OK) *order.version = operation.answer().version();
   client.progress().recycle(operation);
   return status;
 }
@@ -120,6 +121,12 @@ OrStatus<obj_request*> start_get(Client& client, const ObjectId& id, int32_t tim
   order.out = &view;
   auto started = start(client, order);
   if (!started) client.reader().put_back(*cell);
+  return started;
+}
+
+OrStatus<obj_request*> start_get_newer(Client& client, const OrStatus<Order>& order) {
+  auto started = start(client, order);
+  if (order && !started && order->out != nullptr) client.reader().put_back(order->pin_cell);
   return started;
 }
 

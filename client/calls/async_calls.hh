@@ -24,6 +24,7 @@ OrStatus<obj_request*> start_create(Client& client, const NewObject& object, int
 OrStatus<obj_request*> start_seal(Client& client, obj_buffer& buffer);
 OrStatus<obj_request*> start_get(Client& client, const ObjectId& id, int32_t timeout_ms,
                                  obj_view& view, GetHints hints = {});
+OrStatus<obj_request*> start_get_newer(Client& client, const OrStatus<Order>& order);
 OrStatus<obj_request*> start_remove(Client& client, const ObjectId& id);
 OrStatus<obj_request*> start_spill(Client& client, const ObjectId& id);
 OrStatus<obj_request*> start_restore(Client& client, const ObjectId& id, int32_t timeout_ms);

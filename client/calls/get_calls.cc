@@ -103,6 +103,32 @@ Status view_version(Client& client, const obj_view& view, uint64_t& version) {
   return OBJ_OK;
 }
 
+OrStatus<Order> newer_order(Client& client, const ObjectId& id, uint64_t after, int32_t timeout_ms,
+                            obj_view* view, uint64_t& version) {
+  const Status known = client.require(session::kFeatureUnsupported, "get_newer and streams");
+  if (known != OBJ_OK) return std::unexpected(known);
+  Order order{view != nullptr ? Order::Kind::kGet : Order::Kind::kWait};
+  order.id = id;
+  order.deadline_ns = deadline_of_call(timeout_ms);
+  order.timeout_ms = timeout_ms;
+  order.after = after;
+  order.version = &version;
+  order.out = view;
+  if (view != nullptr) {
+    OBJ_TRY(order.pin_cell, reserve_cell(client));
+  }
+  return order;
+}
+
+Status get_newer(Client& client, const Order& order) {
+  const auto finished = run(client, order);
+  if (!finished) return finished.error();
+  auto* const view = static_cast<obj_view*>(order.out);
+  const Status status = view != nullptr ? fill_view(client, **finished, *view) : OBJ_OK;
+  if (status == OBJ_OK) *order.version = (*finished)->answer().version();
+  return status;
+}
+
 Status release_many(Client& client, std::span<obj_view> views) {
   size_t refused = 0;
   for (obj_view& view : views) {

@@ -37,6 +37,11 @@ inline Status get(Client& client, const obj_id& id, int32_t timeout_ms, obj_view
 OrStatus<Order> view_version_order(const Client& client, const obj_view& view);
 [[nodiscard]] Status view_version(Client& client, const obj_view& view, uint64_t& version);
 
+// obj_get_newer(). Unless `view` is null, the order holds a pin cell.
+OrStatus<Order> newer_order(Client& client, const ObjectId& id, uint64_t after, int32_t timeout_ms,
+                            obj_view* view, uint64_t& version);
+[[nodiscard]] Status get_newer(Client& client, const Order& order);
+
 // Reserves a pin cell for a get that the daemon answers. OBJ_ELIMIT.
 OrStatus<uint32_t> reserve_cell(Client& client);
 [[nodiscard]] Status report_no_cell(const Client& client);

@@ -94,6 +94,8 @@ struct Order {
   int32_t timeout_ms = 0;     // kCreate: for its seal; kGet: as the caller gave it
   uint32_t slot = 0;          // kSeal, kAbort
   uint64_t generation = 0;
+  uint64_t after = 0;  // kGet, kWait: with `version`, it waits for a version above this one
+  uint64_t* version = nullptr;    // out
   uint64_t pin = 0;               // kViewVersion; `out` takes a uint64_t
   uint64_t turn_ns = kForeverNs;  // kWait: ends so long after it was asked, if deadline_ns is later
   uint32_t pin_cell = 0;          // kGet: held by the operation

@@ -80,6 +80,7 @@ enum obj_error {
 	OBJ_EDAMAGED = -16,     /* it was spilled to storage, and its record there is damaged or gone */
 	OBJ_ELOST = -17,        /* the last copy of a kept object is gone; the message names its node */
 	OBJ_ERANGE = -18,       /* a byte range does not lie within its object */
+	OBJ_EEND = -19,         /* the stream has ended, and all its steps were read */
 };
 
 struct obj_client;
@@ -562,7 +563,7 @@ int obj_lookup(struct obj_client *client, const struct obj_id *ids, size_t count
  *
  *   versions  out: count entries; 0 unless the object exists
  *
- * A version names one put of an id, and is the same on all nodes. Compare it only for equality.
+ * A version names one put of an id, and is the same on all nodes. A replace has a higher one.
  */
 int obj_lookup_versions(struct obj_client *client, const struct obj_id *ids, size_t count,
 			int32_t timeout_ms, struct obj_presence *found, uint64_t *versions);
@@ -601,6 +602,24 @@ int obj_get_versioned(struct obj_client *client, const struct obj_id *id, int32_
 /* The same version, for a view of any get. Hold the view until the request is complete. */
 int obj_view_version_async(struct obj_client *client, const struct obj_view *view,
 			   uint64_t *version, struct obj_request **request);
+
+/*
+ * obj_get_newer() -- wait until the object has a version above `after`, and get it.
+ *
+ *   after    the version that the caller has; 0 waits for the first
+ *   view     out, as for obj_get(). If it is NULL, the call fetches nothing
+ *   version  out: of exactly these bytes
+ *
+ * It may skip versions, and never misses the last. A delete leaves it waiting for the next put.
+ * While it waits, it holds no memory and sends no message. A timeout of 0 asks only this node.
+ * OBJ_ETIMEOUT: no such version came. OBJ_EREFUSED: objd is older than release 0.4. The other
+ * errors are those of obj_get(), such as OBJ_ELOST.
+ */
+int obj_get_newer(struct obj_client *client, const struct obj_id *id, uint64_t after,
+		  int32_t timeout_ms, struct obj_view *view, uint64_t *version);
+int obj_get_newer_async(struct obj_client *client, const struct obj_id *id, uint64_t after,
+			int32_t timeout_ms, struct obj_view *view, uint64_t *version,
+			struct obj_request **request);
 
 #define OBJ_TICKET_BYTES 32
 #define OBJ_TICKET_TEXT_BYTES 72 /* "ticket:", 64 hex digits and a NUL */
@@ -761,6 +780,106 @@ int obj_subscribe_losses(struct obj_client *client, const char *scope, int *fd);
 
 /* The next event, without waiting. OBJ_ENOTFOUND: none waits. OBJ_EDISCONNECTED: none will come. */
 int obj_read_loss(int fd, struct obj_loss *loss);
+
+/* ---- streams ------------------------------------------------------------------------------- */
+
+/*
+ * A stream carries steps from the ranks of a writer to its readers, in order and whole. A step has
+ * one piece from each rank, and a piece is an ordinary kept object. Either side may start first.
+ * One thread at a time may use a handle. A call that has failed can be repeated.
+ */
+struct obj_stream;
+
+#define OBJ_STREAM_NAME_BYTES_MAX 160 /* without its NUL */
+
+/* A reader uses only is_cancelled and context. All ranks pass the same ranks, depth and readers. */
+struct obj_stream_options {
+	uint32_t struct_bytes;  /* set by OBJ_STREAM_OPTIONS_INIT */
+	uint32_t rank;          /* below ranks */
+	uint32_t ranks;         /* 1..1,048,576 */
+	uint32_t depth;         /* steps that a rank may be ahead of the slowest reader; at least 1 */
+	uint32_t readers;       /* 1..1,024; each gets all steps */
+	uint32_t reserved;      /* 0 */
+	/* If not NULL, a call that waits for the other side runs it about every 100 ms. A result
+	 * other than 0 ends the call with OBJ_ECANCELLED. Both stay borrowed until the close. */
+	int (*is_cancelled)(void *context);
+	void *context;
+};
+
+#define OBJ_STREAM_OPTIONS_INIT { sizeof(struct obj_stream_options), 0, 1, 4, 1, 0, NULL, NULL }
+
+/* Plain bytes: a reader may send it to the other ranks of its job, which then read the pieces. */
+struct obj_step {
+	uint64_t number;  /* from 0 */
+	uint32_t ranks;   /* of the writer */
+	uint32_t reserved;
+	char prefix[256]; /* the name of a piece is this, followed by its rank in decimal */
+};
+
+/*
+ * obj_stream_open_writer(), obj_stream_open_reader() -- join the run of a stream, or begin one.
+ *
+ *   timeout_ms  for the cluster's answers, and at least 1 s. Neither waits for the other side
+ *
+ * A run is over when its writers are gone, and the next run shows none of its steps. Until then:
+ * OBJ_EEXISTS if the rank is taken or the run has all its readers, and OBJ_EINVAL if it has other
+ * options. OBJ_EREFUSED: objd is older than release 0.4. Close a stream before its client.
+ */
+int obj_stream_open_writer(struct obj_client *client, const char *name,
+			   const struct obj_stream_options *options, int32_t timeout_ms,
+			   struct obj_stream **stream);
+int obj_stream_open_reader(struct obj_client *client, const char *name,
+			   const struct obj_stream_options *options, int32_t timeout_ms,
+			   struct obj_stream **stream);
+
+/*
+ * obj_stream_put() -- put this rank's piece of the next step.
+ *
+ * Step n waits until all readers have passed step n - depth; OBJ_ETIMEOUT names the slowest. A
+ * reader that dies or closes is dropped. OBJ_ELOST: no reader is left, or an unread piece is gone.
+ * OBJ_ENOMEM, after 10 s at most: the node has no room for so many pieces.
+ */
+int obj_stream_put(struct obj_stream *stream, const void *data, uint64_t data_bytes,
+		   const void *metadata, uint64_t metadata_bytes, int32_t timeout_ms);
+
+/* The same for a piece that is filled in place. After obj_abort(), the step can be put again. */
+int obj_stream_create(struct obj_stream *stream, uint64_t data_bytes, uint64_t metadata_bytes,
+		      int32_t timeout_ms, struct obj_buffer *buffer);
+int obj_stream_seal(struct obj_stream *stream, struct obj_buffer *buffer);
+
+/*
+ * The two halves of obj_stream_put(), for a piece that another call puts, such as obj_put_many().
+ * obj_stream_reserve() waits for the readers, and sets the name, the scope and OBJ_PUT_KEEP in
+ * `options`. These are valid until obj_stream_advance(), which must follow the successful put.
+ */
+int obj_stream_reserve(struct obj_stream *stream, int32_t timeout_ms,
+		       struct obj_put_options *options);
+int obj_stream_advance(struct obj_stream *stream);
+
+/* Mark the end of this rank's steps, and wait until all readers have joined: else OBJ_ETIMEOUT. */
+int obj_stream_end(struct obj_stream *stream, int32_t timeout_ms);
+
+/*
+ * obj_stream_next() -- pass the last step, and wait until all pieces of the next one exist.
+ *
+ * The pieces stay until the next call, and views of them until they are released. OBJ_EEND: all
+ * ranks have ended. OBJ_ELOST: the step will never be whole, since a writer has died or closed
+ * without an end, or a piece is lost. OBJ_ETIMEOUT names a rank that is late.
+ */
+int obj_stream_next(struct obj_stream *stream, int32_t timeout_ms, struct obj_step *step);
+
+/* obj_get() of a piece of the reader's step, and obj_stream_prefetch(). */
+int obj_stream_get(struct obj_stream *stream, uint32_t rank, int32_t timeout_ms,
+		   struct obj_view *view);
+
+/* Say that this node views the rank's piece. If it does so in each step, they are fetched ahead. */
+int obj_stream_prefetch(struct obj_stream *stream, uint32_t rank);
+
+/* The id of a piece, for obj_get() or obj_read_ranges() on any node. OBJ_EINVAL: no such rank. */
+int obj_step_id(const struct obj_step *step, uint32_t rank, struct obj_id *id);
+
+/* Leave the run, and free the handle. Its objects go when both sides have left. NULL is allowed. */
+void obj_stream_close(struct obj_stream *stream);
 
 /* ---- looking around ------------------------------------------------------------------------ */
 

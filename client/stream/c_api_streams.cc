@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/stream/c_api_streams.cc -- the functions of obj.h for streams.
+
+#include <obj/obj.h>
+
+#include <chrono>
+#include <cstring>
+#include <memory>
+#include <string>
+#include <thread>
+#include <type_traits>
+#include <variant>
+
+#include "client/api/c_boundary.hh"
+#include "client/options_struct.hh"
+#include "client/stream/reader.hh"
+#include "client/stream/writer.hh"
+
+struct obj_stream {
+  obj_client* client = nullptr;
+  std::string name;
+  obj_stream_options options = OBJ_STREAM_OPTIONS_INIT;
+  std::variant<std::monostate, obj::client::stream::Writer, obj::client::stream::Reader> side;
+};
+
+namespace obj::client::stream {
+namespace {
+
+// The size with which struct obj_stream_options was first published.
+constexpr size_t kOptionsBytesFirst = 40;
+// Pieces that fill the memory stay until this rank goes on, so a longer wait would bring no room.
+constexpr int32_t kRoomMs = 10'000;
+
+int fail_in(const obj_stream& stream, int status, const std::string& why) {
+  const bool is_unknown = is_outcome_unknown();
+  (void)fail(static_cast<Status>(status), "stream \"%s\": %s", stream.name.c_str(), why.c_str());
+  set_outcome_unknown(is_unknown);
+  return status;
+}
+
+template <class Side, class Call>
+int as(obj_stream& stream, int32_t timeout_ms, Call call) try {
+  if (!stream.client->liveness().is_own()) return stream.client->why_unusable();
+  Side* const side = std::get_if<Side>(&stream.side);
+  const int status = side != nullptr ? call(*side, Deadline(timeout_ms, stream.options))
+                                     : fail(OBJ_EINVAL, "this call needs the handle of a %s",
+                                            std::is_same_v<Side, Writer> ? "writer" : "reader");
+  return status == OBJ_OK ? OBJ_OK : fail_in(stream, status, last_error());
+} catch (const std::bad_alloc&) {
+  return out_of_memory();
+}
+
+// The end of a run takes a moment to show, so a job that restarts at once is not refused at once.
+template <class Side>
+int join_run(obj_stream& stream, const Deadline& deadline) {
+  constexpr int32_t kPatienceMs = 2000;
+  const Deadline patience(std::min(deadline.left_ms() / 2, kPatienceMs), stream.options);
+  while (true) {
+    Side& side = stream.side.emplace<Side>(stream.client, stream.name, stream.options);
+    int status = side.open(deadline);
+    if (status == OBJ_OK) return OBJ_OK;
+    const bool is_refused = side.is_refused();
+    std::string why = last_error();
+    stream.side.emplace<std::monostate>();
+    if (is_refused) std::this_thread::sleep_for(std::chrono::milliseconds(Deadline::kSliceMs / 2));
+    if (is_refused && patience.check() == OBJ_OK) continue;
+    if (status == kOpenAgain) {
+      status = deadline.check();
+      why = "it was not open when the call ended: allow more time";
+    }
+    if (status != OBJ_OK) return fail_in(stream, status, why);
+  }
+}
+
+template <class Side>
+int open_side(const char* call, obj_client* client, const char* name,
+              const obj_stream_options* options, int32_t timeout_ms, obj_stream** opened) try {
+  if (any_null(client, name, opened)) return null_argument(call);
+  auto stream = std::make_unique<obj_stream>();
+  stream->client = client;
+  stream->name = name;
+  if (stream->name.empty() || stream->name.size() > OBJ_STREAM_NAME_BYTES_MAX) {
+    return fail(OBJ_EINVAL, "the name of a stream has 1 to %d bytes", OBJ_STREAM_NAME_BYTES_MAX);
+  }
+  if (options != nullptr) {
+    const auto known =
+        known_part(*options, stream->options, kOptionsBytesFirst, call, "OBJ_STREAM_OPTIONS_INIT");
+    if (!known) return known.error();
+    stream->options = *known;
+  }
+  // An older objd refuses this before anything is put.
+  const obj_id any{};
+  uint64_t version = 0;
+  const int known = obj_get_newer(client, &any, UINT64_MAX, 0, nullptr, &version);
+  if (known != OBJ_ETIMEOUT) return known;
+  if (timeout_ms != OBJ_FOREVER) timeout_ms = std::max(timeout_ms, Deadline::kQueryMs);
+  if (const int status = join_run<Side>(*stream, Deadline(timeout_ms, stream->options)))
+    return status;
+  *opened = stream.release();
+  return OBJ_OK;
+} catch (const std::bad_alloc&) {
+  return out_of_memory();
+}
+
+}  // namespace
+}  // namespace obj::client::stream
+
+using namespace obj::client;
+using namespace obj::client::stream;
+
+int obj_stream_open_writer(obj_client* client, const char* name, const obj_stream_options* options,
+                           int32_t timeout_ms, obj_stream** stream) {
+  return open_side<Writer>("obj_stream_open_writer", client, name, options, timeout_ms, stream);
+}
+
+int obj_stream_open_reader(obj_client* client, const char* name, const obj_stream_options* options,
+                           int32_t timeout_ms, obj_stream** stream) {
+  return open_side<Reader>("obj_stream_open_reader", client, name, options, timeout_ms, stream);
+}
+
+int obj_stream_put(obj_stream* stream, const void* data, uint64_t data_bytes, const void* metadata,
+                   uint64_t metadata_bytes, int32_t timeout_ms) {
+  if (any_null(stream)) return null_argument("obj_stream_put");
+  return as<Writer>(*stream, timeout_ms, [&](Writer& writer, const Deadline& deadline) {
+    obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+    if (const int status = writer.reserve(deadline, options)) return status;
+    return writer.finish_put(obj_put_with(stream->client, nullptr, data, data_bytes, metadata,
+                                          metadata_bytes, deadline.left_ms(kRoomMs), &options),
+                             data_bytes);
+  });
+}
+
+int obj_stream_create(obj_stream* stream, uint64_t data_bytes, uint64_t metadata_bytes,
+                      int32_t timeout_ms, obj_buffer* buffer) {
+  if (any_null(stream, buffer)) return null_argument("obj_stream_create");
+  return as<Writer>(*stream, timeout_ms, [&](Writer& writer, const Deadline& deadline) {
+    obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+    if (const int status = writer.reserve(deadline, options)) return status;
+    const int status = obj_create_with(stream->client, nullptr, data_bytes, metadata_bytes,
+                                       deadline.left_ms(kRoomMs), &options, buffer);
+    return status == OBJ_ENOMEM ? writer.finish_put(status, data_bytes) : status;
+  });
+}
+
+int obj_stream_seal(obj_stream* stream, obj_buffer* buffer) {
+  if (any_null(stream, buffer)) return null_argument("obj_stream_seal");
+  return as<Writer>(*stream, 0, [&](Writer& writer, const Deadline&) {
+    const uint64_t data_bytes = buffer->data_bytes;
+    return writer.finish_put(obj_seal(stream->client, buffer), data_bytes);
+  });
+}
+
+int obj_stream_reserve(obj_stream* stream, int32_t timeout_ms, obj_put_options* options) {
+  if (any_null(stream, options)) return null_argument("obj_stream_reserve");
+  return as<Writer>(*stream, timeout_ms, [&](Writer& writer, const Deadline& deadline) {
+    return writer.reserve(deadline, *options);
+  });
+}
+
+int obj_stream_advance(obj_stream* stream) {
+  if (any_null(stream)) return null_argument("obj_stream_advance");
+  return as<Writer>(*stream, 0, [](Writer& writer, const Deadline&) { return writer.advance(); });
+}
+
+int obj_stream_end(obj_stream* stream, int32_t timeout_ms) {
+  if (any_null(stream)) return null_argument("obj_stream_end");
+  return as<Writer>(*stream, timeout_ms,
+                    [](Writer& writer, const Deadline& deadline) { return writer.end(deadline); });
+}
+
+int obj_stream_next(obj_stream* stream, int32_t timeout_ms, obj_step* step) {
+  if (any_null(stream, step)) return null_argument("obj_stream_next");
+  return as<Reader>(*stream, timeout_ms, [&](Reader& reader, const Deadline& deadline) {
+    return reader.next(deadline, *step);
+  });
+}
+
+int obj_stream_get(obj_stream* stream, uint32_t rank, int32_t timeout_ms, obj_view* view) {
+  if (any_null(stream, view)) return null_argument("obj_stream_get");
+  return as<Reader>(*stream, 0, [&](Reader& reader, const Deadline&) {
+    return reader.get(rank, timeout_ms, *view);
+  });
+}
+
+int obj_stream_prefetch(obj_stream* stream, uint32_t rank) {
+  if (any_null(stream)) return null_argument("obj_stream_prefetch");
+  return as<Reader>(*stream, 0,
+                    [&](Reader& reader, const Deadline&) { return reader.prefetch(rank); });
+}
+
+int obj_step_id(const obj_step* step, uint32_t rank, obj_id* id) try {
+  if (any_null(step, id)) return null_argument("obj_step_id");
+  if (rank >= step->ranks) {
+    return fail(OBJ_EINVAL, "rank %u is outside the writer's ranks = %u", rank, step->ranks);
+  }
+  *id = id_named(std::string(step->prefix, ::strnlen(step->prefix, sizeof step->prefix)) +
+                 std::to_string(rank));
+  return OBJ_OK;
+} catch (const std::bad_alloc&) {
+  return out_of_memory();
+}
+
+void obj_stream_close(obj_stream* stream) {
+  const std::unique_ptr<obj_stream> owned(stream);
+  if (stream == nullptr) return;
+  const auto leave = [](auto& side, const Deadline&) -> int {
+    side.leave();
+    return OBJ_OK;
+  };
+  std::holds_alternative<Writer>(stream->side) ? as<Writer>(*stream, 0, leave)
+                                               : as<Reader>(*stream, 0, leave);
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/stream/run.hh"
+
+namespace obj::client::stream {
+
+int Plan::check() const {
+  if (ranks == 0 || ranks > kRanksMax) {
+    return fail(OBJ_EINVAL, "ranks is %u: pass 1 to %u", ranks, kRanksMax);
+  }
+  if (readers == 0 || readers > kReadersMax) {
+    return fail(OBJ_EINVAL, "readers is %u: pass 1 to %u", readers, kReadersMax);
+  }
+  return depth > 0 ? OBJ_OK
+                   : fail(OBJ_EINVAL, "depth is 0, so no step could be put: pass 1 or more");
+}
+
+// ---- the head -----------------------------------------------------------------------------------
+
+int Run::read_head(int32_t timeout_ms, Head& head) {
+  version_ = 0;
+  const int status = access_.read(root_ + "head", timeout_ms, head, version_);
+  if (status != OBJ_OK || head.magic == kMagic) return status;
+  return fail(OBJ_EINVAL, "%shead is no record of a stream: use another name", root_.c_str());
+}
+
+// A proposal has no scope, so that the losers of a race start none. Its TTL frees it instead.
+int Run::put_head(const Head& head, int32_t timeout_ms) {
+  constexpr uint64_t kProposalMs = 10'000;
+  const bool is_proposal = head.stage == Stage::kProposed;
+  const std::string name = root_ + "head";
+  const std::string owner = is_proposal ? "" : scope();
+  obj_put_options options = Access::options(name, owner, OBJ_PUT_IF_VERSION);
+  options.if_version = version_;
+  options.ttl_ms = is_proposal ? kProposalMs : 0;
+  return access_.put(options, head, timeout_ms);
+}
+
+int Run::find(int32_t timeout_ms) {
+  const int status = read_head(timeout_ms, head_);
+  prefix_ = root_ + token_text(head_.run) + "/";
+  return status == OBJ_ENOTFOUND ? supersede(timeout_ms) : status;
+}
+
+int Run::supersede(int32_t timeout_ms) {
+  const int status = put_head({.run = random_token()}, timeout_ms);
+  return status == OBJ_OK || status == OBJ_EEXISTS ? kOpenAgain : status;
+}
+
+int Run::reach(Stage stage, int32_t timeout_ms) {
+  const uint64_t end_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  do {
+    Head head;
+    int status = read_head(timeout_ms, head);
+    if (status == OBJ_ENOTFOUND || (status == OBJ_OK && head.run != head_.run)) return kOpenAgain;
+    if (status != OBJ_OK || head.stage >= stage) return status;
+    head.stage = stage;
+    status = put_head(head, timeout_ms);
+    if (status != OBJ_EEXISTS) return status;
+  } while (monotonic_ns() < end_ns);
+  return fail(OBJ_ETIMEOUT, "other processes are opening it: allow more time");
+}
+
+// ---- the writers --------------------------------------------------------------------------------
+
+int Run::read_plan(int32_t timeout_ms, Plan& plan) const {
+  uint64_t version = 0;
+  const int status = access_.read(this->plan(), timeout_ms, plan, version);
+  return status == OBJ_OK ? plan.check() : status;
+}
+
+// Only a read of ranges tells a lost object from one that was never put.
+int Run::read_present(std::span<obj_range> ranges, int32_t timeout_ms) const {
+  obj_range_options options = OBJ_RANGE_OPTIONS_INIT;
+  options.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
+  (void)obj_read_ranges(access_.client(), ranges.data(), ranges.size(), timeout_ms, &options);
+  for (const obj_range& range : ranges) {
+    if (range.status == OBJ_OK || range.status == OBJ_ENOTFOUND || range.status == OBJ_ELOST) {
+      continue;
+    }
+    return fail(static_cast<Status>(range.status),
+                "a node of its last writers does not answer (%s): allow more time",
+                obj_status_name(range.status));
+  }
+  return OBJ_OK;
+}
+
+int Run::has_joined(uint32_t rank, int32_t timeout_ms, bool& is_joined) const {
+  obj_range range{id_named(joined(rank)), 0, 0, nullptr, 0, OBJ_OK, 0};
+  const int status = read_present({&range, 1}, timeout_ms);
+  is_joined = range.status != OBJ_ENOTFOUND;
+  return status;
+}
+
+int Run::count(uint32_t ranks, int32_t timeout_ms, Census& census) const {
+  std::vector<uint8_t> ends(ranks);
+  std::vector<obj_range> ranges;
+  for (uint32_t rank = 0; rank < ranks; rank++) {
+    ranges.push_back({id_named(joined(rank)), 0, 0, nullptr, 0, OBJ_OK, 0});
+    ranges.push_back({id_named(left(rank)), 0, 1, &ends[rank], 0, OBJ_OK, 0});
+  }
+  if (const int status = read_present(ranges, timeout_ms)) return status;
+  for (size_t rank = 0; rank < ranks; rank++) {
+    const int left_status = ranges[2 * rank + 1].status;
+    if (ranges[2 * rank].status != OBJ_ENOTFOUND) census.joined++;
+    if (left_status != OBJ_ENOTFOUND) census.left++;
+    if (left_status == OBJ_OK && ends[rank] != 0) census.ended++;
+  }
+  return OBJ_OK;
+}
+
+// A rank is a member of the writers' scope from before it has joined until after it has left. So it
+// has died if that scope has ended between two counts that both show it as present.
+int Run::judge(const Plan& plan, int32_t timeout_ms, Writers& writers) const {
+  Census before;
+  Census after;
+  if (const int status = count(plan.ranks, timeout_ms, before)) return status;
+  const int scope_status = access_.find(this->writers(), timeout_ms);
+  if (scope_status != OBJ_OK && scope_status != OBJ_ENOTFOUND) return scope_status;
+  writers = Writers::kLiving;
+  if (scope_status == OBJ_OK && (before.joined == 0 || before.joined > before.left)) return OBJ_OK;
+  if (const int status = count(plan.ranks, timeout_ms, after)) return status;
+  if (after != before) return OBJ_OK;
+  const bool is_late = after.ended > 0 && after.ended == after.joined && after.joined < plan.ranks;
+  writers = is_late ? Writers::kLate : Writers::kGone;
+  return OBJ_OK;
+}
+
+}  // namespace obj::client::stream
