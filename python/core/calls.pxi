@@ -299,7 +299,7 @@ def start_call(Client client not None, Call call not None):
     session.calls.add(call)
     try:
         call.begin(session)
-        if call.pins() > 0 and call.views[0].data != NULL:
+        if call.pins() > 0 and call.views != NULL and call.views[0].data != NULL:
             obj_test(session.client, &call.handle, &done, &status)
     finally:
         if call.handle == NULL:

@@ -41,6 +41,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_ELIMIT
         OBJ_EREFUSED
         OBJ_EDISCONNECTED
+        OBJ_EEND
 
     struct obj_client
     struct obj_request
@@ -200,10 +201,40 @@ cdef extern from "obj/obj.h" nogil:
     int obj_get_by_ticket_async(obj_client*, const obj_ticket*, int32_t, uint32_t, obj_view*,
                                 obj_request**)
     int obj_view_version_async(obj_client*, const obj_view*, uint64_t*, obj_request**)
+    int obj_get_newer_async(obj_client*, const obj_id*, uint64_t, int32_t, obj_view*, uint64_t*,
+                            obj_request**)
     int obj_delete_async(obj_client*, const obj_id*, obj_request**)
     int obj_test(obj_client*, obj_request**, int*, int*)
     int obj_wait_all(obj_client*, obj_request**, size_t, int32_t, int*)
     int obj_cancel(obj_client*, obj_request*)
+
+    struct obj_stream
+
+    struct obj_stream_options:
+        uint32_t rank
+        uint32_t ranks
+        uint32_t depth
+        uint32_t readers
+        int (*is_cancelled)(void*) noexcept nogil
+        void* context
+
+    const obj_stream_options default_stream_options "(struct obj_stream_options)OBJ_STREAM_OPTIONS_INIT"
+
+    struct obj_step:
+        uint64_t number
+        uint32_t ranks
+        char prefix[256]
+
+    int obj_stream_open_writer(obj_client*, const char*, const obj_stream_options*, int32_t,
+                               obj_stream**)
+    int obj_stream_open_reader(obj_client*, const char*, const obj_stream_options*, int32_t,
+                               obj_stream**)
+    int obj_stream_reserve(obj_stream*, int32_t, obj_put_options*)
+    int obj_stream_advance(obj_stream*)
+    int obj_stream_end(obj_stream*, int32_t)
+    int obj_stream_next(obj_stream*, int32_t, obj_step*)
+    int obj_stream_prefetch(obj_stream*, uint32_t)
+    void obj_stream_close(obj_stream*)
 
     struct obj_put_entry:
         const obj_id* id

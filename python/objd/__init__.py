@@ -22,6 +22,7 @@ from objd._losses import Loss, Losses
 from objd._ref import Ref
 from objd._scope import Scope
 from objd._store import Store, connect, start
+from objd._streams import Step, StreamReader, StreamWriter
 
 __version__: str = _core.version
 
@@ -32,9 +33,10 @@ __all__ = [
     "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
     "UnavailableError", "Entry", "Ref", "Scope", "ScopeEndedError", "NotOwnerError",
     "Loss", "Losses", "LostError", "Presence", "RangeError", "Ticket", "connect", "start",
-    "NotFoundAndLostError"]
+    "NotFoundAndLostError", "Step", "StreamReader", "StreamWriter"]
 
 # Tracebacks and pickles then show the public names.
 for _exported in (AsyncStore, Draft, Entry, Ref, Scope, Store, Error, *Error.__subclasses__(),
-                  NotFoundAndLostError, NotFoundInTimeError, Presence, TooLargeError):
+                  NotFoundAndLostError, NotFoundInTimeError, Presence, TooLargeError, Step,
+                  StreamReader, StreamWriter):
     _exported.__module__ = __name__

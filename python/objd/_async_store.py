@@ -49,6 +49,16 @@ class AsyncStore:
         finally:
             del pin  # a stored traceback must not hold pins
 
+    async def get_newer(self, key: str | Id, after: int = 0, timeout: float | None = None, *,
+                        writable: bool = False) -> tuple[Any, int]:
+        """Like Store.get_newer(). It unpickles."""
+        self._store._check_open()
+        call = _core.NewerCall(key, after, timeout)
+        await _awaiting.run(self._store, [call])
+        if call.status != _errors.OK:
+            raise _errors.from_status(call.status, call.message, key)
+        return _encoding.decode(call.take_results()[0], writable), call.version
+
     async def update(self, key: str | Id, function: Callable[[Any], Any], default: object = ..., *,
                      timeout: float | None = 60.0, **options: Any) -> Any:
         """Like Store.update(). `function` may be a coroutine function."""

@@ -28,7 +28,7 @@ class BaseStore(Client):
         self._socket = socket
         self._read_only = read_only
         self._daemon: PrivateDaemon | None = None
-        self._drafts: set[weakref.ref[Draft]] = set()
+        self._dependents: set[weakref.ref[Any]] = set()  # drafts and streams
         self._open_scopes: dict[str, set[int]] = {}  # the id() of each open Scope, by name
         _fork.register(self)
         _rebuild.register(self)
@@ -120,7 +120,7 @@ class BaseStore(Client):
         if size >= 1 << 63:
             raise TooLargeError(f"{size} bytes can never fit", key)
         draft = Draft(self._create(key, size, timeout, options))
-        self._drafts.add(weakref.ref(draft, self._drafts.discard))
+        self._dependents.add(weakref.ref(draft, self._dependents.discard))
         self._check_open()  # another thread may have closed the store meanwhile
         return draft
 
@@ -157,15 +157,15 @@ class BaseStore(Client):
         return Losses(*self._subscribe_losses(scope))
 
     def close(self) -> None:
-        """Aborts drafts, interrupts waiting threads and tasks, and stops a daemon of start().
+        """Aborts drafts and streams, interrupts waiting calls, and stops a daemon of start().
 
         Values that were read stay valid.
         """
         self._close()
         _awaiting.interrupt(self)
-        for reference in self._drafts.copy():
-            if (draft := reference()) is not None:
-                draft._discard()
+        for reference in self._dependents.copy():
+            if (dependent := reference()) is not None:
+                dependent._discard()
         if self._daemon is not None:
             self._daemon.stop()
             _core.forget_ended_daemons()

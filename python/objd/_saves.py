@@ -30,8 +30,8 @@ from typing import Any
 from objd import _reports, _updates
 from objd._batches import Deadline
 from objd._errors import (
-    DamagedError, Error, ExistsError, LostError, NotFoundError, StoreFullError, TimedOutError,
-    UnavailableError)
+    DamagedError, Error, ExistsError, LostError, NotFoundError, RefusedError, StoreFullError,
+    TimedOutError, UnavailableError)
 from objd._listing import Entry
 from objd._store import Store
 
@@ -43,7 +43,7 @@ _PROCESS = uuid.uuid4().hex
 _CHECKED_KEYS_MAX = 4096
 _LOOKUP_SECONDS = 1.0  # a lookup of a silent node's object takes its whole timeout
 _SECOND_COPY_SECONDS = 2.0  # a record's second copy must not hold a save up for long
-_POLL_SECONDS_MAX = 0.05
+_RETRY_SECONDS = 0.25
 
 _log = logging.getLogger("objd")
 
@@ -203,15 +203,19 @@ class Saves:
         return None
 
     def wait(self, choose: Choice, member: Store, timeout: float | None) -> Save | None:
-        """Like find(), but waits for a checkpoint. It polls by lookups, which ask no other node."""
-        deadline, pause, seen = Deadline(timeout), 0.001, None
+        """Like find(), but waits for a checkpoint."""
+        deadline = Deadline(timeout)
         while True:
-            if seen != (seen := self._version()) and (save := self.find(choose, member)):
+            seen = self._version()
+            if (save := self.find(choose, member)) or deadline.left() == 0:
                 return save
-            if deadline.left() == 0:
+            try:
+                self.store.get_newer(self._record_key(), seen, deadline.left())
+            except TimedOutError:
                 return None
-            time.sleep(min(pause, deadline.left()))
-            pause = min(2 * pause, _POLL_SECONDS_MAX)
+            except (LostError, RefusedError, UnavailableError):
+                # Nothing announces the next record after a loss, or with an objd before 0.4.
+                time.sleep(min(_RETRY_SECONDS, deadline.left()))
 
     def metadata(self, save: Save) -> Any:
         with self.reading(save):

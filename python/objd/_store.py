@@ -19,6 +19,7 @@ from objd._listing import Entry
 from objd._lookup import Presence
 from objd._ref import Ref, new_ref
 from objd._scope import Scope
+from objd._streams import StreamReader, StreamWriter
 from objd._value_reads import ValueRead
 
 _Key = TypeVar("_Key", bound=Key)
@@ -75,6 +76,38 @@ class Store(BaseStore):
             return _encoding.decode(pin, writable), version
         finally:
             del pin  # a stored traceback must not hold pins
+
+    def get_newer(self, key: Key, after: int = 0, timeout: float | None = None, *,
+                  writable: bool = False) -> tuple[Any, int]:
+        """Waits for a version above `after`, and returns the value and that version.
+
+        It may skip versions, and never misses the last. With `after` 0 it waits for the first, and
+        after a delete for the next put. Raises TimeoutError, or LostError if the last copy is
+        gone. It unpickles as get() does.
+        """
+        pin, version = _core.pin_newer(self, key, after, timeout)
+        try:
+            return _encoding.decode(pin, writable), version
+        finally:
+            del pin  # a stored traceback must not hold pins
+
+    def stream_writer(self, name: str, *, rank: int = 0, ranks: int = 1, depth: int = 4,
+                      readers: int = 1, timeout: float | None = 300.0) -> StreamWriter:
+        """Opens one of the `ranks` that write a stream. Each of its `readers` gets all steps.
+
+        A rank is at most `depth` steps ahead of the slowest reader. `timeout` is the default of
+        each call. While the stream has a living writer, a rank that is taken raises ExistsError,
+        and other values of `ranks`, `depth` or `readers` raise ValueError.
+        """
+        return StreamWriter(self, name, timeout, rank=rank, ranks=ranks, depth=depth,
+                            readers=readers)
+
+    def stream_reader(self, name: str, *, timeout: float | None = 300.0) -> StreamReader:
+        """Joins a stream as one of its readers, before or after the writer has opened it.
+
+        `timeout` is for each step. Raises ExistsError if the stream has all its readers.
+        """
+        return StreamReader(self, name, timeout)
 
     def update(self, key: Key, function: Callable[[Any], Any], default: object = ..., *,
                timeout: float | None = 60.0, **options: Any) -> Any:

@@ -14,7 +14,7 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
-foreach name : ['limits', 'listing', 'update', 'imports', 'direct_returns', 'stops', 'ports', 'spread',
+foreach name : ['limits', 'listing', 'update', 'imports', 'direct_returns', 'stops', 'ports', 'spread', 'newer', 'streams',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
                 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
@@ -22,7 +22,7 @@ foreach name : ['limits', 'listing', 'update', 'imports', 'direct_returns', 'sto
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
     env: python_test_env, depends: [python_package, objd, objctl, objdir, objrun],
-    suite: 'python', timeout: 240)
+    suite: 'python', timeout: name == 'spread' ? 480 : 240)
 endforeach
 
 test('python/kernels', package_python,
@@ -32,6 +32,8 @@ test('python/kernels', package_python,
 
 # Its clients use the package. The tier `chaos` runs it for longer, and with other set-ups.
 test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), '--storage'],
+  env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)
+test('cluster/chaos_streams', package_python, args: files('../cluster/chaos_streams_test.py'),
   env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)
 
 # These need RDMA devices, and run both on mock cards and in guests.

@@ -1,0 +1,154 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Streams under random faults of real daemons, writers and readers.
+
+Each reader must see steps without a gap, and then the end or an error. A fault that kills no
+writer and no piece must let the living readers see the end. No call outlasts its timeout, and
+nothing is left. All runs have one name. objd, objdir and objctl must be on PATH.
+"""
+import argparse
+import contextlib
+import json
+import multiprocessing
+import random
+import subprocess
+import time
+
+import objd
+from chaos_site import Site
+from chaos_test import PATIENCE_S, chosen_seed
+from etcd_members import enter_namespaces
+
+STEPS = 150
+TIMEOUT_S = 1
+SLACK_S = 4  # for a loaded machine, and for a pause of the caller's own daemon
+PAUSE_S = 1.5
+RANKS, READERS = [0, 1], [2, 3]  # the node of each process
+HARMLESS = ["restart node", "pause node", "kill leader"]
+FAULTS = [*HARMLESS, "kill", "stop node", "kill node"]
+
+
+def piece(run, number, rank):
+    return f"{run}/{number}/{rank} ".encode() * (1 + number % 7 * 5000)
+
+
+class Process(multiprocessing.Process):
+    """Its exit code is 0 after the end, 3 after an error of objd, and 1 after a broken promise."""
+
+    def __init__(self, site, node, number, depth, patience_s):
+        super().__init__(daemon=True)
+        self.socket, self.node = site.socket(node), node
+        self.number, self.depth, self.patience_s = number, depth, patience_s
+        self.steps = multiprocessing.RawValue("i", 0)
+        self.start()
+
+    def repeat(self, call, *arguments):
+        end = time.monotonic() + self.patience_s
+        while True:
+            began = time.monotonic()
+            try:
+                return call(*arguments, TIMEOUT_S)
+            except (TimeoutError, ConnectionError, objd.UnavailableError):
+                if began > end:
+                    raise
+                time.sleep(0.02)
+            finally:
+                assert time.monotonic() - began < TIMEOUT_S + SLACK_S, call
+
+    def write(self, store):
+        with store.stream_writer("field", rank=self.node, ranks=len(RANKS), depth=self.depth,
+                                 readers=len(READERS), timeout=PATIENCE_S) as stream:
+            for number in range(STEPS):
+                self.repeat(stream.put, piece(self.number, number, self.node))
+                time.sleep(0.005)
+
+    def read(self, store):
+        with store.stream_reader("field", timeout=PATIENCE_S) as stream:
+            while step := self.repeat(stream.next):
+                assert step.number == self.steps.value
+                for rank in RANKS:
+                    expected = piece(self.number, step.number, rank)
+                    assert expected == (self.repeat(step.get, rank) if (rank + self.node) % 2 else
+                                        self.repeat(step.read_range, rank, 0, len(expected)))
+                self.steps.value += 1
+        assert self.steps.value == STEPS
+
+    def run(self):
+        try:
+            (self.write if self.node in RANKS else self.read)(objd.connect(self.socket))
+        except objd.Error as error:
+            print(f"  on node {self.node}: {type(error).__name__}: {error}", flush=True)
+            raise SystemExit(3) from None
+
+
+def strike(site, fault, process):
+    if fault == "kill":
+        process.kill()
+    elif fault == "restart node":
+        site.restart(process.node)
+    elif fault == "pause node":
+        site.pause(process.node)
+    elif fault == "stop node":
+        site.processes[process.node].terminate()
+        site.processes.pop(process.node).wait()
+    else:
+        site.kill(site.leader() if fault == "kill leader" else process.node)
+    if fault not in ("kill", "restart node"):
+        time.sleep(PAUSE_S)
+    site.heal()
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + PATIENCE_S
+    while not condition():
+        assert time.monotonic() < deadline, "the condition did not come true"
+        time.sleep(0.01)
+
+
+def is_empty(site):
+    with contextlib.suppress(objd.Error, ValueError):
+        for node in site.nodes:
+            with objd.connect(site.socket(node)) as store:
+                if store.list() or store.list(cluster=True):
+                    return False
+        report = subprocess.run(["objctl", "--socket", site.socket(0), "--json", "scopes"],
+                                capture_output=True, check=False).stdout
+        return json.loads(report).get("scopes") == []
+    return False
+
+
+def run_once(site, number, fault, node, chance):
+    depth, at_step = chance.choice([1, 3, 8]), chance.randrange(1, STEPS // 2)
+    print(f"run {number}: depth {depth}; {fault} ({node}) at step {at_step}", flush=True)
+    harmed = [] if fault in HARMLESS else RANKS + READERS if node in RANKS else [node]
+    processes = {each: Process(site, each, number, depth, 3 if each in harmed else PATIENCE_S)
+                 for each in chance.sample(site.nodes, len(site.nodes))}
+    wait_until(lambda: all(processes[each].steps.value >= at_step for each in READERS))
+    strike(site, fault, processes[node])
+    for each, process in processes.items():
+        process.join(2 * PATIENCE_S)
+        assert process.exitcode in ((0, 3, -9) if each in harmed else (0,)), (each, process)
+    wait_until(lambda: is_empty(site))
+    assert not site.crashes(), site.crashes()
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--etcd", action="store_true", help="with three directories")
+    parser.add_argument("--storage", action="store_true")
+    parser.add_argument("--rounds", type=int, default=1, help="of each fault on each side")
+    arguments = parser.parse_args()
+    enter_namespaces(needs_etcd=arguments.etcd)
+    chance = random.Random(chosen_seed())
+    plan = [(fault, side) for fault in FAULTS for side in (RANKS, READERS)] * arguments.rounds
+    chance.shuffle(plan)
+    with Site(4, 3 if arguments.etcd else 1, arguments.etcd, arguments.storage) as site:
+        site.loss_s = 6  # well above a pause
+        site.open()
+        wait_until(lambda: is_empty(site))
+        for number, (fault, side) in enumerate(plan):
+            run_once(site, number, fault, chance.choice(side), chance)
+
+
+if __name__ == "__main__":
+    main()

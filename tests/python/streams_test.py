@@ -1,0 +1,277 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The rules of streams. After each case, no object and no scope is left."""
+import signal
+
+import numpy
+import pytest
+
+import objd
+from stream_nodes import three_nodes
+from support import DEADLINE, MIB, Background, Child, is_blocked, script, wait_until
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with three_nodes(tmp_path_factory.mktemp("streams")) as started:
+        yield started
+
+
+@pytest.fixture
+def nodes(cluster):
+    stores = [objd.connect(each.socket) for each in cluster]
+    yield stores
+    for store in stores:
+        store.close()
+    wait_until(lambda: not any(each.store.list() for each in cluster))
+    wait_until(lambda: cluster[0].report("scopes")["scopes"] == [])
+
+
+def writer(store, **options):
+    return store.stream_writer("field", **{"timeout": DEADLINE, **options})
+
+
+def reader(store):
+    return store.stream_reader("field", timeout=DEADLINE)
+
+
+def write(store, values, **options):
+    with writer(store, **options) as stream:
+        for value in values:
+            stream.put(value)
+
+
+def read(stream):
+    with stream:
+        return [[step.get(rank) for rank in range(step.ranks)] for step in stream]
+
+
+def in_process(store, source):
+    return script(f"import objd\nstore = objd.connect({store.socket!r})\n{source}\nprint()\ninput()")
+
+
+@pytest.mark.parametrize("depth", [1, 2, 8])
+def test_each_reader_gets_all_steps_of_ranks_that_start_together(nodes, depth):
+    ranks = [Background(lambda rank=rank: write(
+        nodes[rank % 3], ((number, rank) for number in range(100)), rank=rank, ranks=5, depth=depth,
+        readers=2)) for rank in range(5)]
+    for each in [Background(lambda store=store: read(reader(store))) for store in nodes[1:]]:
+        assert each.result() == [[(number, rank) for rank in range(5)] for number in range(100)]
+    assert [each.result() for each in ranks] == [None] * 5
+
+
+def test_a_node_alone_streams_more_than_its_memory(store):
+    writing = Background(lambda: write(store, (numpy.full(MIB, n, "u1") for n in range(100))))
+    with reader(store) as stream:
+        kept = next(stream).get()
+        assert [(step.number, step.get()[-1]) for step in stream] == [(n, n) for n in range(1, 100)]
+    assert writing.result() is None and not kept.any()
+    wait_until(lambda: store.list() == [])
+
+
+def test_a_writer_that_is_first_waits_at_its_close(nodes):
+    stream = writer(nodes[0])
+    stream.put(b"")
+    with pytest.raises(TimeoutError, match="reader 0 of 1 has not joined"):
+        stream.close(0.1)
+    late = reader(nodes[1])
+    stream.close()
+    assert read(late) == [[b""]]
+
+
+def test_a_rank_may_come_after_the_others_have_ended(nodes):
+    stream = reader(nodes[2])
+    with pytest.raises(TimeoutError, match="no writer"):
+        stream.next(0.05)
+    write(nodes[0], "ab", rank=0, ranks=2)
+    with pytest.raises(TimeoutError, match="step 0 lacks the piece of rank 1"):
+        stream.next(1.5)
+    write(nodes[1], "cd", rank=1, ranks=2)
+    assert read(stream) == [["a", "c"], ["b", "d"]]
+
+
+def test_a_rank_holds_depth_pieces_and_names_the_slowest_reader(nodes):
+    fast, slow = reader(nodes[1]), reader(nodes[2])
+    with writer(nodes[0], depth=4, readers=2) as stream:
+        for number in range(4):
+            stream.put(number)
+            assert next(fast).get() == number
+        with pytest.raises(TimeoutError, match="reader 1, the slowest, which is at step 0"):
+            stream.put(4, timeout=1)
+        assert [next(slow).get() for _ in range(3)] == [0, 1, 2]
+        stream.put(4)
+        stream.put(5)
+        assert sum("/step/" in each.name for each in nodes[0].list()) == 4
+    assert read(slow) == [[3], [4], [5]]
+
+
+def test_a_reader_reports_before_it_waits(nodes):
+    with reader(nodes[1]) as steps, writer(nodes[0], depth=8) as stream:
+        stream.put(0)
+        next(steps)
+        with pytest.raises(TimeoutError):
+            steps.next(0.1)
+        for number in range(1, 9):
+            stream.put(number, timeout=5)
+        assert next(steps).get() == 1
+
+
+def test_a_piece_is_filled_in_place_and_read_by_ranges_without_a_copy(nodes):
+    with reader(nodes[1]) as steps, writer(nodes[0]) as stream:
+        with pytest.raises(ZeroDivisionError), stream.create(MIB):
+            1 / 0
+        for number in range(6):
+            with stream.create(MIB) as data:
+                data[-1] = number
+            step = next(steps)
+            assert step.read_range(0, MIB - 1, 1) == bytes([number])
+            assert step.keys[0] not in nodes[1]
+        assert nodes[2].get_buffer(step.keys[0])[-1] == step.get_buffer()[-1] == 5
+        with pytest.raises(ValueError, match="rank 1 is outside"):
+            step.get(1)
+    with pytest.raises(ValueError, match="has passed step 5"):
+        step.get()
+
+
+def test_pieces_that_are_viewed_in_each_step_come_ahead(nodes):
+    with reader(nodes[1]) as steps, writer(nodes[0]) as stream:
+        for number in range(3):
+            stream.put(number)
+        assert [next(steps).get() for _ in range(2)] == [0, 1]
+        wait_until(lambda: any(each.name.endswith("/step/2/0") for each in nodes[1].list()))
+
+
+def test_an_exception_is_a_loss_after_the_whole_steps(nodes):
+    steps, other = reader(nodes[2]), writer(nodes[1], rank=0, ranks=2)
+    other.put(1)
+    with pytest.raises(ZeroDivisionError):
+        write(nodes[0], (1 / n for n in (1, 0)), rank=1, ranks=2)
+    assert next(steps).number == 0
+    other.put(2)
+    for _ in range(2):
+        with pytest.raises(objd.LostError, match="rank 1 has closed without an end"):
+            next(steps)
+
+
+@pytest.mark.parametrize("count", [0, 3])
+def test_a_killed_writer_is_a_loss_and_its_next_run_is_apart(nodes, count):
+    old = reader(nodes[1])
+    with in_process(nodes[0], f"""w = store.stream_writer("field")
+for _ in range({count}): w.put("old")""") as process:
+        process.stdout.readline()
+    writing = Background(lambda: write(nodes[0], ["new"] * 6))
+    assert read(reader(nodes[2])) == [["new"]] * 6 and writing.result() is None
+    assert [next(old).get() for _ in range(count)] == ["old"] * count
+    with pytest.raises(objd.LostError, match="writers have died"):
+        next(old)
+
+
+def test_a_rank_that_dies_before_the_others_come_is_a_loss(nodes):
+    steps = reader(nodes[1])
+    with in_process(nodes[0], "w = store.stream_writer('field', ranks=2); w.put(0)") as process:
+        process.stdout.readline()
+    with pytest.raises(objd.LostError, match="piece of rank 1"):
+        next(steps)
+
+
+def test_runs_follow_each_other_at_once(nodes):
+    for run in range(1, 6):
+        reader(nodes[2]).close()  # it meets no writer, and so does not count
+        steps = reader(nodes[1])
+        write(nodes[0], [run] * run, depth=run)
+        assert read(steps) == [[run]] * run
+
+
+def test_readers_that_die_or_close_are_dropped(nodes):
+    stream, steps = writer(nodes[0], depth=2, readers=2), reader(nodes[1])
+    with in_process(nodes[2], "r = store.stream_reader('field')") as process:
+        process.stdout.readline()
+    for number in range(10):
+        stream.put(number)
+        assert next(steps).get() == number
+    steps.close()
+    with pytest.raises(objd.LostError, match="no reader is left"):
+        for number in range(3):
+            stream.put(number)
+
+
+def test_ranks_that_end_at_different_steps(nodes):
+    steps = reader(nodes[2])
+    write(nodes[0], "a", rank=0, ranks=2)
+    write(nodes[1], "bc", rank=1, ranks=2)
+    assert next(steps).number == 0
+    with pytest.raises(objd.LostError, match="rank 0 has ended after 1 steps"):
+        next(steps)
+
+
+def test_a_deleted_piece_ends_both_sides(nodes):
+    steps = reader(nodes[1])
+    with pytest.raises(objd.LostError, match="piece of step 0"), writer(nodes[0], depth=1) as stream:
+        stream.put(0)
+        nodes[0].delete_many(each.name for each in nodes[0].list() if "/step/" in each.name)
+        stream.put(1)
+    with pytest.raises(objd.LostError):
+        next(steps)
+
+
+def test_refusals_leave_the_run_alone(nodes):
+    steps = reader(nodes[2])
+    with writer(nodes[0], ranks=2) as stream:
+        stream.put("a")
+        for options, text in [({"rank": 2}, "rank 2 is outside"), ({"rank": -1}, "rank is -1"),
+                              ({"depth": 0}, "depth is 0"), ({"readers": 0}, "readers is 0"),
+                              ({"ranks": 3}, "have ranks = 2"), ({"depth": 9}, "depth = 4")]:
+            with pytest.raises(ValueError, match=text):
+                writer(nodes[1], **{"rank": 1, "ranks": 2, **options})
+        with pytest.raises(FileExistsError, match="rank 0 is taken"):
+            writer(nodes[1], ranks=2)
+        with pytest.raises(FileExistsError, match="all 1 readers"):
+            reader(nodes[1])
+        write(nodes[1], "b", rank=1, ranks=2)
+    assert read(steps) == [["a", "b"]]
+
+
+def test_bad_names(store):
+    for name in "", "x" * 161:
+        with pytest.raises(ValueError, match="1 to 160 bytes"):
+            store.stream_reader(name)
+    store.put("stream/field/head", "mine" * 20)
+    with pytest.raises(ValueError, match="no record of a stream"):
+        writer(store)
+    assert store["stream/field/head"] == "mine" * 20
+
+
+def test_a_depth_that_does_not_fit_loses_nothing(nodes):
+    with reader(nodes[1]) as steps, writer(nodes[0], depth=4) as stream:
+        for number in range(3):
+            stream.put(bytes([number]) * 5 * MIB)
+        with pytest.raises(MemoryError, match="depth = 4"):
+            stream.put(b"\3" * 5 * MIB, timeout=0.3)
+        assert [next(steps).get()[0] for _ in range(3)] == [0, 1, 2]
+        stream.put(b"\3" * 5 * MIB)
+        assert next(steps).get()[0] == 3
+
+
+def test_ctrl_c_and_a_close_of_the_store_interrupt_a_wait(store):
+    with in_process(store, "r = store.stream_reader('other'); print(); next(r)") as process:
+        process.stdout.readline()
+        wait_until(lambda: is_blocked(process.pid))
+        process.send_signal(signal.SIGINT)
+        assert process.wait(DEADLINE) == -signal.SIGINT
+    with objd.connect(store.socket) as second:
+        waiting = Background(reader(second).next)
+        waiting.wait_until_blocked()
+    assert isinstance(waiting.result(), objd.ClosedError)
+    wait_until(lambda: store.list() == [])
+
+
+def test_a_forked_child_leaves_the_stream_to_its_parent(store):
+    def use_in_child():
+        with pytest.raises(objd.ClosedError), stream:
+            stream.put("child")
+        yield
+
+    steps = reader(store)
+    with writer(store) as stream, Child(use_in_child) as child:
+        child.step()
+        stream.put("parent")
+    assert read(steps) == [["parent"]]
