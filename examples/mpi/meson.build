@@ -5,5 +5,4 @@ if mpi.found()
   foreach name : ['broadcast', 'shuffle', 'simulation']
     mpi_examples += executable(name, name + '.c', dependencies: [obj_dep, mpi])
   endforeach
-  mpi_examples += executable('analysis', 'analysis.c', dependencies: obj_dep)
 endif

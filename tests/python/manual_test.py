@@ -6,6 +6,8 @@ import re
 import subprocess
 import sys
 
+import pytest
+
 import objd
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
@@ -33,8 +35,10 @@ def test_the_put_and_get_of_the_readme_run():
     assert subprocess.check_output(command, timeout=120) == b"499500\n"
 
 
-def test_the_code_of_the_guide_runs():
-    blocks = re.findall(r"^```python\n(.*?)^```$", GUIDE, re.DOTALL | re.MULTILINE)
+@pytest.mark.parametrize("page", ["python.md", "streams.md"])
+def test_the_code_of_the_guide_runs(page):
+    text = (SOURCE / "docs/guide" / page).read_text()
+    blocks = re.findall(r"^```python\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
     assert blocks
     subprocess.run([sys.executable, "-W", "error::ResourceWarning", "-c", "\n".join(blocks)],
                    check=True, timeout=120)
@@ -57,7 +61,7 @@ def test_the_mpi_command_of_the_guide_runs(tmp_path):
 def test_the_reference_names_the_whole_api():
     reference = (SOURCE / "docs/reference/python.md").read_text()
     members = [name for kind in (objd.Store, objd.Draft, objd.Id, objd.Scope, objd.Ref,
-                                 objd.AsyncStore)
+                                 objd.AsyncStore, objd.StreamWriter, objd.StreamReader, objd.Step)
                for name in dir(kind)]
     names = {name for name in objd.__all__ + members if not name.startswith("_")}
     assert [name for name in names if not re.search(rf"[`.]{name}\b", reference)] == []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The commands of docs/guide/mpi.md work as written. slurm_test.py runs those for Slurm."""
+"""The commands of the guides to MPI and streams work as written. slurm_test.py runs Slurm's."""
 import jobs
 
 
@@ -9,10 +9,12 @@ class Guide(jobs.JobTest):
         self.env["SLURM_MEM_PER_NODE"] = "600"  # keeps the default arena small
         self.assertIn("4 of 4 ranks", self.run_guide("A first job"))
         self.assertIn("256 of 256 blocks", self.run_guide("Memory and disk"))
-        output = self.run_guide("A second program")
-        self.assertIn("20 of 20 steps of 4 ranks", output)
-        self.assertIn("confirmed 20 of 20", output)
         self.await_clean()
+
+    def test_the_stream_gives_the_picture_that_its_guide_shows(self):
+        self.env["SLURM_MEM_PER_NODE"] = "600"
+        self.run_streams_guide()
+        self.expect_picture(8, jobs.SOURCE / "docs/guide/heat.png")
 
 
 if __name__ == "__main__":

@@ -6,6 +6,19 @@ import signal
 import jobs
 from jobs import EXAMPLES, SMALL, wait_until
 
+ANALYSIS = jobs.SOURCE / "examples/mpi/analysis.py"
+# The example, but its reader joins and then takes no step until the file "go" exists.
+HELD_ANALYSIS = f"""import os, runpy, time, objd
+def held(reader):
+    while not os.path.exists("go"):
+        time.sleep(0.03)
+    while step := reader.next():
+        open("reading", "w").close()
+        yield step
+objd.StreamReader.__iter__ = held
+runpy.run_path("{ANALYSIS}", run_name="__main__")
+"""
+
 
 class OpenMpi(jobs.SeveralHosts, jobs.JobTest):
     launch = "mpirun --host host1:2,host2:2 -n 4"
@@ -29,11 +42,49 @@ class OpenMpi(jobs.SeveralHosts, jobs.JobTest):
         self.assertIn("64 of 64 blocks", output)
         self.expect_clean_now()
 
-    def test_the_analysis_joins_from_a_host_outside_the_job(self):
-        analysis = self.start(f"on host3 objrun {SMALL} --join heat {EXAMPLES}/analysis")
-        simulation = self.start(f"{self.launch} objrun {SMALL} --job heat {EXAMPLES}/simulation")
-        self.assertIn("20 of 20 steps of 4 ranks", self.finish(analysis))
-        self.assertIn("confirmed 20 of 20", self.finish(simulation))
+    def start_simulation(self, steps):
+        return self.start(f"{self.launch} objrun {SMALL} --job heat {EXAMPLES}/simulation {steps}")
+
+    def start_analysis(self, launch, program):
+        self.prepare_python()
+        (self.folder / "held.py").write_text(HELD_ANALYSIS)
+        return self.start(f"{launch} objrun {SMALL} --join heat python3 -m mpi4py {program}")
+
+    def test_the_guide_to_streams_works_on_two_hosts(self):
+        self.env["OMPI_MCA_orte_default_dash_host"] = "host1:2,host2:2"
+        self.add_command("objrun", f"{jobs.BUILD}/tools/objrun/objrun {SMALL} "
+                                   "--set log_file=$HOME/$(hostname).log")
+        self.run_streams_guide()
+        self.assertEqual({log.stem for log in self.folder.glob("*.log")}, {"host1", "host2"})
+
+    def test_the_analysis_starts_first_on_a_host_outside_the_job(self):
+        analysis = self.start_analysis("on host3", ANALYSIS)
+        wait_until(lambda: self.pids("objrun"))
+        self.finish(self.start_simulation(10))
+        self.finish(analysis)
+        self.expect_picture(10)
+        self.await_clean()
+
+    def test_the_simulation_starts_first_and_ends_before_a_step_is_read(self):
+        simulation = self.start_simulation(3)
+        wait_until(lambda: len(self.pids("simulation")) == 4)
+        analysis = self.start_analysis("mpirun --host host3:3,host2:2 -n 5", "held.py")
+        self.finish(simulation)
+        self.touch("go")
+        self.finish(analysis)
+        self.expect_picture(3)
+        self.await_clean()
+
+    def test_the_analysis_fails_when_the_simulation_is_killed(self):
+        simulation = self.start_simulation(1000000)
+        analysis = self.start_analysis("mpirun --host host3:2 -n 2", "held.py")
+        self.touch("go")
+        wait_until(lambda: (self.folder / "reading").exists() or analysis.poll() is not None)
+        if analysis.poll() is not None:
+            self.fail(analysis.stdout.read())
+        os.kill(self.pids("simulation")[0], signal.SIGKILL)
+        self.finish(simulation, None)
+        self.assertIn("LostError", self.finish(analysis, None))
         self.await_clean()
 
     def test_hosts_that_share_no_folder_name_each_other(self):

@@ -97,9 +97,9 @@ def main(needs=(), needs_hosts=False):
     unittest.main(argv=[sys.argv[0], "-v", *sys.argv[2:]])
 
 
-def guide_commands(chapter):
-    """The lines after "$ " in a chapter of the guide."""
-    text = (SOURCE / "docs/guide/mpi.md").read_text()
+def guide_commands(chapter, page):
+    """The lines after "$ " in a chapter of a guide."""
+    text = (SOURCE / "docs/guide" / page).read_text()
     text = text.split(f"\n## {chapter}\n")[1].split("\n## ")[0]
     return "\n".join(re.findall(r"^    \$ (.*)$", text, re.MULTILINE))
 
@@ -216,8 +216,33 @@ class JobTest(unittest.TestCase):
             f"Libs: -L{BUILD}/client -Wl,-rpath,{BUILD}/client -lobj\n")
         self.env["PKG_CONFIG_PATH"] = str(self.folder)
 
-    def run_guide(self, chapter):
-        commands = guide_commands(chapter)
+    def add_command(self, name, command):
+        """From now on, the jobs' program `name` runs `command` with its arguments."""
+        (self.folder / "bin").mkdir(exist_ok=True)
+        self.script(f'exec {command} "$@"').rename(self.folder / "bin" / name)
+        self.env["PATH"] = f"{self.folder}/bin:{self.env['PATH']}"
+
+    def prepare_python(self):
+        """The jobs' python3 becomes the one for which the package objd was built."""
+        if not (BUILD / "python/objd").exists():
+            self.skipTest("needs the Python package")
+        self.add_command("python3", os.environ.get("OBJ_TEST_PYTHON", sys.executable))
+        self.env.update(PYTHONPATH=str(BUILD / "python"), PYTHONDONTWRITEBYTECODE="1")
+
+    def expect_picture(self, steps, path="heat.png"):
+        self.run_job(f"python3 {SOURCE}/tests/tools/objrun/heat_picture.py {path} {steps}")
+
+    def run_streams_guide(self):
+        self.prepare_guide()
+        self.prepare_python()
+        output = self.run_guide("A simulation and its analysis", "streams.md")
+        self.assertIn("simulation: 4 ranks wrote 8 steps", output)
+        self.assertIn("analysis: 3 ranks drew 8 steps into heat.png", output)
+        self.expect_picture(8)
+        self.await_clean()
+
+    def run_guide(self, chapter, page="mpi.md"):
+        commands = guide_commands(chapter, page)
         self.assertTrue(commands, chapter)
         (self.folder / "guide").write_text(commands + "\n")
         return self.run_job("bash -e guide")
