@@ -19,6 +19,8 @@ namespace header_test {
 using namespace std::chrono_literals;
 
 static_assert(!std::is_copy_constructible_v<obj::View<int>>);
+static_assert(!std::is_copy_constructible_v<obj::StreamWriter>);
+static_assert(std::is_nothrow_move_assignable_v<obj::StreamReader>);
 static_assert(std::is_nothrow_move_constructible_v<obj::Draft<int>>);
 static_assert(std::is_convertible_v<obj::View<int>&, obj::Span<const int>>);
 static_assert(!std::is_convertible_v<obj::View<int>&, obj::Span<int>>);
@@ -139,6 +141,56 @@ TEST_F(Header, a_put_replaces_a_version) {
   const auto [view, version] = store_.get_versioned<char>(id);
   EXPECT_EQ(view[0], 'b');
   EXPECT_EQ(version, store_.version(id));
+}
+
+TEST_F(Header, get_newer_returns_only_a_higher_version) {
+  EXPECT_EQ(status_of([&] { return store_.get_newer<int64_t>(id_, 0); }), OBJ_EINVAL);
+  EXPECT_EQ(pins(), 0U);
+  const uint64_t first = store_.get_newer(id_, 0).second;
+  EXPECT_EQ(status_of([&] { return store_.get_newer(id_, first, 0s); }), OBJ_ETIMEOUT);
+  store_.put(id_, "b", {.flags = OBJ_PUT_REPLACE});
+  const auto [view, version] = store_.get_newer<char>(id_, first);
+  EXPECT_EQ(view[0], 'b');
+  EXPECT_EQ(version, store_.version(id_));
+}
+
+TEST_F(Header, a_stream_carries_the_pieces_of_all_ranks_and_ends) {
+  obj::StreamReader reader = obj::Client().stream_reader("steps");
+  obj::StreamWriter first = store_.stream_writer("steps", {.ranks = 2, .depth = 1});
+  obj::StreamWriter second = store_.stream_writer("steps", {.rank = 1, .ranks = 2, .depth = 1});
+  first.put(numbers_, 60s, "put");
+  EXPECT_EQ(status_of([&] { first.put("beyond the depth", 0s); }), OBJ_ETIMEOUT);
+  static_cast<void>(second.create(100));
+  obj::StreamDraft<int32_t> draft = second.create<int32_t>(1, 60s, "filled");
+  draft[0] = 7;
+  draft.seal();
+  first.end();
+  second.end();
+
+  const obj_step step = reader.next().value_or(obj_step{});
+  EXPECT_EQ(reader.get<int32_t>()[4], 5);
+  EXPECT_EQ(reader.get(0).metadata(), "put");
+  EXPECT_EQ(reader.get(1).metadata(), "filled");
+  EXPECT_EQ(store_.get<int32_t>(obj::step_id(step, 1))[0], 7);
+  EXPECT_EQ(status_of([&] { return obj::step_id(step, 2); }), OBJ_EINVAL);
+  EXPECT_EQ(status_of([&] { return reader.get<int64_t>(); }), OBJ_EINVAL);
+  EXPECT_FALSE(reader.next());
+}
+
+TEST_F(Header, a_writer_lives_as_long_as_its_draft_and_its_destructor_puts_no_end_mark) {
+  obj::StreamReader reader = store_.stream_reader("cut");
+  obj::StreamDraft<char> draft = obj::Client().stream_writer("cut").create<char>(1);
+  draft[0] = 'a';
+  draft.seal();
+  EXPECT_EQ(status_of([&] { draft.seal(); }), OBJ_EINVAL);
+  ASSERT_TRUE(reader.next());
+  EXPECT_EQ(reader.get<char>()[0], 'a');
+  EXPECT_EQ(status_of([&] { return reader.next(); }), OBJ_ELOST);
+}
+
+TEST_F(Header, a_stream_refuses_bad_arguments) {
+  EXPECT_EQ(status_of([&] { return store_.stream_reader({'a', '\0', 'b'}); }), OBJ_EINVAL);
+  EXPECT_EQ(status_of([&] { return store_.stream_writer("a", {.readers = 0}); }), OBJ_EINVAL);
 }
 
 TEST_F(Header, ranges_count_elements) {

@@ -24,6 +24,9 @@ program module_test
   call reads_ranges()
   call reads_into_a_registered_buffer()
   call registers_a_mapping()
+  call gets_newer_versions()
+  call streams_arrays()
+  call tells_a_close_from_an_end()
   call reports_failures()
   call obj_close(store)
   if (failures > 0) error stop 1
@@ -229,6 +232,89 @@ contains
     call expect(all(own == [5, 6, 7, 8]), 'a read into a registered mapping')
     call obj_unregister(buffer, stat)
     call expect(stat == OBJ_EINVAL, 'a second unregister')
+  end subroutine
+
+  subroutine gets_newer_versions()
+    integer(int32), pointer :: matrix(:, :)
+    real(real32), pointer :: reals(:)
+    integer(int64) :: version
+
+    version = 0
+    call obj_put(store, 'changing', numbers)
+    call obj_get_newer(store, 'changing', reals, view, version, stat=stat)
+    call expect(stat == OBJ_EINVAL .and. version == 0, 'a refused get keeps the version')
+    call obj_get_newer(store, 'changing', matrix, view, version)
+    call obj_release(view)
+    call obj_get_newer(store, 'changing', matrix, view, version, timeout_ms=0, stat=stat)
+    call expect(stat == OBJ_ETIMEOUT, 'no newer version')
+    call obj_put(store, 'changing', -numbers, obj_put_options(flags=OBJ_PUT_REPLACE))
+    call obj_get_newer(store, 'changing', matrix, view, version, shape=[2, 6])
+    call expect(matrix(2, 6) == -12, 'the newer values')
+    call expect(version == obj_version_of(store, 'changing'), 'the newer version')
+    call obj_release(view)
+  end subroutine
+
+  subroutine streams_arrays()
+    type(obj_stream) :: writers(0:1), reader
+    type(obj_step) :: step
+    integer(int32), pointer :: matrix(:, :)
+    integer(int32) :: last
+
+    call obj_stream_open_reader(store, 'steps  ', reader)
+    do i = 0, 1
+      call obj_stream_open_writer(store, 'steps', writers(i), rank=i, ranks=2, depth=2)
+    end do
+    call obj_stream_create(writers(1), [9, 9], matrix, draft)
+    call obj_abort(draft)
+    do i = 0, 1
+      call obj_stream_put(writers(0), numbers(1:3:2, :) + i)
+      call obj_stream_create(writers(1), [2, 5], matrix, draft)
+      matrix = 20 + i
+      call obj_seal(draft)
+    end do
+    call obj_stream_put(writers(0), numbers, timeout_ms=0, stat=stat, errmsg=message)
+    call expect_failure(OBJ_ETIMEOUT, 'obj_stream_put: ')
+    do i = 0, 1
+      call obj_stream_end(writers(i))
+      call obj_stream_close(writers(i))
+    end do
+    i = 0
+    do while (obj_stream_next(reader, step))
+      call expect(step%number == i .and. step%ranks == 2, 'the fields of a step')
+      call obj_stream_get(reader, 0, matrix, view)
+      call expect(all(matrix == numbers(1:3:2, :) + i), 'a piece that was put')
+      call obj_release(view)
+      call obj_stream_get(reader, 1, matrix, view)
+      call expect(all(shape(matrix) == [2, 5]), 'a piece that was filled in place')
+      call obj_release(view)
+      call obj_read(store, obj_step_name(step, 1), 10, last)
+      call expect(last == 20 + i, 'a piece by its name')
+      i = i + 1
+    end do
+    call expect(i == 2, 'all steps')
+    call expect(.not. obj_stream_next(reader, step, stat=stat), 'no step after the end')
+    call expect(stat == OBJ_EEND, 'the status of the end')
+    i = len(obj_step_name(step, 2, stat, message))
+    call expect_failure(OBJ_EINVAL, 'no rank 2')
+    call obj_stream_close(reader)
+  end subroutine
+
+  subroutine tells_a_close_from_an_end()
+    type(obj_stream) :: writer, reader
+    type(obj_step) :: step
+
+    call obj_stream_open_writer(store, 'cut', writer, depth=-1, stat=stat)
+    call expect(stat == OBJ_EINVAL, 'a negative depth')
+    call obj_stream_open_writer(store, 'cut', writer, readers=0, stat=stat)
+    call expect(stat == OBJ_EINVAL, 'no readers')
+    call obj_stream_open_writer(store, 'cut', writer)
+    call obj_stream_open_reader(store, 'cut', reader)
+    call obj_stream_close(writer)
+    call obj_stream_put(writer, numbers, stat=stat)
+    call expect(stat == OBJ_EINVAL, 'a closed stream')
+    call expect(.not. obj_stream_next(reader, step, stat=stat), 'no step after a close')
+    call expect(stat == OBJ_ELOST, 'a close without an end')
+    call obj_stream_close(reader)
   end subroutine
 
   subroutine reports_failures()

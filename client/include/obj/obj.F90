@@ -12,14 +12,16 @@ module obj
 
   public :: obj_open, obj_close, obj_put, obj_create, obj_seal, obj_abort, obj_get, obj_release
   public :: obj_read, obj_contains, obj_version_of, obj_delete, obj_outcome_unknown
-  public :: obj_alloc, obj_free, obj_register, obj_unregister
+  public :: obj_alloc, obj_free, obj_register, obj_unregister, obj_get_newer
+  public :: obj_stream_open_writer, obj_stream_put, obj_stream_create, obj_stream_end
+  public :: obj_stream_open_reader, obj_stream_next, obj_stream_get, obj_step_name, obj_stream_close
 
   ! As in obj.h.
   integer, parameter, public :: OBJ_OK = 0, OBJ_ENOTFOUND = -1, OBJ_ETIMEOUT = -2, &
     OBJ_ENOMEM = -3, OBJ_EDISCONNECTED = -4, OBJ_EINVAL = -5, OBJ_ESYSTEM = -6, OBJ_EEXISTS = -7, &
     OBJ_EREADONLY = -8, OBJ_EFORKED = -9, OBJ_ELIMIT = -10, OBJ_EREFUSED = -11, &
     OBJ_ETOOLARGE = -12, OBJ_ECANCELLED = -13, OBJ_ENOTOWNER = -14, OBJ_EUNAVAILABLE = -15, &
-    OBJ_EDAMAGED = -16, OBJ_ELOST = -17, OBJ_ERANGE = -18
+    OBJ_EDAMAGED = -16, OBJ_ELOST = -17, OBJ_ERANGE = -18, OBJ_EEND = -19
   integer, parameter, public :: OBJ_PUT_KEEP = 1, OBJ_PUT_CACHE = 2, OBJ_PUT_EXCLUSIVE = 4, &
     OBJ_PUT_DURABLE = 8, OBJ_PUT_REPLACE = 16, OBJ_PUT_VISIBLE = 32, OBJ_PUT_IF_VERSION = 64
   integer, parameter, public :: OBJ_GET_IF_EXISTS = 1
@@ -73,6 +75,17 @@ module obj
     integer(c_int32_t) :: reserved = 0
   end type
 
+  type, bind(c) :: c_stream_options
+    integer(c_int32_t) :: struct_bytes = 0
+    integer(c_int32_t) :: rank = 0
+    integer(c_int32_t) :: ranks = 1
+    integer(c_int32_t) :: depth = 4
+    integer(c_int32_t) :: readers = 1
+    integer(c_int32_t) :: reserved = 0
+    type(c_funptr) :: is_cancelled = c_null_funptr
+    type(c_ptr) :: context = c_null_ptr
+  end type
+
   ! A session with this node's objd. The handle is for calls of obj.h through iso_c_binding.
   type, public :: obj_client
     type(c_ptr) :: handle = c_null_ptr
@@ -90,6 +103,21 @@ module obj
     private
     type(c_ptr) :: client = c_null_ptr
     type(c_bytes) :: bytes
+    type(c_ptr) :: stream = c_null_ptr  ! set if it is a piece of that stream
+  end type
+
+  ! One rank of a stream's writer, or a reader. The handle is for calls of obj.h.
+  type, public :: obj_stream
+    type(c_ptr) :: handle = c_null_ptr
+    type(c_ptr), private :: client = c_null_ptr
+  end type
+
+  ! struct obj_step.
+  type, bind(c), public :: obj_step
+    integer(i64) :: number = 0
+    integer(c_int32_t) :: ranks = 0
+    integer(c_int32_t), private :: reserved = 0
+    character(kind=c_char), private :: prefix(256) = c_null_char
   end type
 
   ! Memory that remote ranges reach without a copy.
@@ -133,6 +161,22 @@ module obj
   interface obj_read
     module procedure read_int8, read_int32, read_int64, read_real32, read_real64, read_complex32, &
       read_complex64
+  end interface
+  interface obj_get_newer
+    module procedure get_newer_int8, get_newer_int32, get_newer_int64, get_newer_real32, &
+      get_newer_real64, get_newer_complex32, get_newer_complex64
+  end interface
+  interface obj_stream_put
+    module procedure stream_put_int8, stream_put_int32, stream_put_int64, stream_put_real32, &
+      stream_put_real64, stream_put_complex32, stream_put_complex64
+  end interface
+  interface obj_stream_create
+    module procedure stream_create_int8, stream_create_int32, stream_create_int64, &
+      stream_create_real32, stream_create_real64, stream_create_complex32, stream_create_complex64
+  end interface
+  interface obj_stream_get
+    module procedure stream_get_int8, stream_get_int32, stream_get_int64, stream_get_real32, &
+      stream_get_real64, stream_get_complex32, stream_get_complex64
   end interface
 
   interface
@@ -205,6 +249,16 @@ module obj
       type(c_bytes), intent(inout) :: view
       integer(i64), intent(inout) :: version
     end function
+    integer(c_int) function c_get_newer(client, id, after, timeout_ms, view, version) &
+        bind(c, name='obj_get_newer')
+      import
+      type(c_ptr), value :: client
+      type(c_id), intent(in) :: id
+      integer(i64), value :: after
+      integer(c_int32_t), value :: timeout_ms
+      type(c_bytes), intent(inout) :: view
+      integer(i64), intent(out) :: version
+    end function
     integer(c_int) function c_release(client, view) bind(c, name='obj_release')
       import
       type(c_ptr), value :: client
@@ -260,6 +314,66 @@ module obj
       type(c_ptr), value :: client
       type(c_id), intent(in) :: id
     end function
+    integer(c_int) function c_stream_open_writer(client, name, options, timeout_ms, stream) &
+        bind(c, name='obj_stream_open_writer')
+      import
+      type(c_ptr), value :: client
+      character(kind=c_char), intent(in) :: name(*)
+      type(c_stream_options), intent(in) :: options
+      integer(c_int32_t), value :: timeout_ms
+      type(c_ptr), intent(inout) :: stream
+    end function
+    integer(c_int) function c_stream_open_reader(client, name, options, timeout_ms, stream) &
+        bind(c, name='obj_stream_open_reader')
+      import
+      type(c_ptr), value :: client, options
+      character(kind=c_char), intent(in) :: name(*)
+      integer(c_int32_t), value :: timeout_ms
+      type(c_ptr), intent(inout) :: stream
+    end function
+    integer(c_int) function c_stream_put(stream, data, data_bytes, metadata, metadata_bytes, &
+                                         timeout_ms) bind(c, name='obj_stream_put')
+      import
+      type(c_ptr), value :: stream, data
+      integer(i64), value :: data_bytes, metadata_bytes
+      character(kind=c_char), intent(in) :: metadata(*)
+      integer(c_int32_t), value :: timeout_ms
+    end function
+    integer(c_int) function c_stream_create(stream, data_bytes, metadata_bytes, timeout_ms, &
+                                            buffer) bind(c, name='obj_stream_create')
+      import
+      type(c_ptr), value :: stream
+      integer(i64), value :: data_bytes, metadata_bytes
+      integer(c_int32_t), value :: timeout_ms
+      type(c_bytes), intent(inout) :: buffer
+    end function
+    integer(c_int) function c_stream_seal(stream, buffer) bind(c, name='obj_stream_seal')
+      import
+      type(c_ptr), value :: stream
+      type(c_bytes), intent(inout) :: buffer
+    end function
+    integer(c_int) function c_stream_end(stream, timeout_ms) bind(c, name='obj_stream_end')
+      import
+      type(c_ptr), value :: stream
+      integer(c_int32_t), value :: timeout_ms
+    end function
+    integer(c_int) function c_stream_next(stream, timeout_ms, step) bind(c, name='obj_stream_next')
+      import
+      type(c_ptr), value :: stream
+      integer(c_int32_t), value :: timeout_ms
+      type(obj_step), intent(inout) :: step
+    end function
+    integer(c_int) function c_stream_get(stream, rank, timeout_ms, view) &
+        bind(c, name='obj_stream_get')
+      import
+      type(c_ptr), value :: stream
+      integer(c_int32_t), value :: rank, timeout_ms
+      type(c_bytes), intent(inout) :: view
+    end function
+    subroutine c_stream_close(stream) bind(c, name='obj_stream_close')
+      import
+      type(c_ptr), value :: stream
+    end subroutine
   end interface
 
 contains
@@ -292,7 +406,11 @@ contains
     integer, intent(out), optional :: stat
     character(*), intent(inout), optional :: errmsg
 
-    call finish(of_call(c_seal(draft%client, draft%bytes)), 'obj_seal', stat, errmsg)
+    if (c_associated(draft%stream)) then
+      call finish(of_call(c_stream_seal(draft%stream, draft%bytes)), 'obj_seal', stat, errmsg)
+    else
+      call finish(of_call(c_seal(draft%client, draft%bytes)), 'obj_seal', stat, errmsg)
+    end if
   end subroutine
 
   subroutine obj_abort(draft, stat, errmsg)
@@ -387,6 +505,93 @@ contains
     call finish(of_call(c_delete(store%handle, id_of(name))), 'obj_delete ' // name, stat, errmsg)
   end subroutine
 
+  subroutine obj_stream_open_writer(store, name, stream, rank, ranks, depth, readers, timeout_ms, &
+                                    stat, errmsg)
+    type(obj_client), intent(in) :: store
+    character(*), intent(in) :: name
+    type(obj_stream), intent(out) :: stream
+    integer, intent(in), optional :: rank, ranks, depth, readers, timeout_ms
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    type(c_stream_options) :: raw
+    integer(c_int) :: status
+
+    raw%struct_bytes = int(c_sizeof(raw), c_int32_t)
+    if (present(rank)) raw%rank = int(rank, c_int32_t)
+    if (present(ranks)) raw%ranks = int(ranks, c_int32_t)
+    if (present(depth)) raw%depth = int(max(depth, 0), c_int32_t)  ! unsigned, -1 would be valid
+    if (present(readers)) raw%readers = int(readers, c_int32_t)
+    stream%client = store%handle
+    status = c_stream_open_writer(store%handle, c_text(name), raw, time_limit(timeout_ms), &
+                                  stream%handle)
+    call finish(of_call(status), 'obj_stream_open_writer', stat, errmsg)
+  end subroutine
+
+  subroutine obj_stream_open_reader(store, name, stream, timeout_ms, stat, errmsg)
+    type(obj_client), intent(in) :: store
+    character(*), intent(in) :: name
+    type(obj_stream), intent(out) :: stream
+    integer, intent(in), optional :: timeout_ms
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    integer(c_int) :: status
+
+    stream%client = store%handle
+    status = c_stream_open_reader(store%handle, c_text(name), c_null_ptr, time_limit(timeout_ms), &
+                                  stream%handle)
+    call finish(of_call(status), 'obj_stream_open_reader', stat, errmsg)
+  end subroutine
+
+  subroutine obj_stream_end(stream, timeout_ms, stat, errmsg)
+    type(obj_stream), intent(in) :: stream
+    integer, intent(in), optional :: timeout_ms
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+
+    call finish(of_call(c_stream_end(stream%handle, time_limit(timeout_ms))), 'obj_stream_end', &
+                stat, errmsg)
+  end subroutine
+
+  ! Whether there is a step. The end of the stream, OBJ_EEND, does not stop the program.
+  logical function obj_stream_next(stream, step, timeout_ms, stat, errmsg) result(has_step)
+    type(obj_stream), intent(in) :: stream
+    type(obj_step), intent(inout) :: step
+    integer, intent(in), optional :: timeout_ms
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    integer(c_int) :: status
+
+    status = c_stream_next(stream%handle, time_limit(timeout_ms), step)
+    has_step = status == OBJ_OK
+    if (status == OBJ_EEND .and. .not. present(stat)) return
+    call finish(of_call(status), 'obj_stream_next', stat, errmsg)
+  end function
+
+  ! The name of a piece, for obj_get or obj_read on any node.
+  function obj_step_name(step, rank, stat, errmsg) result(name)
+    type(obj_step), intent(in) :: step
+    integer, intent(in) :: rank
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    character(:), allocatable :: name
+    character(size(step%prefix)) :: prefix
+    type(outcome) :: ended
+
+    prefix = transfer(step%prefix, prefix)
+    name = prefix(:index(prefix, c_null_char) - 1) // trim(adjustl(text_of([int(rank, i64)])))
+    if (rank < 0 .or. rank >= step%ranks) then
+      ended = refusal('the step has no rank' // text_of([int(rank, i64)]) // '; ranks count from 0')
+    end if
+    call finish(ended, 'obj_step_name', stat, errmsg)
+  end function
+
+  subroutine obj_stream_close(stream)
+    type(obj_stream), intent(inout) :: stream
+
+    call c_stream_close(stream%handle)
+    stream%handle = c_null_ptr
+  end subroutine
+
   ! Whether this thread's last call, which ended with `stat`, has failed but may take effect.
   logical function obj_outcome_unknown(stat)
     integer, intent(in) :: stat
@@ -403,6 +608,11 @@ contains
 #define TYPED_GET get_int8
 #define TYPED_READ read_int8
 #define TYPED_ALLOC alloc_int8
+#define TYPED_GET_NEWER get_newer_int8
+#define TYPED_STREAM_PUT stream_put_int8
+#define TYPED_STREAM_CREATE stream_create_int8
+#define TYPED_STREAM_GET stream_get_int8
+#define TYPED_SHOW show_int8
 #define TYPED_POINT point_int8
 #include "obj_arrays.inc"
 
@@ -413,6 +623,11 @@ contains
 #define TYPED_GET get_int32
 #define TYPED_READ read_int32
 #define TYPED_ALLOC alloc_int32
+#define TYPED_GET_NEWER get_newer_int32
+#define TYPED_STREAM_PUT stream_put_int32
+#define TYPED_STREAM_CREATE stream_create_int32
+#define TYPED_STREAM_GET stream_get_int32
+#define TYPED_SHOW show_int32
 #define TYPED_POINT point_int32
 #include "obj_arrays.inc"
 
@@ -423,6 +638,11 @@ contains
 #define TYPED_GET get_int64
 #define TYPED_READ read_int64
 #define TYPED_ALLOC alloc_int64
+#define TYPED_GET_NEWER get_newer_int64
+#define TYPED_STREAM_PUT stream_put_int64
+#define TYPED_STREAM_CREATE stream_create_int64
+#define TYPED_STREAM_GET stream_get_int64
+#define TYPED_SHOW show_int64
 #define TYPED_POINT point_int64
 #include "obj_arrays.inc"
 
@@ -433,6 +653,11 @@ contains
 #define TYPED_GET get_real32
 #define TYPED_READ read_real32
 #define TYPED_ALLOC alloc_real32
+#define TYPED_GET_NEWER get_newer_real32
+#define TYPED_STREAM_PUT stream_put_real32
+#define TYPED_STREAM_CREATE stream_create_real32
+#define TYPED_STREAM_GET stream_get_real32
+#define TYPED_SHOW show_real32
 #define TYPED_POINT point_real32
 #include "obj_arrays.inc"
 
@@ -443,6 +668,11 @@ contains
 #define TYPED_GET get_real64
 #define TYPED_READ read_real64
 #define TYPED_ALLOC alloc_real64
+#define TYPED_GET_NEWER get_newer_real64
+#define TYPED_STREAM_PUT stream_put_real64
+#define TYPED_STREAM_CREATE stream_create_real64
+#define TYPED_STREAM_GET stream_get_real64
+#define TYPED_SHOW show_real64
 #define TYPED_POINT point_real64
 #include "obj_arrays.inc"
 
@@ -453,6 +683,11 @@ contains
 #define TYPED_GET get_complex32
 #define TYPED_READ read_complex32
 #define TYPED_ALLOC alloc_complex32
+#define TYPED_GET_NEWER get_newer_complex32
+#define TYPED_STREAM_PUT stream_put_complex32
+#define TYPED_STREAM_CREATE stream_create_complex32
+#define TYPED_STREAM_GET stream_get_complex32
+#define TYPED_SHOW show_complex32
 #define TYPED_POINT point_complex32
 #include "obj_arrays.inc"
 
@@ -463,6 +698,11 @@ contains
 #define TYPED_GET get_complex64
 #define TYPED_READ read_complex64
 #define TYPED_ALLOC alloc_complex64
+#define TYPED_GET_NEWER get_newer_complex64
+#define TYPED_STREAM_PUT stream_put_complex64
+#define TYPED_STREAM_CREATE stream_create_complex64
+#define TYPED_STREAM_GET stream_get_complex64
+#define TYPED_SHOW show_complex64
 #define TYPED_POINT point_complex64
 #include "obj_arrays.inc"
 
@@ -478,7 +718,6 @@ contains
     integer, intent(in), optional :: timeout_ms
     type(obj_draft), intent(inout), optional :: draft
     character(kind=c_char), allocatable, target :: c_name(:), c_scope(:)
-    character(kind=c_char), pointer :: stored(:)
     character(:), allocatable :: metadata
     type(c_put_options) :: raw
     integer(i64) :: bytes
@@ -506,26 +745,50 @@ contains
     draft%client = store%handle
     ended = of_call(c_create_with(store%handle, c_null_ptr, bytes, len(metadata, i64), &
                                   time_limit(timeout_ms), raw, draft%bytes))
-    if (ended%status /= OBJ_OK) return
-    call c_f_pointer(draft%bytes%metadata, stored, [len(metadata)])
-    stored = transfer(metadata, stored)
+    if (ended%status == OBJ_OK) call write_metadata(draft, metadata)
   end function
 
-  ! Pins the object, and says with which extents an array of this rank shows it.
-  type(outcome) function view_array(store, name, type_name, element_bytes, rank, view, extents, &
-                                    shape, flags, timeout_ms, version) result(ended)
+  ! The same for this rank's piece of the next step.
+  type(outcome) function store_piece(stream, type_name, element_bytes, extents, data, timeout_ms, &
+                                     draft) result(ended)
+    type(obj_stream), intent(in) :: stream
+    character(*), intent(in) :: type_name
+    integer, intent(in) :: element_bytes
+    integer(i64), intent(in) :: extents(:)
+    type(c_ptr), intent(in) :: data
+    integer, intent(in), optional :: timeout_ms
+    type(obj_draft), intent(inout), optional :: draft
+    character(:), allocatable :: metadata
+
+    metadata = array_mark // type_name // text_of(extents)
+    if (.not. present(draft)) then
+      ended = of_call(c_stream_put(stream%handle, data, bytes_of(extents, element_bytes), &
+                                   metadata, len(metadata, i64), time_limit(timeout_ms)))
+      return
+    end if
+    draft%client = stream%client
+    draft%stream = stream%handle
+    ended = of_call(c_stream_create(stream%handle, bytes_of(extents, element_bytes), &
+                                    len(metadata, i64), time_limit(timeout_ms), draft%bytes))
+    if (ended%status == OBJ_OK) call write_metadata(draft, metadata)
+  end function
+
+  subroutine write_metadata(draft, metadata)
+    type(obj_draft), intent(inout) :: draft
+    character(*), intent(in) :: metadata
+    character(kind=c_char), pointer :: stored(:)
+
+    call c_f_pointer(draft%bytes%metadata, stored, [len(metadata)])
+    stored = transfer(metadata, stored)
+  end subroutine
+
+  type(outcome) function pin_object(store, name, view, flags, timeout_ms, version) result(ended)
     type(obj_client), intent(in) :: store
-    character(*), intent(in) :: name, type_name
-    integer, intent(in) :: element_bytes, rank
+    character(*), intent(in) :: name
     type(obj_view), intent(inout) :: view
-    integer(i64), allocatable, intent(out) :: extents(:)
-    class(*), intent(in), optional :: shape(:)
     integer, intent(in), optional :: flags, timeout_ms
     integer(i64), intent(inout), optional :: version
-    character(:), allocatable :: stored_type
-    integer(i64), allocatable :: stored_extents(:)
     integer(c_int32_t) :: raw_flags
-    integer(c_int) :: ignored
 
     raw_flags = 0
     if (present(flags)) raw_flags = int(flags, c_int32_t)
@@ -537,7 +800,20 @@ contains
       ended = of_call(c_get_with(store%handle, id_of(name), time_limit(timeout_ms), raw_flags, &
                                  view%bytes))
     end if
-    if (ended%status /= OBJ_OK) return
+  end function
+
+  ! Says with which extents an array of this rank shows the view. If none does, it releases that.
+  type(outcome) function fit_array(view, type_name, element_bytes, rank, extents, shape) &
+      result(ended)
+    type(obj_view), intent(inout) :: view
+    character(*), intent(in) :: type_name
+    integer, intent(in) :: element_bytes, rank
+    integer(i64), allocatable, intent(out) :: extents(:)
+    class(*), intent(in), optional :: shape(:)
+    character(:), allocatable :: stored_type
+    integer(i64), allocatable :: stored_extents(:)
+    integer(c_int) :: ignored
+
     call read_metadata(view%bytes, stored_type, stored_extents)
     if (present(shape)) then
       extents = extents_of(shape)

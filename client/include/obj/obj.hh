@@ -176,6 +176,14 @@ struct PutOptions {
   std::optional<uint64_t> if_version{};  // set: it replaces only that version; 0: no object
 };
 
+// See struct obj_stream_options.
+struct StreamOptions {
+  uint32_t rank = 0;
+  uint32_t ranks = 1;
+  uint32_t depth = 4;
+  uint32_t readers = 1;
+};
+
 namespace detail {
 
 using Session = std::shared_ptr<obj_client>;
@@ -257,13 +265,56 @@ class Holder {
     handle_ = Handle{};
   }
 
+  template <class Owner>
+  void seal_with(int (*seal)(Owner*, Handle*), Owner* owner) {
+    if (!*this) throw Error(OBJ_EINVAL, "the draft has been sealed, aborted or moved from");
+    const int status = seal(owner, &handle_);
+    if (status == OBJ_OK) return forget();
+    const std::string message = obj_last_error();
+    const bool is_unknown = obj_outcome_unknown() != 0;
+    if (handle_.data == nullptr) forget();
+    throw Error(status, message, is_unknown);
+  }
+
   Session session_;
   Handle handle_{};
 };
 
+// The handle of one side of a stream, which keeps its session open. It moves and is not copied.
+class StreamSide {
+ public:
+  StreamSide(const StreamSide&) = delete;
+  StreamSide& operator=(const StreamSide&) = delete;
+  StreamSide(StreamSide&&) noexcept = default;
+  StreamSide& operator=(StreamSide&&) noexcept = default;
+  ~StreamSide() = default;
+
+  // For the functions of obj.h, but not for obj_stream_close().
+  obj_stream* handle() const noexcept { return stream_.get(); }
+
+ protected:
+  StreamSide(const Session& session, obj_stream* stream)
+      : session_(session),
+        stream_(stream, [session](obj_stream* opened) { obj_stream_close(opened); }) {}
+
+  Session session_;
+  std::shared_ptr<obj_stream> stream_;
+};
+
+template <class Elements>
+Elements whole(Elements view) {
+  constexpr size_t kBytes = sizeof(typename Elements::value_type);
+  if (view.size_bytes() % kBytes == 0) return view;
+  throw Error(OBJ_EINVAL, "the object has " + std::to_string(view.size_bytes()) +
+                              " bytes, which is no whole number of elements of " +
+                              std::to_string(kBytes) + "; get it with the type of its put");
+}
+
 }  // namespace detail
 
 class Client;
+class StreamReader;
+class StreamWriter;
 
 // The read-only elements of a pinned object, in place. The destructor releases the pin.
 template <class T = std::byte>
@@ -279,6 +330,7 @@ class View : public detail::Holder<const T, obj_view> {
   static_assert(detail::kIsElement<T>,
                 "an element is trivially copyable, and aligned to at most 64");
   friend class Client;
+  friend class StreamReader;
   View(detail::Session session, const obj_view& view) noexcept
       : detail::Holder<const T, obj_view>(std::move(session), view) {}
 };
@@ -290,15 +342,7 @@ class Draft : public detail::Holder<T, obj_buffer> {
   Draft() noexcept = default;
 
   // obj_seal(). The draft has no elements afterwards, unless the error lets it be sealed again.
-  void seal() {
-    if (!*this) throw Error(OBJ_EINVAL, "the draft has been sealed, aborted or moved from");
-    const int status = obj_seal(this->session_.get(), &this->handle_);
-    if (status == OBJ_OK) return this->forget();
-    const std::string message = obj_last_error();
-    const bool is_unknown = obj_outcome_unknown() != 0;
-    if (this->handle_.data == nullptr) this->forget();
-    throw Error(status, message, is_unknown);
-  }
+  void seal() { this->seal_with(obj_seal, this->session_.get()); }
 
  private:
   friend class Client;
@@ -332,8 +376,96 @@ obj_range range(const Id& id, uint64_t first, Range&& into) {
   return entry;
 }
 
+// A Draft of a stream's piece. It keeps its stream open. After an abort, the step can be put again.
+template <class T = std::byte>
+class StreamDraft : public detail::Holder<T, obj_buffer> {
+ public:
+  StreamDraft() noexcept = default;
+
+  // obj_stream_seal().
+  void seal() { this->seal_with(obj_stream_seal, stream_); }
+
+ private:
+  friend class StreamWriter;
+  StreamDraft(const std::shared_ptr<obj_stream>& stream, obj_client* client,
+              const obj_buffer& buffer) noexcept
+      : detail::Holder<T, obj_buffer>(detail::Session(stream, client), buffer),
+        stream_(stream.get()) {}
+
+  obj_stream* stream_ = nullptr;
+};
+
+// One rank of a stream's writer. The destructor puts no end mark, so readers cannot take a run that
+// an exception has cut short for a complete one.
+// Threads: one at a time.
+class StreamWriter : public detail::StreamSide {
+ public:
+  // obj_stream_put() of an array, a vector, a string, a span or the like.
+  template <class Range, class T = detail::ElementOf<const Range>>
+  void put(const Range& elements, Timeout timeout = kDefaultTimeout,
+           std::string_view metadata = {}) {
+    check(obj_stream_put(handle(), std::data(elements), detail::bytes_of<T>(std::size(elements)),
+                         metadata.data(), metadata.size(), timeout.ms()));
+  }
+  // Without the text's final NUL.
+  void put(const char* text, Timeout timeout = kDefaultTimeout, std::string_view metadata = {}) {
+    put(std::string_view(text), timeout, metadata);
+  }
+
+  // obj_stream_create() for `count` elements, whose values are undefined.
+  template <class T = std::byte>
+  [[nodiscard]] StreamDraft<T> create(size_t count, Timeout timeout = kDefaultTimeout,
+                                      std::string_view metadata = {}) {
+    obj_buffer buffer{};
+    check(obj_stream_create(handle(), detail::bytes_of<T>(count), metadata.size(), timeout.ms(),
+                            &buffer));
+    metadata.copy(static_cast<char*>(buffer.metadata), metadata.size());
+    return {stream_, session_.get(), buffer};
+  }
+
+  // obj_stream_end().
+  void end(Timeout timeout = kDefaultTimeout) { check(obj_stream_end(handle(), timeout.ms())); }
+
+ private:
+  friend class Client;
+  StreamWriter(const detail::Session& session, obj_stream* stream) : StreamSide(session, stream) {}
+};
+
+// A reader of a stream. Its views may outlive it.
+// Threads: one at a time.
+class StreamReader : public detail::StreamSide {
+ public:
+  // obj_stream_next(). Empty at the end of the stream, which is OBJ_EEND.
+  [[nodiscard]] std::optional<obj_step> next(Timeout timeout = kDefaultTimeout) {
+    obj_step step{};
+    const int status = obj_stream_next(handle(), timeout.ms(), &step);
+    if (status == OBJ_EEND) return std::nullopt;
+    check(status);
+    return step;
+  }
+
+  // obj_stream_get(): a piece of the step that next() has returned.
+  template <class T = std::byte>
+  [[nodiscard]] View<T> get(uint32_t rank = 0, Timeout timeout = kDefaultTimeout) {
+    obj_view view{};
+    check(obj_stream_get(handle(), rank, timeout.ms(), &view));
+    return detail::whole(View<T>(session_, view));
+  }
+
+ private:
+  friend class Client;
+  StreamReader(const detail::Session& session, obj_stream* stream) : StreamSide(session, stream) {}
+};
+
+// obj_step_id(): the id of a piece, for Client::get() or Client::read() on any node.
+inline Id step_id(const obj_step& step, uint32_t rank) {
+  obj_id id{};
+  check(obj_step_id(&step, rank, &id));
+  return id;
+}
+
 // A session with this node's objd.
-// Lifetime: copies share the session. It closes with the last copy, view, draft or buffer.
+// Lifetime: copies share the session. It closes with the last copy, view, draft, buffer or stream.
 // Threads: all may call one client at once.
 class Client {
  public:
@@ -376,7 +508,7 @@ class Client {
   [[nodiscard]] View<T> get(const Id& id, Timeout timeout = kDefaultTimeout) const {
     obj_view view{};
     check(obj_get(handle(), &id.raw(), timeout.ms(), &view));
-    return whole(View<T>(session_, view));
+    return detail::whole(View<T>(session_, view));
   }
 
   // obj_get_by_ticket().
@@ -384,7 +516,7 @@ class Client {
   [[nodiscard]] View<T> get(const obj_ticket& ticket, Timeout timeout = kDefaultTimeout) const {
     obj_view view{};
     check(obj_get_by_ticket(handle(), &ticket, timeout.ms(), 0, &view));
-    return whole(View<T>(session_, view));
+    return detail::whole(View<T>(session_, view));
   }
 
   // obj_get_with() and OBJ_GET_IF_EXISTS. Empty if no node has the object.
@@ -395,7 +527,7 @@ class Client {
     const int status = obj_get_with(handle(), &id.raw(), timeout.ms(), OBJ_GET_IF_EXISTS, &view);
     if (status == OBJ_ENOTFOUND) return std::nullopt;
     check(status);
-    return whole(View<T>(session_, view));
+    return detail::whole(View<T>(session_, view));
   }
 
   // obj_get_versioned(): a view, and the version of its bytes. `flags`: OBJ_GET_IF_EXISTS, or 0.
@@ -406,7 +538,17 @@ class Client {
     obj_view view{};
     uint64_t number = 0;
     check(obj_get_versioned(handle(), &id.raw(), timeout.ms(), flags, &view, &number));
-    return {whole(View<T>(session_, view)), number};
+    return {detail::whole(View<T>(session_, view)), number};
+  }
+
+  // obj_get_newer(): a view, and its version, which is above `after`.
+  template <class T = std::byte>
+  [[nodiscard]] std::pair<View<T>, uint64_t> get_newer(const Id& id, uint64_t after,
+                                                       Timeout timeout = kDefaultTimeout) const {
+    obj_view view{};
+    uint64_t number = 0;
+    check(obj_get_newer(handle(), &id.raw(), after, timeout.ms(), &view, &number));
+    return {detail::whole(View<T>(session_, view)), number};
   }
 
   // obj_get_many(): all of the objects, or an exception and no pin.
@@ -423,7 +565,7 @@ class Client {
       if (statuses[i] == OBJ_OK) views.push_back(View<T>(session_, raw[i]));
     }
     check(status);
-    for (View<T>& view : views) view = whole(std::move(view));
+    for (View<T>& view : views) view = detail::whole(std::move(view));
     return views;
   }
 
@@ -496,7 +638,34 @@ class Client {
   // obj_delete().
   void remove(const Id& id) const { check(obj_delete(handle(), &id.raw())); }
 
+  // obj_stream_open_writer().
+  [[nodiscard]] StreamWriter stream_writer(const std::string& name,
+                                           const StreamOptions& options = {},
+                                           Timeout timeout = kDefaultTimeout) const {
+    obj_stream_options raw = OBJ_STREAM_OPTIONS_INIT;
+    raw.rank = options.rank;
+    raw.ranks = options.ranks;
+    raw.depth = options.depth;
+    raw.readers = options.readers;
+    obj_stream* stream = nullptr;
+    check(obj_stream_open_writer(handle(), stream_name(name), &raw, timeout.ms(), &stream));
+    return {session_, stream};
+  }
+
+  // obj_stream_open_reader().
+  [[nodiscard]] StreamReader stream_reader(const std::string& name,
+                                           Timeout timeout = kDefaultTimeout) const {
+    obj_stream* stream = nullptr;
+    check(obj_stream_open_reader(handle(), stream_name(name), nullptr, timeout.ms(), &stream));
+    return {session_, stream};
+  }
+
  private:
+  static const char* stream_name(const std::string& name) {
+    if (name.find('\0') == std::string::npos) return name.c_str();
+    throw Error(OBJ_EINVAL, "a stream's name must not have a zero byte");
+  }
+
   static obj_put_options raw_options(const Id& id, const PutOptions& options) {
     obj_put_options raw = OBJ_PUT_OPTIONS_INIT;
     raw.flags = options.flags | (options.if_version ? OBJ_PUT_IF_VERSION : 0);
@@ -513,14 +682,6 @@ class Client {
     raw.reserve(ids.size());
     for (const Id& id : ids) raw.push_back(id.raw());
     return raw;
-  }
-
-  template <class T>
-  static View<T> whole(View<T> view) {
-    if (view.size_bytes() % sizeof(T) == 0) return view;
-    throw Error(OBJ_EINVAL, "the object has " + std::to_string(view.size_bytes()) +
-                                " bytes, which is no whole number of elements of " +
-                                std::to_string(sizeof(T)) + "; get it with the type of its put");
   }
 
   detail::Session session_;
