@@ -35,7 +35,7 @@ These options may come before or after the command.
 	How long to wait, in milliseconds; 0 does not wait, and -1 waits indefinitely. *put* waits for memory,
 	and then as long again for other nodes (default 10000; with *--replicas* or *--durable*, 30000 plus 100 for each MB that is
 	copied). *get* waits for the object (by default as long as some node has it or this node is
-	creating it; 0 asks only this node). *wait* and *restore* wait for their objects (by default
+	creating it; 0 asks only this node). *wait*, *follow* and *restore* wait for their objects (by default
 	indefinitely). For *prefetch* it is the lifetime of the request (default 600000). It also limits the
 	time to connect to objd, which is at most 5 s.
 
@@ -100,6 +100,14 @@ These options may come before or after the command.
 
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
+
+*follow* _ID_ [*--after* _VERSION_] [*--count* _COUNT_]
+	Print an object's data, and print it again whenever the object is replaced, until Ctrl-C or for _COUNT_ values.
+	objctl adds a newline to a value that does not end with one, and writes no binary data to a terminal. With *--json*
+	it prints only the id and the version, and fetches no data. *--after* leaves out the versions up to _VERSION_.
+
+	objctl may skip values, but never misses the last one. If the object is absent or deleted, it waits for the next
+	put. *--timeout* applies to each value, and the command fails when it expires.
 
 *put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--durable*] [*--replace*] [*--visible*]
 	Store a batch of objects, and print the ids of those that were stored. Each line of _LIST_ is _ID_ _FILE_...,
@@ -354,6 +362,8 @@ The text output is for people and may change. With *--json* each line of standar
 :  id, data_bytes, metadata_bytes, seconds
 |  get
 :  id, file, bytes, seconds; nothing if the object itself goes to standard output
+|  follow
+:  id, version (up to 63 bits); one line a value
 |  put-many
 :  id, data_bytes, metadata_bytes; one line for each stored object
 |  read-ranges

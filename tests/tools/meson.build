@@ -41,6 +41,7 @@ test('tools/batches', python, args: [files('batches_test.py'), objd, objctl, 'Ba
 if not is_sanitized
   test('tools/batches_memory', python, args: [files('batches_test.py'), objd, objctl, 'Memory'], suite: 'tools', timeout: 180)
 endif
+test('tools/follow', python, args: [files('follow_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/losses', python, args: [files('losses_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/stop', python, args: [files('stop_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)

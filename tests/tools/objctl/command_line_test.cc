@@ -270,7 +270,7 @@ TEST(CommandLine, help_of_every_command_has_an_example) {
        {"put",        "get",    "ls",     "stat",     "rm",          "pin",          "unpin",
         "contains",   "wait",   "status", "top",      "nodes",       "where",        "transfers",
         "prefetch",   "push",   "drain",  "spill",    "restore",     "spill-status", "doctor",
-        "completion", "lookup", "ticket", "put-many", "read-ranges", "forget"}) {
+        "completion", "lookup", "ticket", "put-many", "read-ranges", "forget",       "follow"}) {
     const auto invocation = parse_command_line({command, "--help"});
     ASSERT_FALSE(invocation);
     EXPECT_NE(invocation.error().out.find("\nExamples:\n"), std::string::npos) << command;

@@ -225,6 +225,10 @@ int obj_read_ranges(obj_client*, obj_range*, size_t, int32_t, const obj_range_op
   return OBJ_EINVAL;
 }
 int obj_put_many(obj_client*, const obj_put_entry*, size_t, int32_t, int*) { return OBJ_EINVAL; }
+int obj_get_newer(obj_client*, const obj_id*, uint64_t, int32_t, obj_view*, uint64_t*) {
+  return OBJ_EINVAL;
+}
+int obj_release(obj_client*, obj_view*) { return OBJ_EINVAL; }
 int obj_ticket_make(obj_client*, const obj_id*, obj_ticket*) { return OBJ_EINVAL; }
 int obj_ticket_id(const obj_ticket*, obj_id*) { return OBJ_EINVAL; }
 void obj_ticket_to_text(const obj_ticket*, char* text) { text[0] = '\0'; }

@@ -100,6 +100,7 @@ Outcome<int> run_completion(const std::string& /*shell*/, const GlobalOptions&) 
 void add_commands(CommandTable& table) {
   add_put_command(table);
   add_get_command(table);
+  add_follow_command(table);
   add_put_many_command(table);
   add_read_ranges_command(table);
   add_ls_command(table);

@@ -11,9 +11,10 @@ namespace objctl {
 
 class CommandTable;
 
-// Each adds the commands of one file to the table.
+// Each adds commands of one file to the table.
 void add_put_command(CommandTable& table);
 void add_get_command(CommandTable& table);
+void add_follow_command(CommandTable& table);
 void add_put_many_command(CommandTable& table);
 void add_read_ranges_command(CommandTable& table);
 void add_ls_command(CommandTable& table);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/commands/get.cc -- `objctl get`: an object becomes a file, written straight from the
-// arena if it fits there.
+// arena if it fits there. `objctl follow` gets it again whenever it changes.
 #include <algorithm>
 #include <chrono>
 #include <cstring>
@@ -240,6 +240,43 @@ Problem finish_get(GetOptions& options) {
   return {};
 }
 
+struct FollowOptions {
+  ObjectName object{};
+  uint64_t after = 0;
+  uint64_t count = UINT64_MAX;
+};
+
+Outcome<void> print_as_line(const obj_view& view, const std::string& what) {
+  const std::string_view text(static_cast<const char*>(view.data), view.data_bytes);
+  if (text.substr(0, kPeekBytes).contains('\0') && is_terminal(STDOUT_FILENO)) {
+    return std::unexpected(
+        Failure{OBJ_EINVAL, what, "binary data could upset the terminal; use a pipe, or --json"});
+  }
+  OBJ_DO(print(text));
+  return print(text.ends_with('\n') ? "" : "\n");
+}
+
+// There is nothing to tidy up, so signals kill as usual.
+Outcome<int> run_follow(const FollowOptions& options, const GlobalOptions& global) {
+  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  const std::string what = "follow " + options.object.spelling;
+  uint64_t version = options.after;
+  for (uint64_t printed = 0; printed < options.count; printed++) {
+    obj_view view = {};
+    const int status = obj_get_newer(session.get(), &options.object.id, version,
+                                     global.timeout_ms.value_or(OBJ_FOREVER),
+                                     global.json ? nullptr : &view, &version);
+    if (status != OBJ_OK) return library_failure(status, what);
+    if (global.json) {
+      OBJ_DO(print(json_line({{"id", id_text(options.object.id)}, {"version", version}})));
+    } else {
+      OBJ_DO(print_as_line(view, what));
+      obj_release(session.get(), &view);
+    }
+  }
+  return kExitOk;
+}
+
 }  // namespace
 
 void add_get_command(CommandTable& table) {
@@ -266,6 +303,24 @@ void add_get_command(CommandTable& table) {
       ->type_name("OFFSET:[LENGTH]");
   app.add_flag("--sync", options.sync, "Return when the file is safe on disk");
   add_no_progress(app, options.no_progress);
+}
+
+void add_follow_command(CommandTable& table) {
+  const auto [app, options] =
+      table.add({"follow", "Print an object, and again whenever it is replaced",
+                 "  objctl follow name:progress\n"
+                 "  objctl follow name:model --json --after \"$version\" --count 1\n"},
+                run_follow);
+  app.add_option("ID", options.object, "The object: 32 hex digits or name:NAME")
+      ->required()
+      ->check(is_object_name())
+      ->type_name("");
+  app.add_option("--after", options.after, "Only versions above this one")
+      ->transform(is_version())
+      ->type_name("VERSION");
+  app.add_option("--count", options.count, "End after this many values")
+      ->check(is_count())
+      ->type_name("COUNT");
 }
 
 }  // namespace objctl
