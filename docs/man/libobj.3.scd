@@ -66,12 +66,12 @@ Most programs need only these twelve calls. EXAMPLES has a whole program.
 
 *Threads*
 	Every function may be called from any thread at any time, except that *obj_close*() must be the last
-	call on its client. Views, buffers and requests may move between threads; two threads must not use
+	call on its client. Views, buffers, requests and streams may move between threads; two threads must not use
 	the same one at once. Getting and releasing an object that is in this node's memory takes no lock.
 
 *Signals*
 	The library starts no threads, installs no signal handlers and calls no callbacks, except _is_cancelled_
-	of *obj_read_ranges*().
+	of *obj_read_ranges*() and of streams.
 
 *fork(2)*
 	In the child, calls on a client that the parent opened return OBJ_EFORKED and do not affect the
@@ -82,8 +82,8 @@ Most programs need only these twelve calls. EXAMPLES has a whole program.
 	do not wait.
 
 *Options*
-	NULL means defaults. Otherwise start from OBJ_OPEN_OPTIONS_INIT, OBJ_PUT_OPTIONS_INIT or
-	OBJ_RANGE_OPTIONS_INIT, so that older binaries keep working.
+	NULL means defaults. Otherwise start from OBJ_OPEN_OPTIONS_INIT, OBJ_PUT_OPTIONS_INIT,
+	OBJ_RANGE_OPTIONS_INIT or OBJ_STREAM_OPTIONS_INIT, so that older binaries keep working.
 
 # MESSAGES
 
@@ -460,7 +460,7 @@ The list may have any length and may repeat ids. Up to 2,048 ids take one round 
 or a few if their names have more than about 400 bytes.
 
 *obj_lookup_versions*() also writes each object's version, or 0 unless it exists. A version names one put, is the same on all
-nodes, and is only good for comparing for equality. This call asks objd also for the objects in local memory.
+nodes, and is higher after a replace. This call asks objd also for the objects in local memory.
 
 *obj_lookup_with*() is *obj_lookup*() with _flags_, or *obj_lookup_versions*() if _versions_ is not NULL. With
 *OBJ_LOOKUP_MISS_FAST*, an object is OBJ_ENOTFOUND at once while the directory is away or rebuilds, or if it is not kept and its
@@ -494,6 +494,28 @@ exclusive or replicated one, returns only when the directory knows of it.
 
 The objects of a silent node are not absent until that node is lost (*node_loss_timeout_s*). Meanwhile lookups, gets and
 reads of ranges wait, or fail with OBJ_ETIMEOUT or OBJ_EUNAVAILABLE, and the message names the node.
+
+# NEWER VERSIONS
+
+```
+int obj_get_newer(struct obj_client *client, const struct obj_id *id,
+                  uint64_t after, int32_t timeout_ms, struct obj_view *view,
+                  uint64_t *version);
+int obj_get_newer_async(struct obj_client *client, const struct obj_id *id,
+                        uint64_t after, int32_t timeout_ms,
+                        struct obj_view *view, uint64_t *version,
+                        struct obj_request **request);
+```
+
+*obj_get_newer*() waits until the object has a version above _after_, and returns a view and the version of its bytes.
+Pass 0 to wait for the first version, and then the last _version_ to follow an object that is replaced. If _view_ is NULL,
+the call fetches nothing and returns only the version.
+
+The call may skip versions, but never misses the last one. To see every value, use STREAMS. A delete leaves the call
+waiting for the next put. While it waits, it holds no memory and sends no message. A timeout of 0 asks only this node.
+
+The call returns OBJ_ETIMEOUT if no such version came, and OBJ_EREFUSED if objd is older than release 0.4. Its other
+errors are those of *obj_get*(), such as OBJ_ELOST.
 
 # TICKETS
 
@@ -624,6 +646,96 @@ descriptor or the client.
 *obj_read_loss*() returns the next event without waiting: the object's id, its name, and its last node. It returns
 OBJ_ENOTFOUND if no event waits, and OBJ_EDISCONNECTED if the subscription has ended. The events begin with what is lost
 already, and one may come twice.
+
+# STREAMS
+
+```
+int obj_stream_open_writer(struct obj_client *client, const char *name,
+                           const struct obj_stream_options *options,
+                           int32_t timeout_ms, struct obj_stream **stream);
+int obj_stream_open_reader(struct obj_client *client, const char *name,
+                           const struct obj_stream_options *options,
+                           int32_t timeout_ms, struct obj_stream **stream);
+void obj_stream_close(struct obj_stream *stream);
+```
+
+A stream carries _steps_ from the ranks of a writer to its readers. A step has one _piece_ from each rank, and a piece is
+an ordinary kept object. Each reader gets every step once and in order, or an error. A call that has failed can be repeated.
+
+Either side may start first, and neither open waits for the other side. Their timeout is for the cluster's answers, and is
+at least 1 s. _name_ has 1 to 160 bytes. The fields of *struct obj_stream_options* are:
+
+*rank*, *ranks*
+	This writer's number from 0, and the number of ranks: 1 by default, and up to 1,048,576.
+
+*depth*
+	How many steps a rank may be ahead of the slowest reader; 4 by default.
+
+*readers*
+	The number of readers: 1 by default, and up to 1,024.
+
+*is_cancelled*, *context*
+	If the function is not NULL, a call that waits for the other side runs it about every 100 ms. A result other than 0
+	ends the call with OBJ_ECANCELLED. Both stay borrowed until the close. A reader uses only these two fields.
+
+An open joins the current _run_ of the name, or begins one. A run is over when its writers are gone, and the next run shows
+none of its steps. Until then, an open returns OBJ_EEXISTS if the rank is taken or the run has all its readers, and
+OBJ_EINVAL if the run has other _ranks_, _depth_ or _readers_. It returns OBJ_EREFUSED if objd is older than release 0.4.
+
+*obj_stream_close*() leaves the run and frees the handle; call it before *obj_close*(). The objects of a run are freed when
+both sides have left.
+
+## Writing
+
+```
+int obj_stream_put(struct obj_stream *stream, const void *data,
+                   uint64_t data_bytes, const void *metadata,
+                   uint64_t metadata_bytes, int32_t timeout_ms);
+int obj_stream_create(struct obj_stream *stream, uint64_t data_bytes,
+                      uint64_t metadata_bytes, int32_t timeout_ms,
+                      struct obj_buffer *buffer);
+int obj_stream_seal(struct obj_stream *stream, struct obj_buffer *buffer);
+int obj_stream_reserve(struct obj_stream *stream, int32_t timeout_ms,
+                       struct obj_put_options *options);
+int obj_stream_advance(struct obj_stream *stream);
+int obj_stream_end(struct obj_stream *stream, int32_t timeout_ms);
+```
+
+*obj_stream_put*() puts this rank's piece of the next step. Step _n_ waits until all readers have passed step _n_ - _depth_,
+and OBJ_ETIMEOUT names the slowest. The writer drops a reader that dies or closes. OBJ_ELOST means that no reader is left, or
+that an unread piece is gone. If the node has no room, the call returns OBJ_ENOMEM after at most 10 s.
+
+*obj_stream_create*() and *obj_stream_seal*() do the same for a piece that the caller fills in place. After *obj_abort*(),
+the step can be put again.
+
+*obj_stream_reserve*() is for a piece that another call puts, such as *obj_put_many*(). It waits for the readers, and sets
+the name, the scope and OBJ_PUT_KEEP in _options_. These are valid until *obj_stream_advance*(), which must follow the
+successful put.
+
+*obj_stream_end*() marks the end of this rank's steps, and waits until all readers have joined. A close puts no such mark.
+
+## Reading
+
+```
+int obj_stream_next(struct obj_stream *stream, int32_t timeout_ms,
+                    struct obj_step *step);
+int obj_stream_get(struct obj_stream *stream, uint32_t rank,
+                   int32_t timeout_ms, struct obj_view *view);
+int obj_stream_prefetch(struct obj_stream *stream, uint32_t rank);
+int obj_step_id(const struct obj_step *step, uint32_t rank,
+                struct obj_id *id);
+```
+
+*obj_stream_next*() passes the last step, and waits until all pieces of the next one exist. _step_ has its _number_, from 0,
+and the writer's _ranks_. The call returns OBJ_EEND when all ranks have ended, and OBJ_ETIMEOUT names a rank that is late.
+OBJ_ELOST means that the step will never be whole: a rank has died or closed without an end, or a piece is lost.
+
+*obj_stream_get*() views a piece of that step. The pieces stay until the next *obj_stream_next*(), and their views until
+*obj_release*(). If a reader gets a rank's piece in each step, libobj fetches the later ones ahead.
+*obj_stream_prefetch*() has that effect for a piece that this node views by another call.
+
+*obj_step_id*() returns the id of a piece, for *obj_get*() or *obj_read_ranges*() on any node. A *struct obj_step* is plain
+bytes, so one process of a parallel job can be the reader, and send each step to the others.
 
 # INSPECTING
 
@@ -917,7 +1029,8 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	No sealed object has that id, and the timeout has expired or the call was told not to wait for a put.
 
 *OBJ_ETIMEOUT*
-	The timeout expired while the object was being created, fetched or restored.
+	The timeout expired while the object was being created, fetched or restored. Or no newer version came, or the
+	other side of a stream is late.
 
 *OBJ_ENOMEM*
 	No memory became free before the timeout; the message names who holds the memory.
@@ -951,7 +1064,7 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	The object can never fit into this node's arena, or the objects of one *obj_get_many*() do not fit together.
 
 *OBJ_ECANCELLED*
-	Ended by *obj_cancel*(), or by _is_cancelled_ of *obj_read_ranges*().
+	Ended by *obj_cancel*(), or by _is_cancelled_ of *obj_read_ranges*() or of a stream.
 
 *OBJ_ENOTOWNER*
 	The client did not create the object, that owner has no pin on it, or the put's scope has ended while
@@ -965,10 +1078,13 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	The object was spilled, its record in storage is damaged or gone, and no other node has it; the message has its URL.
 
 *OBJ_ELOST*
-	The last copy of a kept object is gone. The message names its node.
+	The last copy of a kept object is gone. The message names its node. Or the other side of a stream is gone.
 
 *OBJ_ERANGE*
 	A byte range does not lie within its object.
+
+*OBJ_EEND*
+	The stream has ended, and all its steps were read.
 
 # ENVIRONMENT
 
