@@ -38,6 +38,7 @@ gtest_programs += {
     's3',
     'status',
     'storage',
+    'streams',
     'threads',
     'waiting',
   ],
