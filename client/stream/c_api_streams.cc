@@ -3,6 +3,7 @@
 
 #include <obj/obj.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstring>
 #include <memory>
@@ -20,6 +21,7 @@ struct obj_stream {
   obj_client* client = nullptr;
   std::string name;
   obj_stream_options options = OBJ_STREAM_OPTIONS_INIT;
+  obj_buffer created{};  // the piece that obj_stream_seal() takes
   std::variant<std::monostate, obj::client::stream::Writer, obj::client::stream::Reader> side;
 };
 
@@ -86,6 +88,7 @@ int open_side(const char* call, obj_client* client, const char* name,
     const auto known =
         known_part(*options, stream->options, kOptionsBytesFirst, call, "OBJ_STREAM_OPTIONS_INIT");
     if (!known) return known.error();
+    if (known->reserved != 0) return fail(OBJ_EINVAL, "%s: `reserved` must be 0", call);
     stream->options = *known;
   }
   // An older objd refuses this before anything is put.
@@ -138,13 +141,17 @@ int obj_stream_create(obj_stream* stream, uint64_t data_bytes, uint64_t metadata
     if (const int status = writer.reserve(deadline, options)) return status;
     const int status = obj_create_with(stream->client, nullptr, data_bytes, metadata_bytes,
                                        deadline.left_ms(kRoomMs), &options, buffer);
+    if (status == OBJ_OK) stream->created = *buffer;
     return status == OBJ_ENOMEM ? writer.finish_put(status, data_bytes) : status;
   });
 }
 
 int obj_stream_seal(obj_stream* stream, obj_buffer* buffer) {
   if (any_null(stream, buffer)) return null_argument("obj_stream_seal");
-  return as<Writer>(*stream, 0, [&](Writer& writer, const Deadline&) {
+  return as<Writer>(*stream, 0, [&](Writer& writer, const Deadline&) -> int {
+    if (!std::ranges::equal(buffer->private_, stream->created.private_)) {
+      return fail(OBJ_EINVAL, "the buffer is not that of its last obj_stream_create()");
+    }
     const uint64_t data_bytes = buffer->data_bytes;
     return writer.finish_put(obj_seal(stream->client, buffer), data_bytes);
   });

@@ -10,8 +10,9 @@ int Plan::check() const {
   if (readers == 0 || readers > kReadersMax) {
     return fail(OBJ_EINVAL, "readers is %u: pass 1 to %u", readers, kReadersMax);
   }
-  return depth > 0 ? OBJ_OK
-                   : fail(OBJ_EINVAL, "depth is 0, so no step could be put: pass 1 or more");
+  if (depth > 0 && depth <= INT32_MAX) return OBJ_OK;
+  return fail(OBJ_EINVAL, "depth is %d, so no step could be put: pass 1 or more",
+              static_cast<int32_t>(depth));
 }
 
 // ---- the head -----------------------------------------------------------------------------------

@@ -177,6 +177,11 @@ TEST_F(Streams, only_a_seal_makes_a_step_and_a_close_is_no_end) {
   EXPECT_THAT(obj_stream_seal(writer.get(), &buffer), Gives(OBJ_EINVAL));
   ASSERT_THAT(obj_stream_create(writer.get(), 1, 0, kLongMs, &buffer), Gives(OBJ_OK));
   *static_cast<char*>(buffer.data) = 'a';
+  const obj_id other_id{};
+  obj_buffer other{};
+  ASSERT_THAT(obj_create(client_.get(), &other_id, 1, 0, kLongMs, &other), Gives(OBJ_OK));
+  EXPECT_THAT(obj_stream_seal(writer.get(), &other), Gives(OBJ_EINVAL));
+  ASSERT_THAT(obj_abort(client_.get(), &other), Gives(OBJ_OK));
   EXPECT_THAT(obj_stream_next(reader.get(), 10, &step_), Gives(OBJ_ETIMEOUT));
   ASSERT_THAT(obj_stream_seal(writer.get(), &buffer), Gives(OBJ_OK));
   writer.reset();
