@@ -83,6 +83,11 @@ Outcome GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cel
 
 void GetService::fetch_newer(const VersionWatch::Get& get) {
   parts_.counters.slow_gets++;
+  // The restore of a call would end with its deadline.
+  if (get.deadline_ns <= parts_.now_ns && parts_.is_cold(get.id)) {
+    poll(get.request, get.id, get.pin_cell.value());
+    return;
+  }
   Call& call = add_single(get.request, Call::Kind::kGet, get.id, 0);
   call.deadline_ns = get.deadline_ns;
   call.wants_newer = true;
