@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <span>
 
@@ -50,7 +51,9 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
     case kCallAdd:
     case kCallWait:
     case kCallEnd:
-      request.flags = static_cast<uint16_t>(input.below(2));
+      request.flags =
+          std::array<uint16_t, 4>{0, session::kMore, 0, session::kNewer}.at(input.below(4));
+      request.get.after = std::array<uint64_t, 3>{0, 1, UINT64_MAX}.at(request.tag % 3);
       request.get.timeout_ms = static_cast<int32_t>(input.pick({0, 1, 20, UINT32_MAX}));
       request.get.pin_cell = input.below(18);
       request.get.call = request.id[0] / 2 % 2;

@@ -240,6 +240,7 @@ class Play {
     OBJ_CHECK(ledger.withdrawn.objects == 0);
     OBJ_CHECK(service_.parts().admission.waiting() == 0);
     OBJ_CHECK(service_.gets().calls().requests() == 0);
+    OBJ_CHECK(service_.gets().watch().size() == 0);
     OBJ_CHECK(store_.inventory().recount() == ledger);
     store_.check_invariants();
   }

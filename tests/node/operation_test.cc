@@ -136,6 +136,36 @@ TEST(Decode, lets_only_calls_of_many_objects_say_that_more_follow) {
   }
 }
 
+TEST(Decode, reads_every_field_of_a_get_or_wait_for_a_newer_version) {
+  Request request = request_of(RequestOp::kGet);
+  request.flags = session::kNewer;
+  request.get.after = UINT64_MAX - 1;
+  request.get.timeout_ms = -1;
+  request.get.pin_cell = 99;
+  const auto get = std::get<op::GetNewer>(decode(request, kLayout).value());
+  EXPECT_TRUE(std::ranges::equal(get.id.bytes, request.id));
+  EXPECT_EQ(get.after, UINT64_MAX - 1);
+  EXPECT_EQ(get.timeout_ms, -1);
+  EXPECT_EQ(get.pin_cell, 99U);
+  request.get.pin_cell = 100;
+  EXPECT_EQ(breach(request), "pin_cell");
+  request.op = RequestOp::kWait;
+  EXPECT_FALSE(std::get<op::GetNewer>(decode(request, kLayout).value()).pin_cell);
+}
+
+TEST(Decode, lets_only_a_single_get_or_wait_ask_for_a_newer_version) {
+  for (uint16_t op = 1; op <= 41; op++) {
+    Request request = request_of(RequestOp{op});
+    request.flags = session::kNewer;
+    const bool may = request.op == RequestOp::kGet || request.op == RequestOp::kWait;
+    const bool is_cancel = request.op == RequestOp::kCancel;
+    EXPECT_EQ(breach(request), is_cancel ? "flags" : "") << op;
+    EXPECT_EQ(is_unsupported(request), !may && !is_cancel) << op;
+    request.flags = session::kNewer | session::kMore;
+    EXPECT_EQ(is_unsupported(request), !is_cancel) << op;
+  }
+}
+
 TEST(Decode, takes_a_push_to_any_node_but_0) {
   Request request = request_of(RequestOp::kPush);
   EXPECT_EQ(breach(request), "node");

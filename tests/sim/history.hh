@@ -99,6 +99,9 @@ struct Call {
   bool is_step = false;  // of a counter: its client goes on with the next call of the loop
   uint64_t version = 0;  // that a lookup or get has found
   std::optional<uint32_t> version_of{};  // the put that was seen with that version
+  // An op::GetNewer: a kGet if it has a pin cell, and otherwise a kLookup.
+  std::optional<uint64_t> after{};
+  bool is_follower = false;  // it has no timeout, and its client then waits for the next version
   uint32_t ticket = 0;
   bool is_by_directory = false;  // of a lookup: its node has not answered it alone
   bool is_in_multi_get = false;
@@ -206,6 +209,8 @@ inline std::string options_text(const Call& call) {
   }
   if (call.is_visible) text += ", visible";
   if (call.is_in_multi_get) text += ", in a multi-get";
+  if (call.after) text += ", newer than " + std::to_string(*call.after);
+  if (call.is_follower) text += ", of a follower";
   if (call.based_on) text += ", built on #" + std::to_string(*call.based_on);
   if (call.must_find) text += ", after the recovery";
   if (call.attributes.replicas > 1)

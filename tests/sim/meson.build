@@ -21,6 +21,7 @@ gtest_programs += {
     'whole_limit',
     'whole_moves',
     'whole_names',
+    'whole_newer',
     'whole_owners',
     'whole_paths',
     'whole_pool',

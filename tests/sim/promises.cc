@@ -41,6 +41,9 @@ class Promises : private Exceptions {
     for (const Holders& each : call.holders) {
       if (each.stop) check_stop(call, each, *each.stop);
     }
+    if (call.after && call.is_ok() && call.version <= *call.after) {
+      report("versions only rise", call, answer_text(call) + options_text(call));
+    }
     if (call.kind == Call::Kind::kPut && call.is_ok()) {
       check_copies_at_answer(call);
       check_not_freed(call);

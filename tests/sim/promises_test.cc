@@ -156,6 +156,15 @@ TEST_F(Checker, rejects_a_get_with_the_version_of_another_put) {
   EXPECT_EQ(broken(), Broken{"a get gives the version of its bytes"});
 }
 
+TEST_F(Checker, rejects_a_newer_version_that_is_not_newer) {
+  Call& newer = get(&replace());
+  newer.version = 7;
+  newer.after = 6;
+  EXPECT_EQ(broken(), Broken{});
+  newer.after = 7;
+  EXPECT_EQ(broken(), Broken{"versions only rise"});
+}
+
 TEST_F(Checker, lets_concurrent_writes_take_either_order_but_only_one) {
   Call& first = replace();
   const Call& second = replace(2);

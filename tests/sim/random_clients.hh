@@ -85,6 +85,7 @@ class RandomClients {
     if (!site_.takes_calls(node)) return;
     const int32_t timeout_ms = dice_.chance(40) ? 100 : kTimeoutMs;
     if (dice_.chance(6)) return get_several(node, name, timeout_ms);
+    if (dice_.chance(8)) return get_newer(node, name, timeout_ms);
     if (dice_.chance(15)) {
       using enum Call::Kind;
       const Call::Kind kind = dice_.one_of(std::array{kWait, kPrefetch, kPush, kPin, kRestore});
@@ -157,17 +158,20 @@ class RandomClients {
     last_end_ = &site_.calls.end_scope(node, site_.history.jobs.size() - 1);
   }
 
-  // Otherwise an answer leads to no further call but that of a step, which then has one copy.
+  // Otherwise an answer leads to no further call but a follower's or a step's, with one copy.
   bool is_working = false;
 
  private:
   static constexpr int32_t kTimeoutMs = 2'000;
   // The search for their order takes time that doubles with each.
   static constexpr size_t kOpenWritesMax = 6;
+  // They share their subscriptions and leave copies, and most gets should meet neither.
+  static constexpr size_t kFollowersMax = 6;
 
   struct Name {
     Habit habit;
     uint32_t last_writer = 0;
+    uint64_t last_read = 0;  // a version
   };
 
   bool may_write(uint32_t node, uint32_t name) const {
@@ -179,6 +183,24 @@ class RandomClients {
       site_.calls.get({.node = node, .name = name, .is_in_multi_get = true}, timeout_ms, if_exists,
                       left > 1);
     }
+  }
+  void get_newer(uint32_t node, uint32_t name, int32_t timeout_ms) {
+    const bool follows = site_.calls.followers().size() < kFollowersMax && dice_.chance(50);
+    site_.calls.get_newer({.kind = dice_.chance(50) ? Call::Kind::kGet : Call::Kind::kLookup,
+                           .node = node,
+                           .name = name,
+                           .after = dice_.chance(50) ? names_[name].last_read : 0,
+                           .is_follower = follows},
+                          follows ? -1 : timeout_ms);
+  }
+  void follow_on(const Call& last) {
+    if (!last.is_ok() || last.version <= last.after || !site_.takes_calls(last.node)) return;
+    site_.calls.get_newer({.kind = last.kind,
+                           .node = last.node,
+                           .name = last.name,
+                           .after = last.version,
+                           .is_follower = true},
+                          -1);
   }
   void erase(uint32_t node, uint32_t name) {
     if (may_write(node, name)) site_.calls.erase(node, name);
@@ -236,6 +258,8 @@ class RandomClients {
 
   // The moments after an answer are those in which it may not be true yet.
   void follow_up(const Call& call) {
+    if (call.version != 0) names_[call.name].last_read = call.version;
+    if (call.is_follower) return follow_on(call);
     if (call.is_step) return continue_step(call);
     if (call.kind >= Call::Kind::kWait && call.is_ok() && site_.takes_calls(call.node)) {
       site_.calls.get({.node = call.node, .name = call.name}, 0, false);

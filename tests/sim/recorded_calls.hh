@@ -65,6 +65,24 @@ class RecordedCalls {
                       .hints = {.holder = call.ticket, .if_exists = if_exists}};
     return begin(call, {.request = get});
   }
+  void get_newer(Call call, int32_t timeout_ms) {
+    op::GetNewer get{whole_id(call.name), call.after.value(), timeout_ms};
+    if (call.kind == Call::Kind::kGet) get.pin_cell = static_cast<uint32_t>(history_.calls.size());
+    begin(std::move(call), {.request = get});
+  }
+  std::vector<const Call*> followers() const {
+    std::vector<const Call*> found;
+    for (const Open& each : open_) {
+      if (each.call->is_follower) found.push_back(each.call);
+    }
+    return found;
+  }
+  void cancel_followers() {
+    for (const Open& each : open_) {
+      if (!std::exchange(each.call->is_follower, false)) continue;
+      cluster_.node(each.call->node).ask(op::Cancel{each.tag});
+    }
+  }
   // REQUIRES: `kind` is Call::Kind::kWait or a later one. `other` is the target of a push.
   void fetch(Call::Kind kind, uint32_t node, uint32_t name, int32_t timeout_ms, uint32_t other) {
     const ObjectId id = whole_id(name);
@@ -114,7 +132,7 @@ class RecordedCalls {
     cluster_.node(node).ask(op::Drain{session::DrainAction::kCancel, 0});
   }
 
-  size_t open_calls() const { return open_.size(); }
+  size_t open_calls() const { return open_.size() - followers().size(); }
   size_t open_writes(uint32_t name) const {
     return static_cast<size_t>(std::ranges::count_if(
         open_, [&](const Open& each) { return !each.call->is_read() && each.call->name == name; }));
@@ -230,10 +248,14 @@ class RecordedCalls {
     call.outcome = answer->completion.outcome;
     call.detail = answer->detail;
     if (call.kind == Call::Kind::kGet) {
-      take_view(node, *answer, std::get<op::Get>(open.request).hints.if_exists, call);
+      take_view(node, *answer, !call.after && std::get<op::Get>(open.request).hints.if_exists,
+                call);
     } else if (!call.is_ok()) {
       call.is_unknown = !call.is_read() && call.kind != Call::Kind::kDrain &&
                         answer->completion.effect == session::Effect::kUnknown;
+    } else if (call.after) {
+      call.version = answer->completion.version();
+      call.is_by_directory = !node.holds(whole_id(call.name));
     } else if (call.kind == Call::Kind::kLookup) {
       take_version(node.clients.results.at({open.session, open.tag}), call);
     } else if (open.range) {
@@ -257,6 +279,7 @@ class RecordedCalls {
     const uint32_t tag =
         node.ask(op::ViewVersion{make_pin(answer.completion.slot, answer.completion.generation)});
     get.version = node.answer(tag)->completion.generation;
+    if (get.after) get.version = answer.completion.version();
     node.clients.pins.erase({1, get.number});
     if (!node.is_frozen()) node.release(get.number);
   }

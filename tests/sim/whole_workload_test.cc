@@ -70,6 +70,7 @@ class RandomRun {
       expect(clients_.start_job(), "a scope could not be opened");
       work_under(plan_.any_episodes(site_.now() + 1'000 * kMs, site_.leader()));
       is_serving = recover();
+      if (is_serving) end_followers();
       if (is_serving) audit(round + 1 == kRounds);
     }
     if (is_serving) await_repairs();
@@ -87,6 +88,7 @@ class RandomRun {
 
   void count(Tally& tally) const {
     tally["hot restarts"] += site_.hot_restarts;
+    tally["followers at the last version"] += followers_at_last_;
     tally["stops"] += site_.stops;
     tally["stops that must hand on"] += site_.stops_with_chance;
     tally["guests in files"] += site_.guests_in_files;
@@ -103,6 +105,8 @@ class RandomRun {
         count_if(call.is_unknown && call.attributes.is_replacing, "unknown replaces");
         count_if(call.attributes.replicas == 1 && std::ranges::any_of(call.holders, is_elsewhere),
                  "moves");
+      } else if (call.is_ok() && call.after) {
+        count_if(true, call.kind == Call::Kind::kGet ? "newer values" : "newer versions");
       } else if (call.is_ok()) {
         count_if(call.is_in_multi_get, "multi-get");
         count_if(true, kKindNames.at(static_cast<size_t>(call.kind)));
@@ -194,7 +198,9 @@ class RandomRun {
     if (!expect(run_until([&] { return site_.have_all_joined(); }), "a node has not joined"))
       return false;
     if (!run_until([&] { return site_.calls.open_calls() == 0; })) {
-      const Call& open = *std::ranges::find(site_.history.calls, kNever, &Call::end);
+      const Call& open = *std::ranges::find_if(site_.history.calls, [](const Call& call) {
+        return call.end == kNever && !call.is_follower;
+      });
       return expect(false, call_text(open) + " has no answer", open.name);
     }
     site_.calls.unpin_all();
@@ -225,6 +231,23 @@ class RandomRun {
       if (site_.cluster.node(node).service.parts().puts.withheld(whole_id(name))) return true;
     }
     return false;
+  }
+
+  // A get or a repeated call would make up for a missed wake-up. A lookup wakes nobody.
+  void end_followers() {
+    for (const Call* const parked : site_.calls.followers()) {
+      if (is_doubted_after_a_wipe(parked->name)) continue;
+      const auto has_last = [&] {
+        const Call& last =
+            await(site_.calls.look_up({.node = parked->node, .name = parked->name}, 2'000));
+        if (last.version != 0 && last.version == parked->after) followers_at_last_++;
+        return last.version <= parked->after;
+      };
+      expect(has_last() || run_until([&] { return parked->end != kNever; }, 10'000 * kMs) ||
+                 has_last(),
+             call_text(*parked) + " has missed the last version", parked->name);
+    }
+    site_.calls.cancel_followers();
   }
 
   // A get leaves a copy, so only the last audit reads everything everywhere.
@@ -343,6 +366,10 @@ class RandomRun {
       const std::string who = "node " + std::to_string(number);
       if (node.objects.reads_in_flight() > 0) return who + " still reads";
       if (node.objects.driver.pulls().wanted_objects() > 0) return who + " still wants an object";
+      for (uint32_t name = 0; name < clients_.names(); name++) {
+        if (node.objects.directory.subscriptions().contains(whole_id(name)))
+          return who + " still has a subscription";
+      }
       if (node.objects.deletes.tombstones() > 0) return who + " still has a tombstone";
       if (knows_scopes && site_.has_scopes_in_journal(number)) return who + " still stores a scope";
     }
@@ -364,6 +391,7 @@ class RandomRun {
   RandomClients clients_{dice_, shape_, site_};
   FaultPlan plan_{dice_, shape_};
   std::vector<Violation> found_;
+  int followers_at_last_ = 0;
 };
 
 std::string report(const History& history, const std::vector<Violation>& violations) {
@@ -404,18 +432,19 @@ TEST(Workload, keeps_the_promises) {
   for (const auto& [what, count] : tally) std::printf("%s: %d\n", what.c_str(), count);
   // Few runs may lack a kind of fault.
   if (failures > 0 || runs < kUsualRuns) return;
-  const Tally least_in_ten_runs{{"puts", 500},         {"failed puts", 300},
-                                {"replaces", 200},     {"steps", 100},
-                                {"conflicts", 50},     {"unknown replaces", 2},
-                                {"delete", 300},       {"get", 1000},
-                                {"range", 100},        {"lookup", 500},
-                                {"end of scope", 2},   {"drain", 1},
-                                {"moves", 15},         {"hot restarts", 3},
-                                {"stops", 3},          {"multi-get", 100},
-                                {"wait", 20},          {"prefetch", 20},
-                                {"push", 10},          {"pin", 20},
-                                {"restore", 10},       {"stops that must hand on", 1},
-                                {"guests in files", 1}};
+  const Tally least_in_ten_runs{{"puts", 500},          {"failed puts", 300},
+                                {"replaces", 200},      {"steps", 100},
+                                {"conflicts", 50},      {"unknown replaces", 2},
+                                {"delete", 300},        {"get", 1000},
+                                {"range", 100},         {"lookup", 500},
+                                {"end of scope", 2},    {"drain", 1},
+                                {"moves", 15},          {"hot restarts", 3},
+                                {"stops", 3},           {"multi-get", 100},
+                                {"wait", 20},           {"prefetch", 20},
+                                {"push", 10},           {"pin", 20},
+                                {"restore", 10},        {"stops that must hand on", 1},
+                                {"guests in files", 1}, {"newer values", 50},
+                                {"newer versions", 50}, {"followers at the last version", 20}};
   for (const auto& [what, least] : least_in_ten_runs) {
     EXPECT_GE(10 * tally[what], least * runs) << "too few: " << what;
   }
