@@ -7,7 +7,7 @@ endif
 
 bench_deps = [dependency('benchmark'), base_dep]
 
-folders = ['base', 'store', 'directory', 'spill', 'node', 'mpi', 'python', 'spread']
+folders = ['base', 'store', 'directory', 'spill', 'node', 'mpi', 'python', 'spread', 'streams']
 foreach folder : folders
   subdir(folder)
 endforeach

@@ -16,7 +16,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "docs" / "peers.svg"
 FIGURES = ROOT / "docs/internals/figures.md"
 TABLES = {"figures": FIGURES, "verbs": FIGURES, "instructions": FIGURES, "scale": FIGURES,
-          "spread": PAGE, "peers": PAGE, "trouble": PAGE, "adapters": PAGE}
+          "spread": PAGE, "peers": PAGE, "streams": PAGE, "trouble": PAGE, "adapters": PAGE}
 # The rows of the table "spread" that the README shows.
 HEADLINES = ["first read", "repeated read", "first read of 128 keys", "repeated read of 128 keys",
              "256 shuffled samples, by reads", "256 shuffled samples, by gets", "miss",
@@ -84,6 +84,11 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
         return "\n".join(line for line in lines if line.startswith("|"))
     if table == "spread":
         return output(ROOT / "bench/spread/measure.py", "--build", arguments.build, "--all-peers")
+    if table == "streams":
+        options = {"build": arguments.build, "adios2": arguments.adios2,
+                   "program": arguments.streams_program}
+        return output(ROOT / "bench/streams/measure.py",
+                      *(f"--{name}={value}" for name, value in options.items() if value))
     if table == "peers":
         text = output(ROOT / "bench/peers/compare.py", "--build", arguments.build, "--plot", PLOT,
                       "--ray-python", arguments.ray_python)
@@ -122,6 +127,9 @@ def main() -> None:
     parser.add_argument("--ray-python", default=sys.executable, metavar="PROGRAM")
     parser.add_argument("--hosts-python", default=sys.executable, metavar="PROGRAM",
                         help="a Python that has the hosts of the adapters")
+    parser.add_argument("--adios2", metavar="PREFIX", help="an ADIOS2 for the table of streams")
+    parser.add_argument("--streams-program", metavar="FILE",
+                        help="the compiled bench/streams/steps.c (default: that of the build)")
     arguments = parser.parse_args()
     arguments.build = os.path.abspath(arguments.build)
     for table in arguments.tables:

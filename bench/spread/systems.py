@@ -55,13 +55,15 @@ class System(contextlib.ExitStack):
     def _start_server(self, *command: str) -> None:
         self._servers.append(self._start(*command, stdout=subprocess.DEVNULL))
 
-    def _start_client(self, name: str, addresses: list[str],
-                      is_ready: Callable[[str], bool]) -> None:
+    def _await_servers(self, name: str, addresses: list[str],
+                       is_ready: Callable[[str], bool]) -> None:
         deadline = time.monotonic() + 60
         while not all(map(is_ready, addresses)):
             if time.monotonic() > deadline or any(server.poll() for server in self._servers):
                 raise ComparisonError(f"{name} did not start")
             time.sleep(0.1)
+
+    def _start_client(self, name: str, addresses: list[str]) -> None:
         self.client_arguments = [" ".join(str(server.pid) for server in self._servers), *addresses]
         self._client = self._start("spread_work", name, *self.client_arguments,
                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -78,7 +80,8 @@ class Peer(System):
         ports = [str(first_port + holder) for holder in range(holders)]
         for port in ports:
             self._start_server(*command, port)
-        self._start_client(name, ports, self._listens)
+        self._await_servers(name, ports, self._listens)
+        self._start_client(name, ports)
 
     @staticmethod
     def _listens(port: str) -> bool:
@@ -88,18 +91,26 @@ class Peer(System):
 
 class Objd(System):
     def start(self, holders: int, keys: int, flags: list[str]) -> None:
+        memory_mib = _SPARE_MIB + keys // holders * 5 // 1024  # 5 KiB for each key
+        sockets = self.start_nodes(1 + holders, memory_mib, flags, keys)
+        self._reader = sockets[0]
+        self._start_client("objd", sockets)
+
+    def start_nodes(self, nodes: int, memory_mib: int, flags: list[str],
+                    keys: int = 0) -> list[str]:
+        """Returns their sockets, once all have joined a new directory."""
         common = [f"--config={os.devnull}", "--net-devices=lo", "--log-level=error"]
         self._start_server("objdir", *common, f"--listen={_DIRECTORY}", "--lease-ms=60000",
                            "--rebuild-grace-ms=100")
-        sockets = [os.path.abspath(f"{node}.sock") for node in range(1 + holders)]
-        self._reader = sockets[0]
-        memory_mib = _SPARE_MIB + keys // holders * 5 // 1024  # 5 KiB for each key
+        sockets = [os.path.abspath(f"{node}.sock") for node in range(nodes)]
         for path in sockets:
             self._start_server(
                 "objd", *common, f"--socket={path}", f"--object-store-memory={memory_mib}M",
                 f"--objects-max={65536 + keys}", "--listen=127.0.0.1:0", "--same-host=off",
                 "--transport=ucx", f"--directory={_DIRECTORY}", "--heartbeat-ms=5000", *flags)
-        self._start_client("objd", sockets, lambda path: bool(self._status(path).get("has_leader")))
+        self._await_servers("objd", sockets,
+                            lambda path: bool(self._status(path).get("has_leader")))
+        return sockets
 
     @staticmethod
     def _status(path: str) -> dict[str, Any]:
