@@ -71,7 +71,6 @@ int Pieces::look_up(const Deadline& deadline) {
   std::vector<obj_presence> found(ids.size());
   int status = obj_lookup(client_, ids.data(), ids.size(), deadline.left_ms(Deadline::kQueryMs),
                           found.data());
-  if (status == OBJ_ETIMEOUT) status = OBJ_OK;
   std::vector<uint32_t> rest;
   for (size_t i = 0; i < ids.size(); i++) {
     bool exists = found[i].place > OBJ_PLACE_CREATING;

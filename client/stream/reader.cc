@@ -66,15 +66,15 @@ int Reader::await_plan(const Deadline& deadline) {
   while (int status =
              access_.read_newer(run_.plan(), deadline.left_ms(Deadline::kSliceMs), plan, version)) {
     if (status != OBJ_ETIMEOUT) return status;
-    if (run_.reach(Run::Stage::kAwaited, deadline.left_ms(Deadline::kQueryMs)) == kOpenAgain &&
-        access_.find(run_.plan(), deadline.left_ms(Deadline::kQueryMs)) == OBJ_ENOTFOUND) {
-      return fail(OBJ_ELOST, "its run was lost with a node before the first step: open it again");
-    }
     status = deadline.check();
     if (status == OBJ_ETIMEOUT) {
       return fail(OBJ_ETIMEOUT, "no writer has opened it: check the name, or allow more time");
     }
     if (status != OBJ_OK) return status;
+    if (run_.reach(Run::Stage::kAwaited, deadline.left_ms(Deadline::kQueryMs)) == kOpenAgain &&
+        access_.find(run_.plan(), deadline.left_ms(Deadline::kQueryMs)) == OBJ_ENOTFOUND) {
+      return fail(OBJ_ELOST, "its run was lost with a node before the first step: open it again");
+    }
   }
   if (const int status = plan.check()) return status;
   if (const int status = index_ < plan.readers ? OBJ_OK : take_index(plan.readers, deadline))

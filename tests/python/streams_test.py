@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The rules of streams. After each case, no object and no scope is left."""
+import ctypes
 import signal
 
 import numpy
@@ -66,6 +67,22 @@ def test_a_node_alone_streams_more_than_its_memory(store):
         assert [(step.number, step.get()[-1]) for step in stream] == [(n, n) for n in range(1, 100)]
     assert writing.result() is None and not kept.any()
     wait_until(lambda: store.list() == [])
+
+
+def test_the_c_api_reads_the_arrays_of_a_python_writer(nodes):
+    lib = ctypes.CDLL(objd._core.__file__)  # which finds the symbols of its libobj
+    client, steps = ctypes.c_void_p(), ctypes.c_void_p()
+    step, view = (ctypes.c_uint64 * 34)(), (ctypes.c_uint64 * 6)()
+    assert lib.obj_open(nodes[1].socket.encode(), None, ctypes.byref(client)) == 0
+    assert lib.obj_stream_open_reader(client, b"field", None, 30_000, ctypes.byref(steps)) == 0
+    arrays, pieces = [numpy.arange(size) for size in (3, 9999)], []
+    write(nodes[0], arrays)
+    while (status := lib.obj_stream_next(steps, 30_000, step)) == 0:
+        assert lib.obj_stream_get(steps, 0, 30_000, view) == 0
+        pieces.append(ctypes.string_at(view[0], view[2]))
+    lib.obj_stream_close(steps)
+    lib.obj_close(client)
+    assert status == -19 and pieces == [each.tobytes() for each in arrays]
 
 
 def test_a_writer_that_is_first_waits_at_its_close(nodes):
