@@ -474,6 +474,14 @@ def test_samplers_load_whole_steps_beside_a_faster_trainer(nodes):
         CheckpointReader(nodes[0], "run").load_newer({})
 
 
+def test_load_newer_waits_in_the_daemon(nodes):
+    save(nodes[0], 1, step=1)
+    loading = Background(lambda: CheckpointReader(nodes[1], "run").load_newer(state_of(0), 1))
+    wait_until(lambda: all(support.status(nodes[1])["waiting"]["gets"] == 1 for _ in range(20)))
+    save(nodes[0], 2, step=2)
+    assert loading.result() == 2
+
+
 def test_a_rank_makes_few_objects_of_many_small_shards(store):
     state = {f"w{number}": torch.arange(number + 1, dtype=torch.int16 if number % 2 else None)
              for number in range(300)}
