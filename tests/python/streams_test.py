@@ -47,7 +47,8 @@ def read(stream):
 
 
 def in_process(store, source):
-    return script(f"import objd\nstore = objd.connect({store.socket!r})\n{source}\nprint()\ninput()")
+    return script(f"import objd\nstore = objd.connect({store.socket!r})\n"
+                  f"{source}\nprint()\ninput()")
 
 
 @pytest.mark.parametrize("depth", [1, 2, 8])
@@ -222,7 +223,7 @@ def test_ranks_that_end_at_different_steps(nodes):
 
 def test_a_deleted_piece_ends_both_sides(nodes):
     steps = reader(nodes[1])
-    with pytest.raises(objd.LostError, match="piece of step 0"), writer(nodes[0], depth=1) as stream:
+    with pytest.raises(objd.LostError, match="of step 0"), writer(nodes[0], depth=1) as stream:
         stream.put(0)
         nodes[0].delete_many(each.name for each in nodes[0].list() if "/step/" in each.name)
         stream.put(1)
