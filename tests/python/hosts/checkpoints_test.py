@@ -387,6 +387,14 @@ def test_the_checkpoints_of_release_0_2_load_and_give_way(nodes, tmp_path):
     assert_only_checkpoints_stay(nodes[0], 2)
 
 
+def test_the_checkpoints_of_release_0_3_load_in_their_stored_order(nodes):
+    released.load(nodes[0], released.PACKED)
+    for back, store in itertools.product((0, 1), nodes):
+        assert_is_released(store, 2 - back, back=back)
+    save(nodes[1], 3, keep=3)
+    assert [each.step for each in CheckpointReader(nodes[0], "run").checkpoints()] == [None, 2, 1]
+
+
 @pytest.mark.parametrize("is_deleted", [False, True])
 def test_shards_of_release_0_2_without_their_commit_are_a_lost_checkpoint(node, is_deleted):
     released.load(node)

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two checkpoints of the name "run", which the package of commit 643ad1ed has saved.
+"""Two checkpoints of the name "run", which the package of a release has saved.
 
-Run with that package and PyTorch, this script writes their objects into checkpoints.json.
+Run with PyTorch and the package of commit 643ad1ed, this script writes their objects into
+checkpoints.json. With that of e915204c it saves step 2 before step 1, into packed_checkpoints.json.
 """
 import base64
+import contextlib
 import json
 import pathlib
 import tempfile
@@ -11,6 +13,8 @@ import tempfile
 import objd
 
 FILE = pathlib.Path(__file__).with_suffix(".json")
+PACKED = FILE.with_name("packed_checkpoints.json")
+HAS_STEPS = not objd.__version__.startswith("0.2")
 
 
 def state(step):
@@ -20,12 +24,12 @@ def state(step):
             "none": torch.zeros(0, 2), "step": step}
 
 
-def load(store):
+def load(store, file=FILE):
     """Puts the objects back as they were stored."""
-    for name, (scope, data, metadata) in json.loads(FILE.read_text()).items():
+    for name, (scope, data, metadata) in json.loads(file.read_text()).items():
         options = objd._core.PutOptions(name, None, False, scope, None, False, 1, False, False,
                                         True)
-        with store.scope(scope, lasting=True):
+        with store.scope(scope, lasting=True) if scope else contextlib.nullcontext():
             store._put(name, [base64.b64decode(data)], base64.b64decode(metadata), 10, options)
 
 
@@ -37,11 +41,12 @@ def save_rank(rank, socket, folder):
     from objd.torch import CheckpointWriter
 
     distributed.init_process_group("gloo", f"file://{folder}/group", rank=rank, world_size=2)
-    for step in (1, 2):
+    for step in (2, 1) if HAS_STEPS else (1, 2):
         saved = state(step)
         saved["model"]["w"] = distribute_tensor(saved["model"]["w"], init_device_mesh("cpu", (2,)),
                                                 [Shard(0)])
-        dcp.save(saved, storage_writer=CheckpointWriter(objd.connect(socket), "run"))
+        options = {"step": step} if HAS_STEPS else {}
+        dcp.save(saved, storage_writer=CheckpointWriter(objd.connect(socket), "run", **options))
     distributed.destroy_process_group()
 
 
@@ -56,7 +61,7 @@ def main():
             view = store.get_buffer(entry.name)
             objects[entry.name] = [entry.scope, *(base64.b64encode(each).decode()
                                                   for each in (view, view.obj.metadata(1 << 20)))]
-        FILE.write_text(json.dumps(objects, indent=1) + "\n")
+        (PACKED if HAS_STEPS else FILE).write_text(json.dumps(objects, indent=1) + "\n")
 
 
 if __name__ == "__main__":
