@@ -2,8 +2,8 @@
 # ci/hosts_environment.sh -- PyTorch and the other hosts of the adapters, for the absolute path $build.
 # Sets `prefix`, `hosts_variables` and the command `pytest`. OBJ_HOSTS_PREFIX may name an environment.
 # shellcheck shell=bash disable=SC2034,SC2154
-packages=(pytorch-cpu pyarrow pandas fsspec zarr xarray ray-core=2.54 transformers safetensors
-  pytest pytest-asyncio hypothesis redis-server)
+packages=(pytorch-cpu=2.10 pyarrow pandas fsspec zarr xarray ray-core=2.54 transformers safetensors
+  accelerate lightning s3fs pytest pytest-asyncio hypothesis redis-server)
 
 # The extension loads only into the version of Python that it was built for.
 version=$(compgen -G "$build/python/objd/_core.cpython-*.so" | sed -E 's/.*cpython-3([0-9]+).*/3.\1/')
