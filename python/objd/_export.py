@@ -1,29 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
 """Copies a checkpoint into files. Tensors pass in blocks, so memory is bounded at any size."""
-import contextlib
+import collections
 import dataclasses
 import io
 import json
 import math
 import os
+import pickle
+import posixpath
 import struct
 import uuid
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 import torch
-from torch.distributed.checkpoint import FileSystemWriter
+from torch.distributed.checkpoint.filesystem import _StorageInfo
 from torch.distributed.checkpoint.metadata import (
-    ChunkStorageMetadata, MetadataIndex, TensorStorageMetadata)
-from torch.distributed.checkpoint.planner import (
-    LoadItemType, ReadItem, SavePlan, TensorWriteData, WriteItem, WriteItemType)
+    ChunkStorageMetadata, MetadataIndex, StorageMeta, TensorStorageMetadata)
+from torch.distributed.checkpoint.planner import LoadItemType, ReadItem
 from torch.distributed.checkpoint.planner_helpers import create_read_items_for_chunk_list
 
 from objd import _buffers
+from objd._destination import Destination
 from objd._shard_reads import ShardReads
 from objd._store import Store
 
 _BLOCK_BYTES = 8 << 20
+_FILE_BYTES = 4 << 30  # below the 5 GiB that S3 copies in one request
+_FORMAT_VERSION = "1.0.0"  # of PyTorch's folders
 _SAFETENSORS_TYPES = {
     "bool": "BOOL", "uint8": "U8", "int8": "I8", "uint16": "U16", "int16": "I16", "uint32": "U32",
     "int32": "I32", "uint64": "U64", "int64": "I64", "float16": "F16", "bfloat16": "BF16",
@@ -69,7 +73,7 @@ class _Target:
 
 @dataclasses.dataclass
 class Source:
-    """A checkpoint. It stands for the planner of a save that reads each item when it is due."""
+    """A checkpoint, whose items are read when they are due."""
 
     store: Store
     metadata: Any
@@ -80,41 +84,75 @@ class Source:
         target = _Target(torch.zeros(chunk.sizes, dtype=stored.properties.dtype, device="cpu"))
         return self._read(create_read_items_for_chunk_list(name, stored, [chunk]), target)
 
-    def resolve_data(self, item: Any) -> Any:
-        if item.type != WriteItemType.BYTE_IO:
-            return self.block(item.index.fqn, item.tensor_data.chunk)
+    def serialized(self, index: Any, chunk: Any) -> Any:
+        """Returns a block, or without `chunk` another value, as PyTorch's files hold it."""
+        if chunk is not None:
+            torch.save(self.block(index.fqn, chunk), data := io.BytesIO())
+            return data.getvalue()
         none = torch.Size([0])
-        whole = ReadItem(LoadItemType.BYTE_IO, item.index, none, item.index, none, none)
-        return self._read([whole], _Target())
+        whole = ReadItem(LoadItemType.BYTE_IO, index, none, index, none, none)
+        return self._read([whole], _Target()).getvalue()
 
     def _read(self, items: list[Any], target: _Target) -> Any:
         ShardReads(self.store, self.metadata, items, self.timeout).run(target, {}, in_place=True)
         return target.value
 
 
-def to_folder(source: Source, folder: str | os.PathLike[str]) -> None:
-    """PyTorch's writer holds all tensors of a file, so each file gets about one block."""
-    described, files, file_bytes = dict(source.metadata.state_dict_metadata), [SavePlan([])], 0
+def _write_data(source: Source, target: Destination, paths: list[str]) -> Any:
+    """Returns the folder's metadata, and adds each file to `paths` before it is begun.
+
+    PyTorch's own writer would hold all tensors of a file in memory.
+    """
+    described = dict(source.metadata.state_dict_metadata)
+    items: collections.deque[tuple[Any, Any]] = collections.deque()
     for name, stored in source.metadata.state_dict_metadata.items():
-        if not isinstance(stored, TensorStorageMetadata):
-            files[-1].items.append(WriteItem(MetadataIndex(name), WriteItemType.BYTE_IO))
-            continue
-        described[name] = dataclasses.replace(stored, chunks=_chunks(stored))
-        for number, chunk in enumerate(described[name].chunks):
-            if file_bytes >= _BLOCK_BYTES:
-                files.append(SavePlan([]))
-                file_bytes = 0
-            file_bytes += math.prod(chunk.sizes) * stored.properties.dtype.itemsize
-            data = TensorWriteData(chunk, stored.properties, stored.size)
-            files[-1].items.append(WriteItem(MetadataIndex(name, chunk.offsets, number),
-                                             WriteItemType.SHARD, tensor_data=data))
-    if os.path.exists(os.path.join(folder, ".metadata")):
-        raise FileExistsError(f"{os.fspath(folder)!r} has a checkpoint: export to a new folder")
-    os.makedirs(folder, exist_ok=True)
-    writer = FileSystemWriter(folder)
-    writer.set_up_storage_writer(True)
-    results = [writer.write_data(plan, source).wait() for plan in writer.prepare_global_plan(files)]
-    writer.finish(dataclasses.replace(source.metadata, state_dict_metadata=described), results)
+        if isinstance(stored, TensorStorageMetadata):
+            described[name] = dataclasses.replace(stored, chunks=_chunks(stored))
+            items.extend((MetadataIndex(name, chunk.offsets, number), chunk)
+                         for number, chunk in enumerate(described[name].chunks))
+        else:
+            items.append((MetadataIndex(name), None))
+    places, save_id = {}, str(uuid.uuid4())
+    while items:
+        name, offset = f"__{len(paths)}_{save_id}.distcp", 0  # no other export has this name
+        paths.append(posixpath.join(target.path, name))
+        with target.create(paths[-1], _FILE_BYTES) as file:
+            while items and offset < _FILE_BYTES:
+                index, chunk = items.popleft()
+                file.write(data := source.serialized(index, chunk))
+                places[index] = _StorageInfo(name, offset, len(data))
+                offset += len(data)
+                del data  # before the next block is read
+    metadata = dataclasses.replace(source.metadata, state_dict_metadata=described,
+                                   storage_data=places, storage_meta=StorageMeta(save_id=save_id))
+    metadata.version = _FORMAT_VERSION
+    return metadata
+
+
+def to_folder(source: Source, folder: str | os.PathLike[str],
+              storage_options: dict[str, Any] | None = None) -> None:
+    """The file .metadata makes the folder a checkpoint, so it comes last."""
+    target = Destination(folder, storage_options)
+    last, is_finishing = posixpath.join(target.path, ".metadata"), False
+    paths: list[str] = []
+
+    def check_unused() -> None:
+        if target.exists(last):
+            raise FileExistsError(f"{target.path!r} has a checkpoint: export to a new folder")
+
+    target.make_folder(target.path)
+    check_unused()
+    try:
+        metadata = _write_data(source, target, paths)
+        check_unused()
+        with target.create(last) as file:
+            file.write(pickle.dumps(metadata))
+            is_finishing = True
+    except BaseException:
+        if not (is_finishing and target.exists(last)):  # a commit may succeed and still raise
+            for path in paths:
+                target.clean_up(path)
+        raise
 
 
 def _safetensors_header(tensors: dict[str, Any], prefix: str) -> bytes:
@@ -132,23 +170,21 @@ def _safetensors_header(tensors: dict[str, Any], prefix: str) -> bytes:
     return struct.pack("<Q", len(text)) + text
 
 
-def to_safetensors(source: Source, path: str | os.PathLike[str], prefix: str) -> None:
+def to_safetensors(source: Source, path: str | os.PathLike[str], prefix: str,
+                   storage_options: dict[str, Any] | None = None) -> None:
     """The file appears when it is whole. The widest dtypes come first, so that all are aligned."""
     chosen = [(name, stored) for name, stored in source.metadata.state_dict_metadata.items()
               if name.startswith(prefix) and isinstance(stored, TensorStorageMetadata)]
     if not chosen:
         raise ValueError(f"the checkpoint has no tensor whose name begins with {prefix!r}")
     tensors = dict(sorted(chosen, key=lambda each: -int(each[1].properties.dtype.itemsize)))
-    unfinished = f"{os.fspath(path)}.{uuid.uuid4().hex}.tmp"
-    try:
-        with open(unfinished, "xb") as file:
-            file.write(_safetensors_header(tensors, prefix))
-            for name, stored in tensors.items():
-                for chunk in _chunks(stored):
-                    file.write(_buffers.source(source.block(name, chunk)))
-            file.flush()
-            os.fsync(file.fileno())
-        os.replace(unfinished, path)
-    finally:
-        with contextlib.suppress(FileNotFoundError):
-            os.remove(unfinished)
+    header = _safetensors_header(tensors, prefix)
+    size_bytes = sum(math.prod(each.size) * each.properties.dtype.itemsize for _, each in chosen)
+    target = Destination(path, storage_options)
+    if target.is_url:
+        target.make_folder(posixpath.dirname(target.path))
+    with target.create(target.path, size_bytes) as file:
+        file.write(header)
+        for name, stored in tensors.items():
+            for chunk in _chunks(stored):
+                file.write(_buffers.source(source.block(name, chunk)))
