@@ -18,8 +18,7 @@ def main() -> int:
     with objd.start(memory="128M") as store:
         store.put("weights", array)
         same = store.get("weights")
-        print(f"got {same.nbytes} bytes; writable: {same.flags.writeable}; "
-              f"copied: {not np.shares_memory(same, store.get('weights'))}")
+        print(f"got {same.nbytes} bytes; writable: {same.flags.writeable}")
         with multiprocessing.get_context("spawn").Pool(1) as pool:
             theirs = pool.apply(total, (store,))
         print(f"a worker summed the same memory: {theirs:.0f}")

@@ -28,7 +28,7 @@ import sys
 import time
 import weakref
 
-from objd import _errors
+from objd import _errors, _garbage
 
 cdef extern from "Python.h":
     const char* PyUnicode_AsUTF8AndSize(object, Py_ssize_t*)

@@ -42,6 +42,10 @@ cdef class Call(Request):
         PyMem_Free(self.options)
         PyMem_Free(self.parts)
 
+    @property
+    def needs_room(self):
+        return self.kind == PUT_CALL or self.kind == GET_CALL or self.kind == WAIT_CALL
+
     def take_results(self):
         """Returns a status for each key, or the Pin of an object that was got."""
         results, self.results = self.results, None
@@ -118,6 +122,7 @@ cdef Call new_call(CallKind kind, tuple keys, timeout):
     cdef Call call = Call.__new__(Call)
     call.kind = kind
     call.is_change = kind == PUT_CALL or kind == DELETE_CALL
+    call.is_put = kind == PUT_CALL
     call.count = len(keys)
     call.timeout_ms = to_ms(timeout)
     call.ids = to_ids(keys)

@@ -367,7 +367,7 @@ cdef class Client:
         cdef Py_buffer data
         locate_bytes(view, &data)
         request.borrowed = (view, metadata)
-        request.is_change = True
+        request.is_change = request.is_put = True
         cdef int status = obj_put_with_async(session.client, &value, data.buf, data.len,
                                              <const char*>metadata, len(metadata), timeout_ms,
                                              &options.value, &request.handle)
@@ -403,6 +403,7 @@ cdef class Client:
         cdef Session session = self.session()
         cdef Request request = Request.__new__(Request)
         cdef Reservation reservation = Reservation.__new__(Reservation)
+        request.is_put = True
         cdef int status = obj_create_with_async(session.client, &value, size, len(metadata),
                                                 timeout_ms, &options.value, &request.buffer,
                                                 &request.handle)
@@ -438,6 +439,7 @@ cdef class Client:
                 PyErr_CheckSignals()
                 self._check_open()
                 waited_ms += SLICE_MS
+                _garbage.collect_in_wait(waited_ms // SLICE_MS, request.is_put or has_pins())
                 if timeout_ms != OBJ_FOREVER and waited_ms - timeout_ms > SILENCE_MS:
                     raise _errors.TimedOutError("objd does not answer (stopped or overloaded?); "
                                                 "the operation may still happen")

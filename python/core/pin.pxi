@@ -5,6 +5,8 @@ cdef enum:
     ALIGNMENT = 64  # as in the arena
     # A quarter of the default of vm.max_map_count, so that the program keeps enough mappings.
     PRIVATE_MAPPINGS_MAX = 16384
+    # Where there is no copy-on-write, larger arrays stay shared: each reader's copy may not fit.
+    READ_ONLY_COPY_BYTES_MAX = 16777216
 
 cdef Py_ssize_t private_mappings = 0
 
@@ -46,8 +48,11 @@ cdef class Pin:
     def view(self):
         return view_of(self)
 
-    def private(self, size_t size):
-        """Returns a memoryview of the first `size` bytes, whose writes stay private."""
+    def private(self, size_t size, bint read_only=False):
+        """Returns a memoryview of the first `size` bytes, whose writes stay private.
+
+        With `read_only` it is marked so, and only native code can write.
+        """
         global private_mappings
         cdef obj_view view = self.held()[0]
         cdef PrivateBytes result = PrivateBytes.__new__(PrivateBytes)
@@ -56,11 +61,11 @@ cdef class Pin:
                 and obj_map_private(self.session.client, &view, &result.data) == OBJ_OK):
             result.pin = self
             private_mappings += 1
-        elif posix_memalign(&result.data, ALIGNMENT, max(result.size, <size_t>1)) != 0:
-            raise MemoryError(f"this process has no room for a copy of {result.size} bytes")
+        elif read_only and result.size > READ_ONLY_COPY_BYTES_MAX:
+            return PyMemoryView_FromObject(self)[:size]
         else:
-            copy_bytes(result.data, view.data, result.size)
-        return view_of(result)
+            result.copy_from(view.data)
+        return result.view(read_only)
 
     cdef const obj_view* held(self):
         """The result is valid until other Python code runs."""
@@ -91,6 +96,7 @@ cdef class PrivateBytes:
     cdef void* data
     cdef size_t size
     cdef Pin pin  # None for a copy
+    cdef bint read_only
 
     def __dealloc__(self):
         global private_mappings
@@ -101,7 +107,28 @@ cdef class PrivateBytes:
             private_mappings -= 1
 
     def __getbuffer__(self, Py_buffer* buffer, int flags):
-        PyBuffer_FillInfo(buffer, self, self.data, self.size, False, flags)
+        PyBuffer_FillInfo(buffer, self, self.data, self.size, self.read_only, flags)
+
+    cdef object view(self, bint read_only):
+        self.read_only = read_only
+        return PyMemoryView_FromObject(self) if read_only else view_of(self)
+
+    cdef int copy_from(self, const void* source) except -1:
+        if posix_memalign(&self.data, ALIGNMENT, max(self.size, <size_t>1)) != 0:
+            raise MemoryError(f"this process has no room for a copy of {self.size} bytes")
+        copy_bytes(self.data, source, self.size)
+        return 0
+
+
+def aligned_copy(part, bint read_only=False):
+    """Returns a memoryview of a copy that is aligned as objects are."""
+    cdef Py_buffer source
+    cdef PrivateBytes result = PrivateBytes.__new__(PrivateBytes)
+    view = contiguous(part)
+    locate_bytes(view, &source)
+    result.size = source.len
+    result.copy_from(source.buf)
+    return result.view(read_only)
 
 
 cdef void copy_bytes(void* target, const void* source, size_t size):

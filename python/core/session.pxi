@@ -50,6 +50,7 @@ cdef class Request:
     cdef obj_buffer buffer
     cdef object borrowed
     cdef bint is_change  # whether its outcome is unknown if the caller stops waiting
+    cdef readonly bint is_put
 
 
 @cython.final

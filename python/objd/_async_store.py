@@ -26,16 +26,18 @@ class AsyncStore:
         self._store = store
 
     async def get(self, key: _GetKey, *positional: _Timeout, timeout: _Timeout = ...,
-                  if_exists: bool = False, default: object = ..., writable: bool = False) -> Any:
+                  if_exists: bool = False, default: object = ..., writable: bool = False,
+                  copy: bool = False) -> Any:
         """Like Store.get(). It unpickles."""
         if positional:
             timeout = _batches.timeout_of_get(positional, timeout)
         values = await self.get_many((key,), timeout, if_exists=if_exists, default=default,
-                                     writable=writable)
+                                     writable=writable, copy=copy)
         return values[0]
 
     async def get_versioned(self, key: _GetKey, timeout: _Timeout = ..., *, if_exists: bool = False,
-                            default: object = ..., writable: bool = False) -> tuple[Any, int]:
+                            default: object = ..., writable: bool = False,
+                            copy: bool = False) -> tuple[Any, int]:
         """Like Store.get_versioned(). It unpickles."""
         pin, = await self._pin_some((key,), timeout, if_exists, _batches.tolerated(default, False))
         if not isinstance(pin, Pin):
@@ -45,19 +47,19 @@ class AsyncStore:
             await _awaiting.run(self._store, [call])
             if call.status != _errors.OK:
                 raise _errors.from_status(call.status, call.message, key)
-            return _encoding.decode(pin, writable), call.version
+            return _encoding.decode(pin, writable, copy), call.version
         finally:
             del pin  # a stored traceback must not hold pins
 
     async def get_newer(self, key: str | Id, after: int = 0, timeout: float | None = None, *,
-                        writable: bool = False) -> tuple[Any, int]:
+                        writable: bool = False, copy: bool = False) -> tuple[Any, int]:
         """Like Store.get_newer(). It unpickles."""
         self._store._check_open()
         call = _core.NewerCall(key, after, timeout)
         await _awaiting.run(self._store, [call])
         if call.status != _errors.OK:
             raise _errors.from_status(call.status, call.message, key)
-        return _encoding.decode(call.take_results()[0], writable), call.version
+        return _encoding.decode(call.take_results()[0], writable, copy), call.version
 
     async def update(self, key: str | Id, function: Callable[[Any], Any], default: object = ..., *,
                      timeout: float | None = 60.0, **options: Any) -> Any:
@@ -85,11 +87,11 @@ class AsyncStore:
 
     async def get_many(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,
                        if_exists: bool = False, default: object = ..., writable: bool = False,
-                       return_exceptions: bool = False) -> list[Any]:
+                       copy: bool = False, return_exceptions: bool = False) -> list[Any]:
         """Like Store.get_many(). It unpickles."""
         kinds = _batches.tolerated(default, return_exceptions)
         slots = await self._pin_some(_batches.several(keys), timeout, if_exists, kinds)
-        return _batches.values_of(slots, default, writable)
+        return _batches.values_of(slots, default, writable, copy)
 
     async def get_into(self, key: str | Id, target: Any, timeout: _Timeout = ..., *,
                        if_exists: bool = False) -> int:

@@ -11,14 +11,15 @@ import weakref
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from objd import _core, _errors
+from objd import _core, _errors, _garbage
 from objd._core import Call, Client
 
 if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop, Future
+    from asyncio import AbstractEventLoop, Future, TimerHandle
 
 # A cancelled task waits this long for objd to confirm, because its loop may end with the task.
 _CANCEL_SECONDS = 0.1
+_SLICE_SECONDS = 0.1
 
 
 class _Group:
@@ -30,6 +31,7 @@ class _Group:
         self.pending: dict[Call, _Reader] = {}
         self.wanted = wanted  # successes that are still missing
         self._waker: Future[None] | None = None
+        self._timer: TimerHandle | None = None
 
     def on_end(self, call: Call) -> None:
         self.pending.pop(call, None)
@@ -44,6 +46,22 @@ class _Group:
     def sleep(self) -> "Future[None]":
         self._waker = self.loop.create_future()
         return self._waker
+
+    async def sleep_and_collect(self) -> None:
+        """Like sleep(), and collects garbage if the calls may be waiting for room."""
+        first = next(iter(self.pending))
+        if first.needs_room:
+            self._timer = self.loop.call_later(_SLICE_SECONDS, self._collect, 1, first.is_put)
+        try:
+            await self.sleep()
+        finally:
+            if self._timer is not None:
+                self._timer.cancel()
+
+    def _collect(self, slices: int, is_put: bool) -> None:
+        _garbage.collect_in_wait(slices, is_put or _core.has_pins())
+        self._timer = self.loop.call_later(slices * _SLICE_SECONDS, self._collect, 2 * slices,
+                                           is_put)
 
 
 class _Reader:
@@ -132,7 +150,7 @@ async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
                 _reader_of(session).watch(call, group)
         client._check_open()  # another thread may have closed the store meanwhile
         if group.pending and group.wanted > 0:
-            await group.sleep()
+            await group.sleep_and_collect()
             client._check_open()
     except BaseException as error:
         _cancel_pending(group)

@@ -125,11 +125,13 @@ class BaseStore(Client):
         return draft
 
     def get(self, key: Key | Ticket, *positional: _ranges.Timeout, timeout: _ranges.Timeout = ...,
-            if_exists: bool = False, default: object = ..., writable: bool = False) -> Any:
+            if_exists: bool = False, default: object = ..., writable: bool = False,
+            copy: bool = False) -> Any:
         """Returns the value that was put, or `default` instead of a KeyError.
 
-        Its arrays and tensors are not copied. Tensors are copy-on-write. Arrays are read-only, or
-        copy-on-write with `writable`. A second positional argument is the timeout.
+        Its large arrays and tensors are copy-on-write, and pin the object. Arrays are marked as
+        read-only unless `writable`. With `copy`, all are writable copies, and pin nothing. A second
+        positional argument is the timeout.
 
         This unpickles, so whoever can write to the store can run code in this process. If you do
         not trust all writers, use get_buffer(). An object from C, objctl or create() is returned as
@@ -150,7 +152,7 @@ class BaseStore(Client):
             if default is ...:
                 raise
             return default
-        return _encoding.decode(pin, writable)
+        return _encoding.decode(pin, writable, copy)
 
     def losses(self, scope: str | None = None) -> Losses:
         """Subscribes to the losses of a scope's kept objects; "" stands for those without one."""

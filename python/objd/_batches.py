@@ -11,16 +11,17 @@ unsealed, or the directory is slow. The get goes on with `if_exists`, so that it
 If that misses an object, another search tells an absent one from an unsealed one.
 """
 import functools
+import itertools
 import math
 import operator
 import threading
 import time
 import warnings
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _encoding, _errors
+from objd import _core, _encoding, _errors, _garbage
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
 
 _Key = TypeVar("_Key", bound=str | Id | Ticket)
@@ -60,9 +61,20 @@ def wanted_of(keys: tuple[_Key, ...], count: int | None) -> int:
     return count
 
 
+def _is_number(value: Any) -> bool:
+    try:
+        math.isnan(value)
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
 def timeout_of_get(positional: tuple[_Timeout, ...], keyword: _Timeout) -> _Timeout:
     if len(positional) > 1 or keyword is not ...:
         raise TypeError("get() takes a key and one timeout; its other arguments are keywords")
+    if positional[0] is not None and positional[0] is not ... and not _is_number(positional[0]):
+        raise TypeError("the second argument of get() is the timeout in seconds, not "
+                        f"{type(positional[0]).__name__}: pass default= for a missing key")
     if positional[0] is None:
         warnings.warn("get(key, None) waits for ever, because the second argument is the timeout: "
                       "pass default=None for a missing key, or timeout=None to wait",
@@ -76,9 +88,10 @@ def tolerated(default: object, return_exceptions: bool) -> Tolerated:
     return () if default is ... else (_errors.NotFoundError,)
 
 
-def values_of(slots: list[Pin | Exception], default: object, writable: bool) -> list[Any]:
+def values_of(slots: list[Pin | Exception], default: object, writable: bool,
+              copy: bool) -> list[Any]:
     has_default = default is not ...
-    return [_encoding.decode(slot, writable) if isinstance(slot, Pin)
+    return [_encoding.decode(slot, writable, copy) if isinstance(slot, Pin)
             else default if has_default and isinstance(slot, _errors.NotFoundError) else slot
             for slot in slots]
 
@@ -104,7 +117,8 @@ def drop_pins(slots: list[Slot], indices: Iterable[int]) -> None:
             slots[index] = _errors.OK
 
 
-def _attempt(client: Client, call: Callable[[float], _Result], seconds: float) -> _Result:
+def _attempt(client: Client, call: Callable[[float], _Result], seconds: float,
+             slices: Iterator[int]) -> _Result:
     if seconds == 0:
         return call(0)
     results: list[_Result] = []
@@ -123,6 +137,7 @@ def _attempt(client: Client, call: Callable[[float], _Result], seconds: float) -
     try:
         while not done.wait(_CLOSE_CHECK_SECONDS):
             client._check_open()
+            _garbage.collect_in_wait(next(slices), _core.has_pins())
         thread.join()  # a fork that follows must find no thread
         client._check_open()
         if errors:
@@ -162,9 +177,9 @@ def pin_some(client: Client, keys: _Keys, timeout: _Timeout, if_exists: bool,
 def _pin_batch(client: Client, keys: _Keys, slots: list[Slot], batch: range,
                deadline: Deadline, must_exist: bool, if_exists: bool, kinds: Tolerated) -> None:
     seconds = 0.0  # the first attempt takes what is in memory, and needs no thread
-    follows_search = False
+    follows_search, slices = False, itertools.count(1)
     while True:
-        message = _fill(client, keys, slots, batch, seconds, if_exists or follows_search)
+        message = _fill(client, keys, slots, batch, seconds, if_exists or follows_search, slices)
         failed = {index: status for index in batch if isinstance(status := slots[index], int)}
         final = set(failed.values()) - {_errors.OK, _errors.TIMEOUT}
         if not must_exist or seconds == 0 or follows_search:
@@ -199,13 +214,13 @@ def _pin_batch(client: Client, keys: _Keys, slots: list[Slot], batch: range,
 
 
 def _fill(client: Client, keys: _Keys, slots: list[Slot], batch: range,
-          seconds: float, if_exists: bool) -> str:
+          seconds: float, if_exists: bool, slices: Iterator[int]) -> str:
     """Asks once for the slots that have no pin. Returns the message of the failures."""
     empty = [index for index in batch if isinstance(slots[index], int)]
     is_whole = len(empty) == len(batch)  # as it mostly is, and slices cost far less than loops
     asked = keys[batch.start:batch.stop] if is_whole else tuple(keys[index] for index in empty)
     call = functools.partial(client._get_many, asked, if_exists=if_exists)
-    results, message = _attempt(client, call, seconds)
+    results, message = _attempt(client, call, seconds, slices)
     if is_whole:
         slots[batch.start:batch.stop] = results
     else:
@@ -218,14 +233,15 @@ def wait(client: Client, keys: tuple[_Key, ...], count: int,
     """Returns the keys whose objects are here and the others, once `count` are or time is up."""
     deadline = Deadline(timeout)
     flags = client._wait(keys, 0, 0)
-    seconds = _ATTEMPT_SECONDS
+    seconds, slices = _ATTEMPT_SECONDS, itertools.count(1)
     while flags.count(1) < count:
         missing = [index for index, flag in enumerate(flags) if not flag]
         for start in range(0, len(missing), _WAIT_BATCH):
             batch = missing[start:start + _WAIT_BATCH]
             wanted = max(min(count - flags.count(1), len(batch)), 0)
             call = functools.partial(client._wait, tuple(keys[index] for index in batch), wanted)
-            for index, flag in zip(batch, _attempt(client, call, min(seconds, deadline.left()))):
+            found = _attempt(client, call, min(seconds, deadline.left()), slices)
+            for index, flag in zip(batch, found):
                 flags[index] = flag
         if deadline.left() == 0:
             break

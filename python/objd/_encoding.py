@@ -8,6 +8,7 @@ layout.
 """
 import copyreg
 import io
+import itertools
 import pickle
 import struct
 import sys
@@ -15,7 +16,7 @@ import warnings
 from typing import Any
 
 from objd import _arrow, _tensors
-from objd._core import Id, Pin
+from objd._core import Id, Pin, aligned_copy
 
 Part = bytes | bytearray | memoryview
 
@@ -32,6 +33,9 @@ _ALIGNMENT = 64
 # A pickle up to this size goes into the metadata, so that the data of an array is only its
 # elements. A larger one follows the buffers, because the size of metadata is limited.
 _INLINE_PICKLE_MAX = 4096
+# The smallest buffers of an object are copied, as long as they are together below both limits.
+_TINY_SHARE, _TINY_BYTES_MAX = 16, 1 << 20
+_MAPPED_BYTES_MIN = 65536  # Pin.private() copies less
 # NumPy's array types whose pickles hold nothing but shape, dtype and elements.
 _ARRAYS = ("ndarray", "matrix", "memmap", "recarray")
 
@@ -59,14 +63,18 @@ def encode(object_id: Id, value: object) -> tuple[list[Part], bytes]:
     return _padded(segments), _HEADER.pack(_MAGIC, raw_id, kind, len(segments)) + sizes + inline
 
 
-def decode(pin: Pin, writable: bool = False) -> Any:
-    """Returns the value that encode() was given, or a memoryview if the object is foreign."""
+def decode(pin: Pin, writable: bool = False, copy: bool = False, is_brief: bool = False) -> Any:
+    """Returns the value that encode() was given, or a memoryview if the object is foreign.
+
+    `is_brief` says that the caller only copies from the value, which then needs no mapping.
+    """
     header = pin.metadata(_HEADER.size)
     if len(header) < _HEADER.size:
         header = bytes(_HEADER.size)
     magic, object_id, kind, count = _HEADER.unpack(header)
     if magic != _MAGIC or object_id != bytes(pin.id):
-        view = pin.private(sys.maxsize) if writable else pin.view()
+        view = (aligned_copy(pin.view()) if copy else pin.private(sys.maxsize) if writable
+                else pin.view())
         if len(view) == _MANIFEST_BYTES and view[:len(FILE_MAGIC)] == FILE_MAGIC:
             warnings.warn("this object is only the manifest of a large file: read the file through "
                           "objd.fsspec", RuntimeWarning, stacklevel=3)
@@ -85,16 +93,21 @@ def decode(pin: Pin, writable: bool = False) -> Any:
         raise pickle.UnpicklingError(f"object {pin.id} has a format that this version of objd does "
                                      "not know: upgrade it, or read the bytes with get_buffer()")
     stream = rest[count * _SIZE_BYTES:] or data[places.pop()]
-    if kind == _PICKLE and not (writable and places):
+    if kind == _PICKLE and (is_brief or not places):
         return pickle.loads(stream, buffers=[data[place] for place in places])
+    if kind == _PICKLE and not (writable or copy):
+        return pickle.loads(stream, buffers=_private_segments(pin, data, places, True))
 
     file = io.BytesIO(stream)
     tensor_count, table = pickle.load(file) if kind == _TENSORS else (0, [])
-    # Tensors have no read-only flag, so they always get memory that may be written.
-    own = places if writable else places[:tensor_count]
-    private = pin.private(own[-1].stop) if own else data
-    segments = [private[place] for place in own] + [data[place] for place in places[len(own):]]
-    if writable:
+    if copy:
+        segments = [aligned_copy(data[place]) for place in places]
+    else:  # tensors have no read-only flag
+        own = len(places) if writable else tensor_count
+        segments = _private_segments(pin, data, places[:own], False)
+        if own < len(places):
+            segments += _private_segments(pin, data, places[own:], True)
+    if writable or copy:
         file = io.BytesIO(_without_read_only_marks(file.read()))
     unpickler = _Unpickler(file, buffers=segments[tensor_count:])
     unpickler.loader = _tensors.Loader(table, segments)
@@ -109,6 +122,25 @@ def has_inline_pickle(pin: Pin) -> bool:
     magic, _, kind, count = _HEADER.unpack_from(metadata)
     return bool(magic == _MAGIC and kind in (_PICKLE, _TENSORS)
                 and len(metadata) > _HEADER.size + count * _SIZE_BYTES)
+
+
+def _private_segments(pin: Pin, data: memoryview, places: list[slice],
+                      read_only: bool) -> list[memoryview]:
+    """Returns memory that may be written, since native code ignores the read-only flag.
+
+    A tiny part of the object is a copy, so that it does not pin the rest.
+    """
+    if len(places) == 1 and places[0].stop - places[0].start == len(data):
+        return [pin.private(len(data), read_only)]
+    sizes, mapped_bytes_min = [place.stop - place.start for place in places], 0
+    if len(data) >= _MAPPED_BYTES_MIN:
+        rising, total_max = sorted(sizes), min(len(data) // _TINY_SHARE, _TINY_BYTES_MAX)
+        mapped_bytes_min = next((size for size, total in zip(rising, itertools.accumulate(rising))
+                                 if total > total_max), sys.maxsize)
+    has_mapped = max(sizes, default=-1) >= mapped_bytes_min
+    private = pin.private(places[-1].stop, read_only) if has_mapped else data
+    return [private[place] if size >= mapped_bytes_min else aligned_copy(data[place], read_only)
+            for place, size in zip(places, sizes)]
 
 
 class _Unpickler(pickle.Unpickler):

@@ -2,6 +2,8 @@
 """The exceptions of the package, and which status of libobj raises which."""
 from typing import Any
 
+from objd import _garbage
+
 # From enum obj_error, whose values are part of the ABI.
 OK = 0
 NOT_FOUND = -1
@@ -143,6 +145,8 @@ def from_status(status: int, message: str, key: object, waited: bool = False,
         kind = NotOwnerError
     if kind is ReadOnlyError:
         message = "the store is read-only: connect without read_only=True"
+    if kind is StoreFullError:
+        _garbage.collect()  # for the next attempt of a call that has not waited
     error = kind(message, key)
     error.outcome_unknown = outcome_unknown
     return error

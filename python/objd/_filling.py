@@ -29,7 +29,8 @@ def check_fit(key: str | Id, object_size: int, target: Any) -> None:
 
 def fill(target: Any, pin: Pin) -> int:
     """Returns the size of the data. Changes nothing if the value does not match the target."""
-    for step in list(_steps(target, _encoding.decode(pin), "the target")):
+    value = _encoding.decode(pin, is_brief=_has_only_targets(target))
+    for step in list(_steps(target, value, "the target")):
         step()
     return len(pin.view())
 
@@ -46,6 +47,12 @@ def _has_elements(value: object) -> bool:
 def _has_targets(value: Any) -> bool:
     if isinstance(value, (Mapping, list, tuple)):
         return any(map(_has_targets, value.values() if isinstance(value, Mapping) else value))
+    return _has_elements(value)
+
+
+def _has_only_targets(value: Any) -> bool:
+    if isinstance(value, (Mapping, list, tuple)) and value:
+        return all(map(_has_only_targets, value.values() if isinstance(value, Mapping) else value))
     return _has_elements(value)
 
 

@@ -16,7 +16,7 @@ import time
 from types import EllipsisType
 from typing import Any
 
-from objd import _errors
+from objd import _errors, _garbage
 from objd._base_store import BaseStore
 from objd._core import Client, Id, delete_call, run_call
 
@@ -175,9 +175,10 @@ class Ref:
         """Whether dropping this reference frees the object."""
         return self._owner is _releaser
 
-    def get(self, timeout: float | None | EllipsisType = ..., *, writable: bool = False) -> Any:
+    def get(self, timeout: float | None | EllipsisType = ..., *, writable: bool = False,
+            copy: bool = False) -> Any:
         """Like Store.get(). The value stays valid after the object is freed."""
-        return self._store.get(self._id, timeout=timeout, writable=writable)
+        return self._store.get(self._id, timeout=timeout, writable=writable, copy=copy)
 
     def get_buffer(self, timeout: float | None | EllipsisType = ...) -> memoryview:
         """Like Store.get_buffer()."""
@@ -210,4 +211,5 @@ def new_ref(store: BaseStore) -> Ref:
     if not store._read_only:
         _releaser.own(reference.id, store.socket)
         reference._owner = _releaser
+        _garbage.has_references = True
     return reference

@@ -179,10 +179,11 @@ class Step:
         """The name of each rank's piece, for any call of a store on any node."""
         return [f"{self._prefix}{rank}" for rank in range(self.ranks)]
 
-    def get(self, rank: int = 0, timeout: _Timeout = ..., *, writable: bool = False) -> Any:
+    def get(self, rank: int = 0, timeout: _Timeout = ..., *, writable: bool = False,
+            copy: bool = False) -> Any:
         """Returns a rank's piece as Store.get() does. It unpickles."""
         return self._reader._store.get(self._viewed(rank), timeout=self._reader._seconds(timeout),
-                                       writable=writable)
+                                       writable=writable, copy=copy)
 
     def get_buffer(self, rank: int = 0, timeout: _Timeout = ...) -> memoryview:
         """Returns a rank's piece as Store.get_buffer() does."""

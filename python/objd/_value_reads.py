@@ -31,7 +31,7 @@ class Copy(bytearray):
     def view(self) -> memoryview:
         return memoryview(self)
 
-    def private(self, size: int) -> memoryview:
+    def private(self, size: int, read_only: bool = False) -> memoryview:
         return memoryview(self)[:size]
 
 

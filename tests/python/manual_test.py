@@ -32,7 +32,7 @@ def test_each_code_block_of_the_readme_has_a_test():
 def test_the_put_and_get_of_the_readme_run():
     code = re.search(r"^```python\n(.*?)^```$", README, re.DOTALL | re.MULTILINE)[1]
     command = [sys.executable, "-c", code]
-    assert subprocess.check_output(command, timeout=120) == b"499500\n"
+    assert subprocess.check_output(command, timeout=120) == b"4999950000\n"
 
 
 @pytest.mark.parametrize("page", ["python.md", "streams.md"])

@@ -19,7 +19,7 @@ def array_of_released_view(store):
     lambda store: store.get_many(["a"]),
     array_of_released_view])
 def test_the_last_reference_ends_the_pin_also_after_close(store, refer):
-    store.put("a", np.arange(100))
+    store.put("a", np.arange(10000))
     with objd.connect(store.socket) as reader:
         reference = refer(reader)
     assert views(store, "a") == 1

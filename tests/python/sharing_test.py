@@ -86,7 +86,7 @@ def dirty_mib():
 
 def test_a_fork_starts_no_thread_and_leaves_the_values_shared(store):
     store.put("a", np.arange(3))
-    held = store.get_many(["a"] * 60000)
+    held = [np.frombuffer(each, int) for each in store.get_buffers(["a"] * 60000)]
     threads = set(threading.enumerate())
 
     def child():

@@ -43,6 +43,14 @@ def views(store, name):
     return json.loads(objctl(store, "stat", "--json", f"name:{name}"))["views"]
 
 
+def is_in_arena(address):
+    with open("/proc/self/maps") as maps:
+        for line in maps:
+            low, high = (int(each, 16) for each in line.split()[0].split("-"))
+            if low <= address < high:
+                return "memfd:" in line
+
+
 def status(store):
     return json.loads(objctl(store, "status", "--json"))
 

@@ -52,13 +52,13 @@ GRID = np.arange(24.0).reshape(4, 6)
     np.empty((0, 3)), GRID.astype(">i2"), np.array(["ab", "c"]), np.arange(3).astype("M8[s]"),
     np.ones(3, [("a", "u1"), ("b", "f8")]), np.arange(MIB), GRID.view(np.memmap),
     np.rec.fromarrays(GRID)], ids=range(14))
-def test_arrays_are_read_only_and_in_the_arena(store, array):
+def test_arrays_are_read_only_and_large_ones_in_the_arena(store, array):
     got, raw = round_trip(store, array)
     assert got.dtype == array.dtype and got.shape == array.shape and np.array_equal(got, array)
     assert type(got) is type(array)
     assert got.flags.f_contiguous == array.flags.f_contiguous or not array.flags.forc
     assert raw.tobytes() == got.tobytes("A")
-    assert got.size == 0 or np.shares_memory(got, raw)
+    assert support.is_in_arena(got.ctypes.data) == (got.nbytes >= 65536)
     with pytest.raises(ValueError):
         got[...] = got
     with pytest.raises(ValueError):
@@ -79,15 +79,16 @@ def test_nested_arrays_are_aligned_and_not_copied(store, count):
     assert got.keys() == value.keys()
     for size, array in got.items():
         assert np.array_equal(array, value[size])
-        assert array.ctypes.data % 64 == 0 and np.shares_memory(array, raw)
+        assert array.ctypes.data % 64 == 0
+    assert support.is_in_arena(got[count - 1].ctypes.data) == (raw.size >= 65536)
 
 
 def test_columns_of_a_data_frame_are_not_copied(store):
     frame = pd.DataFrame({"x": np.arange(50000.0), "n": np.arange(50000), "s": "text",
                           "t": pd.date_range("2020", periods=50000, freq="s")})
-    got, raw = round_trip(store, frame)
+    got, _ = round_trip(store, frame)
     pd.testing.assert_frame_equal(got, frame)
-    assert all(np.shares_memory(got[column].to_numpy(), raw) for column in "xnt")
+    assert all(support.is_in_arena(got[column].to_numpy().ctypes.data) for column in "xnt")
 
 
 def test_memoryviews_are_stored_as_plain_bytes(store):

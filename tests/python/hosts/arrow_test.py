@@ -5,6 +5,8 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 
+from support import is_in_arena
+
 import objd
 import support
 
@@ -51,4 +53,4 @@ def test_batches_store_their_table_and_its_dictionary_once(round_trip):
     got, raw = round_trip(pa.Table.from_batches(whole.to_batches(2000)))
     assert got.equals(whole) and len(raw) < 1.1 * whole.nbytes
     address = got["n"].chunk(3).buffers()[1].address
-    assert 0 <= address - np.frombuffer(raw, "u1").ctypes.data < len(raw)
+    assert is_in_arena(address)
