@@ -20,7 +20,7 @@ from objd._core import PutOptions
 from objd._errors import Error
 from objd._naming import Name, StoreLike
 from objd._packs import Packer
-from objd._saves import Save, Saves, count_objects, give_up
+from objd._saves import UNNUMBERED, Save, Saves, count_objects, give_up
 
 _log = logging.getLogger("objd")
 
@@ -32,7 +32,7 @@ def finished(value: object) -> Any:
 
 
 class _ThreadState(threading.local):
-    staged: Save | None = None  # as async_save() has started it in another thread
+    staged: tuple[str, Save] | None = None  # as async_save() has started it in another thread
     name: "tuple[CheckpointWriter, str] | None" = None  # from `checkpoint_id`
     start: "tuple[CheckpointWriter, str, Save] | None" = None
     order: "_Order | None" = None  # the last one that has reached this thread
@@ -73,23 +73,24 @@ class _Staged(dict[str, Any]):
     The thread or process that saves it may be late by seconds. It begins by calling items().
     """
 
-    def __init__(self, state: dict[str, Any], save: Save) -> None:
+    def __init__(self, state: dict[str, Any], name: str, save: Save) -> None:
         super().__init__(state)
-        self._save = save
+        self._start = name, save
         self._stager = os.getpid(), threading.get_ident()
 
     def items(self) -> Any:
         if self._stager != (os.getpid(), threading.get_ident()):
-            _thread.staged = self._save
+            _thread.staged = self._start
         return super().items()
 
 
 class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
     """Saves under `name`, and keeps its newest `keep` checkpoints. A save is atomic.
 
-    Saves are ordered by `step`, or else by their start. `replicas` and `durable` are as for put(),
-    and `timeout` is for each batch of puts. What killed ranks have written is freed `grace` seconds
-    after the last rank has stopped writing.
+    A save that begins after another has returned is the newer one. Saves that overlap are ordered
+    by `step`, or else by their start. `replicas` and `durable` are as for put(), and `timeout` is
+    for each batch of puts. What killed ranks have written is freed `grace` seconds after the last
+    rank has stopped writing.
     """
 
     def __init__(self, store: StoreLike = None, name: Name = ..., *, step: int | None = None,
@@ -103,6 +104,7 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
         self._saves = Saves(store, name, timeout, keep, replicas, durable, grace)
         self._step = None if step is None else operator.index(step)
         self._has_warned = False
+        self._made = Save.start()
 
     def delete(self) -> None:
         """Frees all checkpoints of this name, and what is left of lost ones."""
@@ -126,16 +128,16 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
 
     def stage(self, state_dict: dict[str, Any]) -> dict[str, Any]:
         """async_save() calls this in its caller's thread, unless it is given another stager."""
-        save = Save.start()
+        save = self._saves.start()
         stager: Any = super()
         if hasattr(staging, "DefaultStager"):  # what async_save() would have used
             stager = staging.DefaultStager(staging.StagingOptions(False, False, False, False))
-        return _Staged(stager.stage(state_dict), save)
+        return _Staged(stager.stage(state_dict), self._saves.name, save)
 
     def storage_meta(self) -> None:
         """This is the first call of each save, before any of the planner's."""
         name = _thread.name[1] if _thread.name and _thread.name[0] is self else self._saves.name
-        _thread.start = self, name, _thread.staged or Save.start()
+        _thread.start = self, name, self._start(name)
         _thread.name = _thread.staged = None
 
     def set_up_storage_writer(self, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
@@ -194,6 +196,18 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
             raise
         saves.commit(save, dataclasses.replace(own, storage_data=places))
         metadata.storage_data = places
+
+    def _start(self, name: str) -> Save:
+        if _thread.staged:
+            staged_name, save = _thread.staged
+            return save if staged_name == name else dataclasses.replace(save, number=UNNUMBERED)
+        save, made = self._of(name).start(), self._made
+        is_in_background = (save.process != made.process
+                            or threading.current_thread().name.startswith("AsyncCheckpoint"))
+        if self._step is None or not is_in_background:
+            return save
+        # With another stager, the last sign of async_save() was the making of this step's writer.
+        return dataclasses.replace(save, process=made.process, monotonic_ns=made.monotonic_ns)
 
     def _of(self, name: str) -> Saves:
         return dataclasses.replace(self._saves, name=name)

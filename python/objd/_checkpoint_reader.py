@@ -4,9 +4,11 @@ import collections
 import contextlib
 import copy
 import dataclasses
+import functools
 import logging
 import operator
 import os
+import time
 import traceback
 import weakref
 from collections.abc import Callable, Iterator
@@ -15,15 +17,32 @@ from typing import Any
 import torch.distributed as dist
 import torch.distributed.checkpoint as dcp
 
-from objd import _export, _naming, _planners, _reports
+from objd import _export, _following, _naming, _planners, _reports
+from objd._batches import Deadline
 from objd._checkpoint import finished
-from objd._errors import Error, NotFoundError, NotFoundInTimeError
+from objd._errors import Error, NotFoundError
 from objd._naming import Name, StoreLike
 from objd._saves import Checkpoint, Save, Saves
 from objd._shard_reads import ShardReads
 from objd._store import Store
 
+_RETRY_SECONDS = 1.0
+
 _log = logging.getLogger("objd")
+# What load_newer() has loaded last, by a reader's arguments, since each call may have a new reader.
+_followed: dict[tuple[object, ...], Save] = {}
+
+
+def _agree(wait: _following.Wait, is_group: bool, group: Any) -> Save | Exception:
+    """The first rank waits for all. It reports each round, or their group would time out."""
+    outcome: list[Save | Exception | None] = [None]
+    while (found := outcome[0]) is None:
+        if not is_group or dist.get_rank(group) == 0:
+            outcome[0] = wait.round()
+        if is_group:
+            first = 0 if group is None else dist.get_global_rank(group, 0)
+            dist.broadcast_object_list(outcome, first, group)
+    return found
 
 
 class CheckpointReader(dcp.StorageReader):
@@ -41,6 +60,7 @@ class CheckpointReader(dcp.StorageReader):
         self._step = None if step is None else operator.index(step)
         self._back = back
         self._agreed: Save | None = None  # which the first rank of load_newer() holds for all
+        self._loaded: Save | None = None  # by load_newer()
         self._save = Save("")
         self._metadata: Any = None
         self._release: Callable[[], object] | None = None
@@ -59,39 +79,50 @@ class CheckpointReader(dcp.StorageReader):
                    no_dist: bool = False) -> int:
         """Waits for a step above `after`, loads the newest one in place, and returns its step.
 
-        All ranks of the group call it, and load the same step. After `timeout` they all raise
-        TimeoutError. The other arguments are those of PyTorch's load().
+        If the run has gone back from `after`, its lower step is loaded. A step that is lost or out
+        of reach is skipped. All ranks of the group call it, and load the same step. After `timeout`
+        they all raise TimeoutError. The other arguments are those of PyTorch's load().
         """
         is_group = not no_dist and dist.is_available() and dist.is_initialized()
-        outcome: list[Any] = [None]
-        with copy.copy(self._saves.store) as member:
-            if not is_group or dist.get_rank(process_group) == 0:
+        deadline, failure = Deadline(timeout), None
+        while True:
+            choose = functools.partial(self._choose_newer, after, deadline if failure else None)
+            with contextlib.closing(_following.Wait(self._saves, choose, deadline)) as wait:
+                outcome = _agree(wait, is_group, process_group)
+                if isinstance(outcome, Exception):
+                    raise failure or outcome  # TimeoutError would say that nothing has changed
+                if outcome.step is None:
+                    raise ValueError(f"the checkpoint of {self._saves.name!r} has no step: pass "
+                                     "step= to its CheckpointWriter")
+                self._agreed = outcome
                 try:
-                    outcome[0] = self._await_step(after, member, timeout)
-                except Exception as error:  # the other ranks must not wait for ever
-                    outcome[0] = error
-            if is_group:
-                first = 0 if process_group is None else dist.get_global_rank(process_group, 0)
-                dist.broadcast_object_list(outcome, first, process_group)
-            if isinstance(outcome[0], Exception):
-                raise outcome.pop()
-            self._agreed = outcome[0]
-            try:
-                dcp.load(state_dict, storage_reader=self, planner=planner,
-                         process_group=process_group, no_dist=not is_group)
-            finally:
-                self._agreed = None
-        return int(outcome[0].step)
+                    dcp.load(state_dict, storage_reader=self, planner=planner,
+                             process_group=process_group, no_dist=not is_group)
+                    self._loaded = _followed[self._arguments()] = outcome
+                    return outcome.step
+                except dcp.CheckpointException as error:
+                    causes = [cause for cause, _ in error.failures.values()]
+                    if not all(isinstance(each, _following.UNREADABLE) for each in causes):
+                        raise
+                    if is_group and error.args[0] == "read_metadata":  # only this rank knows
+                        raise
+                    _log.warning("a load has failed, and is tried again: %s", causes[0])
+                    failure = error
+                finally:
+                    self._agreed = None
+            time.sleep(min(_RETRY_SECONDS, deadline.left()))
 
-    def export(self, folder: str | os.PathLike[str]) -> None:
-        """Writes the checkpoint into a folder that PyTorch's FileSystemReader opens."""
+    def export(self, folder: str | os.PathLike[str], *,
+               storage_options: dict[str, Any] | None = None) -> None:
+        """Writes a folder that PyTorch's load() opens, at a path or a URL of fsspec."""
         with self._opened() as source:
-            _export.to_folder(source, folder)
+            _export.to_folder(source, folder, storage_options)
 
-    def export_safetensors(self, path: str | os.PathLike[str], prefix: str = "") -> None:
+    def export_safetensors(self, path: str | os.PathLike[str], prefix: str = "", *,
+                           storage_options: dict[str, Any] | None = None) -> None:
         """Writes the tensors whose names begin with `prefix` into one file, without the prefix."""
         with self._opened() as source:
-            _export.to_safetensors(source, path, prefix)
+            _export.to_safetensors(source, path, prefix, storage_options)
 
     def reset(self, checkpoint_id: str | os.PathLike[str] | None = None) -> None:
         if checkpoint_id:
@@ -168,18 +199,22 @@ class CheckpointReader(dcp.StorageReader):
         detail = "" if self._step is None else f", of the steps {steps}"
         raise NotFoundError(f"{len(steps)} checkpoints have this name{detail}", self._saves.name)
 
-    def _await_step(self, after: int | None, member: Store, timeout: float | None) -> Save:
-        def choose(saves: list[Save]) -> Save | None:
-            save = self._choose(saves)
-            is_old = save and after is not None and save.step is not None and save.step <= after
-            return None if is_old else save
+    def _choose_newer(self, after: int | None, retries_end: Deadline | None,
+                      highest_step: int | None, saves: list[Save]) -> Save | None:
+        save = self._choose(saves)
+        if save is None or (retries_end is not None and retries_end.left() == 0):
+            return None
+        if after is None or save.step is None or save.step > after:
+            return save
+        for last in self._loaded, _followed.get(self._arguments()):
+            if last is not None and last.step == after:
+                return None if save == last else save
+        has_gone_back = save is saves[-1] and highest_step is not None \
+            and save.step < after <= highest_step
+        return save if has_gone_back and save != self._loaded else None
 
-        if (save := self._saves.wait(choose, member, timeout)) is None:
-            raise NotFoundInTimeError("no newer step was saved in time", self._saves.name)
-        if save.step is None:
-            raise ValueError(f"the checkpoint of {self._saves.name!r} has no step: pass step= to "
-                             "its CheckpointWriter")
-        return save
+    def _arguments(self) -> tuple[object, ...]:
+        return self._saves.store.socket, self._saves.name, self._step, self._back
 
     @contextlib.contextmanager
     def _opened(self) -> Iterator[_export.Source]:

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the adapters need to know from the daemon's reports. objctl(1) describes their fields."""
+import contextlib
 import json
+import logging
 from typing import Any
 
 from objd._core import Client, read_report
-from objd._errors import UnavailableError
+from objd._errors import Error, UnavailableError
 
 # The topics of obj_status().
 _NODE, _NODES, _SCOPES = 0, 3, 13
+
+_log = logging.getLogger("objd")
 
 
 def _report(client: Client, topic: int) -> Any:
@@ -40,6 +44,16 @@ def count_nodes(client: Client) -> int:
     """Counts the nodes that can take a replica. REQUIRES: the node is in a cluster."""
     return sum(each["status"] == "alive" and not each.get("draining")
                for each in _report(client, _NODES)["nodes"])
+
+
+def warn_of_few_nodes(client: Client, name: str, replicas: int) -> None:
+    """A replicated put waits for further nodes in silence, for as long as its timeout."""
+    with contextlib.suppress(Error):
+        if replicas == 1 or Node(client).id is None:
+            return
+        if (count := count_nodes(client)) < replicas:
+            _log.warning("%r waits for more nodes: it has replicas=%d, and the cluster has %d that "
+                         "can take a copy. Start one, or lower `replicas`", name, replicas, count)
 
 
 def scopes_in_use(client: Client) -> set[str]:

@@ -28,10 +28,9 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from objd import _reports, _updates
-from objd._batches import Deadline
 from objd._errors import (
-    DamagedError, Error, ExistsError, LostError, NotFoundError, RefusedError, StoreFullError,
-    TimedOutError, UnavailableError)
+    DamagedError, Error, ExistsError, LostError, NotFoundError, StoreFullError, TimedOutError,
+    UnavailableError)
 from objd._listing import Entry
 from objd._store import Store
 
@@ -43,7 +42,7 @@ _PROCESS = uuid.uuid4().hex
 _CHECKED_KEYS_MAX = 4096
 _LOOKUP_SECONDS = 1.0  # a lookup of a silent node's object takes its whole timeout
 _SECOND_COPY_SECONDS = 2.0  # a record's second copy must not hold a save up for long
-_RETRY_SECONDS = 0.25
+UNNUMBERED = -1
 
 _log = logging.getLogger("objd")
 
@@ -63,7 +62,7 @@ class Save:
     """One save, as the record and its commit describe it."""
 
     scope: str
-    number: int = 0  # above that of each save that was committed when this one was planned
+    number: int = 0  # above that of each save that was committed when this one began
     time_ns: int = 0  # of its start
     process: str = ""  # that started it
     monotonic_ns: int = 0  # of its start, by that process's clock
@@ -73,19 +72,24 @@ class Save:
 
     @staticmethod
     def start() -> "Save":
-        return Save(f"checkpoint-{uuid.uuid4().hex}", 0, time.time_ns(),
+        return Save(f"checkpoint-{uuid.uuid4().hex}", UNNUMBERED, time.time_ns(),
                     f"{_PROCESS}-{os.getpid()}", time.monotonic_ns())
 
     def began_after(self, other: "Save") -> bool:
         """The wall clock decides only between overlapping saves of two processes."""
         if self.process and self.process == other.process:
-            return self.monotonic_ns > other.monotonic_ns
+            return (self.monotonic_ns, self.number) > (other.monotonic_ns, other.number)
         return (self.number, self.time_ns) > (other.number, other.time_ns)
 
+    def follows(self, other: "Save") -> bool:
+        """Returns whether it began after `other`, or a save as young, had ended."""
+        return self.number > other.number and self.began_after(other)
+
     def is_newer(self, other: "Save") -> bool:
+        """Steps order only saves that overlap."""
         if self.step is None or other.step is None or self.step == other.step:
             return self.began_after(other)
-        return self.step > other.step
+        return self.follows(other) or self.step > other.step
 
 
 @dataclasses.dataclass
@@ -94,10 +98,15 @@ class _View:
     retired: list[Save]  # whose objects may still exist
     version: int  # of the record; 0 if there is none
     unfinished: list[Save]  # those of `saves` whose writer has not got from commit to record
+    recorded: frozenset[str] = frozenset()  # the scopes that the record has
+    highest_step: int | None = None  # that the name has had; above the newest if a run went back
 
-    def add(self, save: Save) -> None:
+    def add(self, save: Save, is_ending: bool = False) -> None:
+        """Only a save that is ending now is known to overlap those that have begun after it."""
         place = len(self.saves)
-        while place > 0 and not save.is_newer(self.saves[place - 1]):
+        for other in reversed(self.saves):
+            if save.is_newer(other) and (is_ending or not other.follows(save)):
+                break
             place -= 1
         self.saves.insert(place, save)
 
@@ -124,6 +133,9 @@ class Saves:
     durable: bool = False
     grace: float = 30.0
 
+    def record_key(self) -> str:
+        return f"{self.name}/saves"
+
     def shard_key(self, save: Save, rank: int, number: int) -> str:
         return f"{self.name}/shards/{save.scope}/{rank}/{number}"
 
@@ -131,8 +143,19 @@ class Saves:
         return {"scope": save.scope, "replicas": self.replicas, "durable": self.durable,
                 "visible": True}
 
+    def start(self) -> Save:
+        """Begins a save. If the record is out of reach now, plan() numbers it."""
+        save = Save.start()
+        try:
+            text = self.store.read(self.record_key(), _LOOKUP_SECONDS, if_exists=True)
+            number = self._parse(text.decode(errors="replace"), 0).next_number()
+        except Error as error:
+            number = 0 if type(error) is NotFoundError else UNNUMBERED
+        return dataclasses.replace(save, number=number)
+
     def plan(self, save: Save) -> Save:
-        """Gives the save its number. It first completes what killed writers have left undone."""
+        """Completes what killed writers have left undone, and numbers the save above theirs."""
+        _reports.warn_of_few_nodes(self.store, self.name, self.replicas)
         view = self._view()
         presence = self._presence(view.retired)
         self._free([each for each in view.retired if True in presence[each.scope]], presence)
@@ -140,8 +163,10 @@ class Saves:
             with copy.copy(self.store) as member:
                 member.scope(each.scope)
                 if all(found.exists for found in member.lookup(self._keys(each), _LOOKUP_SECONDS)):
-                    self._enter(each, member)
-        return dataclasses.replace(save, number=view.next_number())
+                    self._enter(each, member, is_own=False)
+        number = view.next_number() if save.number == UNNUMBERED else save.number
+        above = [each.number + 1 for each in view.saves if each.scope not in view.recorded]
+        return dataclasses.replace(save, number=max([number, *above]))
 
     @contextlib.contextmanager
     def writing(self, save: Save) -> Iterator[Store]:
@@ -178,7 +203,7 @@ class Saves:
         scopes = [each.scope for each in view.retired + view.saves]
         for scope in dict.fromkeys([*scopes, *self._shard_scopes()]):
             self.store._end_scope(scope)
-        self.store.delete(self._record_key())
+        self.store.delete(self.record_key())
 
     def find(self, choose: Choice, member: Store | None = None) -> Save | None:
         """Returns the chosen checkpoint, or raises if that is lost or out of reach.
@@ -202,20 +227,18 @@ class Saves:
                 member._close_scope(save.scope)
         return None
 
-    def wait(self, choose: Choice, member: Store, timeout: float | None) -> Save | None:
-        """Like find(), but waits for a checkpoint."""
-        deadline = Deadline(timeout)
-        while True:
-            seen = self._version()
-            if (save := self.find(choose, member)) or deadline.left() == 0:
-                return save
-            try:
-                self.store.get_newer(self._record_key(), seen, deadline.left())
-            except TimedOutError:
-                return None
-            except (LostError, RefusedError, UnavailableError):
-                # Nothing announces the next record after a loss, or with an objd before 0.4.
-                time.sleep(min(_RETRY_SECONDS, deadline.left()))
+    def record(self) -> _View:
+        text, version = self.store.get_versioned(self.record_key(), self.timeout, if_exists=True,
+                                                 default=None)
+        return _View([], [], version, []) if text is None else self._parse(text, version)
+
+    def probe(self, save: Save) -> None:
+        """Raises unless each rank's node answers. The commit then has a copy on this node."""
+        firsts = [self.shard_key(save, rank, 0) for rank, count in enumerate(save.objects) if count]
+        with self.reading(save):
+            self.store.get_buffer(self._commit_key(save), self.timeout, if_exists=True)
+            self.store.read_ranges([(key, 0, 1) for key in firsts], self.timeout, if_exists=True,
+                                   clip=True)
 
     def metadata(self, save: Save) -> Any:
         with self.reading(save):
@@ -244,9 +267,6 @@ class Saves:
             copies = min(min(entry.copies, max(entry.replicas, 1)) if entry else 0 for entry in own)
             found.append(Checkpoint(save.step, began, size, copies))
         return found
-
-    def _record_key(self) -> str:
-        return f"{self.name}/saves"
 
     def _commit_key(self, save: Save) -> str:
         return f"{self.name}/commits/{save.number:012}-{save.scope}"
@@ -293,17 +313,15 @@ class Saves:
         return LostError(f"{which}{step} is lost; {way}. {error}", self.name)
 
     def _version(self) -> int:
-        return self.store.lookup([self._record_key()], _LOOKUP_SECONDS)[0].version
+        return self.store.lookup([self.record_key()], _LOOKUP_SECONDS)[0].version
 
-    def _view(self, own: Save | None = None) -> _View:
+    def _view(self, own: Save | None = None, is_ending: bool = False) -> _View:
         """`own` has a commit, which need not be read."""
-        text, version = self.store.get_versioned(self._record_key(), self.timeout, if_exists=True,
-                                                 default=None)
-        view = _View([], [], version, []) if text is None else self._parse(text, version)
+        view = self.record()
         if own is not None and own.scope not in view.scopes():
-            view.add(own)
+            view.add(own, is_ending)
         # A scope is lasting only after its commit, so the commits must be listed after this.
-        lasting = self._lasting_shards() if text is None else {}
+        lasting = self._lasting_shards() if view.version == 0 else {}
         known, prefix = view.scopes(), f"{self.name}/commits/"
         for entry in self.store.list(prefix, cluster=True):
             match = re.fullmatch(rf"(\d+)-({_SCOPE})", str(entry.name).removeprefix(prefix))
@@ -312,7 +330,7 @@ class Saves:
         for scope in lasting.keys() - view.scopes():  # their commits are lost
             before = [each.number for each in view.saves if each.time_ns < lasting[scope]]
             view.add(Save(scope, max(before, default=-1), lasting[scope]))
-        if text is None and self._is_record_lost():
+        if view.version == 0 and self._is_record_lost():
             # This stands for the newer saves that may have been lost with the record.
             others = [each.number for each in view.saves if each != own]
             view.add(Save(_UNKNOWN_SCOPE, 1 + max(others, default=-1)))
@@ -321,10 +339,13 @@ class Saves:
     def _parse(self, text: object, version: int) -> _View:
         with contextlib.suppress(ValueError, TypeError, KeyError):
             if isinstance(text, str) and (record := json.loads(text))["format"] == _FORMAT:
-                return _View([Save(**each) for each in record["saves"]],
-                             [Save(**each) for each in record["retired"]], version, [])
+                saves, retired = ([Save(**each) for each in record[part]]
+                                  for part in ("saves", "retired"))
+                return _View(saves, retired, version, [],
+                             frozenset(each.scope for each in saves + retired),
+                             _highest_step(saves + retired, record.get("highest_step")))
         raise Error("this object is no record of checkpoints that this version of objd knows: "
-                    "upgrade it, or use another name", self._record_key())
+                    "upgrade it, or use another name", self.record_key())
 
     def _add_commit(self, view: _View, entry: Entry, save: Save) -> None:
         value = self.store.get(entry.id, timeout=self.timeout, if_exists=True, default=None)
@@ -339,7 +360,7 @@ class Saves:
 
     def _is_record_lost(self) -> bool:
         """Only a range read tells a lost object from one that was never put."""
-        [outcome] = self.store.read_ranges([(self._record_key(), 0, 0)], self.timeout,
+        [outcome] = self.store.read_ranges([(self.record_key(), 0, 0)], self.timeout,
                                            if_exists=True, return_exceptions=True)
         return isinstance(outcome, LostError)
 
@@ -372,12 +393,12 @@ class Saves:
                     give_up(member, save)
                 raise
 
-    def _enter(self, save: Save, member: Store) -> None:
+    def _enter(self, save: Save, member: Store, is_own: bool = True) -> None:
         """Puts a committed save into the record, and closes `member`. It may be repeated."""
         member.scope(save.scope, lasting=True)
-        attempts = _updates.Attempts(self._record_key(), self.timeout)
+        attempts = _updates.Attempts(self.record_key(), self.timeout)
         while True:
-            view = self._view(save)
+            view = self._view(save, is_own)
             presence = self._presence(view.saves + view.retired)
             self._apply_keep(view, save, presence)
             try:
@@ -387,8 +408,8 @@ class Saves:
                 time.sleep(attempts.pause_after(conflict))
         member.close()
         if view.saves and (newest := view.saves[-1]) != save and save.began_after(newest):
-            _log.warning("%r: step %s was saved after step %s, which stays the newest: give a run "
-                         "that goes back a new name", self.name, save.step, newest.step)
+            _log.warning("%r: step %s was saved beside step %s, which stays the newest: let a save "
+                         "end before the run goes back", self.name, save.step, newest.step)
         self._free(view.retired, presence)
 
     def _apply_keep(self, view: _View, save: Save, presence: _Presence) -> None:
@@ -406,11 +427,12 @@ class Saves:
                 view.retired.append(each)
 
     def _put_record(self, view: _View, timeout: float) -> None:
-        text = json.dumps({"format": _FORMAT, "saves": view.saves, "retired": view.retired},
+        text = json.dumps({"format": _FORMAT, "saves": view.saves, "retired": view.retired,
+                           "highest_step": _highest_step(view.saves, view.highest_step)},
                           default=dataclasses.asdict)
 
         def put(replicas: int, durable: bool, seconds: float) -> None:
-            self.store.put(self._record_key(), text, scope="", if_version=view.version,
+            self.store.put(self.record_key(), text, scope="", if_version=view.version,
                            replicas=replicas, durable=durable, timeout=seconds)
 
         # The record should outlive its node: on a second node, or else in storage.
@@ -433,6 +455,11 @@ class Saves:
                     member.scope(save.scope, lasting=False, grace=0)
                 else:
                     member._end_scope(save.scope)
+
+
+def _highest_step(saves: list[Save], before: int | None) -> int | None:
+    steps = [before, *(each.step for each in saves)]
+    return max((step for step in steps if step is not None), default=None)
 
 
 def give_up(store: Store, save: Save) -> None:
