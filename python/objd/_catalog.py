@@ -11,7 +11,7 @@ import struct
 from collections.abc import Sequence
 from typing import Any, cast
 
-from objd import _batches, _encoding, _reports, _writes
+from objd import _batches, _encoding, _ranges, _reports, _writes
 from objd._core import Id, Pin
 from objd._errors import Error, ExistsError, RangeError
 from objd._store import Store
@@ -26,8 +26,9 @@ _NO_ID = Id(bytes(16))
 class Writer:
     """Puts the samples in their order, and then their catalog."""
 
-    def __init__(self, store: Store, replicas: int, timeout: float) -> None:
+    def __init__(self, store: Store, scope: str, replicas: int, timeout: float) -> None:
         self._store = store
+        self._scope = scope
         self._replicas = replicas
         self._timeout = timeout
         self._numbers: dict[bytes, int] = {}  # of each distinct metadata, without its id
@@ -35,11 +36,23 @@ class Writer:
         self._kinds, self._sizes, self._versions = (array.array(code) for code in "IQQ")
 
     def put(self, samples: dict[str, Any]) -> None:
-        self._store._write(_writes.puts(samples, self._encode, self._timeout, None, False, None,
-                                        None, False, self._replicas, False), False)
+        self._store._write(_writes.puts(samples, self._encode, self._timeout, None, False,
+                                        self._scope, None, False, self._replicas, False), False)
         for found in self._store.lookup(samples, _SECONDS):
             self._sizes.append(found.size)
             self._versions.append(found.version)
+
+    def add_stored(self, keys: list[str]) -> None:
+        """Like put(), for samples that exist."""
+        found = self._store.lookup(keys)
+        read = _ranges.Read(self._timeout, False, True, False, [each.version for each in found],
+                            in_metadata=True)
+        ranges = [(key, 0, each.metadata_size) for key, each in zip(keys, found)]
+        stored = _ranges.run(self._store, read.as_bytes(ranges))
+        for key, each, metadata in zip(keys, found, stored):
+            self._add_metadata(Id.from_name(key), metadata)
+            self._sizes.append(each.size)
+            self._versions.append(each.version)
 
     def finish(self, key: str) -> None:
         if self._metadata_bytes > _METADATA_BYTES_MAX:
@@ -47,16 +60,20 @@ class Writer:
         tables = list(self._numbers), self._kinds, self._sizes, self._versions
         with contextlib.suppress(Error):
             self._store.put(key, _TOTAL.pack(sum(self._sizes)) + pickle.dumps(tables, 5),
-                            replicas=self._replicas, visible=True, timeout=_SECONDS)
+                            scope=self._scope, replicas=self._replicas, replace=True,
+                            timeout=_SECONDS)
 
     def _encode(self, object_id: Id, value: object) -> tuple[list[_encoding.Part], bytes]:
         parts, metadata = _encoding.encode(object_id, value)
+        self._add_metadata(object_id, metadata)
+        return parts, metadata
+
+    def _add_metadata(self, object_id: Id, metadata: bytes) -> None:
         if self._metadata_bytes <= _METADATA_BYTES_MAX:
             common = metadata.replace(bytes(object_id), bytes(_NO_ID), 1)
             if common not in self._numbers:
                 self._metadata_bytes += len(common)
             self._kinds.append(self._numbers.setdefault(common, len(self._numbers)))
-        return parts, metadata
 
 
 class Catalog:

@@ -1,39 +1,37 @@
 # SPDX-License-Identifier: Apache-2.0
 """A data set for PyTorch whose samples are objects."""
-import contextlib
 import operator
-import uuid
+import os
 from collections.abc import Callable, Iterable, Sequence, Sized
-from typing import Any
+from types import EllipsisType
+from typing import Any, cast
 
 import torch
 
 from objd import _batches, _catalog, _encoding, _naming, _samples
-from objd._batches import Deadline
 from objd._core import Pin
-from objd._errors import Error, ExistsError, NotFoundInTimeError
+from objd._dataset_load import Load
 from objd._naming import Name, StoreLike
 
-_LOAD_BATCH = 256
 _LOOK_AHEAD_SECONDS = 0.1
-_POLL_SECONDS = 0.5  # how soon a waiting process notices that the loading one has died
-# Each put of a load waits for room as long as `timeout`, but within these limits.
-_PUT_SECONDS_MIN, _PUT_SECONDS_MAX = 1.0, 60.0
 
 
 class Dataset(torch.utils.data.Dataset):
     """The samples under `name`. One process of the cluster copies them from `source`, once.
 
     The others wait up to `timeout` for it, and one of them takes over if it dies. Without a source
-    the process only waits. `transform` is applied to each sample that is read. Samples are
-    copy-on-write, so it may work in place.
+    the process only waits; with one, it puts lost samples again. `transform` is applied to each
+    sample that is read. Samples are copy-on-write, so it may work in place.
     """
 
-    def __init__(self, store: StoreLike = None, name: Name = ...,
+    def __init__(self, store: StoreLike = None, name: Name | Sequence[Any] = ...,
                  source: Sequence[Any] | None = None, *,
                  transform: Callable[[Any], Any] | None = None, replicas: int = 1,
                  timeout: float | None = 3600.0) -> None:
-        store, name = _naming.store_and_name(store, name, "a data set")
+        if source is None and isinstance(store, (str, os.PathLike)) and not isinstance(
+                name, (str, bytes, os.PathLike, EllipsisType, type(None))):
+            name, source = ..., cast(Sequence[Any], name)  # as in Dataset("digits", source)
+        store, name = _naming.store_and_name(store, cast(Name, name), "a data set")
         if source is not None and not isinstance(source, Sized):
             raise TypeError(f"a {type(source).__name__} is no source: pass a sequence, or a data "
                             "set that has a length and takes indices")
@@ -44,18 +42,9 @@ class Dataset(torch.utils.data.Dataset):
         # Subclasses often have an attribute `transform`, which they apply themselves.
         self.__transform = transform
         self._decoder = _samples.Decoder()
-        deadline = Deadline(timeout)
-        seconds = min(max(deadline.left(), _PUT_SECONDS_MIN), _PUT_SECONDS_MAX)
-        while (length := self._stored_length()) is None:
-            if source is not None and self._try_to_load(source, replicas, seconds):
-                continue
-            if deadline.left() == 0:
-                raise NotFoundInTimeError("no process has loaded this data set in time", name)
-            store.wait([f"{name}/length"], timeout=min(_POLL_SECONDS, deadline.left()))
-        if source is not None and len(source) != length:
-            raise ValueError(f"the data set {name!r} has {length} samples, but the source has "
-                             f"{len(source)}: use another name, or delete() the old one")
-        self._length: int = length
+        load = Load(store, name, replicas, timeout)
+        self._length = load.run(source)
+        self.__member = load.member
         self.__catalog = _catalog.read_if_needed(store, f"{name}/samples/catalog")
 
     def __init_subclass__(cls, **options: Any) -> None:
@@ -105,10 +94,6 @@ class Dataset(torch.utils.data.Dataset):
                                 if type(index) is int and 0 <= index < self._length])
         return [self[index] for index in indices]
 
-    def _stored_length(self) -> Any:
-        """Waits for a length that is on another node or in storage, but not for its put."""
-        return self._store.get(f"{self._name}/length", if_exists=True, default=None)
-
     def _keys(self, indices: Iterable[int]) -> tuple[str, ...]:
         prefix, length = f"{self._name}/samples/", self._length
         return tuple([f"{prefix}{index}" if type(index) is int and 0 <= index < length
@@ -119,37 +104,3 @@ class Dataset(torch.utils.data.Dataset):
             raise IndexError(f"the data set {self._name!r} has {self._length} samples, and none "
                              f"at {index}")
         return f"{self._name}/samples/{index % self._length}"
-
-    def _try_to_load(self, source: Sequence[Any], replicas: int, seconds: float) -> bool:
-        """Returns False if another process is loading. The claim ends when its process dies."""
-        with self._store.scope(f"dataset-{uuid.uuid4().hex}", grace=0) as claim:
-            try:
-                claim.put(f"{self._name}/loader", b"", exclusive=True, timeout=seconds)
-            except ExistsError:
-                return False
-            try:
-                if self._stored_length() is None:
-                    self._load(source, replicas, seconds)
-            finally:
-                with contextlib.suppress(Error):  # objd ends it too, but a silent node delays that
-                    claim.end()
-        return True
-
-    def _load(self, source: Sequence[Any], replicas: int, seconds: float) -> None:
-        store, name = self._store, self._name
-        store.delete_prefix(f"{name}/samples/")  # left by a load that failed
-        try:
-            self._put_samples(source, replicas, seconds)
-        except BaseException:
-            with contextlib.suppress(Error):  # the samples must not keep the store full
-                store.delete_prefix(f"{name}/samples/")
-            raise
-        store.put(f"{name}/length", len(source), replicas=replicas, exclusive=True, timeout=seconds)
-
-    def _put_samples(self, source: Sequence[Any], replicas: int, seconds: float) -> None:
-        writer = _catalog.Writer(self._store, replicas, seconds)
-        for start in range(0, len(source), _LOAD_BATCH):
-            indices = range(start, min(start + _LOAD_BATCH, len(source)))
-            samples = {f"{self._name}/samples/{index}": source[index] for index in indices}
-            writer.put(samples)
-        writer.finish(f"{self._name}/samples/catalog")
