@@ -77,6 +77,22 @@ These options may come before or after the command.
 	for missing nodes and for room until the timeout. With *--durable*, which implies *--keep* too, it returns when each
 	replica is in storage. A node without storage refuses such a put, and holds no replica of it.
 
+*put* _FOLDER_ [*--name* _NAME_] [_OPTION_...]
+	Store each file below _FOLDER_ as _NAME_/_PATH_, and print *name:*_NAME_/. _NAME_ is the folder's own name by
+	default. Python reads these files as objd://_NAME_/_PATH_. The options of *put* apply to each file, except for
+	*--if-version*. The files are kept unless *--cache* is given. objctl stores empty folders, but no permissions or times.
+
+	objctl follows symbolic links. It stores nothing if it finds a broken link, a loop of links, a pipe, a socket or a
+	device, or if a name would belong to both a file and a folder. A file that is already stored needs *--replace*.
+	Stored files that _FOLDER_ lacks stay, with a warning; *rm --prefix* _NAME_/ deletes a whole folder.
+
+	The files appear one by one. A put that fails or is interrupted removes the files that it has added, and those
+	that it has replaced keep their new content.
+
+	objctl stores a file above half of the arena in parts, so a node with storage takes files that are larger than its
+	memory. With *--cache*, *--ttl* or a scope, each file is one object and must fit into the arena. *put --replace* and
+	*rm --prefix* free the parts of a file, but *put-many* and *rm* _ID_ do not.
+
 *get* _ID_ [_FILE_] [*--range* _OFFSET_:[_LENGTH_]]... [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]++
 *get* *--name* _NAME_ [_FILE_] [*--range* _OFFSET_:[_LENGTH_]]... [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]
 	Write an object's data to _FILE_, directly from the store's memory. The file appears, or replaces an
@@ -100,6 +116,19 @@ These options may come before or after the command.
 
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
+
+	objctl assembles a file that is stored in parts, except with *--range*.
+
+*get* *name:*_NAME_ _FOLDER_ [*--sync*] [*--no-progress*]
+	If no object has this name, write the files below _NAME_/ on all nodes into _FOLDER_. No copy stays on this node, and
+	*--timeout* applies to each 8 MiB. A new _FOLDER_ appears when it is complete; SIGKILL leaves a hidden
+	.objctl-partial-_HEX_ beside it. In an existing one, each file is replaced atomically, and other files stay.
+
+	objctl never writes outside _FOLDER_. It writes nothing if a stored path has a component that is empty, "." or "..",
+	if a name belongs to both a file and a folder, or if a symbolic link within _FOLDER_ is in the way.
+
+	The command fails if a file is lost, or if the cluster has no leader. While any kept object of the cluster is
+	missing (see *where*), it waits for 60 s or *--timeout*. It cannot notice files that were evicted or have expired.
 
 *follow* _ID_ [*--after* _VERSION_] [*--count* _COUNT_]
 	Print an object's data, and print it again whenever the object is replaced, until Ctrl-C or for _COUNT_ values.
@@ -359,9 +388,9 @@ The text output is for people and may change. With *--json* each line of standar
 [[ *command*
 :< *fields*
 |  put
-:  id, data_bytes, metadata_bytes, seconds
+:  id, data_bytes, metadata_bytes, seconds; for a folder name, files, data_bytes, seconds
 |  get
-:  id, file, bytes, seconds; nothing if the object itself goes to standard output
+:  id, file, bytes, seconds; for a folder name and files instead of id; nothing if the object itself goes to standard output
 |  follow
 :  id, version (up to 63 bits); one line a value
 |  put-many
@@ -730,6 +759,13 @@ Store a file under a name, and get it back:
 ```
 $ objctl put model.bin --name model-7
 $ objctl get name:model-7 copy.bin
+```
+
+Store a model's folder, and get it on any node:
+
+```
+$ objctl put ./bert --name models/bert
+$ objctl get name:models/bert ./copy
 ```
 
 Store a program's output, with metadata:

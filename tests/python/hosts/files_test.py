@@ -392,9 +392,7 @@ def test_a_get_of_a_manifest_says_what_it_is(store):
     files_of(store).pipe({"large": bytes(2 * PART), "small": bytes(32)})
     with pytest.warns(RuntimeWarning, match="manifest") as warned:
         store.get_many(["large", "small"])
-    told = [subprocess.run(["objctl", "--socket", store.socket, "get", f"name:{name}", "-"],
-                           capture_output=True, check=True).stderr for name in ("large", "small")]
-    assert len(warned) == 1 and [b"manifest" in each for each in told] == [True, False]
+    assert len(warned) == 1
 
 
 def test_a_killed_writer_leaves_its_finished_files_and_no_other_parts(store, monkeypatch):

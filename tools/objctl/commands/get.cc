@@ -8,11 +8,13 @@
 
 #include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
+#include "tools/objctl/commands/get_folder.hh"
 #include "tools/objctl/commands/get_ranges.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/io/output_file.hh"
 #include "tools/objctl/io/session.hh"
+#include "tools/objctl/io/stored_files.hh"
 #include "tools/objctl/pages/cluster_pages.hh"
 #include "tools/objctl/term/progress.hh"
 #include "tools/objctl/term/screen.hh"
@@ -39,11 +41,10 @@ bool looks_binary(std::span<const std::byte> bytes) {
   return std::memchr(bytes.data(), 0, bytes.size()) != nullptr;
 }
 
-// "Files" in docs/reference/python.md has the format.
 bool is_file_manifest(std::span<const std::byte> bytes) {
-  constexpr size_t kManifestBytes = 32;
-  constexpr char kMagic[] = "\x93objdfs";
-  return bytes.size() == kManifestBytes && std::memcmp(bytes.data(), kMagic, sizeof kMagic) == 0;
+  constexpr auto kMagic = FileManifest{}.magic;
+  return bytes.size() == sizeof(FileManifest) &&
+         std::memcmp(bytes.data(), kMagic.data(), kMagic.size()) == 0;
 }
 
 // Returns the bytes of the output at an offset. They are valid until the next call.
@@ -52,8 +53,7 @@ using ChunkSource =
 
 Outcome<void> write_to(OutputFile& output, uint64_t size_bytes, const ChunkSource& source,
                        const GetOptions& options) {
-  const auto shown = options.no_progress ? Progress::Shown::kNever : Progress::Shown::kAuto;
-  Progress progress(output.label(), size_bytes, shown);
+  Progress progress(output.label(), size_bytes, Progress::unless(options.no_progress));
   for (uint64_t offset = 0; offset < size_bytes; offset += kChunkBytes) {
     const auto chunk = source(offset, std::min(size_bytes - offset, kChunkBytes));
     if (Interruption::noted()) return interrupted(output.label());
@@ -168,8 +168,17 @@ Outcome<int> deliver(std::span<const std::byte> bytes, const GetOptions& options
   return deliver(bytes.size(), source, options, global);
 }
 
-// For an object that does not fit into the arena. Each read names the version, so that all chunks
-// are from one put.
+Outcome<int> deliver(const StoredFiles& files, const StoredFile& file, const GetOptions& options,
+                     const GlobalOptions& global) {
+  OBJ_TRY(const RangeBytes chunk, RangeBytes::allocate(kChunkBytes, "get " + file.object.spelling));
+  const auto source = [&](uint64_t offset, size_t count) -> Outcome<std::span<const std::byte>> {
+    OBJ_DO(files.read(file, offset, {chunk.memory.get(), count}));
+    return chunk.bytes().first(count);
+  };
+  return deliver(file.manifest.size_bytes, source, options, global);
+}
+
+// For an object that does not fit into the arena.
 Outcome<int> deliver_by_ranges(const Session& session, const GetOptions& options,
                                const GlobalOptions& global, const Failure& too_large) {
   obj_presence found = {};
@@ -178,23 +187,8 @@ Outcome<int> deliver_by_ranges(const Session& session, const GetOptions& options
       obj_lookup_versions(session.get(), &options.object.id, 1,
                           global.timeout_ms.value_or(kFirstWaitMs), &found, &version);
   if (looked_up != OBJ_OK || version == 0) return std::unexpected(too_large);
-  OBJ_TRY(const RangeBytes chunk, RangeBytes::allocate(kChunkBytes, too_large.what));
-  obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
-  how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
-  how.if_versions = &version;
-  how.is_cancelled = [](void*) { return Interruption::noted() ? 1 : 0; };
-  const auto source = [&](uint64_t offset, size_t count) -> Outcome<std::span<const std::byte>> {
-    obj_range range = {};
-    range.id = options.object.id;
-    range.offset = offset;
-    range.size_bytes = count;
-    range.buffer = chunk.memory.get();
-    const int status =
-        obj_read_ranges(session.get(), &range, 1, global.timeout_ms.value_or(OBJ_FOREVER), &how);
-    if (status != OBJ_OK) return library_failure(status, too_large.what);
-    return chunk.bytes().first(count);
-  };
-  return deliver(found.data_bytes, source, options, global);
+  const StoredFile file{options.object, version, {.size_bytes = found.data_bytes}};
+  return deliver(StoredFiles(session, global), file, options, global);
 }
 
 Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
@@ -203,15 +197,31 @@ Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
     OBJ_TRY(const RangeBytes read, get_ranges(session, options, global.timeout_ms));
     return deliver(read.bytes(), options, global);
   }
+  // The search for a folder costs messages. So it comes first only where a get would wait for a
+  // put, or would find the empty object that marks a folder.
+  const bool is_folder_first = !options.file.empty() && options.file != "-" &&
+                               !options.metadata_only &&
+                               (global.timeout_ms || options.object.spelling.ends_with('/'));
+  if (is_folder_first) {
+    OBJ_TRY(const bool is_done, get_folder(session, options, global));
+    if (is_done) return kExitOk;
+  }
   const Outcome<obj_view> got = get_as_asked(session, options, global);
+  if (!got && !is_folder_first &&
+      (got.error().status == OBJ_ENOTFOUND || got.error().status == OBJ_ETIMEOUT)) {
+    OBJ_TRY(const bool is_done, get_folder(session, options, global));
+    if (is_done) return kExitOk;
+  }
   if (!got && got.error().status == OBJ_ETOOLARGE && !options.metadata_only) {
     return deliver_by_ranges(session, options, global, got.error());
   }
   OBJ_TRY(const obj_view view, got);
-  if (is_file_manifest(bytes_of(view, options)) && !global.json) {
-    complain(failure_line({OBJ_EINVAL, "get " + options.object.spelling,
-                           "this is only the manifest of a large file: read it by objd://"},
-                          false));
+  if (!options.metadata_only && is_file_manifest(bytes_of(view, options))) {
+    const StoredFiles files(session, global);
+    OBJ_TRY(const StoredFile file, files.find(options.object));
+    if (file.exists()) return deliver(files, file, options, global);
+    return std::unexpected(
+        Failure{OBJ_ENOTFOUND, "get " + options.object.spelling, "the file was removed"});
   }
   return deliver(bytes_of(view, options), options, global);
 }
@@ -281,8 +291,9 @@ Outcome<int> run_follow(const FollowOptions& options, const GlobalOptions& globa
 
 void add_get_command(CommandTable& table) {
   const auto [app, options] =
-      table.add({"get", "Write an object to a file",
+      table.add({"get", "Write an object to a file, or get a folder",
                  "  objctl get name:model-7 model.bin\n"
+                 "  objctl get name:models/bert ./bert\n"
                  "  objctl get name:model-7 --range 1G:4K part.bin\n"
                  "  objctl get --name model-7 --timeout 5000 - | sha256sum\n"},
                 run_get, finish_get);

@@ -11,6 +11,7 @@
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/io/session.hh"
+#include "tools/objctl/io/stored_files.hh"
 #include "tools/objctl/pages/listing.hh"
 #include "tools/objctl/term/columns.hh"
 #include "tools/objctl/term/number_text.hh"
@@ -89,10 +90,20 @@ Outcome<void> delete_pages(const Session& session, const std::string& prefix, ui
   return {};
 }
 
+// A plain delete would free only their manifests. It takes the files that cannot be removed here,
+// and reports why the cluster fails.
+uint64_t remove_files_in_parts(const StoredFiles& files, const std::string& prefix) {
+  uint64_t count = 0;
+  for (const auto& [name, file] : files.list(prefix, 0, true).value_or(StoredFolder{})) {
+    if (file.manifest.state != FileManifest::State::kLeaving && files.remove(file)) count++;
+  }
+  return count;
+}
+
 // It says how many it deleted, also if it could not finish.
 Outcome<int> remove_by_prefix(const std::string& prefix, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
-  uint64_t total = 0;
+  uint64_t total = remove_files_in_parts({session, global}, prefix);
   const Outcome<void> finished = delete_pages(session, prefix, total);
   OBJ_DO(print(global.json ? json_line({{"deleted", total}})
                            : "deleted " + std::to_string(total) +

@@ -13,6 +13,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 
 #include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
@@ -31,10 +32,6 @@ constexpr int32_t kTickMs = 100;       // how often signals are looked for
 // Replicas get this long, and the time that their bytes take at 10 MB/s.
 constexpr uint64_t kReplicasTimeoutMs = 30000;
 constexpr uint64_t kSlowBytesPerMs = 10000;
-
-Progress::Shown shown(const PutOptions& options) {
-  return options.no_progress ? Progress::Shown::kNever : Progress::Shown::kAuto;
-}
 
 // Runs the request that `begin` starts. A signal ends the wait: room may never come, and other
 // nodes may never answer. After a failure the session may still hold the request's arguments.
@@ -56,48 +53,44 @@ Outcome<void> await(const Session& session, const ObjectName& object, int32_t ti
   return {};
 }
 
-// Until it is sealed nobody sees the object; after any failure the session's end aborts it.
-Outcome<void> fill(Input& input, const std::string& metadata, const PutOptions& options,
-                   obj_buffer& buffer) {
-  if (!metadata.empty()) std::memcpy(buffer.metadata, metadata.data(), metadata.size());
-  Progress progress(input.label(), input.size_bytes(), shown(options));
-  return input.copy_to({static_cast<std::byte*>(buffer.data), input.size_bytes()}, progress);
-}
-
-ObjectName random_name() {
-  ObjectName object;
-  obj_id_random(&object.id);
-  object.spelling = id_text(object.id);
-  return object;
+Outcome<void> put_input(ObjectWriter& writer, PutOptions options, const ObjectName& object,
+                        Input& input, const std::string& metadata) {
+  options.object = object;
+  StoredFile old;
+  if ((options.replace || options.if_version) &&
+      writer.files().probe(object).data_bytes == sizeof(FileManifest)) {
+    OBJ_TRY(old, writer.files().find(object));
+    if (old.has_parts() && !options.if_version) options.if_version = old.version;
+  }
+  const auto copy = [&](std::span<std::byte> data) {
+    Progress progress(input.label(), data.size(), Progress::unless(options.no_progress));
+    return input.copy_to(data, progress);
+  };
+  return writer.put(options, input.size_bytes(), metadata, copy, old);
 }
 
 Outcome<int> run_put(const PutOptions& options, const GlobalOptions& global) {
+  std::error_code ignored;
+  if (options.file != "-" && std::filesystem::is_directory(options.file, ignored)) {
+    return put_folder(options, global);
+  }
   // Whatever can fail without objd fails first.
   OBJ_TRY(Input input, Input::open(options.file));
   OBJ_TRY(const std::string metadata, metadata_of(options));
-  const ObjectName object = options.object.value_or(random_name());
+  const ObjectName object = options.object.value_or(random_object());
   if (name_in(object).size() > OBJ_NAME_BYTES_MAX) {
     std::fputs("objctl: the name has more than 1024 bytes, so only its id is stored\n", stderr);
   }
-  obj_buffer buffer = {};
-  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  OBJ_TRY(Session opened, Session::open(global, Session::Access::kWrite));
+  ObjectWriter writer(std::move(opened), global);
+  const Session& session = writer.session();
   const Interruption interruption;
-  if (!input.has_size()) OBJ_DO(input.measure(size_bytes_max(session), shown(options)));
+  if (!input.has_size()) {
+    OBJ_DO(input.measure(size_bytes_max(session), Progress::unless(options.no_progress)));
+  }
 
   const auto start = Clock::now();
-  const int32_t timeout_ms =
-      global.timeout_ms.value_or(default_timeout_ms(options, input.size_bytes()));
-  const auto create = [&](obj_request** request) {
-    const obj_put_options how = library_options(options);
-    return obj_create_with_async(session.get(), &object.id, input.size_bytes(), metadata.size(),
-                                 timeout_ms, &how, &buffer, request);
-  };
-  const auto seal = [&](obj_request** request) {
-    return obj_seal_async(session.get(), &buffer, request);
-  };
-  OBJ_DO(await(session, object, timeout_ms, create));
-  OBJ_DO(fill(input, metadata, options, buffer));
-  OBJ_DO(await(session, object, timeout_ms, seal));
+  OBJ_DO(put_input(writer, options, object, input, metadata));
   const std::chrono::duration<double> took = Clock::now() - start;
   const std::string id = id_text(object.id);
   std::signal(SIGPIPE, SIG_IGN);  // who reads the id may be gone: print() fails then
@@ -119,6 +112,26 @@ Problem finish_put(PutOptions& options) {
 }
 
 }  // namespace
+
+Outcome<void> ObjectWriter::put(const PutOptions& options, uint64_t size_bytes,
+                                const std::string& metadata, const Fill& fill,
+                                const StoredFile& old) {
+  const int32_t timeout_ms = global_.timeout_ms.value_or(default_timeout_ms(options, size_bytes));
+  id_ = options.object->id;
+  const auto create = [&](obj_request** request) {
+    const obj_put_options how = library_options(options);
+    return obj_create_with_async(session_.get(), &id_, size_bytes, metadata.size(), timeout_ms,
+                                 &how, &buffer_, request);
+  };
+  const auto seal = [&](obj_request** request) {
+    return obj_seal_async(session_.get(), &buffer_, request);
+  };
+  const auto publish = [&] { return await(session_, *options.object, timeout_ms, seal); };
+  OBJ_DO(await(session_, *options.object, timeout_ms, create));
+  if (!metadata.empty()) std::memcpy(buffer_.metadata, metadata.data(), metadata.size());
+  OBJ_DO(fill({static_cast<std::byte*>(buffer_.data), size_bytes}));
+  return options.if_version == old.version ? files().replace(old, publish) : publish();
+}
 
 Outcome<std::string> metadata_of(const PutOptions& options) {
   if (!options.metadata.starts_with('@')) return options.metadata;
@@ -198,11 +211,12 @@ Problem check_put_options(const PutOptions& options) {
 
 void add_put_command(CommandTable& table) {
   const auto [app, options] =
-      table.add({"put", "Store a file as an object; prints its id",
+      table.add({"put", "Store a file as an object, or a folder; prints its id",
                  "  objctl put model.bin --name model-7 --keep\n"
+                 "  objctl put ./bert --name models/bert\n"
                  "  tar c data | objctl put - --metadata '{\"kind\":\"tar\"}'\n"},
                 run_put, finish_put);
-  app.add_option("FILE", options.file, "What to store; - is standard input")
+  app.add_option("FILE", options.file, "A file or a folder; - is standard input")
       ->required()
       ->check(is_not_empty())
       ->type_name("");

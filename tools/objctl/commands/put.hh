@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/put.hh -- what `objctl put` and `objctl put-many` share.
+// tools/objctl/commands/put.hh -- what the puts of a file, a folder and a batch share.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +8,7 @@
 
 #include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/io/session.hh"
+#include "tools/objctl/io/stored_files.hh"
 
 namespace objctl {
 
@@ -28,6 +29,32 @@ struct PutOptions {
   bool visible = false;
   std::optional<uint64_t> if_version{};  // 0: there must be no object
 };
+
+// Puts objects that are filled in place. Its end aborts the object of a put that has failed.
+class ObjectWriter {
+ public:
+  using Fill = std::function<Outcome<void>(std::span<std::byte>)>;
+
+  ObjectWriter(Session session, const GlobalOptions& global)
+      : session_(std::move(session)), global_(global) {}
+
+  const Session& session() const { return session_; }
+  StoredFiles files() const { return {session_, global_}; }
+
+  // Frees the parts of `old`, if options.if_version names it.
+  // REQUIRES: the options have an object, and no earlier put has failed.
+  Outcome<void> put(const PutOptions& options, uint64_t size_bytes, const std::string& metadata,
+                    const Fill& fill, const StoredFile& old);
+
+ private:
+  // An interrupted request borrows these two until the session ends.
+  obj_id id_ = {};
+  obj_buffer buffer_ = {};
+  Session session_;
+  const GlobalOptions& global_;
+};
+
+Outcome<int> put_folder(const PutOptions& options, const GlobalOptions& global);
 
 // Declares the options that both commands have, and checks them together.
 void add_put_options(CLI::App& app, PutOptions& options);

@@ -52,8 +52,8 @@ class Input {
   uint64_t size_bytes() const { return size_bytes_; }
   const std::string& label() const { return label_; }
 
-  // Fills `destination` (size_bytes() bytes). A file that has become shorter is a failure; one that
-  // has grown gives its first size_bytes() bytes.  REQUIRES: has_size().
+  // Fills `destination` with the next bytes. A file that has become shorter is a failure.
+  // REQUIRES: has_size(). What measure() has collected is copied in one call.
   Outcome<void> copy_to(std::span<std::byte> destination, Progress& progress);
 
   // The whole content. More than `size_bytes_max` is OBJ_ETOOLARGE.

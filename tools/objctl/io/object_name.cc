@@ -31,6 +31,13 @@ ObjectName object_named(std::string_view name) {
   return named;
 }
 
+ObjectName random_object() {
+  ObjectName object;
+  obj_id_random(&object.id);
+  object.spelling = id_text(object.id);
+  return object;
+}
+
 std::string_view name_in(const ObjectName& object) {
   const std::string_view text = object.spelling;
   return text.starts_with(kNamePrefix) ? text.substr(kNamePrefix.size()) : std::string_view();

@@ -25,6 +25,9 @@ std::optional<ObjectName> object_name_from(std::string_view text);
 // The object called `name` by obj_id_from_name().  REQUIRES: not empty.
 ObjectName object_named(std::string_view name);
 
+// A random id, spelled in hex digits.
+ObjectName random_object();
+
 // The NAME of name:NAME; empty if the object was written as hex digits.
 std::string_view name_in(const ObjectName& object);
 

@@ -15,6 +15,7 @@ namespace {
 
 constexpr mode_t kNewFileMode = 0666;  // less the umask
 constexpr int kNameAttemptsMax = 100;
+constexpr size_t kStemBytesMax = 200;  // leaves room for a suffix within NAME_MAX
 
 std::string folder_of(const std::string& path) {
   const size_t slash = path.rfind('/');
@@ -69,8 +70,8 @@ void take_after(const struct stat& old, int fd) {
 // A name beside `target` that nothing has, by all likelihood.
 std::string name_beside(const std::string& target, int attempt) {
   const size_t start = target.rfind('/') == std::string::npos ? 0 : target.rfind('/') + 1;
-  return fmt::format("{}.{}.objctl-{}-{}", target.substr(0, start), target.substr(start),
-                     ::getpid(), attempt);
+  return fmt::format("{}.{}.objctl-{}-{}", target.substr(0, start),
+                     target.substr(start, kStemBytesMax), ::getpid(), attempt);
 }
 
 bool has_no_nameless_files(int system_errno) {
@@ -114,7 +115,7 @@ Outcome<OutputFile> OutputFile::replace(const std::string& path, const std::stri
   output.target_ = path;
   if (!output.file_.is_open()) OBJ_DO(output.open_named());
   struct stat old = {};
-  if (::stat(path.c_str(), &old) == 0) take_after(old, output.fd());
+  if (::lstat(path.c_str(), &old) == 0 && S_ISREG(old.st_mode)) take_after(old, output.fd());
   return output;
 }
 

@@ -19,6 +19,8 @@ class OutputFile {
  public:
   // "-" is standard output. OBJ_ESYSTEM.
   static Outcome<OutputFile> open(const std::string& path);
+  // Takes the place of whatever `path` is, and never writes through a link there.
+  static Outcome<OutputFile> replace(const std::string& path, const std::string& label);
   OutputFile(OutputFile&& other) noexcept;
   OutputFile& operator=(OutputFile&&) = delete;
   // Without commit() nothing happened.
@@ -36,7 +38,6 @@ class OutputFile {
   OutputFile(Descriptor file, std::string label)
       : file_(std::move(file)), label_(std::move(label)) {}
 
-  static Outcome<OutputFile> replace(const std::string& path, const std::string& label);
   Outcome<void> open_named();
   Outcome<void> give_name();
   Outcome<void> sync_folder() const;

@@ -32,6 +32,7 @@ std::string progress_line(const std::string& label, uint64_t done_bytes, uint64_
 class Progress {
  public:
   enum class Shown { kAuto, kNever };
+  static Shown unless(bool is_hidden) { return is_hidden ? Shown::kNever : Shown::kAuto; }
 
   Progress(std::string label, uint64_t total_bytes, Shown shown);
   ~Progress();

@@ -1,0 +1,207 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`objctl put` and `get` of folders, in exchange with objd:// and against real daemons."""
+import json
+import os
+import signal
+import subprocess
+
+import pytest
+
+import objd
+import support
+from clusters import cluster, parts, scopes
+from objd.fsspec import FileSystem
+from support import MIB, objctl, wait_until
+
+# None stands for an empty folder.
+MODEL = {"config.json": b"{}", "empty": b"", "a/b/weights": os.urandom(3001), "a/void": None,
+         **{name: name.encode() for name in ("-", ".hidden", "..x", " é #\t\n\\", "n" * 255)}}
+
+
+@pytest.fixture(autouse=True)
+def in_scratch(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def write(root, tree):
+    for name, data in tree.items():
+        path = f"{root}/{name}"
+        os.makedirs(path if data is None else os.path.dirname(path), exist_ok=True)
+        if data is not None:
+            with open(path, "wb") as file:
+                file.write(data)
+    return root
+
+
+def read(root):
+    tree = {}
+    for folder, folders, names in os.walk(root):
+        if not folders and not names:
+            tree[os.path.relpath(folder, root)] = None
+        for name in names:
+            with open(f"{folder}/{name}", "rb") as file:
+                tree[os.path.relpath(file.name, root)] = file.read()
+    return tree
+
+
+def files_of(store):
+    return FileSystem(store.socket, part_size=1000)
+
+
+def names(store):
+    return [entry.name for entry in store.list(cluster=True)]
+
+
+def refusal(store, *arguments):
+    with pytest.raises(subprocess.CalledProcessError) as failed:
+        objctl(store, *arguments, stderr=subprocess.PIPE)
+    assert failed.value.returncode == 1
+    return failed.value.stderr.decode()
+
+
+def test_fsspec_reads_what_objctl_has_put_on_another_node(nodes):
+    assert objctl(nodes[0], "put", write("m", MODEL) + "/") == b"name:m/\n"
+    files = files_of(nodes[1])
+    assert {name[2:]: files.cat_file(name) for name in files.find("m")} | {"a/void": None} == MODEL
+    assert files.isdir("m/a/void")
+
+
+@pytest.mark.parametrize("how", [["name:m"], ["name:m/", "--sync"], ["--name", "objd://m"],
+                                 ["name:m", "--timeout", "-1"], ["name:m", "--if-exists"]])
+def test_objctl_gets_what_fsspec_has_put_on_another_node(nodes, how):
+    files = files_of(nodes[0])
+    files.put(write("m", MODEL), "m", recursive=True)
+    files.pipe_file("m2/other", b"")
+    assert parts(nodes[0])
+    objctl(nodes[1], "get", *how, "new/out/")
+    assert read("new/out") == MODEL and os.listdir("new") == ["out"]
+    assert objctl(nodes[1], "get", "name:m/a/b/weights") == MODEL["a/b/weights"]
+
+
+@pytest.mark.parametrize("tree", [{".": None}, {os.fsdecode(b"\xff"): b"1"}], ids=["void", "latin"])
+def test_a_folder_comes_back_with_its_figures(node, tree):
+    put = json.loads(objctl(node, "put", write("m", tree), "--name", "/x/y/", "--json"))
+    got = json.loads(objctl(node, "get", "name:x/y", "out", "--json"))
+    assert read("out") == tree and put["name"] == got["name"] == "x/y/"
+    assert put["files"] == got["files"] == put["data_bytes"] == got["bytes"] == ("." not in tree)
+    assert "it is a folder" in refusal(node, "get", "name:x/y")
+
+
+def test_each_file_has_the_options(nodes):
+    objctl(nodes[0], "put", write("m", MODEL), "--replicas", "2", "--scope", "job", "--ttl", "900",
+           "--exclusive", "--metadata", "about")
+    assert {(each.scope, each.replicas) for each in nodes[1].list("m/")} == {("job", 2)}
+    assert objctl(nodes[1], "get", "name:m/empty", "--metadata") == b"about"
+    assert "--name" in refusal(nodes[0], "put", "m", "--id", "0" * 32)
+    assert "no version" in refusal(nodes[0], "put", "m", "--if-version", "1")
+
+
+def test_a_put_follows_links(store):
+    write(".", {"blobs/1": b"1", "m": None})
+    for name, target in {"file": "../blobs/1", "one": "../blobs", "two": "../blobs"}.items():
+        os.symlink(target, f"m/{name}")
+    objctl(store, "put", "m")
+    objctl(store, "get", "name:m", "out")
+    assert read("out") == {"file": b"1", "one/1": b"1", "two/1": b"1"}
+
+
+@pytest.mark.parametrize("target, cause", [(".", "loop"), ("z", "symbolic links"),
+                                           ("gone", "No such file"), ("../fifo", "pipe")])
+def test_what_is_no_file_stops_a_put(store, target, cause):
+    os.mkfifo("fifo")
+    os.symlink(target, write("m", MODEL) + "/z")
+    told = refusal(store, "put", "m")
+    assert "m/z" in told and cause in told and not names(store)
+
+
+def test_a_second_put_needs_replace_and_frees_old_parts(node):
+    files = files_of(node)
+    files.pipe({"m/w": bytes(3000), "m/old": b"old", "single": bytes(3000)})
+    assert "--replace" in refusal(node, "put", write("m", {"a": b"a", "w": b"w"}))
+    assert not files.exists("m/a")
+    assert b"name:m/old" in objctl(node, "put", "m", "--replace", stderr=subprocess.STDOUT)
+    objctl(node, "put", "m/w", "--name", "single", "--replace")
+    wait_until(lambda: names(node) == ["m/a", "m/old", "m/w", "single"] and not scopes(node))
+    objctl(node, "get", "name:m", write("out", {"w": b"stale", "mine": b"mine"}))
+    assert read("out") == {"a": b"a", "w": b"w", "old": b"old", "mine": b"mine"}
+
+
+@pytest.mark.parametrize("name", ["m", "m/a", "m/empty/below"])
+def test_a_put_gives_no_name_to_both_a_file_and_a_folder(store, name):
+    store.put(name, b"")
+    assert "a file" in refusal(store, "put", write("m", MODEL), "--replace")
+    assert names(store) == [name]
+
+
+def test_a_file_may_be_larger_than_the_node(tmp_path):
+    tree = {"w": os.urandom(40 * MIB + 1)}
+    with support.start(spill_directory=str(tmp_path / write("spill", {".": None}))) as store:
+        assert "in parts" in refusal(store, "put", write("m", tree), "--ttl", "900")
+        objctl(store, "put", "m")
+        objctl(store, "put", "m", "--replace", "--durable")
+        [scope] = [each for each in json.loads(objctl(store, "scopes", "--json"))["scopes"]
+                   if each["objects"]]
+        objctl(store, "get", "name:m", "out")
+        assert scope["lasting"] and read("out") == tree == {"w": files_of(store).cat_file("m/w")}
+        assert objctl(store, "rm", "--prefix", "m/") == b"deleted 1 object\n"
+        wait_until(lambda: not names(store))
+
+
+@pytest.mark.parametrize("sizes", [(12, 12, 12), (17, 20)], ids=["objects", "parts"])
+def test_a_put_without_room_leaves_nothing(store, sizes):
+    write("m", {str(number): bytes(size * MIB) for number, size in enumerate(sizes)})
+    assert "OBJ_ENOMEM" in refusal(store, "put", "m", "--timeout", "500", "--json")
+    wait_until(lambda: not names(store))
+
+
+def test_an_interrupted_put_leaves_nothing(store):
+    write("m", {"a": b"a", "w": bytes(40 * MIB)})
+    with subprocess.Popen(["objctl", "--socket", store.socket, "put", "m"]) as put:
+        wait_until(lambda: parts(store) or put.poll())
+        put.terminate()
+    assert put.returncode == -signal.SIGTERM
+    wait_until(lambda: not names(store))
+
+
+@pytest.mark.parametrize("name", ["../x", "b/../../x", "..", "../", "./x", "{}/x", "a/x", "a/"])
+def test_a_name_that_is_no_path_in_the_folder_stops_a_get(store, name, tmp_path):
+    store.put("m/a", b"")
+    store.put("m/" + name.format(tmp_path), b"")
+    assert "rename or remove" in refusal(store, "get", "name:m", "out")
+    assert not os.listdir()
+
+
+@pytest.mark.parametrize("link, target", [("a", "../other"), ("empty", "../other/file"),
+                                          ("empty", "../other/new")])
+def test_a_get_follows_no_link_in_the_target(store, link, target):
+    objctl(store, "put", write("m", MODEL))
+    write(".", {"other/file": b"mine", "out": None})
+    os.symlink(target, f"out/{link}")
+    assert "symbolic link" in refusal(store, "get", "name:m", "out")
+    assert read("other") == {"file": b"mine"} and os.listdir("out") == [link]
+
+
+def test_a_failed_get_leaves_no_new_folder_and_no_part_of_a_file(store):
+    files_of(store).pipe({"m/a": b"a", "m/w": bytes(3000)})
+    store.delete(objd.Id.from_name(store.describe("m/w").scope + "/2"))
+    for target in "new", write("old", {"w": b"old"}):
+        assert "a part is gone" in refusal(store, "get", "name:m", target)
+    assert read(".") == {"old/a": b"a", "old/w": b"old"}
+
+
+def test_a_get_does_not_leave_out_the_file_of_a_dead_node():
+    with cluster({"node_loss_timeout_s": 2}, {}) as (first, second):
+        files_of(first).pipe_file("m/a", b"a")
+        files_of(second).pipe_file("m/b", b"b")
+        wait_until(lambda: (support.status(first)["cluster"]["leader_figures"] or {})
+                   .get("nodes_alive") == 2)
+        os.kill(support.status(second)["pid"], signal.SIGKILL)
+
+        def is_lost():
+            told = refusal(first, "get", "name:m", "out", "--timeout", "500")
+            assert not os.listdir()
+            return "name:m/b: it was lost" in told
+        wait_until(is_lost)
+        first.delete("m/b")
+        objctl(first, "get", "name:m", "out")
+        assert read("out") == {"a": b"a"}

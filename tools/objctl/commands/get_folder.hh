@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objctl/commands/get_folder.hh -- `objctl get` of the files below a name.
+#pragma once
+
+#include "tools/objctl/commands/get_ranges.hh"
+
+namespace objctl {
+
+// Returns false, and does nothing, if the name is that of an object or has no files below it.
+Outcome<bool> get_folder(const Session& session, const GetOptions& options,
+                         const GlobalOptions& global);
+
+}  // namespace objctl
