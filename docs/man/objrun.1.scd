@@ -23,7 +23,7 @@ that LAUNCHERS describes. Each launch is a job with a store of its own.
 
 No program starts before the daemons of all hosts are ready. The daemons run until the job's last rank on any
 host has ended. Then they stop, and their objects are gone. If a rank's script calls objrun twice, the second
-call waits until all ranks have finished the first, and gets a new store.
+call waits until all ranks have finished the first, and gets a new store. RESTARTS has the exceptions.
 
 If a host has an RDMA device but its daemon reads over TCP, one rank prints the host, the cause and the fix to standard
 error. That happens once for a job: at its start, or when a port or a path fails later. *--set transport=ucx* chooses TCP
@@ -50,7 +50,7 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 
 *--job* _NAME_
 	Name the job, so that other programs of the same user can join it. Two running jobs should not have the
-	same name; on a host that they share, the second is refused.
+	same name; on a host that they share, the second is refused. See RESTARTS for a job that has crashed.
 
 *--join* _NAME_
 	Run _PROGRAM_ with the store of the job _NAME_, and wait for that job if it has not started yet. On one
@@ -110,7 +110,7 @@ and is not known to be outside.
 
 torchrun
 	RANK, WORLD_SIZE and LOCAL_WORLD_SIZE. TORCHELASTIC_RUN_ID, MASTER_ADDR and MASTER_PORT name the job, so
-	all hosts must spell MASTER_ADDR alike unless *--coordinator* is given. Restarted workers get a new store.
+	all hosts must spell MASTER_ADDR alike unless *--coordinator* is given. See RESTARTS.
 
 Open MPI
 	OMPI_COMM_WORLD_RANK and its companions.
@@ -137,6 +137,23 @@ PMIx, MVAPICH, jsrun, aprun, poe, Horovod, PaddlePaddle, SkyPilot or AWS Batch. 
 rank whose _PROGRAM_ is torchrun, accelerate or deepspeed for several hosts. In an indexed job of Kubernetes, whose
 pods may be independent, it warns. A launcher that leaves no such sign, such as a loop over ssh, cannot be noticed.
 
+# RESTARTS
+
+Under torchrun the store lasts until the agents of all hosts have ended, in any way. Restarted workers find their
+objects, and so does a worker's second objrun. A shell may lie between torchrun and objrun, but both must run in one
+container.
+
+The job may restart with fewer, more or other hosts. A lost host takes its copies along, so put what must survive with
+replicas. If that host ran the directory, another one takes over at the restart; guests on other hosts must then join
+again. With *--coordinator*, a job of several hosts needs that _HOST_ or a replacement with its name. A job that begins
+on one host keeps its objects as it grows only if torchrun has *--nnodes* _MIN_:_MAX_.
+
+If a job with a name has ended while a *--join* guest keeps its store, the next launch with that name adopts the store,
+on the same hosts or on others.
+
+A daemon that already runs keeps its *--memory*, *--spill*, *--set* and *--interface*. objrun warns if a later launch
+asks for others.
+
 # THE JOB'S SCOPE
 
 objrun gives each job a scope, and names it in OBJD_SCOPE. The scope owns what the job puts with *objctl*, from
@@ -147,6 +164,9 @@ With *--attach* the scope is "job-" and a digest of the launch, or the one that 
 rank a helper named objrun-scope is a member until the rank ends in any way. When the last one has been gone for
 the daemon's *scope_grace_period_s*, the objects are freed. Under a launcher that objrun does not know, it holds
 only a scope that OBJD_SCOPE names.
+
+Under torchrun each host's helper stays until its agent ends, and the workers keep their first scope. A host that comes
+in a later attempt may get another name. A scope lasts while any agent of its attempt runs.
 
 A job with its own store has the lasting scope "job", which goes with that store. In a *spill_directory* that
 outlasts the job, its objects stay until *objctl scope end job*.
@@ -174,7 +194,7 @@ No daemon outlives its job:
 - If the supervisor is killed, the kernel kills the daemon. The programs go on, and get OBJ_EDISCONNECTED.
 - If the launcher is killed, objrun sends its program SIGTERM, and SIGKILL three seconds later.
 - A host that does not answer for a minute counts as ended. The first host to arrive runs the directory; if it
-  is lost, the others cannot find each other's objects, and each stops with its own last rank.
+  is lost, the others cannot find each other's objects, and each stops with its own last rank or agent.
 
 A host waits for its ranks that have not called objrun yet. Under Open MPI it waits as long as the launcher
 runs; otherwise for the timeout after its last rank has ended. A rank's second objrun waits for them no longer
@@ -183,7 +203,7 @@ than that timeout, and then fails.
 # SECURITY
 
 Each job has a new random secret. It is only in files of mode 0600, in folders of mode 0700. Only the job's
-user can connect to the daemons' sockets. A job on several hosts, or with a name, opens TCP ports that the
+user can connect to the daemons' sockets. A job that may have several hosts, or has a name, opens TCP ports that the
 system chooses. Its traffic is not encrypted, so use a network where strangers cannot capture it.
 
 A peer must prove the secret first, at the coordinator and at the daemons, which run with *old_peers* = refuse. All hosts
@@ -191,7 +211,7 @@ of a job, and its *--join* guests, therefore need release 0.4 or later.
 
 With *--coordinator* the hosts derive the job's secret from OBJRUN_SECRET, which never crosses the network.
 *Without that variable, anyone who reaches the port while the job starts can join it as one of its hosts.* The port
-closes when the programs start. It stays open for *--join* only if the job has a name and OBJRUN_SECRET.
+closes when the programs start, and opens again during a restart. It stays open for *--join* only if the job has a name and OBJRUN_SECRET.
 
 # EXIT STATUS
 

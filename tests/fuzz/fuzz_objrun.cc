@@ -53,7 +53,7 @@ class Play {
  private:
   struct Host {
     bool is_ready = false;
-    bool is_started = false;
+    uint32_t node = 0;
   };
 
   void take(const Message& message) {
@@ -68,6 +68,7 @@ class Play {
   }
 
   void reconnect() {
+    nodes_.erase(members_[peers_.at(place_)].node);  // its daemon may come back
     members_.erase(peers_.at(place_));
     peers_.at(place_) += peers_.size();
   }
@@ -77,8 +78,8 @@ class Play {
     if (delivery.message.verb == "start") {
       Host& host = members_.at(delivery.to);
       const bool is_new_node = nodes_.insert(delivery.message.number(0)).second;
-      OBJ_CHECK(is_new_node && !host.is_started);
-      host.is_started = true;
+      OBJ_CHECK(is_new_node && host.node == 0);
+      host.node = delivery.message.number(0);
     }
     own_.send(delivery.message);
     const auto arrived = hosts_.receive();

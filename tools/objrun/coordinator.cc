@@ -15,16 +15,80 @@ bool Coordinator::on_message(PeerId peer, const Message& message) {
     on_warning(peer, message);
   } else if (phase_ == Phase::kForming) {
     if (message.verb == "fail") end_with(message);
-    if (message.verb == "more" && count_arrivals(found->second, 1)) run_if_ready();
-  } else if (message.verb == "busy") {
-    found->second.is_idle = false;
-    deliveries_.push_back({peer, {"go"}});
-  } else if (message.verb == "idle") {
-    found->second.is_idle = true;
-    stop_if_idle();
-    if (phase_ == Phase::kRunning) deliveries_.push_back({peer, {"wait"}});
+    if (message.verb == "more" && count_arrivals(found->second, 1)) {
+      start_daemons();
+      run_if_ready();
+    }
+  } else {
+    on_running_message(peer, message);
   }
   return true;
+}
+
+void Coordinator::on_running_message(PeerId peer, const Message& message) {
+  Member& member = members_.at(peer);
+  if (message.verb == "busy") {
+    member.is_idle = false;
+    deliveries_.push_back({peer, {"go"}});
+  } else if (message.verb == "idle") {
+    member.is_idle = true;
+    member.is_held = !message.fields.empty();
+    if (!member.is_held) member.called_ranks = 0;
+    stop_if_idle();
+    if (phase_ == Phase::kRunning) deliveries_.push_back({peer, {"wait"}});
+  } else if (message.verb == "done") {
+    member.is_done = true;
+    member.called_ranks = 0;
+    offer_if_vacant();
+  } else if (message.verb == "launch") {
+    if (member.is_done && !is_vacant() && message.field(0) != called_launch_) {
+      return deliveries_.push_back({peer, {"taken"}});
+    }
+    call(peer, message.field(0), message.number(1), message.number(2));
+  } else if (message.verb == "here" && message.field(0) == called_launch_) {
+    member.called_ranks = message.number(1);
+  } else if (message.verb == "more") {
+    member.called_ranks++;
+  }
+  begin_if_ready();
+}
+
+void Coordinator::call(PeerId peer, const std::string& launch, uint32_t local_ranks,
+                       uint32_t ranks) {
+  if (std::exchange(called_launch_, launch) == launch) {
+    deliveries_.push_back({peer, {"call", {launch}}});
+  } else {
+    for (auto& [other, member] : members_) member.called_ranks = 0;
+    tell_all({"call", {launch}});
+  }
+  terms_.ranks = ranks;
+  members_.at(peer).called_ranks = local_ranks;
+  members_.at(peer).is_done = false;
+}
+
+void Coordinator::begin_if_ready() {
+  if (called_launch_.empty()) return;
+  uint64_t ranks = 0;
+  for (const auto& [peer, member] : members_) ranks += member.is_ready ? member.called_ranks : 0;
+  if (ranks < terms_.ranks) return;
+  std::set<uint32_t> absent = rank_nodes_;
+  for (const auto& [peer, member] : members_) {
+    if (member.called_ranks != 0) absent.erase(member.node_id);
+  }
+  for (const uint32_t node : absent) {
+    if (is_member(leader_)) deliveries_.push_back({leader_, {"forget", {std::to_string(node)}}});
+  }
+  tell_all({"begin", {std::exchange(called_launch_, "")}});
+}
+
+bool Coordinator::is_vacant() const {
+  return std::ranges::all_of(members_, [](const auto& entry) { return entry.second.is_done; });
+}
+
+void Coordinator::offer_if_vacant() {
+  if (phase_ != Phase::kRunning || !is_vacant()) return;
+  called_launch_.clear();
+  tell_all({"vacant"});
 }
 
 void Coordinator::on_closed(PeerId peer) {
@@ -34,6 +98,7 @@ void Coordinator::on_closed(PeerId peer) {
     end_with({"fail", {"host " + member.mapped().host + " left the job before it had started"}});
   } else if (phase_ == Phase::kRunning) {
     stop_if_idle();
+    if (!member.mapped().is_done) offer_if_vacant();
   }
 }
 
@@ -62,20 +127,32 @@ void Coordinator::on_time(uint64_t now_ns) {
 bool Coordinator::admit(PeerId peer, const Message& hello) {
   if (hello.verb != "hello" || hello.field(0) != terms_.token) return false;
   const uint32_t ranks = hello.number(3);
-  if (phase_ != (ranks == 0 ? Phase::kRunning : Phase::kForming)) return false;
+  const std::string launch = hello.field(5);
+  const bool is_late = phase_ == Phase::kRunning && ranks != 0 && !launch.empty() &&
+                       (launch == called_launch_ || is_vacant());
+  if (phase_ != (ranks == 0 || is_late ? Phase::kRunning : Phase::kForming)) return false;
   if (ranks == 0 && !terms_.admits_guests) return false;
   const auto twin = std::ranges::find(members_, hello.number(2),
                                       [](const auto& entry) { return entry.second.rank; });
-  const bool has_twin = ranks != 0 && twin != members_.end();
-  Member& member = members_[peer] = {hello.field(1), hello.number(2), ++nodes_};
+  const bool has_twin = phase_ == Phase::kForming && twin != members_.end();
+  if (members_.empty()) leader_ = peer;
+  Member& member =
+      members_[peer] = {.host = hello.field(1), .rank = hello.number(2), .is_done = ranks == 0};
+  if (const uint32_t node = hello.number(4); node != 0 && node <= INT32_MAX) {
+    const auto has_it = [&](const auto& entry) { return entry.second.node_id == node; };
+    if (std::ranges::none_of(members_, has_it)) member.node_id = node;
+    nodes_ = std::max(nodes_, node);
+    has_old_daemons_ = true;
+  }
   deliveries_.push_back({peer, {"welcome"}});
   if (!terms_.salt.empty()) deliveries_.back().message.fields.push_back(terms_.salt);
   if (has_twin) {
     end_with({"fail",
               {"hosts " + twin->second.host + " and " + member.host + " both have rank " +
                hello.field(2) + "; give each process its own rank, and each job its own name"}});
-  } else if (count_arrivals(member, ranks) && (nodes_ == 1 || !directory_.empty())) {
-    start(peer);
+  } else if (phase_ == Phase::kRunning || count_arrivals(member, ranks)) {
+    start_daemons();
+    if (is_late) call(peer, launch, ranks, hello.number(6));
   }
   return true;
 }
@@ -93,12 +170,13 @@ bool Coordinator::count_arrivals(const Member& member, uint32_t ranks) {
 void Coordinator::on_ready(PeerId peer, const std::string& directory) {
   Member& member = members_.at(peer);
   if (std::exchange(member.is_ready, true)) return;
-  if (phase_ == Phase::kRunning) return deliveries_.push_back({peer, {"go"}});
-  if (member.node_id == 1) {
+  if (phase_ == Phase::kRunning) {
+    if (member.is_done) deliveries_.push_back({peer, {"go"}});
+    return begin_if_ready();
+  }
+  if (peer == leader_) {
     directory_ = directory;
-    for (const auto& [other, waiting] : members_) {
-      if (other != peer) start(other);
-    }
+    start_daemons();
   }
   run_if_ready();
 }
@@ -118,22 +196,37 @@ void Coordinator::run_if_ready() {
     return;
   }
   phase_ = Phase::kRunning;
-  for (const auto& [each, ready] : members_) deliveries_.push_back({each, {"go"}});
+  tell_all({"go"});
 }
 
 void Coordinator::stop_if_idle() {
   if (std::ranges::all_of(members_, [](const auto& entry) { return entry.second.is_idle; })) {
+    const auto is_held = [](const auto& entry) { return entry.second.is_held; };
+    if (std::ranges::any_of(members_, is_held)) return tell_all({"rest"});
     end_with({"stop"});
   }
 }
 
 void Coordinator::end_with(const Message& message) {
   phase_ = Phase::kOver;
+  called_launch_.clear();
+  tell_all(message);
+}
+
+void Coordinator::tell_all(const Message& message) {
   for (const auto& [peer, member] : members_) deliveries_.push_back({peer, message});
 }
 
-void Coordinator::start(PeerId peer) {
-  deliveries_.push_back({peer, {"start", {std::to_string(members_.at(peer).node_id), directory_}}});
+void Coordinator::start_daemons() {
+  if (is_surprised()) return;
+  if (phase_ == Phase::kForming && terms_.expects_daemons && arrived_ranks_ < terms_.ranks) return;
+  for (auto& [peer, member] : members_) {
+    if (member.node_id == 0) member.node_id = ++nodes_;
+    if ((peer != leader_ && directory_.empty()) || std::exchange(member.is_started, true)) continue;
+    if (!member.is_done) rank_nodes_.insert(member.node_id);
+    deliveries_.push_back({peer, {"start", {std::to_string(member.node_id), directory_}}});
+    if (has_old_daemons_) deliveries_.back().message.fields.emplace_back("old");
+  }
 }
 
 }  // namespace objrun

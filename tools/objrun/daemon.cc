@@ -65,6 +65,7 @@ Outcome<uint64_t> arena_bytes(const DaemonPlan& plan) {
 
 constexpr size_t kLogLinesShown = 4;
 constexpr int32_t kHelloTimeoutMs = 500;
+constexpr int32_t kOrderTimeoutMs = 60'000;
 
 // The errors in the log, and what objd printed beside the log.
 std::string last_errors(const std::string& log) {
@@ -80,6 +81,16 @@ std::string last_errors(const std::string& log) {
   std::string text;
   for (const std::string& line : lines) text.append("\n  ").append(line);
   return text;
+}
+
+obj_client* open_small_client(const std::string& socket, uint32_t flags, int32_t timeout_ms) {
+  obj_open_options options = OBJ_OPEN_OPTIONS_INIT;
+  options.flags = flags;
+  options.timeout_ms = timeout_ms;
+  options.pins_max = 16;  // within any limit that the user may have set
+  options.requests_max = 16;
+  obj_client* client = nullptr;
+  return obj_open(socket.c_str(), &options, &client) == OBJ_OK ? client : nullptr;
 }
 
 std::string status_text(obj_client* client) {
@@ -150,14 +161,15 @@ Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan) {
     }
     settings["secret_file"] = plan.secret_file;
     settings.emplace("old_peers", "refuse");
-    if (plan.directory.empty()) {
+    if (plan.config_file.empty() && plan.directory.empty()) {
       settings["directory_listen"] = any_port;
-    } else {
+    } else if (plan.config_file.empty()) {
       settings["directory"] = plan.directory;
     }
   }
   // /etc/objd/objd.conf belongs to the machine's own daemon.
-  std::vector<std::string> arguments{"--config", "/dev/null"};
+  std::vector<std::string> arguments{"--config",
+                                     plan.config_file.empty() ? "/dev/null" : plan.config_file};
   for (const auto& [key, value] : settings) {
     arguments.push_back("--" + key);
     std::ranges::replace(arguments.back(), '_', '-');
@@ -179,6 +191,7 @@ Outcome<void> Daemon::start(const std::vector<std::string>& arguments, const std
   const obj::UniqueFd log(
       ::open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (log.get() < 0) return system_failure("cannot create " + log_path);
+  ::unlink(warning_path.c_str());
   OBJ_TRY(warnings_, bind_datagram_socket(warning_path));
   const auto body = [&]() -> int { become_objd(command, log.get(), warning_path); };
   OBJ_TRY(auto process, objtool::ChildProcess::fork(body, "cannot start objd"));
@@ -194,13 +207,8 @@ std::optional<std::string> Daemon::take_warning() {
 }
 
 std::optional<Daemon::Status> Daemon::status(const std::string& socket) {
-  obj_open_options options = OBJ_OPEN_OPTIONS_INIT;
-  options.flags = OBJ_READ_ONLY;
-  options.timeout_ms = kHelloTimeoutMs;
-  options.pins_max = 16;  // within any limit that the user may have set
-  options.requests_max = 16;
-  obj_client* client = nullptr;
-  if (obj_open(socket.c_str(), &options, &client) != OBJ_OK) return std::nullopt;
+  obj_client* const client = open_small_client(socket, OBJ_READ_ONLY, kHelloTimeoutMs);
+  if (client == nullptr) return std::nullopt;
   auto report = nlohmann::json::parse(status_text(client), nullptr, false);
   obj_close(client);
   if (!report.is_object()) return std::nullopt;
@@ -213,6 +221,24 @@ std::optional<Daemon::Status> Daemon::status(const std::string& socket) {
                    (error.is_string() ? error.get<std::string>() : "no answer");
   }
   return status;
+}
+
+Outcome<void> Daemon::restart(const std::string& socket) {
+  obj_client* const client = open_small_client(socket, 0, kOrderTimeoutMs);
+  Outcome<void> outcome;
+  if (client == nullptr || obj_restart(client, kOrderTimeoutMs) != OBJ_OK) {
+    outcome = std::unexpected(std::string("objd cannot move to the job's new directory: ") +
+                              obj_last_error());
+  }
+  if (client != nullptr) obj_close(client);
+  return outcome;
+}
+
+void Daemon::forget_node(const std::string& socket, uint32_t node_id) {
+  obj_client* const client = open_small_client(socket, 0, kOrderTimeoutMs);
+  if (client == nullptr) return;
+  static_cast<void>(obj_forget_node(client, node_id));
+  obj_close(client);
 }
 
 std::optional<std::string> Daemon::reap() {

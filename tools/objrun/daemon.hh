@@ -31,6 +31,9 @@ struct DaemonPlan {
   std::string directory;  // HOST:PORT; empty: this daemon runs it
   std::string secret_file;
   bool is_visitor = false;  // of --join, so it may end long before the job
+  // If not empty, this file names the directory instead of the arguments, so a restart can change
+  // it.
+  std::string config_file = {};
 };
 
 // Fails if the user's arena is no size, or does not fit into the job's memory limit.
@@ -55,6 +58,12 @@ class Daemon {
 
   // Empty until the daemon answers on `socket`.
   static std::optional<Status> status(const std::string& socket);
+
+  // Makes the daemon read its configuration and secret again. It keeps its objects and clients.
+  static Outcome<void> restart(const std::string& socket);
+
+  // Does nothing if that node is alive. Dead members would count against the directory's quorum.
+  static void forget_node(const std::string& socket, uint32_t node_id);
 
   // After the daemon has ended, the first call returns how it ended, with the end of its log.
   std::optional<std::string> reap();

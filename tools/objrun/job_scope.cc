@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objrun/job_scope.hh"
 
-#include <fcntl.h>
 #include <obj/obj.h>
 #include <poll.h>
 #include <signal.h>
@@ -10,17 +9,20 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <map>
 #include <memory>
 
+#include "base/clock.hh"
 #include "base/os/kernel.hh"
 #include "base/os/unique_fd.hh"
+#include "tools/objrun/channel.hh"
 #include "tools/objrun/process.hh"
 
 namespace objrun {
 namespace {
 
 constexpr int kScopeCheckMs = 1000;
-constexpr const char* kScopeIsHeld = "held";
+constexpr int32_t kHoldRequestMs = 10'000;
 
 using ScopeMember =
     std::unique_ptr<obj_client, decltype([](obj_client* client) { obj_close(client); })>;
@@ -47,21 +49,59 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
 }
 
 // `process` is negative before Linux 5.3; then it asks for `pid` once a second.
-[[noreturn]] void hold_scope(const char* socket, const std::string& name, pid_t pid, int process,
-                             int answer) {
+[[noreturn]] void hold_scopes(const char* socket, pid_t pid, int process, int listener) {
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) redirect_to_null(fd);
-  close_other_descriptors({process, answer});
+  close_other_descriptors({process, listener});
   set_process_title("objrun-scope");
-  Outcome<ScopeMember> member = join_scope(socket, name, nullptr);
-  const std::string text = member ? kScopeIsHeld : member.error();
-  if (::write(answer, text.data(), text.size()) < 0 || !member) ::_exit(0);
-  ::close(answer);
-  pollfd ended{process, POLLIN, 0};
-  while (::poll(&ended, 1, kScopeCheckMs) <= 0) {
+  std::map<std::string, Outcome<ScopeMember>> members;
+  std::string first;
+  pollfd watched[]{{process, POLLIN, 0}, {listener, POLLIN, 0}};
+  while (::poll(watched, 2, kScopeCheckMs) <= 0 || watched[0].revents == 0) {
     if (process < 0 && ::kill(pid, 0) != 0 && errno == ESRCH) break;
-    if (has_lost_daemon(member)) member = join_scope(socket, name, nullptr);
+    for (auto& [name, member] : members) {
+      if (has_lost_daemon(member)) member = join_scope(socket, name, nullptr);
+    }
+    auto rank = accept_channel(listener);
+    if (!rank) continue;
+    const auto request = rank->receive(obj::deadline_after_ms(obj::monotonic_ns(), kHoldRequestMs));
+    if (!request) continue;
+    const std::string name = request->field(0);
+    if (first.empty()) first = name;
+    if (!members.contains(name)) members.emplace(name, join_scope(socket, name, nullptr));
+    const auto& member = members.at(first);
+    rank->send(member ? Message{"held", {first}} : Message{"fail", {member.error()}});
   }
   ::_exit(0);
+}
+
+// Starts the holder that `key` names, unless it runs. It ends with the process `pid`.
+Outcome<std::string> ask_holder(const char* socket, const std::string& name, const std::string& key,
+                                pid_t pid) {
+  const std::string address = "objrun-scope-" + digest(key);
+  std::optional<Channel> holder;
+  while (!holder) {
+    OBJ_TRY(const auto listener, listen_on_name(address));
+    OBJ_TRY(holder, connect_to_name(address));
+    if (!listener) continue;
+    const obj::UniqueFd process = obj::open_process(pid);
+    const pid_t child = ::fork();
+    if (child < 0) return system_failure("fork");
+    if (child == 0) {
+      ::setsid();
+      // Slurm sends the signals that are meant for the program to every process of the step.
+      sigset_t all;
+      ::sigfillset(&all);
+      ::sigprocmask(SIG_SETMASK, &all, nullptr);
+      if (::fork() == 0) hold_scopes(socket, pid, process.get(), listener->get());
+      ::_exit(0);
+    }
+    ::waitpid(child, nullptr, 0);
+  }
+  holder->send({"hold", {name}});
+  const auto answer = holder->receive(obj::kForeverNs);
+  if (!answer) return std::unexpected("the process that should hold it has ended");
+  if (answer->verb != "held") return std::unexpected(answer->field(0));
+  return answer->field(0);
 }
 
 }  // namespace
@@ -79,32 +119,16 @@ Outcome<void> create_own_store_scope(const std::string& socket) {
   return {};
 }
 
-Outcome<void> hold_scope_until_exit(const char* socket, const std::string& name) {
-  const pid_t pid = ::getpid();
-  const obj::UniqueFd process = obj::open_process(pid);
-  int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) != 0) return system_failure("pipe");
-  const obj::UniqueFd reader(ends[0]);
-  obj::UniqueFd writer(ends[1]);
-  const pid_t child = ::fork();
-  if (child < 0) return system_failure("fork");
-  if (child == 0) {
-    ::setsid();
-    // Slurm sends the signals that are meant for the program to every process of the step.
-    sigset_t all;
-    ::sigfillset(&all);
-    ::sigprocmask(SIG_SETMASK, &all, nullptr);
-    if (::fork() == 0) hold_scope(socket, name, pid, process.get(), writer.get());
-    ::_exit(0);
-  }
-  writer = obj::UniqueFd(-1);
-  ::waitpid(child, nullptr, 0);
-  char answer[1024] = "";
-  if (::read(reader.get(), answer, sizeof answer - 1) <= 0) {
-    return std::unexpected("the process that should hold it has ended");
-  }
-  if (std::string(answer) != kScopeIsHeld) return std::unexpected(answer);
-  return {};
+Outcome<std::string> hold_scope_until_exit(const char* socket, const std::string& name) {
+  return ask_holder(socket, name, obj::to_hex(obj::random_object_id()), ::getpid());
+}
+
+Outcome<std::string> hold_scope_for_agent(const char* socket, const std::string& name,
+                                          const Launch& launch) {
+  Environment environment = current_environment();
+  return ask_holder(socket, name,
+                    launch.agent + environment["OBJD_SOCKET"] + "\n" + environment["OBJD_SCOPE"],
+                    launch.launcher.pid());
 }
 
 }  // namespace objrun

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "tools/objrun/launch.hh"
 #include "tools/outcome.hh"
 
 namespace objrun {
@@ -18,7 +19,12 @@ bool is_scope_declined();
 Outcome<void> create_own_store_scope(const std::string& socket);
 
 // Starts a process that is a member of the scope until this one ends, also after an exec and after
-// a restart of the daemon. It is no child of this one. `socket`: as for obj_open().
-Outcome<void> hold_scope_until_exit(const char* socket, const std::string& name);
+// a restart of the daemon. It is no child of this one. `socket`: as for obj_open(). Returns `name`.
+Outcome<std::string> hold_scope_until_exit(const char* socket, const std::string& name);
+
+// The same until the launch's agent ends, with one process for all its ranks. Returns the `name` of
+// the agent's first attempt. Later ones are held too, since hosts that are new in them use those.
+Outcome<std::string> hold_scope_for_agent(const char* socket, const std::string& name,
+                                          const Launch& launch);
 
 }  // namespace objrun

@@ -7,6 +7,7 @@
 
 #include "base/object_id.hh"
 #include "base/os/unique_fd.hh"
+#include "base/parse.hh"
 #include "tools/objrun/job.hh"
 #include "tools/objrun/options.hh"
 #include "tools/objrun/process.hh"
@@ -23,8 +24,19 @@ struct Launch {
   Options options;
   Job job;  // its id is a digest
   LauncherProcess launcher;
+  // Names the launcher if that is torchrun's agent, which may start its ranks again.
+  std::string agent = {};
+  bool may_grow = false;  // the agent's job may get further hosts
 
   bool is_guest() const { return options.mode == Options::Mode::kJoin; }
+  bool may_restart() const { return !is_guest() && !(agent + options.name).empty(); }
+
+  // Equal for launches that ask for the same daemons.
+  std::string store_options() const {
+    std::string text = options.interface + "\n" + obj::join_list(options.spill_folders);
+    for (const auto& [key, value] : options.settings) text.append("\n" + key).append("=" + value);
+    return digest(text);
+  }
 };
 
 // Forks the supervisor, which serves the host's wrappers on `listener` until the job is over. It

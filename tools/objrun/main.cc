@@ -65,6 +65,23 @@ Outcome<void> check_solitude(const Options& options, const Environment& environm
   return {};
 }
 
+// Empty unless an agent of torchrun has started this rank.
+std::string name_agent(const Job& job, const LauncherProcess& launcher, Environment environment) {
+  const std::string restarts = environment["TORCHELASTIC_RESTART_COUNT"];
+  if (job.launcher != LauncherKind::kTorchrun || restarts.empty()) return "";
+  // A user's systemd inherits the workers of a killed agent, and would keep their store forever.
+  const auto command = launcher.command();
+  if (!command.empty() && !command.front().ends_with("systemd")) {
+    return digest(job.host + " " + launcher.identity() + environment["TORCHELASTIC_RUN_ID"]);
+  }
+  if (restarts != "0" && job.rank == 0) {
+    complain(
+        "the objects of earlier attempts may be gone, because objrun cannot see torchrun's "
+        "process; run both in one container");
+  }
+  return "";
+}
+
 Outcome<Launch> describe_launch(const Options& options) {
   const Environment environment = job_environment();
   const auto launcher = LauncherProcess::find(launcher_marks(environment));
@@ -72,8 +89,10 @@ Outcome<Launch> describe_launch(const Options& options) {
   ::gethostname(host, sizeof host - 1);
   OBJ_TRY(Job job,
           identify_job(environment, host, launcher.command(), options.job, launcher.environment()));
+  const std::string agent =
+      options.mode == Options::Mode::kJoin ? "" : name_agent(job, launcher, environment);
   if (job.ranks == 1) {
-    job.id = obj::to_hex(obj::random_object_id());
+    job.id = agent.empty() ? obj::to_hex(obj::random_object_id()) : agent;
     const auto checked = check_solitude(options, environment, job);
     if (!checked) return std::unexpected(checked.error());
   }
@@ -83,7 +102,8 @@ Outcome<Launch> describe_launch(const Options& options) {
         "the launcher does not say which job this is; name it with --job, or give --coordinator");
   }
   job.id = digest(job.id);
-  return Launch{options, job, launcher};
+  return Launch{options, job, launcher, agent,
+                !agent.empty() && launches_part_of_job(launcher.command(), environment)};
 }
 
 void export_rank(const Job& job) {
@@ -98,10 +118,12 @@ void export_attached_scope(const Options& options, const char* socket) {
   const auto launch = describe_launch(options);
   if (given == nullptr && !launch) return;
   const std::string name = given != nullptr ? given : "job-" + launch->job.id.substr(0, 16);
-  if (const auto held = hold_scope_until_exit(socket, name); !held) {
+  const auto held = launch && !launch->agent.empty() ? hold_scope_for_agent(socket, name, *launch)
+                                                     : hold_scope_until_exit(socket, name);
+  if (!held) {
     return complain("the job runs without holding the scope " + name + ": " + held.error());
   }
-  ::setenv("OBJD_SCOPE", name.c_str(), 1);
+  ::setenv("OBJD_SCOPE", held->c_str(), 1);
 }
 
 // Returns only on failure.

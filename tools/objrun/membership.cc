@@ -29,16 +29,40 @@ Outcome<bool> Membership::establish(uint64_t ready_deadline_ns,
   const uint64_t deadline_ns = obj::monotonic_ns() + options.timeout_ns();
   // A job on one host needs the network and the folder only for guests from other hosts.
   const bool is_one_host = !launch_.is_guest() && launch_.job.local_ranks == launch_.job.ranks;
-  if (is_one_host && options.name.empty()) return lead(deadline_ns, ready_deadline_ns);
+  if (is_one_host && options.name.empty()) {
+    // A daemon cannot begin to listen later.
+    if (launch_.may_grow) {
+      OBJ_TRY(address_,
+              choose_address(host_addresses(options.interface.empty()), options.interface));
+      OBJ_TRY(invitation_.secret, random_secret());
+    }
+    return lead(deadline_ns, ready_deadline_ns);
+  }
   if (options.has_coordinator()) return meet(deadline_ns, ready_deadline_ns, is_wanted);
   if (is_one_host && !Rendezvous::is_available(options.rendezvous)) {
     return lead(deadline_ns, ready_deadline_ns);
   }
   OBJ_TRY(rendezvous_, Rendezvous::open(options.rendezvous));
   OBJ_TRY(address_, choose_address(host_addresses(options.interface.empty()), options.interface));
+  if (launch_.may_restart() && follow_earlier_launch()) return true;
   if (!launch_.is_guest()) return elect(deadline_ns, ready_deadline_ns);
   const auto invitation = rendezvous_->read(Rendezvous::entry_for_guests(options.name));
   return invitation && follow(*invitation, deadline_ns);
+}
+
+bool Membership::follow_earlier_launch() {
+  const auto follow_entry = [&](const std::string& entry) {
+    const auto invitation = rendezvous_->read(entry);
+    return invitation &&
+           follow(*invitation, obj::deadline_after_ms(obj::monotonic_ns(), kMeetingConnectMs));
+  };
+  const std::string& name = launch_.options.name;
+  if (!name.empty() && follow_entry(Rendezvous::entry_for_guests(name))) return true;
+  failed_attempt_.clear();
+  const std::string entry = Rendezvous::entry_for_restart(launch_.job.id);
+  if (follow_entry(entry)) return true;
+  rendezvous_->remove(entry);  // a coordinator that lives writes it again
+  return false;
 }
 
 Outcome<bool> Membership::elect(uint64_t deadline_ns, uint64_t ready_deadline_ns) {
@@ -106,7 +130,8 @@ Outcome<bool> Membership::try_to_meet(uint64_t deadline_ns, uint64_t ready_deadl
   }
   const auto place = find_meeting_place(named.coordinator_host, *resolved, host_addresses(false));
   if (!place.listen_address.empty() && !launch_.is_guest()) {
-    OBJ_TRY(auto listener, listen_on_endpoint({place.listen_address, named.coordinator_port}));
+    meeting_place_ = {place.listen_address, named.coordinator_port};
+    OBJ_TRY(auto listener, listen_on_endpoint(meeting_place_));
     if (listener) {
       listener_ = std::move(*listener);
       if (address_.empty()) address_ = place.addresses.front();
@@ -137,7 +162,8 @@ Outcome<bool> Membership::lead(uint64_t deadline_ns, uint64_t ready_deadline_ns)
   upstream_.emplace(obj::UniqueFd(pair[0]));
   peers_.emplace(++last_peer_, Peer{Channel(obj::UniqueFd(pair[1])), 0});
   coordinator_.emplace(Coordinator::Terms{launch_.job.ranks, invitation_.token, deadline_ns,
-                                          ready_deadline_ns, salt_, !refuses_guests_});
+                                          ready_deadline_ns, salt_, !refuses_guests_,
+                                          expects_daemons_});
   coordinator_->on_message(last_peer_, hello(invitation_.token));
   return true;
 }
@@ -175,11 +201,12 @@ Message Membership::hello(const std::string& token) const {
   const Job& job = launch_.job;
   return {"hello",
           {token, job.host, std::to_string(job.rank),
-           std::to_string(launch_.is_guest() ? 0 : job.local_ranks)}};
+           std::to_string(launch_.is_guest() ? 0 : job.local_ranks), std::to_string(node_id_),
+           launch_.may_restart() ? job.id : "", std::to_string(job.ranks)}};
 }
 
 std::string Membership::entry_name(uint32_t number) const {
-  return launch_.job.id + "." + std::to_string(number);
+  return first_launch_ + "." + std::to_string(number);
 }
 
 size_t Membership::strangers() const {
@@ -217,14 +244,41 @@ void Membership::serve(uint64_t now_ns) {
     }
   }
   coordinator_->on_time(now_ns);
-  if (refuses_guests_ && coordinator_->phase() != Coordinator::Phase::kForming) {
+  if (refuses_guests_ && coordinator_->phase() != Coordinator::Phase::kForming &&
+      coordinator_->called_launch().empty()) {
     listener_ = obj::UniqueFd(-1);
   }
+  if (launch_.may_restart()) invite_new_hosts();
   // Before any rank hears of it: a script's next objrun must not find this one's entries.
   update_entries(now_ns);
   for (const Delivery& delivery : coordinator_->take_deliveries()) {
     const auto peer = peers_.find(delivery.to);
     if (peer != peers_.end()) peer->second.channel.send(delivery.message);
+  }
+}
+
+// A step that fails is repeated in the next turn.
+void Membership::invite_new_hosts() {
+  const std::string& called = coordinator_->called_launch();
+  if (!called.empty() && refuses_guests_) {
+    const std::string& name = launch_.options.name;
+    const auto key = MeetingKey::from_environment();
+    if (!key) return;
+    coordinator_->set_token(key->token(name.empty() ? called : name).value_or(invitation_.token));
+    if (listener_.get() >= 0) return;
+    auto listener = listen_on_endpoint(meeting_place_).value_or(std::nullopt);
+    if (listener) listener_ = std::move(*listener);
+  }
+  if (!rendezvous_) return;
+  const bool is_forming = coordinator_->phase() == Coordinator::Phase::kForming;
+  const std::string entry = Rendezvous::entry_for_restart(is_forming ? first_launch_ : called);
+  if (!store_entry_.empty() && store_entry_ != entry)
+    rendezvous_->remove(std::exchange(store_entry_, ""));
+  if (!is_forming && called.empty()) return;
+  if (const auto found = rendezvous_->read(entry)) {
+    is_superseded_ = found->token != invitation_.token;
+  } else if (!is_forming && rendezvous_->claim(entry, invitation_).value_or(false)) {
+    store_entry_ = entry;
   }
 }
 

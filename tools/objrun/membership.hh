@@ -25,9 +25,14 @@ namespace objrun {
 // Lifetime: the Launch must outlive it.
 class Membership {
  public:
-  explicit Membership(const Launch& launch) : launch_(launch) {}
+  // `node_id`: of the daemon that this host has from an earlier launch, or 0.
+  Membership(const Launch& launch, uint32_t node_id, bool expects_daemons)
+      : launch_(launch), node_id_(node_id), expects_daemons_(expects_daemons) {}
   Membership(const Membership&) = delete;
-  ~Membership() { withdraw(); }
+  ~Membership() {
+    withdraw();
+    if (!store_entry_.empty()) rendezvous_->remove(store_entry_);
+  }
 
   // Blocks until this host leads or is admitted, at most for the timeout. Returns false if the job
   // that a guest host wanted to join is not there, or if `is_wanted` has said that no rank waits
@@ -40,9 +45,15 @@ class Membership {
   const std::string& secret() const { return invitation_.secret; }
   const std::string& failed_attempt() const { return failed_attempt_; }  // to reach another host
 
+  bool admits_hosts() const { return !invitation_.token.empty(); }
+
   // These are the coordinator's part of the event loop. They do nothing on other hosts.
   void add_descriptors(std::vector<pollfd>& watched) const;
   void serve(uint64_t now_ns);
+  // The launch whose hosts this coordinator gathers has a store already.
+  bool is_superseded() const {
+    return is_superseded_ || (coordinator_ && coordinator_->is_surprised());
+  }
 
   // Says that this host's daemon is gone, and waits until all are, or until `deadline_ns`.
   void leave(uint64_t deadline_ns);
@@ -62,6 +73,8 @@ class Membership {
   Outcome<void> enter(const Invitation& invitation, uint64_t connect_deadline_ns,
                       uint64_t deadline_ns);
   bool follow(const Invitation& invitation, uint64_t deadline_ns);
+  bool follow_earlier_launch();
+  void invite_new_hosts();
   Message hello(const std::string& token) const;
   std::string entry_name(uint32_t number) const;
   void update_entries(uint64_t now_ns);
@@ -69,6 +82,9 @@ class Membership {
   size_t strangers() const;
 
   const Launch& launch_;
+  const std::string first_launch_ = launch_.job.id;
+  const uint32_t node_id_;
+  const bool expects_daemons_;  // as in Coordinator::Terms
   std::optional<Rendezvous> rendezvous_;
   Invitation invitation_;
   std::string salt_;         // of the daemons' secret, with --coordinator
@@ -82,7 +98,10 @@ class Membership {
   obj::UniqueFd listener_{-1};
   std::map<PeerId, Peer> peers_;
   PeerId last_peer_ = 0;
-  uint32_t entries_ = 0;  // JOB.0 up to this host's own, until they are removed
+  uint32_t entries_ = 0;     // JOB.0 up to this host's own, until they are removed
+  Endpoint meeting_place_;   // with --coordinator
+  std::string store_entry_;  // that this host has written for a roll call
+  bool is_superseded_ = false;
   bool invites_guests_ = false;
   bool refuses_guests_ = false;  // the token is no secret, or no guest could know it
   uint64_t refreshed_ns_ = 0;

@@ -33,6 +33,11 @@ std::string proc_file(pid_t pid, const char* name) {
   return read_file("/proc/" + std::to_string(pid) + "/" + name);
 }
 
+std::string link_target(const char* path) {
+  std::error_code ignored;
+  return std::filesystem::read_symlink(path, ignored);
+}
+
 // Empty if the process is gone or hidden.
 std::vector<std::string> stat_fields(pid_t pid) {
   const std::string text = proc_file(pid, "stat");
@@ -61,7 +66,10 @@ Environment environment_of(pid_t pid) {
 
 LauncherProcess LauncherProcess::find(const Environment& marks) {
   LauncherProcess launcher;
-  for (pid_t pid = marks.empty() ? 0 : ::getppid(); pid > 1;) {
+  for (pid_t pid = marks.empty() ? 0 : ::getppid(); pid > 0;) {
+    // torchrun is often the first process of its container.
+    if (pid == 1 && !marks.contains("TORCHELASTIC_RUN_ID")) break;
+    if (pid == 1 && !link_target("/proc/1/exe").contains("python")) break;
     const auto fields = stat_fields(pid);
     if (fields.empty() || !std::ranges::includes(environment_of(pid), marks)) {
       launcher.pid_ = pid;
@@ -71,6 +79,19 @@ LauncherProcess LauncherProcess::find(const Environment& marks) {
     pid = number_in(fields[kParentField]);
   }
   return launcher;
+}
+
+std::string LauncherProcess::identity() const {
+  return std::to_string(pid_) + "," + start_time_ + "," + link_target("/proc/self/ns/pid");
+}
+
+LauncherProcess LauncherProcess::with_identity(const std::string& identity) {
+  const auto parts = split_at(identity, ',');
+  if (parts.size() < 2) return {};
+  LauncherProcess launcher;
+  launcher.pid_ = number_in(parts[0]);
+  launcher.start_time_ = parts[1];
+  return launcher.identity() == identity ? launcher : LauncherProcess();
 }
 
 bool LauncherProcess::has_ended() const {

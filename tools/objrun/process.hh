@@ -20,8 +20,13 @@ inline constexpr int kExitNotFound = 127;
 class LauncherProcess {
  public:
   // The nearest ancestor whose environment lacks one of `marks`, so shells in between are passed
-  // over. The result is unknown if there are no marks or that ancestor is init.
+  // over. The result is unknown if there are no marks or that ancestor is an init system.
   static LauncherProcess find(const Environment& marks);
+
+  // Tells the process from all others of this host, also from earlier ones and across containers.
+  std::string identity() const;
+  // Unknown if that process is in another PID namespace.
+  static LauncherProcess with_identity(const std::string& identity);
 
   pid_t pid() const { return pid_; }  // 0: unknown
   bool has_ended() const;             // false if it is unknown

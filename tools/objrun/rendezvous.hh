@@ -31,6 +31,9 @@ class Rendezvous {
   // The entry that tells guests where the job `name` is.
   static std::string entry_for_guests(const std::string& name) { return "job-" + name; }
 
+  // The entry that tells the new hosts of a restarted job where its store is.
+  static std::string entry_for_restart(const std::string& launch) { return launch + ".store"; }
+
   // Creates the entry. False if it exists: exactly one of all callers gets true.
   Outcome<bool> claim(const std::string& entry, const Invitation& invitation) const;
 

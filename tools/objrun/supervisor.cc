@@ -8,8 +8,10 @@
 #include <sys/wait.h>
 
 #include <algorithm>
+#include <memory>
 
 #include "base/clock.hh"
+#include "base/os/kernel.hh"
 #include "store/host/system_memory.hh"
 #include "tools/objrun/daemon.hh"
 #include "tools/objrun/host_state.hh"
@@ -24,6 +26,8 @@ namespace {
 constexpr int kStartingTickMs = 10;  // the daemon is asked whether it is ready
 constexpr int kRunningTickMs = 500;
 constexpr uint64_t kFarewellNs = 10'000'000'000;
+// A coordinator that does not answer a launch for so long is lost. TCP would take a minute to tell.
+constexpr uint64_t kCallWaitNs = 10'000'000'000;
 // objd fills its arena at this rate or faster. The first host's daemon starts before the others.
 constexpr uint64_t kFillBytesPerSecond = 256 << 20;
 
@@ -57,7 +61,19 @@ HostState::Terms host_terms(const Launch& launch, const std::string& socket) {
           socket,
           launch.is_guest() ? 0 : launch.job.local_ranks,
           awaits_launcher ? obj::kForeverNs : launch.options.timeout_ns(),
-          launch.options.timeout_ns()};
+          launch.options.timeout_ns(),
+          launch.job.slot,
+          launch.agent,
+          launch.store_options(),
+          !launch.is_guest() && !launch.options.name.empty()};
+}
+
+Outcome<void> write_private_file(const std::string& path, const std::string& text) {
+  const obj::UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  if (file.get() < 0 || ::write(file.get(), text.data(), text.size()) < std::ssize(text)) {
+    return system_failure("cannot write " + path);
+  }
+  return {};
 }
 
 obj::UniqueFd take_over_signals() {
@@ -74,26 +90,11 @@ class Supervisor {
       : launch_(launch),
         listener_(std::move(listener)),
         folder_(ScratchFolder::create_for_socket(launch.job.host)),
-        state_(host_terms(launch, path_of("objd.sock"))),
-        membership_(launch) {}
+        state_(host_terms(launch, path_of("objd.sock"))) {}
 
   void run() {
-    const uint64_t start_span_ns = launch_.options.timeout_ns() +
-                                   2 * memory_.limit_bytes / kFillBytesPerSecond * 1'000'000'000;
-    const uint64_t ready_deadline_ns = obj::monotonic_ns() + start_span_ns;
-    // Later than the coordinator's, whose message says more.
-    start_deadline_ns_ = ready_deadline_ns + kFarewellNs;
-    const auto is_wanted = [&] {
-      serve_wrappers(0);
-      return !wrappers_.empty();
-    };
-    const Outcome<bool> is_member = folder_ ? membership_.establish(ready_deadline_ns, is_wanted)
-                                            : std::unexpected(folder_.error());
-    if (!is_member) {
-      serve_wrappers(obj::monotonic_ns() + kFarewellNs / 10);
-      state_.on_error(is_member.error());
-    }
-    if (is_member.value_or(false)) {
+    watch_launch();
+    if (find_coordinator(false)) {
       while (!state_.ending() && !is_terminated_) iterate();
       daemon_.stop(state_.has_started() ? obj::monotonic_ns() + launch_.options.timeout_ns() : 0);
     }
@@ -102,8 +103,8 @@ class Supervisor {
     listener_ = obj::UniqueFd(-1);
     // Only the end of the whole job is worth waiting for.
     const bool is_job_over = state_.ending() == Message{"stop"};
-    if (is_member.value_or(false)) {
-      membership_.leave(is_job_over ? obj::monotonic_ns() + kFarewellNs : 0);
+    if (membership_) {
+      membership_->leave(is_job_over ? obj::monotonic_ns() + kFarewellNs : 0);
     }
     if (state_.ending() && !is_job_over) report_failure(*state_.ending());
   }
@@ -113,18 +114,100 @@ class Supervisor {
     return folder_ ? folder_->path() + "/" + name : "";
   }
 
+  void watch_launch() {
+    ready_deadline_ns_ = obj::monotonic_ns() + launch_.options.timeout_ns() +
+                         2 * memory_.limit_bytes / kFillBytesPerSecond * 1'000'000'000;
+    launcher_ = obj::open_process(launch_.launcher.pid());
+  }
+
+  bool find_coordinator(bool expects_daemons) {
+    const std::string launch_id = launch_.job.id;
+    const auto is_wanted = [&] {
+      serve_wrappers(0);
+      return !wrappers_.empty() && launch_.job.id == launch_id;
+    };
+    membership_ =
+        std::make_unique<Membership>(launch_, has_objects() ? plan_.node_id : 0, expects_daemons);
+    const Outcome<bool> is_member = folder_ ? membership_->establish(ready_deadline_ns_, is_wanted)
+                                            : std::unexpected(folder_.error());
+    call_deadline_ns_ = obj::kForeverNs;
+    if (is_member.value_or(false)) {
+      state_.on_coordinator_found(launch_.job.local_ranks);
+      return true;
+    }
+    membership_.reset();
+    if (!is_member) {
+      serve_wrappers(obj::monotonic_ns() + kFarewellNs / 10);
+      state_.on_error(is_member.error());
+    }
+    return false;
+  }
+
+  void drop_coordinator() {
+    membership_.reset();
+    is_daemon_starting_ = false;
+    state_.on_coordinator_closed();
+  }
+
+  bool is_coordinator_useless(uint64_t now_ns) {
+    if (membership_->coordinator().is_closed() || membership_->is_superseded()) return true;
+    const bool awaits_call = call_deadline_ns_ != obj::kForeverNs;
+    // The launch for which this host has joined may have failed, or another may have followed it.
+    if (state_.is_new_member()) return !state_.is_gathering() || awaits_call;
+    // The directory has ended with this host's daemon.
+    if (launch_.may_restart() && plan_.directory.empty() && !daemon_.is_running()) return true;
+    const bool lacks_network =
+        !membership_->admits_hosts() && launch_.job.local_ranks < launch_.job.ranks;
+    return now_ns > call_deadline_ns_ ||
+           (state_.is_gathering() && (lacks_network || (!awaits_call && !daemon_.is_running())));
+  }
+
+  bool has_objects() const { return state_.has_started() && daemon_.is_running(); }
+
+  void tell_coordinator(Message message) {
+    // Without a daemon this host only opens the roll call, and then joins it like a new one.
+    if (message.verb == "launch" && !daemon_.is_running()) message.fields.at(1) = "0";
+    if (membership_) membership_->coordinator().send(message);
+  }
+
+  void follow_later_launch() {
+    const auto request = state_.take_launch();
+    if (!request) return;
+    launch_.job.id = request->field(RankField::kJob);
+    launch_.job.rank = request->number(RankField::kRank);
+    launch_.job.ranks = request->number(RankField::kRanks);
+    launch_.job.local_ranks = request->number(RankField::kLocalRanks);
+    launch_.agent = request->field(RankField::kAgent);
+    launch_.launcher = LauncherProcess::with_identity(request->field(RankField::kLauncher));
+    call_deadline_ns_ =
+        obj::monotonic_ns() + std::min(kCallWaitNs, launch_.options.timeout_ns() / 2);
+    watch_launch();
+  }
+
+  void watch_launcher() {
+    const bool is_agent_hidden = !launch_.agent.empty() && launch_.launcher.pid() == 0;
+    if (!launch_.launcher.has_ended() && !is_agent_hidden) return;
+    launcher_ = obj::UniqueFd(-1);
+    state_.on_launcher_ended();
+  }
+
   void iterate() {
+    if (!membership_ && state_.is_gathering()) find_coordinator(true);
     const uint64_t now_ns = obj::monotonic_ns();
     take_signals();
     serve_wrappers(0);
-    membership_.serve(now_ns);
-    hear_coordinator();
+    if (membership_) {
+      membership_->serve(now_ns);
+      hear_coordinator();
+    }
     watch_daemon(now_ns);
-    if (launch_.launcher.has_ended()) state_.on_launcher_ended();
+    if (membership_ && !state_.ending() && is_coordinator_useless(now_ns)) drop_coordinator();
+    watch_launcher();
     state_.settle(now_ns);
+    follow_later_launch();
     for (const Delivery& delivery : state_.take_deliveries()) {
       if (delivery.to == HostState::kCoordinator) {
-        membership_.coordinator().send(delivery.message);
+        tell_coordinator(delivery.message);
       } else if (wrappers_.contains(delivery.to)) {
         wrappers_.at(delivery.to).send(delivery.message);
       }
@@ -135,13 +218,14 @@ class Supervisor {
   void sleep() {
     std::vector<pollfd> watched{{signals_.get(), POLLIN, 0},
                                 {listener_.get(), POLLIN, 0},
+                                {launcher_.get(), POLLIN, 0},
                                 {daemon_.warning_fd(), POLLIN, 0}};
-    const Channel& coordinator = membership_.coordinator();
-    if (!coordinator.is_closed()) watched.push_back({coordinator.fd(), POLLIN, 0});
     for (const auto& [id, wrapper] : wrappers_) watched.push_back({wrapper.fd(), POLLIN, 0});
-    membership_.add_descriptors(watched);
-    const bool is_starting = daemon_.is_running() && !is_daemon_ready_;
-    ::poll(watched.data(), watched.size(), is_starting ? kStartingTickMs : kRunningTickMs);
+    if (membership_) {
+      watched.push_back({membership_->coordinator().fd(), POLLIN, 0});
+      membership_->add_descriptors(watched);
+    }
+    ::poll(watched.data(), watched.size(), is_daemon_starting_ ? kStartingTickMs : kRunningTickMs);
   }
 
   // Other signals are meant for the program: Slurm sends them to every process of the step.
@@ -172,19 +256,23 @@ class Supervisor {
       if (channel.is_closed()) state_.on_wrapper_closed(id);
       entry = channel.is_closed() ? wrappers_.erase(entry) : std::next(entry);
     }
+    follow_later_launch();
   }
 
   void hear_coordinator() {
-    Channel& coordinator = membership_.coordinator();
-    if (coordinator.is_closed()) return;
+    Channel& coordinator = membership_->coordinator();
     while (const auto message = coordinator.receive()) {
-      if (message->verb != "start") {
+      if (message->verb == "call") call_deadline_ns_ = obj::kForeverNs;
+      const bool is_roll_call = message->verb == "call" || message->verb == "begin";
+      if (is_roll_call && !daemon_.is_running()) continue;
+      if (message->verb == "forget") {
+        Daemon::forget_node(plan_.socket, message->number(0));
+      } else if (message->verb != "start") {
         state_.on_coordinator_message(*message);
       } else if (const auto started = start_daemon(*message); !started) {
         state_.on_error(started.error());
       }
     }
-    if (coordinator.is_closed()) state_.on_coordinator_closed();
   }
 
   Outcome<void> start_daemon(const Message& order) {
@@ -194,46 +282,69 @@ class Supervisor {
                     .socket = path_of("objd.sock"),
                     .spill_folders = {},
                     .node_id = order.number(0),
-                    .address = membership_.address(),
+                    .address = membership_->address(),
                     .directory = order.field(1),
                     .secret_file = path_of("secret"),
-                    .is_visitor = launch_.is_guest()};
+                    .is_visitor = launch_.is_guest(),
+                    .config_file = launch_.may_restart() ? path_of("objd.conf") : ""};
+    Outcome<void> written;
+    if (!membership_->secret().empty())
+      written = write_private_file(plan.secret_file, membership_->secret());
+    if (written && !plan.config_file.empty()) {
+      written = write_private_file(
+          plan.config_file, plan.directory.empty() ? "" : "directory = " + plan.directory + "\n");
+    }
+    if (!written) return written;
+    is_daemon_starting_ = true;
+    directory_deadline_ns_ = 0;
+    // A new directory takes the scope over from the daemons that have it.
+    creates_scope_ = plan.directory.empty() && order.field(2).empty();
+    const bool fits =
+        plan.node_id == plan_.node_id && (plan.address.empty() || !plan_.address.empty());
+    plan_.directory = plan.directory;
+    if (has_objects() && fits) return Daemon::restart(plan.socket);
+    plan_ = plan;
+    if (has_objects()) {
+      state_.on_coordinator_message(
+          {"warn",
+           {"host " + launch_.job.host +
+            ": objd cannot join the job's new hosts, and starts again without its objects; give "
+            "torchrun --nnodes MIN:MAX, or use --attach"}});
+    }
+    daemon_.stop(0);
+    for (const char* state : {".journal", ".decisions"}) ::unlink((plan.socket + state).c_str());
+    spill_folders_.clear();
     for (const std::string& parent : launch_.options.spill_folders) {
       OBJ_TRY(ScratchFolder folder, ScratchFolder::create(parent, launch_.job.host));
       plan.spill_folders.push_back(folder.path());
       spill_folders_.push_back(std::move(folder));
     }
-    if (const std::string& secret = membership_.secret(); !secret.empty()) {
-      const obj::UniqueFd file(
-          ::open(plan.secret_file.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-      if (file.get() < 0 ||
-          ::write(file.get(), secret.data(), secret.size()) < std::ssize(secret)) {
-        return system_failure("cannot write " + plan.secret_file);
-      }
-    }
     OBJ_TRY(const auto arguments, daemon_arguments(plan));
-    is_first_host_ = plan.directory.empty();
     return daemon_.start(arguments, path_of("objd.log"), path_of("warning"));
   }
 
   void watch_daemon(uint64_t now_ns) {
     if (const auto warning = daemon_.take_warning()) {
-      membership_.coordinator().send({"warn", {"host " + launch_.job.host + ": " + *warning}});
+      tell_coordinator({"warn", {"host " + launch_.job.host + ": " + *warning}});
     }
     if (const auto fate = daemon_.reap()) state_.on_error(*fate);
-    if (!state_.has_started() && now_ns > start_deadline_ns_) {
-      state_.on_error("the job did not start in time; try a longer --timeout");
+    // Later than the coordinator's deadline, whose message says more.
+    if (state_.is_gathering() && now_ns > ready_deadline_ns_ + kFarewellNs) {
+      state_.on_error(
+          "the job did not start in time; check that all its hosts run objrun, or try a longer "
+          "--timeout");
     }
-    if (!daemon_.is_running() || is_daemon_ready_) return;
+    is_daemon_starting_ &= daemon_.is_running();
+    if (!is_daemon_starting_) return;
     const auto status = Daemon::status(path_of("objd.sock"));
     if (!status) return;
     if (status->error.empty()) {
-      is_daemon_ready_ = true;
-      if (is_first_host_) {
+      is_daemon_starting_ = false;
+      if (creates_scope_) {
         const auto created = create_own_store_scope(path_of("objd.sock"));
         if (!created) return state_.on_error(created.error());
       }
-      membership_.coordinator().send({"ready", {status->directory}});
+      tell_coordinator({"ready", {status->directory}});
     } else if (directory_deadline_ns_ == 0) {
       directory_deadline_ns_ = now_ns + launch_.options.timeout_ns();
     } else if (now_ns > directory_deadline_ns_) {
@@ -244,7 +355,7 @@ class Supervisor {
   // One wrapper prints the reason. The others exit after it, since a launcher may kill all ranks as
   // soon as one has failed.
   void report_failure(Message reason) {
-    if (reason.verb == "missing") reason.fields.push_back(membership_.failed_attempt());
+    if (reason.verb == "missing") reason.fields.push_back(membership_->failed_attempt());
     for (const PeerId id : state_.waiting_wrappers()) {
       Channel& wrapper = wrappers_.at(id);
       wrapper.send(reason);
@@ -253,7 +364,8 @@ class Supervisor {
     }
   }
 
-  const Launch& launch_;
+  Launch launch_;               // the latest, but with the options of the first
+  obj::UniqueFd launcher_{-1};  // readable when it has ended
   const obj::UniqueFd signals_ = take_over_signals();
   const MemoryFacts memory_ = gather_memory_facts();
   obj::UniqueFd listener_;
@@ -262,12 +374,14 @@ class Supervisor {
   Outcome<ScratchFolder> folder_;
   std::vector<ScratchFolder> spill_folders_;
   HostState state_;
-  Membership membership_;
+  std::unique_ptr<Membership> membership_;  // null while this host has no coordinator
+  DaemonPlan plan_;
   Daemon daemon_;
-  uint64_t start_deadline_ns_ = 0;
+  uint64_t ready_deadline_ns_ = 0;
+  uint64_t call_deadline_ns_ = obj::kForeverNs;
   uint64_t directory_deadline_ns_ = 0;
-  bool is_first_host_ = false;
-  bool is_daemon_ready_ = false;
+  bool creates_scope_ = false;
+  bool is_daemon_starting_ = false;
   bool is_terminated_ = false;
 };
 

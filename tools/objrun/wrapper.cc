@@ -32,8 +32,9 @@ struct Admission {
 std::string supervisor_name(const Launch& launch) {
   const Job& job = launch.job;
   const std::string& name = launch.options.name;
+  const std::string unnamed = launch.agent.empty() ? job.id + "\n" + job.slot : launch.agent;
   return "objrun-" + std::to_string(::geteuid()) + "-" +
-         digest(job.host + "\n" + (name.empty() ? job.id + "\n" + job.slot : name));
+         digest(job.host + "\n" + (name.empty() ? unnamed : name));
 }
 
 // Guests share a daemon only if they see the same files.
@@ -78,9 +79,14 @@ Outcome<std::optional<Channel>> reach_supervisor(const Launch& launch, bool is_a
 // The path of the daemon's socket. Empty if the supervisor ended without an answer.
 Outcome<std::string> ask_for_store(const Launch& launch, Channel& supervisor,
                                    uint64_t& deadline_ns) {
-  supervisor.send(launch.is_guest()
-                      ? Message{"guest"}
-                      : Message{"rank", {launch.job.id, std::to_string(launch.job.rank)}});
+  supervisor.send(
+      launch.is_guest()
+          ? Message{"guest"}
+          : Message{
+                "rank",
+                {launch.job.id, std::to_string(launch.job.rank), std::to_string(launch.job.ranks),
+                 std::to_string(launch.job.local_ranks), launch.job.slot, launch.agent,
+                 launch.launcher.identity(), launch.store_options()}});
   bool is_deferred = false;
   while (!supervisor.is_closed()) {
     if (launch.launcher.has_ended()) return std::unexpected(kLauncherEnded);

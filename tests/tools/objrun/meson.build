@@ -10,7 +10,7 @@ gtest_programs += {
 if not is_sanitized
   job_env = has_python_package ? {'OBJ_TEST_PYTHON': package_python.full_path()} : {}
   job_package = has_python_package ? python_package : []
-  foreach name : ['alone', 'mpirun', 'hosts', 'launchers', 'guide']
+  foreach name : ['alone', 'mpirun', 'hosts', 'launchers', 'restarts', 'guide']
     test('tools/objrun/' + name, find_program('python3'),
       args: ['-B', files(name + '_test.py'), meson.project_build_root()], env: job_env,
       depends: [objrun, objd, objctl, mpi_examples, job_package], suite: 'tools', timeout: 400)

@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Jobs that start again: under a stand-in for torchrun's agent, and by name beside a guest.
+
+The agent is a shell that runs the lines which the test sends it. Hosts are namespaces of this test.
+"""
+import contextlib
+import itertools
+import os
+import signal
+import subprocess
+
+import jobs
+from jobs import SMALL, wait_until
+
+SAVE = "echo saved | objctl put --no-progress --replicas 2 --name old$rank - > /dev/null; exit 1"
+# Exclusive puts and deletes need a directory that leads.
+RESUME = """get old0; get old1; name=new$rank.$MASTER_PORT
+    echo new | objctl put --no-progress --exclusive --replicas $WORLD_SIZE --name $name - >/dev/null
+    objctl rm name:$name > /dev/null
+    while [ $WORLD_SIZE = 2 ] && objctl ls --cluster --under-replicated | grep -q old; do
+        sleep 0.2
+    done"""
+RESUMED = "saved\nsaved\nstatus 0\n"
+
+
+class Restarts(jobs.JobTest):
+    options = f"{SMALL} --set node_loss_timeout_s=2"
+
+    def agent(self, host, arguments=""):
+        agent = self.start(f"on {host} sh -s {arguments}", stdin=subprocess.PIPE)
+        self.addCleanup(agent.stdin.close)
+        return agent
+
+    def start_worker(self, agent, text, rank=0, ranks=1, port=1):
+        worker = self.script(f"objrun {self.options} {self.script(text)}; exit")
+        print(f"RANK={rank} GROUP_RANK={rank} WORLD_SIZE={ranks} LOCAL_WORLD_SIZE=1 "
+              f"MASTER_ADDR=login MASTER_PORT={port} TORCHELASTIC_RUN_ID=none "
+              f"TORCHELASTIC_RESTART_COUNT={rank * port} {worker}; echo status $?; echo end",
+              file=agent.stdin, flush=True)
+
+    def outputs(self, agents):
+        return ["".join(itertools.takewhile("end\n".__ne__, agent.stdout)) for agent in agents]
+
+    def attempt(self, agents, text, port=1):
+        """The first agent's host arrives first."""
+        for rank, agent in enumerate(agents):
+            self.start_worker(agent, text, rank, len(agents), port)
+            if rank == 0 and len(agents) > 1 and "--coordinator" not in self.options:
+                wait_until(lambda: list(self.folder.glob(".cache/objrun-*/*.*")))
+                wait_until(lambda: self.pids("objd"))
+        return self.outputs(agents)
+
+    def crashed_job(self, *hosts):
+        agents = [self.agent(host, "torchrun --nnodes 1:3") for host in hosts]
+        self.assertEqual(self.attempt(agents, SAVE), ["status 1\n"] * len(hosts))
+        return agents
+
+    def expect_resume(self, agents, port=2):
+        self.assertEqual(self.attempt(agents, RESUME, port), [RESUMED] * len(agents))
+
+    def lose(self, host, *names):
+        there = map(int, subprocess.check_output(["ip", "netns", "pids", host]).split())
+        lost = set(there) & set(self.pids(*names))
+        for number, pid in itertools.product((signal.SIGSTOP, signal.SIGKILL), lost):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        wait_until(lambda: not lost & set(self.pids()))
+
+    def end(self, *agents):
+        for agent in agents:
+            agent.kill()
+        self.await_no_processes()
+
+    def test_each_agent_has_its_own_store_until_it_is_killed(self):
+        agent, other = self.agent("host1"), self.agent("host1")
+        self.attempt([agent], "put a b; kill -9 $PPID")
+        for port in (1, 2):
+            self.assertEqual(self.attempt([agent], "get a", port), ["b\nstatus 0\n"])
+        self.assertIn("status 1", self.attempt([other], "objctl contains name:a")[0])
+        self.end(agent, other)
+        self.expect_clean_now()
+
+    def test_hosts_restart_alone_or_with_other_ranks(self):
+        agents = self.crashed_job("host1", "host2")
+        self.start_worker(agents[1], RESUME, 1, 2)
+        self.assertEqual(self.outputs(agents[1:]), [RESUMED])
+        self.expect_resume(agents[::-1])
+        self.end(*agents)
+        self.expect_clean_now()
+
+    def test_a_new_host_replaces_one_and_then_outlives_the_first(self):
+        first, _ = self.crashed_job("host1", "host2")
+        self.lose("host2")
+        new = self.agent("host3")
+        self.expect_resume([new, first], port=1)
+        self.lose("host1")
+        self.expect_resume([new])
+        self.end(new)
+
+    def test_a_new_host_replaces_the_first(self):
+        _, second = self.crashed_job("host1", "host2")
+        self.lose("host1")
+        new = self.agent("host3")
+        self.start_worker(new, RESUME, 0, 2, port=2)
+        wait_until(lambda: len(list(self.folder.glob("objrun-*/*.decisions"))) == 2)
+        self.start_worker(second, RESUME, 1, 2, port=2)
+        self.assertEqual(self.outputs([new, second]), [RESUMED] * 2)
+        self.end(new, second)
+
+    def test_the_job_shrinks_when_the_first_host_falls_silent_and_grows_again(self):
+        _, second = self.crashed_job("host1", "host2")
+        self.run_job("ip link set to1 down")
+        self.addCleanup(subprocess.run, ["ip", "link", "set", "to1", "up"], check=True)
+        self.lose("host1")
+        self.expect_resume([second])
+        new = self.agent("host3")
+        self.expect_resume([second, new], port=3)
+        self.end(new, second)
+
+    def test_a_job_grows_from_one_host(self):
+        first, new = self.agent("host1", "torchrun --nnodes 1:2"), self.agent("host2")
+        self.attempt([first], "put old0 saved; put old1 saved")
+        self.expect_resume([new, first])
+        self.end(new, first)
+        self.expect_clean_now()
+
+    def test_killed_daemons_start_again(self):
+        agents = self.crashed_job("host1", "host2")
+        for port, host in enumerate(("host2", "host1"), 2):
+            self.lose(host, "objd")
+            self.expect_resume(agents, port)
+        self.end(*agents)
+
+    def test_new_hosts_meet_the_others_at_the_coordinator(self):
+        self.options += " --coordinator host1:7700"
+        agents = self.crashed_job("host1", "host2")
+        for rank, host in ((1, "host2"), (0, "host1")):
+            self.lose(host)
+            agents[rank] = self.agent(host)
+            self.expect_resume(agents, port=2 + rank)
+            self.assertEqual(self.run_job("on host1 ss -Hltn sport = :7700"), "")
+        self.end(*agents)
+
+    def test_an_attached_job_keeps_its_scope_until_the_agent_is_killed(self):
+        self.env["OBJD_SOCKET"] = str(self.folder / "socket")
+        daemon = self.start(f"{jobs.BUILD}/tools/objd/objd --config /dev/null "
+                            "--object-store-memory 16M --scope-grace-period-s 0")
+        next(line for line in daemon.stdout if "event=ready" in line)
+        self.options = "--attach"
+        agent = self.agent("host1")
+        first = self.attempt([agent], "put a b; echo $OBJD_SCOPE b")
+        self.start_worker(agent, "echo $OBJD_SCOPE $(get a)", 1, 2, port=2)
+        self.assertEqual(self.outputs([agent]), first)
+        agent.kill()
+        wait_until(lambda: "job-" not in self.run_job("objctl scopes"))
+        self.run_job("objctl contains name:a", 1)
+
+    def named(self, host, text, options=""):
+        return self.start(f"on {host} objrun {SMALL} --job heat {options} {self.script(text)}")
+
+    def guest(self, host):
+        return self.start(f"on {host} objrun {SMALL} --join heat "
+                          f"{self.script('touch joined; await go; get last')}")
+
+    def test_a_named_job_adopts_the_store_that_its_guest_keeps(self):
+        guest = self.guest("host1")
+        self.finish(self.named("host1", "put a b; await joined; kill -9 $PPID"), None)
+        self.assertRegex(self.finish(self.named("host1", "get a", "--spill disk")),
+                         "keeps its earlier --memory.*\nb\n")
+        moved = self.named("host2", "put last $(get a); touch moved; await go")
+        self.await_files("moved")
+        for host in ("host1", "host2"):
+            self.assertIn("already runs", self.finish(self.named(host, "true"), 125))
+        self.touch("go")
+        self.finish(moved)
+        self.assertEqual(self.finish(guest), "b\n")
+        self.await_clean()
+
+    def test_numbered_ranks_adopt_the_store_of_a_guest_on_another_host(self):
+        guest = self.guest("host3")
+        for text in ("put a$rank b; await joined", "[ $rank != 0 ] || put last $(get a2)"):
+            for rank in [self.named(host, f"{text}; exit 3", f"--rank {number} --ranks 3")
+                         for number, host in enumerate(("host1", "host2", "host2"))]:
+                self.assertEqual(self.finish(rank, 3), "")
+        self.touch("go")
+        self.assertEqual(self.finish(guest), "b\n")
+        self.await_clean()
+
+
+if __name__ == "__main__":
+    jobs.main(needs_hosts=True)
