@@ -214,6 +214,8 @@ std::optional<Daemon::Status> Daemon::status(const std::string& socket) {
   if (!report.is_object()) return std::nullopt;
   auto& cluster = report["cluster"];
   if (!cluster.is_object() || !cluster["directory"].is_string()) return Status{};
+  // After a restart the first reads would go over TCP. The words are those of VerbsReads.
+  if (cluster["transport"].dump().contains("it is being opened")) return std::nullopt;
   Status status{cluster["directory"].get<std::string>(), ""};
   if (cluster["directory_connected"] != true) {
     const auto& error = cluster["directory_trouble"];

@@ -56,7 +56,7 @@ class Daemon {
   std::optional<std::string> take_warning();
   int warning_fd() const { return warnings_.get(); }
 
-  // Empty until the daemon answers on `socket`.
+  // Empty until the daemon answers on `socket`, and has tried to open its RDMA ports.
   static std::optional<Status> status(const std::string& socket);
 
   // Makes the daemon read its configuration and secret again. It keeps its objects and clients.
