@@ -210,8 +210,10 @@ NodeConfig Inheritance::fit(NodeConfig config) const {
   for (const manifest::Addresses& bound : reader().all<manifest::Addresses>()) {
     const std::string directory =
         cluster.directory_listen.empty() ? cluster.listen : cluster.directory_listen;
-    if (directory.ends_with(":0") && cluster.directories.empty() && !bound.directory.empty()) {
-      cluster.directory_listen = with_port_of(directory, bound.directory);
+    if (directory.ends_with(":0") && cluster.directories.empty()) {
+      // A new directory takes any port, since the one after the node's may be in use.
+      cluster.directory_listen =
+          bound.directory.empty() ? directory : with_port_of(directory, bound.directory);
     }
     if (cluster.listen.ends_with(":0")) cluster.listen = with_port_of(cluster.listen, bound.node);
   }
