@@ -122,7 +122,7 @@ on_both_transports() {
   check "$name" tests/transports/traced "$@" 2>&1 | tee "$output"
   if tests/transports/run lists "$name"; then
     check "cards:$name" tests/transports/run one "$name" "$@"
-  elif grep -q ' moves objects over ' "$output"; then
+  elif tests/transports/run lacks "$name" < "$output"; then
     echo "fail cards:$name has two nodes: add it to tests/transports/two_nodes.txt" >> "$CI_RESULTS"
   fi
   rm "$output"
