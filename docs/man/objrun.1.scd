@@ -146,7 +146,7 @@ container.
 The job may restart with fewer, more or other hosts. A lost host takes its copies along, so put what must survive with
 replicas. If that host ran the directory, another one takes over at the restart; guests on other hosts must then join
 again. With *--coordinator*, a job of several hosts needs that _HOST_ or a replacement with its name. A job that begins
-on one host keeps its objects as it grows only if torchrun has *--nnodes* _MIN_:_MAX_.
+on one host keeps its objects as it grows only if torchrun has "--nnodes MIN:MAX".
 
 If a job with a name has ended while a *--join* guest keeps its store, the next launch with that name adopts the store,
 on the same hosts or on others.
