@@ -167,6 +167,13 @@ int obj_release_many(obj_client* client, obj_view* views, size_t count) {
       latest, [&](Client& session) { return obj::client::release_many(session, {views, count}); });
 }
 
+int obj_is_connected(obj_client* client) {
+  if (client == nullptr) return 0;
+  Client& latest = client->sessions.latest();
+  const SessionUsers::Visit visit(latest.users(), &reconnect_began_ns);
+  return visit && latest.is_current() ? 1 : 0;
+}
+
 int obj_contains(obj_client* client, const obj_id* id, int* present) {
   if (any_null(client, id, present)) return null_argument("obj_contains");
   return with(client, [&](Client& session) {

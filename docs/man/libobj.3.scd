@@ -130,7 +130,11 @@ int obj_open(const char *socket_path,
              const struct obj_open_options *options,
              struct obj_client **client);
 void obj_close(struct obj_client *client);
+int obj_is_connected(struct obj_client *client);
 ```
+
+*obj_is_connected*() never waits, and returns 0 if objd has ended or restarted since the last call. The next call then
+reconnects, for which even an asynchronous one waits, so make that call outside of an event loop.
 
 *obj_open*() connects to this node's objd; ENVIRONMENT describes how it finds the socket. The option *pins_max*
 limits the views that the client may hold at once, and *requests_max* its operations in flight. *spin_us* is how long

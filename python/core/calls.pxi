@@ -60,21 +60,26 @@ cdef class Call(Request):
     cdef int begin(self, Session session) except -1:
         cdef obj_client* client = session.client
         cdef const obj_id* ids = <obj_id*><char*>self.ids
+        cdef const obj_ticket* tickets = NULL
+        if self.tickets is not None:
+            tickets = <const obj_ticket*><const char*>self.tickets
         cdef int status
+        cdef void* thread = enter_start(client)
         if self.kind == PUT_CALL:
             status = obj_put_many_async(client, self.entries, self.count, self.timeout_ms,
                                         self.statuses, &self.handle)
         elif self.kind == DELETE_CALL:
             status = obj_delete_many_async(client, ids, self.count, self.statuses, &self.handle)
-        elif self.tickets is not None:
+        elif tickets != NULL:
             status = obj_get_many_by_ticket_async(
-                client, <const obj_ticket*><const char*>self.tickets, self.count, self.timeout_ms,
+                client, tickets, self.count, self.timeout_ms,
                 self.flags, self.views, self.statuses, &self.handle)
         elif self.kind == GET_CALL:
             status = obj_get_many_async(client, ids, self.count, self.timeout_ms, self.flags,
                                         self.views, self.statuses, &self.handle)
         else:
             status = obj_wait_object_async(client, ids, self.timeout_ms, &self.handle)
+        leave_start(thread)
         if status != OBJ_OK:
             raise failure(status, None)
         return 0
@@ -210,12 +215,14 @@ cdef class LookupCall(Call):
     cdef int begin(self, Session session) except -1:
         cdef const obj_id* ids = <obj_id*><char*>self.ids
         cdef obj_presence* found = <obj_presence*><char*>self.answers
+        cdef uint64_t* versions = <uint64_t*><char*>self.versions
+        cdef void* thread = enter_start(session.client)
         cdef int status = obj_lookup_with_async(session.client, ids, self.count, self.timeout_ms,
-                                                self.flags, found, <uint64_t*><char*>self.versions,
-                                                &self.handle)
+                                                self.flags, found, versions, &self.handle)
         if status == OBJ_EREFUSED:
             status = obj_lookup_with_async(session.client, ids, self.count, self.timeout_ms,
                                            self.flags, found, NULL, &self.handle)
+        leave_start(thread)
         if status != OBJ_OK:
             raise failure(status, None)
         return 0
@@ -319,7 +326,9 @@ def start_call(Client client not None, Call call not None):
 
 def completion_descriptor(Session session not None):
     cdef int descriptor = -1
+    cdef void* thread = enter_start(session.client)
     cdef int status = obj_completion_fd(session.client, &descriptor)
+    leave_start(thread)
     if status != OBJ_OK:
         raise failure(status, None)
     return descriptor

@@ -73,6 +73,19 @@ cdef class Client:
         self.shares = False
         self.session()
 
+    def _is_connected(self):
+        """Returns whether a request starts without waiting for objd."""
+        return (self.current is not None and obj_is_connected(self.current.client) != 0
+                and obj_is_connected(self.range_session().client) != 0)
+
+    def _reconnect(self):
+        cdef Session session
+        cdef int status
+        for session in {self.session(), self.range_session()}:
+            status = OBJ_OK if obj_is_connected(session.client) else session.touch()
+            if status != OBJ_OK:
+                raise failure(status, None)
+
     def _check_open(self):
         if self.closed:
             raise _errors.ClosedError("the store is closed")
@@ -144,7 +157,9 @@ cdef class Client:
         cdef Session session = self.session()
         cdef Request request = Request.__new__(Request)
         request.is_change = True
+        cdef void* thread = enter_start(session.client)
         cdef int status = obj_delete_async(session.client, &value, &request.handle)
+        leave_start(thread)
         if status == OBJ_OK:
             status = self.finish(session, request, 0)
         if status != OBJ_OK:
@@ -333,12 +348,15 @@ cdef class Client:
     cdef int run_get(self, Session session, Request request, key, const obj_id* value,
                      int32_t timeout_ms, uint32_t flags) except 1:
         cdef int status, done = 0
-        if isinstance(key, Ticket):
-            status = obj_get_by_ticket_async(session.client, &(<Ticket>key).value, timeout_ms, flags,
+        cdef const obj_ticket* ticket = &(<Ticket>key).value if isinstance(key, Ticket) else NULL
+        cdef void* thread = enter_start(session.client)
+        if ticket != NULL:
+            status = obj_get_by_ticket_async(session.client, ticket, timeout_ms, flags,
                                              &request.view, &request.handle)
         else:
             status = obj_get_with_async(session.client, value, timeout_ms, flags, &request.view,
                                         &request.handle)
+        leave_start(thread)
         if status != OBJ_OK:
             return status
         if request.view.data != NULL:
@@ -368,9 +386,13 @@ cdef class Client:
         locate_bytes(view, &data)
         request.borrowed = (view, metadata)
         request.is_change = request.is_put = True
+        cdef const char* described = metadata
+        cdef size_t metadata_bytes = len(metadata)
+        cdef void* thread = enter_start(session.client)
         cdef int status = obj_put_with_async(session.client, &value, data.buf, data.len,
-                                             <const char*>metadata, len(metadata), timeout_ms,
+                                             described, metadata_bytes, timeout_ms,
                                              &options.value, &request.handle)
+        leave_start(thread)
         if status == OBJ_OK:
             status = self.finish(session, request, timeout_ms)
         if status != OBJ_OK:
@@ -404,9 +426,12 @@ cdef class Client:
         cdef Request request = Request.__new__(Request)
         cdef Reservation reservation = Reservation.__new__(Reservation)
         request.is_put = True
-        cdef int status = obj_create_with_async(session.client, &value, size, len(metadata),
+        cdef size_t metadata_bytes = len(metadata)
+        cdef void* thread = enter_start(session.client)
+        cdef int status = obj_create_with_async(session.client, &value, size, metadata_bytes,
                                                 timeout_ms, &options.value, &request.buffer,
                                                 &request.handle)
+        leave_start(thread)
         if status == OBJ_OK:
             status = self.finish(session, request, timeout_ms)
         if status != OBJ_OK:

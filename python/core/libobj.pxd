@@ -141,6 +141,7 @@ cdef extern from "obj/obj.h" nogil:
 
     const char* obj_last_error()
     int obj_outcome_unknown()
+    int obj_is_connected(obj_client*)
     int obj_entry_outcome_unknown(size_t)
     const char* obj_version()
     void obj_id_random(obj_id*)

@@ -126,12 +126,16 @@ cdef class Session:
         self.pin_count -= 1
 
     cdef bint has_daemon(self):
+        return self.touch() != OBJ_EDISCONNECTED
+
+    cdef int touch(self):
+        """Makes a call that only reconnects, and returns its status."""
         cdef obj_id unused_id
         cdef int status, present
         obj_id_random(&unused_id)
         with nogil:
             status = obj_contains(self.client, &unused_id, &present)
-        return status != OBJ_EDISCONNECTED
+        return status
 
     cdef int abandon(self, Request request) except -1:
         self.abandoned.append(request)
@@ -154,6 +158,17 @@ cdef class Session:
             if request.handle != NULL:
                 self.abandoned.append(request)
         return 0
+
+
+# The start of a request keeps the GIL, since taking it back from a busy thread costs milliseconds.
+# But a start that must reconnect can wait for seconds. No Python may run between these two.
+cdef inline void* enter_start(obj_client* client) noexcept:
+    return NULL if obj_is_connected(client) else PyEval_SaveThread()
+
+
+cdef inline void leave_start(void* thread) noexcept nogil:
+    if thread != NULL:
+        PyEval_RestoreThread(thread)
 
 
 cdef Session shared_session(bytes path, bint read_only, Session full):

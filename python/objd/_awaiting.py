@@ -15,6 +15,7 @@ from objd import _core, _errors, _garbage
 from objd._core import Call, Client
 
 if TYPE_CHECKING:
+    import concurrent.futures
     from asyncio import AbstractEventLoop, Future, TimerHandle
 
 # A cancelled task waits this long for objd to confirm, because its loop may end with the task.
@@ -124,11 +125,13 @@ def _call_soon(loop: "AbstractEventLoop", function: Callable[..., None],
 # Stores may share a session, so these belong to the process.
 _readers_lock = threading.RLock()
 _readers: "weakref.WeakValueDictionary[object, _Reader]" = weakref.WeakValueDictionary()
+_connecting = weakref.WeakKeyDictionary[Client, "concurrent.futures.Future[None]"]()
 
 
 def _forget_parents_readers() -> None:
     global _readers_lock, _readers
     _readers_lock, _readers = threading.RLock(), weakref.WeakValueDictionary()
+    _connecting.clear()
 
 
 os.register_at_fork(after_in_child=_forget_parents_readers)
@@ -138,6 +141,8 @@ async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
     """Returns when `wanted` calls have succeeded or all have ended, and cancels the rest."""
     import asyncio  # slow to import, but the caller has already imported it
 
+    if not client._is_connected():
+        await connect(client)
     group = _Group(client, asyncio.get_running_loop(), wanted)
     started = []
     try:
@@ -160,6 +165,35 @@ async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
             await asyncio.wait([group.sleep()], timeout=_CANCEL_SECONDS)
         raise
     _cancel_pending(group)
+
+
+async def connect(client: Client) -> None:
+    """Connecting can take seconds, so one thread does it for all tasks of a store."""
+    import asyncio  # slow to import, but the caller has already imported it
+
+    client._check_open()
+    with _readers_lock:
+        attempt = _connecting.get(client)
+        if attempt is None or attempt.done():
+            attempt = _connecting[client] = in_thread(client._reconnect, "objd connect")
+    await asyncio.wrap_future(attempt)
+
+
+def in_thread(call: Callable[[], object], name: str) -> "concurrent.futures.Future[None]":
+    """Unlike that of an executor, the thread holds up neither the end of a loop nor the exit."""
+    import concurrent.futures
+
+    def run_call() -> None:
+        try:
+            call()
+            future.set_result(None)
+        except Exception as error:
+            future.set_exception(error.with_traceback(None))
+
+    future = concurrent.futures.Future[None]()
+    future.set_running_or_notify_cancel()
+    threading.Thread(target=run_call, name=name, daemon=True).start()
+    return future
 
 
 def interrupt(client: Client) -> None:

@@ -194,6 +194,10 @@ int obj_open(const char *socket_path, const struct obj_open_options *options,
  */
 void obj_close(struct obj_client *client);
 
+/* 0 if objd has ended or restarted since the last call, else 1. It never waits. After a 0 the next
+ * call reconnects, for which even an asynchronous one waits: make it outside of an event loop. */
+int obj_is_connected(struct obj_client *client);
+
 /* ---- put ----------------------------------------------------------------------------------- */
 
 /*
