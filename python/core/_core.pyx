@@ -37,6 +37,8 @@ cdef extern from "Python.h":
     object PyMemoryView_FromObject(object)
     void* PyMem_Calloc(size_t, size_t)
     Py_ssize_t Py_REFCNT(PyObject*)
+    void* PyEval_SaveThread()
+    void PyEval_RestoreThread(void*) nogil
 
 version = obj_version().decode()
 
@@ -56,5 +58,6 @@ include "listing.pxi"
 include "reports.pxi"
 include "ranges.pxi"
 include "registered.pxi"
+include "pieces.pxi"
 include "newer.pxi"
 include "streams.pxi"

@@ -5,9 +5,11 @@ import concurrent.futures
 import ctypes
 import logging
 import os
+import time
 from typing import Any
 
-from objd._errors import Error
+from objd import _awaiting, _reports
+from objd._errors import Error, TimedOutError
 from objd._losses import Losses
 from objd._store import Store, connect
 
@@ -57,6 +59,7 @@ class Session:
 
     def __init__(self, store: Store) -> None:
         self.store = store
+        self.capacity_bytes = _reports.Node(store).capacity_bytes
         self._registered: list[tuple[int, memoryview]] = []
         self._watch: Losses | None = None
 
@@ -93,9 +96,15 @@ class Session:
 
 
 class Link:
-    """Connecting and registering block, so a thread of their own does them, one at a time."""
+    """Connecting and registering block, so a thread of their own does them, one at a time.
 
-    def __init__(self, socket: str | None) -> None:
+    The daemon counts as *silent* from `patience` seconds after a probe until one is answered.
+    """
+
+    def __init__(self, socket: str | None, patience: float) -> None:
+        self._patience = patience
+        self._probe: concurrent.futures.Future[None] | None = None
+        self._asked_at: float | None = None  # when the first unanswered probe began
         self._socket = socket
         self._pools: list[Pool] = []
         self._session: Session | None = None
@@ -103,6 +112,10 @@ class Link:
         self._opening = self._thread.submit(self._open_first)
 
     async def session(self, timeout: float) -> Session:
+        """Raises at once while the daemon is silent."""
+        if (asked_at := self._asked_at) and time.monotonic() - asked_at >= self._patience:
+            self.probe()
+            raise TimedOutError("objd does not answer (stopped or overloaded?)")
         if self._session is not None and self._session.has_ended():
             self._session = None
         if self._session is None and self._opening.done():
@@ -112,6 +125,12 @@ class Link:
         if self._session is None:
             raise ConnectionError(self._opening.result())
         return self._session
+
+    def probe(self) -> None:
+        """Asks the daemon for a sign of life, since a slow call may also wait for another node."""
+        if self._probe is None or self._probe.done():
+            self._asked_at = self._asked_at or time.monotonic()
+            self._probe = _awaiting.in_thread(self._ask, "objd kv probe")
 
     def drop(self, session: Session) -> None:
         """The session ends with its last call. Closing it would cancel calls that still write."""
@@ -129,6 +148,15 @@ class Link:
         self._session = None
         while self._pools:
             self._pools.pop().file.close()
+
+    def _ask(self) -> None:
+        began, session = time.monotonic(), self._session
+        try:
+            _reports.Node(connect(self._socket) if session is None else session.store)
+        except Error:
+            if time.monotonic() - began >= self._patience:
+                return
+        self._asked_at = None  # calls on a dead daemon miss at once by themselves
 
     def _open_first(self) -> str:
         failure = self._open()

@@ -1,12 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pages of an engine's KV cache as cache objects. Every failure counts as a miss.
-
-An event loop in a thread of its own runs the lookups. Other threads make the blocking reads, which
-can go straight to a page's holder, and copy the pages of writes, so that neither delays a lookup.
-While a slow holder keeps all reading threads, the loop makes further reads through the daemon.
-"""
+"""Pages of an engine's KV cache as cache objects. Every failure counts as a miss."""
 import asyncio
 import concurrent.futures
+import functools
 import hashlib
 import itertools
 import logging
@@ -17,21 +13,19 @@ import struct
 import threading
 import time
 import urllib.parse
-from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
+from collections.abc import Generator, Iterable, Sequence
 from typing import Any
 
-from objd import _batches, _buffers, _naming
-from objd._errors import ClosedError, DisconnectedError, ExistsError, NotFoundError
-from objd._kv_link import Link, Pool, Session, memory_file
-from objd._lookup import Presence
+from objd import _batches, _naming
+from objd._errors import ClosedError
+from objd._kv_calls import Call, Calls, Step
+from objd._kv_holds import Holds
+from objd._kv_link import Pool, memory_file
+from objd._kv_transfers import Transfer, transfer_of
+from objd._paged import Blocks, Layout
 from objd._registered import File
 
-# Takes names and the parts of their pages, and returns a hit, a miss or an error for each.
-_Outcomes = Sequence[bool | Exception]
-_Step = Callable[[Session, list[str], list[Sequence[Any]]], Awaitable[_Outcomes]]
-
 _LOG_SECONDS = 10.0  # an engine makes hundreds of calls a second while its daemon is away
-_READERS = 8
 
 _log = logging.getLogger("objd")
 
@@ -40,9 +34,37 @@ class Hits(concurrent.futures.Future[list[bool]]):
     """A future that a task may also await. Cancelling the task does not end the call."""
 
     size = 0  # when it is done: the bytes of the pages that are True
+    _pages: Transfer | None = None
+
+    def detach(self) -> None:
+        """Returns when the call no longer uses its pages. Those that it has not copied are False.
+
+        For the blocks of a layout, it does not wait for objd.
+        """
+        if (pages := self._pages) is not None and not pages.detach():
+            self.result()
 
     def __await__(self) -> Generator[Any, None, list[bool]]:
         return asyncio.wrap_future(self).__await__()
+
+
+class Held(Hits):
+    """The result of hold(). The end of a with block releases it."""
+
+    def __init__(self, holds: Holds, seconds: float | None) -> None:
+        super().__init__()
+        self.seconds = seconds
+        self._holds = holds
+
+    def release(self) -> None:
+        """It may come at any time, and again. Reads that have begun still get their pages."""
+        self._holds.release(self)
+
+    def __enter__(self) -> "Held":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
 
 
 def page_keys(tokens: Sequence[int], page_size: int) -> list[str]:
@@ -73,32 +95,27 @@ class PrefixCache:
 
     def __init__(self, namespace: str, store: _naming.StoreLike = None, *,
                  socket: _naming.StoreLike = None, timeout: float = 10.0,
-                 lookup_timeout: float = 1.0) -> None:
+                 lookup_timeout: float = 1.0, hold_bytes: int | None = None) -> None:
         if not isinstance(namespace, str) or not namespace:
             raise ValueError(f"the namespace is a str that is not empty, not {namespace!r}")
         if not (0 < timeout < math.inf and 0 < lookup_timeout < math.inf):
             raise ValueError(f"the timeouts are {timeout} and {lookup_timeout}: pass seconds above "
                              "0, since an engine must not wait for ever")
+        if hold_bytes is not None and hold_bytes < 1:
+            raise ValueError(f"hold_bytes is {hold_bytes}: pass a positive number, or None")
         self.errors = 0  # the number of calls in which something failed
         self.hits = 0  # the pages that were read
-        self.misses = 0  # the pages that exists() or read() did not find
+        self.misses = 0  # the pages that exists(), hold() or read() did not find
         self.bytes_read = 0
         self.bytes_written = 0  # without the pages that the cluster already had
         self._store = _naming.as_store(store, socket)  # a private daemon ends with its store
         self._prefix = f"kv/{urllib.parse.quote(namespace, safe=':@')}/"
-        self._timeout = timeout
-        self._lookup_timeout = lookup_timeout
         self._pid = os.getpid()
         self._quiet_until = 0.0
         self._lock = threading.Lock()
         self._closed = False
         self._running: set[concurrent.futures.Future[None]] = set()
-        self._link = Link(self._store.socket)
-        self._readers = concurrent.futures.ThreadPoolExecutor(_READERS, "objd kv reads")
-        self._idle_readers = _READERS  # only the loop uses it
-        self._writer = concurrent.futures.ThreadPoolExecutor(1, "objd kv writes")
-        # Its calls wait for the leader, which must not hold up plain writes.
-        self._replacer = concurrent.futures.ThreadPoolExecutor(1, "objd kv replaces")
+        self._calls = Calls(self._store.socket, timeout, lookup_timeout, hold_bytes)
         self._loop = asyncio.SelectorEventLoop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="objd kv", daemon=True)
         self._thread.start()
@@ -119,27 +136,45 @@ class PrefixCache:
         Call it before the memory is in use, and unmap that only after close().
         """
         self._check_open()
-        self._link.add(Pool(file if isinstance(file, int) else file.fileno(), memory))
+        self._calls.link.add(Pool(file if isinstance(file, int) else file.fileno(), memory))
+
+    def register_layout(self, tensors: Iterable[Any]) -> Layout:
+        """Describes an engine's paged cache, so that reads and writes can pass block numbers.
+
+        The first dimension of each tensor or array is the block. A page is that block of each.
+        """
+        return Layout(tensors)
 
     def exists(self, keys: Iterable[str]) -> Hits:
         """Tells which pages the cluster has. One can still be evicted before it is read."""
-        return self._submit(self._exists, keys, None, self._lookup_timeout)
+        return self._submit(self._calls.exists, keys)
 
-    def read(self, keys: Iterable[str], pages: Iterable[Any]) -> Hits:
+    def hold(self, keys: Iterable[str], seconds: float | None = 30.0) -> Held:
+        """Fetches the leading pages that exist and fit into `hold_bytes`, and pins them.
+
+        read() then hits them whatever happens to objd, until release() or for `seconds`.
+        """
+        if seconds is not None and not 0 < seconds < math.inf:
+            raise ValueError(f"seconds is {seconds}: pass a time above 0, or None")
+        held = Held(self._calls.holds, seconds)
+        self._submit(functools.partial(self._calls.hold, held), keys, hits=held)
+        return held
+
+    def read(self, keys: Iterable[str], pages: Blocks | Iterable[Any]) -> Hits:
         """Fills each page that is stored with exactly its size. A miss may leave any bytes."""
-        return self._submit(self._read, keys, pages, self._timeout)
+        return self._submit(self._calls.read, keys, pages)
 
-    def write(self, keys: Iterable[str], pages: Iterable[Any]) -> Hits:
+    def write(self, keys: Iterable[str], pages: Blocks | Iterable[Any]) -> Hits:
         """Stores the pages that the cluster lacks, or has in another size. The rest is True."""
-        return self._submit(self._write, keys, pages, self._timeout)
+        return self._submit(self._calls.write, keys, pages)
 
     def delete(self, keys: Iterable[str]) -> Hits:
         """Deletes the pages on all nodes. A page that did not exist is True too."""
-        return self._submit(self._delete, keys, None, self._timeout)
+        return self._submit(self._calls.delete, keys)
 
     def clear(self) -> bool:
         """Deletes all pages of the namespace, and returns whether that has worked."""
-        return self._submit(self._clear, [""], None, self._timeout).result()[0]
+        return self._submit(self._calls.clear, [""]).result()[0]
 
     def close(self) -> None:
         """Waits for the running calls. Later ones miss. The pages stay in the store."""
@@ -149,10 +184,7 @@ class PrefixCache:
             was_closed, self._closed = self._closed, True
         if not was_closed:
             concurrent.futures.wait(self._running.copy())
-            self._readers.shutdown()
-            self._writer.shutdown()
-            self._replacer.shutdown()
-            self._link.close()
+            self._calls.close()
             self._loop.call_soon_threadsafe(self._loop.stop)
             self._thread.join()
             self._loop.close()
@@ -169,24 +201,26 @@ class PrefixCache:
         if self._closed:
             raise ClosedError("the prefix cache is closed")
 
-    def _submit(self, step: _Step, keys: Iterable[str], pages: Iterable[Any] | None,
-                timeout: float) -> Hits:
+    def _submit(self, step: Step, keys: Iterable[str], pages: Blocks | Iterable[Any] | None = None,
+                hits: Hits | None = None) -> Hits:
         if isinstance(keys, str):  # no answer could have a bool for each key
             _batches.several(keys)
-        hits = Hits()
+        hits = hits or Hits()
         hits.set_running_or_notify_cancel()  # the pages are in use until it is done: no cancel
         names: list[str] = []
         try:
             names = [f"{self._prefix}{key}" for key in keys]
-            parts: list[Sequence[Any]] = [page if isinstance(page, (list, tuple)) else [page]
-                                          for page in (() if pages is None else pages)]
-            if pages is not None and len(parts) != len(names):
-                raise ValueError(f"there are {len(names)} keys and {len(parts)} pages")
+            transfer = hits._pages = transfer_of(() if pages is None else pages)
+            if pages is not None and len(transfer.sizes) != len(names):
+                raise ValueError(f"there are {len(names)} keys and {len(transfer.sizes)} pages")
             self._check_open()  # first, since a forked child may have inherited a held lock
+            held = self._calls.holds.find(names) if step == self._calls.read else {}
             with self._lock:
                 self._check_open()
+                if isinstance(hits, Held):
+                    self._calls.holds.open(hits)
                 task = asyncio.run_coroutine_threadsafe(
-                    self._run(hits, step, names, parts, timeout), self._loop)
+                    self._run(hits, step, Call(names, transfer, held)), self._loop)
                 self._running.add(task)
             task.add_done_callback(self._running.discard)
         except Exception as error:
@@ -194,27 +228,23 @@ class PrefixCache:
             hits.set_result([False] * len(names))
         return hits
 
-    async def _run(self, hits: Hits, step: _Step, names: list[str], pages: list[Sequence[Any]],
-                   timeout: float) -> None:
-        session, sizes = None, []
-        try:
-            sizes = [_page_bytes(page) for page in pages]
-            session = await self._link.session(timeout)
-            outcomes = await step(session, names, pages)
-        except Exception as error:
-            outcomes = [error.with_traceback(None)] * len(names)
-        errors = [each for each in outcomes if isinstance(each, Exception)]
-        if session is not None and any(isinstance(each, DisconnectedError) for each in errors):
-            self._link.drop(session)
-        if errors:
-            self._report(errors[0])
-        results = [each is True for each in outcomes]
-        hits.size = sum(size for size, is_hit in zip(sizes, results) if is_hit)
-        if step == self._read:
+    async def _run(self, hits: Hits, step: Step, call: Call) -> None:
+        if (error := await self._calls.run(step, call)) is not None:
+            self._report(error)
+        results = [call.outcomes.get(index) is True for index in range(len(call.names))]
+        hits.size = sum(size for size, is_hit in zip(call.pages.sizes, results) if is_hit)
+        self.bytes_written += call.stored_bytes
+        if step == self._calls.read:
             self.hits += results.count(True)
             self.bytes_read += hits.size
-        if step in (self._exists, self._read):
+        if step in (self._calls.exists, self._calls.read) or isinstance(hits, Held):
             self.misses += results.count(False)
+        if isinstance(hits, Held):
+            if not any(results):
+                hits.release()
+            elif hits.seconds is not None:
+                self._loop.call_later(hits.seconds, hits.release)
+        hits._pages = None
         hits.set_result(results)
 
     def _report(self, error: Exception) -> None:
@@ -223,107 +253,3 @@ class PrefixCache:
             self._quiet_until = now + _LOG_SECONDS
             _log.warning("the prefix cache counts an error as a miss (%d so far): %s: %s",
                          self.errors, type(error).__name__, str(error) or "objd does not answer")
-
-    async def _exists(self, session: Session, names: list[str], _: object) -> _Outcomes:
-        found = await self._look_up(session, names)
-        return [TimeoutError("the directory does not answer") if each.exists is None
-                else each.exists for each in found]
-
-    async def _look_up(self, session: Session, names: list[str]) -> list[Presence]:
-        """Has its own timeout, because libobj would wait 10 s longer for a stopped daemon."""
-        lookup = session.store.aio.lookup(names, self._lookup_timeout, miss_fast=True)
-        return await asyncio.wait_for(lookup, 2 * self._lookup_timeout)
-
-    async def _read(self, session: Session, names: list[str],
-                    pages: list[Sequence[Any]]) -> _Outcomes:
-        targets = _buffers.Targets()
-        if self._idle_readers == 0:
-            ranges = _ranges_of(session, names, pages, targets)
-            results = await session.store.aio.read_ranges_into(
-                ranges, self._timeout, miss_fast=True, return_exceptions=True)
-            return _judge_reads(pages, ranges, results, targets)
-
-        def fill() -> _Outcomes:
-            ranges = _ranges_of(session, names, pages, targets)
-            results = session.store.read_ranges_into(
-                ranges, self._timeout, miss_fast=True, return_exceptions=True)
-            return _judge_reads(pages, ranges, results, targets)
-
-        self._idle_readers -= 1
-        try:
-            return await asyncio.wrap_future(self._readers.submit(fill))
-        finally:
-            self._idle_readers += 1
-
-    async def _write(self, session: Session, names: list[str],
-                     pages: list[Sequence[Any]]) -> _Outcomes:
-        page_of = dict(zip(reversed(names), reversed(pages)))  # of a repeated key, the first
-        sizes = {name: _page_bytes(page_of[name]) for name in names}
-        found = dict(zip(sizes, await self._look_up(session, list(sizes))))
-        lacking = {name: page_of[name] for name, each in found.items() if not each.exists}
-        errors = await self._put(session, lacking, replace=False)
-        if taken := [name for name, error in errors.items() if isinstance(error, ExistsError)]:
-            found.update(zip(taken, await self._look_up(session, taken)))
-        misfits = {name: page_of[name] for name, each in found.items()
-                   if each.exists and each.size != sizes[name]}
-        errors = {name: error for name, error in errors.items() if name not in taken}
-        errors |= await self._put(session, misfits, replace=True)
-        self.bytes_written += sum(sizes[name] for name, error in errors.items() if error is None)
-        return [errors.get(name) or True for name in names]
-
-    async def _put(self, session: Session, pages: dict[str, Sequence[Any]],
-                   replace: bool) -> dict[str, Exception | None]:
-        if not pages:
-            return {}
-        thread = self._replacer if replace else self._writer
-        # With a scope from $OBJD_SCOPE, the pages would end with the job.
-        return dict(zip(pages, await asyncio.wrap_future(thread.submit(
-            session.store.put_buffers, pages, cache=True, scope="", replace=replace,
-            timeout=self._timeout, return_exceptions=True))))
-
-    async def _delete(self, session: Session, names: list[str], _: object) -> _Outcomes:
-        errors = await session.store.aio.delete_many(names, return_exceptions=True)
-        return [error or True for error in errors]
-
-    async def _clear(self, session: Session, names: list[str], _: object) -> _Outcomes:
-        await asyncio.wrap_future(self._replacer.submit(session.store.delete_prefix, names[0]))
-        return [True]
-
-
-def _page_bytes(page: Sequence[Any]) -> int:
-    """Returns the size of a page's parts, without copying a tensor."""
-    return sum((part if _buffers.is_tensor(part) else _buffers.source(part)).nbytes
-               for part in page)
-
-
-def _ranges_of(session: Session, names: list[str], pages: list[Sequence[Any]],
-               targets: _buffers.Targets) -> list[tuple[str, int, memoryview]]:
-    ranges = []
-    for name, page in zip(names, pages):
-        offset = 0
-        for part in map(targets.add, page or [bytearray()]):
-            ranges.append((name, offset, session.destination(part)))
-            offset += part.nbytes
-    return ranges
-
-
-def _judge_reads(pages: list[Sequence[Any]], ranges: list[tuple[str, int, memoryview]],
-                 results: list[int | Exception], targets: _buffers.Targets) -> _Outcomes:
-    targets.finish()
-    outcomes = []
-    ends = [0, *itertools.accumulate(len(page) or 1 for page in pages)]
-    for begin, end in itertools.pairwise(ends):
-        name, offset, last = ranges[end - 1]
-        outcomes.append(_judge_read(name, offset + last.nbytes, results[begin:end]))
-    return outcomes
-
-
-def _judge_read(name: str, size: int, results: list[int | Exception]) -> bool | Exception:
-    """Compares the sizes too, because a read into too short a buffer reports no error."""
-    for result in results:
-        if isinstance(result, Exception):
-            return False if isinstance(result, NotFoundError) else result
-        if result != size:
-            return ValueError(f"{name!r} has {result} bytes, and its page {size}: give each model "
-                              "and layout a namespace of its own")
-    return True

@@ -38,7 +38,7 @@ foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft
                 '_kv_link.py', '_kv_lmcache.py', '_kv_sglang.py', '_prefix_cache.py', 'kv.py', 'ray.py',
                 '_arrow.py', '_buffers.py', '_filling.py', '_registered.py', '_tensors.py', '_updates.py',
                 '_value_reads.py', '_streams.py', '_dataset_load.py', '_following.py', '_garbage.py', '_keeper.py',
-                '_destination.py',
+                '_destination.py', '_kv_calls.py', '_kv_holds.py', '_kv_transfers.py', '_paged.py',
                 '_files.py', 'fsspec.py', 'zarr.py', '_base_store.py', '_store.py', '_tcp_warning.py', 'py.typed']
   python_package += import('fs').copyfile(name, install: true, install_dir: package_dir,
     install_tag: 'python-runtime')

@@ -17,7 +17,7 @@ endforeach
 foreach name : ['limits', 'listing', 'update', 'imports', 'direct_returns', 'stops', 'ports', 'spread', 'newer', 'streams',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
-                'garbage', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
+                'garbage', 'kv_paged', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
