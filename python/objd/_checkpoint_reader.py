@@ -11,13 +11,13 @@ import os
 import time
 import traceback
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from typing import Any
 
 import torch.distributed as dist
 import torch.distributed.checkpoint as dcp
 
-from objd import _export, _following, _naming, _planners, _reports
+from objd import _export, _following, _naming, _planners, _reports, _tensor_reads
 from objd._batches import Deadline
 from objd._checkpoint import finished
 from objd._errors import Error, NotFoundError
@@ -111,6 +111,18 @@ class CheckpointReader(dcp.StorageReader):
                 finally:
                     self._agreed = None
             time.sleep(min(_RETRY_SECONDS, deadline.left()))
+
+    def tensors(self, prefix: str = "") -> Generator[tuple[str, Any], None, None]:
+        """Yields (name, tensor) for the names that begin with `prefix`, without the prefix.
+
+        All are of one step, which saves do not free until the generator ends or is closed. Each is
+        a new, whole tensor on the CPU. The processes of a node share the copies that it fetches.
+        """
+        with self._opened() as source:
+            chosen = _tensor_reads.select(_tensor_reads.of_checkpoint(source.metadata), prefix)
+            reads = _tensor_reads.TensorReads(source.store, chosen, source.timeout)
+            with contextlib.closing(reads):
+                yield from reads
 
     def export(self, folder: str | os.PathLike[str], *,
                storage_options: dict[str, Any] | None = None) -> None:
