@@ -1,0 +1,289 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`--load-format objd` in a real vLLM with two tensor ranks. All tests share that engine.
+
+The functions that take a `worker` run in each rank.
+"""
+import contextlib
+import os
+import signal
+import sys
+from unittest import mock
+
+import cloudpickle
+import pytest
+import safetensors.torch
+import torch
+import torch.distributed.checkpoint as dcp
+import vllm
+
+import models
+import objd
+import support
+from hosts.clusters import cluster
+from objd import _vllm_weights
+from objd.torch import CheckpointWriter
+
+PROMPT = models.prompt(0, 20)
+KEYS = "model.layers.1.self_attn.k_proj.weight"
+
+
+def save(store, step, state=None, **options):
+    """The weights of a step are those of its seed."""
+    dcp.save(state or models.make(step).state_dict(), no_dist=True,
+             storage_writer=CheckpointWriter(store, "policy", step=step, **options))
+
+
+def without(name):
+    return {key: each for key, each in models.make(2).state_dict().items() if key != name}
+
+
+def call(engine, function, *arguments):
+    return engine.collective_rpc(lambda worker: function(worker, *arguments), 4 * support.DEADLINE)
+
+
+def configure(engine, **options):
+    engine.collective_rpc("update_config",
+                          args=({"load_config": {"model_loader_extra_config": options}},))
+
+
+def identity(engine):
+    first, second = call(engine, lambda _: _vllm_weights.identity())
+    assert first == second
+    return first
+
+
+def assert_serves(engine, step):
+    [output] = engine.generate({"prompt_token_ids": PROMPT},
+                               vllm.SamplingParams(temperature=0, max_tokens=4), use_tqdm=False)
+    assert list(output.outputs[0].token_ids) == models.expected(models.make(step), PROMPT, 4)
+
+
+def reload_in_place(worker):
+    worker.reload_weights()
+
+
+def reload_by_iterator(worker):
+    """Makes the calls of vLLM's later releases."""
+    from vllm.model_executor.model_loader import get_model_loader
+    loader, model = get_model_loader(worker.model_runner.load_config), worker.get_model()
+    model.load_weights(loader.get_all_weights(worker.model_config, model))
+
+
+def start_again(worker):
+    from vllm.model_executor.model_loader import get_model_loader
+    config = worker.vllm_config
+    with mock.patch.dict(config.compilation_config.static_forward_context, clear=True):
+        get_model_loader(worker.model_runner.load_config).load_model(
+            vllm_config=config, model_config=config.model_config)
+
+
+def error_of_start(worker):
+    with pytest.raises(RuntimeError) as raised:
+        start_again(worker)
+    return str(raised.value)
+
+
+def reload_with(worker, reload, event):
+    """Calls `event` in the first rank, in the middle of the tensors."""
+    model = worker.get_model()
+
+    def interrupted(tensors):
+        with contextlib.closing(tensors):
+            for name, tensor in tensors:
+                if name == KEYS and worker.rank == 0:
+                    event()
+                yield name, tensor
+
+    load = model.load_weights
+    with mock.patch.object(model, "load_weights", lambda tensors: load(interrupted(tensors))):
+        with contextlib.suppress(ZeroDivisionError):
+            reload(worker)
+
+
+both_reloads = pytest.mark.parametrize("reload", [reload_in_place, reload_by_iterator])
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    with cluster({}, {"memory": "256M"}) as both:
+        yield both
+
+
+@pytest.fixture(scope="module")
+def started(nodes, tmp_path_factory):
+    cloudpickle.register_pickle_by_value(sys.modules[__name__])
+    save(nodes[1], 0)
+    with mock.patch.dict(os.environ, OBJD_SOCKET=nodes[0].socket,
+                         VLLM_ENABLE_V1_MULTIPROCESSING="0"):
+        engine = vllm.LLM(models.save(models.make(), tmp_path_factory.mktemp("model"), False),
+                          load_format="objd", model_loader_extra_config={"checkpoint": "policy"},
+                          tensor_parallel_size=2, dtype="float32", enforce_eager=True, swap_space=0,
+                          enable_prefix_caching=False, max_model_len=64)
+        try:
+            assert_serves(engine, 0)
+            yield engine
+        finally:
+            engine.llm_engine.engine_core.shutdown()
+
+
+@pytest.fixture
+def trainer(nodes):
+    return nodes[1]
+
+
+@pytest.fixture
+def engine(started, trainer):
+    CheckpointWriter(trainer, "policy").delete()
+    save(trainer, 1)
+    configure(started, checkpoint="policy")
+    call(started, reload_in_place)
+    return started
+
+
+@both_reloads
+def test_the_identity_follows_the_weights(engine, trainer, reload):
+    first = identity(engine)
+    save(trainer, 2)
+    call(engine, reload)
+    assert_serves(engine, 2)
+    assert identity(engine) != first
+    configure(engine, checkpoint="policy", step=1)
+    call(engine, reload)
+    assert_serves(engine, 1)
+    assert identity(engine) == first
+    save(trainer, 1, models.make(3).state_dict())
+    call(engine, reload)
+    assert identity(engine) != first
+
+
+def test_loads_a_folder_and_its_replacement(engine, trainer, tmp_path):
+    configure(engine, folder="objd://models/tiny/")
+    seen = {identity(engine)}
+    for step in 2, 3:
+        models.make(step).save_pretrained(tmp_path, max_shard_size="1MB")
+        support.objctl(trainer, "put", tmp_path, "--name", "models/tiny", "--replace")
+        call(engine, reload_in_place)
+        assert_serves(engine, step)
+        seen.add(identity(engine))
+    assert len(seen) == 3
+
+
+@pytest.mark.parametrize("kind", ["checkpoint", "folder"])
+def test_the_ranks_share_one_copy_of_a_model_larger_than_their_node(engine, nodes, kind, tmp_path):
+    def received():
+        return sum(sum(each["received_from_bytes"].values())
+                   for each in support.status(nodes[0])["cluster"]["traffic"].values())
+
+    # vLLM skips tensors of this name.
+    state = {f"model.layers.{number}.rotary_emb.inv_freq": torch.ones(1 << 20)
+             for number in range(24)} | models.make(2).state_dict()
+    if kind == "folder":
+        safetensors.torch.save_file(state, tmp_path / "model.safetensors")
+        support.objctl(nodes[1], "put", tmp_path, "--name", "policy")
+    else:
+        save(nodes[1], 2, state)
+    before = received()
+    configure(engine, **{kind: "policy"})
+    call(engine, start_again)
+    assert 1 <= (received() - before) / sum(each.nbytes for each in state.values()) < 1.1
+
+
+def test_all_ranks_load_one_step_while_the_trainer_saves(engine, trainer):
+    def reload_with_saves(worker, socket, state):
+        from objd import _vllm_ranks
+
+        def meet(value=None, meet=_vllm_ranks.meet):
+            if worker.rank == 0:
+                with objd.connect(socket) as store:
+                    save(store, 3, state, keep=1)
+            return meet(value)
+
+        with mock.patch.object(_vllm_ranks, "meet", meet):
+            worker.reload_weights()
+
+    save(trainer, 2, {"actor": models.make(2).state_dict()})
+    configure(engine, checkpoint="policy", prefix="actor.")
+    call(engine, reload_with_saves, trainer.socket, {"actor": models.make(3).state_dict()})
+    assert_serves(engine, 2)
+
+
+@pytest.mark.parametrize("options, message", [
+    ({}, "needs --model-loader-extra-config"),
+    ({"checkpoint": "policy", "folder": "policy"}, "with either"),
+    ({"name": "policy"}, "no option 'name'"),
+    ({"checkpoint": "policy", "step": "1"}, "of the type int"),
+    ({"checkpoint": "policy", "step": 7}, "of the steps [1]"),
+    ({"checkpoint": "other"}, "0 checkpoints have this name"),
+    ({"checkpoint": "policy", "prefix": "actor."}, "prefix 'actor.'"),
+    ({"checkpoint": "policy", "prefix": "model."}, "rejects embed_tokens.weight"),
+    ({"folder": "other"}, "no file other/model.safetensors")])
+def test_a_start_names_the_wrong_option(engine, options, message):
+    configure(engine, **options)
+    for error in call(engine, error_of_start):
+        assert message in error
+
+
+@pytest.mark.parametrize("name", ["model.norm.weight", KEYS])
+def test_a_start_names_a_missing_weight(engine, trainer, name):
+    save(trainer, 2, without(name))
+    for error in call(engine, error_of_start):
+        assert f"such as {name.replace('k_proj', 'qkv_proj')}" in error
+
+
+@both_reloads
+@pytest.mark.parametrize("fault, message", [
+    ("lost", r"step 2\) is lost"), ("frozen", "TimedOut|Unavailable"),
+    ("missing", f"{KEYS} is missing"), ("wider", r"is \(128, 512\)")])
+def test_a_step_that_cannot_be_loaded_changes_nothing(engine, trainer, reload, fault, message):
+    before = identity(engine)
+    save(trainer, 2, {"missing": without(KEYS),
+                      "wider": models.make(2, intermediate_size=512).state_dict()}.get(fault))
+    with contextlib.ExitStack() as stack:
+        if fault == "lost":
+            trainer.delete_prefix("policy/shards/")
+        elif fault == "frozen":
+            configure(engine, checkpoint="policy", timeout=1)
+            pid = support.status(trainer)["pid"]
+            stack.callback(os.kill, pid, signal.SIGCONT)
+            support.stop(pid)
+        with pytest.raises(RuntimeError, match=f"has changed none.*({message})"):
+            call(engine, reload)
+    assert identity(engine) == before
+    assert_serves(engine, 1)
+
+
+@both_reloads
+def test_a_reload_outlives_the_loss_of_its_step(engine, trainer, reload):
+    save(trainer, 2)
+    call(engine, reload_with, reload, lambda: CheckpointWriter("policy").delete())
+    assert_serves(engine, 2)
+
+
+@both_reloads
+def test_no_rank_runs_mixed_weights(engine, trainer, reload):
+    def refuses(worker):
+        with pytest.raises(RuntimeError, match="weights are mixed"):
+            worker.get_model().compute_logits(None, None)
+        return _vllm_weights.identity()
+
+    before = identity(engine)
+    save(trainer, 2)
+    for each in reload, reload_in_place:
+        with pytest.raises(RuntimeError, match="weights are mixed"):
+            call(engine, reload_with, each, lambda: 1 / 0)
+    assert len({before, *call(engine, refuses)}) == 3
+    with pytest.raises(RuntimeError, match="restart the server"):
+        call(engine, reload_by_iterator)
+    call(engine, reload_in_place)
+    assert_serves(engine, 2)
+
+
+def test_converted_weights_are_not_reloaded_in_place(engine, trainer):
+    def reload_as_quantized(worker):
+        with mock.patch.object(worker.model_runner.model_config, "quantization", "fp8"):
+            worker.reload_weights()
+
+    save(trainer, 2)
+    with pytest.raises(RuntimeError, match="has converted the weights"):
+        call(engine, reload_as_quantized)
+    assert_serves(engine, 1)
