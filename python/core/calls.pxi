@@ -255,6 +255,44 @@ cdef class VersionCall(Call):
         return []
 
 
+@cython.final
+@cython.no_gc
+cdef class CreateCall(Call):
+    """Its result is a Reservation, if it succeeds."""
+
+    cdef uint64_t size
+
+    def __init__(self, Client client not None, key, uint64_t size, bytes metadata not None, timeout,
+                 PutOptions options not None):
+        self.kind = PUT_CALL
+        self.is_put = True
+        self.count = 1
+        self.size = size
+        self.timeout_ms = to_ms(timeout)
+        self.ids = to_ids((key,))
+        self.borrowed = options, metadata, client, key
+
+    cdef int begin(self, Session session) except -1:
+        cdef const obj_id* value = <obj_id*><char*>self.ids
+        cdef PutOptions options = self.borrowed[0]
+        cdef size_t metadata_bytes = len(self.borrowed[1])
+        cdef void* thread = enter_start(session.client)
+        cdef int status = obj_create_with_async(session.client, value, self.size, metadata_bytes,
+                                                self.timeout_ms, &options.value, &self.buffer,
+                                                &self.handle)
+        leave_start(thread)
+        if status != OBJ_OK:
+            raise failure(status, self.borrowed[3])
+        return 0
+
+    cdef list collect_results(self, Session session, borrowed):
+        if self.status != OBJ_OK:
+            return []
+        options, metadata, client, key = borrowed
+        made = (<Client>client).adopt_buffer(session, self, key, metadata, self.timeout_ms, options)
+        return [] if self.is_cancelled else [made]
+
+
 def version_of(Client client not None, Pin pin not None, key):
     cdef VersionCall call = VersionCall(pin)
     call.begin(pin.session)
@@ -275,11 +313,12 @@ cdef int note_scopes(Client client, Call call) except -1:
 
 
 def run_call(Client client not None, Call call not None):
-    """Runs a put or delete call to its end. A batch notices a silent daemon by itself."""
+    """Runs a call to its end. A batch of puts or deletes notices a silent daemon by itself."""
     cdef Session session = client.session()
     note_scopes(client, call)
     call.begin(session)
-    cdef int status = client.finish(session, call, OBJ_FOREVER)
+    cdef int status = client.finish(session, call,
+                                    OBJ_FOREVER if call.is_change else call.timeout_ms)
     if status != OBJ_OK:
         call.note_outcomes()
     call.end(session, status, "" if status == OBJ_OK else last_error())

@@ -424,7 +424,6 @@ cdef class Client:
         to_id(key, &value)
         cdef Session session = self.session()
         cdef Request request = Request.__new__(Request)
-        cdef Reservation reservation = Reservation.__new__(Reservation)
         request.is_put = True
         cdef size_t metadata_bytes = len(metadata)
         cdef void* thread = enter_start(session.client)
@@ -436,6 +435,11 @@ cdef class Client:
             status = self.finish(session, request, timeout_ms)
         if status != OBJ_OK:
             raise failure(status, key)
+        return self.adopt_buffer(session, request, key, metadata, timeout_ms, options)
+
+    cdef Reservation adopt_buffer(self, Session session, Request request, key, bytes metadata,
+                                  int32_t timeout_ms, PutOptions options):
+        cdef Reservation reservation = Reservation.__new__(Reservation)
         reservation.session = session
         reservation.buffer = request.buffer
         reservation.key = key

@@ -26,6 +26,20 @@ cdef class Reservation:
         self.given = weakref.ref(view)
         return view
 
+    def write(self, uint64_t offset, part):
+        """Returns the end of the part. REQUIRES: no other thread uses the reservation."""
+        cdef Py_buffer source
+        view = contiguous(part)
+        locate_bytes(view, &source)
+        self.check_open()
+        self.client._check_open()
+        if offset > self.buffer.data_bytes or <uint64_t>source.len > self.buffer.data_bytes - offset:
+            raise ValueError("a buffer has grown during its put")
+        with nogil:
+            populate(<char*>self.buffer.data + offset, source.len)
+            memcpy(<char*>self.buffer.data + offset, source.buf, source.len)
+        return offset + source.len
+
     def seal(self):
         cdef int status
         self.check_open()

@@ -5,8 +5,8 @@ from types import EllipsisType
 from typing import Any, TypeVar, cast
 
 from objd import (
-    _awaiting, _batches, _core, _encoding, _errors, _filling, _listing, _lookup, _ranges, _updates,
-    _writes)
+    _awaiting, _batches, _core, _devices, _encoding, _errors, _filling, _listing, _lookup, _ranges,
+    _steps, _updates, _writes)
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
 from objd._value_reads import ValueRead
 
@@ -27,17 +27,17 @@ class AsyncStore:
 
     async def get(self, key: _GetKey, *positional: _Timeout, timeout: _Timeout = ...,
                   if_exists: bool = False, default: object = ..., writable: bool = False,
-                  copy: bool = False) -> Any:
+                  copy: bool = False, device: Any = None) -> Any:
         """Like Store.get(). It unpickles."""
         if positional:
             timeout = _batches.timeout_of_get(positional, timeout)
         values = await self.get_many((key,), timeout, if_exists=if_exists, default=default,
-                                     writable=writable, copy=copy)
+                                     writable=writable, copy=copy, device=device)
         return values[0]
 
     async def get_versioned(self, key: _GetKey, timeout: _Timeout = ..., *, if_exists: bool = False,
                             default: object = ..., writable: bool = False,
-                            copy: bool = False) -> tuple[Any, int]:
+                            copy: bool = False, device: Any = None) -> tuple[Any, int]:
         """Like Store.get_versioned(). It unpickles."""
         pin, = await self._pin_some((key,), timeout, if_exists, _batches.tolerated(default, False))
         if not isinstance(pin, Pin):
@@ -47,19 +47,20 @@ class AsyncStore:
             await _awaiting.run(self._store, [call])
             if call.status != _errors.OK:
                 raise _errors.from_status(call.status, call.message, key)
-            return _encoding.decode(pin, writable, copy), call.version
+            return await self._decode(pin, writable, copy, device), call.version
         finally:
             del pin  # a stored traceback must not hold pins
 
     async def get_newer(self, key: str | Id, after: int = 0, timeout: float | None = None, *,
-                        writable: bool = False, copy: bool = False) -> tuple[Any, int]:
+                        writable: bool = False, copy: bool = False,
+                        device: Any = None) -> tuple[Any, int]:
         """Like Store.get_newer(). It unpickles."""
         self._store._check_open()
         call = _core.NewerCall(key, after, timeout)
         await _awaiting.run(self._store, [call])
         if call.status != _errors.OK:
             raise _errors.from_status(call.status, call.message, key)
-        return _encoding.decode(call.take_results()[0], writable, copy), call.version
+        return await self._decode(call.take_results()[0], writable, copy, device), call.version
 
     async def update(self, key: str | Id, function: Callable[[Any], Any], default: object = ..., *,
                      timeout: float | None = 60.0, **options: Any) -> Any:
@@ -87,11 +88,21 @@ class AsyncStore:
 
     async def get_many(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,
                        if_exists: bool = False, default: object = ..., writable: bool = False,
-                       copy: bool = False, return_exceptions: bool = False) -> list[Any]:
+                       copy: bool = False, return_exceptions: bool = False,
+                       device: Any = None) -> list[Any]:
         """Like Store.get_many(). It unpickles."""
         kinds = _batches.tolerated(default, return_exceptions)
         slots = await self._pin_some(_batches.several(keys), timeout, if_exists, kinds)
-        return _batches.values_of(slots, default, writable, copy)
+        values = []
+        for slot in slots:
+            if not isinstance(slot, Pin):
+                values += _batches.values_of([slot], default, writable, copy)
+                continue
+            try:  # a coroutine for each value would slow a batch down
+                values.append(_encoding.decode(slot, writable, copy, device, False, False))
+            except _encoding.WouldWait:
+                values.append(await self._decode(slot, writable, copy, device))
+        return values
 
     async def get_into(self, key: str | Id, target: Any, timeout: _Timeout = ..., *,
                        if_exists: bool = False) -> int:
@@ -102,16 +113,19 @@ class AsyncStore:
             _filling.check_fit(key, sizes[0], target)
             return sizes[0]
         read, sizes = ValueRead(key, target, timeout), []
+        streams = _filling.streams_of(target)
         if read.is_large_array():
             [found] = await self.lookup([key], read.seconds(), miss_fast=True)
             sizes = await self._read(read.in_place(found))
         while not sizes:
             try:
-                return _filling.fill(target,
-                                     (await self._pin_all((key,), read.timeout(), if_exists))[0])
+                [pin] = await self._pin_all((key,), read.timeout(), if_exists)
+                if not streams.devices:
+                    return _filling.fill(target, pin)
+                sizes = await self._read(_steps.on_devices(streams, _filling.fill, target, pin))
             except _errors.TooLargeError as error:
                 [found] = await self.lookup([key], read.seconds())
-                sizes = await self._read(read.by_copy(found, error))
+                sizes = await self._read(read.by_copy(found, error, streams))
         return int(sizes[0])
 
     async def get_buffers(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,
@@ -158,7 +172,7 @@ class AsyncStore:
         """Like Store.read_ranges_into(). Do not use the buffers until it returns."""
         read = _ranges.Read(timeout, return_exceptions, if_exists or miss_fast, clip, if_version,
                             miss_fast)
-        return await self._read(read.into(ranges))
+        return await self._read(read.into(ranges, self._store))
 
     async def put(self, key: str | Id, value: object, *, timeout: float | None = 10.0,
                   keep: bool | None = None, cache: bool = False, scope: str | None = None,
@@ -206,6 +220,8 @@ class AsyncStore:
         keys = _batches.several(keys)
         count = _batches.wanted_of(keys, count)
         deadline = _batches.Deadline(timeout)
+        if not self._store._is_connected():
+            await _awaiting.connect(self._store)
         flags = self._store._wait(keys, 0, 0)
         if flags.count(1) < count:
             calls = {index: _core.wait_call(keys[index], deadline.left())
@@ -222,22 +238,25 @@ class AsyncStore:
     def __repr__(self) -> str:
         return f"<objd.AsyncStore of {self._store!r}>"
 
-    async def _read(self, steps: _ranges.Steps) -> list[Any]:
-        import asyncio  # slow to import, but the caller has already imported it
+    def _read(self, steps: _steps.Steps) -> Awaitable[list[Any]]:
+        return _steps.run_async(self._store, steps)
 
+    async def _decode(self, pin: Pin, writable: bool, copy: bool, device: Any) -> Any:
         try:
-            while True:
-                step = next(steps)
-                if isinstance(step, _core.RangeCall):
-                    await _awaiting.run(self._store, [step])
-                else:
-                    await asyncio.sleep(step)
-        except StopIteration as end:
-            return list(end.value)
+            return _encoding.decode(pin, writable, copy, device, may_wait=False)
+        except _encoding.WouldWait as wait:
+            devices = wait.args
+        return (await self._read(_steps.on_devices(
+            _devices.Streams(devices), _encoding.decode, pin, writable, copy,
+            None if device is None else devices[0])))[0]
 
-    async def _write(self, batch: _writes.Batch, return_exceptions: bool) -> _writes.Outcomes:
+    async def _write(self, batch: _writes.Batch | _writes.DeviceBatch,
+                     return_exceptions: bool) -> _writes.Outcomes:
         self._store._check_open()
         try:
+            if isinstance(batch, _writes.DeviceBatch):
+                steps = batch.steps(self._store, return_exceptions)
+                return await _steps.run_async(self._store, steps, is_put=True)
             await _awaiting.run(self._store, [batch.call])
         except _errors.ClosedError as error:
             error.outcome_unknown = True

@@ -9,9 +9,11 @@ import weakref
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from objd import _awaiting, _batches, _core, _encoding, _fork, _ranges, _rebuild, _writes
+from objd import (
+    _awaiting, _batches, _core, _devices, _encoding, _fork, _ranges, _rebuild, _steps, _writes)
 from objd._core import Client, Id, PutOptions, Ticket, run_call
 from objd._daemon import PrivateDaemon
+from objd._device_bytes import DeviceBytes
 from objd._draft import Draft
 from objd._errors import NotFoundError, TooLargeError
 from objd._losses import Losses
@@ -69,7 +71,12 @@ class BaseStore(Client):
         if rebuild is not None and (cache or keep is False):
             raise ValueError("only a kept object is rebuilt: drop keep=False and cache=True")
         parts, metadata = _encoding.encode(Id.from_name(key), value)
-        self._put(key, parts, metadata, timeout, options)
+        if DeviceBytes.in_use and DeviceBytes in map(type, parts):
+            self._write(_writes.puts([(key, value)], lambda *_: (parts, metadata), timeout, keep,
+                                     cache, scope, ttl, exclusive, replicas, durable, replace,
+                                     visible, if_version), False)
+        else:
+            self._put(key, parts, metadata, timeout, options)  # type: ignore[arg-type]
         if rebuild is None:
             _rebuild.forget(key)
         else:
@@ -126,12 +133,12 @@ class BaseStore(Client):
 
     def get(self, key: Key | Ticket, *positional: _ranges.Timeout, timeout: _ranges.Timeout = ...,
             if_exists: bool = False, default: object = ..., writable: bool = False,
-            copy: bool = False) -> Any:
+            copy: bool = False, device: Any = None) -> Any:
         """Returns the value that was put, or `default` instead of a KeyError.
 
         Its large arrays and tensors are copy-on-write, and pin the object. Arrays are marked as
         read-only unless `writable`. With `copy`, all are writable copies, and pin nothing. A second
-        positional argument is the timeout.
+        positional argument is the timeout. Tensors go to `device`, or else to the writer's device.
 
         This unpickles, so whoever can write to the store can run code in this process. If you do
         not trust all writers, use get_buffer(). An object from C, objctl or create() is returned as
@@ -152,7 +159,7 @@ class BaseStore(Client):
             if default is ...:
                 raise
             return default
-        return _encoding.decode(pin, writable, copy)
+        return _encoding.decode(pin, writable, copy, device)
 
     def losses(self, scope: str | None = None) -> Losses:
         """Subscribes to the losses of a scope's kept objects; "" stands for those without one."""
@@ -165,6 +172,7 @@ class BaseStore(Client):
         """
         self._close()
         _awaiting.interrupt(self)
+        _devices.free_buffers(self)
         for reference in self._dependents.copy():
             if (dependent := reference()) is not None:
                 dependent._discard()
@@ -182,7 +190,10 @@ class BaseStore(Client):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _write(self, batch: _writes.Batch, return_exceptions: bool) -> _writes.Outcomes:
+    def _write(self, batch: _writes.Batch | _writes.DeviceBatch,
+               return_exceptions: bool) -> _writes.Outcomes:
+        if isinstance(batch, _writes.DeviceBatch):
+            return _steps.run(self, batch.steps(self, return_exceptions))
         run_call(self, batch.call)
         return batch.outcomes(return_exceptions)
 

@@ -89,9 +89,9 @@ def tolerated(default: object, return_exceptions: bool) -> Tolerated:
 
 
 def values_of(slots: list[Pin | Exception], default: object, writable: bool,
-              copy: bool) -> list[Any]:
+              copy: bool, device: Any = None) -> list[Any]:
     has_default = default is not ...
-    return [_encoding.decode(slot, writable, copy) if isinstance(slot, Pin)
+    return [_encoding.decode(slot, writable, copy, device) if isinstance(slot, Pin)
             else default if has_default and isinstance(slot, _errors.NotFoundError) else slot
             for slot in slots]
 

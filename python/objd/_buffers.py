@@ -4,6 +4,8 @@ import sys
 from typing import Any
 
 from objd import _core, _tensors
+from objd._device_bytes import DeviceBytes
+from objd._devices import as_integers, is_flagged
 
 
 def is_tensor(value: object) -> bool:
@@ -12,8 +14,15 @@ def is_tensor(value: object) -> bool:
 
 
 def source(buffer: Any) -> memoryview:
-    """Returns the bytes to store. A tensor is copied unless it is contiguous and in host memory."""
+    """Returns the bytes of a buffer in host memory. A tensor is copied unless it is contiguous."""
     return _of_tensor(_on_host(buffer)) if is_tensor(buffer) else _of_other(buffer)
+
+
+def part(buffer: Any) -> memoryview | DeviceBytes:
+    """Like source(), but also for a tensor on a device, whose bytes stay there."""
+    if not is_tensor(buffer):
+        return _of_other(buffer)
+    return _of_tensor(_on_host(buffer)) if buffer.is_cpu else _on_device(buffer)
 
 
 class Targets:
@@ -21,10 +30,17 @@ class Targets:
 
     def __init__(self) -> None:
         self._staged: list[tuple[Any, Any]] = []
+        self.has_device = False
 
-    def add(self, buffer: Any) -> memoryview:
+    def add(self, buffer: Any) -> Any:
+        """Returns a memoryview, or DeviceBytes, which the caller must fill."""
         if not is_tensor(buffer):
             return _of_other(buffer)
+        if not buffer.is_cpu:
+            target, self.has_device = _on_device(buffer), True
+            if _tensors.is_expanded(buffer):
+                raise TypeError("a target is expanded, so its elements share memory: clone() it")
+            return target
         staged = _on_host(buffer)
         if staged.data_ptr() != buffer.data_ptr():
             self._staged.append((buffer, staged))
@@ -38,22 +54,32 @@ class Targets:
 def copy_tensor(target: Any, values: Any) -> None:
     """REQUIRES: both tensors have the same dtype."""
     target, values = target.detach(), values.detach()
-    if all(_tensors.is_ordinary(each) and not each.is_conj() and not each.is_neg()
-           for each in (target, values)):
-        target, values = _tensors.as_integers(target), _tensors.as_integers(values)
+    if (_tensors.is_ordinary(target) and _tensors.is_ordinary(values)
+            and not (is_flagged(target) or is_flagged(values))):
+        target, values = as_integers(target), as_integers(values)
     target.copy_(values)
 
 
-def _on_host(tensor: Any) -> Any:
+def _check_dense(tensor: Any) -> None:
     if not _tensors.is_ordinary(tensor):
         raise TypeError("a sparse, quantized, nested, meta or distributed tensor is no buffer: "
                         "pass a dense tensor, such as the result of to_dense() or to_local()")
     if tensor.numel() > 0:
         _tensors.span(tensor)
-    return _tensors.as_integers(_tensors.resolved(tensor)).cpu().contiguous()
+
+
+def _on_device(tensor: Any) -> DeviceBytes:
+    _check_dense(tensor)
+    return DeviceBytes(tensor.detach())
+
+
+def _on_host(tensor: Any) -> Any:
+    _check_dense(tensor)
+    return as_integers(_tensors.resolved(tensor)).contiguous()
 
 
 def _of_tensor(tensor: Any) -> memoryview:
+    assert tensor.is_cpu
     size = tensor.numel() * tensor.element_size()
     return _core.view_of(_core.Borrowed(tensor.data_ptr(), size, tensor))
 

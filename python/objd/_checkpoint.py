@@ -168,8 +168,9 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
         saves, results = self._of(order.name), []
         with saves.writing(order.save) as member:
             packer = Packer(saves, order.save, order.rank, member)
+            is_lent = _planners.may_reuse(planner)
             for item, data, dtype in _planners.resolve(planner, plan.items):
-                written = _Written(*packer.add(data), dtype if data.nbytes else None)
+                written = _Written(*packer.add(data, is_lent), dtype if data.nbytes else None)
                 results.append(WriteResult(item.index, data.nbytes, written))
             packer.flush()
         _thread.order = order  # for finish(), also if the planner has made a save of its own

@@ -17,8 +17,9 @@ from typing import Any
 
 from objd import _arrow, _tensors
 from objd._core import Id, Pin, aligned_copy
+from objd._device_bytes import DeviceBytes
 
-Part = bytes | bytearray | memoryview
+Part = bytes | bytearray | memoryview | DeviceBytes
 
 _MAGIC = b"\x93objdpy\0"
 # The manifest of a file that is stored in parts begins with this; see _files.py.
@@ -38,6 +39,10 @@ _TINY_SHARE, _TINY_BYTES_MAX = 16, 1 << 20
 _MAPPED_BYTES_MIN = 65536  # Pin.private() copies less
 # NumPy's array types whose pickles hold nothing but shape, dtype and elements.
 _ARRAYS = ("ndarray", "matrix", "memmap", "recarray")
+
+
+class WouldWait(Exception):
+    """Decoding would wait for the devices in `args`."""
 
 
 def encode(object_id: Id, value: object) -> tuple[list[Part], bytes]:
@@ -63,10 +68,12 @@ def encode(object_id: Id, value: object) -> tuple[list[Part], bytes]:
     return _padded(segments), _HEADER.pack(_MAGIC, raw_id, kind, len(segments)) + sizes + inline
 
 
-def decode(pin: Pin, writable: bool = False, copy: bool = False, is_brief: bool = False) -> Any:
+def decode(pin: Pin, writable: bool = False, copy: bool = False, device: Any = None,
+           is_brief: bool = False, may_wait: bool = True) -> Any:
     """Returns the value that encode() was given, or a memoryview if the object is foreign.
 
     `is_brief` says that the caller only copies from the value, which then needs no mapping.
+    Without `may_wait`, a value that goes to a device raises WouldWait.
     """
     header = pin.metadata(_HEADER.size)
     if len(header) < _HEADER.size:
@@ -100,7 +107,14 @@ def decode(pin: Pin, writable: bool = False, copy: bool = False, is_brief: bool 
 
     file = io.BytesIO(stream)
     tensor_count, table = pickle.load(file) if kind == _TENSORS else (0, [])
-    if copy:
+    table, devices = _tensors.placed(table, device) if table else (table, {})
+    if devices and not may_wait:
+        raise WouldWait(*devices.values())
+    if copy and devices:
+        uploaded = {row[4] for row in table if row[3] in devices}
+        segments = [each if number in uploaded else aligned_copy(each)
+                    for number, each in enumerate(_private_segments(pin, data, places, False))]
+    elif copy:
         segments = [aligned_copy(data[place]) for place in places]
     else:  # tensors have no read-only flag
         own = len(places) if writable else tensor_count
@@ -111,7 +125,15 @@ def decode(pin: Pin, writable: bool = False, copy: bool = False, is_brief: bool 
         file = io.BytesIO(_without_read_only_marks(file.read()))
     unpickler = _Unpickler(file, buffers=segments[tensor_count:])
     unpickler.loader = _tensors.Loader(table, segments)
+    if devices:
+        unpickler.loader.upload(devices)
     return unpickler.load()
+
+
+def is_bytes(pin: Pin) -> bool:
+    """Returns whether decode() would return a copy of the data."""
+    return any(pin.metadata(_HEADER.size) == _HEADER.pack(_MAGIC, bytes(pin.id), kind, 0)
+               for kind in (_BYTES, _BYTEARRAY))
 
 
 def has_inline_pickle(pin: Pin) -> bool:
@@ -163,7 +185,7 @@ def _without_read_only_marks(stream: bytes) -> bytes:
                     if name not in ("FRAME", "READONLY_BUFFER"))
 
 
-def _padded(segments: list[memoryview]) -> list[Part]:
+def _padded(segments: list[Part]) -> list[Part]:
     parts: list[Part] = []
     for segment in segments[:-1]:
         parts += segment, bytes(-len(segment) % _ALIGNMENT)
@@ -200,7 +222,7 @@ class _Pickler(pickle.Pickler):
         return NotImplemented
 
 
-def _pickle(value: object) -> tuple[int, memoryview, list[memoryview]]:
+def _pickle(value: object) -> tuple[int, memoryview, list[Part]]:
     """Returns the kind, the stream and the segments."""
     stream = io.BytesIO()
     buffers: list[pickle.PickleBuffer] = []
@@ -215,12 +237,12 @@ def _pickle(value: object) -> tuple[int, memoryview, list[memoryview]]:
     reducers = {getattr(numpy, name): _reduce_array for name in _ARRAYS if hasattr(numpy, name)}
     pickler.dispatch_table = {**reducers, **copyreg.dispatch_table}
     pickler.dump(value)
-    segments = [buffer.raw() for buffer in buffers]
+    segments: list[Part] = [buffer.raw() for buffer in buffers]
     if not isinstance(pickler, _Pickler) or not pickler.tensors.tensors:
         return _PICKLE, memoryview(stream.getvalue()), segments
     table, first = pickler.tensors.lay_out()
     both = pickle.dumps((len(first), table), 5) + stream.getvalue()
-    return _TENSORS, memoryview(both), first + segments
+    return _TENSORS, memoryview(both), [*first, *segments]
 
 
 def _reduce_array(array: Any) -> Any:

@@ -5,12 +5,19 @@ import functools
 import operator
 import sys
 from collections.abc import Callable, Iterator, Mapping, MutableMapping
-from typing import Any
+from typing import Any, NamedTuple
 
 from objd import _buffers, _encoding, _errors, _tensors
-from objd._core import Id, Pin
+from objd._core import Borrowed, Id, Pin
+from objd._devices import Staging, Streams
 
-_Step = Callable[[], object]
+
+class _Upload(NamedTuple):
+    target: Any
+    value: Any  # a host tensor, or bytes
+
+
+_Step = Callable[[], object] | _Upload
 
 
 def takes_value(target: object) -> bool:
@@ -29,10 +36,44 @@ def check_fit(key: str | Id, object_size: int, target: Any) -> None:
 
 def fill(target: Any, pin: Pin) -> int:
     """Returns the size of the data. Changes nothing if the value does not match the target."""
-    value = _encoding.decode(pin, is_brief=_has_only_targets(target))
+    if _buffers.is_tensor(target) and _tensors.is_on_device(target) and _encoding.is_bytes(pin):
+        value = pin.view()
+    else:
+        value = _encoding.decode(pin, device="cpu", is_brief=_has_only_targets(target))
+    uploads = []
     for step in list(_steps(target, value, "the target")):
-        step()
+        if isinstance(step, _Upload):
+            uploads.append(step)
+        else:
+            step()
+    if uploads:
+        _upload(uploads)
     return len(pin.view())
+
+
+def streams_of(target: Any) -> Streams:
+    return Streams(_devices_of(target))
+
+
+def _devices_of(target: Any) -> Iterator[Any]:
+    if _buffers.is_tensor(target):
+        if not target.is_cpu:
+            yield target.device
+    elif isinstance(target, (Mapping, list, tuple)):
+        for item in target.values() if isinstance(target, Mapping) else target:
+            yield from _devices_of(item)
+
+
+def _upload(uploads: list[_Upload]) -> None:
+    """Of targets that are the same memory, as tied weights are, only the last is written."""
+    last = {(each.device, each.data_ptr(), each.dtype, each.shape, each.stride()): index
+            for index, (each, _) in enumerate(uploads)}
+    with Staging() as staging:
+        for target, value in (uploads[index] for index in sorted(last.values())):
+            if _buffers.is_tensor(value):
+                staging.upload(target, value)
+            else:
+                _buffers.Targets().add(target).upload(staging, memoryview(value))
 
 
 def _is_array(value: object) -> bool:
@@ -92,10 +133,19 @@ def _in_kind_of(target: Any, value: Any) -> Any:
     """Turns an array into a tensor or the reverse, if the other library has its dtype."""
     with contextlib.suppress(TypeError, ValueError):
         if _buffers.is_tensor(target) and _is_array(value):
-            return sys.modules["torch"].from_numpy(value.copy())  # warns of a read-only array
+            return sys.modules["torch"].from_numpy(_unmarked(value))
         if _is_array(target) and _buffers.is_tensor(value):
             return value.numpy(force=True)
     return value
+
+
+def _unmarked(array: Any) -> Any:
+    """Returns the elements without the read-only mark, of which PyTorch warns."""
+    if not (array.flags.forc and array.flags.aligned and array.size) or array.dtype.hasobject:
+        return array.copy()
+    memory = Borrowed(array.ctypes.data, array.nbytes, array)
+    return sys.modules["numpy"].ndarray(array.shape, array.dtype, memory,
+                                        order="C" if array.flags.c_contiguous else "F")
 
 
 def _is_distributed(value: object) -> bool:
@@ -129,12 +179,17 @@ def _copy(target: Any, value: Any, path: str) -> _Step:
         raise TypeError(f"{path} is expanded, so its elements share memory: pass a clone()")
     if is_tensor != _buffers.is_tensor(value):
         value = _in_kind_of(target, value)
+    on_device = is_tensor and _tensors.is_on_device(target)
     if isinstance(value, (bytes, bytearray, memoryview)) and len(value) == target.nbytes:
+        if on_device:
+            return _Upload(target, value)
         return functools.partial(_copy_bytes, target, value)
     if (not (_buffers.is_tensor(value) if is_tensor else _is_array(value))
             or (value.shape, value.dtype) != (target.shape, target.dtype)):
         raise ValueError(f"{path} is {_describe(target)}, but the stored value is "
                          f"{_describe(value)}")
+    if on_device and value.is_cpu and _tensors.is_ordinary(value):
+        return _Upload(target, value)
     if is_tensor:
         return functools.partial(_buffers.copy_tensor, target, value)
     return functools.partial(operator.setitem, target, ..., value)

@@ -21,6 +21,7 @@ from objd._kv_transfers import Outcomes, Transfer, judge
 from objd._lookup import Presence
 
 _READERS = 8
+_DEVICE_READERS = 4  # each has two staging buffers
 _HELD_SHARE = 4  # of the node's memory, unless the cache has `hold_bytes`
 _SLOW_BYTES_PER_SECOND = 100e6
 _READ_OPTIONS: dict[str, Any] = {"miss_fast": True, "return_exceptions": True}
@@ -56,6 +57,7 @@ class Calls:
         self._hold_bytes = hold_bytes
         self._readers = concurrent.futures.ThreadPoolExecutor(_READERS, "objd kv reads")
         self._idle_readers = _READERS
+        self._uploaders = concurrent.futures.ThreadPoolExecutor(_DEVICE_READERS, "objd kv uploads")
         self._copier = concurrent.futures.ThreadPoolExecutor(2, "objd kv held")  # never waits
         self._writer = concurrent.futures.ThreadPoolExecutor(1, "objd kv writes")
         # Its calls wait for the leader, which must not hold up plain writes.
@@ -63,7 +65,7 @@ class Calls:
 
     def close(self) -> None:
         """REQUIRES: no call is running."""
-        for threads in self._readers, self._copier, self._writer, self._replacer:
+        for threads in self._readers, self._uploaders, self._copier, self._writer, self._replacer:
             threads.shutdown()
         self.holds.release_all()
         self.link.close()
@@ -116,7 +118,8 @@ class Calls:
                 if fits is not True:
                     call.outcomes[index] = fits
                     del call.held[index]
-            await asyncio.wrap_future(self._copier.submit(call.pages.fill, call.held))
+            await asyncio.wrap_future(
+                self._copier.submit(call.pages.streams.run, call.pages.fill, call.held))
             call.outcomes.update(dict.fromkeys(call.held, True))
         if names:
             call.session = await self.link.session(self._timeout)
@@ -162,6 +165,9 @@ class Calls:
                     ranges = reads.send(
                         session.store.read_ranges_into(ranges, _left(deadline), **_READ_OPTIONS))
 
+        if call.pages.streams.devices:  # the loop must not wait for a device
+            await asyncio.wrap_future(self._uploaders.submit(call.pages.streams.run, fill))
+            return
         if self._idle_readers == 0:
             with contextlib.closing(reads), contextlib.suppress(StopIteration):
                 ranges = next(reads)
@@ -177,7 +183,7 @@ class Calls:
 
     async def _put(self, session: Session, call: Call, indices: list[int], replace: bool) -> None:
         def put() -> None:
-            for batch in call.pages.sources(indices):
+            for batch in sources:
                 # With a scope from $OBJD_SCOPE, the pages would end with the job.
                 errors = session.store.put_buffers(
                     {call.names[index]: parts for index, parts in batch.items()}, cache=True,
@@ -186,6 +192,11 @@ class Calls:
                     call.outcomes[index] = error or True
                     call.stored_bytes += 0 if error else call.pages.sizes[index]
 
-        deadline = Deadline(self._timeout)
+        def put_and_close() -> None:
+            with contextlib.closing(sources):
+                call.pages.streams.run(put)
+
+        sources, deadline = call.pages.sources(indices), Deadline(self._timeout)
         if indices:
-            await asyncio.wrap_future((self._replacer if replace else self._writer).submit(put))
+            thread = self._replacer if replace else self._writer
+            await asyncio.wrap_future(thread.submit(put_and_close))

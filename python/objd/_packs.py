@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Stores the shards of one rank. Small ones are packed together into one object."""
 import time
+from typing import Any
 
-from objd import _reports
+from objd import _reports, _tensors
 from objd._batches import Deadline
+from objd._devices import as_integers
 from objd._errors import StoreFullError, TimedOutError, TooLargeError, UnavailableError
 from objd._saves import Save, Saves
 from objd._store import Store
@@ -20,7 +22,7 @@ _PATIENCE_SECONDS = 1.0
 _SLOW_BYTES_PER_SECOND = 50e6
 _USABLE_SHARE = 0.95  # of a node's memory; the rest may be scattered
 
-_Batch = dict[str, list[memoryview]]
+_Batch = dict[str, list[Any]]  # of memoryviews, and of tensors on a device
 
 
 def _size(batch: _Batch) -> int:
@@ -43,8 +45,17 @@ class Packer:
         self._pack = ""  # the key of the pack that takes further shards
         self._pack_bytes = 0
 
-    def add(self, data: memoryview) -> tuple[str, int]:
-        """Returns the key of the shard's object, and its offset there."""
+    def add(self, data: Any, is_lent: bool = False) -> tuple[str, int]:
+        """Returns the key of the shard's object, and its offset there.
+
+        With `is_lent`, a tensor on a device may change after this call.
+        """
+        if is_lent and not isinstance(data, memoryview):
+            if data.nbytes >= _ALONE_BYTES:
+                key = self._new_object()
+                self._put({key: [*self._batch.pop(key), data]})
+                return key, 0
+            data = as_integers(_tensors.resolved(data)).clone()
         if data.nbytes >= _ALONE_BYTES:
             key, offset = self._new_object(), 0
         else:

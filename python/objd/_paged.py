@@ -7,7 +7,8 @@ import sys
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from objd import _buffers, _core, _tensors
+from objd import _buffers, _core, _device_pages, _tensors
+from objd._devices import Staging
 
 # With fewer or larger parts, a range for each costs less than one more copy of their bytes.
 _PIECES_MIN = 8
@@ -55,6 +56,12 @@ class Layout:
         self._table = None if None in places else array.array(
             "q", [field for place, size in zip(places, self._sizes)
                   for field in (*(place or ()), size)]).tobytes()
+        self._devices = {each.device for each in self._tensors if _buffers.is_tensor(each)}
+        self._has_device = any(each.type != "cpu" for each in self._devices)
+        if self._has_device and len(self._devices) > 1:
+            raise ValueError("the tensors of a layout are on several devices: register a layout, "
+                             "and use a namespace, for each")
+        self._can_index = self._has_device and _device_pages.can_index(self._tensors)
 
     def blocks(self, numbers: Iterable[int]) -> "Blocks":
         """Returns these blocks as the `pages` of a read or a write. That call checks them."""
@@ -90,6 +97,31 @@ class Blocks:
     def copy(self, wholes: Wholes, gathers: bool) -> None:
         """REQUIRES: sizes() has returned."""
         self.layout._copy([(int(self.numbers[index]), whole) for index, whole in wholes], gathers)
+
+    def copy_on_device(self, staging: Staging, indices: list[int], memory: memoryview,
+                       up: bool) -> None:
+        tensors, numbers = self.layout._tensors, [int(self.numbers[index]) for index in indices]
+        if self.layout._can_index:
+            _device_pages.copy_blocks(staging, tensors, numbers, memory, up)
+        else:
+            _device_pages.copy_parts(
+                staging, [each[number] for number in numbers for each in tensors], memory, up)
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class DeviceLists:
+    """Like Blocks, for pages that are lists of tensors on one device."""
+
+    pages: list[Sequence[Any]]
+
+    def sizes(self) -> list[int]:
+        return [sum(part.nbytes for part in page) for page in self.pages]
+
+    def copy_on_device(self, staging: Staging, indices: list[int], memory: memoryview,
+                       up: bool) -> None:
+        check = _buffers.Targets().add if up else _buffers.part
+        parts: list[Any] = [check(part) for index in indices for part in self.pages[index]]
+        _device_pages.copy_parts(staging, [each.tensor for each in parts], memory, up)
 
 
 def _describe_tensors(parts: list[Any]) -> bytes | None:

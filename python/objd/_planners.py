@@ -26,18 +26,26 @@ def loads_in_place(planner: object) -> bool:
                      "transform_tensor", "commit_tensor")
 
 
-def resolve(planner: Any, items: Iterable[Any]) -> Iterator[tuple[Any, memoryview, Any]]:
-    """Yields each item of a save, bytes that the planner will not reuse, and a tensor's dtype."""
-    may_reuse = not _inherits(planner, DefaultSavePlanner, "resolve_data", "lookup_object",
-                              "transform_object")
+def may_reuse(planner: object) -> bool:
+    """Returns whether a save's planner may change a tensor when it resolves the next one."""
+    return not _inherits(planner, DefaultSavePlanner, "resolve_data", "lookup_object",
+                         "transform_object")
+
+
+def resolve(planner: Any, items: Iterable[Any]) -> Iterator[tuple[Any, Any, Any]]:
+    """Yields each item of a save, its data, and a tensor's dtype.
+
+    The data is a memoryview that the planner will not reuse, or the planner's tensor on a device.
+    """
+    is_lent = may_reuse(planner)
     for item in items:
         value = planner.resolve_data(item)
         if item.type == WriteItemType.BYTE_IO:
             yield item, memoryview(value.getvalue()), None
             continue
         _check_shard(item, value)
-        data = _buffers.source(value)
-        if may_reuse and value.is_cpu and value.is_contiguous():  # source() has copied the others
+        data = _buffers.source(value) if value.is_cpu else value.detach()
+        if is_lent and value.is_cpu and value.is_contiguous():  # source() has copied the others
             data = memoryview(bytes(data))
         yield item, data, value.dtype
 

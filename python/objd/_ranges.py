@@ -1,21 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads byte ranges of objects, and turns their statuses into results and exceptions.
-
-A read is a generator that yields each call to make and each pause in seconds, so that the blocking
-store and `store.aio` share it.
-"""
+"""Reads byte ranges of objects, and turns their statuses into results and exceptions."""
 import dataclasses
+import functools
 import operator
 import time
-from collections.abc import Generator, Iterable
+from collections.abc import Iterable
 from types import EllipsisType
 from typing import Any, NamedTuple
 
-from objd import _buffers, _core, _errors
+from objd import _buffers, _device_bytes, _errors
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id, RangeCall
+from objd._device_reads import DeviceRead
+from objd._steps import Budget, Steps as Steps, run as run  # noqa: F401
 
 Timeout = float | None | EllipsisType
-Steps = Generator[RangeCall | float, None, list[Any]]
 Versions = int | Iterable[int | None] | None
 _Given = tuple[str | Id, int, Any]
 _Range = tuple[str | Id, int, Any, int | None]  # with the version that it must have
@@ -29,18 +27,6 @@ class _Got(NamedTuple):
     object_size: int
     size: int
     buffer: Any
-
-
-def run(client: Client, steps: Steps) -> list[Any]:
-    try:
-        while True:
-            step = next(steps)
-            if isinstance(step, RangeCall):
-                _core.run_range_call(client, step)
-            else:
-                time.sleep(step)
-    except StopIteration as end:
-        return list(end.value)
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -67,10 +53,13 @@ class Read:
                                    else self._read_if_within(wanted))
         return [each.buffer[:each.size] if isinstance(each, _Got) else each for each in outcomes]
 
-    def into(self, ranges: Iterable[_Given]) -> Steps:
+    def into(self, ranges: Iterable[_Given], client: Client | None = None) -> Steps:
+        """`client` registers the staging buffers of targets on a device."""
         targets = _buffers.Targets()
-        outcomes = yield from self._read(self._with_versions(
-            [(key, self._offset(offset), targets.add(buffer)) for key, offset, buffer in ranges]))
+        wanted = self._with_versions(
+            [(key, self._offset(offset), targets.add(buffer)) for key, offset, buffer in ranges])
+        outcomes = yield from (self._read_to_devices(wanted, client) if targets.has_device
+                               else self._read(wanted))
         targets.finish()
         return [each.object_size if isinstance(each, _Got) else each for each in outcomes]
 
@@ -108,6 +97,20 @@ class Read:
             outcomes = yield from self._attempt(ranges, ARRIVAL_SECONDS, False)
         else:
             outcomes = yield from self._search(ranges)
+        return self._checked(outcomes)
+
+    def _read_to_devices(self, ranges: list[_Range], client: Client | None) -> Steps:
+        """Like _read(). It finds the objects first, so that it holds no buffers while it waits."""
+        streams = _device_bytes.streams_of(each[2] for each in ranges)
+        budget = Budget(ARRIVAL_SECONDS if isinstance(self.timeout, EllipsisType) else self.timeout)
+        ends = yield from self._read(
+            [(key, 0 if self.clip else self._offset(offset + target.nbytes), 0, version)
+             for key, offset, target, version in ranges])
+        yield streams
+        read = DeviceRead(client, budget, self.clip, functools.partial(self._attempt, waits=False))
+        return self._checked((yield from read.run(ranges, ends)))
+
+    def _checked(self, outcomes: list[Any]) -> list[Any]:
         if not self.return_exceptions:
             for outcome in outcomes:
                 if isinstance(outcome, Exception):

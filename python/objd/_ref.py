@@ -176,9 +176,10 @@ class Ref:
         return self._owner is _releaser
 
     def get(self, timeout: float | None | EllipsisType = ..., *, writable: bool = False,
-            copy: bool = False) -> Any:
+            copy: bool = False, device: Any = None) -> Any:
         """Like Store.get(). The value stays valid after the object is freed."""
-        return self._store.get(self._id, timeout=timeout, writable=writable, copy=copy)
+        return self._store.get(self._id, timeout=timeout, writable=writable, copy=copy,
+                               device=device)
 
     def get_buffer(self, timeout: float | None | EllipsisType = ...) -> memoryview:
         """Like Store.get_buffer()."""

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import torch
 from torch.distributed.checkpoint.planner import LoadItemType
 
-from objd import _reports, _tensors
+from objd import _devices, _reports, _tensors
 from objd._errors import Error, NotFoundError, TimedOutError
 from objd._store import Store
 
@@ -133,10 +133,10 @@ class ShardReads:
                 else:
                     to_copy.append((part, target))
             if to_copy:
-                self._copy(key, to_copy, planner)
+                self._copy(key, to_copy, planner, in_place)
         self._read_ranges(planner)
 
-    def _copy(self, key: str, parts: list[tuple[_Part, Any]], planner: Any) -> None:
+    def _copy(self, key: str, parts: list[tuple[_Part, Any]], planner: Any, in_place: bool) -> None:
         """Copies straight from an object in this node's memory, and stages the others."""
         local = None
         with contextlib.suppress(NotFoundError, TimedOutError):
@@ -147,10 +147,32 @@ class ShardReads:
                 _finish(part, target, planner,
                         torch.frombuffer(local, dtype=part.dtype, count=count, offset=part.offset))
                 continue
+            is_large = (part.size or 0) > _devices.BUFFER_BYTES
+            if is_large and target is None:
+                self._read_ranges(planner)
+                target = _resolve(part, planner)
+            if is_large and _tensors.is_on_device(target):
+                self._upload_slabs(part, target)
+                planner.commit_tensor(part.item, target)
+                continue
             self._ranges.append((part, target, torch.empty(count, dtype=part.dtype, device="cpu")))
             self._staged_bytes += part.size or 0
-            if self._staged_bytes >= _STAGED_BYTES:
+            # Without `in_place`, this commits a tensor that was resolved above.
+            if self._staged_bytes >= (_STAGED_BYTES if in_place and target.is_cpu
+                                      else _devices.BUFFER_BYTES):
                 self._read_ranges(planner)
+
+    def _upload_slabs(self, part: _Part, target: Any) -> None:
+        """Reads a large part that has gaps or another dtype. The gaps stay on the host."""
+        stored = torch.empty_strided(target.shape, part.strides, dtype=part.dtype, device="meta")
+        memory = torch.empty(_devices.BUFFER_BYTES, dtype=torch.uint8, device="cpu")
+        with _devices.Staging() as staging:
+            for into, slab in _devices.slabs(target, stored,
+                                             lambda each: len(range(*_tensors.span(each)))):
+                start, end = _tensors.span(slab)
+                wanted = part.key, part.offset + start, memory[:end - start]
+                self._store.read_ranges_into([wanted], self._timeout, if_exists=True)
+                staging.upload(into, memory.view(part.dtype).as_strided(slab.shape, slab.stride()))
 
     def _read_ranges(self, planner: Any) -> None:
         ranges, self._ranges, self._staged_bytes = self._ranges, [], 0
@@ -169,14 +191,17 @@ def _resolve(part: _Part, planner: Any) -> Any:
 
 
 def _has_layout_of(part: _Part, target: Any) -> bool:
-    return bool(_tensors.is_ordinary(target) and target.is_cpu and target.is_contiguous()
+    return bool(_tensors.is_ordinary(target) and (not target.is_cpu or target.is_contiguous())
                 and (target.nbytes, target.dtype) == (part.size, part.dtype))
 
 
 def _finish(part: _Part, target: Any, planner: Any, elements: Any) -> None:
     if target is None:
         target = _resolve(part, planner)
-    if elements is not target:
+    if elements is not target and _tensors.is_on_device(target):
+        with _devices.Staging() as staging:
+            staging.upload(target, elements.as_strided(part.item.lengths, part.strides))
+    elif elements is not target:
         target.copy_(elements.as_strided(part.item.lengths, part.strides))
     elif not target.is_inference():
         torch.autograd.graph.increment_version(target)  # PyTorch has not seen the write

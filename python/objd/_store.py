@@ -60,7 +60,8 @@ class Store(BaseStore):
 
     def get_versioned(self, key: Key | Ticket, timeout: _ranges.Timeout = ..., *,
                       if_exists: bool = False, default: object = ...,
-                      writable: bool = False, copy: bool = False) -> tuple[Any, int]:
+                      writable: bool = False, copy: bool = False,
+                      device: Any = None) -> tuple[Any, int]:
         """Like get(), but returns the value and the version of exactly that value.
 
         The version of `default` is 0, which as `if_version` asks that the key does not exist.
@@ -73,12 +74,13 @@ class Store(BaseStore):
             return default, 0
         try:
             version = _core.version_of(self, pin, key)
-            return _encoding.decode(pin, writable, copy), version
+            return _encoding.decode(pin, writable, copy, device), version
         finally:
             del pin  # a stored traceback must not hold pins
 
     def get_newer(self, key: Key, after: int = 0, timeout: float | None = None, *,
-                  writable: bool = False, copy: bool = False) -> tuple[Any, int]:
+                  writable: bool = False, copy: bool = False,
+                  device: Any = None) -> tuple[Any, int]:
         """Waits for a version above `after`, and returns the value and that version.
 
         It may skip versions, and never misses the last. With `after` 0 it waits for the first, and
@@ -87,7 +89,7 @@ class Store(BaseStore):
         """
         pin, version = _core.pin_newer(self, key, after, timeout)
         try:
-            return _encoding.decode(pin, writable, copy), version
+            return _encoding.decode(pin, writable, copy, device), version
         finally:
             del pin  # a stored traceback must not hold pins
 
@@ -131,7 +133,8 @@ class Store(BaseStore):
 
     def get_many(self, keys: Iterable[Key | Ticket], timeout: float | None | EllipsisType = ...,
                  *, if_exists: bool = False, default: object = ..., writable: bool = False,
-                 copy: bool = False, return_exceptions: bool = False) -> list[Any]:
+                 copy: bool = False, return_exceptions: bool = False,
+                 device: Any = None) -> list[Any]:
         """Returns the value of each key, under one timeout, or raises. Unpickles as get() does.
 
         `default` takes the place of each missing object. With `return_exceptions`, the exception
@@ -139,7 +142,7 @@ class Store(BaseStore):
         """
         kinds = _batches.tolerated(default, return_exceptions)
         slots = _batches.pin_some(self, _several(keys), timeout, if_exists, kinds)
-        return _batches.values_of(slots, default, writable, copy)
+        return _batches.values_of(slots, default, writable, copy, device)
 
     def get_into(self, key: Key, target: Any, timeout: _ranges.Timeout = ..., *,
                  if_exists: bool = False) -> int:
@@ -230,7 +233,7 @@ class Store(BaseStore):
         """
         read = _ranges.Read(timeout, return_exceptions, if_exists or miss_fast, clip, if_version,
                             miss_fast)
-        return _ranges.run(self, read.into(ranges))
+        return _ranges.run(self, read.into(ranges, self))
 
     def allocate(self, size: int) -> memoryview:
         """Returns `size` zeroed bytes into which this store reads remote ranges without a copy.

@@ -180,10 +180,10 @@ class Step:
         return [f"{self._prefix}{rank}" for rank in range(self.ranks)]
 
     def get(self, rank: int = 0, timeout: _Timeout = ..., *, writable: bool = False,
-            copy: bool = False) -> Any:
+            copy: bool = False, device: Any = None) -> Any:
         """Returns a rank's piece as Store.get() does. It unpickles."""
         return self._reader._store.get(self._viewed(rank), timeout=self._reader._seconds(timeout),
-                                       writable=writable, copy=copy)
+                                       writable=writable, copy=copy, device=device)
 
     def get_buffer(self, rank: int = 0, timeout: _Timeout = ...) -> memoryview:
         """Returns a rank's piece as Store.get_buffer() does."""

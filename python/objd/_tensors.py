@@ -11,25 +11,17 @@ import pickle
 from typing import Any
 
 from objd._core import Borrowed, view_of
+from objd._device_bytes import DeviceBytes
+from objd._devices import Staging, as_integers, named
 
 # dtype, shape, strides in elements, device, segment, offset in elements. Without elements, the
 # segment is None.
 Row = tuple[str, tuple[int, ...], tuple[int, ...], str, int | None, int]
 
-_INTEGERS = {1: "uint8", 2: "int16", 4: "int32", 8: "int64"}
-
 
 def tensor(number: int, requires_grad: bool) -> Any:
     """Stands for Loader.tensor() in stored pickles, so it must keep its name."""
     raise pickle.UnpicklingError("this pickle lacks its tensors: read the object with get()")
-
-
-def as_integers(values: Any) -> Any:
-    """Returns the same bits in a dtype that PyTorch can copy; some dtypes have no copy kernel."""
-    import torch
-
-    name = _INTEGERS.get(values.element_size())
-    return values if name is None else values.view(getattr(torch, name))
 
 
 def resolved(values: Any) -> Any:
@@ -48,6 +40,10 @@ def is_ordinary(values: Any) -> bool:
     return (type(values).__torch_dispatch__ is torch.Tensor.__torch_dispatch__
             and values.layout is torch.strided and torch._C._has_storage(values)
             and not (values.is_quantized or values.is_nested or values.is_meta))
+
+
+def is_on_device(values: Any) -> bool:
+    return not values.is_cpu and is_ordinary(values)
 
 
 def is_expanded(values: Any) -> bool:
@@ -70,6 +66,7 @@ class _Segment:
     start: int
     end: int
     members: list[int]
+    with_gaps: Any = None  # a tensor on a device, whose elements take the place of the storage
 
 
 class Collector:
@@ -96,7 +93,7 @@ class Collector:
             return tensor, arguments
         return torch._tensor._rebuild_from_type_v2, (tensor, kind, arguments, state)
 
-    def lay_out(self) -> tuple[list[Row], list[memoryview]]:
+    def lay_out(self) -> tuple[list[Row], list[memoryview | DeviceBytes]]:
         """Returns the table and the segments."""
         stored = list(self.tensors)
         by_storage: dict[tuple[Any, int, int], list[int]] = {}
@@ -145,9 +142,12 @@ def _segments(tensors: list[Any], numbers: list[int]) -> list[_Segment]:
             tensors[number] = tensors[copies[view].members[0]]
             copies[view].members.append(number)
         else:
-            copy = as_integers(each).as_strided(_own_shape(each), each.stride()).contiguous()
+            own = as_integers(each).as_strided(_own_shape(each), each.stride())
+            # A device may have no room for a copy, so the download closes the gaps.
+            copy = own.contiguous() if own.is_cpu else own.new_empty(own.shape, device="meta")
             tensors[number] = copy.expand(each.shape)
-            copies[view] = _Segment(copy.untyped_storage(), *span(copy), [number])
+            copies[view] = _Segment(copy.untyped_storage(), *span(copy), [number],
+                                    None if own.is_cpu else own)
     return [*merged, *copies.values()]
 
 
@@ -156,12 +156,28 @@ def _own_shape(values: Any) -> list[int]:
     return [size if stride else 1 for size, stride in zip(values.shape, values.stride())]
 
 
-def _bytes_of(segment: _Segment) -> memoryview:
+def _bytes_of(segment: _Segment) -> memoryview | DeviceBytes:
     import torch
 
+    if segment.with_gaps is not None:
+        return DeviceBytes(segment.with_gaps)
     raw = torch.empty(0, dtype=torch.uint8, device=segment.storage.device)
-    raw = raw.set_(segment.storage, segment.start, (segment.end - segment.start,), (1,)).cpu()
-    return view_of(Borrowed(raw.data_ptr(), raw.numel(), raw))
+    raw = raw.set_(segment.storage, segment.start, (segment.end - segment.start,), (1,))
+    return view_of(Borrowed(raw.data_ptr(), raw.numel(), raw)) if raw.is_cpu else DeviceBytes(raw)
+
+
+def placed(table: list[Row], device: Any) -> tuple[list[Row], dict[str, Any]]:
+    """Returns the table for a get with `device`, and its devices but the host, by name."""
+    if device is None or device == "cpu":
+        for row in table:
+            if row[3] != "cpu":
+                break
+        else:
+            return table, {}
+    if device is not None:
+        name = "cpu" if device == "cpu" else str(named(device))
+        table = [row if row[3] == name else (*row[:3], name, *row[4:]) for row in table]
+    return table, {name: named(name) for name in {row[3] for row in table} - {"cpu"}}
 
 
 class Loader:
@@ -171,6 +187,17 @@ class Loader:
         self._table = table
         self._segments = segments
         self._bases: dict[int, Any] = {}  # for each segment, a tensor that has its storage
+
+    def upload(self, devices: dict[str, Any]) -> None:
+        """Precedes the unpickling, whose code may read the tensors."""
+        import torch
+
+        with Staging() as staging:
+            for _, _, _, name, segment, _ in self._table:
+                if name in devices and segment is not None and segment not in self._bases:
+                    raw = torch.frombuffer(self._segments[segment], dtype=torch.uint8)
+                    self._bases[segment] = raw.new_empty(raw.shape, device=devices[name])
+                    staging.upload(self._bases[segment], raw)
 
     def tensor(self, number: int, requires_grad: bool) -> Any:
         import torch
@@ -189,8 +216,7 @@ class Loader:
             made.as_strided_(shape, strides, offset)
         else:
             if segment not in self._bases:
-                raw = torch.frombuffer(self._segments[segment], dtype=torch.uint8)
-                self._bases[segment] = raw.to(device)
+                self._bases[segment] = torch.frombuffer(self._segments[segment], dtype=torch.uint8)
             made = torch.empty(0, dtype=dtype, device=device)
             made.set_(self._bases[segment].untyped_storage(), offset, shape, strides)
         return made.requires_grad_() if requires_grad else made

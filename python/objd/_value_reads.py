@@ -8,8 +8,10 @@ from typing import Any, cast
 
 from objd import _encoding, _errors, _filling
 from objd._core import ARRIVAL_SECONDS, Id, Pin, Ticket
+from objd._devices import Streams
 from objd._lookup import Presence
-from objd._ranges import Read, Steps, Timeout
+from objd._ranges import Read, Timeout
+from objd._steps import Steps
 
 # For less, a lookup and a read of the metadata take longer than the copy that they save.
 _ARRAY_BYTES_MIN = 2 << 20
@@ -77,7 +79,8 @@ class ValueRead:
                 return (yield from self._data(found, self._target))
         return []
 
-    def by_copy(self, found: Presence, too_large: Exception) -> Steps:
+    def by_copy(self, found: Presence, too_large: Exception,
+                streams: Streams | None = None) -> Steps:
         """Fills any target from a private copy of an object that does not fit into this node."""
         if not found.exists:
             raise too_large
@@ -85,6 +88,8 @@ class ValueRead:
             [metadata] = yield from self._metadata(found)
             copy = Copy(Id.from_name(self._key), found.size, metadata)
             yield from self._data(found, copy)
+            if streams is not None and streams.devices:
+                yield streams
             return [_filling.fill(self._target, cast(Pin, copy))]
         return []
 

@@ -4,8 +4,10 @@ import dataclasses
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from objd import _buffers, _core, _encoding, _errors, _rebuild
-from objd._core import Call, Id, PutOptions
+from objd import _buffers, _core, _device_puts, _encoding, _errors, _rebuild
+from objd._core import Call, Client, Id, PutOptions
+from objd._device_bytes import DeviceBytes
+from objd._steps import Steps
 
 Items = Mapping[Any, Any] | Iterable[tuple[Any, Any]]
 Outcomes = list[Exception | None]
@@ -43,25 +45,51 @@ class Batch:
         return outcomes
 
 
+@dataclasses.dataclass
+class DeviceBatch:
+    """Puts that take several calls, because they have parts on a device."""
+
+    keys: tuple[str | Id, ...]
+    objects: list[tuple[list[_encoding.Part], bytes]]
+    timeout: float | None
+    options: tuple[Any, ...]  # the arguments of PutOptions after the key
+
+    def steps(self, client: Client, return_exceptions: bool) -> Steps:
+        # A bad key or buffer must raise before anything is stored, as it does in one call.
+        _core.put_call(self.keys, [([each for each in parts if not isinstance(each, DeviceBytes)],
+                                    b"") for parts, _ in self.objects],
+                       self.timeout, PutOptions(None, *self.options))
+        outcomes = yield from _device_puts.put(
+            client, self.keys, self.objects, self.timeout,
+            lambda key: PutOptions(key, *self.options),
+            lambda keys, call: Batch(keys, call, False).outcomes(True))
+        _rebuild.forget_all(tuple(key for key, error in zip(self.keys, outcomes) if error is None))
+        if not return_exceptions and any(outcomes):
+            raise next(filter(None, outcomes))
+        return outcomes
+
+
 def concatenate(_: Id, buffers: Any) -> tuple[list[_encoding.Part], bytes]:
     """The encoder of put_buffers()."""
     if not isinstance(buffers, (list, tuple)):
         raise TypeError(f"the buffers of an object are a list, not {type(buffers).__name__}")
-    return [_buffers.source(buffer) for buffer in buffers], b""
+    return [_buffers.part(buffer) for buffer in buffers], b""
 
 
 def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None, cache: bool,
          scope: str | None, ttl: float | None, exclusive: bool, replicas: int,
          durable: bool, replace: bool = False, visible: bool = False,
-         if_version: int | None = None) -> Batch:
-    options = PutOptions(None, keep, cache, scope, ttl, exclusive, replicas, durable, replace,
-                         visible, if_version)
+         if_version: int | None = None) -> Batch | DeviceBatch:
+    given = keep, cache, scope, ttl, exclusive, replicas, durable, replace, visible, if_version
+    options = PutOptions(None, *given)
     keys = []
-    objects = []
+    objects: list[Any] = []
     id_of = Id.from_name
     for key, value in items.items() if isinstance(items, Mapping) else items:
         keys.append(key)
         objects.append(encode(id_of(key), value))
+    if DeviceBytes.in_use and any(DeviceBytes in map(type, parts) for parts, _ in objects):
+        return DeviceBatch(tuple(keys), objects, timeout, given)
     return Batch(tuple(keys), _core.put_call(tuple(keys), objects, timeout, options), True)
 
 

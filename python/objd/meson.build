@@ -39,6 +39,10 @@ foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft
                 '_arrow.py', '_buffers.py', '_filling.py', '_registered.py', '_tensors.py', '_updates.py',
                 '_value_reads.py', '_streams.py', '_dataset_load.py', '_following.py', '_garbage.py', '_keeper.py',
                 '_destination.py', '_kv_calls.py', '_kv_holds.py', '_kv_transfers.py', '_paged.py',
+                '_devices.py', '_device_bytes.py', '_device_pages.py', '_device_puts.py', '_device_reads.py', '_steps.py',
+                'vllm.py', '_vllm_connector.py', '_vllm_engine.py', '_vllm_keys.py', '_vllm_scheduler.py',
+                '_vllm_steps.py', '_vllm_worker.py',
+                '_vllm_loader.py', '_vllm_ranks.py', '_vllm_source.py', '_vllm_weights.py', '_model_folder.py', '_tensor_reads.py',
                 '_files.py', 'fsspec.py', 'zarr.py', '_base_store.py', '_store.py', '_tcp_warning.py', 'py.typed']
   python_package += import('fs').copyfile(name, install: true, install_dir: package_dir,
     install_tag: 'python-runtime')

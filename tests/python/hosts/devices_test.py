@@ -1,0 +1,408 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tensors on a device: their values, the bytes that cross the bus, the order, and host memory.
+
+Run this file in a process of its own, since PyTorch takes a simulated device for its accelerator.
+"""
+import asyncio
+import contextlib
+import gc
+import pathlib
+import re
+import threading
+import types
+
+import pytest
+import torch
+import torch.distributed.checkpoint as dcp
+
+import devices
+import objd
+import objd.kv
+import objd.torch
+import support
+from clusters import cluster
+from devices import DEVICE, backend, peek
+
+MIB = 1 << 20
+LARGE = 3001, 3003  # of float32: more than both staging buffers, which end within a row
+pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
+torch.set_num_threads(1)  # its idle threads would spin beside the daemons
+
+
+@pytest.fixture(scope="module")
+def trio():
+    with cluster({"memory": "256M"}, {"memory": "256M"}, {}) as stores:
+        yield stores
+
+
+@pytest.fixture
+def store(trio):
+    yield trio[0]
+    trio[0].delete_prefix("", force=True)
+    devices.reset()
+
+
+@pytest.fixture(params=["blocking", "aio"])
+def call(request):
+    if request.param == "blocking":
+        return lambda store, name, *a, **k: getattr(store, name)(*a, **k)
+    return lambda store, name, *a, **k: asyncio.run(getattr(store.aio, name)(*a, **k))
+
+
+@contextlib.contextmanager
+def watching(watcher):
+    devices.watchers.append(watcher)
+    try:
+        yield
+    finally:
+        devices.watchers.remove(watcher)
+
+
+@contextlib.contextmanager
+def bus(up=0, down=0):
+    """Exactly these bytes cross the bus, from and to page-locked memory, and have arrived."""
+    copies = []
+    with watching(copies.append):
+        yield copies
+    assert devices.is_idle()
+    assert [sum(each.size for each in copies if each.direction == direction)
+            for direction in ("up", "down")] == [up, down]
+    assert all(each.is_locked for each in copies)
+
+
+def at_copy(number, action):
+    counts = iter(range(1, 1 << 30))
+    return watching(lambda _: next(counts) == number and action())
+
+
+def zeros(*shape, dtype=torch.float32):
+    return torch.zeros(shape, dtype=dtype).to(DEVICE)
+
+
+def raw(tensor):
+    return tensor.contiguous().numpy().tobytes()
+
+
+def state_on(device, shape):
+    torch.manual_seed(0)
+    base, other = torch.rand(shape).to(device), torch.rand(shape[0], 2, shape[1]).to(device)
+    return {"base": base, "tied": base.detach(), "gaps": other[:, 1].t(), "host": torch.rand(5),
+            "scalar": torch.tensor(3).to(device), "empty": torch.ones(0, 2).to(device),
+            "odd": (torch.rand(7) > 0.5).to(device)}
+
+
+def assert_same(state, expected):
+    assert [name for name in expected if not torch.equal(peek(state[name]), expected[name])] == []
+
+
+@pytest.mark.parametrize("shape", [(5, 7), LARGE])
+def test_a_value_crosses_the_bus_once_and_is_stored_as_from_the_host(store, trio, call, shape):
+    expected, state = state_on("cpu", shape), state_on(DEVICE, shape)
+    size = 2 * expected["base"].nbytes + 8 + 7
+    with bus(down=size):
+        call(store, "put", "state", state, replicas=2)
+    store.put("host", expected)
+    assert store.read("state") == store.read("host")
+    with bus(up=size):
+        got = call(trio[1], "get", "state", copy=True)
+    assert_same(got, expected)
+    assert got["tied"].data_ptr() == got["base"].data_ptr() and got["host"].is_cpu
+    for each in state.values():
+        each.copy_(torch.zeros(each.shape, dtype=each.dtype))
+    with bus(up=size):
+        call(trio[1], "get_into", "state", state)
+    assert_same(state, expected)
+    with bus():
+        call(store, "get_into", "state", target := {"base": torch.zeros(shape), "odd": None})
+    assert_same(expected, target)
+
+
+def test_each_get_takes_a_device(store, call):
+    values = torch.rand(9)
+    store.put_many({"cpu": values.to(DEVICE), DEVICE.type: values})
+    for kind in "cpu", DEVICE.type:
+        value = store.get(kind)
+        with store.stream_writer(kind) as writer, store.stream_reader(kind) as reader:
+            with bus(up=0 if kind == "cpu" else 6 * 36, down=2 * 36 if kind == "cpu" else 0):
+                writer.put(value)
+                got = [call(store, "get", kind, device=kind),
+                       call(store, "get_many", [kind], device=kind)[0],
+                       call(store, "get_versioned", kind, device=kind)[0],
+                       call(store, "get_newer", kind, device=kind)[0],
+                       store.put_ref(value).get(device=kind), reader.next().get(device=kind)]
+            writer.abort()
+        assert all(each.device.type == kind and torch.equal(peek(each), values) for each in got)
+    for missing in "cuda:99", "nonsense":
+        with pytest.raises(ValueError, match='pass device="cpu"'):
+            call(store, "get", "cpu", device=missing)
+
+
+def test_a_batch_reports_each_object(store, call):
+    values = {f"k{n}": torch.rand(mib * MIB // 4) for n, mib in enumerate([9, 9, 17, 1, 17, 9, 9])}
+    items = {key: [b"abc", each.to(DEVICE), b"z"] for key, each in values.items()}
+    with pytest.raises(ValueError):
+        call(store, "put_buffers", {**items, "x" * 5000: [b""]})
+    store.put_many({"k1": b"old", "k4": b"old"})
+    outcomes = call(store, "put_buffers", items, return_exceptions=True)
+    for (key, each), outcome in zip(values.items(), outcomes, strict=True):
+        if key in ("k1", "k4"):
+            assert isinstance(outcome, objd.ExistsError) and store.get(key) == b"old"
+        else:
+            assert outcome is None and store.read(key) == b"abc" + raw(each) + b"z"
+
+
+@pytest.mark.parametrize("shape", [(5, 7), LARGE])
+def test_ranges_upload_only_what_was_read(store, trio, call, shape):
+    data = raw(torch.rand(shape))
+    store.put("data", data, visible=True)
+    whole, tail, missing, host = zeros(*shape), zeros(*shape).t(), zeros(4), bytearray(3)
+    with bus(up=2 * len(data) - 13):
+        results = call(trio[1], "read_ranges_into", [
+            ("data", 0, whole), ("none", 0, missing), ("data", 1, host),
+            ("data", 13 - len(data), tail)], clip=True, if_exists=True, return_exceptions=True)
+    assert isinstance(results.pop(1), KeyError) and results == [len(data)] * 3
+    assert [raw(peek(whole)), host, raw(peek(tail))] == [data, data[1:4], data[13:] + bytes(13)]
+    with bus(), pytest.raises(objd.RangeError):
+        call(trio[1], "read_ranges_into", [("data", 1, whole)])
+    with pytest.raises(TypeError, match="expanded"):
+        call(store, "read_ranges_into", [("data", 0, missing.expand(2, 4))])
+    with bus(up=len(data)):
+        call(store, "get_into", "data", tail)
+    assert raw(peek(tail)) == data
+
+
+@pytest.mark.parametrize("replaces", [1, 4])
+def test_a_large_range_is_from_one_put(store, replaces):
+    target, numbers = zeros(17 * MIB, dtype=torch.uint8), list(range(1, replaces + 2))
+
+    def replace(_=None):
+        if numbers:
+            store.put("data", bytes([numbers.pop()]) * target.nbytes, replace=True)
+
+    replace()
+    with watching(replace):
+        store.read_ranges_into([("data", 0, target)])
+    assert 0 < peek(target).min() == peek(target).max()
+
+
+def test_copies_follow_the_stream_of_the_caller(store, call):
+    values = torch.rand(64)
+    with torch.inference_mode():
+        source, blank, tensor = values.to(DEVICE), zeros(64), zeros(64)
+        with backend.stream(backend.Stream()):
+            devices.copy_late(tensor, source)
+            call(store, "put", "value", tensor)
+            for read in ("get_into", "value", tensor), ("read_ranges_into", [("value", 0, tensor)]):
+                devices.copy_late(tensor, blank)
+                call(store, *read)
+                backend.synchronize()
+                assert torch.equal(peek(tensor), values)
+
+
+@pytest.mark.parametrize("name", ["put", "get_into", "read_ranges_into"])
+@pytest.mark.parametrize("end", [ZeroDivisionError, asyncio.CancelledError])
+def test_an_interrupted_call_leaves_no_copy_running_and_no_object(store, name, end):
+    store.put("old", tensor := zeros(*LARGE))
+    arguments = {"put": ["new", tensor], "get_into": ["old", tensor]}.get(
+        name, [[("old", 0, tensor)]])
+
+    async def cancel():
+        task = asyncio.create_task(getattr(store.aio, name)(*arguments))
+        with at_copy(2, lambda: task.get_loop().call_soon_threadsafe(task.cancel)):
+            await asyncio.wait([task])
+        assert task.cancelled() and devices.is_idle()
+
+    if end is asyncio.CancelledError:
+        asyncio.run(cancel())
+    else:
+        with at_copy(2, lambda: 1 / 0), pytest.raises(end):
+            getattr(store, name)(*arguments)
+    assert devices.is_idle()
+    store.put("new", b"the key is free")
+
+
+def test_a_large_put_that_waits_for_room_can_time_out_or_be_cancelled():
+    tensor = zeros(5 * MIB)
+    with support.start() as store:
+        store.put("first", tensor)
+        with bus(), pytest.raises(MemoryError):
+            store.put("second", tensor, timeout=0.05)
+        with bus(), pytest.raises(TimeoutError):
+            asyncio.run(asyncio.wait_for(store.aio.put("second", tensor, timeout=None), 0.1))
+        store.delete("first")
+        store.put("second", tensor)
+
+
+@pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float8_e4m3fn, torch.complex128])
+def test_other_dtypes_keep_their_values(store, dtype):
+    values = torch.rand(3, 5, dtype=dtype if dtype.is_complex else None).to(dtype)
+    store.put_buffers({"raw": [b"x", values.to(DEVICE).t().conj()]})
+    store.read_ranges_into([("raw", 1, target := zeros(5, 3, dtype=dtype))])
+    store.put("value", target)
+    store.get_into("value", target.conj())
+    assert peek(target).tolist() == values.t().tolist()
+
+
+def test_many_tasks_share_few_buffers_and_leave_the_loop_free(store):
+    sources, targets = torch.rand(40, 8).to(DEVICE), zeros(40, 8)
+    before, counts = len(devices.locked), []
+
+    async def exchange():
+        await asyncio.gather(
+            *(store.aio.read_ranges_into([(f"k{n}", 0, targets[n])], support.DEADLINE)
+              for n in range(40)), *(store.aio.put(f"k{n}", sources[n]) for n in range(40)))
+
+    with bus(1280, 1280) as copies, watching(lambda _: counts.append(len(devices.locked))):
+        asyncio.run(exchange())
+    assert torch.equal(peek(targets), peek(sources)) and max(counts) <= before + 4
+    assert threading.get_ident() not in {each.thread for each in copies}
+
+
+def test_a_read_needs_neither_registered_nor_locked_memory(monkeypatch, caplog):
+    runtime = types.SimpleNamespace(cudaHostRegister=lambda *_: 2)
+    monkeypatch.setattr(backend, "cudart", lambda: runtime)
+    with support.start("64M", registered_memory_max="1M") as store:
+        store.put("value", values := torch.rand(LARGE))
+        store.read_ranges_into([("value", 0, target := zeros(*LARGE))])
+    assert torch.equal(peek(target), values) and len(caplog.records) == 1
+
+
+def test_a_store_keeps_its_buffers_until_it_closes(store):
+    store.put("value", target := zeros(4))
+    gc.collect()
+    before = len(devices.locked)
+    with objd.connect(store.socket) as other, bus(up=48):
+        for _ in range(3):
+            other.read_ranges_into([("value", 0, target)])
+        assert len(devices.locked) == before + (not devices.IS_REAL)
+    assert len(devices.locked) == before
+
+
+class Reusing(dcp.DefaultSavePlanner):
+    last = None
+
+    def resolve_data(self, item):
+        if self.last is not None:
+            self.last.copy_(torch.empty_like(self.last))
+        self.last = super().resolve_data(item).clone()
+        return self.last
+
+
+class Columns(dcp.DefaultLoadPlanner):
+    """Loads the first 100 columns of each tensor."""
+
+    def create_local_plan(self):
+        return dcp.LoadPlan([
+            item for name, each in self.state_dict.items()
+            for item in dcp.planner_helpers.create_read_items_for_chunk_list(
+                name, self.metadata.state_dict_metadata[name],
+                [dcp.ChunkStorageMetadata(torch.Size([0, 0]), each.shape)])])
+
+    def commit_tensor(self, item, tensor):
+        assert devices.is_idle()
+
+
+@pytest.mark.parametrize("planner", [dcp.DefaultSavePlanner, Reusing])
+def test_a_checkpoint_crosses_the_bus_once(store, trio, planner):
+    expected = {"a": torch.rand(9, 200), "b": torch.rand(LARGE).t(), "c": torch.rand(3, 101)}
+    state = {name: each.to(DEVICE) for name, each in expected.items()}
+    writer = objd.torch.CheckpointWriter(store, "model")
+    with bus(down=sum(each.nbytes for each in state.values())):
+        dcp.save(state, storage_writer=writer, planner=planner())
+    for node in store, trio[2]:  # that node is too small, so it reads by ranges
+        for columns, dtype in (None, torch.float32), (None, torch.float64), (100, torch.float32):
+            wanted = {name: each[:, :columns].to(dtype) for name, each in expected.items()}
+            target = {name: zeros(*each.shape, dtype=dtype) for name, each in wanted.items()}
+            with bus(up=sum(4 * each.numel() for each in target.values())):
+                dcp.load(target, storage_reader=objd.torch.CheckpointReader(node, "model"),
+                         planner=columns and Columns())
+            assert_same(target, wanted)
+    writer.delete()
+
+
+def layers(device, width, make=torch.rand):
+    """A cache of 8 blocks, with keys and values of one tensor, permuted blocks and odd sizes."""
+    both = make(2, 8, 4, width).to(device)
+    return [(make(8, 3) * 99).byte().to(device), both[0], both[1].transpose(1, 2)]
+
+
+@pytest.mark.parametrize("is_held", [False, True])
+@pytest.mark.parametrize("kind, width", [("layout", 5), ("layout", 200_000), ("layout", 530_000),
+                                         ("lists", 5), ("lists", 200_000), ("mixed", 5)])
+def test_pages_follow_the_stream_and_cross_the_bus_in_few_copies(store, trio, kind, width, is_held):
+    def pages(cache, tensors, numbers):
+        if kind == "layout":
+            return cache.register_layout(tensors).blocks(numbers)
+        return [[each[n] for each in tensors] + [bytearray()] * (kind == "mixed") for n in numbers]
+
+    with torch.inference_mode():
+        values, tensors = layers(DEVICE, width), layers(DEVICE, width, torch.zeros)
+        blank = layers(DEVICE, width, torch.zeros)
+    expected, keys, blocks = list(map(peek, values)), list("abcde"), [7, 0, 3, 4, 1]
+    size, numbers = 5 * (3 + 32 * width), 5 * 8 * (kind == "layout")
+    with (objd.kv.PrefixCache("m", store, lookup_timeout=10) as writer, torch.inference_mode(),
+          objd.kv.PrefixCache("m", trio[1], hold_bytes=size, lookup_timeout=10) as reader,
+          backend.stream(backend.Stream())):
+        list(map(devices.copy_late, tensors, values))
+        with bus(up=numbers, down=size):
+            assert all(writer.write(keys, pages(writer, tensors, blocks)).result())
+        for key, block in zip(keys, blocks):
+            assert trio[1].read(f"kv/m/{key}", 10) == b"".join(raw(t[block]) for t in expected)
+        assert not is_held or all(reader.hold(keys).result())
+        list(map(devices.copy_late, tensors, blank))
+        with bus(up=numbers + size) as copies:
+            hits = reader.read(list("ab?cde"), pages(reader, tensors, [0, 1, 7, 2, 3, 4])).result()
+    assert hits == [True, True, False, True, True, True]
+    assert kind == "mixed" or len(copies) <= 2 * (1 + size // (12 * MIB))
+    for tensor, wanted in zip(map(peek, tensors), expected):
+        assert torch.equal(tensor[:5], wanted[blocks]) and not tensor[5:].any()
+
+
+def test_a_detached_write_stores_nothing_of_what_the_blocks_get_later(store, monkeypatch):
+    tensor, later, keys = zeros(8, 3 * MIB // 2), torch.ones(1).to(DEVICE), list("abcdefgh")
+    puts, goes_on, put_buffers = threading.Event(), threading.Event(), objd.Store.put_buffers
+    monkeypatch.setattr(objd.Store, "put_buffers", lambda *given, **options: (
+        puts.set(), goes_on.wait(support.DEADLINE), put_buffers(*given, **options))[-1])
+    with objd.kv.PrefixCache("m", store, lookup_timeout=10) as cache:
+        write = cache.write(keys, cache.register_layout([tensor]).blocks(range(8)))
+        assert puts.wait(support.DEADLINE)
+        write.detach()
+        tensor.copy_(later)
+        backend.current_stream().synchronize()
+        goes_on.set()
+        assert write.result() == [True] * 4 + [False] * 4
+    assert all(store.read(f"kv/m/{key}") == bytes(6 * MIB) for key in keys[:4])
+
+
+def test_pages_of_host_tensors_have_the_same_bytes(store):
+    values, target = layers("cpu", 5), layers("cpu", 5, torch.zeros)
+    pieces = torch.zeros(163).byte()
+    with objd.kv.PrefixCache("m", store, lookup_timeout=10) as cache:
+        assert cache.write(["a"], cache.register_layout(values).blocks([2])).result() == [True]
+        assert cache.read(["a"], cache.register_layout(target).blocks([5])).result() == [True]
+        assert cache.read(["a"], [pieces.split(10)]).result() == [True]
+        with pytest.raises(ValueError, match="several devices"):
+            cache.register_layout([values[0], zeros(8, 1)])
+    assert raw(pieces) == b"".join(raw(each[2]) for each in values)
+    assert raw(pieces) == b"".join(raw(each[5]) for each in target)
+
+
+def host_bytes():
+    status = pathlib.Path("/proc/self/status").read_text()
+    return (int(re.search(r"RssAnon:\s*(\d+)", status)[1]) << 10) + sum(devices.locked.values())
+
+
+@pytest.mark.parametrize("kind", ["many", "one", "gaps"])
+def test_a_gibibyte_takes_little_host_memory(kind):
+    base = torch.empty(256, MIB + (kind == "gaps"), device=DEVICE)[:, :MIB]
+    state = {str(n): row for n, row in enumerate(base)} if kind == "many" else {"all": base}
+    before, seen = host_bytes(), []
+    with support.start("1200M") as store, watching(lambda _: seen.append(host_bytes())):
+        with bus(up=2 << 30, down=2 << 30):
+            store.put("state", state)
+            store.get_into("state", state)
+            store.delete("state")
+            dcp.save(state, storage_writer=objd.torch.CheckpointWriter(store, "model"))
+            dcp.load(state, storage_reader=objd.torch.CheckpointReader(store, "model"))
+    devices.reset()
+    assert max(seen) - before <= 128 * MIB
