@@ -48,10 +48,11 @@ cdef class Pin:
     def view(self):
         return view_of(self)
 
-    def private(self, size_t size, bint read_only=False):
+    def private(self, size_t size, bint read_only=False, bint is_source=False):
         """Returns a memoryview of the first `size` bytes, whose writes stay private.
 
-        With `read_only` it is marked so, and only native code can write.
+        With `read_only` it is marked so, and only native code can write. `is_source` says that the
+        caller only copies from it, through a library that refuses that mark.
         """
         global private_mappings
         cdef obj_view view = self.held()[0]
@@ -61,8 +62,8 @@ cdef class Pin:
                 and obj_map_private(self.session.client, &view, &result.data) == OBJ_OK):
             result.pin = self
             private_mappings += 1
-        elif read_only and result.size > READ_ONLY_COPY_BYTES_MAX:
-            return PyMemoryView_FromObject(self)[:size]
+        elif (read_only or is_source) and result.size > READ_ONLY_COPY_BYTES_MAX:
+            return view_of(Borrowed(<uintptr_t>view.data, result.size, self, read_only))
         else:
             result.copy_from(view.data)
         return result.view(read_only)

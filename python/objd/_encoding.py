@@ -112,13 +112,15 @@ def decode(pin: Pin, writable: bool = False, copy: bool = False, device: Any = N
         raise WouldWait(*devices.values())
     if copy and devices:
         uploaded = {row[4] for row in table if row[3] in devices}
+        sources = _private_segments(pin, data, places, False, True)
         segments = [each if number in uploaded else aligned_copy(each)
-                    for number, each in enumerate(_private_segments(pin, data, places, False))]
+                    for number, each in enumerate(sources)]
     elif copy:
         segments = [aligned_copy(data[place]) for place in places]
     else:  # tensors have no read-only flag
         own = len(places) if writable else tensor_count
-        segments = _private_segments(pin, data, places[:own], False)
+        is_source = is_brief or (own == tensor_count and all(row[3] in devices for row in table))
+        segments = _private_segments(pin, data, places[:own], False, is_source)
         if own < len(places):
             segments += _private_segments(pin, data, places[own:], True)
     if writable or copy:
@@ -147,20 +149,20 @@ def has_inline_pickle(pin: Pin) -> bool:
 
 
 def _private_segments(pin: Pin, data: memoryview, places: list[slice],
-                      read_only: bool) -> list[memoryview]:
+                      read_only: bool, is_source: bool = False) -> list[memoryview]:
     """Returns memory that may be written, since native code ignores the read-only flag.
 
     A tiny part of the object is a copy, so that it does not pin the rest.
     """
     if len(places) == 1 and places[0].stop - places[0].start == len(data):
-        return [pin.private(len(data), read_only)]
+        return [pin.private(len(data), read_only, is_source)]
     sizes, mapped_bytes_min = [place.stop - place.start for place in places], 0
     if len(data) >= _MAPPED_BYTES_MIN:
         rising, total_max = sorted(sizes), min(len(data) // _TINY_SHARE, _TINY_BYTES_MAX)
         mapped_bytes_min = next((size for size, total in zip(rising, itertools.accumulate(rising))
                                  if total > total_max), sys.maxsize)
     has_mapped = max(sizes, default=-1) >= mapped_bytes_min
-    private = pin.private(places[-1].stop, read_only) if has_mapped else data
+    private = pin.private(places[-1].stop, read_only, is_source) if has_mapped else data
     return [private[place] if size >= mapped_bytes_min else aligned_copy(data[place], read_only)
             for place, size in zip(places, sizes)]
 

@@ -8,6 +8,7 @@ import collections
 import contextlib
 import io
 import math
+import sys
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
@@ -140,7 +141,7 @@ class ShardReads:
         """Copies straight from an object in this node's memory, and stages the others."""
         local = None
         with contextlib.suppress(NotFoundError, TimedOutError):
-            local = self._store.get(key, timeout=0, writable=True)
+            local = self._store._pin(key, 0, False).private(sys.maxsize, is_source=True)
         for part, target in parts:
             count = (part.size or 0) // part.dtype.itemsize
             if local is not None:

@@ -33,7 +33,7 @@ class Copy(bytearray):
     def view(self) -> memoryview:
         return memoryview(self)
 
-    def private(self, size: int, read_only: bool = False) -> memoryview:
+    def private(self, size: int, read_only: bool = False, is_source: bool = False) -> memoryview:
         return memoryview(self)[:size]
 
 

@@ -267,6 +267,25 @@ def test_a_read_needs_neither_registered_nor_locked_memory(monkeypatch, caplog):
     assert torch.equal(peek(target), values) and len(caplog.records) == 1
 
 
+def test_memory_without_copy_on_write_is_not_copied_on_its_way():
+    """A process that has used up its mappings is in the same case as one with hugetlb pages."""
+    state, seen = {"w": zeros(40 * MIB)}, []
+    with support.start("400M") as store:
+        store.put("small", torch.zeros(20000))
+        mappings = store.get_many(["small"] * 16384)
+        store.put("state", state)
+        dcp.save(state, storage_writer=objd.torch.CheckpointWriter(store, "model"))
+        halves = {"w": zeros(40 * MIB, dtype=torch.bfloat16)}
+        before = host_bytes()
+        with watching(lambda _: seen.append(host_bytes())):
+            store.get_into("state", state)
+            store.get("state")
+            dcp.load(halves, storage_reader=objd.torch.CheckpointReader(store, "model"))
+        del mappings
+    devices.reset()
+    assert max(seen) - before <= 128 * MIB
+
+
 def test_a_store_keeps_its_buffers_until_it_closes(store):
     store.put("value", target := zeros(4))
     gc.collect()
