@@ -12,6 +12,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from vllm.v1.request import RequestStatus
+
 from objd import _vllm_engine
 from objd._vllm_keys import RequestKeys, digest
 from objd._vllm_steps import DONE, Pages, Step, take_answers
@@ -40,6 +42,9 @@ class _Request:
     may_load: bool = True
     saved: int = 0  # the leading pages that need no save
 
+    def turn(self) -> tuple[int, float]:
+        return self.request.priority, self.request.arrival_time
+
 
 class SchedulerHalf:
     def __init__(self, config: Any, scheduler: Any) -> None:
@@ -52,7 +57,7 @@ class SchedulerHalf:
         self._requests: dict[str, _Request] = {}
         self._holding: set[_Request] = set()  # with a hold, and without blocks
         self._parked: set[_Request] = set()  # with blocks for a load, and not yet running
-        self._is_full = False  # for the rest of this step
+        self._short: set[_Request] = set()  # preempted, or has found too few free blocks
         self._received: set[str] = set()
         self._epoch = 0  # 0 between two epochs
         self._fingerprint = ""  # empty until the workers have sent that of the epoch
@@ -74,21 +79,30 @@ class SchedulerHalf:
         if (state := self._enter_epoch(request)) is None:
             return None
         self._parked.discard(state)
+        if request.status == RequestStatus.PREEMPTED:
+            state.saved = 0  # the reuse of its blocks may have cut a save short
+            self._short.add(state)
         first, lookup = computed // self._page_size, state.lookup
-        if lookup and state in self._holding and first < lookup.first:
-            self._drop_lookup(state)  # vLLM has evicted blocks before the held pages
-            lookup = None
+        if lookup and first < lookup.first:
+            # vLLM has evicted some of its own hits, and may evict more during the next lookup.
+            self._drop_lookup(state)
+            first, lookup = 0, None
         if lookup is None and request.num_tokens > self._page_size:
             self._look_up(state, first)
             return None
         end = lookup.end if lookup else 0
-        if end is None or not self._has_room(state):
+        # vLLM reorders the requests that it skips, so small ones could starve a large one.
+        if end is None or any(each.turn() < state.turn() for each in self._short):
+            return None
+        self._short.add(state)  # until allocated()
+        if not self._has_room(state):
             return None
         return 0 if computed % self._page_size else max(0, end - first) * self._page_size
 
     def allocated(self, request: Any, tokens: int) -> None:
         if (state := self._requests.get(request.request_id)) is None:
             return
+        self._short.discard(state)
         if tokens:
             self._load(state, tokens // self._page_size)
         else:
@@ -101,6 +115,7 @@ class SchedulerHalf:
         if state := self._requests.pop(request.request_id, None):
             if state.load:
                 self._step.released.append(state.load)  # its answer is still needed
+            self._short.discard(state)
             self._parked.discard(state)
             self._drop_lookup(state)
 
@@ -116,7 +131,7 @@ class SchedulerHalf:
         for state in list(self._holding):
             if state.lookup and state.lookup.expiry < time.monotonic():
                 self._drop_lookup(state)
-        step, self._step, self._is_full = self._step, Step(), False
+        step, self._step = self._step, Step()
         step.is_idle = not output.total_num_scheduled_tokens
         return step
 
@@ -187,7 +202,7 @@ class SchedulerHalf:
         if (state.may_load and self._config.kv_transfer_config.is_kv_consumer
                 and getattr(request.sampling_params, "prompt_logprobs", None) is None
                 and not getattr(request, "skip_reading_prefix_cache", False)):
-            if len(self._holding) >= _HOLDS_MAX:
+            if len(self._holding) >= _HOLDS_MAX and state not in self._short:
                 return
             # vLLM must compute the last token, for its logits.
             keys = state.keys.between(first, (request.num_tokens - 1) // self._page_size)
@@ -206,11 +221,9 @@ class SchedulerHalf:
 
         So a request that could never fit beside the parked ones would block the queue for ever.
         """
-        if self._parked and not self._is_full:
-            blocks = sum(each.request.num_tokens // self._page_size + 2
-                         for each in (state, *self._parked))
-            self._is_full = blocks >= self._config.cache_config.num_gpu_blocks
-        return not self._is_full
+        blocks = sum(each.request.num_tokens // self._page_size + 2
+                     for each in (state, *self._parked))
+        return not self._parked or bool(blocks < self._config.cache_config.num_gpu_blocks)
 
     def _load(self, state: _Request, count: int) -> None:
         def on_answer(success: set[int]) -> None:

@@ -8,8 +8,10 @@ import itertools
 import os
 import random
 import signal
+import threading
 import time
 import types
+from concurrent.futures import Future
 
 import pytest
 import torch
@@ -23,6 +25,7 @@ from vllm.multimodal.inputs import MultiModalFeatureSpec, PlaceholderRange
 from vllm.v1.request import Request, RequestStatus
 
 import models
+import objd
 import support
 from objd import _vllm_keys, _vllm_worker
 from objd.kv import PrefixCache
@@ -45,8 +48,8 @@ class Engine:
             max_num_batched_tokens=72, enable_chunked_prefill=True, enable_prefix_caching=True,
             kv_transfer_config=transfer, **options).llm_engine
         self.core = self.llm.engine_core.engine_core
-        self.core.step = self.core.step_with_batch_queue if self.core.batch_queue_size > 1 \
-            else self.core.step
+        if self.core.batch_queue_size > 1:  # vLLM itself runs a pipeline only in another process
+            self.core.step = lambda: (self.core.step_with_batch_queue()[0] or {}, True)
         self.scheduler, self.config = self.core.scheduler, self.llm.vllm_config
         self.ranks = self.config.parallel_config.world_size
 
@@ -147,10 +150,17 @@ def test_loads_what_chunks_have_saved_but_the_last_token(engine):
     assert engine.check(engine.add(tokens)) == 144
 
 
+def test_loads_the_blocks_that_vllm_evicts_while_a_request_waits(engine):
+    engine.check(engine.add(tokens := engine.stored(prompt())))
+    request = engine.promised(tokens)
+    assert engine.scheduler.kv_cache_manager.reset_prefix_cache()
+    assert engine.check(request) == 96
+
+
 def test_a_salt_or_prompt_logprobs_get_no_pages(engine):
-    tokens = engine.stored(prompt())
+    tokens = engine.stored(prompt(60))
     assert engine.check(engine.add(tokens, salt="tenant")) == 0
-    assert engine.check(engine.add(tokens, prompt_logprobs=1)) == 0
+    assert engine.check(engine.add(tokens, 1, prompt_logprobs=1)) == 0
 
 
 def test_the_rank_with_the_fewest_pages_decides(engine):
@@ -164,6 +174,7 @@ def test_the_rank_with_the_fewest_pages_decides(engine):
 
 def test_promised_pages_load_from_a_frozen_daemon_while_a_lookup_waits(engine):
     request = engine.promised(engine.stored(prompt()))
+    engine.store.delete_prefix("kv/")
     support.stop(pid := support.status(engine.store)["pid"])
     try:
         later = engine.add(prompt())
@@ -239,36 +250,30 @@ def test_a_request_that_spans_a_reload_leaves_nothing_mixed(engine):
     assert engine.check(engine.add(tokens)) <= computed
 
 
-def test_loads_that_fill_all_blocks_do_not_wait_for_each_other(engine):
-    first, second = prompt(400), prompt(400)
-    engine.stored(first[:240])
-    engine.stored(second[:240])
-    assert [*map(engine.check, [engine.add(first), engine.add(second)])] == [240, 240]
-
-
-def test_a_late_save_does_not_store_a_block_of_its_next_owner(engine):
-    tokens = prompt(400)
-    first, second = engine.promised(tokens), engine.add(prompt(400))
-    engine.step_until(lambda: first.num_computed_tokens > 200)
-    engine.pages()
-    support.stop(pid := support.status(engine.store)["pid"])
-    try:
-        engine.step_until(second.is_finished)
-    finally:
-        os.kill(pid, signal.SIGCONT)
+def test_a_new_request_does_not_overtake_a_preempted_one(engine):
+    first = engine.add(prompt(230), 30)
+    engine.step_until(lambda: engine.scheduler.running)
+    second = engine.add(prompt(230), 30)
+    engine.step_until(lambda: second.status == RequestStatus.PREEMPTED)
+    small = engine.add(prompt(9), 1)
+    engine.step_until(small.is_finished)
+    assert first.is_finished()
     engine.check(second)
-    assert engine.pages()
-    engine.check(engine.add(tokens))
 
 
-def test_random_requests_with_preemptions_aborts_and_evictions(engine):
+def test_random_requests_with_preemptions_aborts_and_evictions(engine, monkeypatch):
+    def record(request, blocks, tokens, call=engine.scheduler.connector.update_state_after_alloc):
+        if tokens and request.num_output_tokens:
+            resumed_loads.append(request)
+        call(request, blocks, tokens)
+
+    monkeypatch.setattr(engine.scheduler.connector, "update_state_after_alloc", record)
     chance = random.Random(int(os.environ.get("OBJ_SEED", 1)))
-    stems, requests, resumed_loads = [prompt(150) for _ in range(6)], [], 0
-    while len(requests) < 30 or not resumed_loads:
-        assert len(requests) < 300, "no preempted request has loaded pages"
+    stems, requests, resumed_loads = [prompt(150) for _ in range(6)], [], []
+    while len(requests) < 30 or len(resumed_loads) < 3:
+        assert len(requests) < 300, "preempted requests do not load pages"
         live = [each for each in requests if not each.is_finished()]
         loading = [each for each in live if each.status == RequestStatus.WAITING_FOR_REMOTE_KVS]
-        resumed_loads += any(each.num_output_tokens for each in loading)
         if len(live) < 8:
             requests.append(engine.add(chance.choice(stems)[:chance.randrange(150)] + prompt(9),
                                        chance.randrange(1, 60)))
@@ -298,6 +303,37 @@ class TestOneRank:
         engine.reload()
         engine.step_until(lambda: name in engine.scheduler.finished_recving_kv_req_ids)
         assert failed_blocks() == set(engine.scheduler.kv_cache_manager.get_block_ids(name)[0])
+
+    def test_slow_loads_that_fill_all_blocks_do_not_wait_for_each_other(self, engine):
+        prompts, reads = [engine.stored(prompt(240)) + prompt(160) for _ in range(2)], []
+
+        def slow_read(*arguments, read=PrefixCache.read):
+            reads.append((Future(), read(*arguments).result()))
+            return reads[-1][0]
+
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(PrefixCache, "read", slow_read)
+            requests = [*map(engine.add, prompts)]
+            engine.step_until(lambda: reads)
+            for _ in range(20):
+                engine.step()
+        for future, hits in reads:
+            future.set_result(hits)
+        assert [*map(engine.check, requests)] == [240, 240]
+
+    def test_a_slow_save_does_not_store_a_block_of_its_next_owner(self, engine, monkeypatch):
+        tokens, go_on = prompt(400), threading.Event()
+
+        def slow_put(*arguments, put=objd.Store.put_buffers, **options):
+            go_on.wait(support.DEADLINE)
+            return put(*arguments, **options)
+
+        monkeypatch.setattr(objd.Store, "put_buffers", slow_put)
+        engine.check(engine.add(tokens))
+        engine.check(engine.add(prompt(470)))
+        go_on.set()
+        assert engine.pages()
+        engine.check(engine.add(tokens))
 
     def test_a_page_of_another_size_is_computed(self, engine):
         tokens = engine.stored(prompt())
