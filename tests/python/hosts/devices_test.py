@@ -30,15 +30,15 @@ torch.set_num_threads(1)  # its idle threads would spin beside the daemons
 
 
 @pytest.fixture(scope="module")
-def trio():
+def nodes():
     with cluster({"memory": "256M"}, {"memory": "256M"}, {}) as stores:
         yield stores
 
 
 @pytest.fixture
-def store(trio):
-    yield trio[0]
-    trio[0].delete_prefix("", force=True)
+def store(nodes):
+    yield nodes[0]
+    nodes[0].delete_prefix("", force=True)
     devices.reset()
 
 
@@ -96,7 +96,7 @@ def assert_same(state, expected):
 
 
 @pytest.mark.parametrize("shape", [(5, 7), LARGE])
-def test_a_value_crosses_the_bus_once_and_is_stored_as_from_the_host(store, trio, call, shape):
+def test_a_value_crosses_the_bus_once_and_is_stored_as_from_the_host(store, nodes, call, shape):
     expected, state = state_on("cpu", shape), state_on(DEVICE, shape)
     size = 2 * expected["base"].nbytes + 8 + 7
     with bus(down=size):
@@ -104,13 +104,13 @@ def test_a_value_crosses_the_bus_once_and_is_stored_as_from_the_host(store, trio
     store.put("host", expected)
     assert store.read("state") == store.read("host")
     with bus(up=size):
-        got = call(trio[1], "get", "state", copy=True)
+        got = call(nodes[1], "get", "state", copy=True)
     assert_same(got, expected)
     assert got["tied"].data_ptr() == got["base"].data_ptr() and got["host"].is_cpu
     for each in state.values():
         each.copy_(torch.zeros(each.shape, dtype=each.dtype))
     with bus(up=size):
-        call(trio[1], "get_into", "state", state)
+        call(nodes[1], "get_into", "state", state)
     assert_same(state, expected)
     with bus():
         call(store, "get_into", "state", target := {"base": torch.zeros(shape), "odd": None})
@@ -152,18 +152,18 @@ def test_a_batch_reports_each_object(store, call):
 
 
 @pytest.mark.parametrize("shape", [(5, 7), LARGE])
-def test_ranges_upload_only_what_was_read(store, trio, call, shape):
+def test_ranges_upload_only_what_was_read(store, nodes, call, shape):
     data = raw(torch.rand(shape))
     store.put("data", data, visible=True)
     whole, tail, missing, host = zeros(*shape), zeros(*shape).t(), zeros(4), bytearray(3)
     with bus(up=2 * len(data) - 13):
-        results = call(trio[1], "read_ranges_into", [
+        results = call(nodes[1], "read_ranges_into", [
             ("data", 0, whole), ("none", 0, missing), ("data", 1, host),
             ("data", 13 - len(data), tail)], clip=True, if_exists=True, return_exceptions=True)
     assert isinstance(results.pop(1), KeyError) and results == [len(data)] * 3
     assert [raw(peek(whole)), host, raw(peek(tail))] == [data, data[1:4], data[13:] + bytes(13)]
     with bus(), pytest.raises(objd.RangeError):
-        call(trio[1], "read_ranges_into", [("data", 1, whole)])
+        call(nodes[1], "read_ranges_into", [("data", 1, whole)])
     with pytest.raises(TypeError, match="expanded"):
         call(store, "read_ranges_into", [("data", 0, missing.expand(2, 4))])
     with bus(up=len(data)):
@@ -322,13 +322,13 @@ class Columns(dcp.DefaultLoadPlanner):
 
 
 @pytest.mark.parametrize("planner", [dcp.DefaultSavePlanner, Reusing])
-def test_a_checkpoint_crosses_the_bus_once(store, trio, planner):
+def test_a_checkpoint_crosses_the_bus_once(store, nodes, planner):
     expected = {"a": torch.rand(9, 200), "b": torch.rand(LARGE).t(), "c": torch.rand(3, 101)}
     state = {name: each.to(DEVICE) for name, each in expected.items()}
     writer = objd.torch.CheckpointWriter(store, "model")
     with bus(down=sum(each.nbytes for each in state.values())):
         dcp.save(state, storage_writer=writer, planner=planner())
-    for node in store, trio[2]:  # that node is too small, so it reads by ranges
+    for node in store, nodes[2]:  # that node is too small, so it reads by ranges
         for columns, dtype in (None, torch.float32), (None, torch.float64), (100, torch.float32):
             wanted = {name: each[:, :columns].to(dtype) for name, each in expected.items()}
             target = {name: zeros(*each.shape, dtype=dtype) for name, each in wanted.items()}
@@ -348,7 +348,7 @@ def layers(device, width, make=torch.rand):
 @pytest.mark.parametrize("is_held", [False, True])
 @pytest.mark.parametrize("kind, width", [("layout", 5), ("layout", 200_000), ("layout", 530_000),
                                          ("lists", 5), ("lists", 200_000), ("mixed", 5)])
-def test_pages_follow_the_stream_and_cross_the_bus_in_few_copies(store, trio, kind, width, is_held):
+def test_pages_follow_the_stream_and_cross_the_bus_in_few_copies(store, nodes, kind, width, is_held):
     def pages(cache, tensors, numbers):
         if kind == "layout":
             return cache.register_layout(tensors).blocks(numbers)
@@ -360,13 +360,13 @@ def test_pages_follow_the_stream_and_cross_the_bus_in_few_copies(store, trio, ki
     expected, keys, blocks = list(map(peek, values)), list("abcde"), [7, 0, 3, 4, 1]
     size, numbers = 5 * (3 + 32 * width), 5 * 8 * (kind == "layout")
     with (objd.kv.PrefixCache("m", store, lookup_timeout=10) as writer, torch.inference_mode(),
-          objd.kv.PrefixCache("m", trio[1], hold_bytes=size, lookup_timeout=10) as reader,
+          objd.kv.PrefixCache("m", nodes[1], hold_bytes=size, lookup_timeout=10) as reader,
           backend.stream(backend.Stream())):
         list(map(devices.copy_late, tensors, values))
         with bus(up=numbers, down=size):
             assert all(writer.write(keys, pages(writer, tensors, blocks)).result())
         for key, block in zip(keys, blocks):
-            assert trio[1].read(f"kv/m/{key}", 10) == b"".join(raw(t[block]) for t in expected)
+            assert nodes[1].read(f"kv/m/{key}", 10) == b"".join(raw(t[block]) for t in expected)
         assert not is_held or all(reader.hold(keys).result())
         list(map(devices.copy_late, tensors, blank))
         with bus(up=numbers + size) as copies:
