@@ -53,6 +53,13 @@ def may_unshare():
                           capture_output=True).returncode == 0
 
 
+def may_isolate():
+    """As tests/python/engines/isolated does it."""
+    user = ["--map-root-user"] if os.geteuid() else []
+    return subprocess.run(["unshare", *user, "--net", "--pid", "--fork", "--mount-proc", "true"],
+                          check=False, capture_output=True).returncode == 0
+
+
 def swift_installed():
     """As tests/spill/s3/support/s3_server.py needs it, for Debian's Python."""
     try:
@@ -80,6 +87,7 @@ CONDITIONS = {
     "always": lambda: True,
     "unprivileged": lambda: os.geteuid() != 0,
     "no-namespaces": lambda: not may_unshare(),
+    "no-user-namespaces": lambda: not may_isolate(),
     "no-avx2": lambda: not cpu_has("avx2"),
     "no-avx512": lambda: not cpu_has("avx512f"),
     "no-passrights": lambda: not sockets_refuse_descriptors(),

@@ -84,6 +84,9 @@ aarch64_packages=(g++-aarch64-linux-gnu qemu-user)
 # Only for the tier slurm: the other launchers that objrun works under.
 slurm_packages=(slurmctld slurmd slurm-client munge mpich)
 
+# Only for the tier engines: the guide to vLLM calls it.
+engines_packages=(curl)
+
 # Only for the tier counts: bench/python/instructions.py.
 counts_packages=(valgrind)
 
