@@ -348,7 +348,7 @@ def layers(device, width, make=torch.rand):
 @pytest.mark.parametrize("is_held", [False, True])
 @pytest.mark.parametrize("kind, width", [("layout", 5), ("layout", 200_000), ("layout", 530_000),
                                          ("lists", 5), ("lists", 200_000), ("mixed", 5)])
-def test_pages_follow_the_stream_and_cross_the_bus_in_few_copies(store, nodes, kind, width, is_held):
+def test_pages_follow_the_stream_and_take_few_copies(store, nodes, kind, width, is_held):
     def pages(cache, tensors, numbers):
         if kind == "layout":
             return cache.register_layout(tensors).blocks(numbers)
