@@ -246,6 +246,9 @@ def test_a_step_that_cannot_be_loaded_changes_nothing(engine, trainer, reload, f
             pid = support.status(trainer)["pid"]
             stack.callback(os.kill, pid, signal.SIGCONT)
             support.stop(pid)
+            if support.TRANSPORT == "verbs":  # the card of a stopped node goes on answering
+                call(engine, reload)
+                return assert_serves(engine, 2)
         with pytest.raises(RuntimeError, match=f"has changed none.*({message})"):
             call(engine, reload)
     assert identity(engine) == before
