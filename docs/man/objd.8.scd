@@ -204,6 +204,10 @@ These events concern the ports; see *old_peers* and *allowed_networks* in *objd.
 	A file to which objd appends "objd[_PID_] moves objects over _NAME_" when the transport shm, ucx or verbs first carries
 	bytes of an object. Unlike the counters, the line outlasts a kill.
 
+*OBJD_AWAIT_PORTS*
+	If it is set, the pause of a restart lasts until the RDMA ports are open, also with *transport* = auto, so no read
+	goes over TCP meanwhile. objrun sets it.
+
 *OBJD_WARNING_SOCKET*
 	The path of a Unix datagram socket, set by *objrun*(1) and by Python's objd.start(). With transport = auto on a host
 	that has an RDMA device, objd sends one text there when it first has to read over TCP. It has the cause and the fix.

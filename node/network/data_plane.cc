@@ -2,6 +2,7 @@
 #include "node/network/data_plane.hh"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "base/clock.hh"
@@ -66,7 +67,8 @@ class DataPlane::Impl {
         parts.workers);
     if (!verbs) return std::unexpected(verbs.error());
     const bool may_wait = parts.is_successor && may_fall_back;
-    if (parts.is_successor && !may_wait) (*verbs)->await_ports();
+    const bool must_await = !may_fall_back || std::getenv("OBJD_AWAIT_PORTS") != nullptr;
+    if (parts.is_successor && must_await) (*verbs)->await_ports();
     if (!may_wait && !(*verbs)->has_port()) {
       const std::string why = "no usable RDMA port yet: " + (*verbs)->ports_text();
       if (!may_fall_back) return std::unexpected(why);

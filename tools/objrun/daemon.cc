@@ -120,6 +120,8 @@ Outcome<obj::UniqueFd> bind_datagram_socket(const std::string& path) {
   ::dup2(log, STDERR_FILENO);
   ::unsetenv("NOTIFY_SOCKET");
   ::setenv("OBJD_WARNING_SOCKET", warning_path.c_str(), 1);
+  // Replicas and checkpoints move right after a restart for a new directory, and must use RDMA.
+  ::setenv("OBJD_AWAIT_PORTS", "1", 1);
   // Slurm sends the signals that are meant for the program to every process of the step. objd
   // then takes SIGTERM and SIGINT from this process only.
   for (const int signal : {SIGUSR1, SIGUSR2, SIGALRM, SIGQUIT, SIGTERM}) ::signal(signal, SIG_IGN);
@@ -214,8 +216,6 @@ std::optional<Daemon::Status> Daemon::status(const std::string& socket) {
   if (!report.is_object()) return std::nullopt;
   auto& cluster = report["cluster"];
   if (!cluster.is_object() || !cluster["directory"].is_string()) return Status{};
-  // After a restart the first reads would go over TCP. The words are those of VerbsReads.
-  if (cluster["transport"].dump().contains("it is being opened")) return std::nullopt;
   Status status{cluster["directory"].get<std::string>(), ""};
   if (cluster["directory_connected"] != true) {
     const auto& error = cluster["directory_trouble"];
