@@ -39,6 +39,11 @@ class Node:
         """Returns whether a spill directory or a bucket works and has room."""
         return any(each["working"] and each["room_bytes"] >= size for each in self._storage)
 
+    def room_for_copies(self) -> int:
+        """Returns the bytes that fetched objects may take. Spilling can free half of the memory."""
+        room, half = self.capacity_bytes - self.kept_bytes, self.capacity_bytes // 2
+        return max(room, half) if self.can_spill(half) else room
+
 
 def count_nodes(client: Client) -> int:
     """Counts the nodes that can take a replica. REQUIRES: the node is in a cluster."""

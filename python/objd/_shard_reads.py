@@ -104,9 +104,7 @@ class ShardReads:
         if not shared:
             return
         node = _reports.Node(self._store)
-        room = node.capacity_bytes - node.kept_bytes
-        if node.can_spill(node.capacity_bytes // 2):
-            room = max(room, node.capacity_bytes // 2)
+        room = node.room_for_copies()
         window: dict[str, int] = {}
         for key, size in shared.items():
             if window and sum(window.values()) + size > min(_WINDOW_BYTES, room / _WINDOWS_IN_ROOM):

@@ -104,9 +104,7 @@ class TensorReads:
         self._to_share = {key for key in self._to_fetch if not found[key].place.startswith("local")}
         node = _reports.Node(store)
         self._node_id = node.id
-        room = node.capacity_bytes - node.kept_bytes
-        if node.can_spill(node.capacity_bytes // 2):
-            room = max(room, node.capacity_bytes // 2)
+        room = node.room_for_copies()
         self._pinned_bytes_max = room * _PINNED_SHARE
         # Readers share their copies as long as none is further ahead than this.
         self.window_bytes = min(_shard_reads._WINDOW_BYTES, room // _shard_reads._WINDOWS_IN_ROOM)
