@@ -125,7 +125,7 @@ class AsyncStore:
                 sizes = await self._read(_steps.on_devices(streams, _filling.fill, target, pin))
             except _errors.TooLargeError as error:
                 [found] = await self.lookup([key], read.seconds())
-                sizes = await self._read(read.by_copy(found, error, streams))
+                sizes = await self._read(read.by_copy(self._store, found, error, streams))
         return int(sizes[0])
 
     async def get_buffers(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,

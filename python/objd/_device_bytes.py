@@ -4,7 +4,7 @@
 A round is what one staging buffer holds.
 """
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from objd import _devices
@@ -32,11 +32,16 @@ class DeviceBytes:
             staging.copy(piece, memory[:piece.nbytes], up=up)
             memory = memory[piece.nbytes:]
 
-    def upload(self, staging: Staging, data: memoryview) -> None:
+
+def fill(staging: Staging, target: DeviceBytes | memoryview, data: memoryview) -> None:
+    """Starts to copy bytes, which are not needed afterwards, to the start of a target."""
+    if isinstance(target, DeviceBytes):
         for [(_, start, end)] in rounds([len(data)]):
             memory = staging.take(end - start)
             memory[:] = data[start:end]
-            self.copy(staging, start, memory, up=True)
+            target.copy(staging, start, memory, up=True)
+    elif data:
+        target.cast("B")[:len(data)] = data
 
 
 def flat_bytes(tensor: Any) -> Any:
@@ -88,12 +93,12 @@ def rounds(sizes: Iterable[int]) -> list[list[Cut]]:
     return result
 
 
-def groups(objects: Iterable[Sequence[object]]) -> list[list[int]]:
-    """Groups the indices of objects whose parts share a round. A larger object is alone."""
+def groups(objects: Iterable[Iterable[int]]) -> list[list[int]]:
+    """Groups the indices of objects whose parts of these sizes share a round. Others are alone."""
     result: list[list[int]] = []
     room = -1
-    for index, parts in enumerate(objects):
-        size = sum(_devices.padded(staged_bytes(part)) for part in parts)
+    for index, sizes in enumerate(objects):
+        size = sum(map(_devices.padded, sizes))
         if size > room:
             result.append([])
             room = _devices.BUFFER_BYTES

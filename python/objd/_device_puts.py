@@ -19,7 +19,7 @@ def put(client: Client, keys: _Keys, objects: list[tuple[list[Any], bytes]], tim
     """Returns None or an exception for each key."""
     budget = Budget(timeout)
     plans = []
-    for group in _device_bytes.groups(parts for parts, _ in objects):
+    for group in _device_bytes.groups(map(_device_bytes.staged_bytes, each[0]) for each in objects):
         parts = [part for index in group for part in objects[index][0]]
         plans.append((group, parts, _device_bytes.rounds(map(_device_bytes.staged_bytes, parts))))
     yield _device_bytes.streams_of(part for parts, _ in objects for part in parts)

@@ -187,8 +187,9 @@ class Staging:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         for buffer in filter(None, (self._other, self._current)):
             buffer.wait()
-            # After an exception, a cancelled request may still use the buffer.
-            if kind is None and len(self._pool) < _IDLE_MAX:
+            # After an exception, a request may still use a buffer: a read only the current one.
+            is_free = kind is None or (self._client is not None and buffer is self._other)
+            if is_free and len(self._pool) < _IDLE_MAX:
                 self._pool.append(buffer)
         self._current = self._other = None
 

@@ -16,7 +16,7 @@ import warnings
 from typing import Any
 
 from objd import _arrow, _tensors
-from objd._core import Id, Pin, aligned_copy
+from objd._core import Borrowed, Id, Pin, aligned_copy
 from objd._device_bytes import DeviceBytes
 
 Part = bytes | bytearray | memoryview | DeviceBytes
@@ -37,6 +37,7 @@ _INLINE_PICKLE_MAX = 4096
 # The smallest buffers of an object are copied, as long as they are together below both limits.
 _TINY_SHARE, _TINY_BYTES_MAX = 16, 1 << 20
 _MAPPED_BYTES_MIN = 65536  # Pin.private() copies less
+_COPIED_BYTES_MAX = 16 << 20  # of a source, by Pin.private() without copy-on-write
 # NumPy's array types whose pickles hold nothing but shape, dtype and elements.
 _ARRAYS = ("ndarray", "matrix", "memmap", "recarray")
 
@@ -103,33 +104,55 @@ def decode(pin: Pin, writable: bool = False, copy: bool = False, device: Any = N
     if kind == _PICKLE and (is_brief or not places):
         return pickle.loads(stream, buffers=[data[place] for place in places])
     if kind == _PICKLE and not (writable or copy):
-        return pickle.loads(stream, buffers=_private_segments(pin, data, places, True))
+        return pickle.loads(stream, buffers=private_segments(pin, data, places, True))
 
     file = io.BytesIO(stream)
     tensor_count, table = pickle.load(file) if kind == _TENSORS else (0, [])
     table, devices = _tensors.placed(table, device) if table else (table, {})
     if devices and not may_wait:
         raise WouldWait(*devices.values())
-    if copy and devices:
+    if devices and (copy or lacks_copy_on_write(pin)):
         uploaded = {row[4] for row in table if row[3] in devices}
-        sources = _private_segments(pin, data, places, False, True)
+        sources = private_segments(pin, data, places, False, True)
+        own = len(places) if writable or copy else tensor_count
         segments = [each if number in uploaded else aligned_copy(each)
-                    for number, each in enumerate(sources)]
+                    for number, each in enumerate(sources[:own])]
+        segments += private_segments(pin, data, places[own:], True)
     elif copy:
         segments = [aligned_copy(data[place]) for place in places]
     else:  # tensors have no read-only flag
         own = len(places) if writable else tensor_count
         is_source = is_brief or (own == tensor_count and all(row[3] in devices for row in table))
-        segments = _private_segments(pin, data, places[:own], False, is_source)
+        segments = private_segments(pin, data, places[:own], False, is_source)
         if own < len(places):
-            segments += _private_segments(pin, data, places[own:], True)
+            segments += private_segments(pin, data, places[own:], True)
     if writable or copy:
         file = io.BytesIO(_without_read_only_marks(file.read()))
-    unpickler = _Unpickler(file, buffers=segments[tensor_count:])
-    unpickler.loader = _tensors.Loader(table, segments)
+    loader = _tensors.Loader(table, segments)
     if devices:
-        unpickler.loader.upload(devices)
+        loader.upload(devices)
+    return load(file, loader, segments[tensor_count:])
+
+
+def load(file: io.BytesIO, loader: _tensors.Loader, buffers: list[memoryview]) -> Any:
+    unpickler = _Unpickler(file, buffers=buffers)
+    unpickler.loader = loader
     return unpickler.load()
+
+
+def places_of_tensors(object_id: Id, size: int, metadata: bytes) -> tuple[list[slice], bytes]:
+    """Returns the segments of a value with tensors, and its pickle unless that is the last one."""
+    *start, count = _HEADER.unpack_from(metadata.ljust(_HEADER.size))
+    if start != [_MAGIC, bytes(object_id), _TENSORS]:
+        return [], b""
+    rest = metadata[_HEADER.size:]
+    return _split(size, rest, count), rest[count * _SIZE_BYTES:]
+
+
+def lacks_copy_on_write(pin: Pin) -> bool:
+    """Returns whether the object is large, and writable memory of it would be a whole copy."""
+    return (len(pin.view()) > _COPIED_BYTES_MAX
+            and isinstance(pin.private(sys.maxsize, is_source=True).obj, Borrowed))
 
 
 def is_bytes(pin: Pin) -> bool:
@@ -148,8 +171,8 @@ def has_inline_pickle(pin: Pin) -> bool:
                 and len(metadata) > _HEADER.size + count * _SIZE_BYTES)
 
 
-def _private_segments(pin: Pin, data: memoryview, places: list[slice],
-                      read_only: bool, is_source: bool = False) -> list[memoryview]:
+def private_segments(pin: Pin, data: memoryview, places: list[slice],
+                     read_only: bool, is_source: bool = False) -> list[memoryview]:
     """Returns memory that may be written, since native code ignores the read-only flag.
 
     A tiny part of the object is a copy, so that it does not pin the rest.

@@ -7,14 +7,15 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, MutableMapping
 from typing import Any, NamedTuple
 
-from objd import _buffers, _encoding, _errors, _tensors
-from objd._core import Borrowed, Id, Pin
+from objd import _buffers, _device_bytes, _encoding, _errors, _tensors
+from objd._core import Borrowed, Id, Pin, aligned_copy
 from objd._devices import Staging, Streams
+from objd._segment_uses import SegmentUses
 
 
 class _Upload(NamedTuple):
     target: Any
-    value: Any  # a host tensor, or bytes
+    value: Any  # a tensor, or bytes
 
 
 _Step = Callable[[], object] | _Upload
@@ -38,8 +39,41 @@ def fill(target: Any, pin: Pin) -> int:
     """Returns the size of the data. Changes nothing if the value does not match the target."""
     if _buffers.is_tensor(target) and _tensors.is_on_device(target) and _encoding.is_bytes(pin):
         value = pin.view()
+    elif _has_only_targets(target):
+        value = _encoding.decode(pin, device="cpu", is_brief=True)
     else:
-        value = _encoding.decode(pin, device="cpu", is_brief=_has_only_targets(target))
+        value = _decode_mixed(target, pin)
+    assign(target, value)
+    return len(pin.view())
+
+
+def _decode_mixed(target: Any, pin: Pin) -> Any:
+    """Decodes for a target that keeps parts of the value, which must be private memory."""
+    if any(_devices_of(target)) and _encoding.lacks_copy_on_write(pin):
+        data = pin.private(sys.maxsize, is_source=True)
+        places, stream = _encoding.places_of_tensors(pin.id, len(data), pin.metadata(sys.maxsize))
+        if places:
+            uses = uses_of(target, stream or data[places.pop()], len(places))
+            tensors = [aligned_copy(data[place]) if number in uses.on_host else data[place]
+                       for number, place in enumerate(places[:uses.tensor_count])]
+            return uses.load(tensors + _encoding.private_segments(
+                pin, data, places[uses.tensor_count:], True))
+    return _encoding.decode(pin, device="cpu")
+
+
+def uses_of(target: Any, stream: bytes | memoryview, segment_count: int) -> SegmentUses:
+    return SegmentUses(stream, segment_count, functools.partial(_pairs, target))
+
+
+def _pairs(target: Any, value: Any) -> Iterator[tuple[Any, Any]]:
+    if not isinstance(target, (Mapping, list, tuple)) or not _has_targets(target):
+        yield target, value
+        return
+    for name in target if isinstance(target, Mapping) else range(len(target)):
+        yield from _pairs(target[name], value[name])
+
+
+def assign(target: Any, value: Any) -> None:
     uploads = []
     for step in list(_steps(target, value, "the target")):
         if isinstance(step, _Upload):
@@ -48,7 +82,6 @@ def fill(target: Any, pin: Pin) -> int:
             step()
     if uploads:
         _upload(uploads)
-    return len(pin.view())
 
 
 def streams_of(target: Any) -> Streams:
@@ -70,10 +103,13 @@ def _upload(uploads: list[_Upload]) -> None:
             for index, (each, _) in enumerate(uploads)}
     with Staging() as staging:
         for target, value in (uploads[index] for index in sorted(last.values())):
-            if _buffers.is_tensor(value):
+            if _buffers.is_tensor(value) and not value.is_cpu:
+                with sys.modules["torch"].inference_mode():
+                    _buffers.copy_tensor(target, value)
+            elif _buffers.is_tensor(value):
                 staging.upload(target, value)
             else:
-                _buffers.Targets().add(target).upload(staging, memoryview(value))
+                _device_bytes.fill(staging, _buffers.Targets().add(target), memoryview(value))
 
 
 def _is_array(value: object) -> bool:
@@ -188,7 +224,7 @@ def _copy(target: Any, value: Any, path: str) -> _Step:
             or (value.shape, value.dtype) != (target.shape, target.dtype)):
         raise ValueError(f"{path} is {_describe(target)}, but the stored value is "
                          f"{_describe(value)}")
-    if on_device and value.is_cpu and _tensors.is_ordinary(value):
+    if on_device and _tensors.is_ordinary(value):
         return _Upload(target, value)
     if is_tensor:
         return functools.partial(_buffers.copy_tensor, target, value)

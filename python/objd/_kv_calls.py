@@ -17,8 +17,9 @@ from objd._batches import Deadline
 from objd._errors import DisconnectedError, Error, ExistsError, NotFoundError
 from objd._kv_holds import Holds
 from objd._kv_link import Link, Session
-from objd._kv_transfers import Outcomes, Transfer, judge
+from objd._kv_transfers import OnDevice, Outcomes, Transfer, judge
 from objd._lookup import Presence
+from objd._ranges import Read, run
 
 _READERS = 8
 _DEVICE_READERS = 4  # each has two staging buffers
@@ -158,12 +159,17 @@ class Calls:
     async def _read_stored(self, session: Session, call: Call, names: dict[int, str]) -> None:
         reads, deadline = call.pages.reads(session, names, call.outcomes), Deadline(self._timeout)
 
+        def read(ranges: list[Any], seconds: float) -> list[Any]:
+            if not isinstance(call.pages, OnDevice):
+                return session.store.read_ranges_into(ranges, seconds, **_READ_OPTIONS)
+            staged = Read(seconds, if_exists=True, clip=False, is_staged=True, **_READ_OPTIONS)
+            return run(session.store, staged.into(ranges))
+
         def fill() -> None:
             with contextlib.closing(reads), contextlib.suppress(StopIteration):
                 ranges = next(reads)
                 while True:
-                    ranges = reads.send(
-                        session.store.read_ranges_into(ranges, _left(deadline), **_READ_OPTIONS))
+                    ranges = reads.send(read(ranges, _left(deadline)))
 
         if call.pages.streams.devices:  # the loop must not wait for a device
             await asyncio.wrap_future(self._uploaders.submit(call.pages.streams.run, fill))

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from typing import Any
 
-from objd import _buffers
+from objd import _buffers, _device_bytes
 from objd._device_bytes import DeviceBytes
 from objd._devices import BUFFER_BYTES, Staging, Streams
 from objd._errors import NotFoundError
@@ -50,10 +50,7 @@ class Direct:
         with Staging() as staging:
             for index, data in held.items():
                 for part in map(targets.add, self._pages[index]):
-                    if isinstance(part, DeviceBytes):
-                        part.upload(staging, data[:part.nbytes])
-                    elif part.nbytes:
-                        part.cast("B")[:] = data[:part.nbytes]
+                    _device_bytes.fill(staging, part, data[:part.nbytes])
                     data = data[part.nbytes:]
         targets.finish()
 
@@ -158,7 +155,7 @@ class OnDevice:
                 staging.flip()
 
     def reads(self, session: Session, names: dict[int, str], outcomes: Outcomes) -> Reads:
-        # Unlike a read into registered memory, this one ends in time if objd is frozen.
+        # Misses then take no room in a batch, and a frozen objd costs no buffer.
         results = yield [(name, 0, memoryview(bytearray())) for name in names.values()]
         own = {index: judge(names[index], self.sizes[index], [result])
                for index, result in zip(names, results)}

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from objd import _buffers, _device_bytes, _errors
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id, RangeCall
 from objd._device_reads import DeviceRead
-from objd._steps import Budget, Steps as Steps, run as run  # noqa: F401
+from objd._steps import Budget, StagedRead, Steps as Steps, run as run  # noqa: F401
 
 Timeout = float | None | EllipsisType
 Versions = int | Iterable[int | None] | None
@@ -19,7 +19,6 @@ _Given = tuple[str | Id, int, Any]
 _Range = tuple[str | Id, int, Any, int | None]  # with the version that it must have
 
 _SEARCH_PAUSE_SECONDS = 0.01
-_LAST_READ_SECONDS = 1.0
 _OFFSET_MAX = (1 << 63) - 1  # beyond the end of any object
 
 
@@ -40,6 +39,7 @@ class Read:
     if_version: Versions = None
     miss_fast: bool = False  # only with if_exists
     in_metadata: bool = False
+    is_staged: bool = False  # the caller gives its buffers up after an exception
 
     def as_bytes(self, ranges: Iterable[_Given]) -> Steps:
         wanted = self._with_versions(
@@ -102,12 +102,15 @@ class Read:
     def _read_to_devices(self, ranges: list[_Range], client: Client | None) -> Steps:
         """Like _read(). It finds the objects first, so that it holds no buffers while it waits."""
         streams = _device_bytes.streams_of(each[2] for each in ranges)
+        on_host = [each for each in ranges if isinstance(each[2], memoryview)]
+        RangeCall(on_host, 0, False, False, False, False)  # validates these buffers now
         budget = Budget(ARRIVAL_SECONDS if isinstance(self.timeout, EllipsisType) else self.timeout)
         ends = yield from self._read(
             [(key, 0 if self.clip else self._offset(offset + target.nbytes), 0, version)
              for key, offset, target, version in ranges])
         yield streams
-        read = DeviceRead(client, budget, self.clip, functools.partial(self._attempt, waits=False))
+        attempt = dataclasses.replace(self, is_staged=True)._attempt
+        read = DeviceRead(client, budget, self.clip, functools.partial(attempt, waits=False))
         return self._checked((yield from read.run(ranges, ends)))
 
     def _checked(self, outcomes: list[Any]) -> list[Any]:
@@ -127,25 +130,19 @@ class Read:
 
     def _read_clipped(self, ranges: list[_Range]) -> Steps:
         """Like _read(), but allocates only what the objects have. Repeats if one has grown."""
-        began = time.monotonic()
+        budget = None if isinstance(self.timeout, EllipsisType) else Budget(self.timeout)
         outcomes = yield from self._read([(key, 0, 0, version) for key, _, _, version in ranges])
         while True:
             sizes = {index: _clipped_size(ranges[index], each)
                      for index, each in enumerate(outcomes) if isinstance(each, _Got)}
-            again = yield from self._after(time.monotonic() - began)._read(
+            read = dataclasses.replace(self, timeout=budget.left()) if budget else self
+            again = yield from read._read(
                 [(*ranges[index][:2], size, ranges[index][3]) for index, size in sizes.items()])
             for index, outcome in zip(sizes, again):
                 outcomes[index] = outcome
             if all(_clipped_size(ranges[index], outcomes[index]) <= size
                    for index, size in sizes.items()):
                 return outcomes
-
-    def _after(self, seconds: float) -> "Read":
-        """Returns these options with the remaining timeout, but enough for existing objects."""
-        if isinstance(self.timeout, EllipsisType) or not self.timeout:
-            return self
-        least = min(self.timeout, _LAST_READ_SECONDS)
-        return dataclasses.replace(self, timeout=max(self.timeout - seconds, least))
 
     def _search(self, ranges: list[_Range]) -> Steps:
         """Asks for missing objects a little longer, since the report of a put may be on its way."""
@@ -164,11 +161,13 @@ class Read:
 
     def _attempt(self, ranges: list[_Range], timeout: float | None, waits: bool) -> Steps:
         call = RangeCall(ranges, timeout, waits, self.clip, self.miss_fast, self.in_metadata)
-        yield call
+        yield StagedRead(call, timeout) if self.is_staged else call
+        if len(results := call.take_results() or []) < len(ranges):
+            raise _errors.TimedOutError("objd does not answer (stopped or overloaded?)")
         message = call.message
         has_time = timeout is None or timeout > 0
         outcomes: list[Any] = []
-        for (key, offset, _, _), (status, *got) in zip(ranges, call.take_results()):
+        for (key, offset, _, _), (status, *got) in zip(ranges, results):
             if status == _errors.OK:
                 outcomes.append(_Got(*got))
                 continue

@@ -19,14 +19,22 @@ from objd import _devices, _reports, _tensors
 from objd._errors import Error, NotFoundError, TimedOutError
 from objd._store import Store
 
-_MOST = 0.75  # of an object, so a whole copy moves at most a third more than its ranges
+MOST = 0.75  # of an object, so a whole copy moves at most a third more than its ranges
 # A rank pins this much at a time, and at most a share of the room, which other ranks need too.
 _WINDOW_BYTES = 256 << 20
 _WINDOWS_IN_ROOM = 4
 _STAGED_BYTES = 64 << 20
 # Views may hold the room that a copy needs. Range reads need none, so they take over after this.
-_FETCH_SECONDS = 10.0
+FETCH_SECONDS = 10.0
 _SLOW_BYTES_PER_SECOND = 10e6
+
+
+def window_bytes(room: int) -> int:
+    return min(_WINDOW_BYTES, room // _WINDOWS_IN_ROOM)
+
+
+def fetch_seconds(size: int, timeout: float | None) -> float:
+    return min(FETCH_SECONDS + size / _SLOW_BYTES_PER_SECOND, timeout or math.inf)
 
 
 class _Part(NamedTuple):
@@ -85,12 +93,11 @@ class ShardReads:
         """
         rest = dict(self._parts)
         for window in self._windows(node_demand):
-            seconds = _FETCH_SECONDS + sum(window.values()) / _SLOW_BYTES_PER_SECOND
+            seconds = fetch_seconds(sum(window.values()), self._timeout)
             pins = []
             try:
                 with contextlib.suppress(Error):  # the range reads raise if the cause lasts
-                    pins = self._store.get_buffers(window, min(seconds, self._timeout or seconds),
-                                                   if_exists=True)
+                    pins = self._store.get_buffers(window, seconds, if_exists=True)
                 self._fill({key: rest.pop(key) for key in window}, planner, in_place)
             finally:
                 pins.clear()  # a stored traceback must not hold pins
@@ -100,14 +107,14 @@ class ShardReads:
         """Yields the objects to fetch whole, with their sizes, in the same order on all ranks."""
         keys = sorted(node_demand.keys() & self._parts.keys())
         shared = {key: found.size for key, found in zip(keys, self._store.lookup(keys))
-                  if not found.place.startswith("local") and node_demand[key] > _MOST * found.size}
+                  if not found.place.startswith("local") and node_demand[key] > MOST * found.size}
         if not shared:
             return
         node = _reports.Node(self._store)
         room = node.room_for_copies()
         window: dict[str, int] = {}
         for key, size in shared.items():
-            if window and sum(window.values()) + size > min(_WINDOW_BYTES, room / _WINDOWS_IN_ROOM):
+            if window and sum(window.values()) + size > window_bytes(room):
                 yield window
                 window = {}
             if size < room:

@@ -8,16 +8,29 @@ import contextlib
 import time
 import weakref
 from collections.abc import Callable, Generator
-from typing import Any
+from typing import Any, NamedTuple
 
-from objd import _awaiting, _core
+from objd import _awaiting, _core, _errors
 from objd._core import Call, Client, RangeCall
 from objd._devices import Streams
 
-Steps = Generator[Call | Streams | float, None, list[Any]]
+
+class StagedRead(NamedTuple):
+    """A read into staging buffers, which is abandoned with them if objd is silent.
+
+    libobj would wait without end, since objd may still write to registered memory. The call keeps
+    its buffers until it ends, and the operation finds it without results.
+    """
+
+    call: RangeCall
+    timeout: float | None
+
+
+Steps = Generator[Call | StagedRead | Streams | float, None, list[Any]]
 
 _TURNS = 2  # transfers of a loop that hold staging buffers, for each store and direction
 _LEAST_SECONDS = 1.0
+_SILENCE_SECONDS = 10.0  # beyond its timeout, as for every call of libobj
 _turns: "weakref.WeakValueDictionary[object, Any]" = weakref.WeakValueDictionary()
 
 
@@ -44,6 +57,9 @@ def run(client: Client, steps: Steps) -> list[Any]:
                 _core.run_range_call(client, step)
             elif isinstance(step, Call):
                 _core.run_call(client, step)
+            elif isinstance(step, StagedRead):
+                with contextlib.suppress(_errors.TimedOutError):
+                    _core.run_call(client, step.call)
             elif not isinstance(step, Streams):
                 time.sleep(step)
     except StopIteration as end:
@@ -85,10 +101,17 @@ def _advance(steps: Steps) -> Any:
         return list(end.value)
 
 
-def _wait_for(client: Client, step: Any) -> Any:
+async def _wait_for(client: Client, step: Any) -> None:
     import asyncio
 
-    return _awaiting.run(client, [step]) if isinstance(step, Call) else asyncio.sleep(step)
+    if isinstance(step, Call):
+        await _awaiting.run(client, [step])
+    elif isinstance(step, StagedRead):
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(_awaiting.run(client, [step.call]), None if step.timeout is None
+                                   else step.timeout + _SILENCE_SECONDS)
+    elif not isinstance(step, Streams):
+        await asyncio.sleep(step)
 
 
 async def _in_thread(streams: Streams, *call: Any) -> Any:

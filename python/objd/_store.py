@@ -166,7 +166,8 @@ class Store(BaseStore):
                 return _filling.fill(target, self._pin(key, read.timeout(), if_exists))
             except TooLargeError as error:
                 [found] = self.lookup([key], read.seconds())
-                sizes = _ranges.run(self, read.by_copy(found, error))
+                streams = _filling.streams_of(target)
+                sizes = _ranges.run(self, read.by_copy(self, found, error, streams))
         return int(sizes[0])
 
     def get_buffers(self, keys: Iterable[Key | Ticket], timeout: float | None | EllipsisType = ...,

@@ -99,7 +99,7 @@ class TensorReads:
         # In the order of their first use.
         self._to_fetch = collections.deque(
             key for key, size in self._sizes.items()
-            if readers * self._unread_bytes[key] > _shard_reads._MOST * size)
+            if readers * self._unread_bytes[key] > _shard_reads.MOST * size)
         self._pinned: dict[str | Id, memoryview] = {}
         self._to_share = {key for key in self._to_fetch if not found[key].place.startswith("local")}
         node = _reports.Node(store)
@@ -107,7 +107,7 @@ class TensorReads:
         room = node.room_for_copies()
         self._pinned_bytes_max = room * _PINNED_SHARE
         # Readers share their copies as long as none is further ahead than this.
-        self.window_bytes = min(_shard_reads._WINDOW_BYTES, room // _shard_reads._WINDOWS_IN_ROOM)
+        self.window_bytes = _shard_reads.window_bytes(room)
 
     def secure(self) -> None:
         """Raises unless all objects can be read now. If they fit, the pass can no longer fail."""
@@ -166,7 +166,7 @@ class TensorReads:
     def _read_slice(self, target: memoryview, span: Span) -> None:
         """The first reader of this node stores the slice, and the others wait for that."""
         shared = Id.from_name(f"slice/{self._node_id}/{Id.from_name(str(span.key))}/{span[1:]}")
-        seconds = _shard_reads._FETCH_SECONDS
+        seconds = _shard_reads.FETCH_SECONDS
         if self._to_share:
             try:
                 with contextlib.suppress(ExistsError), self._store.create(
@@ -191,10 +191,9 @@ class TensorReads:
         while self._to_fetch and size + self._sizes[self._to_fetch[0]] <= size_max:
             keys.append(self._to_fetch.popleft())
             size += self._sizes[keys[-1]]
-        seconds = _shard_reads._FETCH_SECONDS + size / _shard_reads._SLOW_BYTES_PER_SECOND
+        seconds = _shard_reads.fetch_seconds(size, self._timeout)
         with contextlib.suppress(Error):  # the range reads raise if the cause lasts
-            pins = _batches.pin_all(self._store, tuple(keys),
-                                    min(seconds, self._timeout or seconds), if_exists=True)
+            pins = _batches.pin_all(self._store, tuple(keys), seconds, if_exists=True)
             for key, pin in zip(keys, pins):
                 version = self._versions[key]
                 if version is None or version == _core.version_of(self._store, pin, key):

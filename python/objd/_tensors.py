@@ -181,9 +181,9 @@ def placed(table: list[Row], device: Any) -> tuple[list[Row], dict[str, Any]]:
 
 
 class Loader:
-    """Makes the tensors of one pickle from writable segments."""
+    """Makes the tensors of one pickle from writable segments, or from tensors of their bytes."""
 
-    def __init__(self, table: list[Row], segments: list[memoryview]) -> None:
+    def __init__(self, table: list[Row], segments: list[Any]) -> None:
         self._table = table
         self._segments = segments
         self._bases: dict[int, Any] = {}  # for each segment, a tensor that has its storage
@@ -209,6 +209,10 @@ class Loader:
                                          "upgrade it")
         if segment is None:
             made = torch.empty_strided(shape, strides, dtype=dtype, device=device)
+        elif not isinstance(raw := self._segments[segment], memoryview):
+            made = raw.new_empty(0, dtype=dtype).set_(
+                raw.untyped_storage(), raw.storage_offset() // dtype.itemsize + offset, shape,
+                strides)
         elif (segment not in self._bases and device == "cpu"
               and len(self._segments[segment]) % dtype.itemsize == 0):
             # The storage keeps this memoryview, which no other code can release.

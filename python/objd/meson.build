@@ -38,7 +38,7 @@ foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft
                 '_kv_link.py', '_kv_lmcache.py', '_kv_sglang.py', '_prefix_cache.py', 'kv.py', 'ray.py',
                 '_arrow.py', '_buffers.py', '_filling.py', '_registered.py', '_tensors.py', '_updates.py',
                 '_value_reads.py', '_streams.py', '_dataset_load.py', '_following.py', '_garbage.py', '_keeper.py',
-                '_destination.py', '_kv_calls.py', '_kv_holds.py', '_kv_transfers.py', '_paged.py',
+                '_destination.py', '_kv_calls.py', '_kv_holds.py', '_kv_transfers.py', '_paged.py', '_segment_uses.py',
                 '_devices.py', '_device_bytes.py', '_device_pages.py', '_device_puts.py', '_device_reads.py', '_steps.py',
                 'vllm.py', '_vllm_connector.py', '_vllm_engine.py', '_vllm_keys.py', '_vllm_scheduler.py',
                 '_vllm_steps.py', '_vllm_worker.py',

@@ -4,13 +4,18 @@
 Run this file in a process of its own, since PyTorch takes a simulated device for its accelerator.
 """
 import asyncio
+import collections
+import concurrent.futures
 import contextlib
 import gc
+import os
 import pathlib
 import re
+import signal
 import threading
 import types
 
+import numpy
 import pytest
 import torch
 import torch.distributed.checkpoint as dcp
@@ -171,18 +176,142 @@ def test_ranges_upload_only_what_was_read(store, nodes, call, shape):
     assert raw(peek(tail)) == data
 
 
-@pytest.mark.parametrize("replaces", [1, 4])
-def test_a_large_range_is_from_one_put(store, replaces):
-    target, numbers = zeros(17 * MIB, dtype=torch.uint8), list(range(1, replaces + 2))
+@contextlib.contextmanager
+def no_copy_of(tensor):
+    """Staging buffers are shared memory, so they do not count."""
+    gc.collect()
+    before, seen = private_bytes(), []
+    with watching(lambda _: seen.append(private_bytes())):
+        yield
+    assert max(seen) - before < tensor.nbytes / 2
+
+
+@pytest.mark.parametrize("replaces, reader", [(1, 0), (4, 0), (4, 1), (4, 2)])
+def test_a_large_range_is_from_one_put(store, nodes, replaces, reader):
+    target, tail = zeros(33 * MIB, dtype=torch.uint8), bytearray(3)
+    data, numbers = numpy.ones(target.nbytes, "u1"), list(range(1, replaces + 2))
 
     def replace(_=None):
         if numbers:
-            store.put("data", bytes([numbers.pop()]) * target.nbytes, replace=True)
+            data.fill(numbers.pop())
+            store.put("data", memoryview(data), replace=True)
 
     replace()
-    with watching(replace):
-        store.read_ranges_into([("data", 0, target)])
-    assert 0 < peek(target).min() == peek(target).max()
+    has_room = reader < 2
+    with watching(replace), no_copy_of(target) if has_room else contextlib.nullcontext():
+        sizes = nodes[reader].read_ranges_into([("data", 0, target), ("data", -2, tail)], clip=True)
+    assert sizes == [target.nbytes] * 2
+    assert tail[2] == 0 < peek(target).min() == peek(target).max() == tail[0] == tail[1]
+
+
+class Doubled:
+    """Its unpickling reads and writes a tensor."""
+
+    def __init__(self, values):
+        self.values = values
+
+    def __setstate__(self, state):
+        self.total = state["values"].mul_(2).sum().item()
+
+
+def mixed_value(large, note=""):
+    """Returns a value, a target for it, and a check of that target."""
+    small = torch.arange(6.0).view(2, 3)
+    value = {"odd": torch.ones(3).bool(), "w": torch.nn.Parameter(large), "note": note,
+             "list": [small.t(), torch.ones(2)], "kept": {"row": small[1], "own": torch.ones(MIB)},
+             "code": Doubled(torch.ones(MIB)), "array": numpy.arange(3), "ignored": torch.ones(9)}
+    with torch.inference_mode():
+        weights = zeros(*large.shape)
+    target = {"odd": zeros(3, dtype=torch.bool), "w": weights, "note": None, "kept": None,
+              "list": [zeros(3, 2), torch.zeros(2)], "code": None, "array": None}
+
+    def check():
+        assert torch.equal(peek(weights), peek(large)) and peek(target["odd"]).all()
+        assert [peek(each).tolist() for each in target["list"]] == [small.t().tolist(), [1, 1]]
+        assert target["kept"]["row"].add_(1).tolist() == [4, 5, 6] and target["note"] == note
+        assert target["kept"]["own"].add_(1).sum() == target["code"].total == 2 * MIB
+        assert target["array"].tolist() == [0, 1, 2]
+
+    return value, target, check
+
+
+@pytest.mark.parametrize("note_bytes", [0, 5000])  # a long pickle is in the data
+def test_a_value_larger_than_the_node_is_not_copied_to_the_host(store, nodes, call, note_bytes):
+    value, target, check = mixed_value(large := torch.rand(LARGE).t(), "n" * note_bytes)
+    store.put_many({"value": value, "bytes": raw(large)}, visible=True)
+    with no_copy_of(large), bus(up=large.nbytes + 3 + 24):
+        call(nodes[2], "get_into", "value", target)
+    check()
+    tensor = zeros(*large.shape)
+    with no_copy_of(large), bus(up=large.nbytes):
+        call(nodes[2], "get_into", "bytes", tensor)
+    assert torch.equal(peek(tensor), large)
+
+
+def test_a_value_larger_than_the_node_arrives_whole_or_not_at_all(store, nodes, monkeypatch):
+    def put(number):
+        store.put("value", [torch.full(LARGE, float(number)), number], replace=True)
+
+    def has(number):
+        return peek(target[0]).min() == peek(target[0]).max() == target[1] == number
+
+    def is_full(*_, **__):
+        raise torch.OutOfMemoryError()
+
+    target = [zeros(*LARGE), 0]
+    put(1)
+    with at_copy(1, lambda: store.delete("value")), pytest.raises(KeyError):
+        nodes[2].get_into("value", target)
+    put(1)
+    with pytest.raises(ValueError, match=r"target\[1\]"):
+        nodes[2].get_into("value", [target[0], zeros(1)])
+    assert has(0)
+    with at_copy(1, lambda: put(2)):
+        nodes[2].get_into("value", target)
+    assert has(2)
+    put(3)
+    with monkeypatch.context() as patch:
+        patch.setattr(torch, "empty", is_full)
+        nodes[2].get_into("value", target)
+    assert has(3)
+
+
+def test_reads_end_if_the_daemon_freezes_during_them(store, nodes):
+    """They run side by side, since each waits 10 s for the daemon."""
+    values, node, keys = torch.rand(3, 9 * MIB // 4), nodes[1], list("abc")
+    store.put_buffers({f"kv/m/{key}": [row] for key, row in zip(keys, values)}, visible=True)
+    targets, host, pid = zeros(3, *values.shape), bytearray(4), support.status(node)["pid"]
+    ranges = [[*((f"kv/m/{key}", 0, row) for key, row in zip(keys, each)), ("kv/m/c", 0, host)]
+              for each in targets]
+    barrier = threading.Barrier(3, lambda: support.stop(pid), support.DEADLINE)
+    buffers = collections.Counter()
+
+    def freeze(copy):
+        """Each read has both its buffers at its second upload."""
+        buffers[copy.thread] += 1
+        if buffers[copy.thread] == 2:
+            barrier.wait()
+
+    async def awaited():
+        asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(1))
+        return await node.aio.read_ranges_into(ranges[1], 5, return_exceptions=True)
+
+    with (objd.kv.PrefixCache("m", node, timeout=5, lookup_timeout=60) as cache,
+          concurrent.futures.ThreadPoolExecutor() as threads):
+        try:
+            with watching(freeze):
+                reads = [threads.submit(node.read_ranges_into, ranges[0], 5,
+                                        return_exceptions=True),
+                         threads.submit(asyncio.run, awaited()), cache.read(keys, list(targets[2]))]
+                *outcomes, hits = [each.result(support.DEADLINE) for each in reads]
+        finally:
+            os.kill(pid, signal.SIGCONT)
+    assert hits == [True, True, False]
+    for each in outcomes:
+        assert list(map(type, each)) == [int, int, objd.TimedOutError, objd.TimedOutError]
+    node.read_ranges_into(ranges[0][:3])
+    assert torch.equal(peek(targets[0]), values)
+    assert not peek(targets[1:, 2]).any() and not any(host)
 
 
 def test_copies_follow_the_stream_of_the_caller(store, call):
@@ -284,6 +413,21 @@ def test_memory_without_copy_on_write_is_not_copied_on_its_way():
         del mappings
     devices.reset()
     assert max(seen) - before <= 128 * MIB
+
+
+def test_a_mixed_value_without_copy_on_write_copies_only_what_stays_on_the_host(store):
+    value, target, check = mixed_value(large := torch.rand(LARGE).to(DEVICE))
+    store.put_many({"small": torch.zeros(20000), "value": value})
+    with objd.connect(store.socket) as other:
+        mappings = other.get_many(["small"] * 16384)
+        with no_copy_of(large):
+            store.get_into("value", target)
+        with no_copy_of(large):
+            got = store.get("value")
+        del mappings
+    check()
+    assert got["kept"]["own"].add_(1).sum() == got["code"].total == 2 * MIB
+    assert torch.equal(peek(got["w"]), peek(large)) and store.get("value")["kept"]["own"].max() == 1
 
 
 def test_a_store_keeps_its_buffers_until_it_closes(store):
@@ -406,9 +550,13 @@ def test_pages_of_host_tensors_have_the_same_bytes(store):
     assert raw(pieces) == b"".join(raw(each[5]) for each in target)
 
 
-def host_bytes():
+def private_bytes():
     status = pathlib.Path("/proc/self/status").read_text()
-    return (int(re.search(r"RssAnon:\s*(\d+)", status)[1]) << 10) + sum(devices.locked.values())
+    return int(re.search(r"RssAnon:\s*(\d+)", status)[1]) << 10
+
+
+def host_bytes():
+    return private_bytes() + sum(devices.locked.values())
 
 
 @pytest.mark.parametrize("kind", ["many", "one", "gaps"])
