@@ -3,12 +3,9 @@
 import asyncio
 import concurrent.futures
 import contextlib
-import os
 import pathlib
 import random
-import signal
 import socket
-import struct
 import subprocess
 import threading
 
@@ -17,7 +14,7 @@ import pytest
 
 import objd
 import support
-from support import DEADLINE, MIB, Background, wait_until
+from support import DEADLINE, MIB, Background, stopped, wait_until
 
 LARGE = random.Random(1).randbytes(12 * MIB + 5)
 SPANS = [(0, 1), (7, 5000), (MIB - 3, 20_000), (3, len(LARGE) - 3), (len(LARGE), 0)]
@@ -46,19 +43,6 @@ def nodes():
 def check_spans(store, key="large"):
     got = store.read_ranges([(key, offset, size) for offset, size in SPANS], DEADLINE)
     assert [part == LARGE[at:at + size] for part, (at, size) in zip(got, SPANS)] == [True] * 5
-
-
-@contextlib.contextmanager
-def stopped(store):
-    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as line:
-        line.connect(store.socket)
-        pid = struct.unpack("3i", line.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
-    assert pid > 0
-    support.stop(pid)
-    try:
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 def test_local_ranges_need_no_daemon(store):

@@ -4,6 +4,8 @@ import contextlib
 import json
 import os
 import signal
+import socket
+import struct
 import subprocess
 import sys
 import textwrap
@@ -70,6 +72,20 @@ def stop(pid):
 
     os.kill(pid, signal.SIGSTOP)
     wait_until(lambda: all(map(is_stopped, os.listdir(f"/proc/{pid}/task"))))
+
+
+@contextlib.contextmanager
+def stopped(store):
+    """Freezes the store's daemon, and yields its pid."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as line:
+        line.connect(store.socket)
+        pid = struct.unpack("3i", line.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+    assert pid > 0
+    stop(pid)
+    try:
+        yield pid
+    finally:
+        os.kill(pid, signal.SIGCONT)
 
 
 def is_running(pid):

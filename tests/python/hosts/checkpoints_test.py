@@ -28,7 +28,7 @@ from clusters import cluster
 from objd.torch import CheckpointReader, CheckpointWriter
 from ranks import run_ranks, spread
 from released import checkpoints as released
-from support import DEADLINE, MIB, Background, wait_until
+from support import DEADLINE, MIB, Background, stopped, wait_until
 
 pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
 
@@ -286,16 +286,6 @@ def test_ctrl_c_at_any_moment_leaves_nothing_in_a_living_process(node):
     gc.collect()
     assert cut > 0
     assert_only_checkpoints_stay(node, 1 + CheckpointReader(node, "run", back=1).exists())
-
-
-@contextlib.contextmanager
-def stopped(store):
-    pid = support.status(store)["pid"]
-    support.stop(pid)
-    try:
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 def kill(store):
