@@ -29,6 +29,7 @@ cdef class Call(Request):
     cdef obj_put_options* options
     cdef iovec* parts
     cdef list results
+    cdef Session own_session  # from open_session() until the start
     cdef bint is_cancelled
     cdef readonly bint is_done
     cdef readonly int status
@@ -45,6 +46,13 @@ cdef class Call(Request):
     @property
     def needs_room(self):
         return self.kind == PUT_CALL or self.kind == GET_CALL or self.kind == WAIT_CALL
+
+    @property
+    def needs_session(self):
+        return self.pins() > SHARED_PINS_MAX
+
+    def open_session(self, Client client not None):
+        self.own_session = Session(client.path, client.read_only, self.pins())
 
     def take_results(self):
         """Returns a status for each key, or the Pin of an object that was got."""
@@ -332,18 +340,24 @@ cdef Session session_with_room(Client client, Call call):
         return session
     session = client.session()
     if call.pins() > SHARED_PINS_MAX:
-        return Session(client.path, client.read_only, call.pins())
+        session, call.own_session = call.own_session, None
+        return session
     cdef size_t pins = session.pin_count + session.awaited_pins + call.pins()
-    if call.pins() > 0 and pins > AWAITED_PINS_MAX:
-        return client.replace_session(session)
-    if len(session.calls) >= FEW_CALLS and session.load + call.weight() > BATCH_REQUESTS:
-        return client.replace_session(session)
+    if ((call.pins() > 0 and pins > AWAITED_PINS_MAX)
+            or (len(session.calls) >= FEW_CALLS and session.load + call.weight() > BATCH_REQUESTS)):
+        session.is_full = True
+        return None
     return session
 
 
 def start_call(Client client not None, Call call not None):
-    """Returns the session that runs the call. Unless the call is done, watch_call() must follow."""
+    """Returns the session that runs the call. Unless the call is done, watch_call() must follow.
+
+    Returns None if the call first needs its open_session(), or the client's _reconnect().
+    """
     cdef Session session = session_with_room(client, call)
+    if session is None:
+        return None
     cdef int done = 0, status = OBJ_OK
     completion_descriptor(session)
     note_scopes(client, call)

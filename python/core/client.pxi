@@ -79,8 +79,12 @@ cdef class Client:
                 and obj_is_connected(self.range_session().client) != 0)
 
     def _reconnect(self):
-        cdef Session session
+        """Does the waiting after which start_call() can succeed."""
+        cdef Session session = self.session()
         cdef int status
+        if session.is_full:
+            session.is_full = False
+            self.replace_session(session)
         for session in {self.session(), self.range_session()}:
             status = OBJ_OK if obj_is_connected(session.client) else session.touch()
             if status != OBJ_OK:
@@ -97,19 +101,18 @@ cdef class Client:
 
     def _close(self):
         self.closed = True
-        self.leave_session()
+        self._leave_session()
 
     def _leave_if_shared(self):
-        if self.shares:
-            self.leave_session()
+        if self.shares and self.scopes:
+            run_finalizer(self._leave_session)
 
-    cdef int leave_session(self) except -1:
+    def _leave_session(self):
         cdef Session session = self.current
         self.current = None
         while session is not None and self.scopes:
             # A session that ends with the store leaves its scopes by itself.
             leave_scope(session, self.scopes.pop(), self.shares or session.pin_count > 0)
-        return 0
 
     def _open_scope(self, name, int32_t lasting, int64_t grace_ms, int64_t quota_bytes):
         cdef bytes text = to_c_text(name, "the name of a scope")

@@ -14,14 +14,13 @@ cdef class Registered:
     cdef bint is_file  # whether the mapping is this object's, and not libobj's
 
     def __dealloc__(self):
-        cdef obj_client* client = NULL if self.session is None else self.session.client
-        with nogil:  # libobj does nothing here in a forked child
-            if self.is_file:
-                if client != NULL:
-                    obj_unregister(client, self.data)
-                munmap(self.data, self.size)
-            elif client != NULL:
-                obj_free(client, self.data)
+        cdef Remains remains
+        if self.session is not None:  # libobj does nothing here in a forked child
+            remains = remains_of(self.session.client, self.session)
+            remains.data, remains.size = self.data, self.size
+            run_finalizer(remains.unregister if self.is_file else remains.free_buffer)
+        elif self.is_file:
+            munmap(self.data, self.size)
 
     def __getbuffer__(self, Py_buffer* buffer, int flags):
         PyBuffer_FillInfo(buffer, self, self.data, self.size, False, flags)

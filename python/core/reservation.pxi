@@ -18,7 +18,7 @@ cdef class Reservation:
     cdef int32_t timeout_ms
 
     def __dealloc__(self):
-        self.give_back()
+        self.give_back(True)
 
     def view(self):
         self.check_open()
@@ -63,7 +63,7 @@ cdef class Reservation:
         raise error
 
     def abort(self):
-        self.give_back()
+        self.give_back(False)
 
     def disown(self):
         """Cuts a forked child off from the object, even if the parent was about to seal it."""
@@ -132,7 +132,7 @@ cdef class Reservation:
             pin.show_in(memory)
         return 0
 
-    cdef int give_back(self) except -1:
+    cdef int give_back(self, bint is_dropped) except -1:
         cdef Session session = self.session
         if session is None:
             return 0
@@ -143,6 +143,9 @@ cdef class Reservation:
             return 0
         self.keep_for_tensors()
         self.memory = None
-        with nogil:
-            obj_abort(session.client, &self.buffer)
+        cdef Remains remains = remains_of(session.client, session)
+        remains.buffer = self.buffer
+        if is_dropped:
+            return run_finalizer(remains.abort)
+        remains.abort()
         return 0

@@ -72,6 +72,7 @@ cdef class Session:
     cdef set calls  # the calls that asyncio tasks await
     cdef size_t load  # the number of requests that these calls may use at once
     cdef size_t awaited_pins
+    cdef bint is_full  # an awaited call has found no room, so _reconnect() replaces it
 
     def __cinit__(self, bytes path, bint read_only, uint32_t pins_max=0):
         cdef obj_open_options options = default_open_options
@@ -96,8 +97,8 @@ cdef class Session:
     def __dealloc__(self):
         PyMem_Free(self.views)
         PyMem_Free(self.unused)
-        with nogil:
-            obj_close(self.client)
+        if self.client != NULL:
+            run_finalizer(remains_of(self.client, (self.calls, self.abandoned)).close_session)
 
     cdef Py_ssize_t keep_view(self, obj_view* view) except -1:
         """Moves `view` into the array, and returns its index."""

@@ -37,8 +37,11 @@ cdef class Stream:
         self.give_back(handle, status)
 
     def __dealloc__(self):
-        with nogil:
-            obj_stream_close(self.handle)
+        cdef Remains remains
+        if self.handle != NULL:
+            remains = remains_of(NULL, (self.session, self.watch))
+            remains.stream = self.handle
+            run_finalizer(remains.close_stream)
 
     def reserve(self, timeout):
         """Returns the name and the scope of the next piece."""

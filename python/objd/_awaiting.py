@@ -5,6 +5,7 @@ All loops that wait for calls of one session read its descriptor. The loop that 
 the calls of all of them, and passes those of the others on.
 """
 import contextlib
+import copy
 import os
 import threading
 import weakref
@@ -16,7 +17,7 @@ from objd._core import Call, Client
 
 if TYPE_CHECKING:
     import concurrent.futures
-    from asyncio import AbstractEventLoop, Future, TimerHandle
+    from asyncio import AbstractEventLoop, Future, Lock, TimerHandle
 
 # A cancelled task waits this long for objd to confirm, because its loop may end with the task.
 _CANCEL_SECONDS = 0.1
@@ -126,12 +127,15 @@ def _call_soon(loop: "AbstractEventLoop", function: Callable[..., None],
 _readers_lock = threading.RLock()
 _readers: "weakref.WeakValueDictionary[object, _Reader]" = weakref.WeakValueDictionary()
 _connecting = weakref.WeakKeyDictionary[Client, "concurrent.futures.Future[None]"]()
+_connect_waits: set[_Group] = set()
+_turns: "weakref.WeakValueDictionary[object, Lock]" = weakref.WeakValueDictionary()
 
 
 def _forget_parents_readers() -> None:
     global _readers_lock, _readers
     _readers_lock, _readers = threading.RLock(), weakref.WeakValueDictionary()
     _connecting.clear()
+    _connect_waits.clear()
 
 
 os.register_at_fork(after_in_child=_forget_parents_readers)
@@ -147,7 +151,7 @@ async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
     started = []
     try:
         for call in calls:
-            session = _core.start_call(client, call)
+            session = _core.start_call(client, call) or await _start_in_new_session(client, call)
             started.append(call)
             if call.is_done:
                 group.on_end(call)
@@ -167,16 +171,57 @@ async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
     _cancel_pending(group)
 
 
-async def connect(client: Client) -> None:
-    """Connecting can take seconds, so one thread does it for all tasks of a store."""
+async def _start_in_new_session(client: Client, call: Call) -> object:
+    """Tasks take turns, or each new session would wake all of them and have room for a few."""
     import asyncio  # slow to import, but the caller has already imported it
 
+    if call.needs_session:
+        await _unless_closed(client, in_thread(lambda: call.open_session(client), "objd connect"))
+        return _core.start_call(client, call)
+    attempt = _connecting.get(client)
+    earlier = attempt if attempt is not None and attempt.done() else None
+    async with _turns.setdefault((asyncio.get_running_loop(), client), asyncio.Lock()):
+        while not (client._is_connected() and (session := _core.start_call(client, call))):
+            if (attempt := _connecting.get(client)) and attempt is not earlier and attempt.done():
+                client._check_open()
+                _check(attempt)  # or each task in turn would wait for a silent daemon
+            await connect(client)
+        return session
+
+
+async def connect(client: Client) -> None:
+    """Connecting can take seconds, so one thread does it for all tasks of a store."""
     client._check_open()
     with _readers_lock:
         attempt = _connecting.get(client)
         if attempt is None or attempt.done():
             attempt = _connecting[client] = in_thread(client._reconnect, "objd connect")
-    await asyncio.wrap_future(attempt)
+    await _unless_closed(client, attempt)
+
+
+async def _unless_closed(client: Client, attempt: "concurrent.futures.Future[None]") -> None:
+    import asyncio  # slow to import, but the caller has already imported it
+
+    def wake(_: object) -> None:
+        if (waiting := reference()) is not None:
+            _call_soon(waiting.loop, waiting.wake)
+
+    group = _Group(client, asyncio.get_running_loop(), 0)
+    reference = weakref.ref(group)  # `attempt` must not keep the store alive
+    _connect_waits.add(group)
+    try:
+        client._check_open()
+        attempt.add_done_callback(wake)
+        await group.sleep()
+    finally:
+        _connect_waits.discard(group)
+    client._check_open()
+    _check(attempt)
+
+
+def _check(attempt: "concurrent.futures.Future[None]") -> None:
+    if (error := attempt.exception()) is not None:
+        raise copy.copy(error)  # the original would collect the frames of all tasks
 
 
 def in_thread(call: Callable[[], object], name: str) -> "concurrent.futures.Future[None]":
@@ -201,6 +246,9 @@ def interrupt(client: Client) -> None:
         readers = list(_readers.values())
     for reader in readers:
         reader.interrupt(client)
+    for group in _connect_waits.copy():
+        if group.client is client:
+            _call_soon(group.loop, group.wake)
 
 
 def _reader_of(session: object) -> _Reader:

@@ -109,6 +109,8 @@ class Pages:
 class Call:
     is_put: bool
     needs_room: bool
+    needs_session: bool
+    def open_session(self, client: Client) -> None: ...
     @property
     def is_done(self) -> bool: ...
     @property

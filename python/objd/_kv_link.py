@@ -121,9 +121,10 @@ class Link:
         if self._session is None and self._opening.done():
             self._opening = self._thread.submit(self._open)
         if self._session is None:
-            await asyncio.wait_for(asyncio.shield(asyncio.wrap_future(self._opening)), timeout)
+            opening = asyncio.shield(asyncio.wrap_future(self._opening))
+            failure = await asyncio.wait_for(opening, timeout)
         if self._session is None:
-            raise ConnectionError(self._opening.result())
+            raise ConnectionError(failure)
         return self._session
 
     def probe(self) -> None:

@@ -2,6 +2,7 @@
 """The calls of store.aio under asyncio."""
 import asyncio
 import contextlib
+import copy
 import functools
 import gc
 import os
@@ -17,7 +18,8 @@ import pytest
 
 import objd
 import support
-from support import DEADLINE, MIB, Background, status, views
+from objd import _garbage
+from support import DEADLINE, MIB, Background, status, stopped, views, wait_until
 
 WAITS = ["store.aio.get('late', timeout=None)", "store.aio.get_many(['filler', 'late'], None)",
          "store.aio.wait(['late'])", "store.aio.put('b', bytes(20 << 20), timeout=None)"]
@@ -111,16 +113,12 @@ async def test_a_cancellation_that_crosses_the_answer_leaks_no_pin(store, turns)
 @in_loop
 async def test_close_in_another_thread_ends_a_task_also_if_objd_is_stopped(store, call):
     fill(store)
-    daemon = status(store)["pid"]
     other = objd.connect(store.socket)
     task = await started(eval(call, {"store": other}))
-    support.stop(daemon)
-    try:
+    with stopped(store):
         Background(other.close)
         with pytest.raises(objd.ClosedError):
             await task
-    finally:
-        os.kill(daemon, signal.SIGCONT)
     with pytest.raises(objd.ClosedError):
         await eval(call, {"store": other})
 
@@ -142,6 +140,75 @@ async def test_more_tasks_and_keys_than_a_session_has_requests(store):
     store.put("blocking", 1)
     await store.aio.put_many({key: key for key in keys}, timeout=DEADLINE)
     assert await singles == keys and await together == keys * 2
+
+
+OVERFLOWS = {
+    "tasks": lambda aio: [aio.get_buffer("late", None) for _ in range(7000)],
+    "waits": lambda aio: [aio.wait(["late"] * 7000)],
+    "pins": lambda aio: [aio.get_buffers(["late"] * 7000, None) for _ in range(2)],
+    "one long get": lambda aio: [aio.get_buffers(["late"] * 9000, None)]}
+
+
+@pytest.mark.parametrize("end", ["answer", "cancel", "close", "death"])
+@pytest.mark.parametrize("overflow", OVERFLOWS)
+@in_loop
+async def test_the_loop_goes_on_while_a_further_session_opens(store, overflow, end):
+    other = objd.connect(store.socket)
+    with stopped(store) as pid:
+        tasks = [asyncio.create_task(each) for each in OVERFLOWS[overflow](other.aio)]
+        await asyncio.sleep(0.01)
+        assert not any(task.done() for task in tasks)
+        outcomes = asyncio.gather(*tasks, return_exceptions=True)
+        if end == "cancel":
+            for task in tasks:
+                task.cancel()
+            assert set(map(type, await outcomes)) == {asyncio.CancelledError}
+        elif end == "close":
+            other.close()
+            assert set(map(type, await outcomes)) == {objd.ClosedError}
+        elif end == "death":
+            os.kill(pid, signal.SIGKILL)
+            assert all(isinstance(each, ConnectionError) for each in await outcomes)
+            return
+    store.put("late", b"x")
+    if end == "answer":
+        assert not any(isinstance(each, Exception) for each in await outcomes)
+
+
+@in_loop
+async def test_one_failure_to_connect_ends_all_tasks_that_have_waited_for_it(store, monkeypatch):
+    def fail():
+        attempts.append(may_fail.wait(DEADLINE))
+        raise objd.TimedOutError("silent")
+
+    other, attempts, may_fail = copy.copy(store), [], threading.Event()
+    with monkeypatch.context() as patch:
+        patch.setattr(other, "_reconnect", fail)
+        tasks = [await started(other.aio.put("k", 1)) for _ in range(3)]
+        may_fail.set()
+        outcomes = await asyncio.gather(*tasks, return_exceptions=True)
+    assert set(map(type, outcomes)) == {objd.TimedOutError} and len(attempts) == 1
+    await other.aio.put("k", 1)
+
+
+@pytest.mark.parametrize("make", [
+    "objd.connect(store.socket)", "store.create('k', 1)", "store.allocate(MIB)",
+    "store.stream_writer('s')", "copy.copy(store).scope('s')"])
+@in_loop
+async def test_a_finalizer_leaves_its_wait_to_a_thread(store, make, monkeypatch):
+    def watched(release):
+        give_back(lambda: (threads.append(threading.get_ident()), release(), ends.append(True)))
+
+    gc.collect()
+    value, give_back, threads, ends = eval(make), _garbage.give_back, [], []
+    monkeypatch.setattr(_garbage, "give_back", watched)
+    with stopped(store):
+        del value
+        gc.collect()
+        assert not ends or "connect" in make  # the end of a session waits for only 1 s
+    wait_until(lambda: len(ends) == len(threads) > 0)
+    assert threading.get_ident() not in threads
+    await store.aio.put("k", 1)
 
 
 def test_a_finished_wait_cancels_the_rest_and_leaves_the_loop(store):

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import queue
 import signal
 import threading
 import time
@@ -15,17 +16,9 @@ import support
 from cluster_test import nodes  # noqa: F401
 from hosts.clusters import cluster
 from kv_test import KEYS, PAGE, PAGES, TIMEOUTS, caches, slots  # noqa: F401
+from objd import _kv_link
 from objd.kv import PrefixCache
-from support import DEADLINE, Background, views, wait_until
-
-
-@contextlib.contextmanager
-def stopped(pid):
-    support.stop(pid)
-    try:
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
+from support import DEADLINE, Background, stopped, views, wait_until
 
 
 @pytest.mark.parametrize("is_held", [False, True])
@@ -74,7 +67,7 @@ def test_a_bad_layout_raises_and_a_bad_block_misses(caches):  # noqa: F811
 def test_a_detached_call_leaves_the_blocks_alone(nodes, caches):  # noqa: F811
     cache, pool = caches[1], np.ones((1, 2, PAGE), "u1")
     layout = cache.register_layout(pool)
-    with stopped(support.status(nodes[1])["pid"]):
+    with stopped(nodes[1]):
         calls = [cache.write(["new"], layout.blocks([0])), cache.read(["a"], layout.blocks([1]))]
         for each in calls:
             each.detach()
@@ -92,9 +85,9 @@ def test_held_pages_are_read_whatever_happens(fault):
         assert reader.hold(["a", "b", "none", "d"], None).result() == [True, True, False, False]
         assert writer.clear()
         support.churn(pair[1])
-        pids, pages = [support.status(each)["pid"] for each in pair], slots(bytearray(2 * PAGE))
-        with stopped(pids[0]), stopped(pids[1]):
-            for pid in pids:
+        pages = slots(bytearray(2 * PAGE))
+        with stopped(pair[0]) as first, stopped(pair[1]) as second:
+            for pid in first, second:
                 os.kill(pid, fault)
             if fault == signal.SIGKILL:
                 assert reader.exists(["c"]).result() == [False]
@@ -129,7 +122,7 @@ def test_no_call_reaches_a_silent_daemon_until_it_answers(monkeypatch, before):
             wait_until(lambda: cache.write(["a"], [b"1"]).result() == [True])
         if before == "a restart":
             support.objctl(store, "restart")
-        with stopped(support.status(store)["pid"]), monkeypatch.context() as patch:
+        with stopped(store), monkeypatch.context() as patch:
             cache = open_cache() if before == "nothing" else cache
             assert cache.exists(["b"]).result() == cache.exists(["b"]).result() == [False]
             waits = []
@@ -139,6 +132,30 @@ def test_no_call_reaches_a_silent_daemon_until_it_answers(monkeypatch, before):
                 assert hits.result(DEADLINE) == [False]
             assert not waits
         wait_until(lambda: cache.write(["b"], [b"2"]).result() == [True])
+
+
+def test_a_failed_connect_does_not_make_the_loop_wait_for_the_next(monkeypatch):
+    failures = queue.Queue()
+
+    def connect(_):
+        raise ConnectionError(failures.get(timeout=DEADLINE))
+
+    async def overtake():
+        early = asyncio.create_task(link.session(DEADLINE))
+        await asyncio.sleep(0)
+        failures.put("first")
+        link._opening.result()
+        late = asyncio.create_task(link.session(DEADLINE))
+        with pytest.raises(ConnectionError, match="first"):
+            await early
+        failures.put("second")
+        with pytest.raises(ConnectionError, match="second"):
+            await late
+
+    monkeypatch.setattr(_kv_link, "connect", connect)
+    link = _kv_link.Link(None, DEADLINE)
+    asyncio.run(overtake())
+    link.close()
 
 
 CALLS = {"get": ("k",), "put": ("new", 1), "put_many": ({"new": 1},), "delete": ("k",),
@@ -159,7 +176,7 @@ def test_a_reconnect_blocks_neither_threads_nor_tasks(name, is_awaited):
     with support.start() as store:
         store.put("k", b"1")
         support.objctl(store, "restart")
-        with stopped(support.status(store)["pid"]):
+        with stopped(store):
             began = time.monotonic()
             call = Background(lambda: asyncio.run(call_beside_task()) if is_awaited
                               else getattr(store, name)(*CALLS[name]))
