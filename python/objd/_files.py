@@ -25,9 +25,11 @@ from objd._batches import Deadline
 from objd._core import Id
 from objd._encoding import FILE_MAGIC
 from objd._errors import (
-    Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError)
+    Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError,
+    UnavailableError)
 from objd._listing import Entry
 from objd._orphans import SCOPE_PREFIX, Intent, Orphans
+from objd._reports import may_miss_objects
 from objd._scope import Scope
 from objd._store import Store
 
@@ -36,6 +38,7 @@ MAGIC = FILE_MAGIC
 # The magic number, the size of the file and of a part, and the state.
 MANIFEST = struct.Struct("<8sQQQ")
 _RETRY_SECONDS = 0.001
+_RELIST_SECONDS = 0.25
 _PROBE_SECONDS = 0.05  # a read waits for an unsealed object, which is no file yet
 
 
@@ -133,6 +136,26 @@ class Files:
                 self.store.read_range(name, 0, 0, self.timeout, if_exists=True)
         raise os_error(errno.ENOENT, name)
 
+    def entries(self, prefix: str, delimiter: str | None = None) -> list[Entry]:
+        """Unlike Store.list(), it waits until a silent node is back or lost."""
+        deadline = Deadline(self.timeout)
+        while True:
+            # A node may return during the listing, or fall silent.
+            if may_miss_objects(self.store):
+                self.store.list(prefix, cluster=True, limit=1)  # raises if the directory is away
+            else:
+                entries = self.store.list(prefix, cluster=True, delimiter=delimiter)
+                if not may_miss_objects(self.store):
+                    return entries
+            if deadline.left() == 0:
+                raise UnavailableError("a silent node may have files of this folder: try again "
+                                       "when it is back or lost", prefix)
+            time.sleep(min(deadline.left(), _RELIST_SECONDS))
+
+    def is_directory(self, name: str) -> bool:
+        return bool(self.store.list(name + "/", cluster=True, limit=1)
+                    or (may_miss_objects(self.store) and self.entries(name + "/", "/")))
+
     def read_into(self, file: Version, offset: int, buffer: memoryview) -> None:
         """REQUIRES: the range ends within the file."""
         ranges: list[tuple[str | Id, int, memoryview]] = []
@@ -224,8 +247,7 @@ class Files:
         return True
 
     def remove_all(self, prefix: str) -> int:
-        large = [str(entry.name) for entry in self.store.iter(prefix, cluster=True)
-                 if has_parts(entry)]
+        large = [str(entry.name) for entry in self.entries(prefix) if has_parts(entry)]
         return sum(map(self.remove, large)) + self.store.delete_prefix(prefix)
 
     def move(self, source: str, target: str) -> None:

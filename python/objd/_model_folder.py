@@ -52,9 +52,9 @@ def _read_index(files: Files, name: str) -> dict[str, str]:
 
 
 def _list(files: Files, folder: str) -> set[str]:
-    """A listing omits the files of a silent node, so this adds those that must exist."""
+    """A listing omits the files of a lost node, so this adds those that must exist."""
     names = {str(entry.name).removeprefix(folder + "/")
-             for entry in files.store.list(folder + "/", cluster=True, delimiter="/")
+             for entry in files.entries(folder + "/", "/")
              if str(entry.name).endswith(".safetensors")}
     for name in list(names):
         if match := re.fullmatch(r"(.*)-(\d+)-of-(\d{1,6})\.safetensors", name):

@@ -51,6 +51,21 @@ def count_nodes(client: Client) -> int:
                for each in _report(client, _NODES)["nodes"])
 
 
+def may_miss_objects(client: Client) -> bool:
+    """Returns whether listings may lack kept objects of a node that is silent and not yet lost.
+
+    The leader's count of them arrives late, so it is valid only if it knew of all dead nodes.
+    """
+    if not (cluster := _report(client, _NODE).get("cluster")):
+        return False
+    try:
+        alive = sum(each["status"] == "alive" for each in _report(client, _NODES)["nodes"])
+    except UnavailableError:
+        return True
+    return bool(cluster.get("missing_objects")
+                or alive < (cluster.get("leader_figures") or {}).get("nodes_alive", 0))
+
+
 def warn_of_few_nodes(client: Client, name: str, replicas: int) -> None:
     """A replicated put waits for further nodes in silence, for as long as its timeout."""
     with contextlib.suppress(Error):

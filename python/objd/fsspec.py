@@ -72,7 +72,7 @@ class FileSystem(AbstractFileSystem):
         path = self._strip_protocol(path)
         if (file := self._files.find(path)) is not None:
             return _file_info(file)
-        if not path or self._files.store.list(path + "/", cluster=True, limit=1):
+        if not path or self._files.is_directory(path):
             return _directory_info(path)
         raise os_error(errno.ENOENT, path)
 
@@ -88,7 +88,7 @@ class FileSystem(AbstractFileSystem):
     def ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
         path = self._strip_protocol(path)
         prefix = path and path + "/"
-        entries = self._files.store.list(prefix, cluster=True, delimiter="/")
+        entries = self._files.entries(prefix, "/")
         found = [self.info(path)] if path and not entries else []
         for entry in entries:
             if (name := str(entry.name)).rstrip("/") == path or name == INTENTS:
@@ -106,7 +106,7 @@ class FileSystem(AbstractFileSystem):
         if maxdepth is not None or self._files.find(path) is not None:
             return super().find(path, maxdepth, withdirs, detail, **options)
         found = {}
-        for entry in self._files.store.iter(path and path + "/", cluster=True):
+        for entry in self._files.entries(path and path + "/"):
             parent, _, last = str(entry.name).rpartition("/")
             if parent + "/" == INTENTS:
                 continue

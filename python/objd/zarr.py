@@ -137,13 +137,13 @@ class Store(zarr.abc.store.Store):
         await asyncio.to_thread(self._files.remove_all, self._root + _directory(prefix))
 
     async def list_prefix(self, prefix: str) -> AsyncIterator[str]:
-        async for entry in self._files.store.aio.iter(self._root + prefix, cluster=True):
+        for entry in await asyncio.to_thread(self._files.entries, self._root + prefix):
             if entry.state != "creating" and not str(entry.name).endswith("/"):
                 yield str(entry.name)[len(self._root):]
 
     async def list_dir(self, prefix: str) -> AsyncIterator[str]:
         prefix = self._root + _directory(prefix)
-        async for entry in self._files.store.aio.iter(prefix, cluster=True, delimiter="/"):
+        for entry in await asyncio.to_thread(self._files.entries, prefix, "/"):
             if entry.name != prefix and (entry.is_prefix or entry.state != "creating"):
                 yield str(entry.name)[len(prefix):].removesuffix("/")
 

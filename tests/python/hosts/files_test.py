@@ -475,6 +475,36 @@ def test_a_daemon_that_is_gone_is_no_missing_file(tmp_path):
             call("f")
 
 
+def test_no_listing_omits_the_files_of_a_silent_node(tmp_path):
+    with two_nodes(node_loss_timeout_s=600) as (first, second):
+        fs, patient = files_of(first, timeout=0.1), files_of(first, timeout=None)
+        patient.pipe("both/near", b"1")
+        files_of(second).pipe({"both/far": b"2", "far/large": bytes(3 * PART)})
+        with support.stopped(second):
+            wait_until(lambda: not first.list("far/", cluster=True))
+            for call, *arguments in [
+                    (fs.find, "both"), (fs.ls, "both"), (fs.glob, "both/*"), (fs.du, "both"),
+                    (list, fs.walk("both")), (fs.get, "both", str(tmp_path), True),
+                    (fs.mv, "both", "new"), (fs.rm, "both", True), (fs.exists, "far")]:
+                with pytest.raises(objd.UnavailableError, match="silent node"):
+                    call(*arguments)
+            patient.pipe("both/new", b"3")
+            assert fs.isdir("both") and patient.cat("both/near") == b"1"
+            listing = Background(lambda: patient.find("both"))
+            listing.wait_until_blocked()
+        assert listing.result() == ["both/far", "both/near", "both/new"]
+
+
+def test_a_listing_waits_no_longer_for_a_node_that_is_lost():
+    with two_nodes(node_loss_timeout_s=3) as (first, second):
+        files_of(first).pipe("d/near", b"1")
+        files_of(second).pipe("d/far", b"2")
+        with support.stopped(second):
+            wait_until(lambda: not first.list("d/far", cluster=True))
+            assert files_of(first).find("d") == ["d/near"]
+            assert b"d/far" in support.objctl(first, "ls", "--cluster", "--lost")
+
+
 def test_a_file_with_replicas_survives_its_node():
     with two_nodes() as (first, second):
         files_of(second, replicas=2).pipe({"large.tmp": bytes(3 * PART), "small": b"x"})

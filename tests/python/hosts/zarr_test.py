@@ -93,6 +93,17 @@ def test_a_lost_chunk_is_an_error_and_not_the_fill_value():
         assert (by_url[:] == 2).all()
 
 
+def test_no_listing_omits_the_keys_of_a_silent_node():
+    with two_nodes(node_loss_timeout_s=600) as (first, second):
+        second.put("a/key", b"1", visible=True)
+        store = Store(first, "a", timeout=0.1)
+        with support.stopped(second):
+            wait_until(lambda: not first.list("a/", cluster=True))
+            for call in anext(store.list()), anext(store.list_dir("")), store.delete_dir(""):
+                with pytest.raises(objd.UnavailableError, match="silent node"):
+                    asyncio.run(asyncio.wait_for(call, None))
+
+
 def test_values_that_fsspec_has_stored_in_parts(node):
     data = np.arange(1, 3001)
     options = {"socket": node.socket, "part_size": 1000}
