@@ -27,9 +27,9 @@ from objd._encoding import FILE_MAGIC
 from objd._errors import (
     Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError,
     UnavailableError)
-from objd._listing import Entry
+from objd._listing import Entry, with_lost
 from objd._orphans import SCOPE_PREFIX, Intent, Orphans
-from objd._reports import may_miss_objects
+from objd._reports import gaps_of_listings
 from objd._scope import Scope
 from objd._store import Store
 
@@ -137,16 +137,16 @@ class Files:
         raise os_error(errno.ENOENT, name)
 
     def entries(self, prefix: str, delimiter: str | None = None) -> list[Entry]:
-        """Unlike Store.list(), it waits until a silent node is back or lost."""
+        """Unlike Store.list(), it waits for a silent node, and includes lost files."""
         deadline = Deadline(self.timeout)
         while True:
             # A node may return during the listing, or fall silent.
-            if may_miss_objects(self.store):
+            if gaps_of_listings(self.store).missing:
                 self.store.list(prefix, cluster=True, limit=1)  # raises if the directory is away
             else:
-                entries = self.store.list(prefix, cluster=True, delimiter=delimiter)
-                if not may_miss_objects(self.store):
-                    return entries
+                found = self.store.list(prefix, cluster=True, delimiter=delimiter)
+                if not (gaps := gaps_of_listings(self.store)).missing:
+                    return with_lost(found, self.store, prefix, delimiter) if gaps.lost else found
             if deadline.left() == 0:
                 raise UnavailableError("a silent node may have files of this folder: try again "
                                        "when it is back or lost", prefix)
@@ -154,7 +154,7 @@ class Files:
 
     def is_directory(self, name: str) -> bool:
         return bool(self.store.list(name + "/", cluster=True, limit=1)
-                    or (may_miss_objects(self.store) and self.entries(name + "/", "/")))
+                    or (any(gaps_of_listings(self.store)) and self.entries(name + "/", "/")))
 
     def read_into(self, file: Version, offset: int, buffer: memoryview) -> None:
         """REQUIRES: the range ends within the file."""
@@ -247,8 +247,9 @@ class Files:
         return True
 
     def remove_all(self, prefix: str) -> int:
-        large = [str(entry.name) for entry in self.entries(prefix) if has_parts(entry)]
-        return sum(map(self.remove, large)) + self.store.delete_prefix(prefix)
+        singly = [str(entry.name) for entry in self.entries(prefix)
+                  if has_parts(entry) or entry.state == "lost"]
+        return sum(map(self.remove, singly)) + self.store.delete_prefix(prefix)
 
     def move(self, source: str, target: str) -> None:
         """Renames a file. The source first gives up its parts, so that two names never own them."""

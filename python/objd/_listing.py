@@ -81,6 +81,21 @@ def _position(entry: Entry) -> tuple[bool, bytes]:
     return False, entry.name.encode("utf-8", "surrogateescape")
 
 
+def with_lost(entries: list[Entry], client: Client, prefix: str,
+              delimiter: str | None) -> list[Entry]:
+    """Adds the lost objects to a listing of the cluster. Their state is "lost"."""
+    found = {entry.name: entry for entry in entries}
+    pages = Pages(client, prefix, None)
+    while not pages.done:
+        for fields in pages.list_next(True, lost=True):
+            entry = Entry(*fields)
+            if delimiter and (end := str(entry.name).find(delimiter, len(prefix))) >= 0:
+                entry = dataclasses.replace(entry, name=str(entry.name)[:end] + delimiter,
+                                            state="prefix", is_prefix=True)
+            found.setdefault(entry.name, entry)
+    return sorted(found.values(), key=_position)
+
+
 def delete_prefix(client: Client, prefix: str, force: bool) -> int:
     if not isinstance(prefix, str):
         raise TypeError(f"a prefix is a str, not {type(prefix).__name__}")

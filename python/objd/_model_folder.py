@@ -52,7 +52,7 @@ def _read_index(files: Files, name: str) -> dict[str, str]:
 
 
 def _list(files: Files, folder: str) -> set[str]:
-    """A listing omits the files of a lost node, so this adds those that must exist."""
+    """Includes the files that the numbers in the names of the others promise."""
     names = {str(entry.name).removeprefix(folder + "/")
              for entry in files.entries(folder + "/", "/")
              if str(entry.name).endswith(".safetensors")}

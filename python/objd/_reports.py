@@ -3,7 +3,7 @@
 import contextlib
 import json
 import logging
-from typing import Any
+from typing import Any, NamedTuple
 
 from objd._core import Client, read_report
 from objd._errors import Error, UnavailableError
@@ -51,19 +51,23 @@ def count_nodes(client: Client) -> int:
                for each in _report(client, _NODES)["nodes"])
 
 
-def may_miss_objects(client: Client) -> bool:
-    """Returns whether listings may lack kept objects of a node that is silent and not yet lost.
+class Gaps(NamedTuple):
+    """Which kept objects the listings of the cluster may lack."""
 
-    The leader's count of them arrives late, so it is valid only if it knew of all dead nodes.
-    """
+    missing: bool = False  # their node is silent, and not yet lost
+    lost: bool = False
+
+
+def gaps_of_listings(client: Client) -> Gaps:
+    """The leader's counts arrive late, so they are valid only if it knew of all dead nodes."""
     if not (cluster := _report(client, _NODE).get("cluster")):
-        return False
+        return Gaps()
     try:
         alive = sum(each["status"] == "alive" for each in _report(client, _NODES)["nodes"])
     except UnavailableError:
-        return True
-    return bool(cluster.get("missing_objects")
-                or alive < (cluster.get("leader_figures") or {}).get("nodes_alive", 0))
+        return Gaps(missing=True)
+    is_stale = alive < (cluster.get("leader_figures") or {}).get("nodes_alive", 0)
+    return Gaps(bool(is_stale or cluster.get("missing_objects")), bool(cluster.get("lost_objects")))
 
 
 def warn_of_few_nodes(client: Client, name: str, replicas: int) -> None:

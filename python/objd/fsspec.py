@@ -244,7 +244,7 @@ class FileSystem(AbstractFileSystem):
     def _file_of(self, entry: Entry) -> Version | None:
         if entry.state == "creating":
             return None
-        if has_parts(entry):
+        if has_parts(entry) and entry.state != "lost":
             return self._files.find(str(entry.name))
         return Version(str(entry.name), entry.version, entry.size)
 

@@ -495,14 +495,25 @@ def test_no_listing_omits_the_files_of_a_silent_node(tmp_path):
         assert listing.result() == ["both/far", "both/near", "both/new"]
 
 
-def test_a_listing_waits_no_longer_for_a_node_that_is_lost():
+def test_lost_files_stay_in_listings_and_fail_the_read_of_their_folder(tmp_path):
     with two_nodes(node_loss_timeout_s=3) as (first, second):
-        files_of(first).pipe("d/near", b"1")
-        files_of(second).pipe("d/far", b"2")
+        fs = files_of(first)
+        fs.pipe("d/near", b"1")
+        files_of(second).pipe({"d/far": b"2", "d/gone": b"3", "d/sub/large": bytes(3 * PART),
+                               "d/sub/small": b"4"})
         with support.stopped(second):
             wait_until(lambda: not first.list("d/far", cluster=True))
-            assert files_of(first).find("d") == ["d/near"]
-            assert b"d/far" in support.objctl(first, "ls", "--cluster", "--lost")
+            assert fs.find("d") == ["d/far", "d/gone", "d/near", "d/sub/large", "d/sub/small"]
+            assert fs.ls("d", detail=False) == ["d/far", "d/gone", "d/near", "d/sub"]
+            assert fs.isdir("d/sub") and not fs.exists("d/far")
+            for call, *arguments in [(fs.get, "d", str(tmp_path), True), (fs.cat, "d/sub/l*"),
+                                     (fs.copy, "d", "e", True)]:
+                with pytest.raises(objd.LostError):
+                    call(*arguments)
+            fs.pipe("d/far", b"5")
+            fs.rm("d/gone")
+            fs.rm("d/sub", recursive=True)
+            assert fs.cat("d/*") == {"d/far": b"5", "d/near": b"1"}
 
 
 def test_a_file_with_replicas_survives_its_node():
