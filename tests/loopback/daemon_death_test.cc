@@ -116,6 +116,17 @@ TEST_F(DaemonDeath, does_not_confuse_old_clients_with_the_next_daemon) {
   EXPECT_TRUE(is_at_rest(fresh, 1));
 }
 
+TEST_F(DaemonDeath, shows_as_not_connected_until_a_call_has_reconnected) {
+  EXPECT_EQ(obj_is_connected(nullptr), 0);
+  EXPECT_EQ(obj_is_connected(client_.get()), 1);
+  objd_.kill();
+  EXPECT_EQ(obj_is_connected(client_.get()), 0);
+  objd_.restart();
+  EXPECT_EQ(obj_is_connected(client_.get()), 0);
+  ASSERT_THAT(put(client_, id_, "bytes"), Gives(OBJ_OK));
+  EXPECT_EQ(obj_is_connected(client_.get()), 1);
+}
+
 // Not even a call that needs nobody: another objd may have the object, or another one of its id.
 TEST_F(DaemonDeath, ends_gets_of_what_was_in_memory) {
   for (const bool is_orderly : {true, false}) {
