@@ -166,7 +166,7 @@ def test_the_cache_comes_back_with_its_daemon_and_registers_again(tmp_path):
                 assert cache.read(KEYS, pages[::-1]).result() == [True] * 4
                 assert pages == PAGES[::-1]
                 pages[0][:] = bytes(PAGE)
-                os.kill(support.status(store)["pid"], signal.SIGKILL)
+                support.kill(store)
 
 
 def test_a_restart_between_two_calls_costs_no_miss_and_registers_again(tmp_path):

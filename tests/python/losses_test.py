@@ -30,9 +30,7 @@ def cluster():
 
 def kill_when_known(head, victim, prefix, count):
     wait_until(lambda: len(list(head.list(prefix=prefix, cluster=True))) == count)
-    pid = support.status(victim)["pid"]
-    os.kill(pid, signal.SIGKILL)
-    wait_until(lambda: not support.is_running(pid))  # its card answers reads until then
+    support.kill(victim)
 
 
 def test_one_of_two_exclusive_puts_wins_and_both_nodes_read_it(cluster):

@@ -125,7 +125,7 @@ def test_scopes_and_ttls_survive_a_kill_of_the_daemon(tmp_path):
         store.scope("job", grace=0.2).put("orphan", b"x")
         store.put("expiring", b"x", ttl=2)
         objctl(store, "spill", "--all")
-        os.kill(support.status(store)["pid"], signal.SIGKILL)
+        support.kill(store)
     with support.start(spill_directory=tmp_path) as store:
         wait_until(lambda: "orphan" not in store and "expiring" not in store)
         assert store.get("lasting") == b"x"
@@ -165,7 +165,7 @@ def test_a_member_on_another_node_counts_until_that_node_is_lost():
                 for each in scopes(second).values()] == [(1, 1, 2)] * 2
         objctl(first, "scope", "end", "ended")
         assert "ended" not in first and "ended" not in second and "orphaned" in first
-        os.kill(support.status(second)["pid"], signal.SIGKILL)
+        support.kill(second)
         wait_until(lambda: "orphaned" not in first)
 
 

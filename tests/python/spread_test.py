@@ -5,8 +5,6 @@ OBJ_SPREAD_SCALE=10 runs the counts with ten times the keys.
 """
 import asyncio
 import itertools
-import os
-import signal
 import time
 
 import pytest
@@ -323,7 +321,7 @@ def headless():
         cluster.connect(reader)
         for holder, names in cluster.greetings.items():
             reader.get(holder.ticket(names[0]), DEADLINE)
-        os.kill(support.status(cluster.head)["pid"], signal.SIGKILL)
+        support.kill(cluster.head)
         wait_until(lambda: not figures(reader)["directory_connected"])
         yield cluster, reader
 

@@ -98,6 +98,13 @@ def is_running(pid):
         return False
 
 
+def kill(store):
+    """Kills the store's daemon, and waits for its end: its card answers reads until then."""
+    pid = status(store)["pid"]
+    os.kill(pid, signal.SIGKILL)
+    wait_until(lambda: not is_running(pid))
+
+
 def churn(store):
     """Overwrites all memory that is neither pinned nor kept."""
     for _ in range(48):

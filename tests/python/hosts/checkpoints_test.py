@@ -288,10 +288,6 @@ def test_ctrl_c_at_any_moment_leaves_nothing_in_a_living_process(node):
     assert_only_checkpoints_stay(node, 1 + CheckpointReader(node, "run", back=1).exists())
 
 
-def kill(store):
-    os.kill(support.status(store)["pid"], signal.SIGKILL)
-
-
 def test_a_checkpoint_that_is_out_of_reach_or_lost_raises_with_the_way_back():
     with cluster({"node_loss_timeout_s": 5}, {}) as (survivor, victim):
         save(survivor, 1, step=1)
@@ -302,7 +298,7 @@ def test_a_checkpoint_that_is_out_of_reach_or_lost_raises_with_the_way_back():
             with stopped(victim), pytest.raises(dcp.CheckpointException, match="reach.*back=1"):
                 loaded(survivor, timeout=0.5)
         assert loaded(survivor) == 2
-        kill(victim)
+        support.kill(victim)
         with pytest.raises(dcp.CheckpointException, match=r"\(step 2\) is lost.*back=1"):
             loaded(survivor)
         for name in ("run", "alone"):
@@ -323,7 +319,7 @@ def test_a_lost_record_raises_too():
     with cluster({"node_loss_timeout_s": 2}, {}) as (survivor, victim):
         save(survivor, 1)
         victim.put("run/saves", victim.get("run/saves"), replace=True)
-        kill(victim)
+        support.kill(victim)
         with pytest.raises(objd.LostError, match="back=1"):
             wait_until(lambda: not CheckpointReader(survivor, "run").exists())
         assert loaded(survivor, back=1) == 1
@@ -337,7 +333,7 @@ def test_a_node_with_storage_remembers_what_its_crash_has_lost(tmp_path):
     with support.start(**settings) as store:
         save(store, 1, durable=True)
         save(store, 2)
-        kill(store)
+        support.kill(store)
     with support.start(**settings) as store:
         with pytest.raises(objd.LostError, match="back=1"):
             CheckpointReader(store, "run").exists()

@@ -11,7 +11,6 @@ import pathlib
 import pickle
 import random
 import re
-import signal
 import subprocess
 import sys
 
@@ -520,7 +519,7 @@ def test_a_file_with_replicas_survives_its_node():
     with two_nodes() as (first, second):
         files_of(second, replicas=2).pipe({"large.tmp": bytes(3 * PART), "small": b"x"})
         files_of(second, replicas=2).mv("large.tmp", "large")
-        os.kill(support.status(second)["pid"], signal.SIGKILL)
+        support.kill(second)
         assert files_of(first).cat(["large", "small"]) == {"large": bytes(3 * PART), "small": b"x"}
 
 

@@ -195,7 +195,7 @@ def test_a_get_does_not_leave_out_the_file_of_a_dead_node():
         files_of(second).pipe_file("m/b", b"b")
         wait_until(lambda: (support.status(first)["cluster"]["leader_figures"] or {})
                    .get("nodes_alive") == 2)
-        os.kill(support.status(second)["pid"], signal.SIGKILL)
+        support.kill(second)
 
         def is_lost():
             told = refusal(first, "get", "name:m", "out", "--timeout", "500")

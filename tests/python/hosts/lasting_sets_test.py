@@ -7,7 +7,6 @@ import torch
 
 import objd
 import support
-from checkpoints_test import kill
 from clusters import cluster
 from objd.torch import Dataset
 from support import Background, wait_until
@@ -23,7 +22,7 @@ def test_a_restart_puts_the_samples_of_a_dead_node_again_once(monkeypatch, is_la
         if was_read:
             assert Dataset(first, "set").__getitems__(range(10)) == list(range(10))
             wait_until(lambda: second.describe("set/samples/9", cluster=True).copies == 2)
-        kill(loader)
+        support.kill(loader)
         wait_until(lambda: not second.lookup(["set/samples/39"], 0.1)[0].exists)
         source = Counted(range(40))
         ranks = [Background(lambda node=node: Dataset(node, "set", source))

@@ -4,7 +4,6 @@ import contextlib
 import os
 import pathlib
 import re
-import signal
 import socket
 import subprocess
 import sys
@@ -46,7 +45,7 @@ def test_the_example_resumes_after_the_loss_of_a_node():
                        for _ in range(2))
         undisturbed = torchrun(example, "--name=undisturbed", head.socket)
         torchrun(example, "--steps=3", "--replicas=2", lost.socket, other.socket)
-        os.kill(support.status(lost)["pid"], signal.SIGKILL)
+        support.kill(lost)
         resumed = torchrun(example, "--replicas=2", head.socket, other.socket)
     # Some versions of Gloo print lines of their own, in any order.
     [resumed], [undisturbed] = (re.findall(r"began at step \d+; weights \w{16}", each)

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The store under Zarr's own suite, the races that it misses, and xarray."""
 import asyncio
-import os
-import signal
 
 import numpy as np
 import pytest
@@ -84,7 +82,7 @@ def test_a_lost_chunk_is_an_error_and_not_the_fill_value():
         near, far = arrays_on((first, second), shape=(4,), chunks=(4,))
         by_url = zarr.open_array("objd://a", storage_options={"socket": first.socket})
         far[:] = 1
-        os.kill(support.status(second)["pid"], signal.SIGKILL)
+        support.kill(second)
         wait_until(lambda: b"a/c/0" in support.objctl(first, "ls", "--cluster", "--lost"))
         for array in (near, by_url):
             with pytest.raises(objd.LostError):
