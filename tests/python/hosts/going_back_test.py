@@ -12,13 +12,13 @@ from torch.distributed.checkpoint.staging import DefaultStager, StagingOptions
 
 import objd
 from checkpoints_test import (
-    assert_only_checkpoints_stay, kill, loaded, pausing, save, save_in_thread, save_with_stager,
+    assert_only_checkpoints_stay, loaded, pausing, save, save_in_thread, save_with_stager,
     state_of)
 from clusters import cluster
 from objd.torch import CheckpointReader, CheckpointWriter, Dataset
 from ranks import run_ranks
 from released import checkpoints as released
-from support import DEADLINE, Background, wait_until
+from support import DEADLINE, Background, kill, wait_until
 
 pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
 
