@@ -2,7 +2,6 @@
 """Objects of another node and of storage."""
 import asyncio
 import contextlib
-import socket
 
 import numpy as np
 import pytest
@@ -14,8 +13,7 @@ from support import DEADLINE, MIB, wait_until
 
 @pytest.fixture(scope="module")
 def nodes():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with contextlib.ExitStack() as stack:
         first = stack.enter_context(support.start(directory_listen=directory, **options))

@@ -6,7 +6,6 @@ import os
 import pathlib
 import select
 import signal
-import socket
 import subprocess
 import sys
 
@@ -22,8 +21,7 @@ OPTIONS = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices
 
 @pytest.fixture(scope="module")
 def cluster():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     with support.start(directory_listen=directory, node_loss_timeout_s=2, **OPTIONS) as head:
         yield head, lambda **more: support.start(directory=directory, **OPTIONS, **more)
 

@@ -5,7 +5,6 @@ import concurrent.futures
 import contextlib
 import pathlib
 import random
-import socket
 import subprocess
 import threading
 
@@ -23,8 +22,7 @@ SPANS = [(0, 1), (7, 5000), (MIB - 3, 20_000), (3, len(LARGE) - 3), (len(LARGE),
 @contextlib.contextmanager
 def cluster(same_host="off", of_reader=None, **settings):
     """A holder, and a reader whose arena is smaller than LARGE."""
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     options = {"listen": "127.0.0.1:0", "net_devices": "lo", "same_host": same_host,
                "transport": support.TRANSPORT}
     with (support.start(directory_listen=directory, **options, **settings) as holder,

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Every way of using objects counts for the order of eviction, with real daemons and libobj."""
 import contextlib
-import socket
 import time
 
 import pytest
@@ -87,8 +86,7 @@ def test_a_put_batch_larger_than_the_arena_keeps_its_head(node):
 @pytest.mark.parametrize("same_host", ["off", "auto"])
 @pytest.mark.parametrize("way", ["get_many", "ranges", "lookup"])
 def test_uses_on_another_node_count(way, same_host):
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo",
                "same_host": same_host, "pool": "off"}
     with contextlib.ExitStack() as stack:

@@ -4,7 +4,6 @@ import asyncio
 import json
 import os
 import signal
-import socket
 import subprocess
 import threading
 import time
@@ -18,8 +17,7 @@ from support import MIB
 
 @pytest.fixture
 def nodes():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with (support.start(directory_listen=directory, **options) as first,
           support.start(directory=directory, **options) as second):
@@ -201,8 +199,7 @@ def test_a_counter_of_two_nodes_loses_no_step(nodes):
 
 
 def test_a_replace_in_the_fallback_file_gets_its_replica(tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo",
                "pool": "off"}
     value = os.urandom(9 * MIB)

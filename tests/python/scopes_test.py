@@ -8,7 +8,6 @@ import pathlib
 import pickle
 import shutil
 import signal
-import socket
 import subprocess
 
 import pytest
@@ -149,8 +148,7 @@ def test_a_node_alone_takes_over_the_journal_of_the_first_release(tmp_path):
 
 
 def test_a_member_on_another_node_counts_until_that_node_is_lost():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with (support.start(directory_listen=directory, node_loss_timeout_s=3, **options) as first,
           support.start(directory=directory, **options) as second,

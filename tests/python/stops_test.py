@@ -5,22 +5,13 @@ import itertools
 import os
 import random
 import shutil
-import socket
 import subprocess
 import threading
 
 import pytest
 
 import objd
-from support import DEADLINE, MIB, TRANSPORT, Background, objctl, status, wait_until
-
-
-def free_address():
-    """Its port is below those that the kernel hands out, so it stays free during a restart."""
-    while True:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", random.SystemRandom().randrange(20_000, 30_000)))
-            return "%s:%d" % probe.getsockname()
+from support import DEADLINE, MIB, TRANSPORT, Background, free_address, objctl, status, wait_until
 
 
 class Daemon:

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import random
 import signal
 import socket
 import struct
@@ -26,6 +27,14 @@ DEFAULT_TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "auto")
 def skip_if_alone_over_verbs(settings):
     if TRANSPORT == "verbs" and "listen" not in settings:
         raise unittest.SkipTest("a node without a network has no transport")
+
+
+def free_address():
+    """Its port is below those that the kernel hands out, so no other socket gets it by chance."""
+    while True:
+        with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.bind(("127.0.0.1", random.SystemRandom().randrange(20_000, 30_000)))
+            return "%s:%d" % probe.getsockname()
 
 
 def start(memory="32M", **settings):

@@ -3,7 +3,6 @@
 import contextlib
 import json
 import pickle
-import socket
 import subprocess
 
 import pytest
@@ -19,8 +18,7 @@ OPTIONS = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices
 @contextlib.contextmanager
 def cluster():
     """The node that runs the directory, a producer, and a consumer that has read from it."""
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     with (support.start(directory_listen=directory, **OPTIONS) as host,
           support.start(directory=directory, **OPTIONS) as producer,
           support.start(directory=directory, **OPTIONS) as consumer):

@@ -4,7 +4,6 @@ import asyncio
 import os
 import pickle
 import signal
-import socket
 
 import pytest
 
@@ -14,8 +13,7 @@ import support
 
 @pytest.fixture
 def nodes():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with (support.start(directory_listen=directory, **options) as first,
           support.start(directory=directory, **options) as second):

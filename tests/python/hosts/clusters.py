@@ -2,7 +2,6 @@
 """What the tests of the adapters share: a cluster, and a look at the parts of files."""
 import contextlib
 import json
-import socket
 
 import objd
 import support
@@ -11,8 +10,7 @@ import support
 @contextlib.contextmanager
 def cluster(*settings):
     """Starts a node with each of the settings. The first runs the directory."""
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(support.start(

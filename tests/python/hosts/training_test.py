@@ -36,8 +36,7 @@ def torchrun(*arguments, ranks=2):
 
 def test_the_example_resumes_after_the_loss_of_a_node():
     example = SOURCE / "examples/python/training.py"
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    directory = support.free_address()
     options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with contextlib.ExitStack() as stack:
         head = stack.enter_context(support.start(directory_listen=directory, **options))

@@ -6,6 +6,7 @@ The agent is a shell that runs the lines which the test sends it. Hosts are name
 import contextlib
 import itertools
 import os
+import select
 import signal
 import subprocess
 
@@ -64,7 +65,9 @@ class Restarts(jobs.JobTest):
         for number, pid in itertools.product((signal.SIGSTOP, signal.SIGKILL), lost):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)
-        wait_until(lambda: not lost & set(self.pids()))
+        for pid in lost:  # pids() omits a process before its parent can see its end
+            with contextlib.suppress(ProcessLookupError), open(os.pidfd_open(pid)) as process:
+                wait_until(lambda: select.select([process], [], [], 0)[0])
 
     def end(self, *agents):
         for agent in agents:
