@@ -191,6 +191,23 @@ async def test_one_failure_to_connect_ends_all_tasks_that_have_waited_for_it(sto
     await other.aio.put("k", 1)
 
 
+@in_loop
+async def test_one_failure_to_open_a_further_session_ends_the_queued_tasks(store, monkeypatch):
+    def fail():
+        attempts.append(may_fail.wait(DEADLINE))
+        raise objd.TimedOutError("silent")
+
+    other, attempts, may_fail = objd.connect(store.socket), [], threading.Event()
+    monkeypatch.setattr(other, "_reconnect", fail)
+    admitted, *queued = [await started(other.aio.get_buffers(["late"] * 7000, None))
+                         for _ in range(4)]
+    may_fail.set()
+    outcomes = await asyncio.gather(*queued, return_exceptions=True)
+    assert set(map(type, outcomes)) == {objd.TimedOutError} and len(attempts) == 1
+    store.put("late", b"x")
+    assert len(await admitted) == 7000
+
+
 @pytest.mark.parametrize("make", [
     "objd.connect(store.socket)", "store.create('k', 1)", "store.allocate(MIB)",
     "store.stream_writer('s')", "copy.copy(store).scope('s')"])
