@@ -8,12 +8,11 @@ import os
 import pathlib
 import shutil
 import signal
-import socket
 import subprocess
 
 import objd
 from restart_test import Daemon
-from support import DEADLINE, wait_until
+from support import DEADLINE, free_address, wait_until
 
 OLD, NEW = "old", "new"
 OVER_VERBS = "OBJ_CARDS_FOLDER" in os.environ
@@ -27,13 +26,6 @@ def program(release, name):
 
 def is_old_release(number):
     return f" {number}." in subprocess.check_output([program(OLD, "objd"), "--version"], text=True)
-
-
-def free_address():
-    """An address that a daemon can have again after a stop."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{probe.getsockname()[1]}"
 
 
 class Directory:
