@@ -128,7 +128,9 @@ These options may come before or after the command.
 	if a name belongs to both a file and a folder, or if a symbolic link within _FOLDER_ is in the way.
 
 	The command fails if a file is lost, or if the cluster has no leader. While any kept object of the cluster is
-	missing (see *where*), it waits for 60 s or *--timeout*. It cannot notice files that were evicted or have expired.
+	missing (see *where*), it waits for 60 s or *--timeout*. If no file is in sight then, _NAME_ may just be an absent
+	object: objctl waits only as long as it would for that, unless _NAME_ ends with a slash.
+	It cannot notice files that were evicted or have expired.
 
 *follow* _ID_ [*--after* _VERSION_] [*--count* _COUNT_]
 	Print an object's data, and print it again whenever the object is replaced, until Ctrl-C or for _COUNT_ values.

@@ -189,6 +189,29 @@ def test_a_failed_get_leaves_no_new_folder_and_no_part_of_a_file(store):
     assert read(".") == {"old/a": b"a", "old/w": b"old"}
 
 
+def test_a_folder_that_lies_wholly_on_a_silent_node_is_not_taken_for_absent():
+    with cluster({"node_loss_timeout_s": 600}, {}) as (first, second):
+        files_of(second).pipe_file("m/a", b"a")
+
+        def start_get(*arguments):
+            return support.Background(lambda: objctl(first, "get", *arguments))
+        with support.stopped(second):
+            wait_until(lambda: support.status(first)["cluster"]["missing_objects"])
+            folders = [start_get("name:m/", "one"), start_get("name:m", "two", "--timeout", "-1")]
+            late = start_get("name:late", "late", "--timeout", "-1")
+            for status, *how in [("OBJ_ENOTFOUND", "name:m"),
+                                 ("OBJ_ENOTFOUND", "name:m", "--timeout", "-1", "--if-exists"),
+                                 ("OBJ_ETIMEOUT", "name:m", "--timeout", "600"),
+                                 ("OBJ_EUNAVAILABLE", "name:m/", "--timeout", "600")]:
+                told = refusal(first, "get", *how, "out", "--json")
+                assert status in told and "a silent node may have" in told, how
+            first.put("late", b"late")
+            late.result()
+        for each in folders:
+            each.result()
+        assert read(".") == {"one/a": b"a", "two/a": b"a", "late": b"late"}
+
+
 def test_a_get_does_not_leave_out_the_file_of_a_dead_node():
     with cluster({"node_loss_timeout_s": 2}, {}) as (first, second):
         files_of(first).pipe_file("m/a", b"a")

@@ -121,6 +121,18 @@ Outcome<obj_view> get_as_asked(const Session& session, const GetOptions& options
   return get_known(session, options.object, global.json);
 }
 
+// The search for a folder may have waited for a silent node. Only whole seconds count, so that an
+// error usually names the user's own limit.
+GlobalOptions with_time_left(GlobalOptions global, std::chrono::steady_clock::time_point start) {
+  const std::chrono::milliseconds waited =
+      std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - start);
+  if (global.timeout_ms && *global.timeout_ms > 0) {
+    global.timeout_ms =
+        static_cast<int32_t>(std::max<int64_t>(*global.timeout_ms - waited.count(), 1));
+  }
+  return global;
+}
+
 Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options,
                                std::optional<int32_t> timeout_ms) {
   const uint32_t flags = options.if_exists ? OBJ_RANGE_NO_WAIT : 0;
@@ -199,14 +211,14 @@ Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
   }
   // The search for a folder costs messages. So it comes first only where a get would wait for a
   // put, or would find the empty object that marks a folder.
-  const bool is_folder_first = !options.file.empty() && options.file != "-" &&
-                               !options.metadata_only &&
-                               (global.timeout_ms || options.object.spelling.ends_with('/'));
+  const bool is_folder_first =
+      can_take_folder(options) && (global.timeout_ms || options.object.spelling.ends_with('/'));
+  const auto start = std::chrono::steady_clock::now();
   if (is_folder_first) {
     OBJ_TRY(const bool is_done, get_folder(session, options, global));
     if (is_done) return kExitOk;
   }
-  const Outcome<obj_view> got = get_as_asked(session, options, global);
+  const Outcome<obj_view> got = get_as_asked(session, options, with_time_left(global, start));
   if (!got && !is_folder_first &&
       (got.error().status == OBJ_ENOTFOUND || got.error().status == OBJ_ETIMEOUT)) {
     OBJ_TRY(const bool is_done, get_folder(session, options, global));

@@ -69,20 +69,49 @@ Outcome<bool> may_miss_objects(const Session& session, const std::string& what) 
 }
 
 struct FolderGet {
-  Outcome<void> list(const Session& session, int32_t timeout_ms) {
-    const std::string what = "get " + options.object.spelling;
-    for (int64_t waited_ms = 0;; waited_ms += kRelistMs) {
-      OBJ_TRY(stored, files.list(prefix));
-      std::erase_if(stored, [](const auto& entry) { return !entry.second.exists(); });
-      if (stored.empty()) return {};
-      OBJ_TRY(const bool may_miss, may_miss_objects(session, what));
-      if (!may_miss) return {};
-      if (timeout_ms >= 0 && waited_ms >= timeout_ms) break;
-      std::this_thread::sleep_for(std::chrono::milliseconds(kRelistMs));
+  bool is_spelled_as_folder() const { return name_in(options.object).ends_with('/'); }
+
+  bool may_be_object() const {
+    const obj_presence found = files.probe(options.object);
+    const bool is_marker =
+        is_spelled_as_folder() && found.status == OBJ_OK && found.data_bytes == 0;
+    return found.place != OBJ_PLACE_NOWHERE && !is_marker;
+  }
+
+  Outcome<void> list() {
+    OBJ_TRY(stored, files.list(prefix));
+    std::erase_if(stored, [](const auto& entry) { return !entry.second.exists(); });
+    return {};
+  }
+
+  // Without a sign of a folder, the get ends when and how that of an absent object would.
+  Outcome<void> check_patience(int64_t waited_ms, std::optional<int32_t> timeout_ms) const {
+    const bool is_folder = !stored.empty() || is_spelled_as_folder();
+    const int32_t for_object_ms = options.if_exists ? 0 : timeout_ms.value_or(0);
+    const int32_t limit_ms = is_folder ? timeout_ms.value_or(kSilentNodeMs) : for_object_ms;
+    if (limit_ms < 0 || waited_ms < limit_ms) return {};
+    if (is_folder) {
+      return std::unexpected(Failure{OBJ_EUNAVAILABLE, what,
+                                     "a silent node may have files of this folder: try again when "
+                                     "it is back or lost"});
     }
-    return std::unexpected(Failure{OBJ_EUNAVAILABLE, what,
-                                   "a silent node may have files of this folder: try again when "
-                                   "it is back or lost"});
+    return std::unexpected(Failure{limit_ms == 0 ? OBJ_ENOTFOUND : OBJ_ETIMEOUT, what,
+                                   "the object was not found, but a silent node may have a folder "
+                                   "of this name: end the name with / to wait for that node"});
+  }
+
+  // Lists the folder once no node is silent. Returns false if an object takes the name meanwhile.
+  Outcome<bool> list_whole(const Session& session, std::optional<int32_t> timeout_ms) {
+    for (int64_t waited_ms = 0;; waited_ms += kRelistMs) {
+      // A node may return during the listing, or fall silent.
+      OBJ_TRY(const bool missed_before, may_miss_objects(session, what));
+      OBJ_DO(list());
+      OBJ_TRY(const bool misses_now, may_miss_objects(session, what));
+      if (!missed_before && !misses_now) return true;
+      OBJ_DO(check_patience(waited_ms, timeout_ms));
+      std::this_thread::sleep_for(std::chrono::milliseconds(kRelistMs));
+      if (may_be_object()) return false;
+    }
   }
 
   Outcome<void> check() {
@@ -141,6 +170,7 @@ struct FolderGet {
   const GetOptions& options;
   StoredFiles files;
   std::string prefix;
+  std::string what = "get " + options.object.spelling;
   StoredFolder stored{};
   uint64_t size_bytes = 0;
   uint64_t file_count = 0;
@@ -148,16 +178,22 @@ struct FolderGet {
 
 }  // namespace
 
+bool can_take_folder(const GetOptions& options) {
+  return !options.file.empty() && options.file != "-" && !options.metadata_only;
+}
+
 Outcome<bool> get_folder(const Session& session, const GetOptions& options,
                          const GlobalOptions& global) {
   const auto start = std::chrono::steady_clock::now();
-  const std::string_view name = name_in(options.object);
-  FolderGet job{options, {session, global}, folder_prefix(name)};
+  FolderGet job{options, {session, global}, folder_prefix(name_in(options.object))};
   if (job.prefix == "/" || job.prefix.size() > OBJ_NAME_BYTES_MAX) return false;
-  const obj_presence found = job.files.probe(options.object);
-  const bool is_marker = name.ends_with('/') && found.status == OBJ_OK && found.data_bytes == 0;
-  if (found.place != OBJ_PLACE_NOWHERE && !is_marker) return false;
-  OBJ_DO(job.list(session, global.timeout_ms.value_or(kSilentNodeMs)));
+  if (job.may_be_object()) return false;
+  if (can_take_folder(options)) {
+    OBJ_TRY(const bool is_listed, job.list_whole(session, global.timeout_ms));
+    if (!is_listed) return false;
+  } else {
+    OBJ_DO(job.list());
+  }
   const Outcome<StoredFolder> lost = job.files.list(job.prefix, OBJ_LIST_LOST);
   if (lost && !lost->empty()) {
     return std::unexpected(Failure{OBJ_ELOST, "get name:" + lost->begin()->first,
@@ -165,8 +201,8 @@ Outcome<bool> get_folder(const Session& session, const GetOptions& options,
   }
   if (job.stored.empty()) return false;
   if (!lost) return std::unexpected(lost.error());
-  if (options.file.empty() || options.file == "-" || options.metadata_only) {
-    return std::unexpected(Failure{OBJ_ENOTFOUND, "get " + options.object.spelling,
+  if (!can_take_folder(options)) {
+    return std::unexpected(Failure{OBJ_ENOTFOUND, job.what,
                                    "it is a folder: name a target folder, without --metadata"});
   }
   OBJ_DO(job.check());

@@ -6,6 +6,9 @@
 
 namespace objctl {
 
+// Whether the options name a target that a folder could be written to.
+bool can_take_folder(const GetOptions& options);
+
 // Returns false, and does nothing, if the name is that of an object or has no files below it.
 Outcome<bool> get_folder(const Session& session, const GetOptions& options,
                          const GlobalOptions& global);
