@@ -128,9 +128,10 @@ These options may come before or after the command.
 	if a name belongs to both a file and a folder, or if a symbolic link within _FOLDER_ is in the way.
 
 	The command fails if a file is lost, or if the cluster has no leader. While any kept object of the cluster is
-	missing (see *where*), it waits for 60 s or *--timeout*. If no file is in sight then, _NAME_ may just be an absent
-	object: objctl waits only as long as it would for that, unless _NAME_ ends with a slash.
-	It cannot notice files that were evicted or have expired.
+	missing (see *where*), it waits for 60 s or *--timeout*. It cannot notice files that were evicted or have expired.
+
+	End _NAME_ with a slash to say that it is a folder. Otherwise objctl cannot tell a folder from an absent object
+	while all its files are missing or the leader is away, and waits only as it would for an object.
 
 *follow* _ID_ [*--after* _VERSION_] [*--count* _COUNT_]
 	Print an object's data, and print it again whenever the object is replaced, until Ctrl-C or for _COUNT_ values.
@@ -767,7 +768,7 @@ Store a model's folder, and get it on any node:
 
 ```
 $ objctl put ./bert --name models/bert
-$ objctl get name:models/bert ./copy
+$ objctl get name:models/bert/ ./copy
 ```
 
 Store a program's output, with metadata:

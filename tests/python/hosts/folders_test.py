@@ -212,6 +212,18 @@ def test_a_folder_that_lies_wholly_on_a_silent_node_is_not_taken_for_absent():
         assert read(".") == {"one/a": b"a", "two/a": b"a", "late": b"late"}
 
 
+def test_the_wait_for_a_folder_ends_when_the_leader_dies():
+    with cluster({"node_loss_timeout_s": 600}, {}, {}) as (leader, holder, reader):
+        files_of(holder).pipe_file("m/a", b"a")
+        support.kill(holder)
+        wait_until(lambda: support.status(reader)["cluster"]["missing_objects"])
+        get = support.Background(lambda: refusal(reader, "get", "name:m/", "out", "--timeout=-1"))
+        assert "silent node" in refusal(reader, "get", "name:m/", "out", "--timeout", "600")
+        support.kill(leader)
+        assert "directory" in get.result()
+        assert "directory" in refusal(reader, "get", "name:m/", "out", "--timeout=-1")
+
+
 def test_a_get_does_not_leave_out_the_file_of_a_dead_node():
     with cluster({"node_loss_timeout_s": 2}, {}) as (first, second):
         files_of(first).pipe_file("m/a", b"a")

@@ -121,8 +121,8 @@ Outcome<obj_view> get_as_asked(const Session& session, const GetOptions& options
   return get_known(session, options.object, global.json);
 }
 
-// The search for a folder may have waited for a silent node. Only whole seconds count, so that an
-// error usually names the user's own limit.
+// The search for a folder may have waited for a silent node. Only whole seconds count, so that a
+// quick search does not use up a short limit.
 GlobalOptions with_time_left(GlobalOptions global, std::chrono::steady_clock::time_point start) {
   const std::chrono::milliseconds waited =
       std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - start);
@@ -305,7 +305,7 @@ void add_get_command(CommandTable& table) {
   const auto [app, options] =
       table.add({"get", "Write an object to a file, or get a folder",
                  "  objctl get name:model-7 model.bin\n"
-                 "  objctl get name:models/bert ./bert\n"
+                 "  objctl get name:models/bert/ ./bert\n"
                  "  objctl get name:model-7 --range 1G:4K part.bin\n"
                  "  objctl get --name model-7 --timeout 5000 - | sha256sum\n"},
                 run_get, finish_get);

@@ -70,9 +70,11 @@ Outcome<bool> may_miss_objects(const Session& session, const std::string& what) 
 
 struct FolderGet {
   bool is_spelled_as_folder() const { return name_in(options.object).ends_with('/'); }
+  bool looks_like_folder() const { return !stored.empty() || is_spelled_as_folder(); }
 
   bool may_be_object() const {
     const obj_presence found = files.probe(options.object);
+    if (found.place == OBJ_PLACE_UNKNOWN) return !looks_like_folder();
     const bool is_marker =
         is_spelled_as_folder() && found.status == OBJ_OK && found.data_bytes == 0;
     return found.place != OBJ_PLACE_NOWHERE && !is_marker;
@@ -86,7 +88,7 @@ struct FolderGet {
 
   // Without a sign of a folder, the get ends when and how that of an absent object would.
   Outcome<void> check_patience(int64_t waited_ms, std::optional<int32_t> timeout_ms) const {
-    const bool is_folder = !stored.empty() || is_spelled_as_folder();
+    const bool is_folder = looks_like_folder();
     const int32_t for_object_ms = options.if_exists ? 0 : timeout_ms.value_or(0);
     const int32_t limit_ms = is_folder ? timeout_ms.value_or(kSilentNodeMs) : for_object_ms;
     if (limit_ms < 0 || waited_ms < limit_ms) return {};
