@@ -63,7 +63,9 @@ class ChildOnTerminal {
   std::string read_until(const std::string& text) {
     char bytes[4096];
     while (seen_.find(text) == std::string::npos) {
-      const ssize_t got = ::read(terminal_, bytes, sizeof bytes);
+      ssize_t got = ::read(terminal_, bytes, sizeof bytes);
+      // Linux can report the hang-up once before the last bytes have arrived.
+      if (got < 0) got = ::read(terminal_, bytes, sizeof bytes);
       if (got <= 0) break;
       seen_.append(bytes, static_cast<size_t>(got));
     }
