@@ -49,6 +49,9 @@ build_suites() {
   python3 ci/programs_of.py "$@" | xargs --no-run-if-empty ninja -C "$1" -j "$jobs"
 }
 
+# is_chosen_release RELEASE: OBJ_RELEASES may limit a tier to some, as in "0.3 0.4".
+is_chosen_release() { [[ " ${OBJ_RELEASES:-$1} " == *" $1 "* ]]; }
+
 # unpack_commit COMMIT: sets `old` to a folder whose source/ is that commit. The tier skips without it.
 # OBJ_OLD_COMMITS may name a folder of such folders, with COMMIT/source and a finished COMMIT/build.
 unpack_commit() {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes and directories of release 0.2 or 0.3 in one cluster with today's.
+"""Nodes and directories of an older release in one cluster with today's.
 
 All clients are today's. Run by ci/tiers/39-upgrade."""
 import itertools
@@ -221,7 +221,7 @@ def test_other_replaces_work_or_change_nothing_until_all_are_upgraded(cluster, l
     new, other = (cluster.add(release, has_storage=True)
                   for release in (NEW, OLD if laggard == "node" else NEW))
     new.store.put("key", 0, replicas=2, durable=True, timeout=DEADLINE)
-    replace_in_every_way(may_fail=True)
+    replace_in_every_way(may_fail=is_old_release("0.2") or is_old_release("0.3"))
 
     if laggard == "node":
         other.install_today()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What travels between nodes of release 0.3 and today's, and by which transport.
+"""What travels between nodes of release 0.3 or later and today's, and by which transport.
 
 ci/tiers/39-upgrade runs it with the clients of either release, over TCP and on the mock cards."""
 import itertools
@@ -8,19 +8,20 @@ import pathlib
 import pytest
 
 import objd
-from releases import NEW, OLD, OVER_VERBS, Cluster
+from releases import NEW, OLD, OVER_VERBS, Cluster, is_old_release
 from restart_test import content
 from support import DEADLINE, MIB, wait_until
 
 SIZES = [100, 20_000, 3 * MIB]
 FASTEST = "verbs" if OVER_VERBS else "ucx"
+LIMITED = OLD if is_old_release("0.3") else None  # later releases do everything over verbs
 
 
 @pytest.fixture(params=[(OLD, NEW), (NEW, OLD), (NEW, NEW)], ids="_to_".join)
 def pair(request, tmp_path):
     """A node that writes, and one that reads from it."""
     with Cluster(tmp_path) as cluster:
-        cluster.may_use_tcp |= OLD in request.param  # each test says for what
+        cluster.may_use_tcp |= LIMITED in request.param  # each test says for what
         yield [cluster.add(release, has_storage=True, same_host="off", pool="off")
                for release in request.param]
 
@@ -57,7 +58,8 @@ def test_spilled_objects_travel_by_rdma_only_between_upgraded_nodes(pair):
         for key, data in objects.items():
             assert reader.store.read_range(key, 3, len(data) - 5, DEADLINE) == data[3:-2]
             assert reader.store.get(key, DEADLINE) == data
-    assert reader.transports() == {FASTEST if holder.release == reader.release else "ucx"}
+    assert reader.transports() == {"ucx" if LIMITED in (holder.release, reader.release)
+                                   else FASTEST}
 
 
 def test_a_replace_with_replicas_fails_only_if_an_old_node_must_fetch_it_over_verbs(pair):
@@ -67,7 +69,7 @@ def test_a_replace_with_replicas_fails_only_if_an_old_node_must_fetch_it_over_ve
         writer.store.put("key", old, replicas=2, timeout=DEADLINE)
         [found] = writer.store.lookup(["key"], DEADLINE)
         how = {"if_version": found.version} if compares else {"replace": True}
-        if OVER_VERBS and keeper.release == OLD:
+        if OVER_VERBS and keeper.release == LIMITED:
             with pytest.raises(objd.UnavailableError) as failure:
                 writer.store.put("key", new, replicas=2, timeout=3, **how)  # it tries until then
             assert not failure.value.outcome_unknown
