@@ -72,6 +72,7 @@ MAY_INCLUDE = {
     "tools/outcome.hh": ["base/result.hh"],
     "tools/child_process.hh": TOOLS,
     "tools/child_process.cc": TOOLS,
+    "tools/program_start.cc": TOOLS,
     "tools/objctl": TOOLS,
     "tools/objctl/term": ["base", "tools/objctl/io/descriptor.hh", "tools/objctl/io/failure.hh"],
     "tools/objctl/pages": ["base", "tools/objctl/io", "tools/objctl/term"],
@@ -82,11 +83,11 @@ MAY_INCLUDE = {
                                              "store/host/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
     "tools/daemon": ["base", "node", "directory/etcd/etcd_options.hh", "fabric/port_rules.hh",
-                     "fabric/subnet.hh"],
+                     "fabric/subnet.hh", "tools/program_start.hh"],
     "tools/objd": ["base", "node", "fabric/listen_address.hh", "fabric/verbs/device/gid.hh",
-                   "tools/daemon", "tools/standard_descriptors.hh"],
+                   "tools/daemon", "tools/program_start.hh", "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "directory/host", "tools/daemon",
-                     "tools/standard_descriptors.hh"],
+                     "tools/program_start.hh", "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.
     # The baseline of spill_cpu is spill's own checksum.
     "tools/objbench": TOOLS,

@@ -9,12 +9,10 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
-#include <filesystem>
 #include <iomanip>
 #include <iterator>
 #include <set>
 #include <sstream>
-#include <system_error>
 #include <utility>
 
 #include "base/host_port.hh"
@@ -128,20 +126,6 @@ std::vector<char*> c_array_of(std::vector<std::string>& words) {
   return array;
 }
 
-std::vector<int> inheritable_descriptors() {
-  constexpr int kDecimal = 10;
-  std::vector<int> found;
-  std::error_code error;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", error)) {
-    const auto fd =
-        static_cast<int>(std::strtol(entry.path().filename().c_str(), nullptr, kDecimal));
-    if (fd > STDERR_FILENO) found.push_back(fd);
-  }
-  // After the listing has closed its own.
-  std::erase_if(found, [](int fd) { return ::fcntl(fd, F_GETFD) != 0; });
-  return found;
-}
-
 std::expected<MappedManifest, std::string> MappedManifest::read(int fd) {
   const std::string lead = "the manifest of the old objd cannot be used: ";
   struct stat status{};
@@ -157,7 +141,7 @@ std::expected<MappedManifest, std::string> MappedManifest::read(int fd) {
 }
 
 // It owns the descriptors without asking the manifest, which may be damaged.
-std::unique_ptr<Inheritance> Inheritance::receive() {
+std::unique_ptr<Inheritance> Inheritance::receive(std::span<const int> inherited) {
   const char* const value = std::getenv(kHandoverVariable);
   if (value == nullptr) return nullptr;
   std::istringstream numbers(value);
@@ -167,7 +151,7 @@ std::unique_ptr<Inheritance> Inheritance::receive() {
   inheritance->way_back_ = WayBack::receive();
   numbers >> inheritance->manifest_fd_;
   const std::set<int> foreign(std::istream_iterator<int>(numbers), {});
-  for (const int fd : inheritable_descriptors()) {
+  for (const int fd : inherited) {
     if (foreign.contains(fd)) continue;
     inheritance->received_.push_back({fd, inode_of(fd)});
     ::fcntl(fd, F_SETFD, FD_CLOEXEC);

@@ -56,9 +56,6 @@ std::vector<char*> c_array_of(std::vector<std::string>& words);
 // Its value is the manifest's descriptor, and then those that the first daemon had from its parent.
 inline constexpr const char* kHandoverVariable = "OBJD_HANDOVER";
 
-// Returns the descriptors above the standard three that stay open in an exec.
-std::vector<int> inheritable_descriptors();
-
 // A manifest in a file.
 struct MappedManifest {
   Mapping mapping;
@@ -69,9 +66,9 @@ struct MappedManifest {
 
 class Inheritance {
  public:
-  // Returns null if this process has no predecessor. Call it before anything opens a file or starts
-  // a thread.
-  static std::unique_ptr<Inheritance> receive();
+  // Returns null if this process has no predecessor. `inherited` are the descriptors that came
+  // through the exec; it makes those of the predecessor close-on-exec.
+  static std::unique_ptr<Inheritance> receive(std::span<const int> inherited);
 
   // Null, unless this is the old program, to which its successor has returned the handover.
   [[nodiscard]] const WayBack* returned() const {

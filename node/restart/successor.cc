@@ -90,10 +90,11 @@ manifest::File ManifestFile::pass_on(UniqueFd fd) {
   return pass_on(held_.emplace_back(std::move(fd)).get());
 }
 
-Successor::Successor(std::span<char* const> arguments, const std::string& installed)
+Successor::Successor(std::span<char* const> arguments, const std::string& installed,
+                     std::vector<int> foreign)
     : program_(installed.empty() ? program_path() : installed),
       arguments_(arguments.begin(), arguments.end()),
-      foreign_(inheritable_descriptors()) {
+      foreign_(std::move(foreign)) {
   ::sched_getaffinity(0, sizeof cpus_, &cpus_);
 }
 

@@ -60,7 +60,9 @@ class Successor {
  public:
   // Call it at the start, after Inheritance::receive(): it notes how this process was started.
   // `installed` is the program's path; empty: the one by which this process was started.
-  Successor(std::span<char* const> arguments, const std::string& installed);
+  // `foreign` are the descriptors that the first daemon had from its parent.
+  Successor(std::span<char* const> arguments, const std::string& installed,
+            std::vector<int> foreign);
 
   // Runs the program's check, and blocks for up to a minute. It returns why the check failed, or ""
   // if it passed.
@@ -72,8 +74,8 @@ class Successor {
  private:
   std::string program_;
   std::vector<std::string> arguments_;
-  std::vector<int> foreign_;  // descriptors that the parent has passed on
-  cpu_set_t cpus_{};          // before the NUMA placement
+  std::vector<int> foreign_;
+  cpu_set_t cpus_{};  // before the NUMA placement
 };
 
 }  // namespace obj

@@ -4,7 +4,9 @@ if not has_python_package
 endif
 
 other_kernel = shared_module('other_kernel', 'other_kernel.c')
-python_test_env = environment({'OTHER_KERNEL': other_kernel.full_path(),
+early_library = shared_module('early_library', 'early_library.c', dependencies: threads)
+python_test_env = environment({'EARLY_LIBRARY': early_library.full_path(),
+                               'OTHER_KERNEL': other_kernel.full_path(),
                                'PYTHONPATH': meson.project_build_root() / 'python',
                                'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'})
 foreach name, value : cards_env
@@ -14,14 +16,15 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
-foreach name : ['limits', 'listing', 'update', 'imports', 'direct_returns', 'stops', 'ports', 'spread', 'newer', 'streams',
+foreach name : ['early_library',
+                'limits', 'listing', 'update', 'imports', 'direct_returns', 'stops', 'ports', 'spread', 'newer', 'streams',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
                 'garbage', 'kv_paged', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
-    env: python_test_env, depends: [python_package, objd, objctl, objdir, objrun],
+    env: python_test_env, depends: [python_package, objd, objctl, objdir, objrun, early_library],
     suite: 'python', timeout: name == 'spread' ? 480 : 240)
 endforeach
 

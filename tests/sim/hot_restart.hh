@@ -136,11 +136,9 @@ class HotRestart {
                              .slot_count = node.table().slot_count(),
                              .store = store});
     out.finish();
-    // The inheritance gets the manifest, and none of the test's own descriptors.
-    std::string foreign;
-    for (const int fd : inheritable_descriptors()) foreign += " " + std::to_string(fd);
-    ::setenv(kHandoverVariable, (std::to_string(::dup(out.file().get())) + foreign).c_str(), 1);
-    std::unique_ptr<Inheritance> inheritance = Inheritance::receive();
+    const int manifest_fd = ::dup(out.file().get());
+    ::setenv(kHandoverVariable, std::to_string(manifest_fd).c_str(), 1);
+    std::unique_ptr<Inheritance> inheritance = Inheritance::receive({&manifest_fd, 1});
     const auto opened = inheritance->open();
     EXPECT_TRUE(opened) << opened.error();
     return inheritance;

@@ -14,6 +14,7 @@
 #include "base/log.hh"
 #include "base/loop/reactor.hh"
 #include "base/os/unique_fd.hh"
+#include "tools/program_start.hh"
 
 namespace obj {
 
@@ -26,11 +27,12 @@ inline sigset_t daemon_signals() {
   return signals;
 }
 
-// For this thread and those that it starts: to be called before anything that starts threads, UCX
-// included, since in a thread that does not block them each ends the process at once.
+// For the main thread and those that it starts: to be called before anything that starts threads,
+// UCX included.
 inline void block_daemon_signals() {
   const sigset_t signals = daemon_signals();
   ::sigprocmask(SIG_BLOCK, &signals, nullptr);
+  route_to_main_thread(signals);
 }
 
 // A write that fails costs what was to be written, and not the daemon: who reads our log through a

@@ -9,4 +9,4 @@ daemon_lib = static_library('daemon',
   'start_wait.cc',
   override_options: cold_options,
   dependencies: [base_dep, log_dep, cli11])
-daemon_dep = declare_dependency(link_with: daemon_lib, dependencies: [base_dep, log_dep])
+daemon_dep = declare_dependency(link_with: daemon_lib, dependencies: [base_dep, log_dep, program_start_dep])

@@ -13,6 +13,7 @@
 #include "tools/objbench/figures/first_put.hh"
 #include "tools/objbench/harness/command_output.hh"
 #include "tools/objbench/harness/supervisor.hh"
+#include "tools/program_start.hh"
 #include "tools/standard_descriptors.hh"
 
 namespace objbench {
@@ -370,7 +371,9 @@ int run(int argc, char** argv) {
 }  // namespace
 }  // namespace objbench
 
+OBJ_BEFORE_LIBRARIES(obj::prepare_start);
+
 int main(int argc, char** argv) {
-  obj::occupy_standard_descriptors();
+  obj::restore_start_signals();
   return obj::status_after_printing("objbench", objbench::run(argc, argv));
 }

@@ -5,11 +5,13 @@
 #include "tools/objctl/cli/command_line.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/interruption.hh"
-#include "tools/standard_descriptors.hh"
+#include "tools/program_start.hh"
+
+OBJ_BEFORE_LIBRARIES(obj::prepare_start);
 
 int main(int argc, char** argv) try {
   using namespace objctl;
-  obj::occupy_standard_descriptors();
+  obj::restore_start_signals();
   const auto invocation = parse_command_line({argv + 1, argv + argc});
   if (!invocation) {
     complain(invocation.error().error);

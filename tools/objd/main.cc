@@ -27,6 +27,7 @@
 #include "tools/objd/reload.hh"
 #include "tools/objd/settings.hh"
 #include "tools/objd/takeover.hh"
+#include "tools/program_start.hh"
 #include "tools/standard_descriptors.hh"
 
 namespace obj {
@@ -117,7 +118,8 @@ int run(const ObjdCommand& command, int argc, char** argv,
         std::unique_ptr<Inheritance> inheritance) {
   const WayBack* const returned = inheritance ? inheritance->returned() : nullptr;
   const auto successor = std::make_shared<const Successor>(
-      std::span(argv, argv + argc), returned != nullptr ? returned->installed : "");
+      std::span(argv, argv + argc), returned != nullptr ? returned->installed : "",
+      inherited_descriptors());
   if (!log::open(command.log_level, command.log_file)) {
     const std::string why = "cannot append to log_file '" + command.log_file + "'";
     if (inheritance) inheritance->go_back(why);
@@ -180,10 +182,12 @@ int run(const ObjdCommand& command, int argc, char** argv,
 }  // namespace
 }  // namespace obj
 
+OBJ_BEFORE_LIBRARIES(obj::prepare_start);
+
 int main(int argc, char** argv) {
-  obj::occupy_standard_descriptors();
+  obj::restore_start_signals();
   obj::ignore_signals_of_writes();
-  auto inheritance = obj::Inheritance::receive();
+  auto inheritance = obj::Inheritance::receive(obj::inherited_descriptors());
   const bool is_check = argc > 1 && std::string_view(argv[argc - 1]) == obj::kCheckRestartFlag;
   const obj::ObjdCommand command =
       obj::command_in_force(is_check ? argc - 1 : argc, argv, inheritance.get());

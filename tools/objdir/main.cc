@@ -14,6 +14,7 @@
 #include "tools/daemon/service_status.hh"
 #include "tools/daemon/start_wait.hh"
 #include "tools/objdir/settings.hh"
+#include "tools/program_start.hh"
 #include "tools/standard_descriptors.hh"
 
 namespace obj {
@@ -86,8 +87,10 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
 }  // namespace
 }  // namespace obj
 
+OBJ_BEFORE_LIBRARIES(obj::prepare_start);
+
 int main(int argc, char** argv) {
-  obj::occupy_standard_descriptors();
+  obj::restore_start_signals();
   obj::ignore_signals_of_writes();
   const obj::ObjdirCommand command = obj::read_objdir_command_line(argc, argv);
   switch (command.line.what) {

@@ -12,6 +12,7 @@
 #include "tools/objrun/job_scope.hh"
 #include "tools/objrun/launch.hh"
 #include "tools/objrun/meeting_key.hh"
+#include "tools/program_start.hh"
 #include "tools/standard_descriptors.hh"
 
 namespace objrun {
@@ -23,6 +24,14 @@ void reserve_standard_descriptors() {
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     if (::fcntl(fd, F_GETFD) < 0) static_cast<void>(::open("/dev/null", O_RDONLY | O_CLOEXEC));
   }
+}
+
+// objrun passes every signal on to the program.
+void prepare_start() {
+  reserve_standard_descriptors();
+  sigset_t all;
+  ::sigfillset(&all);
+  obj::save_start_state(all);
 }
 
 // The shell of "srun -n 4 --pty bash" is task 0 of 4, but no other task runs what is typed there.
@@ -168,9 +177,11 @@ std::string run(const Options& options) {
 }  // namespace
 }  // namespace objrun
 
+OBJ_BEFORE_LIBRARIES(objrun::prepare_start);
+
 int main(int argc, char** argv) {
   using Mode = objrun::Options::Mode;
-  objrun::reserve_standard_descriptors();
+  obj::restore_start_signals();
   const auto options = objrun::parse_options({argv + 1, argv + argc});
   if (options && (options->mode == Mode::kHelp || options->mode == Mode::kVersion)) {
     std::fputs(options->mode == Mode::kHelp ? objrun::help_text() : "objrun " OBJRUN_VERSION "\n",

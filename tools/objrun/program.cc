@@ -9,6 +9,7 @@
 
 #include "tools/child_process.hh"
 #include "tools/objrun/process.hh"
+#include "tools/program_start.hh"
 
 namespace objrun {
 namespace {
@@ -47,7 +48,7 @@ void suffer(int signal) {
 
 }  // namespace
 
-Outcome<void> Program::start(const std::vector<std::string>& command, int kept) {
+Outcome<void> Program::start(const std::vector<std::string>& command) {
   sigset_t all;
   sigset_t inherited_mask;
   ::sigfillset(&all);
@@ -64,7 +65,8 @@ Outcome<void> Program::start(const std::vector<std::string>& command, int kept) 
   }
   redirect_to_null(STDIN_FILENO);
   redirect_to_null(STDOUT_FILENO);
-  close_other_descriptors({kept, signals_.get()});
+  for (const int fd : obj::inherited_descriptors()) ::close(fd);
+  obj::route_to_main_thread(all);
   // After the program, so that the witness has no signal that the program has missed.
   return start_witness();
 }

@@ -23,8 +23,8 @@ namespace objrun {
 class Program {
  public:
   // Blocks all signals in this process. Afterwards only the program holds standard input, standard
-  // output and inherited descriptors, so their peers notice when it closes them. `kept` stays open.
-  Outcome<void> start(const std::vector<std::string>& command, int kept);
+  // output and inherited descriptors, so their peers notice when it closes them.
+  Outcome<void> start(const std::vector<std::string>& command);
 
   // Readable when take_signals() has work.
   int signal_fd() const { return signals_.get(); }

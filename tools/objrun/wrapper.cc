@@ -210,7 +210,7 @@ std::string run_wrapped(const Launch& launch) {
   ::setenv("OBJD_SOCKET", admission->socket.c_str(), 1);
   if (!is_scope_declined()) ::setenv("OBJD_SCOPE", kOwnStoreScope, 1);
   Program program;
-  if (const auto started = program.start(launch.options.command, supervisor.fd()); !started) {
+  if (const auto started = program.start(launch.options.command); !started) {
     return started.error();
   }
   await_program(launch, program, supervisor);

@@ -14,6 +14,7 @@
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/pages/metrics_page.hh"
+#include "tools/program_start.hh"
 
 namespace objctl {
 namespace {
@@ -80,6 +81,7 @@ Outcome<obj::UniqueFd> open_stop_signals() {
     if (action.sa_handler != SIG_IGN) ::sigaddset(&signals, signal);  // respects nohup
   }
   ::sigprocmask(SIG_BLOCK, &signals, nullptr);
+  obj::route_to_main_thread(signals);
   obj::UniqueFd fd(::signalfd(-1, &signals, SFD_CLOEXEC));
   if (fd.get() < 0) return system_failure(errno, "signalfd");
   return fd;
