@@ -62,7 +62,9 @@ cli11 = dependency('CLI11')
 libcrypto = dependency('libcrypto')
 ucx = dependency('ucx')
 ibverbs = dependency('libibverbs')
-rdmacm = dependency('librdmacm')
+# The programs open these libraries at run time: see fabric/verbs/device/rdma_core.hh.
+rdma_core_headers = [ibverbs.partial_dependency(compile_args: true),
+  dependency('librdmacm').partial_dependency(compile_args: true)]
 numa = dependency('numa')
 cpp.has_header('tsl/robin_map.h', required: true)
 # The daemons' malloc. Sanitizers bring their own.

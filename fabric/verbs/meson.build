@@ -25,9 +25,9 @@ verbs_lib = static_library('verbs',
   'reader.cc',
   'record_lender.cc',
   'verbs_reads.cc',
-  dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm, dl])
+  dependencies: [base_dep, log_dep, pull_dep, rdma_core_headers, dl])
 verbs_dep = declare_dependency(link_with: verbs_lib,
-  dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm, dl])
+  dependencies: [base_dep, log_dep, pull_dep, rdma_core_headers, dl])
 
 # What libobj loads for direct reads over verbs; client/meson.build puts it beside that.
 verbs_channel_sources = files('plugin/card.cc', 'plugin/client_queue.cc', 'plugin/object_reads.cc',

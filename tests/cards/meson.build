@@ -18,6 +18,6 @@ gtest_programs += {
   'folder': 'cards',
   'tests': ['read_contract'],
   'sources': verbs_channel_sources,
-  'dependencies': [mock_cards_dep, node_dep],
+  'dependencies': [mock_cards_dep, node_dep, ibverbs],
   'options': {'suite': ['loopback', 'threads'], 'env': {'UCX_MODULES': '^ib,rdmacm'}, 'timeout': 120},
 }

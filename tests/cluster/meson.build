@@ -44,6 +44,6 @@ endforeach
 test('cluster/client_cards', on_cards,
   args: ['--cards', '400,400@999,25',
          executable('client_cards_test', 'client_cards_test.cc', export_dynamic: true,
-           dependencies: [test_deps, test_main_dep, cluster_deps, mock_cards_dep])],
+           dependencies: [test_deps, test_main_dep, cluster_deps, mock_cards_dep, ibverbs])],
   env: objd_env + cards_env + {'LD_LIBRARY_PATH': meson.project_build_root() / 'client'},
   depends: [objd, verbs_plugin], suite: 'cluster', timeout: 600)

@@ -12,9 +12,9 @@ test('tools/completion', files('completion_test.sh'), args: completions / 'objct
 # UCX's constructors would slow each command down, and take over its signals.
 test('tools/objctl_without_ucx', find_program('sh'),
   args: ['-c', 'needed=$(ldd "$0") && ! echo "$needed" | grep -E "libuc[ps]"', objctl], suite: 'tools')
-# Otherwise the wheel's programs would not load on a host with rdma-core before 32.
-test('tools/old_rdma_core', find_program('sh'),
-  args: ['-c', '! objdump -p "$@" | grep -E "IBVERBS_1[.]([2-9]|1[0-9])"', 'sh', objd, objctl], suite: 'tools')
+# Otherwise the wheel's programs would not load on a host without rdma-core, or with an old one.
+test('tools/old_rdma_core', find_program('sh'), suite: 'tools', args: ['-c',
+  'needed=$(objdump -p "$@") && ! echo "$needed" | grep -E "libibverbs|librdmacm"', 'sh', objd, objdir, objctl, objbench])
 test('tools/man_pages', python,
   args: [files('man_pages_test.py', '../../client/include/obj/obj.h'), man_pages / 'libobj.3.scd',
          meson.get_compiler('c').cmd_array()],

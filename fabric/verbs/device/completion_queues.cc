@@ -11,6 +11,7 @@
 
 #include "base/check.hh"
 #include "fabric/verbs/device/status.hh"
+#include "fabric/verbs/device/rdma_core.hh"
 
 namespace obj::verbs {
 
@@ -18,7 +19,7 @@ Result<std::unique_ptr<CompletionQueues>> CompletionQueues::create(ibv_context& 
                                                                    uint32_t entries_max) {
   std::unique_ptr<CompletionQueues> queues(
       new CompletionQueues(context, std::min(entries_max, kEntriesMax)));
-  queues->channel_.reset(::ibv_create_comp_channel(&context));
+  queues->channel_.reset(ibv().create_comp_channel(&context));
   if (queues->channel_ == nullptr) {
     return std::unexpected(verbs_error(errno, "ibv_create_comp_channel"));
   }
@@ -29,7 +30,7 @@ Result<std::unique_ptr<CompletionQueues>> CompletionQueues::create(ibv_context& 
 Result<void> CompletionQueues::add_queue() {
   auto queue = std::make_unique<Queue>();
   queue->handle.reset(
-      ::ibv_create_cq(&context_, static_cast<int>(entries_), queue.get(), channel_.get(), 0));
+      ibv().create_cq(&context_, static_cast<int>(entries_), queue.get(), channel_.get(), 0));
   if (queue->handle == nullptr) return std::unexpected(verbs_error(errno, "ibv_create_cq"));
   queue->free = entries_;
   queues_.push_back(std::move(queue));
@@ -84,9 +85,9 @@ bool CompletionQueues::arm() {
 void CompletionQueues::on_ready() {
   ibv_cq* handle = nullptr;
   void* queue = nullptr;
-  if (::ibv_get_cq_event(channel_.get(), &handle, &queue) != 0) return;
+  if (ibv().get_cq_event(channel_.get(), &handle, &queue) != 0) return;
   static_cast<Queue*>(queue)->is_armed = false;
-  ::ibv_ack_cq_events(handle, 1);
+  ibv().ack_cq_events(handle, 1);
 }
 
 void CompletionQueues::abandon() {

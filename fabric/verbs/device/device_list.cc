@@ -20,7 +20,7 @@
 
 #include "base/log.hh"
 #include "base/parse.hh"
-#include "fabric/verbs/device/newer_calls.hh"
+#include "fabric/verbs/device/rdma_core.hh"
 #include "fabric/verbs/device/status.hh"
 
 namespace obj::verbs {
@@ -34,13 +34,13 @@ constexpr std::string_view kInfinibandClass = "0x0207";
 constexpr std::string_view kNvidiaVendor = "0x15b3";
 
 struct ListDeleter {
-  void operator()(ibv_device** list) const { ::ibv_free_device_list(list); }
+  void operator()(ibv_device** list) const { ibv().free_device_list(list); }
 };
 using DeviceListHandle = std::unique_ptr<ibv_device*, ListDeleter>;
 
 DeviceListHandle get_list(int& count) {
   count = 0;
-  return DeviceListHandle(::ibv_get_device_list(&count));
+  return DeviceListHandle(ibv().is_whole() ? ibv().get_device_list(&count) : nullptr);
 }
 
 GidTable table_of(uint32_t gid_type) {
@@ -56,7 +56,7 @@ void add_gids(ibv_context& context, int count, const OwnAddresses& own, PortInfo
   for (int index = 0; index < std::min(count, kGidsMax); index++) {
     ibv_gid_entry entry{};
     const auto place = static_cast<uint32_t>(index);
-    if (newer_calls().query_gid(&context, port.number, place, &entry, 0, sizeof entry) != 0) {
+    if (ibv().query_gid_ex(&context, port.number, place, &entry, 0, sizeof entry) != 0) {
       continue;
     }
     GidEntry gid{.gid = {}, .kind = {}, .index = entry.gid_index};
@@ -79,7 +79,7 @@ std::vector<uint16_t> pkeys_of(ibv_context& context, uint8_t port, uint16_t coun
   std::vector<uint16_t> pkeys(count);
   for (uint16_t i = 0; i < count; i++) {
     __be16 pkey = 0;
-    if (::ibv_query_pkey(&context, port, i, &pkey) == 0) pkeys[i] = be16toh(pkey);
+    if (ibv().query_pkey(&context, port, i, &pkey) == 0) pkeys[i] = be16toh(pkey);
   }
   return pkeys;
 }
@@ -136,13 +136,13 @@ PortInfo port_of(ibv_context& context, uint8_t number, const OwnAddresses& own) 
   PortInfo port;
   port.number = number;
   ibv_port_attr attributes{};
-  if (::ibv_query_port(&context, number, &attributes) != 0) {
+  if (query_port(context, number, attributes) != 0) {
     port.state = "cannot be queried";
     return port;
   }
   port.is_active = attributes.state == IBV_PORT_ACTIVE;
   port.is_ethernet = attributes.link_layer == IBV_LINK_LAYER_ETHERNET;
-  port.state = ::ibv_port_state_str(attributes.state);
+  port.state = ibv().port_state_str(attributes.state);
   port.lid = attributes.lid;
   port.mtu_bytes = 128u << attributes.active_mtu;
   port.message_bytes_max = attributes.max_msg_sz;
@@ -176,10 +176,10 @@ std::string bus_address_of(const ibv_device& device) {
 
 DeviceInfo device_of(ibv_device& device, const OwnAddresses& own) {
   DeviceInfo info;
-  info.name = ::ibv_get_device_name(&device);
-  const ContextHandle context(::ibv_open_device(&device));
+  info.name = ibv().get_device_name(&device);
+  const ContextHandle context(ibv().open_device(&device));
   ibv_device_attr attributes{};
-  if (context == nullptr || ::ibv_query_device(context.get(), &attributes) != 0) {
+  if (context == nullptr || ibv().query_device(context.get(), &attributes) != 0) {
     info.problem = std::string("cannot be opened: ") + std::strerror(errno) +
                    " (is /dev/infiniband/uverbs* readable and writable?)";
     return info;
@@ -200,16 +200,14 @@ DeviceInfo device_of(ibv_device& device, const OwnAddresses& own) {
   return info;
 }
 
-template <auto Destroy>
 struct Destroyer {
-  template <class Object>
-  void operator()(Object* object) const noexcept {
-    static_cast<void>(Destroy(object));
-  }
+  void operator()(addrinfo* address) const { ::freeaddrinfo(address); }
+  void operator()(rdma_event_channel* events) const { rdmacm().destroy_event_channel(events); }
+  void operator()(rdma_cm_id* id) const { rdmacm().destroy_id(id); }
 };
-using AddressHandle = std::unique_ptr<addrinfo, Destroyer<::freeaddrinfo>>;
-using EventsHandle = std::unique_ptr<rdma_event_channel, Destroyer<::rdma_destroy_event_channel>>;
-using IdHandle = std::unique_ptr<rdma_cm_id, Destroyer<::rdma_destroy_id>>;
+using AddressHandle = std::unique_ptr<addrinfo, Destroyer>;
+using EventsHandle = std::unique_ptr<rdma_event_channel, Destroyer>;
+using IdHandle = std::unique_ptr<rdma_cm_id, Destroyer>;
 
 // Digits only: a name would have to be asked for elsewhere, for as long as that takes.
 AddressHandle parse(const std::string& address) {
@@ -262,7 +260,7 @@ uint32_t prefix_bits_of(const ifaddrs& address) {
 std::vector<DeviceInfo> list_devices() {
   int count = 0;
   const DeviceListHandle list = get_list(count);
-  if (count > 0 && !newer_calls().are_there()) {
+  if (!ibv().is_whole() && may_get_device()) {
     log::remind(log::Level::kWarn, "rdma_core_too_old",
                 {{"note", "objd uses no RDMA device"}, {"mend", "install rdma-core 32 or later"}});
     return {};
@@ -272,7 +270,7 @@ std::vector<DeviceInfo> list_devices() {
   // libibverbs promises no order, and equal hosts must choose the same among equal cards.
   std::vector<ibv_device*> sorted(list.get(), list.get() + count);
   std::ranges::sort(sorted, {}, [](ibv_device* device) {
-    return std::pair(bus_address_of(*device), std::string(::ibv_get_device_name(device)));
+    return std::pair(bus_address_of(*device), std::string(ibv().get_device_name(device)));
   });
   devices.reserve(sorted.size());
   for (ibv_device* const device : sorted) devices.push_back(device_of(*device, own));
@@ -302,8 +300,8 @@ Result<ContextHandle> open_device(const std::string& name) {
   int count = 0;
   const DeviceListHandle list = get_list(count);
   for (int i = 0; i < count; i++) {
-    if (name != ::ibv_get_device_name(list.get()[i])) continue;
-    ContextHandle context(::ibv_open_device(list.get()[i]));
+    if (name != ibv().get_device_name(list.get()[i])) continue;
+    ContextHandle context(ibv().open_device(list.get()[i]));
     if (context == nullptr) return std::unexpected(verbs_error(errno, "ibv_open_device"));
     return context;
   }
@@ -312,15 +310,16 @@ Result<ContextHandle> open_device(const std::string& name) {
 
 std::optional<PortName> port_of_address(const std::string& address) {
   const AddressHandle parsed = parse(address);
-  if (parsed == nullptr) return std::nullopt;
-  const EventsHandle events(::rdma_create_event_channel());
+  if (parsed == nullptr || !ibv().is_whole() || !rdmacm().is_whole()) return std::nullopt;
+  const EventsHandle events(rdmacm().create_event_channel());
   if (events == nullptr) return std::nullopt;
   rdma_cm_id* created = nullptr;
-  if (::rdma_create_id(events.get(), &created, nullptr, RDMA_PS_TCP) != 0) return std::nullopt;
+  if (rdmacm().create_id(events.get(), &created, nullptr, RDMA_PS_TCP) != 0) return std::nullopt;
   const IdHandle id(created);
   // The port number is 0, so no port of the network is taken from anybody.
-  if (::rdma_bind_addr(id.get(), parsed->ai_addr) != 0 || id->verbs == nullptr) return std::nullopt;
-  return PortName{::ibv_get_device_name(id->verbs->device), id->port_num};
+  if (rdmacm().bind_addr(id.get(), parsed->ai_addr) != 0 || id->verbs == nullptr)
+    return std::nullopt;
+  return PortName{ibv().get_device_name(id->verbs->device), id->port_num};
 }
 
 OwnAddresses own_addresses() {

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "base/check.hh"
+#include "fabric/verbs/device/rdma_core.hh"
 
 namespace obj::verbs {
 
@@ -18,15 +19,15 @@ template <auto Destroy>
 struct Deleter {
   template <class Object>
   void operator()(Object* object) const noexcept {
-    const int error = Destroy(object);
+    const int error = (ibv().*Destroy)(object);
     OBJ_CHECK(error != EBUSY);
   }
 };
 
-using ContextHandle = std::unique_ptr<ibv_context, Deleter<ibv_close_device>>;
-using DomainHandle = std::unique_ptr<ibv_pd, Deleter<ibv_dealloc_pd>>;
-using RegionHandle = std::unique_ptr<ibv_mr, Deleter<ibv_dereg_mr>>;
-using ChannelHandle = std::unique_ptr<ibv_comp_channel, Deleter<ibv_destroy_comp_channel>>;
-using CompletionQueueHandle = std::unique_ptr<ibv_cq, Deleter<ibv_destroy_cq>>;
+using ContextHandle = std::unique_ptr<ibv_context, Deleter<&LibIbverbs::close_device>>;
+using DomainHandle = std::unique_ptr<ibv_pd, Deleter<&LibIbverbs::dealloc_pd>>;
+using RegionHandle = std::unique_ptr<ibv_mr, Deleter<&LibIbverbs::dereg_mr>>;
+using ChannelHandle = std::unique_ptr<ibv_comp_channel, Deleter<&LibIbverbs::destroy_comp_channel>>;
+using CompletionQueueHandle = std::unique_ptr<ibv_cq, Deleter<&LibIbverbs::destroy_cq>>;
 
 }  // namespace obj::verbs

@@ -21,6 +21,7 @@
 #include "fabric/verbs/device/locked_memory.hh"
 #include "fabric/verbs/device/queue_states.hh"
 #include "fabric/verbs/device/status.hh"
+#include "fabric/verbs/device/rdma_core.hh"
 
 namespace obj::verbs {
 namespace {
@@ -195,7 +196,7 @@ Result<void> IbvAdapter::wake(Reactor& reactor) {
 
 bool IbvAdapter::is_removed() const {
   ibv_port_attr attributes{};
-  const int error = ::ibv_query_port(context_.get(), chosen_.port, &attributes);
+  const int error = query_port(*context_, chosen_.port, attributes);
   return error == EIO || error == ENODEV;
 }
 
@@ -205,9 +206,9 @@ bool IbvAdapter::is_present() const {
 
 void IbvAdapter::on_ready() {
   ibv_async_event event;
-  while (!is_lost_ && ::ibv_get_async_event(context_.get(), &event) == 0) {
+  while (!is_lost_ && ibv().get_async_event(context_.get(), &event) == 0) {
     // Acknowledged first: what it is about may be destroyed by whoever hears of it.
-    ::ibv_ack_async_event(&event);
+    ibv().ack_async_event(&event);
     on_event(event);
   }
 }
@@ -219,7 +220,7 @@ void IbvAdapter::on_event(const ibv_async_event& event) {
   const bool is_usual =
       event.event_type == IBV_EVENT_COMM_EST || event.event_type == IBV_EVENT_GID_CHANGE;
   log::write(is_usual ? log::Level::kDebug : log::Level::kWarn, "rdma_event",
-             {{"device", facts_.name}, {"what", ::ibv_event_type_str(event.event_type)}});
+             {{"device", facts_.name}, {"what", ibv().event_type_str(event.event_type)}});
   if (is_of_port) {
     const auto seen = [this] {
       return std::tuple(facts_.obstacle, facts_.gids, lid_, pkey_index_);
@@ -280,7 +281,7 @@ std::expected<std::unique_ptr<IbvAdapter>, std::string> IbvAdapter::open(
 Result<void> IbvAdapter::start(const AdapterMemory& memory, Workers& workers) {
   OBJ_TRY(context_, open_device(chosen_.device));
   ibv_device_attr device{};
-  if (const int error = ::ibv_query_device(context_.get(), &device)) {
+  if (const int error = ibv().query_device(context_.get(), &device)) {
     return std::unexpected(verbs_error(error, "ibv_query_device"));
   }
   facts_.name = chosen_.name();
@@ -300,7 +301,7 @@ Result<void> IbvAdapter::start(const AdapterMemory& memory, Workers& workers) {
   facts_.works_max = std::min(
       {static_cast<uint32_t>(std::max(device.max_qp_wr, 1)), options_.works_max, completions_max});
 
-  domain_.reset(::ibv_alloc_pd(context_.get()));
+  domain_.reset(ibv().alloc_pd(context_.get()));
   if (domain_ == nullptr) return std::unexpected(verbs_error(errno, "ibv_alloc_pd"));
   const auto registered =
       register_all(memory, std::min<uint64_t>(device.max_mr_size, options_.piece_bytes_max));

@@ -9,6 +9,7 @@
 
 #include "base/check.hh"
 #include "fabric/verbs/device/status.hh"
+#include "fabric/verbs/device/rdma_core.hh"
 
 namespace obj::verbs {
 namespace {
@@ -27,7 +28,7 @@ ibv_mtu mtu_code(uint32_t bytes) {
 }
 
 Result<void> modify(ibv_qp* handle, ibv_qp_attr& attributes, int mask, const char* where) {
-  if (const int error = ::ibv_modify_qp(handle, &attributes, IBV_QP_STATE | mask); error != 0) {
+  if (const int error = ibv().modify_qp(handle, &attributes, IBV_QP_STATE | mask); error != 0) {
     return std::unexpected(verbs_error(error, where));
   }
   return {};
@@ -66,7 +67,7 @@ Result<void> make_queue_pair(ibv_pd& domain, ibv_cq& completions, uint32_t works
               .max_send_sge = 1,
               .max_recv_sge = 1,
               .max_inline_data = 0};
-  pair = ::ibv_create_qp(&domain, &init);
+  pair = ibv().create_qp(&domain, &init);
   if (pair == nullptr) {
     const ErrorCode code = errno == ENOMEM ? ErrorCode::kLimit : ErrorCode::kSystem;
     const char* const where = errno == ENOMEM ? "ibv_create_qp: the device has no more queue "
@@ -121,8 +122,8 @@ int destroy_queue_pair(ibv_qp& pair, bool is_reading) {
   // The error state stops the card's work on the pair, whatever becomes of the destruction.
   ibv_qp_attr attributes{};
   attributes.qp_state = IBV_QPS_ERR;
-  if (is_reading) ::ibv_modify_qp(&pair, &attributes, IBV_QP_STATE);
-  return ::ibv_destroy_qp(&pair);
+  if (is_reading) ibv().modify_qp(&pair, &attributes, IBV_QP_STATE);
+  return ibv().destroy_qp(&pair);
 }
 
 }  // namespace obj::verbs

@@ -9,18 +9,18 @@
 #include <cstdint>
 #include <span>
 
-#include "fabric/verbs/device/newer_calls.hh"
+#include "fabric/verbs/device/rdma_core.hh"
 
 namespace obj::verbs {
 
 // ibv_reg_mr_iova2() drops optional flags on kernels that lack them; some drivers refuse them.
 // Other cards have no strict ordering, and refuse a registration without the flag.
-// Null: see errno. REQUIRES: newer_calls().are_there().
+// Null: see errno.
 inline ibv_mr* register_region(ibv_pd& domain, std::span<std::byte> memory, int access) {
   const auto attempt = [&](int flags) {
-    return newer_calls().register_region(&domain, memory.data(), memory.size(),
-                                         reinterpret_cast<uintptr_t>(memory.data()),
-                                         static_cast<unsigned>(flags));
+    return ibv().reg_mr_iova2(&domain, memory.data(), memory.size(),
+                              reinterpret_cast<uintptr_t>(memory.data()),
+                              static_cast<unsigned>(flags));
   };
   ibv_mr* const region = attempt(access);
   const bool is_relaxed = (access & IBV_ACCESS_RELAXED_ORDERING) != 0;

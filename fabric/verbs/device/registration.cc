@@ -12,6 +12,7 @@
 #include "fabric/verbs/device/register_region.hh"
 #include "fabric/verbs/device/status.hh"
 #include "fabric/verbs/memory_layout.hh"
+#include "fabric/verbs/device/rdma_core.hh"
 
 namespace obj::verbs {
 namespace {
@@ -80,7 +81,7 @@ Result<Registration> Registration::create(ibv_pd& domain, std::span<std::byte> m
 
 bool Registration::deregister() {
   bool is_all = true;
-  for (RegionHandle& piece : pieces_) is_all &= ::ibv_dereg_mr(piece.release()) == 0;
+  for (RegionHandle& piece : pieces_) is_all &= ibv().dereg_mr(piece.release()) == 0;
   pieces_.clear();
   return is_all;
 }

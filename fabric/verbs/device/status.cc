@@ -3,6 +3,8 @@
 
 #include <cerrno>
 
+#include "fabric/verbs/device/rdma_core.hh"
+
 namespace obj::verbs {
 
 Error verbs_error(int system_errno, const char* where) {
@@ -33,7 +35,7 @@ Result<void> completion_result(ibv_wc_status status) {
           Error{ErrorCode::kSystem, 0, "verbs: our device may not write the destination"});
     default:
       // The rest are faults of the device or the fabric; the names are those of ibv_wc_status.
-      return broken(ibv_wc_status_str(status));
+      return broken(ibv().wc_status_str(status));
   }
 }
 

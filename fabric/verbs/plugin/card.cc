@@ -37,7 +37,7 @@ std::shared_ptr<Card> Card::open(const std::string& name, bool is_relaxed) {
   auto card = std::make_shared<Card>();
   if (is_relaxed) card->object_access_ |= IBV_ACCESS_RELAXED_ORDERING;
   int count = 0;
-  ibv_device** const devices = newer_calls().are_there() ? ::ibv_get_device_list(&count) : nullptr;
+  ibv_device** const devices = ibv().is_whole() ? ::ibv_get_device_list(&count) : nullptr;
   if (devices == nullptr) return nullptr;
   for (ibv_device* const device : std::span(devices, static_cast<size_t>(count))) {
     if (name == ::ibv_get_device_name(device)) card->context_.reset(::ibv_open_device(device));
