@@ -68,7 +68,11 @@ rdma_core_headers = [ibverbs.partial_dependency(compile_args: true),
 numa = dependency('numa')
 cpp.has_header('tsl/robin_map.h', required: true)
 # The daemons' malloc. Sanitizers bring their own.
-mimalloc = get_option('b_sanitize') == 'none' ? cpp.find_library('mimalloc') : []
+mimalloc = []
+if get_option('b_sanitize') == 'none'
+  mimalloc = declare_dependency(sources: files('tools/daemon/allocator.cc'),
+    dependencies: cpp.has_header('mimalloc-new-delete.h') ? cpp.find_library('mimalloc') : dependency('mimalloc'))
+endif
 
 project_root = include_directories('.')
 is_wheel = get_option('wheel')

@@ -124,8 +124,8 @@ uint64_t ProcessMemory::private_bytes() {
 
 // mimalloc trims the heap of the calling thread. The core and the directory each call this.
 void ProcessMemory::trim() {
-  if (mi_collect != nullptr) return mi_collect(true);
-  ::malloc_trim(0);
+  if (mi_collect != nullptr) mi_collect(true);
+  ::malloc_trim(0);  // C libraries use this heap where mimalloc replaces only new and delete
 }
 
 }  // namespace obj
