@@ -380,6 +380,12 @@ def test_the_checkpoints_of_release_0_3_load_in_their_stored_order(nodes):
     assert [each.step for each in CheckpointReader(nodes[0], "run").checkpoints()] == [None, 2, 1]
 
 
+def test_the_checkpoints_of_release_0_4_load(nodes):
+    released.load(nodes[0], released.OF_0_4)
+    for back, store in itertools.product((0, 1), nodes):
+        assert_is_released(store, 1 + back, back=back)
+
+
 @pytest.mark.parametrize("is_deleted", [False, True])
 def test_shards_of_release_0_2_without_their_commit_are_a_lost_checkpoint(node, is_deleted):
     released.load(node)
