@@ -22,6 +22,7 @@ namespace {
 constexpr int kCannotExecute = 127;
 
 int become(const ChildProcess::Program& program) {
+  if (program.input >= 0) ::dup2(program.input, STDIN_FILENO);
   if (program.output >= 0) ::dup2(program.output, STDOUT_FILENO);
   if (program.error >= 0) ::dup2(program.error, STDERR_FILENO);
   for (const std::string& entry : program.environment) {

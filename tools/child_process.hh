@@ -36,6 +36,7 @@ class ChildProcess {
     std::vector<std::string> environment;  // NAME=value, added to or replacing this process's
     int output = -1;                       // descriptor for standard output; -1: as here
     int error = -1;                        // the same for standard error
+    int input = -1;                        // and for standard input
   };
 
   // Runs `body` in a copy of this process; its value is the exit status. `what` begins the

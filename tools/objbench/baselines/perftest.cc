@@ -40,11 +40,14 @@ std::string file_content(int fd) {
 Outcome<ChildProcess> start_side(const PairedProgram& program,
                                  const std::vector<std::string>& arguments, int output) {
   OBJ_TRY(const std::string path, find_program(program.name, program.package));
+  // A ucx_perftest that was built with MPI expects mpirun, unless its input is a terminal.
+  const obj::UniqueFd terminal(::open("/dev/ptmx", O_RDWR | O_NOCTTY | O_CLOEXEC));
   return ChildProcess::execute({.path = path,
                                 .arguments = arguments,
                                 .environment = program.environment,
                                 .output = output,
-                                .error = output});
+                                .error = output,
+                                .input = terminal.get()});
 }
 
 constexpr uint32_t kRoundTrips = 20'000;
@@ -181,7 +184,7 @@ std::string perftest_version() {
   unsigned minor = 0;
   unsigned patch = 0;
   const std::string said = first_words_of("ucx_info -v");
-  const int count = std::sscanf(said.c_str(), "# Version %u.%u.%u", &major, &minor, &patch);
+  const int count = std::sscanf(said.c_str(), "#%*[^0-9]%u.%u.%u", &major, &minor, &patch);
   return count == 3 ? fmt::format("ucx_perftest of UCX {}.{}.{}", major, minor, patch)
                     : "ucx_perftest";
 }
