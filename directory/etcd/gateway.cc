@@ -71,9 +71,9 @@ std::string encoded(std::string_view bytes) {
   return text;
 }
 
-const Json& part_at(const Json& answer, const std::string& pointer) {
+const Json& part_at(const Json& answer, std::string_view pointer) {
   static const Json kMissing;
-  const Json::json_pointer place(pointer);
+  const Json::json_pointer place{std::string(pointer)};
   return answer.contains(place) ? answer.at(place) : kMissing;
 }
 

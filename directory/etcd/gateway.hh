@@ -42,7 +42,7 @@ std::string advice_for(std::string_view causes);
 std::string encoded(std::string_view bytes);
 // These take a JSON pointer. etcd leaves out what is zero or empty, and so they return that for a
 // part that is missing or malformed.
-const Json& part_at(const Json& answer, const std::string& pointer);
+const Json& part_at(const Json& answer, std::string_view pointer);
 std::string bytes_at(const Json& answer, const std::string& pointer);
 uint64_t number_at(const Json& answer, const std::string& pointer);
 

@@ -32,6 +32,13 @@ constexpr std::array<uint32_t, 3> kFlags = {
     IORING_SETUP_R_DISABLED,
 };
 
+// The range is signed in liburing 2.3 and unsigned in later ones, so it is set here.
+void prepare_fallocate(io_uring_sqe& sqe, int fd, int mode, const DiskOrder& order) {
+  ::io_uring_prep_fallocate(&sqe, fd, mode, 0, 0);
+  sqe.off = order.offset;
+  sqe.addr = order.size_bytes;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<UringDisk>> UringDisk::create() {
@@ -196,14 +203,9 @@ void UringDisk::prepare(io_uring_sqe& sqe, const DiskOrder& order, struct statx&
       }
       break;
     case DiskOrder::Kind::kSync: ::io_uring_prep_fsync(&sqe, fd, IORING_FSYNC_DATASYNC); break;
-    case DiskOrder::Kind::kAllocate:
-      ::io_uring_prep_fallocate(&sqe, fd, 0, static_cast<off_t>(order.offset),
-                                static_cast<off_t>(order.size_bytes));
-      break;
+    case DiskOrder::Kind::kAllocate: prepare_fallocate(sqe, fd, 0, order); break;
     case DiskOrder::Kind::kPunch:
-      ::io_uring_prep_fallocate(&sqe, fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                                static_cast<off_t>(order.offset),
-                                static_cast<off_t>(order.size_bytes));
+      prepare_fallocate(sqe, fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, order);
       break;
     // Names are looked up by descriptors that are not registered.
     case DiskOrder::Kind::kCreate:

@@ -17,7 +17,8 @@ void add_partitions(const ShuffleSpec& spec, uint32_t mapper, uint32_t reducer,
   constexpr uint64_t kSmallestPower = 6;
   const uint64_t pairs = uint64_t{spec.workers()} * spec.workers();
   const uint64_t pair = uint64_t{mapper} * spec.workers() + reducer;
-  const uint64_t powers = std::bit_width(spec.partition_bytes_max()) - kSmallestPower + 1;
+  const uint64_t powers =
+      static_cast<uint64_t>(std::bit_width(spec.partition_bytes_max())) - kSmallestPower + 1;
   std::mt19937_64 random(pair);
   uint64_t left_bytes = spec.total_bytes() / pairs + (pair == 0 ? spec.total_bytes() % pairs : 0);
   for (uint64_t number = 0; left_bytes > 0; number++) {
