@@ -150,9 +150,9 @@ outlive_a_node() {
 # mpi_job ARGUMENT...: runs objrun with these arguments as four ranks.
 mpi_job() {
   # Any user, any number of cores, and no network.
-  OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 OMPI_MCA_rmaps_base_oversubscribe=1 \
+  OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 \
     OMPI_MCA_oob_tcp_if_include=lo OMPI_MCA_pml=ob1 OMPI_MCA_btl=self,vader \
-    OMPI_MCA_btl_vader_single_copy_mechanism=none show mpirun -n 4 objrun "$@" < /dev/null
+    OMPI_MCA_btl_vader_single_copy_mechanism=none show mpirun --oversubscribe -n 4 objrun "$@" < /dev/null
 }
 
 # stop_guest: switches off the guest of rdma_in_guest, if one runs.

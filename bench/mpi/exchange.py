@@ -15,8 +15,7 @@ import sys
 import objd
 
 MPI_SETTINGS = {"pml": "ob1", "btl": "self,tcp", "btl_tcp_if_include": "lo",
-                "oob_tcp_if_include": "lo", "osc": "pt2pt", "rmaps_base_oversubscribe": "1",
-                "hwloc_base_binding_policy": "none"}
+                "oob_tcp_if_include": "lo", "osc": "^ucx"}
 NODE_SETTINGS = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo",
                  "same_host": "off", "log_level": "error"}
 
@@ -36,7 +35,8 @@ def main() -> int:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
     with (objd.start(memory, directory_listen=directory, **NODE_SETTINGS) as first,
           objd.start(memory, directory=directory, **NODE_SETTINGS) as second):
-        command = ["mpirun", "-n", "2", str(program), str(first.socket), str(second.socket)]
+        command = ["mpirun", "--oversubscribe", "--bind-to", "none", "-n", "2", str(program),
+                   str(first.socket), str(second.socket)]
         return subprocess.run(command, env=environment, check=False).returncode
 
 

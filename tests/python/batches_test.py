@@ -46,7 +46,7 @@ def test_lookups_and_deletes_call_no_python_function_for_each_key(store):
 
 
 def test_buffers_are_concatenated(store):
-    pages = [np.full(3000, number, "u1") for number in range(2000)]
+    pages = [np.full(3000, number % 256, "u1") for number in range(2000)]
     store.put_buffers([("pages", pages), ("few", [b"ab", b"", bytearray(b"c")]), ("none", [])])
     assert store.get("pages") == b"".join(pages)
     assert store.get_many(["few", "none"]) == [b"abc", b""]

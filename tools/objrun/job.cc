@@ -112,6 +112,7 @@ Outcome<Job> open_mpi_job(const Environment& environment, Job job) {
            text_of(environment, "OMPI_MCA_ess_base_jobid") +
            text_of(environment, "OMPI_MCA_orte_precondition_transports");
   job.slot = text_of(environment, "OMPI_MCA_orte_local_daemon_uri");
+  if (job.slot.empty()) job.slot = text_of(environment, "PMIX_SERVER_URI4");  // Open MPI 5
   return job;
 }
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """objrun and the examples under Open MPI's mpirun, on hosts that are namespaces of this test."""
 import os
+import shutil
 import signal
 
 import jobs
@@ -29,7 +30,9 @@ class OpenMpi(jobs.SeveralHosts, jobs.JobTest):
         super().setUp()
         self.env.update(OMPI_MCA_plm_rsh_agent="/run/bin/on", OMPI_MCA_plm_rsh_no_tree_spawn="1",
                         OMPI_MCA_oob_tcp_if_include="10.1.0.0/16", OMPI_MCA_btl="self,tcp",
-                        OMPI_MCA_btl_tcp_if_include="10.1.0.0/16", OMPI_MCA_rtc="^hwloc")
+                        OMPI_MCA_btl_tcp_if_include="10.1.0.0/16", OMPI_MCA_rtc="^hwloc",
+                        PRTE_MCA_plm_ssh_agent="/run/bin/on", PRTE_MCA_plm_ssh_no_tree_spawn="1",
+                        PRTE_MCA_prte_if_include="10.1.0.0/16")
 
     def test_the_broadcast_reaches_three_hosts(self):
         output = self.run_job(
@@ -51,7 +54,7 @@ class OpenMpi(jobs.SeveralHosts, jobs.JobTest):
         return self.start(f"{launch} objrun {SMALL} --join heat python3 -m mpi4py {program}")
 
     def test_the_guide_to_streams_works_on_two_hosts(self):
-        self.env["OMPI_MCA_orte_default_dash_host"] = "host1:2,host2:2"
+        self.add_command("mpirun", f"{shutil.which('mpirun')} --host host1:2,host2:2")
         self.add_command("objrun", f"{jobs.BUILD}/tools/objrun/objrun {SMALL} "
                                    "--set log_file=$HOME/$(hostname).log")
         self.run_streams_guide()

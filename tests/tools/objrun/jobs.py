@@ -50,7 +50,8 @@ cat > /run/bin/on << 'END'
 while [ "${1#-}" != "$1" ]; do shift; done
 host=$1
 shift
-exec ip netns exec "$host" unshare --uts sh -c "hostname $host; exec $*"
+case $1 in *=*\\;*) ;; *) set -- exec "$@" ;; esac  # Open MPI 5 sends a list of commands
+exec ip netns exec "$host" unshare --uts sh -c "hostname $host; $*"
 END
 chmod +x /run/bin/on"""
 
@@ -121,7 +122,9 @@ class JobTest(unittest.TestCase):
             OMPI_ALLOW_RUN_AS_ROOT="1", OMPI_ALLOW_RUN_AS_ROOT_CONFIRM="1",
             OMPI_MCA_rmaps_base_oversubscribe="1", OMPI_MCA_mpi_yield_when_idle="1",
             OMPI_MCA_odls_base_sigkill_timeout="0", OMPI_MCA_oob_tcp_if_include="lo",
-            OMPI_MCA_pml="ob1", OMPI_MCA_btl="self,vader", OMPI_MCA_osc="pt2pt")
+            OMPI_MCA_pml="ob1", OMPI_MCA_btl="self,vader", OMPI_MCA_osc="^ucx",
+            # The launcher of Open MPI 5 has settings of its own.
+            PRTE_MCA_rmaps_default_mapping_policy="slot:oversubscribe")
         self.addCleanup(self.kill, None)
 
     def script(self, text):
@@ -152,7 +155,8 @@ class JobTest(unittest.TestCase):
             self.assertNotEqual(process.returncode, 0, output)
         else:
             self.assertEqual(process.returncode, status, output)
-        return output
+        # mpirun says this when it loses a harmless race with its child.
+        return re.sub(r".*Warning: setpgid.*\n", "", output)
 
     def run_job(self, command, status=0):
         return self.finish(self.start(command), status)

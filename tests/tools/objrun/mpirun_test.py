@@ -33,13 +33,16 @@ class OneHost(jobs.JobTest):
         self.assertEqual(self.run_job(f"mpirun -n 2 {script}").split(), ["second"] * 4)
 
     def test_ranks_without_objrun_do_not_keep_the_daemon(self):
-        self.run_job(f"mpirun -n 1 objrun {SMALL} true : -n 1 true")
+        # Not by "mpirun A : B", at which Open MPI 5.0.7 crashes.
+        script = self.script(f"[ $rank = 0 ] || exit 0; exec objrun {SMALL} true")
+        self.run_job(f"mpirun -n 2 {script}")
         self.await_clean()
 
     def test_a_second_objrun_fails_if_a_rank_never_made_the_first(self):
-        script = self.script(f"objrun {SMALL} --timeout 2 true; objrun {SMALL} true")
+        script = self.script("[ $rank = 0 ] || exit 0\n"
+                             f"objrun {SMALL} --timeout 2 true; objrun {SMALL} true")
         self.assertIn("only 1 of 2 ranks here made the previous call",
-                      self.run_job(f"mpirun -n 1 {script} : -n 1 true", 125))
+                      self.run_job(f"mpirun -n 2 {script}", 125))
         self.await_clean()
 
     def test_two_jobs_do_not_meet(self):

@@ -79,7 +79,7 @@ class Slurm(jobs.SeveralHosts, jobs.JobTest):
         self.env.update(SLURM_CONF=str(STATE / "slurm.conf"), OMPI_MCA_btl="self,tcp",
                         OMPI_MCA_btl_tcp_if_include="10.1.0.0/16",
                         OMPI_MCA_oob_tcp_if_include="10.1.0.0/16",
-                        OMPI_MCA_rtc="^hwloc")
+                        PRTE_MCA_prte_if_include="10.1.0.0/16", OMPI_MCA_rtc="^hwloc")
 
     def batch_job(self, text):
         script = self.script(text)
