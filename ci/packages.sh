@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/packages.sh -- the Debian 12 packages that the project needs, and why. Sourced by ci/setup.
+# ci/packages.sh -- the Debian packages that the project needs, and why. Sourced by ci/setup.
 # shellcheck shell=bash disable=SC2034
 
 # To build and run objd, objctl, objbench, libobj and their manual pages.
@@ -57,6 +57,7 @@ check_packages=(clang-format-19 shellcheck)
 # For the QEMU guest with an RDMA device. Its kernel is downloaded into a cache folder, not installed.
 guest_packages=(
   qemu-system-x86 busybox-static cpio kmod
+  zstd                # Ubuntu compresses the modules with it
   iproute2            # rdma, tc
   ibverbs-utils       # ibv_devinfo, ibv_rc_pingpong
   perftest            # ib_read_bw, ib_read_lat: the baselines of the verbs figures
@@ -70,6 +71,8 @@ uml_packages=(linux-source-6.1 make bc flex bison xz-utils patch)
 sanitizer_packages=("${clang_packages[@]}" libclang-rt-19-dev)
 # To build the Debian packages, check them, and install them in a chroot.
 debs_packages=(build-essential debhelper dh-python lintian debootstrap)
+# To make a bare Debian in a folder.
+bare_packages=(debootstrap debian-archive-keyring)
 # To boot such a system, and test the units in it.
 systemd_packages=(debootstrap systemd-container)
 # To build the image, and to run its containers.

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Debian's kernel for the QEMU guest: downloaded and unpacked into the cache, never installed.
+"""The distribution's kernel for the QEMU guest: unpacked into the cache, never installed.
 
 apt downloads the package, so the machine's mirrors, proxies and signature checks apply. No step
 needs root. The cache entry debian-HASH holds boot/vmlinuz-RELEASE and lib/modules/RELEASE; HASH
 names the selection of files. An entry is used without the network until somebody removes it.
 """
 import hashlib
+import lzma
 import os
 import pathlib
 import platform
@@ -18,7 +19,10 @@ from typing import NamedTuple
 
 from kernel_cache import Say, cache_folder, locked
 
-METAPACKAGE = "linux-image-amd64"  # the cloud flavour has no rdma_rxe
+# Debian's and Ubuntu's. Their cloud flavours have no rdma_rxe.
+METAPACKAGES = "linux-image-amd64", "linux-image-generic"
+# Ubuntu has the modules in packages of their own.
+PART = re.compile(r"^\s*Depends: (linux-(?:image|binary|modules|modules-extra)-\d\S*)$", re.M)
 # The image, and all modules but the drivers of hardware that the guest does not have.
 KEPT = re.compile(r"""
     boot/vmlinuz-[^/]+
@@ -73,17 +77,11 @@ def tail(output: str) -> str:
     return "".join(f"\n    {line}" for line in output.splitlines()[-TAIL_LINES:])
 
 
-def require_debian_12(entry: pathlib.Path) -> None:
-    try:
-        system = platform.freedesktop_os_release()
-    except OSError:
-        system = {}
-    machine = platform.machine()
-    if (system.get("ID"), system.get("VERSION_ID"), machine) != ("debian", "12", "x86_64"):
-        raise NoKernel("the QEMU guest boots the kernel of Debian 12 for amd64, and this machine "
-                       f"is {system.get('PRETTY_NAME', 'an unknown system')} on {machine}. Use a "
-                       "debian:12 container for amd64, which needs no privileges, or, on x86_64, "
-                       f"copy {entry} from such a machine")
+def require_amd64() -> None:
+    if platform.machine() != "x86_64":
+        raise NoKernel("the QEMU guest is an x86_64 machine that runs this one's programs, which "
+                       f"are for {platform.machine()}. Use a Debian container for amd64, which "
+                       "needs no privileges")
 
 
 def require_room(folder: pathlib.Path) -> None:
@@ -93,21 +91,29 @@ def require_room(folder: pathlib.Path) -> None:
                        f"{free >> 20}. Choose another folder with OBJ_RXE_CACHE")
 
 
-def download_with(options: list[str], work: pathlib.Path) -> pathlib.Path:
-    """Downloads the package that METAPACKAGE depends on, by the lists that `options` select."""
-    depends = run("apt-cache", *options, "depends", METAPACKAGE)
-    package = re.search(r"^\s*Depends: (linux-image-\d\S*)$", depends.stdout, re.MULTILINE)
-    if package is None:
-        raise NoKernel(f"apt's package lists name no kernel for {METAPACKAGE}"
-                       + tail(depends.stdout))
-    done = run("apt-get", *options, "-q", "download", package[1], cwd=work)
-    files = list(work.glob(f"{package[1]}_*.deb"))
-    if done.returncode != 0 or len(files) != 1:
-        raise NoKernel(f"apt-get could not download {package[1]}" + tail(done.stdout))
-    return files[0]
+def parts_of(package: str, options: list[str]) -> set[str]:
+    """The packages with a kernel's files that this one needs, directly or through each other."""
+    direct = set(PART.findall(run("apt-cache", *options, "depends", package).stdout))
+    return direct.union(*(PART.findall(run("apt-cache", *options, "depends", each).stdout)
+                          for each in direct))
 
 
-def download(work: pathlib.Path, say: Say) -> pathlib.Path:
+def download_with(options: list[str], work: pathlib.Path) -> list[pathlib.Path]:
+    """Downloads the kernel's packages, by the lists that `options` select."""
+    packages = next(filter(None, (parts_of(each, options) for each in METAPACKAGES)), None)
+    if packages is None:
+        raise NoKernel(f"apt's package lists name no kernel for {' or '.join(METAPACKAGES)}")
+    files = []
+    for package in sorted(packages):
+        done = run("apt-get", *options, "-q", "download", package, cwd=work)
+        found = list(work.glob(f"{package}_*.deb"))
+        if done.returncode != 0 or len(found) != 1:
+            raise NoKernel(f"apt-get could not download {package}" + tail(done.stdout))
+        files += found
+    return files
+
+
+def download(work: pathlib.Path, say: Say) -> list[pathlib.Path]:
     """Tries the machine's package lists first, and then fresh ones of its own below `work`."""
     options = ["-o", "Dir::Cache::pkgcache=", "-o", "Dir::Cache::srcpkgcache="]
     try:
@@ -126,12 +132,12 @@ def download(work: pathlib.Path, say: Say) -> pathlib.Path:
     except NoKernel as problem:
         raise NoKernel(f"{problem}\n  apt-get update said:{tail(update.stdout)}\n"
                        "  Check the network and apt's proxy settings, and that apt's sources "
-                       "include Debian 12 (bookworm) main") from problem
+                       "include the distribution's main archive") from problem
 
 
 def extract(archive: tarfile.TarFile, root: pathlib.Path) -> None:
     for member in archive:
-        name = os.path.normpath(member.name)
+        name = os.path.normpath(member.name).removeprefix("usr/")
         content = archive.extractfile(member) if member.isfile() and KEPT.fullmatch(name) else None
         if content is not None:
             (root / name).parent.mkdir(parents=True, exist_ok=True)
@@ -159,29 +165,29 @@ def kernel_in(root: pathlib.Path) -> Kernel | None:
     """The kernel below `root`, if its image and the soft-RoCE module are there."""
     for image in root.glob("boot/vmlinuz-*"):
         kernel = Kernel(root, image.name.removeprefix("vmlinuz-"))
-        if any((kernel.modules / kernel.release).glob("kernel/drivers/*/sw/rxe/rdma_rxe.ko")):
+        if any((kernel.modules / kernel.release).glob("kernel/drivers/*/sw/rxe/rdma_rxe.ko*")):
             return kernel
     return None
 
 
 def fetch(entry: pathlib.Path, say: Say) -> Kernel:
     """Makes the cache entry, whole or not at all. The caller holds the lock."""
-    require_debian_12(entry)
+    require_amd64()
     for name in ("apt-cache", "apt-get", "dpkg-deb", "depmod"):
         program(name)
     work = entry.with_name(entry.name + ".unpacking")
     shutil.rmtree(work, ignore_errors=True)  # left by a process that was killed
     require_room(entry.parent)
     work.mkdir()
-    say("downloading Debian's kernel for the guest, once (about 70 MB); nothing is installed")
+    say("downloading a kernel for the guest, once (about 100 MB); nothing is installed")
     started = time.monotonic()
     try:
-        package = download(work, say)
-        unpack(package, work / "root")
+        for package in download(work, say):
+            unpack(package, work / "root")
         kernel = kernel_in(work / "root")
         if kernel is None:
             raise NoKernel(f"{package.name} lacks the kernel image or rdma_rxe.ko. Check that "
-                           f"`apt-cache policy {METAPACKAGE}` chooses Debian 12's own version")
+                           "`apt-cache policy` prefers the distribution's own archive")
         indexed = run("depmod", "--basedir", str(kernel.root), kernel.release)
         if indexed.returncode != 0:
             raise NoKernel(f"depmod could not index the modules of {package.name}"
@@ -196,7 +202,7 @@ def fetch(entry: pathlib.Path, say: Say) -> Kernel:
 
 def find_or_fetch(say: Say) -> Kernel:
     """The cached kernel, which is downloaded first if necessary. Raises NoKernel."""
-    key = hashlib.sha256(f"{METAPACKAGE}\0{KEPT.pattern}".encode()).hexdigest()[:16]
+    key = hashlib.sha256(f"{METAPACKAGES}\0{KEPT.pattern}".encode()).hexdigest()[:16]
     entry = cache_folder().absolute() / f"debian-{key}"
     try:
         kernel = kernel_in(entry)
@@ -218,4 +224,11 @@ def module_files(kernel: Kernel, module: str) -> list[pathlib.Path]:
     if done.returncode != 0:
         raise NoKernel(f"the guest's kernel has no module {module}. Remove {kernel.root} to "
                        "download the kernel again" + tail(done.stdout))
-    return [pathlib.Path(path) for path in re.findall(r"(?m)^insmod (.+\.ko)\b", done.stdout)]
+    return [pathlib.Path(path) for path in re.findall(r"(?m)^insmod (.+\.ko\S*)", done.stdout)]
+
+
+def module_bytes(path: pathlib.Path) -> bytes:
+    """The module without its compression, which the ramdisk's insmod may not know."""
+    if path.suffix == ".zst":
+        return subprocess.check_output([program("zstd"), "--decompress", "--stdout", path])
+    return lzma.decompress(path.read_bytes()) if path.suffix == ".xz" else path.read_bytes()

@@ -25,8 +25,8 @@ def make_ramdisk(folder, kernel):
         (root / "bin" / applet).symlink_to("busybox")
     order = dict.fromkeys(path for module in MODULES for path in debian_kernel.module_files(kernel, module))
     for path in order:
-        shutil.copy(path, root / "modules")
-    (root / "modules" / "order").write_text("".join(f"{path.name}\n" for path in order))
+        (root / "modules" / path.stem).write_bytes(debian_kernel.module_bytes(path))
+    (root / "modules" / "order").write_text("".join(f"{path.stem}\n" for path in order))
     shutil.copy(folder / "guest" / "boot-qemu", root / "init")
     names = subprocess.run(["find", "."], cwd=root, capture_output=True, check=True).stdout
     with (folder / "initrd").open("wb") as image:

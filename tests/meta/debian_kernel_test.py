@@ -22,7 +22,6 @@ KEPT = [f"boot/vmlinuz-{RELEASE}", RXE, f"lib/modules/{RELEASE}/modules.builtin"
         f"{MODULES}/drivers/net/veth.ko", f"{MODULES}/net/sched/sch_tbf.ko"]
 DROPPED = [f"{MODULES}/drivers/gpu/drm/drm.ko", f"{MODULES}/drivers/net/ethernet/e100.ko",
            f"{MODULES}/sound/snd.ko", "usr/share/doc/copyright"]
-DEBIAN_12 = {"ID": "debian", "VERSION_ID": "12", "PRETTY_NAME": "Debian 12"}
 
 # apt-cache, apt-get and depmod. The archive has release 7; stale lists name release 6.
 FAKE = r"""#!/bin/sh
@@ -35,7 +34,14 @@ case "${0##*/} $*" in
   depmod*)
     [ ! -e "$FAKE/depmod-fails" ] || { echo "depmod: ERROR: bad module"; exit 1; }
     touch "$2/lib/modules/$3/modules.dep" ;;
+  *" depends linux-image-generic")
+    [ -e "$FAKE/modules.deb" ] && echo '  Depends: linux-image-6.1.0-7-amd64' ;;
+  *" depends linux-image-6.1.0-7-amd64")
+    [ ! -e "$FAKE/modules.deb" ] || echo '  Depends: linux-modules-6.1.0-7-amd64' ;;
+  *" download linux-modules-6.1.0-7-amd64")
+    cp "$FAKE/modules.deb" "${word}_1_amd64.deb" ;;
   *" depends linux-image-amd64")
+    [ ! -e "$FAKE/modules.deb" ] || exit 100
     [ -e "$lists/release" ] || { echo "E: No packages found"; exit 100; }
     printf 'linux-image-amd64\n  Depends: linux-image-6.1.0-%s-amd64\n' "$(cat "$lists/release")" ;;
   *" update")
@@ -66,8 +72,6 @@ class DebianKernel(unittest.TestCase):
         self.enterContext(mock.patch.dict(
             os.environ, FAKE=str(self.folder), OBJ_RXE_CACHE=str(self.cache),
             PATH=f"{self.folder}:{os.environ['PATH']}"))
-        self.system = self.enterContext(
-            mock.patch("platform.freedesktop_os_release", return_value=DEBIAN_12))
         self.machine = self.enterContext(mock.patch("platform.machine", return_value="x86_64"))
 
     def make_package(self, names):
@@ -152,13 +156,21 @@ class DebianKernel(unittest.TestCase):
             kernels = set(pool.map(lambda _: self.fetch(), range(4)))
         self.assertEqual((len(kernels), len(self.calls("download"))), (1, 1))
 
-    def test_other_system_is_named(self):
-        self.system.return_value = {"ID": "debian", "VERSION_ID": "13", "PRETTY_NAME": "Debian 13"}
-        self.assert_refused("Debian 13", "debian:12 container")
+    def test_modules_may_be_compressed_below_usr_and_in_a_package_of_their_own(self):
+        self.make_package([f"usr/{RXE}.zst"])
+        (self.folder / "package.deb").rename(self.folder / "modules.deb")
+        self.make_package(KEPT[:1])
+        kernel = self.fetch()
+        self.assertTrue(kernel.image.exists() and (kernel.root / f"{RXE}.zst").exists())
+
+    def test_modules_for_the_ramdisk_are_decompressed(self):
+        for name, packer in ("a.ko", "cat"), ("a.ko.xz", "xz"), ("a.ko.zst", "zstd"):
+            (self.folder / name).write_bytes(subprocess.check_output([packer], input=b"module"))
+            self.assertEqual(debian_kernel.module_bytes(self.folder / name), b"module")
 
     def test_other_architecture_is_named(self):
         self.machine.return_value = "aarch64"
-        self.assert_refused("aarch64", "debian:12 container")
+        self.assert_refused("aarch64", "Debian container")
 
     def test_missing_program_names_the_setup_command(self):
         with mock.patch("shutil.which", return_value=None):
