@@ -4,6 +4,7 @@
 Saves of one writer may overlap, and PyTorch passes no argument that names a save. But it runs each
 save in one thread, so what belongs to a save is kept with that thread, and never in the writer.
 """
+import contextlib
 import dataclasses
 import logging
 import operator
@@ -129,10 +130,12 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
     def stage(self, state_dict: dict[str, Any]) -> dict[str, Any]:
         """async_save() calls this in its caller's thread, unless it is given another stager."""
         save = self._saves.start()
-        stager: Any = super()
-        if hasattr(staging, "DefaultStager"):  # what async_save() would have used
-            stager = staging.DefaultStager(staging.StagingOptions(False, False, False, False))
-        return _Staged(stager.stage(state_dict), self._saves.name, save)
+        if not hasattr(staging, "DefaultStager"):
+            return _Staged(super().stage(state_dict), self._saves.name, save)
+        # async_save() would have used this one. It keeps its copy until it is closed.
+        stager = staging.DefaultStager(staging.StagingOptions(False, False, False, False))
+        with contextlib.closing(stager):
+            return _Staged(stager.stage(state_dict), self._saves.name, save)
 
     def storage_meta(self) -> None:
         """This is the first call of each save, before any of the planner's."""

@@ -160,7 +160,8 @@ class CheckpointReader(dcp.StorageReader):
         except Exception as error:
             member.close()
             _log.error("the checkpoint cannot be loaded: %s", str(error))
-            self._failure = error, traceback.extract_tb(error.__traceback__)
+            # This goes to the other ranks, and Python 3.13 cannot pickle frames.
+            self._failure = error, traceback.StackSummary()
             raise
         # A load that fails in its planner tells the reader nothing, but drops the metadata.
         self._release = weakref.finalize(metadata, member.close)

@@ -137,7 +137,20 @@ def decode(pin: Pin, writable: bool = False, copy: bool = False, device: Any = N
 def load(file: io.BytesIO, loader: _tensors.Loader, buffers: list[memoryview]) -> Any:
     unpickler = _Unpickler(file, buffers=buffers)
     unpickler.loader = loader
-    return unpickler.load()
+    try:
+        return unpickler.load()
+    finally:
+        if unpickler.has_sparse:  # PyTorch lists them until this call, which would pin the object
+            sys.modules["torch"]._utils._validate_loaded_sparse_tensors()
+
+
+def last_buffer(pin: Pin) -> bytes:
+    """Returns a copy of a value's last out-of-band buffer, if it has one, and unpickles nothing."""
+    metadata = pin.metadata(sys.maxsize)
+    count = _HEADER.unpack_from(metadata.ljust(_HEADER.size))[-1]
+    places = _split(len(pin.view()), metadata[_HEADER.size:], count)
+    buffers = places if has_inline_pickle(pin) else places[:-1]
+    return bytes(pin.view()[buffers[-1]]) if buffers else b""
 
 
 def places_of_tensors(object_id: Id, size: int, metadata: bytes) -> tuple[list[slice], bytes]:
@@ -192,9 +205,12 @@ def private_segments(pin: Pin, data: memoryview, places: list[slice],
 
 class _Unpickler(pickle.Unpickler):
     loader: _tensors.Loader
+    has_sparse = False
 
     def find_class(self, module: str, name: str) -> Any:
         found = super().find_class(module, name)
+        if name == "_rebuild_sparse_tensor":
+            self.has_sparse = True
         return self.loader.tensor if found is _tensors.tensor else found
 
 

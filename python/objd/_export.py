@@ -20,7 +20,7 @@ from torch.distributed.checkpoint.metadata import (
 from torch.distributed.checkpoint.planner import LoadItemType, ReadItem
 from torch.distributed.checkpoint.planner_helpers import create_read_items_for_chunk_list
 
-from objd import _buffers
+from objd import _buffers, _safetensors
 from objd._destination import Destination
 from objd._shard_reads import ShardReads
 from objd._store import Store
@@ -28,11 +28,6 @@ from objd._store import Store
 _BLOCK_BYTES = 8 << 20
 _FILE_BYTES = 4 << 30  # below the 5 GiB that S3 copies in one request
 _FORMAT_VERSION = "1.0.0"  # of PyTorch's folders
-_SAFETENSORS_TYPES = {
-    "bool": "BOOL", "uint8": "U8", "int8": "I8", "uint16": "U16", "int16": "I16", "uint32": "U32",
-    "int32": "I32", "uint64": "U64", "int64": "I64", "float16": "F16", "bfloat16": "BF16",
-    "float32": "F32", "float64": "F64", "complex64": "C64", "float8_e4m3fn": "F8_E4M3",
-    "float8_e5m2": "F8_E5M2", "float8_e8m0fnu": "F8_E8M0"}
 
 
 def _blocks(shape: Sequence[int], count_max: int) -> Iterator[tuple[list[int], list[int]]]:
@@ -160,10 +155,8 @@ def _safetensors_header(tensors: dict[str, Any], prefix: str) -> bytes:
     end = 0
     for name, stored in tensors.items():
         dtype = stored.properties.dtype
-        if (kind := _SAFETENSORS_TYPES.get(str(dtype).removeprefix("torch."))) is None:
-            raise TypeError(f"{name} is of {dtype}, which safetensors lacks: use export()")
         start, end = end, end + math.prod(stored.size) * dtype.itemsize
-        header[name.removeprefix(prefix)] = {"dtype": kind, "shape": list(stored.size),
+        header[name.removeprefix(prefix)] = {**_safetensors.to_header(name, dtype, stored.size),
                                              "data_offsets": [start, end]}
     text = json.dumps(header).encode()
     text += b" " * (-len(text) % 8)

@@ -4,16 +4,13 @@ import json
 import math
 import re
 
-import torch
-
-from objd._export import _SAFETENSORS_TYPES
+from objd import _safetensors
 from objd._files import Files, Version, _part
 from objd._tensor_reads import Shard, Span, Stored
 
 _INDEX = "model.safetensors.index.json"
 _LENGTH_BYTES = 8  # a file begins with the length of its header
 _HEADER_BYTES_MAX = 100_000_000  # as the format says
-_DTYPES = {code: name for name, code in _SAFETENSORS_TYPES.items()}
 _MALFORMED = ValueError, TypeError, KeyError, AttributeError
 
 
@@ -71,9 +68,7 @@ def _read_header(files: Files, file: Version) -> dict[str, Stored]:
         header = json.loads(text)
         header.pop("__metadata__", None)
         for name, each in sorted(header.items(), key=lambda item: int(item[1]["data_offsets"][0])):
-            if each["dtype"] not in _DTYPES:
-                raise TypeError(f"{name} has the unsupported dtype {each['dtype']}")
-            shape, dtype = tuple(torch.Size(each["shape"])), getattr(torch, _DTYPES[each["dtype"]])
+            dtype, shape = _safetensors.from_header(name, each)
             begin, end = (start + int(offset) for offset in each["data_offsets"])
             if (min(shape, default=0) < 0 or not start <= begin <= end <= file.size
                     or end - begin != math.prod(shape) * dtype.itemsize):

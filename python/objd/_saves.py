@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Decides which checkpoints a name has, and in which order. It knows nothing of PyTorch.
+"""Decides which checkpoints a name has, and in which order.
 
 A save has a scope of its own, which owns its shards and then its *commit*. The scope becomes
 lasting only after the commit, so objd itself frees what a failed save leaves. The save then enters
@@ -27,7 +27,7 @@ import uuid
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from objd import _reports, _updates
+from objd import _commits, _reports, _updates
 from objd._errors import (
     DamagedError, Error, ExistsError, LostError, NotFoundError, StoreFullError, TimedOutError,
     UnavailableError)
@@ -242,8 +242,7 @@ class Saves:
 
     def metadata(self, save: Save) -> Any:
         with self.reading(save):
-            value = self.store.get(self._commit_key(save), timeout=self.timeout, if_exists=True)
-        return value[1] if isinstance(value, tuple) else value
+            return _commits.read(self.store, self._commit_key(save), self.timeout)[1]
 
     @contextlib.contextmanager
     def reading(self, save: Save) -> Iterator[None]:
@@ -348,14 +347,16 @@ class Saves:
                     "upgrade it, or use another name", self.record_key())
 
     def _add_commit(self, view: _View, entry: Entry, save: Save) -> None:
-        value = self.store.get(entry.id, timeout=self.timeout, if_exists=True, default=None)
-        if isinstance(value, tuple):
+        fields = metadata = None
+        with contextlib.suppress(NotFoundError):
+            fields, metadata = _commits.read(self.store, entry.id, self.timeout)
+        if fields is not None:
             if view.version and entry.copies < entry.replicas:
                 return  # its put may still fail
-            save = Save(**value[0])
+            save = Save(**fields)
             view.unfinished.append(save)
-        elif value is not None:  # release 0.2 has stored the metadata alone
-            save = dataclasses.replace(save, objects=count_objects(value.storage_data.values()))
+        elif metadata is not None:  # release 0.2 has stored the metadata alone
+            save = dataclasses.replace(save, objects=count_objects(metadata.storage_data.values()))
         view.add(save)
 
     def _is_record_lost(self) -> bool:
@@ -386,7 +387,8 @@ class Saves:
                                 "a rank was later than `grace`", error.key) from None
         with copy.copy(self.store) as member:
             try:
-                member.put(self._commit_key(save), (dataclasses.asdict(save), metadata),
+                member.put(self._commit_key(save),
+                           _commits.to_value(dataclasses.asdict(save), metadata),
                            timeout=self.timeout, **self.put_options(save))
             except Exception as error:
                 if not getattr(error, "outcome_unknown", False):

@@ -6,6 +6,7 @@ share memory can share a segment. PyTorch is imported only for a value that has 
 """
 import bisect
 import dataclasses
+import functools
 import math
 import pickle
 from typing import Any
@@ -22,6 +23,16 @@ Row = tuple[str, tuple[int, ...], tuple[int, ...], str, int | None, int]
 def tensor(number: int, requires_grad: bool) -> Any:
     """Stands for Loader.tensor() in stored pickles, so it must keep its name."""
     raise pickle.UnpicklingError("this pickle lacks its tensors: read the object with get()")
+
+
+@functools.cache
+def dtype_named(name: str) -> Any:
+    import torch
+
+    dtype = getattr(torch, name, None)
+    if not isinstance(dtype, torch.dtype):
+        raise pickle.UnpicklingError(f"PyTorch {torch.__version__} has no dtype {name}: upgrade it")
+    return dtype
 
 
 def resolved(values: Any) -> Any:
@@ -203,10 +214,7 @@ class Loader:
         import torch
 
         name, shape, strides, device, segment, offset = self._table[number]
-        dtype = getattr(torch, name, None)
-        if not isinstance(dtype, torch.dtype):
-            raise pickle.UnpicklingError(f"PyTorch {torch.__version__} has no dtype {name}: "
-                                         "upgrade it")
+        dtype = dtype_named(name)
         if segment is None:
             made = torch.empty_strided(shape, strides, dtype=dtype, device=device)
         elif not isinstance(raw := self._segments[segment], memoryview):

@@ -22,9 +22,9 @@ python_package = [package_python.extension_module('_core', python_core_source,
   # Generated code does not meet this project's warnings.
   c_args: '-w',
   override_options: ['unity=off'],
-  # meson-python packs the file of the build folder, with this path.
+  # meson-python packs the file with its build_rpath, or from 0.22 on with its install_rpath.
   build_rpath: is_wheel ? '$ORIGIN' : '',
-  install_rpath: library_path,
+  install_rpath: is_wheel ? '$ORIGIN' : library_path,
   install_dir: package_dir,
   install_tag: 'python-runtime',
   install: true,
@@ -43,6 +43,7 @@ foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft
                 'vllm.py', '_vllm_connector.py', '_vllm_engine.py', '_vllm_keys.py', '_vllm_scheduler.py',
                 '_vllm_steps.py', '_vllm_worker.py',
                 '_vllm_loader.py', '_vllm_ranks.py', '_vllm_source.py', '_vllm_weights.py', '_model_folder.py', '_tensor_reads.py',
+                '_commits.py', '_safetensors.py',
                 '_files.py', 'fsspec.py', 'zarr.py', '_base_store.py', '_store.py', '_tcp_warning.py', 'py.typed']
   python_package += import('fs').copyfile(name, install: true, install_dir: package_dir,
     install_tag: 'python-runtime')

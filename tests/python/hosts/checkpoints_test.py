@@ -21,6 +21,7 @@ import torch.distributed.checkpoint as dcp
 from torch.distributed.checkpoint.staging import DefaultStager, StagingOptions
 from torch.distributed.checkpoint.state_dict_saver import AsyncCheckpointerType
 from torch.distributed.tensor import Replicate, Shard
+from torch.multiprocessing.reductions import StorageWeakRef
 
 import objd
 import support
@@ -592,3 +593,49 @@ def test_exports_need_little_memory(tmp_path):
         output = subprocess.check_output([sys.executable, "-c", source, store.socket], cwd=tmp_path)
     blocks, mebibytes = map(int, output.split())
     assert blocks > 16 and mebibytes < 80 and os.path.getsize(tmp_path / "file") > 192 * MIB
+
+
+def test_a_commit_has_the_same_metadata_for_this_release_and_for_release_0_4(node):
+    """That release gets the commit as a value, and takes its first two parts."""
+    for more in {}, {"nested": [{str(number): torch.ones(2, 3).t()} for number in range(100)]}:
+        save(node, 1, more=more, keep=1)
+        fields, pickled, *_ = node.get(node.list("run/commits/")[-1].name)
+        assert objd._saves.Save(**fields).size > 0
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(dcp.metadata.TensorProperties, "__setstate__", None)
+            assert CheckpointReader(node, "run").read_metadata() == pickled
+
+
+class OwnMetadata(dcp.Metadata):
+    pass
+
+
+def test_a_planner_gets_its_own_class_of_metadata_back(node):
+    class Planner(dcp.DefaultSavePlanner):
+        def create_global_plan(self, plans):
+            plans, metadata = super().create_global_plan(plans)
+            return plans, OwnMetadata(**vars(metadata))
+
+    save(node, 1, planner=Planner())
+    assert type(CheckpointReader(node, "run").read_metadata()) is OwnMetadata and loaded(node) == 1
+
+
+def test_a_staged_copy_is_freed_without_the_garbage_collector(node):
+    gc.disable()
+    try:
+        weights = torch.ones(8)
+        staged = CheckpointWriter(node, "run").stage({"w": weights})
+        copy = StorageWeakRef(staged["w"].untyped_storage())
+        assert not copy.expired()
+        del staged
+        assert copy.expired()
+    finally:
+        gc.enable()
+
+
+def test_the_ranks_of_a_group_learn_why_a_load_has_failed(node):
+    def load(_):
+        with pytest.raises(dcp.CheckpointException, match="0 checkpoints have this name"):
+            loaded(node)
+
+    run_ranks(2, load)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tensors are read one by one, from a checkpoint or a model's folder, with one copy for a node."""
+import contextlib
 import json
 import re
 
@@ -165,3 +166,24 @@ def test_a_broken_folder_is_named(nodes, contents, message):
         Files(nodes[0]).write(f"m/{name}", data)
     with pytest.raises((ValueError, FileNotFoundError), match=message):
         folder_reads(nodes[1])
+
+
+def test_each_dtype_of_safetensors_is_exported_and_read_from_a_folder(node, tmp_path):
+    def bits(tensors):
+        return {name: (each.dtype, each.shape, each.view(torch.uint8).tolist())
+                for name, each in dict(tensors).items()}
+
+    state = {}
+    for dtype in {each for each in vars(torch).values() if isinstance(each, torch.dtype)}:
+        if str(dtype).startswith("torch.q"):
+            continue
+        tensor = (torch.arange(96, dtype=torch.uint8) % 3 % 2).view(3, 32).view(dtype)
+        with contextlib.suppress(KeyError, ValueError, safetensors.SafetensorError):
+            safetensors.torch.save({"probe": tensor})
+            state[str(dtype)] = tensor
+    assert "torch.float4_e2m1fn_x2" in state and len(state) >= 20
+    save(node, state)
+    CheckpointReader(node, "run").export_safetensors(tmp_path / "exported")
+    assert bits(safetensors.torch.load_file(tmp_path / "exported")) == bits(state)
+    Files(node).write("m/model.safetensors", safetensors.torch.save(state))
+    assert bits(folder_reads(node)) == bits(state)

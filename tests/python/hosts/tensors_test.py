@@ -226,3 +226,13 @@ def test_values_of_the_first_release_are_readable(store):
         values.load(store, name)
     torch.testing.assert_close(store.get("tensors"), expected["tensors"], rtol=0, atol=0)
     assert store.get("table").equals(expected["table"])
+
+
+@pytest.mark.parametrize("layout", [torch.sparse_coo, torch.sparse_csr])
+def test_a_dropped_sparse_tensor_pins_nothing(shared, layout):
+    shared.put("graph", GRID.to_sparse(layout=layout), replace=True)
+    graph = shared.get("graph")
+    assert views(shared, "graph") == 1 and graph.layout == layout
+    del graph
+    assert views(shared, "graph") == 0
+    shared.delete("graph")
