@@ -51,6 +51,12 @@ cdef class Borrowed:
         PyBuffer_FillInfo(buffer, self, self.data, self.size, self.read_only, flags)
 
 
+def bytes_to_fill(Py_ssize_t size):
+    """Returns new bytes, and a writable view through which the caller must fill them first."""
+    cdef bytes result = new_bytes(size)
+    return result, view_of(Borrowed(<uintptr_t><char*>result, size, result))
+
+
 # The layouts of DLPack's DLTensor, and of its DLManagedTensorVersioned of major version 1.
 cdef struct DlTensor:
     char* data

@@ -11,7 +11,6 @@ import contextlib
 import dataclasses
 import enum
 import errno
-import io
 import mmap
 import operator
 import os
@@ -22,7 +21,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from objd._batches import Deadline
-from objd._core import Id
+from objd._core import Id, bytes_to_fill
 from objd._encoding import FILE_MAGIC
 from objd._errors import (
     Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError,
@@ -178,9 +177,9 @@ class Files:
     def read(self, file: Version, start: int | None, end: int | None) -> bytes:
         """Returns `data[start:end]`."""
         wanted = range(file.size)[start:end]
-        result = io.BytesIO(bytes(len(wanted)))  # BytesIO returns its bytes without a copy
-        self.read_into(file, wanted.start, result.getbuffer())
-        return result.getvalue()
+        result, buffer = bytes_to_fill(len(wanted))
+        self.read_into(file, wanted.start, buffer)
+        return result
 
     def read_small(self, name: str, start: int | None, end: int | None) -> bytes | None:
         """Reads a file without parts by the node's hints. None leaves it to read_newest()."""
@@ -192,11 +191,11 @@ class Files:
         if size == MANIFEST.size:
             return None
         wanted = range(size)[start:end]
-        result = io.BytesIO(bytes(len(wanted)))
+        result, buffer = bytes_to_fill(len(wanted))
         with contextlib.suppress(NotFoundError):
-            if self.store.read_ranges_into([(name, wanted.start, result.getbuffer())], self.timeout,
+            if self.store.read_ranges_into([(name, wanted.start, buffer)], self.timeout,
                                            if_exists=True, clip=True) == [size]:
-                return result.getvalue()
+                return result
         return None
 
     def read_newest(self, name: str, start: int | None, end: int | None) -> bytes:

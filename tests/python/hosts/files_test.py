@@ -561,3 +561,15 @@ def test_a_small_file_is_read_without_its_description(nodes, monkeypatch):
     monkeypatch.setattr("objd._files._PROBE_SECONDS", DEADLINE)
     monkeypatch.delattr(objd.Store, "describe")
     assert (reader.cat_file("small"), reader.cat_file("small", -4, -1)) == (b"abcdef", b"cde")
+
+
+@SIZES
+def test_a_failed_read_leaves_nothing_that_upsets_the_garbage_collector(node, size, monkeypatch):
+    complaints, fs = [], files_of(node)
+    monkeypatch.setattr(sys, "unraisablehook", complaints.append)
+    fs.pipe_file("table", bytes(size))
+    with fs.open("table") as file, pytest.raises(OSError, match=f"Errno {errno.ESTALE}"):
+        fs.pipe_file("table", bytes(size))
+        file.read()
+    gc.collect()
+    assert not complaints
