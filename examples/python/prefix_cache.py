@@ -6,6 +6,7 @@
 It needs PyTorch and transformers. The model is a small Llama with seeded random weights, on a CPU.
 """
 import argparse
+import inspect
 import time
 from typing import Any, NamedTuple
 
@@ -16,6 +17,9 @@ from objd.kv import PrefixCache, leading_hits, page_keys
 
 LAYERS, HEADS, HEAD_SIZE, VOCABULARY = 4, 2, 64, 1000
 PAGE_TOKENS, PAGES_MAX = 64, 64
+# transformers has renamed this argument.
+STATE = ("cache" if "cache" in inspect.signature(transformers.LlamaForCausalLM.forward).parameters
+         else "past_key_values")
 
 
 class Answer(NamedTuple):
@@ -60,7 +64,7 @@ class Engine:
 
     def _next_token(self, tokens: list[int], state: Any) -> int:
         with torch.no_grad():
-            output = self._model(torch.tensor([tokens]), past_key_values=state, logits_to_keep=1)
+            output = self._model(torch.tensor([tokens]), logits_to_keep=1, **{STATE: state})
         return int(output.logits.argmax())
 
     def _state_of(self, pages: Any) -> Any:

@@ -5,6 +5,7 @@ import pathlib
 import re
 import subprocess
 import sys
+import types
 
 import pytest
 
@@ -44,6 +45,17 @@ def test_the_code_of_the_guide_runs(page):
                    check=True, timeout=120)
 
 
+def test_the_trainers_folder_comes_back_on_the_systems_python(tmp_path):
+    guide = (SOURCE / "docs/guide/trainers.md").read_text()
+    names = {"fs": types.SimpleNamespace(open=lambda path, mode="rb": open(path, mode))}
+    exec(re.search(r"(?s)## Folders.*?```python\n(.*?)```", guide)[1], names)
+    (tmp_path / "saved/step").mkdir(parents=True)
+    (tmp_path / "saved/step/state").write_text("3")
+    names["upload"](tmp_path / "saved", tmp_path / "archive")
+    with names["downloaded"](tmp_path / "archive") as folder:
+        assert pathlib.Path(folder, "step/state").read_text() == "3"
+
+
 def test_the_mpi_command_of_the_guide_runs(tmp_path):
     command = re.search(r"^mpirun .*", GUIDE, re.MULTILINE)[0]
     command = command.replace("objrun python3", f"objrun --memory 32M {sys.executable}")
@@ -53,7 +65,8 @@ def test_the_mpi_command_of_the_guide_runs(tmp_path):
         OMPI_ALLOW_RUN_AS_ROOT="1", OMPI_ALLOW_RUN_AS_ROOT_CONFIRM="1",
         OMPI_MCA_rmaps_base_oversubscribe="1", OMPI_MCA_mpi_yield_when_idle="1",
         OMPI_MCA_oob_tcp_if_include="lo", OMPI_MCA_pml="ob1", OMPI_MCA_btl="self,vader",
-        OMPI_MCA_osc="pt2pt", HOME=str(tmp_path))
+        PRTE_MCA_rmaps_default_mapping_policy="slot:oversubscribe",
+        OMPI_MCA_osc="^ucx", HOME=str(tmp_path))
     output = subprocess.check_output(command.split(), cwd=SOURCE, env=environment, timeout=120)
     assert output == b"4 ranks summed 500000 rows: 249999500000\n"
 

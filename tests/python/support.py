@@ -132,6 +132,15 @@ def script(source, *arguments):
             process.kill()
 
 
+def run_recipe(code, folder, **variables):
+    """Runs a guide's code as a script, with the start method of Python 3.14."""
+    path = folder / "recipe.py"
+    path.write_text("import multiprocessing\nmultiprocessing.set_start_method('forkserver', True)\n"
+                    + code)
+    subprocess.run([sys.executable, path], check=True, timeout=240, cwd=folder,
+                   env={**os.environ, **variables})
+
+
 class Background(threading.Thread):
     """Runs a call in a thread; result() returns what it returned or raised."""
 

@@ -236,9 +236,9 @@ def test_bad_arguments_are_refused_at_once(store):
 def test_the_code_of_the_guide_runs(store, tmp_path):
     guide = (SOURCE / "docs/guide/training.md").read_text()
     blocks = re.findall(r"^```python\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)
-    assert blocks
-    subprocess.run([sys.executable, "-c", "\n".join(blocks)], check=True, timeout=240, cwd=tmp_path,
-                   env={**os.environ, "OBJD_SOCKET": store.socket})
+    assert "DataLoader" in blocks[-1]
+    for code in "\n".join(blocks[:-1]), blocks[-1]:
+        support.run_recipe(code, tmp_path, OBJD_SOCKET=store.socket)
 
 
 def test_the_checkpoint_of_the_readme_is_on_two_nodes(nodes, monkeypatch, tmp_path):  # noqa: F811
