@@ -6,6 +6,7 @@ import ctypes
 import fnmatch
 import os
 import pathlib
+import platform
 import re
 import shutil
 import socket
@@ -83,6 +84,16 @@ def has_first_release():
                           check=False, capture_output=True).returncode == 0
 
 
+def is_tested_system():
+    """The rules are known only for these. Elsewhere, whatever cannot run may skip."""
+    try:
+        system = platform.freedesktop_os_release()
+    except OSError:
+        return False
+    return (system["ID"] == "debian" and system.get("VERSION_ID") in ("12", "13")
+            and platform.machine() == "x86_64")
+
+
 CONDITIONS = {
     "always": lambda: True,
     "unprivileged": lambda: os.geteuid() != 0,
@@ -96,6 +107,8 @@ CONDITIONS = {
     "no-etcd": lambda: shutil.which("etcd") is None,
     "no-micromamba": lambda: shutil.which("micromamba") is None,
     "no-history": lambda: not has_first_release(),
+    "no-uml": lambda: not (os.path.exists("/usr/src/linux-source-6.1.tar.xz")
+                           or os.environ.get("OBJ_RXE_UML_KERNEL")),
     "no-rdma": lambda: not rdma_device_up(),
     "little-room": lambda: not room_for_large_file(),
 }

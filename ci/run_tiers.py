@@ -88,6 +88,9 @@ def run(tier, is_long_run):
 
 def report(tier, found, seconds):
     print(f"{outcomes.summary(found)} ({seconds:.0f} s)", flush=True)
+    if expected_skips.is_skipped_tier(found):
+        last_line = tier.log.read_text(errors="replace").rstrip().rpartition("\n")[2]
+        print(f"    SKIPPED {last_line}", flush=True)
     failures = [outcome for outcome in found if outcome.kind == "fail"]
     for outcome in failures:
         print(f"    FAILED {outcome.test}  {outcome.reason}")
@@ -141,16 +144,19 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # with all `finally`
     LOGS.mkdir(parents=True, exist_ok=True)
     rules = expected_skips.load(ROOT / "ci" / "expected_skips.txt")
+    is_strict = expected_skips.is_tested_system()
     found_by_tier = {}
     started = time.monotonic()
     for number, tier in enumerate(tiers, 1):
         print(f"[{number:2}/{len(tiers)}] {tier.name:12} ", end="", flush=True)
         tier_started = time.monotonic()
-        found = expected_skips.judge(rules, tier.name, run(tier, arguments.long))
+        found = run(tier, arguments.long)
+        if is_strict:
+            found = expected_skips.judge(rules, tier.name, found)
         report(tier, found, time.monotonic() - tier_started)
         found_by_tier[tier.name] = found
     everything = [outcome for found in found_by_tier.values() for outcome in found]
-    if not arguments.tier:
+    if is_strict and not arguments.tier:
         stale = expected_skips.unused(rules, found_by_tier, [tier.name for tier in all_tiers()])
         for outcome in stale:
             print(f"FAILED {outcome.test}  {outcome.reason}")

@@ -14,6 +14,25 @@ project_files() {
   done
 }
 
+# snapshot_to FOLDER: a repository of the working tree, so that what is not committed yet is tested too.
+snapshot_to() {
+  mkdir "$1"
+  project_files . | tar -c --files-from=- | tar -x --no-same-owner -C "$1"
+  git -C "$1" init -q
+  git -C "$1" add -A
+  git -C "$1" -c user.name=ci -c user.email=ci@localhost commit -q -m snapshot
+}
+
+# needs PROGRAM...: skips the tier unless they are all installed.
+needs() {
+  local program
+  for program; do
+    if command -v "$program" > /dev/null; then continue; fi
+    echo "$program is missing: install it, and run this tier again"
+    exit 77
+  done
+}
+
 # configure DIR OPTION...: a build directory with these options, reusing what is in it.
 configure() {
   local dir=$1
@@ -25,6 +44,11 @@ configure() {
   fi
 }
 
+# A compiler that is newer than the code may warn of anything, which must not stop a user. So only
+# .ci/run makes warnings errors.
+werror=-Dwerror=false
+if [ -n "${OBJ_WERROR:-}" ]; then werror=-Dwerror=true; fi
+
 # The optimised build: what is released, or for a plain ci/test the demo's, which compiles faster.
 # If ci/demo has configured build/, ci/test continues there and reuses its objects.
 release=build-${CI_BUILD:-release}
@@ -35,11 +59,11 @@ if [ "$(nproc)" -ge 8 ]; then quick_options+=(-Dunity_size=16); fi
 configure_release() {
   local options=(--buildtype=release)
   if [ "$release" != build-release ]; then options=("${quick_options[@]}" -Dtests=true); fi
-  configure "$release" "${options[@]}" -Dwerror=true -Dpython=enabled
+  configure "$release" "${options[@]}" "$werror" -Dpython=enabled
 }
 
 # Each source by itself, not optimised.
-configure_nounity() { configure build-nounity -Dunity=off -Ddebug=false -Doptimization=0 -Dwerror=true; }
+configure_nounity() { configure build-nounity -Dunity=off -Ddebug=false -Doptimization=0 "$werror"; }
 
 build() { ninja -C "$1" -j "$jobs"; }
 
@@ -139,6 +163,13 @@ use_built_suites() {
   build_suites "$release" "$@"
 }
 
+# why_no_guest: prints the reason and succeeds if the QEMU guest cannot start here.
+why_no_guest() {
+  local output code=0
+  output=$(ci/rxe/run --qemu true 2>&1) || code=$?
+  [ "$code" -eq 125 ] && tr '\n' ' ' <<< "$output"
+}
+
 # in_guest NAME SUITE OPTION...: a suite of ci/rxe/suite in a guest of ci/rxe/run with these options;
 # its cases are reported as NAME:TEST. Fails if a test fails, none runs, or the guest's kernel complains.
 in_guest() {
@@ -173,22 +204,23 @@ sanitizer_options() {
 # Sanitized builds: enough optimisation for tests at speed, enough debug information for a stack
 # trace. More of either doubles the time to compile.
 # Not by --buildtype: `meson configure` would take the optimisation back, and all be built again.
-sanitized_options=(-Ddebug=false -Doptimization=1 -Dwerror=true -Db_lundef=false -Dbenchmarks=false)
+sanitized_options=(-Ddebug=false -Doptimization=1 "$werror" -Db_lundef=false -Dbenchmarks=false)
 
 # The tree by Clang in build-clang/, with its sanitizers and the libFuzzer targets. All code tells the
 # fuzzers which of its branches were taken, not only the targets themselves. Without the vptr check: it
 # opens a pipe to ask whether memory is readable, and takes "no descriptors left" for "no", which a
 # test provokes.
 build_clang_sanitized() {
+  needs clang-19
   export CC='ccache clang-19' CXX='ccache clang++-19'
   configure build-clang "${sanitized_options[@]}" -Db_sanitize=address,undefined -Dfuzzers=true \
     -Dc_args=-gline-tables-only -Dcpp_args='-gline-tables-only -fsanitize=fuzzer-no-link -fno-sanitize=vptr'
   build build-clang
 }
 
-# check NAME COMMAND...: reports the command as a test case.
+# check NAME COMMAND...: reports the command as a test case, whose name begins with $case_prefix.
 check() {
-  local name=$1 outcome=pass
+  local name=${case_prefix:-}$1 outcome=pass
   shift
   "$@" || outcome=fail
   echo "$outcome $name" >> "$CI_RESULTS"

@@ -127,7 +127,7 @@ check python_starts_a_daemon on one 'cd /tmp; runuser -u bob -- python3 -c "impo
 with objd.start(memory=\"64M\") as store:
     store.put(\"a\", {1: 2})
     assert store.get(\"a\") == {1: 2}"'
-check c_program_links cc -Wall -Werror examples/put_get.c -o "$scratch/one/usr/local/bin/put_get" \
+check c_program_links cc -Wall ${OBJ_WERROR:+-Werror} examples/put_get.c -o "$scratch/one/usr/local/bin/put_get" \
   -I"$scratch/one/usr/include" "$scratch"/one/usr/lib/*/libobj.so
 
 check cluster_moves_an_object follow 'Form a cluster'

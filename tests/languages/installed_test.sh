@@ -23,8 +23,8 @@ check() {  # check NAME COMMAND...
 
 build_examples() {
   cmake -S examples/cmake -B "$scratch" -G Ninja --log-level=WARNING -DCMAKE_PREFIX_PATH="$prefix" \
-    -DCMAKE_CXX_STANDARD=11 -DCMAKE_CXX_FLAGS='-Wall -Wextra -Wpedantic -Wconversion -Werror' \
-    -DCMAKE_Fortran_FLAGS='-std=f2018 -Wall -Wextra -Werror -fcheck=bounds' &&
+    -DCMAKE_CXX_STANDARD=11 -DCMAKE_CXX_FLAGS="-Wall -Wextra -Wpedantic -Wconversion ${OBJ_WERROR:+-Werror}" \
+    -DCMAKE_Fortran_FLAGS="-std=f2018 -Wall -Wextra ${OBJ_WERROR:+-Werror} -fcheck=bounds" &&
     cmake --build "$scratch"
 }
 

@@ -8,7 +8,7 @@ shift
 
 compile() {
   printf '#include "base/result.hh"\nobj::Result<void> f();\nvoid g() { %s }\n' "$1" \
-    | "${@:2}" -std=c++23 -I"$root" -Werror -fsyntax-only -x c++ - 2>&1
+    | "${@:2}" -std=c++23 -I"$root" -Werror=unused-result -fsyntax-only -x c++ - 2>&1
 }
 
 compile 'if (!f()) return;' "$@"

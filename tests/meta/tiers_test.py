@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import unittest
+from unittest import mock
 
 from planted_tree import CI, PlantedTree
 
@@ -69,6 +70,17 @@ class Driver(PlantedTiers):
         self.assertEqual(self.run_test("--tier", "slow")[1][1:], ["release fixed"])
         self.assertEqual(self.run_test("--long", "--tier", "quick")[1][1:], ["release random"])
 
+    def test_a_skip_fails_on_debian_and_elsewhere_only_gives_its_reason(self):
+        self.script("ci/tiers/1-quick", TIER.format(name="quick", marks="echo no guest; exit 77"))
+        for system, sums in ("debian", "1 failed, 0 skipped"), ("ubuntu", "0 failed, 1 skipped"):
+            self.plant(f"{system}/sitecustomize.py", f"""import platform
+platform.freedesktop_os_release = lambda: dict(ID="{system}", VERSION_ID="13")
+platform.machine = lambda: "x86_64"
+""")
+            printed, _ = self.run_test(PYTHONPATH=str(self.root / system))
+            self.assertEqual(printed[-1], f"0 passed, {sums}")
+        self.assertIn("    SKIPPED no guest", printed)
+
     def test_list_marks_long_tiers_and_installs_nothing(self):
         printed, ran = self.run_test("--list")
         self.assertEqual([line.split()[:2] for line in printed], [["quick", "a"], ["slow", "long"]])
@@ -105,6 +117,13 @@ class CiRun(PlantedTiers):
                 with self.subTest(part=part, end=end):
                     self.assertEqual(self.run_ci(**{part: end})[:2],
                                      (1, "1 passed, 1 failed, 0 skipped"))
+
+    def test_only_here_are_warnings_errors(self):
+        report = f'''bash -c '. "{CI}/tier_steps.sh"; echo "$werror"' >> ran'''
+        with mock.patch.dict(os.environ, OBJ_WERROR=""):
+            self.assertIn("-Dwerror=true", self.run_ci(test=report)[2])
+            subprocess.run([self.root / "ci/test"], capture_output=True, check=True)
+        self.assertEqual((self.root / "ran").read_text().split()[-1], "-Dwerror=false")
 
     def test_a_long_run_lints_once(self):
         self.assertEqual(self.run_ci("--long")[2][1:], ["quick 7", "slow 7", "lint 7"])

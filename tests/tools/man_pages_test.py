@@ -4,6 +4,7 @@
 
 Usage: man_pages_test.py OBJ_H LIBOBJ_SCD COMPILER...
 """
+import os
 import pathlib
 import re
 import subprocess
@@ -68,7 +69,8 @@ class LibobjPage(unittest.TestCase):
             source = pathlib.Path(folder, "example.c")
             source.write_text(program)
             include = pathlib.Path(HEADER).parent.parent
-            subprocess.run([*COMPILER, "-std=c11", "-Wall", "-Wextra", "-Werror", f"-I{include}",
+            werror = "-Werror" if os.environ.get("OBJ_WERROR") else "-pedantic-errors"
+            subprocess.run([*COMPILER, "-std=c11", "-Wall", "-Wextra", werror, f"-I{include}",
                             "-fsyntax-only", str(source)], check=True)
 
 
