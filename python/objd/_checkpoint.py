@@ -134,8 +134,12 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
             return _Staged(super().stage(state_dict), self._saves.name, save)
         # async_save() would have used this one. It keeps its copy until it is closed.
         stager = staging.DefaultStager(staging.StagingOptions(False, False, False, False))
-        with contextlib.closing(stager):
+        try:
             return _Staged(stager.stage(state_dict), self._saves.name, save)
+        finally:
+            stager.close()
+            with contextlib.suppress(AttributeError):  # PyTorch 2.10's close() omits this
+                stager._state_dict_stager.close()
 
     def storage_meta(self) -> None:
         """This is the first call of each save, before any of the planner's."""
