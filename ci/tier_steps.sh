@@ -6,6 +6,7 @@ set -euo pipefail
 # A compiler takes up to 2.5 GB, and more compilers than CPUs only slow each other down.
 jobs=$(awk -v cpus="$(nproc)" '/^MemAvailable/ { fit = int($2 / 2500000); print fit < 1 ? 1 : fit < cpus ? fit : cpus }' /proc/meminfo)
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR=$PWD  # what one clone has compiled serves the next, wherever it lies
+export CCACHE_SLOPPINESS=locale  # Python sets LC_CTYPE for its children
 
 # The project's files by pattern, committed or about to be, whoever owns the clone.
 project_files() {
