@@ -37,10 +37,8 @@ class LateLibrary {
   bool is_whole_ = true;
 };
 
-// NOLINTBEGIN(bugprone-macro-parentheses): the arguments are parts of names.
 #define OBJ_LATE_FUNCTION(prefix, name) \
   decltype(&::prefix##name) name = reinterpret_cast<decltype(name)>(find(#prefix #name))
-// NOLINTEND(bugprone-macro-parentheses)
 
 // Posting and polling are inline functions, which go straight to the driver.
 struct LibIbverbs : LateLibrary {
