@@ -13,6 +13,9 @@ process_memory_dep = declare_dependency(link_with: process_memory_lib, dependenc
 
 node_parts = [base_dep, log_dep, store_dep, pull_dep, directory_dep, spill_dep, spill_s3_dep, ucx_dep,
               direct_dep, verbs_dep, shm_dep, read_router_dep, late_parts_dep, process_memory_dep]
+# Where only objd links this library, its ordinary object code would be optimised for nobody.
+is_only_lto = hot_args != [] and (is_wheel or not (get_option('tests') or get_option('benchmarks')))
+node_args = hot_args + (is_only_lto ? ['-fno-fat-lto-objects'] : [])
 node_lib = static_library('node',
   'base/access_log.cc',
   'base/cluster_health.cc',
@@ -131,7 +134,8 @@ node_lib = static_library('node',
   'wiring/remote_objects.cc',
   'wiring/request_pump.cc',
   'wiring/tcp_warning.cc',
-  cpp_args: [hot_args, '-DOBJD_VERSION="' + meson.project_version() + '"'],
+  cpp_args: [node_args, '-DOBJD_VERSION="' + meson.project_version() + '"'],
   dependencies: [node_parts, json])
-node_dep = declare_dependency(link_with: node_lib,
+# An ar without GCC's plug-in, such as conda-forge's, sees no symbols in such objects.
+node_dep = declare_dependency(link_whole: is_only_lto ? node_lib : [], link_with: is_only_lto ? [] : node_lib,
   dependencies: node_parts)

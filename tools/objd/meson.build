@@ -3,7 +3,7 @@ objd_settings_lib = static_library('objd_settings',
   'settings.cc',
   cpp_args: '-DOBJD_VERSION="' + meson.project_version() + '"',
   override_options: cold_options,
-  dependencies: [node_dep, daemon_dep])
+  dependencies: [node_parts, daemon_dep])
 objd = executable('objd',
   'main.cc',
   'reload.cc',
