@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-project('objd', 'c', 'cpp',
+project('objd',
   version: '0.5.0',
   license: 'Apache-2.0',
   meson_version: '>= 1.0.0',
@@ -11,6 +11,8 @@ project('objd', 'c', 'cpp',
     + run_command('/bin/sh', '-c', '''test -e /etc/debian_version &&
         ! command -v dpkg-architecture > /dev/null && echo "libdir=lib/$(cc -print-multiarch)"''',
       check: false).stdout().split())
+
+subdir('ci/prerequisites')  # it adds the languages
 
 # Meson 1.0 has no c++23 value for cpp_std.
 add_project_arguments('-std=c++23', '-Wconversion', '-Wsign-conversion', '-Wshadow',
@@ -66,7 +68,6 @@ ibverbs = dependency('libibverbs')
 rdma_core_headers = [ibverbs.partial_dependency(compile_args: true),
   dependency('librdmacm').partial_dependency(compile_args: true)]
 numa = dependency('numa')
-cpp.has_header('tsl/robin_map.h', required: true)
 # The daemons' malloc. Sanitizers bring their own.
 mimalloc = []
 if get_option('b_sanitize') == 'none'
