@@ -171,7 +171,8 @@ def test_the_buffer_calls_take_tensors(store):
         store.put_buffers({"b": [torch.eye(2).to_sparse()]})
     frozen = np.zeros(4)
     frozen.flags.writeable = False
-    with pytest.raises(TypeError, match="read-only"):
+    is_old = np.lib.NumpyVersion(np.__version__) < "2.1.0"  # it refuses the export itself
+    with pytest.raises(BufferError if is_old else TypeError, match="read-?only"):
         store.read_ranges_into([("a", 0, OnlyDlpack(frozen))])
 
 
