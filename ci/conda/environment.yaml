@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/conda/environment.yaml -- what pip needs to build objd, for machines other than Debian 12.
+# ci/conda/environment.yaml -- what pip needs to build objd, for users without root or apt.
 channels:
   - conda-forge
 dependencies:

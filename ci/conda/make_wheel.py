@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Makes the wheel from a conda environment that has the package objd. Needs patchelf.
+"""Makes the wheel from a conda environment that has the package objd.
 
 Usage: make_wheel.py ENVIRONMENT FOLDER
 
-The Python package gets the folders bin and lib of a small installation. lib/rdma-core is
-for hosts that have no rdma-core: only the host's own copy can load the drivers of its cards.
+It needs patchelf, strip and pyproject-metadata. The Python package gets the folders bin and lib of
+a small installation. It has no rdma-core: only the host's own can load the drivers of its cards.
 """
 import base64
 import hashlib
@@ -20,12 +20,12 @@ import zipfile
 from pathlib import Path
 from typing import Any
 
+import pyproject_metadata
+
 HERE = Path(__file__).resolve().parent
 MACHINE = platform.machine()
 TAG = f"cp311-abi3-manylinux_2_28_{MACHINE}"  # as in recipe.yaml and variants.yaml
 GLIBC = ("ld-linux", "libc.", "libdl.", "libm.", "libpthread.", "libresolv.", "librt.", "libutil.")
-RDMA_CORE = ("libibverbs.", "librdmacm.", "libnl-")
-HOST_FOLDERS = ["/usr/local/lib64", "/usr/local/lib", "/usr/lib64", f"/usr/lib/{MACHINE}-linux-gnu"]
 
 Record = dict[str, Any]  # what conda knows of an installed package
 
@@ -34,10 +34,10 @@ def patchelf(*arguments: str | Path) -> str:
     return subprocess.check_output(["patchelf", *arguments], text=True)
 
 
-def search_in(binary: Path, folders: list[str]) -> None:
+def search_in(binary: Path, folder: str) -> None:
     # An RPATH, unlike a RUNPATH, goes before LD_LIBRARY_PATH, which on clusters often names an
     # older libstdc++ or another UCX.
-    patchelf("--force-rpath", "--set-rpath", ":".join(folders), binary)
+    patchelf("--force-rpath", "--set-rpath", folder, binary)
 
 
 class Wheel:
@@ -59,14 +59,13 @@ class Wheel:
         shutil.copytree(self.packages / "objd", self.package,
                         ignore=shutil.ignore_patterns("__pycache__"))
         module = self.package / "_core.abi3.so"
-        search_in(module, ["$ORIGIN/lib"])
+        search_in(module, "$ORIGIN/lib")
         self.add_libraries_of(module)
 
     def add_plugin(self) -> None:
-        """It runs in users' processes, beside NCCL or MPI, so only the host's rdma-core will do."""
         file = "lib/libobj-verbs.so"
         plugin = self.copy(self.environment / file, self.package / file)
-        search_in(plugin, ["$ORIGIN", *HOST_FOLDERS])
+        search_in(plugin, "$ORIGIN")
         self.add_libraries_of(plugin)
 
     def add_programs(self) -> None:
@@ -75,7 +74,7 @@ class Wheel:
             if not file.startswith("bin/"):
                 continue
             program = self.copy(self.environment / file, self.package / file)
-            search_in(program, ["$ORIGIN/../lib", *HOST_FOLDERS, "$ORIGIN/../lib/rdma-core"])
+            search_in(program, "$ORIGIN/../lib")
             self.add_libraries_of(program)
             script = self.root / f"{self.name}.data/scripts" / program.name
             self.write(script, launcher)
@@ -83,15 +82,14 @@ class Wheel:
 
     def add_libraries_of(self, binary: Path) -> None:
         for name in patchelf("--print-needed", binary).split():
-            folder = "lib/rdma-core" if name.startswith(RDMA_CORE) else "lib"
-            library = self.package / folder / name
-            if name.startswith(GLIBC) or library.exists():
+            library = self.package / "lib" / name
+            if name.startswith((*GLIBC, "libibverbs.")) or library.exists():
                 continue
             source = (self.environment / "lib" / name).resolve()
             if source not in self.owners:
                 sys.exit(f"{binary.name} needs {name}, which no package of the recipe brings")
             self.copy(source, library)
-            search_in(library, ["$ORIGIN"])
+            search_in(library, "$ORIGIN")
             self.add_licence(self.owners[source])
             self.add_libraries_of(library)
 
@@ -105,12 +103,9 @@ class Wheel:
     def add_metadata(self) -> None:
         source = HERE.parent.parent
         project = tomllib.loads((source / "pyproject.toml").read_text())["project"]
-        fields = ["Metadata-Version: 2.1", "Name: objd", f"Version: {self.objd['version']}",
-                  f"Summary: {project['description']}", "Requires-Python: >=3.11",
-                  *(f"Classifier: {each}" for each in project["classifiers"]),
-                  "Description-Content-Type: text/markdown"]
-        description = (source / project["readme"]).read_text()
-        self.write(self.info / "METADATA", "\n".join([*fields, "", description]))
+        project |= {"version": self.objd["version"], "dynamic": [], "requires-python": ">= 3.11"}
+        metadata = pyproject_metadata.StandardMetadata.from_pyproject({"project": project}, source)
+        self.write(self.info / "METADATA", str(metadata.as_rfc822()))
         self.write(self.info / "WHEEL",
                    f"Wheel-Version: 1.0\nGenerator: objd\nRoot-Is-Purelib: false\nTag: {TAG}\n")
         self.copy(self.packages / self.info.name / "entry_points.txt",
@@ -130,10 +125,13 @@ class Wheel:
         return wheel
 
     def copy(self, source: Path, target: Path) -> Path:
-        if bytes(self.environment) in source.read_bytes():
+        content = source.read_bytes()
+        if bytes(self.environment) in content:
             sys.exit(f"{source} names its environment: create that with --relocate-prefix")
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(source, target)
+        if content.startswith(b"\x7fELF"):  # the symbols stay, for stack traces and profiles
+            subprocess.run(["strip", "--strip-debug", target], check=True)
         return target
 
     @staticmethod

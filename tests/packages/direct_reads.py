@@ -43,7 +43,7 @@ with (objd.start(**NODE) as holder,
     repeat_until_direct(reader, lambda: [reader.read("there", 60) for _ in range(20)], [VALUE] * 20)
     [plugin] = mapped("libobj-verbs")
     assert pathlib.Path(plugin).is_relative_to(PREFIX), plugin
-    # A wheel's own libibverbs has no drivers.
+    # Only the host's libibverbs has the drivers of its cards.
     [library] = mapped("libibverbs")
     assert "site-packages" not in library, library
 

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The wheel takes only glibc and rdma-core from a host, whatever LD_LIBRARY_PATH offers."""
+"""The wheel takes only glibc and rdma-core from a host, and only the last from LD_LIBRARY_PATH."""
 import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -30,6 +31,8 @@ with tempfile.TemporaryDirectory() as decoys, tempfile.NamedTemporaryFile("w") a
     print(os.urandom(32).hex(), file=secret, flush=True)
     for name in ["libstdc++.so.6", "libucp.so.0", "libucs.so.0", "libssl.so.3"]:
         pathlib.Path(decoys, name).write_text("no library")
+    sites_verbs = {pathlib.Path(shutil.copy(path, decoys))
+                   for path in pathlib.Path("/usr/lib").glob("x86_64-linux-gnu/libibverbs.so.1")}
     os.environ["LD_LIBRARY_PATH"] = decoys
     with objd.start(memory="32M", listen="127.0.0.1:0", directory_listen="127.0.0.1:0",
                     secret_file=secret.name) as store:
@@ -40,8 +43,7 @@ with tempfile.TemporaryDirectory() as decoys, tempfile.NamedTemporaryFile("w") a
 
 foreign = {path.name for path in loaded if not path.is_relative_to(PACKAGE)}
 assert all(re.match(f"{GLIBC}|{RDMA_CORE}", name) for name in foreign), foreign
-host_has_verbs = any(pathlib.Path("/usr/lib").glob("*-linux-gnu/libibverbs.so.1"))
-assert any(name.startswith("libibverbs") for name in foreign) == host_has_verbs, loaded
+assert {path for path in loaded if path.name.startswith("libibverbs")} == sites_verbs, loaded
 
 for name in ["objd", "objdir", "objctl", "objrun", "objbench"]:
     assert objd.__version__ in subprocess.check_output([BIN / name, "--version"], text=True)

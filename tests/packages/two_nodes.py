@@ -6,7 +6,6 @@ Like the other scripts of this folder, it is run by the Python that the package 
 import json
 import os
 import pathlib
-import socket
 import subprocess
 import sys
 import tempfile
@@ -20,22 +19,20 @@ def objctl(store, *arguments):
     return subprocess.check_output([BIN / "objctl", "--socket", store.socket, *arguments])
 
 
-def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
+def status_of(store):
+    return json.loads(objctl(store, "status", "--json"))
 
 
 value = os.urandom(8 << 20)
-directory = free_address()
 with tempfile.NamedTemporaryFile("w") as secret:
     print(os.urandom(32).hex(), file=secret, flush=True)
     node = {"memory": "64M", "listen": "127.0.0.1:0", "secret_file": secret.name,
             "same_host": "off"}
-    with (objd.start(**node, directory_listen=directory) as one,
-          objd.start(**node, directory=directory) as two):
+    with (objd.start(**node, directory_listen="127.0.0.1:0") as one,
+          objd.start(**node, directory=status_of(one)["cluster"]["directory"]) as two):
         one.put("there", value)
         assert two.get("there", timeout=60) == value
-        status = json.loads(objctl(two, "status", "--json"))
+        status = status_of(two)
         assert status["cluster"]["pulled_bytes"] >= len(value), status["cluster"]
         program = pathlib.Path(f"/proc/{status['pid']}/exe").resolve()
         assert program.is_relative_to(pathlib.Path(sys.prefix).resolve()), program
