@@ -35,7 +35,9 @@ def kill_daemon(store: objd.Store) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as line:
         line.connect(str(store.socket))
         pid, _, _ = struct.unpack("3i", line.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
-    os.kill(pid, signal.SIGKILL)
+        os.kill(pid, signal.SIGKILL)
+        with contextlib.suppress(ConnectionError):
+            line.recv(1)  # returns when the daemon has ended; until then its card answers reads
 
 
 def main() -> None:
