@@ -12,7 +12,7 @@ import weakref
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from objd import _core, _errors, _garbage
+from objd import _core, _errors, _garbage, _threads
 from objd._core import Call, Client
 
 if TYPE_CHECKING:
@@ -237,7 +237,10 @@ def in_thread(call: Callable[[], object], name: str) -> "concurrent.futures.Futu
 
     future = concurrent.futures.Future[None]()
     future.set_running_or_notify_cancel()
-    threading.Thread(target=run_call, name=name, daemon=True).start()
+    try:
+        _threads.start_daemon(run_call, name)
+    except RuntimeError as error:
+        future.set_exception(error.with_traceback(None))
     return future
 
 

@@ -43,7 +43,7 @@ foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft
                 'vllm.py', '_vllm_connector.py', '_vllm_engine.py', '_vllm_keys.py', '_vllm_scheduler.py',
                 '_vllm_steps.py', '_vllm_worker.py',
                 '_vllm_loader.py', '_vllm_ranks.py', '_vllm_source.py', '_vllm_weights.py', '_model_folder.py', '_tensor_reads.py',
-                '_commits.py', '_safetensors.py',
+                '_commits.py', '_safetensors.py', '_threads.py',
                 '_files.py', 'fsspec.py', 'zarr.py', '_base_store.py', '_store.py', '_tcp_warning.py', 'py.typed']
   python_package += import('fs').copyfile(name, install: true, install_dir: package_dir,
     install_tag: 'python-runtime')

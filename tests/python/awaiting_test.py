@@ -276,3 +276,30 @@ def test_the_example_runs():
     example = pathlib.Path(__file__).resolve().parents[2] / "examples/python/pipeline.py"
     output = subprocess.check_output([sys.executable, example], timeout=2 * DEADLINE)
     assert output == b"8 consumers summed 64 shards: 2016000\n"
+
+
+def test_the_exit_awaits_a_daemon_threads_start_and_refuses_later_ones():
+    source = """if True:
+        import atexit, threading, time
+        def at_last():
+            print(started)
+            is_late.set()
+            starter.join()
+        atexit.register(at_last)  # it runs after objd's
+        from objd._awaiting import in_thread
+        def start_slowly(thread, start=threading.Thread.start):
+            is_starting.set()
+            time.sleep(0.3)
+            start(thread)
+            started.append(thread.name)
+        def start_two():
+            threading.Thread.start = start_slowly
+            in_thread(int, "first")
+            is_late.wait()
+            print(type(in_thread(int, "second").exception()).__name__)
+        started, is_starting, is_late = [], threading.Event(), threading.Event()
+        starter = threading.Thread(target=start_two, daemon=True)
+        starter.start()
+        is_starting.wait()"""
+    output = subprocess.check_output([sys.executable, "-c", source], timeout=DEADLINE)
+    assert output.split() == [b"['first']", b"RuntimeError"]
