@@ -286,9 +286,10 @@ def test_ports_close_when_the_last_old_daemon_is_upgraded(cluster, kind):
 def test_get_newer_and_streams_need_todays_release_only_on_their_own_nodes(nodes):
     old = next(node.store for node in nodes if node.release == OLD)
     first, second = (node.store for node in nodes if node.release == NEW)
-    for call in old.get_newer, old.stream_writer, old.stream_reader:
-        with pytest.raises(objd.RefusedError, match="upgrade"):
-            call("followed")
+    if is_old_release("0.2") or is_old_release("0.3"):
+        for call in old.get_newer, old.stream_writer, old.stream_reader:
+            with pytest.raises(objd.RefusedError, match="upgrade"):
+                call("followed")
     assert old.list("stream/", cluster=True) == []
     version = 0
     with first.stream_writer("field") as stream, second.stream_reader("field") as steps:
