@@ -9,6 +9,7 @@ import os
 import pathlib
 import shlex
 import shutil
+import subprocess
 import sys
 import time
 
@@ -17,6 +18,8 @@ import splats
 
 HERE = pathlib.Path(__file__).resolve().parent
 POLL_S = 0.05
+BOOTS = 3
+BOOT_LIMIT_S = 240
 PASSED_ON = ("OBJ_", "GTEST_", "UCX_", "MESON_")
 
 # What became of a command. status: None if it did not end. failure: why that is no success, or "".
@@ -98,10 +101,28 @@ def judge(folder, timed_out, limit_s):
     return Ending(status, timed_out, failure, log)
 
 
-def execute(boot, folder, limit_s):
+def boot_hangs(guest: subprocess.Popen, folder: pathlib.Path, deadline: float) -> bool:
+    """Waits until the job begins. On a busy host, QEMU's kernel can lose its timer before that."""
+    give_up = time.monotonic() + BOOT_LIMIT_S
+    while guest.poll() is None and time.monotonic() < deadline:
+        console = read(folder, "console")
+        if (folder / "devices.log").exists():
+            break
+        if "detected stalls" in console or time.monotonic() >= give_up:
+            return True
+        time.sleep(POLL_S)
+    return False
+
+
+def execute(boot, folder, limit_s, say):
     """Boots a guest, and switches it off after the command or the limit, and when interrupted."""
-    with (folder / "console").open("wb") as console:
-        with processes.running(boot.command, stdout=console, stderr=console,
-                               env={**os.environ, **boot.environment}) as guest:
-            timed_out = wait_for(guest, folder, limit_s)
+    deadline = time.monotonic() + limit_s
+    for attempt in range(1, BOOTS + 1):
+        with (folder / "console").open("wb") as console:
+            with processes.running(boot.command, stdout=console, stderr=console,
+                                   env={**os.environ, **boot.environment}) as guest:
+                if attempt == BOOTS or not boot_hangs(guest, folder, deadline):
+                    timed_out = wait_for(guest, folder, deadline - time.monotonic())
+                    break
+        say("the guest hung before it began the command, and boots again")
     return judge(folder, timed_out, limit_s)
