@@ -7,13 +7,14 @@ copies the pins into sessions of its own, while the parent waits and releases no
 If objd refuses the child, the parent holds the pins instead. A thread then waits until the child
 and its descendants have closed their end of a socket.
 """
+import functools
 import os
 import socket
 import threading
 import weakref
 from typing import Protocol
 
-from objd import _core
+from objd import _core, _threads
 
 _INHERITED = b"+"
 # The child needs about a millisecond, unless it or objd is stopped.
@@ -65,8 +66,8 @@ def _after_in_parent() -> None:
                 is_over = _is_over(_sockets[0], _WAIT_SECONDS)
             finally:
                 if not is_over:
-                    threading.Thread(target=_hold_for_child, name="objd pins of a child",
-                                     args=(_sockets.pop(), _core.hold_pins()), daemon=True).start()
+                    hold = functools.partial(_hold_for_child, _sockets.pop(), _core.hold_pins())
+                    _threads.start_daemon(hold, "objd pins of a child")
     finally:
         _core.end_fork()
         while _sockets:
