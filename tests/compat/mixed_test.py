@@ -269,6 +269,9 @@ def test_ports_close_when_the_last_old_daemon_is_upgraded(cluster, kind):
     if kind == "member":
         old = cluster.add(OLD, has_storage=True)
         old.stop()  # a member counts while it is absent too
+    if not is_old_release("0.2") and not is_old_release("0.3"):  # it proves the secret too
+        wait_until(lambda: node.cluster()["address_guarded"])
+        return
     time.sleep(12)  # more than node_loss_timeout_s
     assert not node.cluster()["address_guarded"] and node.cluster()["unproved_bytes"] > 0
 
