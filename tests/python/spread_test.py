@@ -304,13 +304,17 @@ def test_reads_that_wait_do_not_poll_the_directory(four, keys):
              lambda name: reader.read_ranges([(keys[0], 0, 1), (name, 0, SIZE)], DEADLINE)[1],
              lambda name: asyncio.run(reader.aio.read_range(name, 0, SIZE, DEADLINE))]
     meter = Meter(four, reader)
-    for number, (read, holder) in enumerate(zip(reads, four.holders)):
-        name = f"awaited/{number}"
-        waiting = Background(lambda: read(name))
-        time.sleep(0.5)  # a shorter wait would only hide polls
-        four.write(holder, [name])
-        assert waiting.result() == four.values[name]
-    assert meter.per(len(reads)).messages <= 6
+
+    def messages_of_a_read():
+        for read, holder in zip(reads, four.holders):
+            name = f"awaited/{next(numbers)}"
+            waiting = Background(lambda: read(name))
+            time.sleep(0.5)  # a shorter wait would only hide polls
+            four.write(holder, [name])
+            assert waiting.result() == four.values[name]
+        return meter.per(len(reads)).messages
+    # A new node sends bursts of other messages. Polls would show in every round.
+    assert any(messages_of_a_read() <= 6 for _ in range(4))
 
 
 @pytest.fixture(scope="module")
