@@ -25,6 +25,10 @@ check() {
 check_python() {
   local name=$1 listed=$2 run=$tests/../transports/run
   local pytest=(/usr/bin/python3 -m pytest -q -p no:cacheprovider "${@:3}")
+  if [ "$listed" = python/tcp_warning ]; then
+    check "$name" "$tests/../cards/on-cards" "${pytest[@]}"
+    return
+  fi
   check "$name" "${pytest[@]}"
   # Of the tests of scopes in 0.1, only one that is left out has two nodes.
   if [ "$release:$listed" = 0.1:python/scopes ]; then return; fi
@@ -61,6 +65,8 @@ unset OBJD_SOCKET
 left_out='not a_missing_program'
 # Before 0.3, this one expects a stop to lose an object, which the node now hands on.
 left_out+=' and not stops_with_objects_in_memory_leaves_and_they_are_lost'
+# In 0.4, this one also counts the first messages of a new node, and so fails with its own daemon too.
+left_out+=' and not reads_that_wait_do_not_poll_the_directory'
 if [ "$release" = 0.1 ]; then
   OBJ_TODAYS_BUILD=$build PYTHONPATH=$PYTHONPATH:$source/tests/python \
     check_python restart python/restart "$tests/first_clients_test.py"
