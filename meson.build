@@ -40,6 +40,10 @@ endif
 # another library could replace. Nobody replaces ours.
 add_project_arguments('-fno-semantic-interposition', '-fno-plt', language: 'cpp')
 # A unity build includes sources by their absolute paths, which __FILE__ would put into the programs.
+# Up to Meson 1.7, those paths lead through the build folder.
+if meson.version().version_compare('>=1.8')
+  add_project_arguments('-fmacro-prefix-map=' + meson.project_source_root() + '/=../', language: ['c', 'cpp'])
+endif
 add_project_arguments('-fmacro-prefix-map=' + meson.project_build_root() + '/=', language: ['c', 'cpp'])
 add_project_arguments('-D_GNU_SOURCE', language: ['c', 'cpp'])
 

@@ -23,6 +23,7 @@ with objd.start(memory="1G") as store:
     assert subprocess.check_output([*objctl, "get", "name:weights", "-"]) == array.tobytes()
 assert (same == array).all() and not same.flags.writeable
 assert b"mi_new" in subprocess.check_output(["objdump", "-T", daemon])
+assert not re.search(rb"\0/[\w/.-]+\.cc\0", daemon.read_bytes()), "it names the build's folder"
 
 package = pathlib.Path(objd.__file__).resolve().parent
 [library] = set(re.findall(r"/.*/libobj\.so.*", pathlib.Path("/proc/self/maps").read_text()))
