@@ -27,6 +27,8 @@ endif
 # GCC 12's library uses in stable_sort() what it deprecates, which Clang takes for our doing.
 if cpp.get_id() == 'clang'
   add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')
+  # So it does with an extension in a macro of rdma-core.
+  add_project_arguments('-Wno-gnu-statement-expression-from-macro-expansion', language: 'cpp')
 endif
 # GCC takes a source that a unity build includes for a header, whose types must not be file-local.
 if meson.is_unity() and cpp.get_id() == 'gcc'
