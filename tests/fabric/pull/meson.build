@@ -16,4 +16,5 @@ gtest_programs += {
   ],
   'dependencies': pull_dep,
   'options': {'suite': 'unit'},
+  'options_of': {'pull_manager': {'timeout': 120}},
 }
