@@ -221,7 +221,7 @@ def test_other_replaces_work_or_change_nothing_until_all_are_upgraded(cluster, l
     new, other = (cluster.add(release, has_storage=True)
                   for release in (NEW, OLD if laggard == "node" else NEW))
     new.store.put("key", 0, replicas=2, durable=True, timeout=DEADLINE)
-    replace_in_every_way(may_fail=is_old_release("0.2") or is_old_release("0.3"))
+    replace_in_every_way(may_fail=is_old_release("0.2", "0.3"))
 
     if laggard == "node":
         other.install_today()
@@ -269,7 +269,7 @@ def test_ports_close_when_the_last_old_daemon_is_upgraded(cluster, kind):
     if kind == "member":
         old = cluster.add(OLD, has_storage=True)
         old.stop()  # a member counts while it is absent too
-    if not is_old_release("0.2") and not is_old_release("0.3"):  # it proves the secret too
+    if not is_old_release("0.2", "0.3"):  # it proves the secret too
         wait_until(lambda: node.cluster()["address_guarded"])
         return
     time.sleep(12)  # more than node_loss_timeout_s
@@ -289,7 +289,7 @@ def test_ports_close_when_the_last_old_daemon_is_upgraded(cluster, kind):
 def test_get_newer_and_streams_need_todays_release_only_on_their_own_nodes(nodes):
     old = next(node.store for node in nodes if node.release == OLD)
     first, second = (node.store for node in nodes if node.release == NEW)
-    if is_old_release("0.2") or is_old_release("0.3"):
+    if is_old_release("0.2", "0.3"):
         for call in old.get_newer, old.stream_writer, old.stream_reader:
             with pytest.raises(objd.RefusedError, match="upgrade"):
                 call("followed")

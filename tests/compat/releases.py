@@ -24,8 +24,9 @@ def program(release, name):
     return pathlib.Path(shutil.which(name)).resolve()
 
 
-def is_old_release(number):
-    return f" {number}." in subprocess.check_output([program(OLD, "objd"), "--version"], text=True)
+def is_old_release(*numbers):
+    version = subprocess.check_output([program(OLD, "objd"), "--version"], text=True)
+    return any(f" {number}." in version for number in numbers)
 
 
 class Directory:
