@@ -5,6 +5,9 @@ set -e
 
 # conda's -O2 would come after Meson's own level, and win.
 export CFLAGS=${CFLAGS// -O2/} CXXFLAGS=${CXXFLAGS// -O2/} CPPFLAGS=${CPPFLAGS// -O2/}
+# Guard only functions with character arrays. conda's "strong" level also guards each function that passes
+# a local by reference, which costs an object of a multi-get 190 instructions.
+export CXXFLAGS=${CXXFLAGS/-fstack-protector-strong/-fstack-protector}
 export PKG_CONFIG=pkgconf PKG_CONFIG_LIBDIR=$PREFIX/lib/pkgconfig:$PREFIX/share/pkgconfig
 if [ -n "$OBJ_CCACHE_DIR" ]; then
   export CCACHE_DIR=$OBJ_CCACHE_DIR CCACHE_COMPILERCHECK=content CC="ccache $CC" CXX="ccache $CXX"
