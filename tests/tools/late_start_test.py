@@ -2,7 +2,7 @@
 """The daemons wait for a late host name, address, link or mount, and tell systemd what is wrong.
 
 It runs in network and mount namespaces of its own, with its own hosts file and fstab.
-Usage: late_start_test.py OBJD OBJDIR [TEST...]
+Usage: late_start_test.py OBJD OBJDIR OBJCTL [TEST...]
 """
 import os
 import pathlib
@@ -13,9 +13,9 @@ import sys
 import tempfile
 import unittest
 
-from loopback_nodes import new_folder, spawn
+from loopback_nodes import new_folder, spawn, start_exporter
 
-OBJD, OBJDIR = sys.argv[1:3]
+OBJD, OBJDIR, OBJCTL = sys.argv[1:4]
 
 
 def shell(text):
@@ -106,6 +106,18 @@ class LateStart(unittest.TestCase):
         node.says("READY=1")
         node.says("another cluster secret")
 
+    def test_the_exporter_finds_a_port_that_is_free_on_all_addresses_of_its_name(self):
+        pathlib.Path("/etc/hosts").write_text("127.0.0.8 both\n127.0.0.9 both\n")
+        pathlib.Path("/etc/host.conf").write_text("multi on\n")
+        ports = pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range")
+        self.addCleanup(ports.write_text, ports.read_text())
+        ports.write_text("30000 30199")
+        for port in range(30000, 30050):  # the kernel first uses up the lower half of the range
+            self.enterContext(socket.create_server((f"127.0.0.{8 + port // 2 % 2}", port)))
+        for _ in range(12):
+            _, port = start_exporter(self, [OBJCTL, "--socket", "/dev/null/none"], "both:0")
+            self.assertGreaterEqual(port, 30050)
+
 
 def main():
     if "LATE_START_APART" not in os.environ:
@@ -119,7 +131,7 @@ def main():
         shell(f"cp -L /etc/passwd /etc/group /etc/ld.so.cache {etc}; mount --bind {etc} /etc;"
               "mount -t sysfs none /sys; ip link set lo up")
         try:
-            unittest.main(argv=[sys.argv[0], *sys.argv[3:]])
+            unittest.main(argv=[sys.argv[0], *sys.argv[4:]])
         finally:
             shell("umount --lazy /etc")
 

@@ -55,7 +55,7 @@ test('tools/service', files('service_test.sh'),
   args: [meson.project_build_root(), units[0]], depends: [objd, objctl],
   suite: 'tools', timeout: 180)
 test('tools/owners', python, args: [files('owners_test.py'), objd, objctl], suite: 'tools', timeout: 300)
-test('tools/late_start', python, args: [files('late_start_test.py'), objd, objdir], suite: 'tools', timeout: 300)
+test('tools/late_start', python, args: [files('late_start_test.py'), objd, objdir, objctl], suite: 'tools', timeout: 300)
 test('tools/surroundings', python, args: [files('surroundings_test.py'), objd, objctl], suite: 'tools', timeout: 300)
 test('tools/units', files('units_test.sh'),
   args: [units[0], objd.full_path(), units[1], objdir.full_path(), units[2], objctl.full_path()],

@@ -47,6 +47,30 @@ std::expected<obj::UniqueFd, int> open_listener(addrinfo& entry) {
   return socket;
 }
 
+// All listen on `port`. If that is 0, it becomes the kernel's choice. The error is an errno.
+std::expected<std::vector<obj::UniqueFd>, int> open_listeners(addrinfo* first, in_port_t& port) {
+  std::vector<obj::UniqueFd> sockets;
+  int last_errno = 0;
+  std::set<std::string> seen;  // /etc/hosts may list an address twice
+  for (addrinfo* entry = first; entry != nullptr; entry = entry->ai_next) {
+    port_of(entry->ai_addr) = 0;
+    if (!seen.emplace(reinterpret_cast<char*>(entry->ai_addr), entry->ai_addrlen).second) continue;
+    port_of(entry->ai_addr) = port;
+    auto socket = open_listener(*entry);
+    if (socket) {
+      port = port_of(entry->ai_addr);
+      sockets.push_back(std::move(*socket));
+      continue;
+    }
+    last_errno = socket.error();
+    // "localhost" also names ::1 on machines that have IPv6 turned off.
+    const bool is_absent = last_errno == EADDRNOTAVAIL || last_errno == EAFNOSUPPORT;
+    if (!is_absent) return std::unexpected(last_errno);
+  }
+  if (sockets.empty()) return std::unexpected(last_errno);
+  return sockets;
+}
+
 std::string listen_error(int system_errno) {
   std::string cause = std::strerror(system_errno);
   switch (system_errno) {
@@ -63,6 +87,7 @@ constexpr size_t kConnectionsMax = 64;
 // A displaced connection keeps its thread while that waits for a daemon that does not answer.
 constexpr size_t kThreadsMax = 4 * kConnectionsMax;
 constexpr int kAcceptRetryMs = 100;
+constexpr int kPortAttemptsMax = 100;
 
 bool await_socket(int fd, short event, uint64_t deadline_ns) {
   const uint64_t now_ns = obj::monotonic_ns();
@@ -171,27 +196,18 @@ Outcome<ListenSockets> listen_on(const std::string& address) {
   }
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> entries(first, ::freeaddrinfo);
 
-  ListenSockets result;
-  in_port_t port = htons(wanted.port);
-  int last_errno = 0;
-  std::set<std::string> seen;  // /etc/hosts may list an address twice
-  for (addrinfo* entry = first; entry != nullptr; entry = entry->ai_next) {
-    if (!seen.emplace(reinterpret_cast<char*>(entry->ai_addr), entry->ai_addrlen).second) continue;
-    port_of(entry->ai_addr) = port;
-    auto socket = open_listener(*entry);
-    if (socket) {
-      port = port_of(entry->ai_addr);
-      result.sockets.push_back(std::move(*socket));
-      continue;
+  // The kernel chooses a port for the first address, and another address may have that one in use.
+  for (int attempt = 1;; ++attempt) {
+    in_port_t port = htons(wanted.port);
+    auto sockets = open_listeners(first, port);
+    if (sockets) {
+      return ListenSockets{std::move(*sockets),
+                           obj::host_part(address) + ":" + std::to_string(ntohs(port))};
     }
-    last_errno = socket.error();
-    // "localhost" also names ::1 on machines that have IPv6 turned off.
-    const bool is_absent = last_errno == EADDRNOTAVAIL || last_errno == EAFNOSUPPORT;
-    if (!is_absent) return failure(listen_error(last_errno));
+    if (wanted.port != 0 || sockets.error() != EADDRINUSE || attempt == kPortAttemptsMax) {
+      return failure(listen_error(sockets.error()));
+    }
   }
-  if (result.sockets.empty()) return failure(listen_error(last_errno));
-  result.address = obj::host_part(address) + ":" + std::to_string(ntohs(port));
-  return result;
 }
 
 void serve_http(std::span<const obj::UniqueFd> listeners, int stop_fd, const HttpHandler& handler) {
