@@ -6,8 +6,9 @@ if not get_option('benchmarks')
 endif
 
 bench_deps = [dependency('benchmark'), base_dep]
+bench_mpi = dependency('mpi', language: 'c', required: false, include_type: 'system')
 
-folders = ['base', 'store', 'directory', 'spill', 'node', 'mpi', 'python', 'spread', 'streams']
+folders = ['base', 'store', 'directory', 'spill', 'node', 'python', 'spread', 'streams']
 foreach folder : folders
   subdir(folder)
 endforeach
