@@ -10,8 +10,16 @@ if not scdoc.found()
 endif
 foreach page : ['objctl.1', 'objbench.1', 'objrun.1', 'libobj.3', 'objd.conf.5', 'objd.8', 'objdir.8']
   section = page.split('.')[-1]
+  source = page + '.scd'
+  if page == 'libobj.3'
+    source = custom_target('libobj-with-calls',
+      input: ['../../ci/manual/c_calls.py', '../../client/include/obj/obj.h', source],
+      output: 'libobj-with-calls.scd',
+      command: [find_program('python3'), '@INPUT@'],
+      capture: true)
+  endif
   custom_target(page,
-    input: page + '.scd',
+    input: source,
     output: page,
     command: scdoc,
     feed: true,

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The manual page of libobj against obj.h: prototypes, statuses, and an example that compiles.
+"""The generated libobj(3) against obj.h: prototypes, statuses, and an example that compiles.
 
 Usage: man_pages_test.py OBJ_H LIBOBJ_SCD COMPILER...
 """
@@ -13,6 +13,7 @@ import tempfile
 import unittest
 
 HEADER, PAGE, *COMPILER = sys.argv[1:]
+GENERATOR = pathlib.Path(__file__).resolve().parents[2] / "ci/manual/c_calls.py"
 
 
 def squeezed(text):
@@ -34,7 +35,7 @@ class LibobjPage(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.header = without_comments(pathlib.Path(HEADER).read_text())
-        cls.page = pathlib.Path(PAGE).read_text()
+        cls.page = subprocess.check_output([sys.executable, GENERATOR, HEADER, PAGE], text=True)
         cls.prototypes = [
             squeezed(found[0])
             for found in re.finditer(r"^[a-z][^;{}#]*?\bobj_\w+\([^;{}]*\);", cls.header, re.MULTILINE)
@@ -55,6 +56,15 @@ class LibobjPage(unittest.TestCase):
         known = set(re.findall(r"\b(obj_\w+)\(", self.header))
         shown = set(re.findall(r"\b(obj_\w+)\(", " ".join(literal_blocks(self.page))))
         self.assertEqual(shown - known, set())
+
+    def test_has_every_comment_of_the_declarations(self):
+        def letters(text):
+            return re.sub(r"[^a-z]", "", text.lower())
+
+        shown = letters(self.page)
+        declarations = pathlib.Path(HEADER).read_text().split("visibility push")[1]
+        for comment in re.findall(r"/\*(?! ----| OBJ_OBJ_H)(.*?)\*/", declarations, re.DOTALL):
+            self.assertTrue(letters(comment.split(" -- ", 1)[-1]) in shown, comment)
 
     def test_explains_every_status(self):
         prose = re.sub(r"^```\n.*?^```$", "", self.page, flags=re.DOTALL | re.MULTILINE)
