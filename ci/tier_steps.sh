@@ -98,7 +98,7 @@ unpack_commit() {
 # build_product DIR: the daemons, objctl, libobj with its plug-in, and the Python package, as far as DIR has them.
 build_product() {
   ninja -C "$1" build.ninja  # brings the list of targets up to date
-  ninja -C "$1" -t targets all | sed -n 's,^\(python/objd/[^/:]*\|client/libobj-verbs.so\):.*,\1,p' \
+  ninja -C "$1" -t targets all | sed -n 's,^\(python/objd/[^/:]*\|python/objd/[^:]*\.py\|client/libobj-verbs.so\):.*,\1,p' \
     | xargs ninja -C "$1" -j "$jobs" tools/objd/objd tools/objdir/objdir tools/objctl/objctl
 }
 

@@ -6,7 +6,7 @@
         store.put("weights", array)
         same = store.get("weights")            # read-only, no copy
 """
-from objd import _core
+from objd import _core, _moved
 from objd._async_store import AsyncStore
 from objd._base_store import Key
 from objd._core import Id, Ticket
@@ -16,9 +16,9 @@ from objd._errors import (
     NotFoundError, NotFoundInTimeError, NotOwnerError, ReadOnlyError, RefusedError,
     NotFoundAndLostError, ScopeEndedError, StartError,
     RangeError, StoreFullError, SystemCallError, TimedOutError, TooLargeError, UnavailableError)
-from objd._listing import Entry
-from objd._lookup import Presence
 from objd._losses import Loss, Losses
+from objd._reads._listing import Entry
+from objd._reads._lookup import Presence
 from objd._ref import Ref
 from objd._scope import Scope
 from objd._store import Store, connect, start
@@ -40,3 +40,5 @@ for _exported in (AsyncStore, Draft, Entry, Ref, Scope, Store, Error, *Error.__s
                   NotFoundAndLostError, NotFoundInTimeError, Presence, TooLargeError, Step,
                   StreamReader, StreamWriter):
     _exported.__module__ = __name__
+
+_moved.install()

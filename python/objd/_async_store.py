@@ -4,11 +4,13 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import (
-    _awaiting, _batches, _core, _devices, _encoding, _errors, _filling, _listing, _lookup, _ranges,
-    _steps, _updates, _writes)
+from objd import _core, _errors
+from objd._calls import _awaiting, _batches, _steps, _updates, _writes
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
-from objd._value_reads import ValueRead
+from objd._device import _devices
+from objd._reads import _listing, _lookup, _ranges
+from objd._reads._value_reads import ValueRead
+from objd._values import _encoding, _filling
 
 _Key = TypeVar("_Key", bound=str | Id)
 _GetKey = str | Id | Ticket
@@ -320,6 +322,33 @@ class AsyncStore:
             return [slot for slot in slots if not isinstance(slot, int)]
         finally:
             slots.clear()  # a stored traceback must not hold pins
+
+    async def exists(self, key: str | Id) -> bool:
+        """Like Store.exists()."""
+        import asyncio  # slow to import, but the caller has already imported it
+
+        deadline = _batches.Deadline(SEARCH_SECONDS)
+        while (found := (await self.lookup([key]))[0]).place == "nowhere" and deadline.left() > 0:
+            await asyncio.sleep(_lookup.SEARCH_PAUSE_SECONDS)
+        return bool(found)
+
+    async def describe(self, key: str | Id, *, cluster: bool = False) -> _listing.Entry:
+        """Like Store.describe(). It runs in the loop's executor."""
+        import asyncio
+
+        return _listing.Entry(*await asyncio.to_thread(_core.describe, self._store, key, cluster))
+
+    async def delete_prefix(self, prefix: str, *, force: bool = False) -> int:
+        """Like Store.delete_prefix(). The loop's executor deletes each page of names.
+
+        A cancelled call begins no further page.
+        """
+        import asyncio
+
+        pages, deleted = _listing.pages_to_delete(self._store, prefix, force), 0
+        while not pages.done:
+            deleted += await asyncio.to_thread(pages.delete_next)
+        return deleted
 
     def iter(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
              delimiter: str | None = None) -> AsyncIterator[_listing.Entry]:

@@ -9,14 +9,17 @@ import weakref
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from objd import (
-    _awaiting, _batches, _core, _devices, _encoding, _fork, _ranges, _rebuild, _steps, _writes)
+from objd import _core, _fork, _rebuild
+from objd._calls import _awaiting, _batches, _steps, _writes
 from objd._core import Client, Id, PutOptions, Ticket, run_call
 from objd._daemon import PrivateDaemon
-from objd._device_bytes import DeviceBytes
+from objd._device import _devices
+from objd._device._device_bytes import DeviceBytes
 from objd._draft import Draft
 from objd._errors import NotFoundError, TooLargeError
 from objd._losses import Losses
+from objd._reads import _ranges
+from objd._values import _encoding
 
 Key = str | Id
 _Store = TypeVar("_Store", bound="BaseStore")

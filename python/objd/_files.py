@@ -20,17 +20,17 @@ import uuid
 from collections.abc import Iterator
 from typing import Any
 
-from objd._batches import Deadline
+from objd._calls._batches import Deadline
 from objd._core import Id, bytes_to_fill
-from objd._encoding import FILE_MAGIC
 from objd._errors import (
     Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError,
     UnavailableError)
-from objd._listing import Entry, with_lost
 from objd._orphans import SCOPE_PREFIX, Intent, Orphans
+from objd._reads._listing import Entry, with_lost
 from objd._reports import gaps_of_listings
 from objd._scope import Scope
 from objd._store import Store
+from objd._values._encoding import FILE_MAGIC
 
 PART_BYTES = 8 << 20
 MAGIC = FILE_MAGIC

@@ -6,11 +6,11 @@ from collections.abc import Callable
 from typing import Any
 
 from objd._base_store import BaseStore
+from objd._calls._writes import Items, Outcomes
 from objd._core import Id
 from objd._draft import Draft
 from objd._errors import ClosedError
 from objd._ref import Ref, new_ref
-from objd._writes import Items, Outcomes
 
 _GRACE_SECONDS_MAX = 365 * 86400
 _UNCHANGED = -1

@@ -6,21 +6,22 @@ from collections.abc import Callable, Iterable, Iterator
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import (
-    _batches, _core, _encoding, _filling, _listing, _lookup, _ranges, _rebuild, _registered,
-    _reports, _updates, _writes)
+from objd import _core, _rebuild, _reports
 from objd._async_store import AsyncStore
 from objd._base_store import BaseStore, Key
-from objd._batches import several as _several
+from objd._calls import _batches, _updates, _writes
+from objd._calls._batches import several as _several
 from objd._core import Ticket, describe, make_ticket
 from objd._daemon import PrivateDaemon
 from objd._errors import ExistsError, NotFoundError, TooLargeError
-from objd._listing import Entry
-from objd._lookup import Presence
+from objd._reads import _listing, _lookup, _ranges, _registered
+from objd._reads._listing import Entry
+from objd._reads._lookup import Presence
+from objd._reads._value_reads import ValueRead
 from objd._ref import Ref, new_ref
 from objd._scope import Scope
 from objd._streams import StreamReader, StreamWriter
-from objd._value_reads import ValueRead
+from objd._values import _encoding, _filling
 
 _Key = TypeVar("_Key", bound=Key)
 

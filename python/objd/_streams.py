@@ -7,10 +7,11 @@ from collections.abc import Iterator
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _core, _fork, _ranges
+from objd import _core, _fork
 from objd._base_store import BaseStore
-from objd._batches import Deadline
+from objd._calls._batches import Deadline
 from objd._errors import Error, ExistsError, StoreFullError, TooLargeError
+from objd._reads import _ranges
 
 _Timeout = float | None | EllipsisType
 _Self = TypeVar("_Self", bound="_Side")

@@ -12,8 +12,8 @@ import pickle
 from typing import Any
 
 from objd._core import Borrowed, view_of
-from objd._device_bytes import DeviceBytes
-from objd._devices import Staging, as_integers, named
+from objd._device._device_bytes import DeviceBytes
+from objd._device._devices import Staging, as_integers, named
 
 # dtype, shape, strides in elements, device, segment, offset in elements. Without elements, the
 # segment is None.

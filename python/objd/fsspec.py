@@ -14,8 +14,8 @@ from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 
 from objd import _naming
 from objd._files import PART_BYTES, Files, Upload, Version, has_parts, os_error, stale
-from objd._listing import Entry
 from objd._orphans import INTENTS
+from objd._reads._listing import Entry
 
 __all__ = ["FileSystem"]
 

@@ -30,23 +30,16 @@ python_package = [package_python.extension_module('_core', python_core_source,
   install: true,
   kwargs: abi)]
 
-foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft.py', '_encoding.py',
-                '_errors.py', '_fork.py', '_listing.py', '_ref.py', '_scope.py', '_losses.py', '_rebuild.py',
-                '_async_store.py', '_awaiting.py', '_ranges.py', '_writes.py', '_lookup.py', '_orphans.py',
-                '_checkpoint.py', '_checkpoint_reader.py', '_export.py', '_packs.py', '_planners.py', '_saves.py',
-                '_shard_reads.py', '_catalog.py', '_dataset.py', '_samples.py', 'torch.py', '_naming.py', '_reports.py',
-                '_kv_link.py', '_kv_lmcache.py', '_kv_sglang.py', '_prefix_cache.py', 'kv.py', 'ray.py',
-                '_arrow.py', '_buffers.py', '_filling.py', '_registered.py', '_tensors.py', '_updates.py',
-                '_value_reads.py', '_streams.py', '_dataset_load.py', '_following.py', '_garbage.py', '_keeper.py',
-                '_destination.py', '_kv_calls.py', '_kv_holds.py', '_kv_transfers.py', '_paged.py', '_segment_uses.py',
-                '_devices.py', '_device_bytes.py', '_device_pages.py', '_device_puts.py', '_device_reads.py', '_steps.py',
-                'vllm.py', '_vllm_connector.py', '_vllm_engine.py', '_vllm_keys.py', '_vllm_scheduler.py',
-                '_vllm_steps.py', '_vllm_worker.py',
-                '_vllm_loader.py', '_vllm_ranks.py', '_vllm_source.py', '_vllm_weights.py', '_model_folder.py', '_tensor_reads.py',
-                '_commits.py', '_safetensors.py', '_threads.py',
-                '_files.py', 'fsspec.py', 'zarr.py', '_base_store.py', '_store.py', '_tcp_warning.py', 'py.typed']
+foreach name : ['__init__.py', '_async_store.py', '_base_store.py', '_core.pyi', '_daemon.py',
+                '_draft.py', '_errors.py', '_files.py', '_fork.py', '_garbage.py', '_keeper.py',
+                '_losses.py', '_moved.py', '_naming.py', '_orphans.py', '_rebuild.py', '_ref.py',
+                '_reports.py', '_scope.py', '_store.py', '_streams.py', '_tcp_warning.py',
+                '_tensors.py', '_threads.py', 'fsspec.py', 'py.typed', 'ray.py', 'zarr.py']
   python_package += import('fs').copyfile(name, install: true, install_dir: package_dir,
     install_tag: 'python-runtime')
+endforeach
+foreach folder : ['_calls', '_device', '_reads', '_values', 'kv', 'torch', 'vllm']
+  subdir(folder)
 endforeach
 
 if is_wheel

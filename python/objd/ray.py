@@ -18,10 +18,11 @@ from ray.experimental import (
     CommunicatorMetadata, TensorTransportManager, TensorTransportMetadata,
     register_tensor_transport)
 
-from objd import _filling, _naming
+from objd import _naming
 from objd._core import Ticket
 from objd._errors import DisconnectedError, Error, ScopeEndedError
 from objd._store import Store, connect
+from objd._values import _filling
 
 __all__ = ["Transport", "register"]
 

@@ -286,7 +286,7 @@ def test_the_exit_awaits_a_daemon_threads_start_and_refuses_later_ones():
             is_late.set()
             starter.join()
         atexit.register(at_last)  # it runs after objd's
-        from objd._awaiting import in_thread
+        from objd._calls._awaiting import in_thread
         def start_slowly(thread, start=threading.Thread.start):
             is_starting.set()
             time.sleep(0.3)

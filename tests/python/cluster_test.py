@@ -125,3 +125,21 @@ def test_a_long_get_many_is_one_call(tmp_path):
             store.get_buffers(keys, DEADLINE)
         values = store.get_many(keys[:9000], DEADLINE)
         assert [value.strip().decode() for value in values] == keys[:9000]
+
+
+def test_a_task_finds_describes_and_deletes_the_objects_of_another_node(nodes):
+    first, aio = nodes[0], nodes[1].aio
+
+    async def main():
+        first.put_many({f"described/{number}": b"abc" for number in range(600)}, visible=True)
+        assert await aio.exists("described/7") and not await aio.exists("described/never")
+        entry = await aio.describe("described/7", cluster=True)
+        assert (entry.name, entry.size) == ("described/7", 3)
+        with pytest.raises(KeyError):
+            await aio.describe("described/7")
+        with pytest.raises(ValueError, match="force=True"):
+            await aio.delete_prefix("")
+        assert await aio.delete_prefix("described/") == 600
+        assert not await aio.exists("described/7") and await aio.exists("joined")
+
+    asyncio.run(main())

@@ -16,7 +16,7 @@ import support
 from cluster_test import nodes  # noqa: F401
 from hosts.clusters import cluster
 from kv_test import KEYS, PAGE, PAGES, TIMEOUTS, caches, slots  # noqa: F401
-from objd import _kv_link
+from objd.kv import _link
 from objd.kv import PrefixCache
 from support import DEADLINE, Background, stopped, views, wait_until
 
@@ -152,8 +152,8 @@ def test_a_failed_connect_does_not_make_the_loop_wait_for_the_next(monkeypatch):
         with pytest.raises(ConnectionError, match="second"):
             await late
 
-    monkeypatch.setattr(_kv_link, "connect", connect)
-    link = _kv_link.Link(None, DEADLINE)
+    monkeypatch.setattr(_link, "connect", connect)
+    link = _link.Link(None, DEADLINE)
     asyncio.run(overtake())
     link.close()
 

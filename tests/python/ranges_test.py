@@ -444,8 +444,9 @@ def test_get_into_reads_a_large_array_without_a_copy_on_the_node():
 def test_ranges_of_metadata_are_the_same_here_and_on_another_node():
     with cluster() as (holder, reader):
         holder.put("odd", np.arange(3, dtype="u1"), visible=True)
-        whole = objd._encoding.encode(objd.Id.from_name("odd"), np.arange(3, dtype="u1"))[1]
+        whole = objd._values._encoding.encode(objd.Id.from_name("odd"), np.arange(3, dtype="u1"))[1]
         for store in holder, reader:
-            read = objd._ranges.Read(DEADLINE, False, True, True, in_metadata=True)
+            read = objd._reads._ranges.Read(DEADLINE, False, True, True, in_metadata=True)
             spans = [("odd", 0, 9999), ("odd", -5, 2), ("odd", 9999, 1)]
-            assert objd._ranges.run(store, read.as_bytes(spans)) == [whole, whole[-5:-3], b""]
+            parts = objd._reads._ranges.run(store, read.as_bytes(spans))
+            assert parts == [whole, whole[-5:-3], b""]

@@ -27,8 +27,8 @@ from vllm.v1.request import Request, RequestStatus
 import models
 import objd
 import support
-from objd import _vllm_keys, _vllm_worker
 from objd.kv import PrefixCache
+from objd.vllm import _keys, _worker
 from objd.vllm import ObjdConnector
 
 BLOCKS = 32
@@ -345,8 +345,8 @@ class TestOneRank:
         ("model_config.hf_config.rope_theta", 5.0), ("cache_config.cache_dtype", "fp8"),
         ("parallel_config.tensor_parallel_size", 2)])
     def test_settings_are_in_the_keys(self, started, path, value):
-        assert _vllm_keys.settings(changed(started.config, path, value)) \
-            != _vllm_keys.settings(started.config)
+        assert _keys.settings(changed(started.config, path, value)) \
+            != _keys.settings(started.config)
 
     @pytest.mark.parametrize("path, value, words", [
         ("model_config.runner_type", "pooling", "a pooling model"),
@@ -373,7 +373,7 @@ def test_keys_name_images_and_end_at_what_they_cannot_name():
         media = image and [MultiModalFeatureSpec(None, "image", image, PlaceholderRange(20, 8))]
         request = Request("1", [5] * 48, vllm.SamplingParams(), None, None, mm_features=media)
         vars(request).update(fields)
-        return _vllm_keys.RequestKeys(request, 16, "", with_media).between(0, 3)
+        return _keys.RequestKeys(request, 16, "", with_media).between(0, 3)
 
     assert [len({*each}) for each in zip(keys(), keys("a" * 64), keys("b" * 64))] == [1, 3, 3]
     assert keys("1-image-0") == keys("a" * 64, with_media=False) == keys()[:1]
@@ -390,10 +390,10 @@ def test_moves_one_block_in_the_layouts_of_other_backends(shape, order, axis):
     expected.chunk(5, axis)[3].copy_(layer.chunk(5, axis)[1])
     config = types.SimpleNamespace(kv_cache_groups=[None], num_blocks=5)
     with support.start() as store, PrefixCache("test", store) as cache:
-        layout = cache.register_layout(_vllm_worker.by_block({"first": layer}, config)[0])
+        layout = cache.register_layout(_worker.by_block({"first": layer}, config)[0])
         cache.write(["key"], layout.blocks([1])).result()
         cache.read(["key"], layout.blocks([3])).result()
     assert torch.equal(layer, expected)
     config.num_blocks = 7
     with pytest.raises(ValueError, match="the layer first"):
-        _vllm_worker.by_block({"first": layer}, config)
+        _worker.by_block({"first": layer}, config)

@@ -20,8 +20,8 @@ import models
 import objd
 import support
 from hosts.clusters import cluster
-from objd import _vllm_weights
 from objd.torch import CheckpointWriter
+from objd.vllm import _weights
 
 PROMPT = models.prompt(0, 20)
 KEYS = "model.layers.1.self_attn.k_proj.weight"
@@ -47,7 +47,7 @@ def configure(engine, **options):
 
 
 def identity(engine):
-    first, second = call(engine, lambda _: _vllm_weights.identity())
+    first, second = call(engine, lambda _: _weights.identity())
     assert first == second
     return first
 
@@ -190,15 +190,15 @@ def test_the_ranks_share_one_copy_of_a_model_larger_than_their_node(engine, node
 
 def test_all_ranks_load_one_step_while_the_trainer_saves(engine, trainer):
     def reload_with_saves(worker, socket, state):
-        from objd import _vllm_ranks
+        from objd.vllm import _ranks
 
-        def meet(value=None, meet=_vllm_ranks.meet):
+        def meet(value=None, meet=_ranks.meet):
             if worker.rank == 0:
                 with objd.connect(socket) as store:
                     save(store, 3, state, keep=1)
             return meet(value)
 
-        with mock.patch.object(_vllm_ranks, "meet", meet):
+        with mock.patch.object(_ranks, "meet", meet):
             worker.reload_weights()
 
     save(trainer, 2, {"actor": models.make(2).state_dict()})
@@ -267,7 +267,7 @@ def test_no_rank_runs_mixed_weights(engine, trainer, reload):
     def refuses(worker):
         with pytest.raises(RuntimeError, match="weights are mixed"):
             worker.get_model().compute_logits(None, None)
-        return _vllm_weights.identity()
+        return _weights.identity()
 
     before = identity(engine)
     save(trainer, 2)

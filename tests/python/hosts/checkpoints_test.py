@@ -193,7 +193,7 @@ def test_a_planner_may_make_a_save_of_its_own(store):
 
 def test_a_later_job_with_an_earlier_clock_saves_the_newest(store, monkeypatch):
     save(store, 1)
-    monkeypatch.setattr(objd._saves, "_PROCESS", "another")
+    monkeypatch.setattr(objd.torch._saves, "_PROCESS", "another")
     monkeypatch.setattr(time, "time_ns", lambda: 5)
     save(store, 2)
     assert loaded(store) == 2
@@ -558,7 +558,7 @@ def test_exports_open_in_pytorch_and_safetensors(nodes, tmp_path, monkeypatch):
         dcp.save(state, storage_writer=CheckpointWriter(nodes[rank], "run"))
 
     run_ranks(2, run)
-    monkeypatch.setattr(objd._export, "_BLOCK_BYTES", 128)
+    monkeypatch.setattr(objd.torch._export, "_BLOCK_BYTES", 128)
     reader = CheckpointReader(nodes[0], "run")
     reader.export(tmp_path / "folder")
     dcp.load(state := make(0), storage_reader=dcp.FileSystemReader(tmp_path / "folder"))
@@ -576,13 +576,13 @@ def test_exports_open_in_pytorch_and_safetensors(nodes, tmp_path, monkeypatch):
 
 def test_exports_need_little_memory(tmp_path):
     source = """if True:
-        import sys, objd._export, objd.torch
+        import sys, objd.torch._export, objd.torch
         def private():
             return int(open("/proc/self/status").read().split("RssAnon:")[1].split()[0]) >> 10
-        def block(*arguments, read=objd._export.Source.block):
+        def block(*arguments, read=objd.torch._export.Source.block):
             sizes.append(private())
             return read(*arguments)
-        sizes, objd._export.Source.block = [private()], block
+        sizes, objd.torch._export.Source.block = [private()], block
         reader = objd.torch.CheckpointReader(sys.argv[1], "run")
         reader.export("folder")
         reader.export_safetensors("file")
@@ -600,7 +600,7 @@ def test_a_commit_has_the_same_metadata_for_this_release_and_for_release_0_4(nod
     for more in {}, {"nested": [{str(number): torch.ones(2, 3).t()} for number in range(100)]}:
         save(node, 1, more=more, keep=1)
         fields, pickled, *_ = node.get(node.list("run/commits/")[-1].name)
-        assert objd._saves.Save(**fields).size > 0
+        assert objd.torch._saves.Save(**fields).size > 0
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(dcp.metadata.TensorProperties, "__setstate__", None)
             assert CheckpointReader(node, "run").read_metadata() == pickled

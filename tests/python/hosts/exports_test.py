@@ -18,7 +18,7 @@ import torch
 import torch.distributed.checkpoint as dcp
 
 import support
-from objd import _destination, _export
+from objd.torch import _destination, _export
 from objd.torch import CheckpointReader, CheckpointWriter
 
 S3_FOLDER = pathlib.Path(__file__).resolve().parents[2] / "spill/s3/support"
@@ -160,14 +160,14 @@ def test_a_failed_export_changes_nothing(reader, place, error, monkeypatch):
 @pytest.mark.parametrize("place", ["file", "objd", "s3"], indirect=True)
 def test_an_export_needs_little_memory_and_may_be_killed(store, reader, place):
     source = """if True:
-        import json, os, sys, fsspec, objd._export, objd.torch
-        def block(*arguments, read=objd._export.Source.block, sizes=[]):
+        import json, os, sys, fsspec, objd.torch._export, objd.torch
+        def block(*arguments, read=objd.torch._export.Source.block, sizes=[]):
             sizes.append(int(open("/proc/self/status").read().split("RssAnon:")[1].split()[0]))
             if len(sizes) == 24:
                 print(max(sizes) - sizes[0] >> 10, flush=True)
                 os.kill(os.getpid(), 9)
             return read(*arguments)
-        objd._export.Source.block = block
+        objd.torch._export.Source.block = block
         socket, url, options, fsspec.config.conf["s3"] = json.loads(sys.argv[1])
         if os.fork():
             os.wait()

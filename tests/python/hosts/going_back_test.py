@@ -40,7 +40,7 @@ def test_the_save_that_has_returned_last_is_loaded(nodes, monkeypatch, call, is_
     history = []
     for number, step in enumerate([400, 600, 200, 300, 300, 0, None, 500]):
         if is_new_job:  # whose clock is earlier each time
-            monkeypatch.setattr(objd._saves, "_PROCESS", f"job{number}")
+            monkeypatch.setattr(objd.torch._saves, "_PROCESS", f"job{number}")
             monkeypatch.setattr(time, "time_ns", lambda: 100 - number)
         call(state_of(number), storage_writer=CheckpointWriter(nodes[number % 2], "run", step=step))
         history.insert(0, step)
@@ -55,7 +55,7 @@ def test_steps_order_the_saves_that_overlap(node, monkeypatch, method, slow):
     planner = pausing(dcp.DefaultSavePlanner, method)
     first = Background(lambda: save(node, slow, step=slow, keep=4, planner=planner))
     assert planner.has_come.wait(DEADLINE)
-    monkeypatch.setattr(objd._saves, "_PROCESS", "another")
+    monkeypatch.setattr(objd.torch._saves, "_PROCESS", "another")
     for step in 10, 20:
         save(node, step, step=step, keep=4)
     planner.go_on.set()
@@ -82,8 +82,8 @@ def test_a_save_with_a_slow_stager_overlaps_the_next(store):
 def test_a_run_goes_back_behind_a_killed_writer_and_behind_release_0_3(node, monkeypatch):
     released.load(node, released.PACKED)
     with monkeypatch.context() as patch:
-        patch.setattr(objd._saves, "_PROCESS", "killed")
-        patch.setattr(objd._saves.Saves, "_enter", lambda *_: None)
+        patch.setattr(objd.torch._saves, "_PROCESS", "killed")
+        patch.setattr(objd.torch._saves.Saves, "_enter", lambda *_: None)
         save(node, 600, step=600)
     save(node, 0, step=0, keep=4)
     assert steps(node) == [0, 600, 2, 1]

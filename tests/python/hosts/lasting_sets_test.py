@@ -16,7 +16,7 @@ from training_test import Counted
 @pytest.mark.parametrize("is_large", [False, True])
 @pytest.mark.parametrize("was_read", [False, True])
 def test_a_restart_puts_the_samples_of_a_dead_node_again_once(monkeypatch, is_large, was_read):
-    monkeypatch.setattr(objd._dataset_load, "_LOOKUP_BATCH", 32 if is_large else 64)
+    monkeypatch.setattr(objd.torch._dataset_load, "_LOOKUP_BATCH", 32 if is_large else 64)
     with cluster({"node_loss_timeout_s": 3}, {}, {}) as (first, second, loader):
         Dataset(loader, "set", range(40))
         if was_read:

@@ -13,10 +13,10 @@ from torch.distributed.tensor import Shard
 import objd
 import support
 from clusters import cluster, scopes
-from objd import _model_folder
 from objd._files import Files
-from objd._tensor_reads import TensorReads
 from objd.torch import CheckpointReader, CheckpointWriter
+from objd.torch._tensor_reads import TensorReads
+from objd.vllm import _model_folder
 from ranks import run_ranks, spread
 from support import MIB
 

@@ -147,8 +147,9 @@ def test_a_batch_has_the_samples_that_were_put(store, make):
 
 def test_labelled_samples_are_not_unpickled_one_by_one(store, monkeypatch):
     samples = Dataset(store, "set", [(torch.full((4,), each), each % 3) for each in range(99)])
-    decoded, decode = [], objd._encoding.decode
-    monkeypatch.setattr(objd._encoding, "decode", lambda *both: decoded.append(1) or decode(*both))
+    decoded, decode = [], objd._values._encoding.decode
+    monkeypatch.setattr(objd._values._encoding, "decode",
+                        lambda *both: decoded.append(1) or decode(*both))
     assert samples.__getitems__(range(99))[98][0][0] == 98 and len(decoded) == 3
 
 

@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Prepares batches of puts and deletes, and turns their statuses into exceptions."""
+import dataclasses
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from objd import _core, _errors, _rebuild
+from objd._calls._steps import Steps
+from objd._core import Call, Client, Id, PutOptions
+from objd._device import _device_puts
+from objd._device._device_bytes import DeviceBytes
+from objd._values import _buffers, _encoding
+
+Items = Mapping[Any, Any] | Iterable[tuple[Any, Any]]
+Outcomes = list[Exception | None]
+Encoder = Callable[[Id, Any], tuple[list[_encoding.Part], bytes]]
+
+
+@dataclasses.dataclass
+class Batch:
+    keys: tuple[str | Id, ...]
+    call: Call
+    is_put: bool
+
+    def outcomes(self, return_exceptions: bool) -> Outcomes:
+        """After the call, returns None or an exception for each key, or raises the first."""
+        if self.call.status == _errors.OK:
+            if self.is_put:
+                _rebuild.forget_all(self.keys)
+            return [None] * len(self.keys)
+        outcomes: Outcomes = []
+        message = self.call.message
+        for index, (key, status) in enumerate(zip(self.keys, self.call.take_results())):
+            assert isinstance(status, int)
+            if status == _errors.OK:
+                outcomes.append(None)
+                if self.is_put:
+                    _rebuild.forget(key)
+                continue
+            # libobj keeps the message of the first failure only.
+            outcomes.append(_errors.from_status(status, message or _core.status_name(status), key,
+                                                outcome_unknown=self.call.unknown[index] != 0))
+            message = ""
+        for outcome in outcomes:
+            if outcome is not None and not return_exceptions:
+                raise outcome
+        return outcomes
+
+
+@dataclasses.dataclass
+class DeviceBatch:
+    """Puts that take several calls, because they have parts on a device."""
+
+    keys: tuple[str | Id, ...]
+    objects: list[tuple[list[_encoding.Part], bytes]]
+    timeout: float | None
+    options: tuple[Any, ...]  # the arguments of PutOptions after the key
+
+    def steps(self, client: Client, return_exceptions: bool) -> Steps:
+        # A bad key or buffer must raise before anything is stored, as it does in one call.
+        _core.put_call(self.keys, [([each for each in parts if not isinstance(each, DeviceBytes)],
+                                    b"") for parts, _ in self.objects],
+                       self.timeout, PutOptions(None, *self.options))
+        outcomes = yield from _device_puts.put(
+            client, self.keys, self.objects, self.timeout,
+            lambda key: PutOptions(key, *self.options),
+            lambda keys, call: Batch(keys, call, False).outcomes(True))
+        _rebuild.forget_all(tuple(key for key, error in zip(self.keys, outcomes) if error is None))
+        if not return_exceptions and any(outcomes):
+            raise next(filter(None, outcomes))
+        return outcomes
+
+
+def concatenate(_: Id, buffers: Any) -> tuple[list[_encoding.Part], bytes]:
+    """The encoder of put_buffers()."""
+    if not isinstance(buffers, (list, tuple)):
+        raise TypeError(f"the buffers of an object are a list, not {type(buffers).__name__}")
+    return [_buffers.part(buffer) for buffer in buffers], b""
+
+
+def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None, cache: bool,
+         scope: str | None, ttl: float | None, exclusive: bool, replicas: int,
+         durable: bool, replace: bool = False, visible: bool = False,
+         if_version: int | None = None) -> Batch | DeviceBatch:
+    given = keep, cache, scope, ttl, exclusive, replicas, durable, replace, visible, if_version
+    options = PutOptions(None, *given)
+    keys = []
+    objects: list[Any] = []
+    id_of = Id.from_name
+    for key, value in items.items() if isinstance(items, Mapping) else items:
+        keys.append(key)
+        objects.append(encode(id_of(key), value))
+    if DeviceBytes.in_use and any(DeviceBytes in map(type, parts) for parts, _ in objects):
+        return DeviceBatch(tuple(keys), objects, timeout, given)
+    return Batch(tuple(keys), _core.put_call(tuple(keys), objects, timeout, options), True)
+
+
+def deletes(keys: tuple[str | Id, ...]) -> Batch:
+    batch = Batch(keys, _core.delete_call(keys), False)
+    _rebuild.forget_all(keys)
+    return batch

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads that leave no copy on this node: ranges, lookups and listings."""

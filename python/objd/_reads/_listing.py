@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lists and deletes objects by name. Ctrl-C takes effect between two pages."""
+import dataclasses
+import operator
+from collections.abc import AsyncIterator, Iterator
+
+from objd._core import Client, Id, Pages
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Entry:
+    """An object, with the options of its put; or a common prefix of names."""
+
+    id: Id
+    name: str | None
+    size: int  # of the data, in bytes
+    state: str  # "creating", "sealed", "spilled" or "prefix"
+    copies: int  # nodes that have it; 1 unless the cluster was asked
+    keep: bool
+    cache: bool
+    scope: str | None
+    ttl: float | None  # the seconds that are left
+    exclusive: bool
+    replicas: int
+    durable: bool = False
+    version: int = dataclasses.field(default=0, compare=False)  # of its put
+    is_prefix: bool = False
+    owner: int | None = dataclasses.field(default=None, compare=False)  # a user id
+
+
+class Listing:
+    """One pass over a list. It belongs to one thread at a time."""
+
+    def __init__(self, client: Client, prefix: str | None, cluster: bool, after: str | None,
+                 delimiter: str | None) -> None:
+        if delimiter == "":
+            raise ValueError("the delimiter is empty: pass None for a list without one")
+        self._pages = Pages(client, "" if prefix is None and after is not None else prefix, after,
+                            delimiter)
+        self._cluster = cluster
+
+    def take(self, limit: int | None) -> list[Entry]:
+        """Returns the first `limit` entries, or all."""
+        if limit is not None and operator.index(limit) < 0:
+            raise ValueError(f"the limit is negative: {limit}")
+        found: dict[Id, Entry] = {}  # a node may list an unnamed object twice
+        while not self._pages.done and len(found) != limit:
+            left = None if limit is None else limit - len(found)
+            found.update((entry.id, entry) for entry in self._page(left))
+            if not self._pages.ordered:  # an older objd: the first names may be on any page
+                found.update((entry.id, entry) for entry in self._rest())
+        return sorted(found.values(), key=_position)[:limit]
+
+    def entries(self) -> Iterator[Entry]:
+        while not self._pages.done:
+            yield from self._sorted_page()
+
+    async def async_entries(self) -> AsyncIterator[Entry]:
+        import asyncio  # slow to import, but the caller has already imported it
+
+        while not self._pages.done:
+            for entry in await asyncio.to_thread(self._sorted_page):
+                yield entry
+
+    def _page(self, limit: int | None = None) -> list[Entry]:
+        return [Entry(*fields) for fields in self._pages.list_next(self._cluster, limit)]
+
+    def _rest(self) -> Iterator[Entry]:
+        while not self._pages.done:
+            yield from self._page()
+
+    def _sorted_page(self) -> list[Entry]:
+        page = self._page()
+        return page if self._pages.ordered else sorted([*page, *self._rest()], key=_position)
+
+
+def _position(entry: Entry) -> tuple[bool, bytes]:
+    """The directory's order: the bytes of the name. Unnamed objects follow, by id."""
+    if entry.name is None:
+        return True, bytes(entry.id)
+    return False, entry.name.encode("utf-8", "surrogateescape")
+
+
+def with_lost(entries: list[Entry], client: Client, prefix: str,
+              delimiter: str | None) -> list[Entry]:
+    """Adds the lost objects to a listing of the cluster. Their state is "lost"."""
+    found = {entry.name: entry for entry in entries}
+    pages = Pages(client, prefix, None)
+    while not pages.done:
+        for fields in pages.list_next(True, lost=True):
+            entry = Entry(*fields)
+            if delimiter and (end := str(entry.name).find(delimiter, len(prefix))) >= 0:
+                entry = dataclasses.replace(entry, name=str(entry.name)[:end] + delimiter,
+                                            state="prefix", is_prefix=True)
+            found.setdefault(entry.name, entry)
+    return sorted(found.values(), key=_position)
+
+
+def pages_to_delete(client: Client, prefix: str, force: bool) -> Pages:
+    if not isinstance(prefix, str):
+        raise TypeError(f"a prefix is a str, not {type(prefix).__name__}")
+    if not prefix and not force:
+        raise ValueError("an empty prefix deletes every named object: pass force=True for that")
+    return Pages(client, prefix, None)
+
+
+def delete_prefix(client: Client, prefix: str, force: bool) -> int:
+    pages = pages_to_delete(client, prefix, force)
+    deleted = 0
+    while not pages.done:
+        deleted += pages.delete_next()
+    return deleted

@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Looks up many objects at once. Ctrl-C takes effect between two attempts."""
+import dataclasses
+import time
+
+from objd._calls._batches import Deadline
+from objd._core import SEARCH_SECONDS, Client, Id, Ticket, look_up
+from objd._errors import TimedOutError
+
+_BATCH = 16384
+_FIRST_ATTEMPT_SECONDS = 0.1
+_LONGEST_ATTEMPT_SECONDS = 1.0
+_ANSWER_SECONDS = 10.0
+SEARCH_PAUSE_SECONDS = 0.01
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Presence:
+    """Where the nearest copy of an object is. It is true if the object exists."""
+
+    # presences() in python/core/tickets.pxi sets these without the constructor.
+    place: str
+    size: int  # of the data, in bytes
+    metadata_size: int
+    version: int = 0  # names the put; 0 unless the object exists
+
+    @property
+    def exists(self) -> bool | None:
+        """None if the directory did not say in time."""
+        return None if self.place == "unknown" else self.place not in ("nowhere", "creating")
+
+    def __bool__(self) -> bool:
+        if self.exists is None:
+            raise TimedOutError("the directory did not say in time whether the object exists; "
+                                "`exists` is None for it")
+        return self.exists
+
+
+def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
+           timeout: float | None, miss_fast: bool = False) -> list[Presence]:
+    client._check_open()
+    deadline = Deadline(timeout)
+    found: list[Presence] = []
+    for start in range(0, len(keys), _BATCH):
+        found += _look_up_batch(client, keys[start:start + _BATCH], deadline, miss_fast)
+    return found
+
+
+def search(client: Client, key: str | Id) -> bool:
+    """Returns whether the object exists or is being created.
+
+    It asks for a short while, because the report of a put may not have reached the directory yet.
+    """
+    deadline = Deadline(SEARCH_SECONDS)
+    while lookup(client, (key,), _ANSWER_SECONDS)[0].place == "nowhere":
+        if deadline.left() == 0:
+            return False
+        time.sleep(SEARCH_PAUSE_SECONDS)
+    return True
+
+
+def _look_up_batch(client: Client, keys: tuple[str | Id | Ticket, ...],
+                   deadline: Deadline, miss_fast: bool) -> list[Presence]:
+    seconds = _FIRST_ATTEMPT_SECONDS
+    found, has_unknown = look_up(client, keys, min(seconds, deadline.left()), Presence, miss_fast)
+    while has_unknown:
+        seconds = min(2 * seconds, _LONGEST_ATTEMPT_SECONDS, deadline.left())
+        if seconds == 0:
+            break
+        unknown = [index for index, each in enumerate(found) if each.exists is None]
+        again, has_unknown = look_up(client, tuple(keys[index] for index in unknown), seconds,
+                                     Presence, miss_fast)
+        for index, each in zip(unknown, again):
+            found[index] = each
+    return found

@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The calls of a prefix cache, as coroutines of its event loop.
+
+The loop runs the lookups. Threads make the blocking reads, which can go straight to a page's
+holder, and copy the pages of writes, so that neither delays a lookup. While a slow holder keeps all
+reading threads, the loop makes further reads through the daemon.
+"""
+import asyncio
+import concurrent.futures
+import contextlib
+import dataclasses
+import itertools
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Any
+
+from objd._calls._batches import Deadline
+from objd._errors import DisconnectedError, Error, ExistsError, NotFoundError
+from objd._reads._lookup import Presence
+from objd._reads._ranges import Read, run
+from objd.kv._holds import Holds
+from objd.kv._link import Link, Session
+from objd.kv._transfers import OnDevice, Outcomes, Transfer, judge
+
+_READERS = 8
+_DEVICE_READERS = 4  # each has two staging buffers
+_HELD_SHARE = 4  # of the node's memory, unless the cache has `hold_bytes`
+_SLOW_BYTES_PER_SECOND = 100e6
+_READ_OPTIONS: dict[str, Any] = {"miss_fast": True, "return_exceptions": True}
+
+
+@dataclasses.dataclass
+class Call:
+    names: list[str]
+    pages: Transfer
+    held: dict[int, memoryview]
+    outcomes: Outcomes = dataclasses.field(default_factory=dict)  # a page without one is a miss
+    session: Session | None = None
+    stored_bytes: int = 0
+
+
+Step = Callable[[Call], Awaitable[None]]
+
+
+def _left(deadline: Deadline) -> float:
+    """A call of many batches ends with the first one after its time."""
+    if (seconds := deadline.left()) == 0:
+        raise TimeoutError("the pages took longer than `timeout`")
+    return seconds
+
+
+class Calls:
+    def __init__(self, socket: str | None, timeout: float, lookup_timeout: float,
+                 hold_bytes: int | None) -> None:
+        self.link = Link(socket, lookup_timeout / 2)
+        self.holds = Holds()
+        self._timeout = timeout
+        self._lookup_timeout = lookup_timeout
+        self._hold_bytes = hold_bytes
+        self._readers = concurrent.futures.ThreadPoolExecutor(_READERS, "objd kv reads")
+        self._idle_readers = _READERS
+        self._uploaders = concurrent.futures.ThreadPoolExecutor(_DEVICE_READERS, "objd kv uploads")
+        self._copier = concurrent.futures.ThreadPoolExecutor(2, "objd kv held")  # never waits
+        self._writer = concurrent.futures.ThreadPoolExecutor(1, "objd kv writes")
+        # Its calls wait for the leader, which must not hold up plain writes.
+        self._replacer = concurrent.futures.ThreadPoolExecutor(1, "objd kv replaces")
+
+    def close(self) -> None:
+        """REQUIRES: no call is running."""
+        for threads in self._readers, self._uploaders, self._copier, self._writer, self._replacer:
+            threads.shutdown()
+        self.holds.release_all()
+        self.link.close()
+
+    async def run(self, step: Step, call: Call) -> Exception | None:
+        """Returns the first error."""
+        watchdog = asyncio.get_running_loop().call_later(self._lookup_timeout / 3, self.link.probe)
+        errors: list[Exception] = []
+        try:
+            await step(call)
+        except Exception as error:
+            errors.append(error.with_traceback(None))
+        watchdog.cancel()
+        call.held.clear()
+        errors += [each for each in call.outcomes.values() if isinstance(each, Exception)]
+        if call.session is not None and any(isinstance(each, DisconnectedError) for each in errors):
+            self.link.drop(call.session)
+        return errors[0] if errors else None
+
+    async def exists(self, call: Call) -> None:
+        session = call.session = await self.link.session(self._lookup_timeout)
+        for index, each in enumerate(await self._look_up(session, call.names)):
+            call.outcomes[index] = (TimeoutError("the directory does not answer")
+                                    if each.exists is None else each.exists)
+
+    async def hold(self, hold: object, call: Call) -> None:
+        session = call.session = await self.link.session(self._lookup_timeout)
+        found = await self._look_up(session, call.names)
+        sizes = [each.size for each in itertools.takewhile(lambda each: each.exists, found)]
+        count = self.holds.reserve(hold, list(zip(call.names, sizes)),
+                                   self._hold_bytes or session.capacity_bytes // _HELD_SHARE)
+        seconds = min(self._lookup_timeout + sum(sizes[:count]) / _SLOW_BYTES_PER_SECOND,
+                      self._timeout)
+        fetched: list[memoryview] = []
+        try:
+            get = session.store.aio._pin_some(tuple(call.names[:count]), seconds, True, (Error,))
+            for each in await asyncio.wait_for(get, seconds + self._lookup_timeout):
+                if isinstance(each, Exception):
+                    call.outcomes[len(fetched)] = not isinstance(each, NotFoundError) and each
+                    break
+                fetched.append(each.view())
+        finally:
+            call.outcomes.update(dict.fromkeys(range(self.holds.settle(hold, fetched)), True))
+
+    async def read(self, call: Call) -> None:
+        names = dict(enumerate(call.names))
+        if call.held:
+            for index, data in list(call.held.items()):
+                fits = judge(names.pop(index), call.pages.sizes[index], [data.nbytes])
+                if fits is not True:
+                    call.outcomes[index] = fits
+                    del call.held[index]
+            await asyncio.wrap_future(
+                self._copier.submit(call.pages.streams.run, call.pages.fill, call.held))
+            call.outcomes.update(dict.fromkeys(call.held, True))
+        if names:
+            call.session = await self.link.session(self._timeout)
+            await self._read_stored(call.session, call, names)
+
+    async def write(self, call: Call) -> None:
+        session = call.session = await self.link.session(self._timeout)
+        # Of a repeated key, the first page is stored.
+        first = {name: index for index, name in reversed(list(enumerate(call.names)))}
+        indices, sizes = sorted(first.values()), call.pages.sizes
+        found = dict(zip(indices, await self._look_up(session, (call.names[n] for n in indices))))
+        await self._put(session, call, [n for n in found if not found[n].exists], replace=False)
+        if taken := [n for n, each in call.outcomes.items() if isinstance(each, ExistsError)]:
+            found.update(zip(taken, await self._look_up(session, (call.names[n] for n in taken))))
+        fits = {n: each.size == sizes[n] for n, each in found.items() if each.exists}
+        call.outcomes.update(dict.fromkeys(taken, True) | fits)
+        await self._put(session, call, [n for n in fits if not fits[n]], replace=True)
+        for index, name in enumerate(call.names):
+            call.outcomes[index] = call.outcomes.get(first[name], False)
+
+    async def delete(self, call: Call) -> None:
+        session = call.session = await self.link.session(self._timeout)
+        errors = await session.store.aio.delete_many(call.names, return_exceptions=True)
+        call.outcomes.update(enumerate(error or True for error in errors))
+
+    async def clear(self, call: Call) -> None:
+        session = call.session = await self.link.session(self._timeout)
+        await asyncio.wrap_future(self._replacer.submit(session.store.delete_prefix, call.names[0]))
+        call.outcomes[0] = True
+
+    async def _look_up(self, session: Session, names: Iterable[str]) -> list[Presence]:
+        """Has its own timeout, because libobj would wait 10 s longer for a stopped daemon."""
+        lookup = session.store.aio.lookup(names, self._lookup_timeout, miss_fast=True)
+        return await asyncio.wait_for(lookup, 2 * self._lookup_timeout)
+
+    async def _read_stored(self, session: Session, call: Call, names: dict[int, str]) -> None:
+        reads, deadline = call.pages.reads(session, names, call.outcomes), Deadline(self._timeout)
+
+        def read(ranges: list[Any], seconds: float) -> list[Any]:
+            if not isinstance(call.pages, OnDevice):
+                return session.store.read_ranges_into(ranges, seconds, **_READ_OPTIONS)
+            staged = Read(seconds, if_exists=True, clip=False, is_staged=True, **_READ_OPTIONS)
+            return run(session.store, staged.into(ranges))
+
+        def fill() -> None:
+            with contextlib.closing(reads), contextlib.suppress(StopIteration):
+                ranges = next(reads)
+                while True:
+                    ranges = reads.send(read(ranges, _left(deadline)))
+
+        if call.pages.streams.devices:  # the loop must not wait for a device
+            await asyncio.wrap_future(self._uploaders.submit(call.pages.streams.run, fill))
+            return
+        if self._idle_readers == 0:
+            with contextlib.closing(reads), contextlib.suppress(StopIteration):
+                ranges = next(reads)
+                while True:
+                    ranges = reads.send(await session.store.aio.read_ranges_into(
+                        ranges, _left(deadline), **_READ_OPTIONS))
+            return
+        self._idle_readers -= 1
+        try:
+            await asyncio.wrap_future(self._readers.submit(fill))
+        finally:
+            self._idle_readers += 1
+
+    async def _put(self, session: Session, call: Call, indices: list[int], replace: bool) -> None:
+        def put() -> None:
+            for batch in sources:
+                # With a scope from $OBJD_SCOPE, the pages would end with the job.
+                errors = session.store.put_buffers(
+                    {call.names[index]: parts for index, parts in batch.items()}, cache=True,
+                    scope="", replace=replace, timeout=_left(deadline), return_exceptions=True)
+                for index, error in zip(batch, errors):
+                    call.outcomes[index] = error or True
+                    call.stored_bytes += 0 if error else call.pages.sizes[index]
+
+        def put_and_close() -> None:
+            with contextlib.closing(sources):
+                call.pages.streams.run(put)
+
+        sources, deadline = call.pages.sources(indices), Deadline(self._timeout)
+        if indices:
+            thread = self._replacer if replace else self._writer
+            await asyncio.wrap_future(thread.submit(put_and_close))

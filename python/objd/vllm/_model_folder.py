@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the tensors of a model's folder of safetensors files in the store."""
+import json
+import math
+import re
+
+from objd._files import Files, Version, _part
+from objd.torch import _safetensors
+from objd.torch._tensor_reads import Shard, Span, Stored
+
+_INDEX = "model.safetensors.index.json"
+_LENGTH_BYTES = 8  # a file begins with the length of its header
+_HEADER_BYTES_MAX = 100_000_000  # as the format says
+_MALFORMED = ValueError, TypeError, KeyError, AttributeError
+
+
+def describe(files: Files, folder: str) -> tuple[list[Version], dict[str, Stored]]:
+    """Returns the files that hold the weights, and their tensors in the order of their bytes."""
+    index = _read_index(files, f"{folder}/{_INDEX}")
+    versions: list[Version] = []
+    tensors: dict[str, Stored] = {}
+    for file_name in sorted(set(index.values()) or _list(files, folder)):
+        try:
+            versions.append(files.need(f"{folder}/{file_name}"))
+        except FileNotFoundError:
+            raise FileNotFoundError(f"the store has no file {folder}/{file_name}: check the "
+                                    "folder's name, or put it with `objctl put`") from None
+        for name, stored in _read_header(files, versions[-1]).items():
+            if index.get(name, file_name) != file_name:
+                continue
+            if tensors.setdefault(name, stored) is not stored:
+                raise ValueError(f"{name} is in {folder}/{file_name} and in another file: remove "
+                                 f"one of them, or add {_INDEX}")
+    if missing := min(index.keys() - tensors.keys(), default=None):
+        raise ValueError(f"{folder}/{index[missing]} lacks {missing}, although {_INDEX} names it: "
+                         "put the folder again")
+    return versions, tensors
+
+
+def _read_index(files: Files, name: str) -> dict[str, str]:
+    try:
+        text = files.read_newest(name, None, None)
+    except FileNotFoundError:
+        return {}
+    try:
+        return {tensor: str(file) for tensor, file in json.loads(text)["weight_map"].items()}
+    except _MALFORMED as error:
+        raise ValueError(f"{name} has no valid weight_map ({error!r}): put it again") from None
+
+
+def _list(files: Files, folder: str) -> set[str]:
+    """Includes the files that the numbers in the names of the others promise."""
+    names = {str(entry.name).removeprefix(folder + "/")
+             for entry in files.entries(folder + "/", "/")
+             if str(entry.name).endswith(".safetensors")}
+    for name in list(names):
+        if match := re.fullmatch(r"(.*)-(\d+)-of-(\d{1,6})\.safetensors", name):
+            names.update(f"{match[1]}-{number:0{len(match[2])}}-of-{match[3]}.safetensors"
+                         for number in range(1, int(match[3]) + 1))
+    return names or {"model.safetensors"}
+
+
+def _read_header(files: Files, file: Version) -> dict[str, Stored]:
+    start = _LENGTH_BYTES + int.from_bytes(files.read(file, 0, _LENGTH_BYTES), "little")
+    text = files.read(file, _LENGTH_BYTES, start) if start <= _HEADER_BYTES_MAX else b""
+    tensors = {}
+    try:
+        header = json.loads(text)
+        header.pop("__metadata__", None)
+        for name, each in sorted(header.items(), key=lambda item: int(item[1]["data_offsets"][0])):
+            dtype, shape = _safetensors.from_header(name, each)
+            begin, end = (start + int(offset) for offset in each["data_offsets"])
+            if (min(shape, default=0) < 0 or not start <= begin <= end <= file.size
+                    or end - begin != math.prod(shape) * dtype.itemsize):
+                raise ValueError(f"the bytes of {name} do not fit its shape or the file")
+            shards = [Shard((), _spans(file, begin, end))] if begin < end else []
+            tensors[name] = Stored(shape, dtype, shards)
+    except (*_MALFORMED, IndexError) as error:
+        raise ValueError(f"{file.name} is not a whole safetensors file ({error}): check its "
+                         "source, and put it again") from None
+    return tensors
+
+
+def _spans(file: Version, begin: int, end: int) -> list[Span]:
+    if not file.scope:
+        return [Span(file.name, begin, end - begin, file.number)]
+    spans = []
+    while begin < end:
+        number, offset = divmod(begin, file.part_size)
+        size = min(end - begin, file.part_size - offset)
+        spans.append(Span(_part(file.scope, number), offset, size))
+        begin += size
+    return spans
