@@ -17,12 +17,21 @@ PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "d
 FIGURES = ROOT / "docs/internals/figures.md"
 TABLES = {"figures": FIGURES, "verbs": FIGURES, "instructions": FIGURES, "scale": FIGURES,
           "spread": PAGE, "peers": PAGE, "streams": PAGE, "trouble": PAGE, "adapters": PAGE}
-# The rows of the table "spread" that the README shows.
-HEADLINES = ["first read", "repeated read", "first read of 128 keys", "repeated read of 128 keys",
-             "256 shuffled samples, by reads", "256 shuffled samples, by gets", "miss",
-             "lookup of 128 keys, half absent", "replace", "delete of 1,000 keys",
-             "hand-off of 4 KiB"]
-HEADLINE_COLUMNS = 5  # the work, and the median time of each system
+# The rows that the README shows: the table, the label there, and what the README adds to it.
+HEADLINES = [("peers", "local get, 1 MiB", ""),
+             ("peers", "remote get, 64 MiB", ""),
+             ("adapters", "checkpoint save, 512 MiB", ""),
+             ("adapters", "checkpoint load, 512 MiB", ""),
+             ("peers", "remote read, 64 MiB", ""),
+             ("spread", "first read", ", 4 KiB"),
+             ("spread", "256 shuffled samples, by gets", ""),
+             ("spread", "lookup of 128 keys, half absent", ""),
+             ("spread", "replace", ", 4 KiB"),
+             ("spread", "delete of 1,000 keys", ""),
+             ("spread", "hand-off of 4 KiB", "")]
+PEERS = ["Ray", "Redis", "memcached", "Open MPI"]
+
+Row = dict[str, str]  # the cells of a table's row, by the heads of their columns
 
 
 def block(page: str, name: str) -> re.Match[str]:
@@ -38,13 +47,52 @@ def fill(path: pathlib.Path, name: str, text: str) -> None:
     path.write_text(f"{page[:start]}\n{text.strip()}\n\n{page[end:]}")
 
 
-def headlines(text: str) -> str:
-    """Returns the README's part of the table "spread", under its machine."""
-    machine, *lines = text.strip().splitlines()
-    rows = [line.split("|")[1:1 + HEADLINE_COLUMNS] for line in lines if line.startswith("|")]
-    by_label = {row[0].strip(): row for row in rows}
-    chosen = rows and [*rows[:2], *(by_label[label] for label in HEADLINES)]
-    return "\n".join([machine, "", *(f"|{'|'.join(row)}|" for row in chosen)]).strip()
+def rows_of(text: str) -> list[Row]:
+    head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]]
+                      for line in text.splitlines() if line.startswith("|"))
+    return [dict(zip(head, row)) for row in rows]
+
+
+def table_of(rows: list[Row]) -> str:
+    return "\n".join([f"| {' | '.join(rows[0])} |", "|---" * len(rows[0]) + "|",
+                      *(f"| {' | '.join(row.values())} |" for row in rows)])
+
+
+def ratio_in(cell: str) -> str:
+    """Returns the "1,200" of a cell such as "3 ms (1,200x)"."""
+    return cell.partition("(")[2].removesuffix("x)")
+
+
+def comparisons(row: Row) -> str:
+    """Names each other system of the row, with its time over objd's."""
+    if "speed-up" in row:
+        return f"{row['baseline in the same run'].partition(':')[0]} {row['speed-up']}x"
+    return ", ".join(f"{peer} {ratio_in(row[peer])}x" for peer in PEERS
+                     if ratio_in(row.get(peer, "")))
+
+
+def headlines(page: str) -> str:
+    """Returns the README's rows of the tables in `page`, under the machines that ran them."""
+    machines, rows = [], []
+    for table, label, addition in HEADLINES:
+        text = block(page, table)[1]
+        machines += re.findall(r"^(\d+ CPUs .*), Linux", text, re.MULTILINE)
+        row = {each["work"]: each for each in rows_of(text)}[label]
+        rows.append({"work": label + addition, "objd": row["objd"].strip("*"),
+                     "others' time over objd's": comparisons(row)})
+    return f"{' or '.join(dict.fromkeys(machines))}, TCP on loopback.\n\n{table_of(rows)}"
+
+
+def shorten_spread(text: str) -> str:
+    """Drops objd's mean from the table "spread", and all peers' CPU times but the least."""
+    dropped = ["objd's mean", *(f"CPU, {peer}" for peer in PEERS)]
+    rows = []
+    for row in rows_of(text):
+        cpu_times = [row[f"CPU, {peer}"] for peer in PEERS if ratio_in(row.get(f"CPU, {peer}", ""))]
+        least = min(cpu_times, key=lambda cell: float(ratio_in(cell).replace(",", "")), default="-")
+        kept = {head: cell for head, cell in row.items() if head not in dropped}
+        rows.append({**kept, "CPU, best peer": least})
+    return text.partition("|")[0] + table_of(rows)
 
 
 def split_aims(text: str) -> tuple[str, str]:
@@ -106,17 +154,22 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
     scripts = (["tests/cluster/trouble_test.py"] if table == "trouble"
                else ["bench/python/instructions.py", "bench/python/direct_counts.py",
                      "bench/python/unhinted_counts.py"])
-    return "".join(output("env", f"PATH={path}", f"PYTHONPATH={arguments.build}/python",
-                          ROOT / script) for script in scripts)
+    modules = f"{arguments.build}/python:{ROOT}/tests"
+    return "".join(output("env", f"PATH={path}", f"PYTHONPATH={modules}", ROOT / script)
+                   for script in scripts)
 
 
-def publish(table: str, text: str) -> None:
+def publish(table: str, text: str, release: str) -> None:
+    """Replaces a whole table, and names `release`, such as "objd 0.4.0", if `text` does not."""
+    if release not in text:
+        text = f"One run of {release}.\n\n{text}"
     if table == "adapters":
         text, aims = split_aims(text)
         fill(FIGURES, "adapter aims", aims)
-    fill(TABLES[table], table, text)
     if table == "spread":
-        fill(README, "headlines", headlines(text))
+        text = shorten_spread(text)
+    fill(TABLES[table], table, text)
+    fill(README, "headlines", headlines(PAGE.read_text()))
 
 
 def main() -> None:
@@ -126,14 +179,15 @@ def main() -> None:
     parser.add_argument("--repeat", type=int, default=3, help="runs of each figure (default: 3)")
     parser.add_argument("--ray-python", default=sys.executable, metavar="PROGRAM")
     parser.add_argument("--hosts-python", default=sys.executable, metavar="PROGRAM",
-                        help="a Python that has the hosts of the adapters")
+                        help="a Python that has the adapters' frameworks")
     parser.add_argument("--adios2", metavar="PREFIX", help="an ADIOS2 for the table of streams")
     parser.add_argument("--streams-program", metavar="FILE",
                         help="the compiled bench/streams/steps.c (default: that of the build)")
     arguments = parser.parse_args()
     arguments.build = os.path.abspath(arguments.build)
+    release = output(f"{arguments.build}/tools/objd/objd", "--version").strip()
     for table in arguments.tables:
-        publish(table, measure(table, arguments))
+        publish(table, measure(table, arguments), release)
 
 
 if __name__ == "__main__":
