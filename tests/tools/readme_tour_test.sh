@@ -79,7 +79,7 @@ cmp "$dir/one/model.bin" "$dir/two/copy.bin"
 
 {
   echo 'objd --config /dev/null --object-store-memory 64M &'
-  echo 'until objctl status > /dev/null 2>&1; do sleep 0.1; done'
+  echo 'objctl status --wait > /dev/null'
   echo 'rm copy.bin; objctl put model.bin --name model-7'
   commands "$guide" 'Batches, ranges and tickets'
   echo 'batches | grep -x "100 of 100 records exist, and their numbers add up to 4950"'
