@@ -144,11 +144,11 @@ objects, and so does a worker's second objrun. A shell may lie between torchrun 
 container.
 
 The job may restart with fewer, more or other hosts. A lost host takes its copies along, so put what must survive with
-replicas. If that host ran the directory, another one takes over at the restart; guests on other hosts must then join
+replicas. If that host ran the directory, another one takes over at the restart; *--join* programs on other hosts must then join
 again. With *--coordinator*, a job of several hosts needs that _HOST_ or a replacement with its name. A job that begins
 on one host keeps its objects as it grows only if torchrun has "--nnodes MIN:MAX".
 
-If a job with a name has ended while a *--join* guest keeps its store, the next launch with that name adopts the store,
+If a job with a name has ended while a *--join* program keeps its store, the next launch with that name adopts the store,
 on the same hosts or on others.
 
 A daemon that already runs keeps its *--memory*, *--spill*, *--set* and *--interface*. objrun warns if a later launch
@@ -207,7 +207,7 @@ user can connect to the daemons' sockets. A job that may have several hosts, or 
 system chooses. Its traffic is not encrypted, so use a network where strangers cannot capture it.
 
 A peer must prove the secret first, at the coordinator and at the daemons, which run with *old_peers* = refuse. All hosts
-of a job, and its *--join* guests, therefore need release 0.4 or later.
+of a job, and its *--join* programs, therefore need release 0.4 or later.
 
 With *--coordinator* the hosts derive the job's secret from OBJRUN_SECRET, which never crosses the network.
 *Without that variable, anyone who reaches the port while the job starts can join it as one of its hosts.* The port
