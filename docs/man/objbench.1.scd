@@ -34,6 +34,7 @@ reaches its target. Ratios carry over to other machines better than absolute num
 *objbench accept* tests the hosts of one *objrun*(1) and their RDMA cards, and writes one report.
 
 The other commands describe the machine, start private daemons in a temporary folder, and clean up afterwards.
+Their option *--objd* _PATH_ names the daemon to start; the default is the one beside objbench.
 No command reports times from a debug or sanitizer build; *shuffle*, *cache* and *accept* run there without them.
 
 *--help* after a command shows that command's options.
@@ -72,9 +73,6 @@ No command reports times from a debug or sanitizer build; *shuffle*, *cache* and
 
 *--memory* _SIZE_
 	Arena size of the private objd. Default: what the load needs.
-
-*--objd* _PATH_
-	The daemon to start. Default: the one beside objbench.
 
 *--json*
 	Print the report as one JSON object.
@@ -117,9 +115,6 @@ once. Only the gets are timed. After each round, one object of each reader is co
 *--transports* _LIST_
 	The transports that UCX may use (UCX_TLS) between the private nodes, and in the comparison: *tcp* (the default), or
 	*tcp,shm* for shared memory.
-
-*--objd* _PATH_
-	The daemon to start. Default: the one beside objbench.
 
 *--socket* _PATH_
 	Load a running cluster instead. Give this option once for each node.
@@ -171,9 +166,6 @@ message that names the client.
 *--directory* _PATH_
 	A folder for the spill directories, with room for all the data. Default: *TMPDIR*, else /tmp.
 
-*--objd* _PATH_
-	The daemon to start. Default: the one beside objbench.
-
 *--json*
 	Print one JSON object a line for each ratio: ratio, nodes, clients, memory_bytes, objects, checked_bytes,
 	map_seconds, reduce_seconds and bytes_per_second. The last three are null in a debug or sanitizer build.
@@ -224,9 +216,6 @@ blocks in a turn. Recent conversations go on more often than old ones.
 *--transports* _LIST_
 	As for *remote*. Default: tcp.
 
-*--objd* _PATH_
-	The daemon to start. Default: the one beside objbench.
-
 *--json*
 	Print one JSON object: nodes, writers, memory_bytes, block_bytes, requests, blocks, hits, ideal_hits, hit_rate,
 	ideal_hit_rate, ratio, moved_bytes and remote_read_bytes. The ratio is null if the ideal cache has no hit.
@@ -266,9 +255,6 @@ before its bytes are on disk.
 *--directory* _PATH_
 	A folder on the disk to measure. Default: *TMPDIR*, else /tmp.
 
-*--objd* _PATH_
-	The daemon to start. Default: the one beside objbench.
-
 *--compare*
 	Also run *fio* (Debian package fio) for each pass, on the files that objd wrote, with io_uring, O_DIRECT, and
 	objd's block size and depth. The table shows the block size: objects below 64K are packed and written 1M at a
@@ -285,7 +271,7 @@ before its bytes are on disk.
 
 Without a _NAME_, objbench measures all figures. If this build or machine cannot measure one, objbench prints
 the reason. *--repeat* _N_ measures each figure _N_ times and reports the median. *--list* prints names and targets
-without measuring. *--objd* _PATH_ names the daemon to measure. *--rdma-device* _DEVICE_[:_PORT_] names the device
+without measuring. *--rdma-device* _DEVICE_[:_PORT_] names the device
 for the verbs figures; the default is the first with an active port.
 
 With *--json* each line is one object: figure, value, unit, better ("lower" or "higher"), yardstick,
@@ -300,187 +286,179 @@ pool, so they show what a user without root gets.
 
 *local_get_hit_10k*
 	Get and release of a sealed 1 KiB object out of 10 thousand: ns, p50. Baseline: one shared-ring
-	round trip. Target: at most 100 ns.
+	round trip.
 
 *local_get_hit_1m*
 	The same out of 1 million, in random order. Baseline: two dependent cache misses, timed by following a
-	random cycle of pointers through 512 MiB of the same arena. Target: ratio at most 1.5.
+	random cycle of pointers through 512 MiB of the same arena.
 
 *local_get_hit_2_clients*
-	One hot object, two processes: ns for each. Baseline: local_get_hit_10k. Target: ratio at most
-	1.2.
+	One hot object, two processes: ns for each. Baseline: local_get_hit_10k.
 
 *local_put_1k_awake*
-	Put of 1 KiB while the daemon polls: us, p50. Baseline: shared-ring round trip. Target: at most
-	3 us.
+	Put of 1 KiB while the daemon polls: us, p50. Baseline: shared-ring round trip.
 
 *local_put_1k_asleep*
-	The same while the daemon sleeps. Baseline: eventfd ping-pong. Target: ratio at most 1.5.
+	The same while the daemon sleeps. Baseline: eventfd ping-pong.
 
 *local_put_1k_listening*
 	Put of 1 KiB on a node that has *listen* and runs the directory: us, the median of the means of 1,000 puts in a
-	row. Baseline: the same on a node alone. Target: ratio at most 2.
+	row. Baseline: the same on a node alone.
 
 *local_put_1k_64_in_flight*
-	Puts of 1 KiB a second by one client, 64 in flight. Target: at least 500,000 a second.
+	Puts of 1 KiB a second by one client, 64 in flight.
 
 *local_put_64m*, *local_put_1g*
 	GB/s, also of the very first put of a fresh process. Baseline: the best of memcpy and a
-	non-temporal copy into the same warm memory. Target: ratio at least 0.9.
+	non-temporal copy into the same warm memory.
 
 *local_put_64m_first*
 	GB/s of the first put of 64 MiB of a fresh process, the median of five processes. Baseline: their later puts.
-	Target: ratio at least 0.8.
 
 *local_delete*
-	Delete of a 1 KiB object: us, p50. Target: at most 3 us.
+	Delete of a 1 KiB object: us, p50.
 
 *local_evict*
-	Evicting one object, when 100,000 make room: us. Target: at most 1 us.
+	Evicting one object, when 100,000 make room: us.
 
 *list_first_page*
 	The first page of 256 names, on a node that is alone and has a million: us, p50. Baseline: the same among
-	1,000 names. Target: ratio at most 2.
+	1,000 names.
 
 *idle_cpu*
-	The idle daemon's CPU use: % of a core. Target: below 1.
+	The idle daemon's CPU use: % of a core.
 
 *restart_pause*, *restart_pause_1g*
 	The longest call of a reader during *objctl restart*, on a node alone with a million objects in 8 GiB and in
-	1 GiB: s. Target: at most 0.5 s.
+	1 GiB: s.
 
 The following figures start two nodes on the loopback interface, over TCP unless stated otherwise. Gets are of
 objects that the reader's node does not have. A baseline from *ucx_perftest* runs after the nodes have stopped.
 
 *ucx_tcp_pull_64m*, *ucx_tcp_pull_1g*
 	GB/s of a get of one object, its lookup included. Baseline: one raw TCP stream between two
-	processes, from and into buffers of the object's size. Target: ratio at least 1.
+	processes, from and into buffers of the object's size.
 
 *ucx_shm_pull_64m*
-	The same over shared memory. Baseline: *ucx_perftest -t ucp_get* with messages of 64 MiB. Target:
-	ratio at least 0.9.
+	The same over shared memory. Baseline: *ucx_perftest -t ucp_get* with messages of 64 MiB.
 
 *ucx_tcp_multi_get_4k*
-	Objects a second, 10,000 of 4 KiB in one call. Target: at least 100,000 a second.
+	Objects a second, 10,000 of 4 KiB in one call.
 
 *ucx_tcp_get_4k_cached*, *ucx_tcp_get_4k_cold*
 	One get of 4 KiB: us, p50; cached means by a ticket, which names the holder, and cold by id, without hints
 	or guesses. The figure is refused if the directory's count of messages shows another path. Baseline of cached:
 	three processes that only pass 4 KiB on. The first signals the second through shared memory, and the second
 	fetches 4 KiB from the third over TCP. Baseline of cold: the same plus one round trip of 64-byte active
-	messages, which is twice what *ucx_perftest -t ucp_am_lat* prints. Targets: ratio at most 1.3, and at most 1.6.
+	messages, which is twice what *ucx_perftest -t ucp_am_lat* prints.
 
 *tcp_read_4k*, *tcp_read_1m*
 	One direct read of a fresh object into ordinary memory: us, p50. The client guesses the holder. Baseline: a process
-	asks a second one for as many bytes, always the same ones, over TCP. Target: ratio at most 1.15.
+	asks a second one for as many bytes, always the same ones, over TCP.
 
 *ucx_tcp_registered_8m*, *ucx_tcp_registered_128k*
 	GB/s of one *obj_read_ranges*() of 32 objects of 8 MiB, or of 128 objects of 128 KiB, into a buffer of
-	*obj_alloc*(). Baseline: a multi-get of the same objects. Target: ratio at least 1.
+	*obj_alloc*(). Baseline: a multi-get of the same objects.
 
 *ucx_tcp_ranges_8m*, *ucx_tcp_ranges_128k*
-	The same into ordinary memory. Target: ratio at least 0.8.
+	The same into ordinary memory.
 
 *pull_rate_limit_error*
-	The deviation of pulls from their pull_bandwidth over 5 s: %. Target: at most 5.
+	The deviation of pulls from their pull_bandwidth over 5 s: %.
 
 *pull_fairness*
-	Two gets of 256 MiB that start at once: the slower rate divided by the faster. Target: at least
-	0.9.
+	Two gets of 256 MiB that start at once: the slower rate divided by the faster.
 
 *get_64k_beside_prefetch*
-	Get of 64 KiB while a prefetch of 1 GiB runs: us, p50. Baseline: the same on an idle link. Target:
-	ratio at most 3.
+	Get of 64 KiB while a prefetch of 1 GiB runs: us, p50. Baseline: the same on an idle link.
 
 *broadcast_holder_bytes*
 	Eight nodes get one object of 64 MiB at once. The bytes that they receive from its holder, in sizes
-	of the object, in the worst of five rounds. Target: at most 2.
+	of the object, in the worst of five rounds.
 
 *broadcast_64m*
 	The time until all eight have it: ms, p50. Baseline: the get of one node. All nodes share the
-	machine's cores. Target: ratio at most 8.
+	machine's cores.
 
 *pooled_puts_1m*
 	Cache puts of 1 MiB on a full node, which hands one object to an empty node over TCP for each: GB/s.
-	Baseline: gets of such objects by that node, 16 at a time. Target: ratio at least 0.7.
+	Baseline: gets of such objects by that node, 16 at a time.
 
 *replicated_put_64m*
 	Put of 64 MiB with two replicas, over TCP: ms, p50. Baseline: a plain put and then a get on the other
-	node. Target: ratio at most 1.3.
+	node.
 
 *repair_1g*
 	Time from the first byte to the last replica, when a node with 16 objects of 64 MiB is lost: s. Baseline:
-	a raw TCP stream of 1 GiB. Target: ratio at most 2.
+	a raw TCP stream of 1 GiB.
 
 *delete_only_copy*
 	Delete of an object of 1 KiB that only this node holds, among three nodes: us, p50. Another node runs the
-	directory. Baseline: the exclusive put of that object. Target: ratio at most 1.2.
+	directory. Baseline: the exclusive put of that object.
 
 *delete_32_nodes*
-	The same delete among 32 nodes, all on this machine. Baseline: among three. Target: ratio at most 2.
+	The same delete among 32 nodes, all on this machine. Baseline: among three.
 
 *replace_4k*
 	Median time of a replace of 4 KiB, of which one other node has a copy. Neither node runs the directory.
-	Baseline: an exclusive put of that size. Target: ratio at most 2.
+	Baseline: an exclusive put of that size.
 
 *replicated_replace_64m*
-	Median time of a replace of 64 MiB with two replicas. Baseline: a plain put with two. Target: ratio at most 1.3.
+	Median time of a replace of 64 MiB with two replicas. Baseline: a plain put with two.
 
 *node_bytes_plain*, *node_bytes_named*, *directory_bytes_plain*, *directory_bytes_named*
 	Memory for each of 250,000 empty objects in their node, without the arena, and in the directory: bytes.
-	The named objects are kept, and have a TTL and a name of 32 bytes. Targets: at most 200, 500, 128 and 400.
+	The named objects are kept, and have a TTL and a name of 32 bytes.
 
 For the following figures, objbench connects to a private directory over TCP, as a node does.
 
 *directory_updates*, *directory_lookups*
-	Batched location updates, and lookups, a second. Target: at least 1,000,000 a second.
+	Batched location updates, and lookups, a second.
 
 *directory_round_trip*
-	One lookup: us. Baseline: a round trip of active messages. Target: ratio at most 1.3.
+	One lookup: us. Baseline: a round trip of active messages.
 
 *lookup_128*
 	A client's *obj_lookup*() of 128 objects of another node, through its daemon: us. Baseline: directory_round_trip,
-	which has no client. Target: ratio at most 3.
+	which has no client.
 
 *directory_updates_1_backup*, *directory_updates_2_backups*
-	Updates a second with two, and with three, directories. Baseline: directory_updates. Targets: ratio at least
-	0.4, and at least 0.2.
+	Updates a second with two, and with three, directories. Baseline: directory_updates.
 
 *directory_failover*
-	Time from the death of the queried directory to the first answer of the next one: s. Target: at most 3.
+	Time from the death of the queried directory to the first answer of the next one: s.
 
 The following figures need an RDMA device. Both nodes listen on its address, with *transport = verbs*. The
 baselines from Debian's perftest run on the same device while no node runs.
 
 *verbs_pull_64m*
 	MB/s of a get of one object of 64 MiB, its lookup included. Baseline: *ib_read_bw* with 16 reads of 1
-	MiB in flight. Target: ratio at least 0.95.
+	MiB in flight.
 
 *verbs_get_4k_cached*
 	One get of 4 KiB by a ticket, which names the holder: us, p50. Baseline: *ib_read_lat* of
-	4 KiB. Target: ratio at most 3 on an RDMA card. A software device such as soft-RoCE has no target, because
+	4 KiB. A software device such as soft-RoCE has no target for this figure and the next, because
 	system calls and context switches dominate the time there.
 
 *verbs_get_4k_cold*
 	The same get when the reader's node must first ask the directory, which it does over TCP. Baseline:
-	*ib_read_lat* of 4 KiB. Target: ratio at most 15 on an RDMA card.
+	*ib_read_lat* of 4 KiB.
 
 *verbs_read_4k*, *verbs_read_4k_again*
 	One direct read of 4 KiB into ordinary memory: us, p50. The first reads fresh objects, which the client must find in
-	the holder's table, and the second the same object. Baseline: *ib_read_lat* of 4 KiB. Targets: ratio at most 4, and
-	at most 2.
+	the holder's table, and the second the same object. Baseline: *ib_read_lat* of 4 KiB.
 
 *verbs_multi_get_4k*
 	Objects a second, 1,000 of 4 KiB in one call. Baseline: reads a second of *ib_read_bw*, 128 of 4 KiB in
-	flight. Target: ratio at least 0.5.
+	flight.
 
 *verbs_registered_8m*, *verbs_registered_128k*
 	MB/s of the reads of ucx_tcp_registered_8m and ucx_tcp_registered_128k. The note says how many bytes a CPU
-	copied. Baseline: *ib_read_bw* with 16 reads of 1 MiB, or of 128 KiB, in flight. Target: ratio at least 0.95.
+	copied. Baseline: *ib_read_bw* with 16 reads of 1 MiB, or of 128 KiB, in flight.
 
 *verbs_source_cpu*
 	CPU time of the source's threads during gets of 256 MiB: % of the elapsed time. Baseline: the same
-	with *transport = ucx*. The reader runs the directory. Target: ratio at most 0.1.
+	with *transport = ucx*. The reader runs the directory.
 
 The storage figures write at most 4 GiB to a folder below *TMPDIR* (default: /tmp) and remove it afterwards.
 *fio* runs on the files that objd wrote, with io_uring and O_DIRECT, and with its buffers on huge pages if any are
@@ -488,39 +466,34 @@ free. Objects are put without being filled and are viewed in place, so no copy i
 
 *spill_write_1m*, *spill_write_4k*
 	Spilling objects of 1 MiB and of 4 KiB, into files that were written before: GB/s. Baseline: *fio*
-	writing 1 MiB at depth 16, each file synced once. Target: ratio at least 0.9 and 0.7.
+	writing 1 MiB at depth 16, each file synced once.
 
 *durable_put_64m*
 	Durable put of 64 MiB with one replica: ms, p50. Baseline: a plain put, plus *fio* writing and syncing 64 MiB
-	in the same files. Target: ratio at most 1.2.
+	in the same files.
 
 *spill_read_1m*
 	Gets of objects of 1 MiB that are in storage: GB/s. Baseline: *fio* reading 1 MiB at depth 16.
-	Target: ratio at least 0.9.
 
 *restore_4k*
 	One multi-get of 100,000 objects of 4 KiB from storage, named in random order: objects a second. Baseline:
-	*fio* reading 4 KiB at random, depth 32. Target: ratio at least 0.7.
+	*fio* reading 4 KiB at random, depth 32.
 
 *restore_4k_single*
 	The same by single gets, 256 in flight, through an arena of 64 MiB.
 
 *spill_cpu*
 	CPU time of objd to spill or restore a GiB, whichever is higher: s. Baseline: the CPU time to checksum a
-	GiB of the same arena in pieces of 1 MiB, with the checksum that objd uses for storage. Target: ratio at most
-	2.5.
+	GiB of the same arena in pieces of 1 MiB, with the checksum that objd uses for storage.
 
 *spill_rss_growth*
-	Growth of objd's memory outside the arena while it spills ten times the arena: MiB. Target: at most
-	64.
+	Growth of objd's memory outside the arena while it spills ten times the arena: MiB.
 
 *working_set_3x*
-	Cyclic gets of a working set three times the size of the arena: GB/s. Baseline: spill_read_1m. Target: ratio at
-	least 0.8.
+	Cyclic gets of a working set three times the size of the arena: GB/s. Baseline: spill_read_1m.
 
 *get_beside_restores*
-	Getting and releasing an object in memory while another client restores objects: the 99th percentile in us. Target:
-	at most 5.
+	Getting and releasing an object in memory while another client restores objects: the 99th percentile in us.
 
 # ACCEPT
 

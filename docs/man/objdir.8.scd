@@ -33,18 +33,8 @@ A stale location is harmless, because a reader verifies each copy at its holder.
 	Read this configuration file instead of /etc/objd/objdir.conf. The file must exist, whereas the
 	default file is optional.
 
-*--print-config*
-	Print the effective value and the source of each setting, and exit. The output is a valid
-	configuration file.
-
-*--check-config*
-	Say what is wrong with the configuration, if anything, and exit.
-
-*--version*
-	Print the version, and exit.
-
-*-h*, *--help*
-	Print help, and exit.
+*--print-config*, *--check-config*, *--version*, *-h*, *--help*
+	As for *objd*(8). The output of *--print-config* is a valid configuration file.
 
 The following options are also keys of the configuration file, with underscores for dashes. An option overrides
 the file, and the file overrides the default.
@@ -93,8 +83,7 @@ the file, and the file overrides the default.
 	A node that makes no progress for this long while it lists its copies is declared dead. Default 10000.
 
 *--node-loss-timeout-s* _SECONDS_
-	A node that is silent for this long is lost: its replicas are restored elsewhere, its members leave their scopes,
-	and kept objects that only it held are reported as lost. objdir also waits this long after its start. Default 10.
+	As in *objd.conf*(5). objdir also waits this long after its start. Default 10.
 
 *--tombstone-retention-s* _SECONDS_
 	How long objdir keeps a delete that an absent node has missed. A node that returns later withholds the objects that
