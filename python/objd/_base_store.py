@@ -121,7 +121,10 @@ class BaseStore(Client):
                ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
                durable: bool = False, replace: bool = False, visible: bool = False,
                if_version: int | None = None) -> Draft:
-        """Reserves an object of `size` bytes, to be filled in place. The rest is as for put()."""
+        """Reserves an object of `size` bytes, and returns a Draft to be filled in place.
+
+        The options are those of put().
+        """
         options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable, replace,
                              visible, if_version)
         size = operator.index(size)
@@ -165,13 +168,16 @@ class BaseStore(Client):
         return _encoding.decode(pin, writable, copy, device)
 
     def losses(self, scope: str | None = None) -> Losses:
-        """Subscribes to the losses of a scope's kept objects; "" stands for those without one."""
+        """Subscribes to the losses of a scope's kept objects, and returns a Losses.
+
+        None means $OBJD_SCOPE, and "" the objects without a scope.
+        """
         return Losses(*self._subscribe_losses(scope))
 
     def close(self) -> None:
         """Aborts drafts and streams, interrupts waiting calls, and stops a daemon of start().
 
-        Values that were read stay valid.
+        Waiting threads and tasks raise ClosedError. Values that were read stay valid.
         """
         self._close()
         _awaiting.interrupt(self)

@@ -11,23 +11,36 @@ ARRIVAL_SECONDS: float
 
 @final
 class Id:
-    def __new__(cls, raw: bytes | bytearray | memoryview) -> Id: ...
+    """The key of an object. Ids can be compared, hashed and pickled."""
+    def __new__(cls, raw: bytes | bytearray | memoryview) -> Id:
+        """`raw` has 16 bytes, which `bytes(id)` returns."""
     @staticmethod
-    def random() -> Id: ...
+    def random() -> Id:
+        """Returns a random id."""
     @staticmethod
-    def from_name(name: str | Id) -> Id: ...
+    def from_name(name: str | Id) -> Id:
+        """Returns the id of a name of any length."""
     @staticmethod
-    def from_hex(text: str) -> Id: ...
-    def hex(self) -> str: ...
+    def from_hex(text: str) -> Id:
+        """Returns the id whose hex() is `text`."""
+    def hex(self) -> str:
+        """Returns the id as 32 hexadecimal digits."""
     def __bytes__(self) -> bytes: ...
 
 @final
 class Ticket:
-    def __new__(cls, raw: bytes | bytearray | memoryview) -> Ticket: ...
+    """Names an object and a node that holds it. Tickets can be compared, hashed and pickled."""
+    def __new__(cls, raw: bytes | bytearray | memoryview) -> Ticket:
+        """`raw` is `bytes(ticket)`: the 32 bytes of C's `struct obj_ticket`.
+
+        Other bytes raise ValueError.
+        """
     @staticmethod
-    def from_text(text: str) -> Ticket: ...
+    def from_text(text: str) -> Ticket:
+        """Parses `str(ticket)`, which is the text that objctl takes, or raises ValueError."""
     @property
-    def id(self) -> Id: ...
+    def id(self) -> Id:
+        """The id of the object."""
     def __bytes__(self) -> bytes: ...
 
 @final
@@ -62,11 +75,21 @@ class PutOptions:
 class Client:
     def __init__(self, path: bytes | None, read_only: bool, shares: bool = False) -> None: ...
     @property
-    def closed(self) -> bool: ...
+    def closed(self) -> bool:
+        """Whether close() was called."""
     def get_buffer(self, key: str | Id | Ticket, timeout: float | None | EllipsisType = ..., *,
-                   if_exists: bool = False) -> memoryview: ...
+                   if_exists: bool = False) -> memoryview:
+        """Returns the object's data as a read-only memoryview. Never unpickles.
+
+        `timeout` and `if_exists` are as for get().
+        """
     def read(self, key: str | Id | Ticket, timeout: float | None | EllipsisType = ..., *,
-             if_exists: bool = False) -> bytes: ...
+             if_exists: bool = False) -> bytes:
+        """Returns the object's data as bytes, wherever it is. No copy stays on this node.
+
+        This is the fastest way to a small remote object: a thread that keeps reading from a node
+        does so directly, in one round trip. The key may be a ticket.
+        """
     def _pin(self, key: str | Id | Ticket, timeout: float | None | EllipsisType,
              if_exists: bool) -> Pin: ...
     def _leave_if_shared(self) -> None: ...

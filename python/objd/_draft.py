@@ -9,8 +9,14 @@ from objd._core import Reservation
 class Draft:
     """An object that readers cannot see yet; Store.create() returns it.
 
-    As a context manager it yields `data`, then seals the object, or aborts it after an exception.
-    A draft that is dropped is aborted.
+    As a context manager it yields `data`, then seals the object, or aborts it after an exception. A
+    draft that is dropped is aborted.
+
+    Arrays and slices of `data` may outlive the draft, but then no longer reach the object. After an
+    abort, and in a forked child, their content is undefined.
+
+    A draft is staged in private memory and copied at the seal if it is smaller than 64 KiB, lies in
+    the fallback file, or the arena has hugetlb pages.
     """
 
     def __init__(self, reservation: Reservation) -> None:

@@ -9,7 +9,10 @@ from objd._errors import ClosedError
 
 
 class Loss(NamedTuple):
-    """The last copy of a kept object is gone."""
+    """The last copy of a kept object is gone.
+
+    `key` is the object's name, or else its id, and `node` is its last holder.
+    """
 
     key: str | _core.Id  # its name, or its id if it has none
     node: int  # its last holder
@@ -18,8 +21,9 @@ class Loss(NamedTuple):
 class Losses:
     """A subscription to the losses of one scope; Store.losses() returns one.
 
-    While it is open, gets of the scope's lost objects wait for a new put. An event can arrive
-    twice. Reading raises DisconnectedError once the daemon has ended.
+    While it is open, gets of the scope's lost objects wait for a new put. The events begin with
+    what is lost already, and one may come twice. Reading raises DisconnectedError once the store or
+    its daemon has ended. Under asyncio, read with `async for loss in losses`.
     """
 
     def __init__(self, descriptor: int, session: object) -> None:
@@ -27,13 +31,13 @@ class Losses:
         self._session: object = session  # the subscription ends with it
 
     def fileno(self) -> int:
-        """Returns a descriptor that is readable while an event waits."""
+        """Returns a descriptor for select and poll, which is readable while an event waits."""
         if self._socket.fileno() < 0:
             raise ClosedError("the subscription is closed")
         return self._socket.fileno()
 
     def read(self, timeout: float | None = 0) -> Loss | None:
-        """Returns the next event, or None if there is none within `timeout` seconds."""
+        """Returns the next Loss, or None if there is none within `timeout` seconds."""
         if timeout != 0:
             poll = select.poll()
             poll.register(self.fileno(), select.POLLIN)
@@ -58,6 +62,7 @@ class Losses:
         return loss
 
     def close(self) -> None:
+        """Ends the subscription, as the end of a with block does."""
         self._socket.close()
         self._session = None
 

@@ -157,6 +157,10 @@ class Ref:
 
     Only the process that put the object owns it. A pickled copy, or one that a forked child
     inherits, can read the object as long as the owner keeps its reference.
+
+    Dropping a reference never blocks. A background thread deletes the object soon afterwards, and
+    retries for a minute if that fails. The thread runs only while it has work. A fork waits for its
+    end up to 1 s, and the exit up to 3 s.
     """
 
     _owner: _Releaser | None = None

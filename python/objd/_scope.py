@@ -21,6 +21,10 @@ class Scope:
 
     The scope's objects are freed on all nodes when it is ended, or when its last member has been
     gone for the grace period. As a context manager it closes, and does not end, the scope.
+
+    A Scope that is dropped without close() leaves the store a member. An unpickled copy joins the
+    scope, and a forked child joins it with its first put. If the directory is silent, opening and
+    ending react to Ctrl-C only after 8 s.
     """
 
     def __init__(self, store: BaseStore, name: str, grace: float | None = None,

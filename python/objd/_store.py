@@ -29,9 +29,9 @@ _Key = TypeVar("_Key", bound=Key)
 class Store(BaseStore):
     """A connection to the objd of this machine; connect() and start() return one.
 
-    A key is a name or an Id. Timeouts are in seconds, and None means no limit. Threads may share a
-    store. A forked child and an unpickled copy connect again when they are first used. The
-    unpickled copies in a process share one session.
+    A key is a name or an Id. Timeouts are in seconds, and None means no limit. A store is a context
+    manager, and threads may share it. A forked child and an unpickled copy connect again when they
+    are first used. The unpickled copies in a process share one session.
     """
 
     @property
@@ -84,9 +84,9 @@ class Store(BaseStore):
                   device: Any = None) -> tuple[Any, int]:
         """Waits for a version above `after`, and returns the value and that version.
 
-        It may skip versions, and never misses the last. With `after` 0 it waits for the first, and
-        after a delete for the next put. Raises TimeoutError, or LostError if the last copy is
-        gone. It unpickles as get() does.
+        It does not poll. It may skip versions, and never misses the last. With `after` 0 it waits
+        for the first, and after a delete for the next put. Raises TimeoutError, or LostError if the
+        last copy is gone. It unpickles as get() does.
         """
         pin, version = _core.pin_newer(self, key, after, timeout)
         try:
@@ -116,10 +116,10 @@ class Store(BaseStore):
                timeout: float | None = 60.0, **options: Any) -> Any:
         """Replaces the value by `function(value)` atomically, and returns the new value.
 
-        If another writer comes first, `function` is called again with that writer's value. A
-        missing key has the value `default`, or raises KeyError. `timeout` covers all attempts, and
-        `options` are those of put(). Any other error of the put is raised, and its
-        `outcome_unknown` says whether the update may have taken effect.
+        If another writer comes first, `function` is called again with that writer's value. It waits
+        for no put: a missing key has the value `default`, or raises KeyError. `timeout` covers all
+        attempts, and then raises TimeoutError. `options` are those of put(). Any other error of the
+        put is raised, and its `outcome_unknown` says whether the update may have taken effect.
         """
         attempts = _updates.Attempts(key, timeout)
         while True:
@@ -138,8 +138,10 @@ class Store(BaseStore):
                  device: Any = None) -> list[Any]:
         """Returns the value of each key, under one timeout, or raises. Unpickles as get() does.
 
-        `default` takes the place of each missing object. With `return_exceptions`, the exception
-        of each other object that could not be fetched takes its place.
+        The objects are fetched together, and objd admits up to 65,536 keys as one call. It raises
+        for the first key that fails. `default` takes the place of each missing object. With
+        `return_exceptions`, the exception of each other object that could not be fetched takes its
+        place.
         """
         kinds = _batches.tolerated(default, return_exceptions)
         slots = _batches.pin_some(self, _several(keys), timeout, if_exists, kinds)
@@ -180,9 +182,10 @@ class Store(BaseStore):
                miss_fast: bool = False) -> list[Presence]:
         """Returns for each key whether and where its object exists in the cluster, and its size.
 
-        Each answer also has the object's `version`. It moves no data and waits for no put.
-        `timeout` is for the directory's answer. With `miss_fast`, an object is absent at once if
-        the directory is away, or if it is not kept and its holder is away.
+        Each answer is a Presence, which also has the object's `version`. The call takes one round
+        trip to the directory, moves no data and waits for no put. `timeout` is for the directory's
+        answer. With `miss_fast`, an object is absent at once if the directory is away, or if it is
+        not kept and its holder is away.
         """
         return _lookup.lookup(self, _several(keys), timeout, miss_fast)
 
@@ -205,7 +208,8 @@ class Store(BaseStore):
         Only these bytes travel, and no copy stays on this node. Raises RangeError if the object
         ends earlier. With `clip` the result is `data[offset:][:size]` instead, so the offset may be
         negative and the size None. `timeout` and `if_exists` are as for get(). Raises ExistsError
-        if the object has another version than `if_version`.
+        if the object has another version than `if_version`. The key may be a ticket. libobj(3) has
+        the details.
         """
         return cast(bytes, self.read_ranges([(key, offset, size)], timeout, if_exists=if_exists,
                                             clip=clip, if_version=if_version)[0])
@@ -217,8 +221,8 @@ class Store(BaseStore):
         """Like read_range() for each (key, offset, size), together and under one timeout.
 
         Raises for the first range that fails. With `return_exceptions`, each exception takes the
-        place of its range in the result. `if_version` is one version, or has one for each range.
-        All ranges of one key are from one put.
+        place of its range in the result. `if_version` is one version, or has one or None for each
+        range. All ranges of one key are from one put.
         """
         read = _ranges.Read(timeout, return_exceptions, if_exists, clip, if_version)
         return _ranges.run(self, read.as_bytes(ranges))
@@ -230,8 +234,9 @@ class Store(BaseStore):
                          miss_fast: bool = False) -> list[Any]:
         """Like read_ranges(), but fills the writable buffer of each (key, offset, buffer).
 
-        Returns the size of each range's object, which also tells where a clipped range has ended.
-        `miss_fast` is as for lookup(), and implies `if_exists`.
+        A buffer is contiguous, or a dense tensor. Returns the size of each range's object, which
+        also tells where a clipped range has ended. `miss_fast` is as for lookup(), and implies
+        `if_exists`.
         """
         read = _ranges.Read(timeout, return_exceptions, if_exists or miss_fast, clip, if_version,
                             miss_fast)
@@ -240,8 +245,9 @@ class Store(BaseStore):
     def allocate(self, size: int) -> memoryview:
         """Returns `size` zeroed bytes into which this store reads remote ranges without a copy.
 
-        The memory is freed when nothing refers to it. Registering is slow, so keep a few large
-        buffers and slice them. Raises LimitError beyond the node's registered_memory_max.
+        The result is a writable memoryview. Its memory is freed when nothing refers to it.
+        Registering is slow, so keep a few large buffers and slice them. Raises LimitError beyond
+        the node's registered_memory_max.
         """
         return _registered.allocate(self, size)
 
@@ -249,7 +255,8 @@ class Store(BaseStore):
                  offset: int = 0) -> memoryview:
         """Like allocate(), but maps the caller's memfd, or file in /dev/shm or hugetlbfs.
 
-        The default size is the rest of the file. Its content stays, and it may be closed.
+        `file` is a descriptor or an open file. The default size is the rest of the file. Its
+        content stays, and it may be closed.
         """
         return _registered.register(self, file, size, offset)
 
@@ -288,15 +295,18 @@ class Store(BaseStore):
         return _listing.delete_prefix(self, prefix, force)
 
     def describe(self, key: Key, *, cluster: bool = False) -> Entry:
-        """Returns an object of this node, or of any node. Raises KeyError if there is none."""
+        """Returns the Entry of an object of this node, or with `cluster` of any node.
+
+        Raises KeyError if there is none.
+        """
         return Entry(*describe(self, key, cluster))
 
     def drain(self, timeout: float | None = None, *, evict: bool = False) -> None:
         """Hands this node's objects to other nodes, and returns when it can be stopped.
 
-        The node refuses puts from now on. Raises MemoryError if the other nodes lack room; with
-        evict=True they first drop objects that are not kept. An error, the timeout and Ctrl-C end
-        the drain without loss, and the node takes puts again.
+        As with `objctl drain`, the node refuses puts from now on. Raises MemoryError if the other
+        nodes lack room; with evict=True they first drop objects that are not kept. An error, the
+        timeout and Ctrl-C end the drain without loss, and the node takes puts again.
         """
         self._start_drain(evict)
         try:
@@ -311,14 +321,15 @@ class Store(BaseStore):
         self._cancel_drain()
 
     def __getitem__(self, key: Key | Ticket) -> Any:
+        """`store[key]` is like get()."""
         return self.get(key)
 
     def __setitem__(self, key: Key, value: object) -> None:
-        """Like put() with replace=True."""
+        """`store[key] = value` is like put() with replace=True."""
         self.put(key, value, replace=True)
 
     def __delitem__(self, key: Key) -> None:
-        """Like delete(), but raises KeyError if no node had the object."""
+        """`del store[key]` is like delete(), but raises KeyError if no node had the object."""
         existed = _lookup.search(self, key)
         self.delete(key)
         if not existed:
@@ -327,7 +338,10 @@ class Store(BaseStore):
     __iter__ = None  # or else Python would try the keys 0, 1, 2; list() has the real ones
 
     def __contains__(self, key: Key) -> bool:
-        """Returns whether this node has the object, in memory or in storage; see exists()."""
+        """`key in store` tells whether this node has the object, in memory or in storage.
+
+        exists() asks all nodes.
+        """
         return self._contains(key)
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -339,17 +353,25 @@ class Store(BaseStore):
 
     def iter(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
              delimiter: str | None = None) -> Iterator[Entry]:
-        """Yields the entries of list(), and holds one page of them at a time."""
+        """Yields the entries of list(), and holds 256 of them at a time.
+
+        Objects may be put and deleted meanwhile. Unnamed objects come in no order, and one that is
+        spilled meanwhile may come twice.
+        """
         return _listing.Listing(self, prefix, cluster, after, delimiter).entries()
 
     # This is last, because it hides the built-in type from the annotations that follow it.
     def list(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
              limit: int | None = None, delimiter: str | None = None) -> list[Entry]:
-        """Returns the objects of this node, or of all nodes, sorted by name.
+        """Returns an Entry for each object of this node, or with `cluster` of all nodes.
 
-        Only names that begin with `prefix` and sort after `after` are listed. Without both, the
-        unnamed objects follow the named ones. Names that have `delimiter` behind the prefix are
-        listed as their common prefix, which is one entry with `is_prefix`.
+        The entries are sorted by the bytes of the name. Only names that begin with `prefix` and
+        sort after `after` are listed. Without both, the unnamed objects follow the named ones.
+        Names that have `delimiter` behind the prefix are listed as their common prefix, which ends
+        with it: one entry with `is_prefix`.
+
+        For the next `limit` entries of a long list, pass the last name as `after`. The cost depends
+        on the entries returned, not on the other objects.
         """
         return _listing.Listing(self, prefix, cluster, after, delimiter).take(limit)
 
@@ -380,8 +402,15 @@ def start(memory: str | int = "10%", **settings: object) -> Store:
 
     `memory` is a number of bytes, a size such as "1G", or a share of the machine's memory. Other
     keywords are settings of objd.conf(5), such as spill_directory="/scratch/spill". The daemon ends
-    when the store is closed or dropped, or when this process ends in any way. If a node of a
-    cluster reads over TCP although its host has an RDMA device, the logger "objd" warns once.
+    when the store is closed or dropped, or when this process ends in any way, even by SIGKILL.
+
+    No configuration file is read unless `config` names one. Children and pickled copies of the
+    store cannot stop the daemon. The call runs the `objd` that was installed with the package, or
+    else the one in PATH.
+
+    If a node of a cluster reads over TCP although its host has an RDMA device, the logger "objd"
+    warns once, with the cause and the fix. It does so in this call, or from a thread when a port or
+    a path fails later. transport="ucx" chooses TCP without a warning.
     """
     given = {name: value for name, value in settings.items() if value is not None}
     daemon = PrivateDaemon({"object_store_memory": memory, **given})

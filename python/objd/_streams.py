@@ -97,7 +97,8 @@ class StreamWriter(_Side):
     def close(self, timeout: _Timeout = ...) -> None:
         """Ends this rank's steps, and waits until all readers have joined.
 
-        After an exception the stream is still open: call close() again, or abort().
+        After an exception the stream is still open: call close() again, or abort(). A with block
+        aborts it then.
         """
         if not self._stream.closed:
             self._stream.end(self._seconds(timeout))
@@ -129,16 +130,20 @@ class StreamWriter(_Side):
 
 
 class StreamReader(_Side):
-    """Iterates over the steps of a stream; Store.stream_reader() returns it."""
+    """Iterates over the steps of a stream; Store.stream_reader() returns it.
+
+    `for step in reader` calls next() until the end. The end of a with block calls close().
+    """
 
     def __init__(self, store: BaseStore, name: str, timeout: float | None) -> None:
         super().__init__(store, name, None, timeout)
         self._number: int | None = None  # of the step that it has not passed
 
     def next(self, timeout: _Timeout = ...) -> "Step | None":
-        """Passes the last step, and returns the next one when it is whole, or None at the end.
+        """Gives up the last step, and returns the next Step when it is whole, or None at the end.
 
-        Raises LostError if it will never be whole. After TimeoutError the call can be repeated.
+        A step is whole when all its pieces exist. Raises LostError if it will never be.
+        TimeoutError names a late rank, and the call can then be repeated.
         """
         self._number = None
         if (fields := self._stream.next_step(self._seconds(timeout))) is None:
@@ -166,7 +171,9 @@ class StreamReader(_Side):
 class Step:
     """Step `number` of a stream, with one piece from each of the writer's `ranks`.
 
-    The pieces can be read until the reader goes on. Values that were read stay valid.
+    Steps count from 0. The pieces can be read until the reader goes on; the calls then raise
+    ValueError. Values that were read stay valid. A Step cannot be pickled, so pass its `keys` to
+    other processes.
     """
 
     def __init__(self, reader: StreamReader, number: int, ranks: int, prefix: str) -> None:

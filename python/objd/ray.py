@@ -36,8 +36,10 @@ _log = logging.getLogger("objd")
 def register(store: _naming.StoreLike = None) -> None:
     """Makes tensor_transport="objd" known. Call it before defining an actor class that uses it.
 
-    The socket of `store` must have the same path on all machines. Without one, each process finds
-    its daemon as connect() does.
+    Call it in the process that creates the actors. The socket of `store` must have the same path on
+    all machines. Without one, each process finds its daemon as connect() does, so set OBJD_SOCKET
+    for a raylet whose daemon is not the machine's. A driver needs a daemon only to get results
+    itself.
     """
     kind: type = Transport
     if store is not None:  # Ray sends the class to the actors, which make it without arguments

@@ -9,7 +9,17 @@ from objd._core import Client, Id, Pages
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Entry:
-    """An object, with the options of its put; or a common prefix of names."""
+    """An object, with the options of its put; or a common prefix of names.
+
+    It has `id`, `name` (or None), `size` in bytes, `state` ("creating", "sealed" or "spilled") and
+    `copies`, the number of nodes that have the object. A common prefix has `is_prefix`, the state
+    "prefix" and size 0. Bytes of a name that are not UTF-8 appear as surrogates, so every name
+    works as a key.
+
+    `==` ignores the `version` of the put and the `owner`, which is a user id or None. The options
+    are `keep`, `cache`, `scope`, `exclusive`, `replicas`, `durable` and `ttl`, which is the time
+    that is left.
+    """
 
     id: Id
     name: str | None

@@ -16,7 +16,12 @@ SEARCH_PAUSE_SECONDS = 0.01
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Presence:
-    """Where the nearest copy of an object is. It is true if the object exists."""
+    """Where the nearest copy of an object is. It is true if the object exists.
+
+    It has that copy's `place`, and `size` and `metadata_size` in bytes. `version` names the put on
+    all nodes, and is 0 unless the object exists. The truth value of an unknown presence raises
+    TimeoutError rather than pass for absent.
+    """
 
     # presences() in python/core/tickets.pxi sets these without the constructor.
     place: str
@@ -26,7 +31,7 @@ class Presence:
 
     @property
     def exists(self) -> bool | None:
-        """None if the directory did not say in time."""
+        """Whether the object exists; None if the directory did not say in time."""
         return None if self.place == "unknown" else self.place not in ("nowhere", "creating")
 
     def __bool__(self) -> bool:

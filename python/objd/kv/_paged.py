@@ -39,7 +39,10 @@ def _place(values: Any) -> tuple[int, int] | None:
 
 
 class Layout:
-    """The paged cache of an engine; PrefixCache.register_layout() returns it."""
+    """The paged cache of an engine; PrefixCache.register_layout() returns it.
+
+    It has `block_count` blocks, and a page has `page_bytes`.
+    """
 
     def __init__(self, tensors: Iterable[Any]) -> None:
         self._tensors = list(tensors)

@@ -32,7 +32,11 @@ _log = logging.getLogger("objd")
 
 
 class Hits(concurrent.futures.Future[list[bool]]):
-    """A future that a task may also await. Cancelling the task does not end the call."""
+    """A future that a task may also await. Cancelling the task does not end the call.
+
+    It is a `concurrent.futures.Future` with a bool for each key. It cannot be cancelled, and the
+    pages are in use until it is done. `size` is then the bytes of the pages that are True.
+    """
 
     size = 0  # when it is done: the bytes of the pages that are True
     _pages: Transfer | None = None
@@ -40,7 +44,7 @@ class Hits(concurrent.futures.Future[list[bool]]):
     def detach(self) -> None:
         """Returns when the call no longer uses its pages. Those that it has not copied are False.
 
-        For the blocks of a layout, it does not wait for objd.
+        The engine may then reuse the pages. For the blocks of a layout, it does not wait for objd.
         """
         if (pages := self._pages) is not None and not pages.detach():
             self.result()
@@ -58,7 +62,7 @@ class Held(Hits):
         self._holds = holds
 
     def release(self) -> None:
-        """It may come at any time, and again. Reads that have begun still get their pages."""
+        """Unpins the pages, at any time, and also again. Reads that have begun still get theirs."""
         self._holds.release(self)
 
     def __enter__(self) -> "Held":
@@ -69,7 +73,10 @@ class Held(Hits):
 
 
 def page_keys(tokens: Sequence[int], page_size: int) -> list[str]:
-    """Returns a key for each whole page of tokens, which also depends on all pages before it."""
+    """Returns a key for each whole page of tokens, which also depends on all pages before it.
+
+    A key comes from the SHA-256 of all tokens up to the end of its page.
+    """
     if page_size < 1:
         raise ValueError(f"page_size is {page_size}: pass a positive number of tokens")
     prefix = hashlib.sha256()
@@ -88,15 +95,24 @@ def leading_hits(hits: Iterable[bool]) -> int:
 class PrefixCache:
     """The pages of `namespace`, which must name all that their bytes depend on but the tokens.
 
-    A page is a buffer or a list of them. exists(), read(), write() and delete() return at once,
-    with a future of a bool for each key. An error is logged, and is False. The cache connects by
-    itself, also after its daemon has restarted. `store`, or `socket`, names that daemon. Threads
-    may share the cache.
+    A page is a buffer or a list of them. exists(), hold(), read(), write() and delete() return at
+    once, with Hits: a future of a bool for each key. An error is logged, and is False, but a lone
+    str for `keys` raises TypeError. The cache is a context manager, and threads may share it.
+
+    `hits` counts the pages that read() has filled, and `misses` those that exists(), hold() or
+    read() did not find. `bytes_read` and `bytes_written` are the bytes of the pages that were
+    filled and stored. `errors` counts the calls in which something has failed.
     """
 
     def __init__(self, namespace: str, store: _naming.StoreLike = None, *,
                  socket: _naming.StoreLike = None, timeout: float = 10.0,
                  lookup_timeout: float = 1.0, hold_bytes: int | None = None) -> None:
+        """`store`, or `socket`, is a Store, the path of a socket, or None as for connect().
+
+        The daemon need not be running; the logger "objd" then warns. The cache connects by itself,
+        also after its daemon has restarted. All holds together have at most `hold_bytes`, by
+        default a quarter of the node's memory.
+        """
         if not isinstance(namespace, str) or not namespace:
             raise ValueError(f"the namespace is a str that is not empty, not {namespace!r}")
         if not (0 < timeout < math.inf and 0 < lookup_timeout < math.inf):
@@ -122,7 +138,10 @@ class PrefixCache:
         self._thread.start()
 
     def allocate(self, size: int) -> memoryview:
-        """Returns zeroed memory into which remote pages are read without a copy."""
+        """Returns zeroed memory into which remote pages are read without a copy.
+
+        It is registered with each daemon that the cache connects to, and is freed after close().
+        """
         if size < 1:
             raise ValueError(f"the size is {size}: pass at least one byte")
         with open(memory_file(), "r+b") as file:
@@ -134,7 +153,8 @@ class PrefixCache:
     def register(self, file: int | File, memory: Any) -> None:
         """Like allocate(), but for the caller's shared mapping of a memfd or a file in /dev/shm.
 
-        Call it before the memory is in use, and unmap that only after close().
+        The mapping begins at the file's start; other memory raises ValueError. Call it before the
+        memory is in use, and unmap that only after close().
         """
         self._check_open()
         self._calls.link.add(Pool(file if isinstance(file, int) else file.fileno(), memory))
@@ -142,7 +162,9 @@ class PrefixCache:
     def register_layout(self, tensors: Iterable[Any]) -> Layout:
         """Describes an engine's paged cache, so that reads and writes can pass block numbers.
 
-        The first dimension of each tensor or array is the block. A page is that block of each.
+        The first dimension of each tensor or array is the block. A page is that block of each in
+        turn. The memory must not move. Returns a Layout, or raises ValueError for what the cache
+        cannot serve.
         """
         return Layout(tensors)
 
@@ -153,7 +175,9 @@ class PrefixCache:
     def hold(self, keys: Iterable[str], seconds: float | None = 30.0) -> Held:
         """Fetches the leading pages that exist and fit into `hold_bytes`, and pins them.
 
-        read() then hits them whatever happens to objd, until release() or for `seconds`.
+        Further pages are False. This cache's read() then hits the pinned ones, even with a dead or
+        frozen daemon, until the result's release(), the end of its with block, or for `seconds`.
+        With None the caller must release it.
         """
         if seconds is not None and not 0 < seconds < math.inf:
             raise ValueError(f"seconds is {seconds}: pass a time above 0, or None")
@@ -162,11 +186,17 @@ class PrefixCache:
         return held
 
     def read(self, keys: Iterable[str], pages: Blocks | Iterable[Any]) -> Hits:
-        """Fills each page that is stored with exactly its size. A miss may leave any bytes."""
+        """Fills each page that is stored with exactly its size. A miss may leave any bytes.
+
+        No copy stays on this node.
+        """
         return self._submit(self._calls.read, keys, pages)
 
     def write(self, keys: Iterable[str], pages: Blocks | Iterable[Any]) -> Hits:
-        """Stores the pages that the cluster lacks, or has in another size. The rest is True."""
+        """Stores the pages that the cluster lacks, or has in another size. The rest is True.
+
+        Other nodes find a new page a moment later.
+        """
         return self._submit(self._calls.write, keys, pages)
 
     def delete(self, keys: Iterable[str]) -> Hits:

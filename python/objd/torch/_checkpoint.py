@@ -90,14 +90,19 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
     """Saves under `name`, and keeps its newest `keep` checkpoints. A save is atomic.
 
     A save that begins after another has returned is the newer one. Saves that overlap are ordered
-    by `step`, or else by their start. `replicas` and `durable` are as for put(), and `timeout` is
-    for each batch of puts. What killed ranks have written is freed `grace` seconds after the last
-    rank has stopped writing.
+    by `step`, or else by their start.
     """
 
     def __init__(self, store: StoreLike = None, name: Name = ..., *, step: int | None = None,
                  keep: int = 2, replicas: int = 1, durable: bool = False,
                  timeout: float | None = 300.0, grace: float = 30.0) -> None:
+        """`step` is the step of this writer's saves, so make a writer for each step.
+
+        A save frees all but the newest `keep` checkpoints. One that is being loaded is freed after
+        that load. `replicas` and `durable` are as for Store.put(), and `timeout` is for each batch
+        of puts. What killed ranks have written is freed `grace` seconds after the last rank has
+        stopped writing.
+        """
         staging.BlockingAsyncStager.__init__(self)
         store, name = _naming.store_and_name(store, name, "a checkpoint")
         if operator.index(keep) < 1:

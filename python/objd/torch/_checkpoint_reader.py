@@ -55,6 +55,7 @@ class CheckpointReader(dcp.StorageReader):
 
     def __init__(self, store: StoreLike = None, name: Name = ..., *, step: int | None = None,
                  back: int = 0, timeout: float | None = 300.0) -> None:
+        """`timeout` is for each batch of reads."""
         if operator.index(back) < 0:
             raise ValueError(f"back is {back}: pass 0 for the newest checkpoint, 1 for the next")
         self._saves = Saves(*_naming.store_and_name(store, name, "a checkpoint"), timeout)
@@ -72,7 +73,7 @@ class CheckpointReader(dcp.StorageReader):
         return self._saves.find(self._choose) is not None
 
     def checkpoints(self) -> list[Checkpoint]:
-        """Returns all checkpoints of the name, the newest first, so an index is a `back`."""
+        """Returns a Checkpoint for each save, the newest first, so an index is a `back`."""
         return self._saves.describe()
 
     def load_newer(self, state_dict: dict[str, Any], after: int | None = None, *,
@@ -82,7 +83,9 @@ class CheckpointReader(dcp.StorageReader):
 
         If the run has gone back from `after`, its lower step is loaded. A step that is lost or out
         of reach is skipped. All ranks of the group call it, and load the same step. After `timeout`
-        they all raise TimeoutError. The other arguments are those of PyTorch's load().
+        they all raise TimeoutError, and have then changed nothing. Beside a silent node that takes
+        at least 2 s. The wait may outlast the timeout of the group. The other arguments are those
+        of PyTorch's load().
         """
         is_group = not no_dist and dist.is_available() and dist.is_initialized()
         deadline, failure = Deadline(timeout), None
@@ -116,8 +119,13 @@ class CheckpointReader(dcp.StorageReader):
     def tensors(self, prefix: str = "") -> Generator[tuple[str, Any], None, None]:
         """Yields (name, tensor) for the names that begin with `prefix`, without the prefix.
 
-        All are of one step, which saves do not free until the generator ends or is closed. Each is
-        a new, whole tensor on the CPU. The processes of a node share the copies that it fetches.
+        Each is a new, whole tensor on the CPU. Raises ValueError if there is none. The call chooses
+        its checkpoint at the first tensor, and saves do not free that until the generator ends or
+        is closed. Processes that must read the same step pass `step` to the reader.
+
+        It needs private memory for one tensor and one shard. The processes of a node share the
+        copies that it fetches. If the model is larger than the node's memory, a process that falls
+        far behind fetches them again.
         """
         with self._opened() as source:
             chosen = _tensor_reads.select(_tensor_reads.of_checkpoint(source.metadata), prefix)
@@ -127,13 +135,24 @@ class CheckpointReader(dcp.StorageReader):
 
     def export(self, folder: str | os.PathLike[str], *,
                storage_options: dict[str, Any] | None = None) -> None:
-        """Writes a folder that PyTorch's load() opens, at a path or a URL of fsspec."""
+        """Writes a folder that PyTorch's load() opens, at a path or a URL of fsspec.
+
+        The files have about 4 GiB. Each appears when it is whole, and `.metadata` comes last.
+        Raises FileExistsError if the folder has a checkpoint.
+
+        `storage_options` are those of fsspec. The call writes past a cache such as `simplecache::`.
+        PyTorch does not load every chained URL, so give it the plain one.
+        """
         with self._opened() as source:
             _export.to_folder(source, folder, storage_options)
 
     def export_safetensors(self, path: str | os.PathLike[str], prefix: str = "", *,
                            storage_options: dict[str, Any] | None = None) -> None:
-        """Writes the tensors whose names begin with `prefix` into one file, without the prefix."""
+        """Writes the tensors whose names begin with `prefix` into one file, without the prefix.
+
+        The tensors are whole, and other values are left out. The file appears when it is complete.
+        Paths, URLs, caches and `storage_options` are as for export().
+        """
         with self._opened() as source:
             _export.to_safetensors(source, path, prefix, storage_options)
 

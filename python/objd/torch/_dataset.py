@@ -31,6 +31,11 @@ class Dataset(torch.utils.data.Dataset):
                  source: Sequence[Any] | None = None, *,
                  transform: Callable[[Any], Any] | None = None, replicas: int = 1,
                  timeout: float | None = 3600.0) -> None:
+        """`Dataset(name, source)` works too. `replicas` is as for Store.put().
+
+        A source must not reuse a buffer for its samples, since they are put in batches. Each put
+        waits `timeout` for room, but 1 to 60 s.
+        """
         if source is None and isinstance(store, (str, os.PathLike)) and not isinstance(
                 name, (str, bytes, os.PathLike, EllipsisType, type(None))):
             name, source = ..., cast(Sequence[Any], name)  # as in Dataset("digits", source)

@@ -51,7 +51,11 @@ _log = logging.getLogger("objd")
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Checkpoint:
-    """A checkpoint in the list of its name."""
+    """A checkpoint in the list of its name.
+
+    It has `step`, the `time` of its start, `size` in bytes, and the `copies` of the object that has
+    the fewest. That is 0 if one is lost or out of reach.
+    """
 
     step: int | None  # as passed to the writer
     time: datetime.datetime  # at which the save began
