@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The code of the README and the guide runs, and the reference names the whole API."""
+import importlib.util
+import inspect
 import os
 import pathlib
 import re
@@ -10,6 +12,7 @@ import types
 import pytest
 
 import objd
+import objd.kv
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 GUIDE = (SOURCE / "docs/guide/python.md").read_text()
@@ -71,10 +74,69 @@ def test_the_mpi_command_of_the_guide_runs(tmp_path):
     assert output == b"4 ranks summed 500000 rows: 249999500000\n"
 
 
-def test_the_reference_names_the_whole_api():
-    reference = (SOURCE / "docs/reference/python.md").read_text()
+@pytest.fixture
+def calls():
+    spec = importlib.util.spec_from_file_location("calls", SOURCE / "ci/manual/python_calls.py")
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+def test_the_reference_names_the_whole_api(calls):
+    reference = calls.expand((SOURCE / "docs/reference/python.md").read_text())
     members = [name for kind in (objd.Store, objd.Draft, objd.Id, objd.Scope, objd.Ref,
                                  objd.AsyncStore, objd.StreamWriter, objd.StreamReader, objd.Step)
                for name in dir(kind)]
     names = {name for name in objd.__all__ + members if not name.startswith("_")}
     assert [name for name in names if not re.search(rf"[`.]{name}\b", reference)] == []
+
+
+def entries_of(calls, page):
+    text = calls.expand((SOURCE / "docs/reference" / page).read_text())
+    return dict(re.findall(r"(?ms)^### `(.*?)`$(.*?)(?=^#|\Z)", text))
+
+
+@pytest.mark.parametrize("page, module", [("python.md", objd), ("serving.md", objd.kv)])
+def test_each_public_name_has_an_entry(calls, page, module):
+    entries = entries_of(calls, page)
+    for name in set(module.__all__) - {"Key", "LMCacheConnector"}:  # an alias, and LMCache's calls
+        if name.endswith("Error"):
+            continue
+        kind, entry = getattr(module, name), entries[f"{module.__name__}.{name}"]
+        for member in {each for each in dir(kind) if each[0] != "_"} - set(dir(tuple)):
+            if member in inspect.get_annotations(kind):
+                assert f"`{member}`" in entry
+            else:
+                assert f"{name}.{member}" in entries
+
+
+def test_the_entries_of_objd_torch_leave_out_the_hooks_of_pytorch(calls):
+    entries = entries_of(calls, "training.md")
+    assert {"CheckpointWriter.delete", "CheckpointReader.export", "Dataset.prefetch"} <= {*entries}
+    assert "CheckpointWriter.write_data" not in entries
+
+
+def test_the_plain_page_names_each_call_of_the_store():
+    page = (SOURCE / "docs/reference/python.md").read_text()
+    table = re.search(r"(?s)## Store\n(.*?)\n## ", page)[1]
+    assert [name for name in dir(objd.Store) if name[0] != "_" and f"`{name}`" not in table] == []
+
+
+@pytest.mark.parametrize("title, signature", [
+    ("objd.connect", "connect(socket=None, *, read_only=False)"),
+    ("objd.Id", "Id(raw)"),
+    ("Store.closed", "closed: bool"),
+    ("AsyncStore.read", "await read(key, timeout=..., *, if_exists=False)")])
+def test_an_entry_begins_with_its_signature(calls, title, signature):
+    assert entries_of(calls, "python.md")[title].startswith(f"\n\n```python\n{signature}\n```\n")
+
+
+@pytest.mark.parametrize("page, message", [
+    ("<!-- calls: shop.Till -->", "shop.Till is no class or function"),
+    ("<!-- calls: shop.Cart -->", "shop.Cart.add has no docstring"),
+    ("## shop.Cart\n<!-- calls: shop.Cart -->", "shop.Cart would take the anchor")])
+def test_a_bad_marker_is_an_error(calls, tmp_path, page, message):
+    (tmp_path / "shop.py").write_text('class Cart:\n    "A cart."\n    def add(self): ...\n')
+    calls.SOURCES = tmp_path
+    with pytest.raises(ValueError, match=message):
+        calls.expand(page)
