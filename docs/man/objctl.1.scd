@@ -212,10 +212,11 @@ These options may come before or after the command.
 	Wait until all objects, or _COUNT_ of them, are on this node, and print the ids of those that are. The
 	ids are also printed after a timeout.
 
-*status* [*--audit*]
+*status* [*--audit*] [*--wait*]
 	Show the daemon's state: the arena and its ledger, the object table, the holders of memory that cannot
 	be evicted, sessions, counters and settings. *--audit* makes objd recompute the ledger from the objects,
 	which takes time in proportion to their number. The exit status is 1 if the result differs.
+	*--wait* first waits until objd has started, for 60 s or for *--timeout*. It does not wait for the node to join a cluster.
 
 	In the arena's bar, *#* is sealed memory, *P* is its owner-pinned part, *u* is objects being created,
 	*w* is deleted objects that are still viewed, and *.* is free.

@@ -3,6 +3,10 @@
 // for Prometheus.
 #include <unistd.h>
 
+#include <chrono>
+#include <thread>
+
+#include "base/clock.hh"
 #include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/exporter/exporter.hh"
@@ -18,8 +22,12 @@
 namespace objctl {
 namespace {
 
+constexpr int32_t kWaitMs = 60'000;  // a script must not hang on a daemon that failed to start
+constexpr std::chrono::milliseconds kWaitPause{50};
+
 struct StatusOptions {
   bool audit = false;
+  bool waits = false;
 };
 
 struct TopOptions {
@@ -27,8 +35,22 @@ struct TopOptions {
   double interval_s = 2;
 };
 
+// Tries again while nothing listens or objd is still starting. A refusal is final.
+Outcome<Session> await_session(const GlobalOptions& global) {
+  const uint64_t deadline_ns =
+      obj::deadline_after_ms(obj::monotonic_ns(), global.timeout_ms.value_or(kWaitMs));
+  while (true) {
+    Outcome<Session> session = Session::open(global, Session::Access::kRead);
+    const int status = session ? OBJ_OK : session.error().status;
+    const bool may_come = status == OBJ_EDISCONNECTED || status == OBJ_ETIMEOUT;
+    if (!may_come || obj::monotonic_ns() >= deadline_ns) return session;
+    std::this_thread::sleep_for(kWaitPause);
+  }
+}
+
 Outcome<int> run_status(const StatusOptions& options, const GlobalOptions& global) {
-  OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  OBJ_TRY(const Session session,
+          options.waits ? await_session(global) : Session::open(global, Session::Access::kRead));
   OBJ_TRY(const Json status, status_report(session, options.audit ? OBJ_STATUS_AUDIT : 0));
   OBJ_DO(print(global.json ? json_line(status) : status_page(status)));
   return audit_agrees(status) ? kExitOk : kExitFailed;
@@ -83,6 +105,8 @@ void add_status_commands(CommandTable& table) {
                 run_status);
   status.app.add_flag("--audit", status.options.audit,
                       "Recount the ledger from the objects; exit code 1 if it disagrees");
+  status.app.add_flag("--wait", status.options.waits,
+                      "Wait until objd has started: for 60 s, or for --timeout");
 
   const auto top =
       table.add({"top", "Show state and rates, refreshed in place; q ends it",
