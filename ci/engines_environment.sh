@@ -39,6 +39,6 @@ if [ -z "${OBJ_ENGINES_PREFIX:-}" ]; then
 fi
 
 # Without a cache of bytecode, each of a server's processes would compile vLLM anew.
-engines_variables=("PYTHONPATH=$build/python:$PWD/tests/python" PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
+engines_variables=("PYTHONPATH=$build/python:$PWD/tests:$PWD/tests/python" PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
   PYTHONDONTWRITEBYTECODE= "PYTHONPYCACHEPREFIX=$cache/bytecode"
   "PATH=$build/tools/objd:$build/tools/objctl:$PATH")

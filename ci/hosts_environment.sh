@@ -60,6 +60,6 @@ use_hosts() {
 }
 
 # Without compiled bytecode, each process would spend many seconds on its import of PyTorch.
-hosts_variables=("PYTHONPATH=$build/python:$PWD/tests/python" "PYTHONPYCACHEPREFIX=$build/pycache"
+hosts_variables=("PYTHONPATH=$build/python:$PWD/tests:$PWD/tests/python" "PYTHONPYCACHEPREFIX=$build/pycache"
   PYTHONDONTWRITEBYTECODE= PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 HF_HUB_OFFLINE=1 HF_HUB_DISABLE_TELEMETRY=1
   "PATH=$build/tools/objd:$build/tools/objctl:$build/tools/objrun:$PATH")

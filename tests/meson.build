@@ -27,6 +27,13 @@ test_main_dep = declare_dependency(
 gtest_programs = []
 with_threads = {'suite': ['unit', 'threads']}
 
+# Keyword arguments of test() for a Python script that uses support/.
+support_env = environment({'PYTHONPATH': meson.current_source_dir()})
+foreach program : ['objd', 'objctl', 'objdir']
+  support_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
+endforeach
+with_support = {'env': support_env, 'depends': [objd, objdir, objctl]}
+
 folders = ['base', 'meta', 'cards', 'store', 'client', 'fabric', 'directory', 'spill', 'node', 'sim', 'loopback',
            'cluster', 'verbs', 'tools', 'languages', 'fault', 'stress', 'rxe', 'fuzz', 'python', 'debian', 'bench']
 foreach folder : folders

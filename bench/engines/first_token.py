@@ -108,7 +108,7 @@ def start_again_isolated(build: pathlib.Path, is_quick: bool) -> None:
     os.execve(TESTS / "engines/isolated", ["isolated", sys.executable, *sys.argv], {
         **os.environ, isolation.OUTER_NETWORK: os.readlink("/proc/self/ns/net"), "UCX_TLS": "tcp",
         "PATH": f"{build}/tools/objd:{os.environ['PATH']}",
-        "PYTHONPATH": f"{HERE}:{TESTS}:{build}/python"})
+        "PYTHONPATH": f"{HERE}:{TESTS}:{TESTS.parent}:{build}/python"})
 
 
 def main() -> None:

@@ -15,7 +15,8 @@ import sys
 import tempfile
 import unittest
 
-from etcd_members import Hosts, enter_namespaces, wait_until
+from etcd_members import Hosts, enter_namespaces
+from support import WaitedInVain, wait_until
 
 OBJD, OBJCTL = (os.path.abspath(path) for path in sys.argv[1:])
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -58,7 +59,7 @@ class Machine:
         elif command.startswith(PATIENT):
             try:
                 wait_until(lambda: self.run(command) == 0)
-            except TimeoutError:
+            except WaitedInVain:
                 self.case.fail(f"{command}: {self.printed}")
         else:
             self.case.assertEqual(self.run(command), 0, self.printed)

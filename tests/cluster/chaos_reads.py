@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The ways in which the clients of chaos_test.py read an object, also in another process."""
+"""The ways in which the clients of chaos_run.py read an object, also in another process."""
 import asyncio
 import functools
 

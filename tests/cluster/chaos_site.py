@@ -1,26 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real daemons on hosts of a test's own, and the faults that can befall them."""
-import contextlib
 import datetime
 import json
-import os
-import pathlib
 import re
 import signal
 import subprocess
-import tempfile
 import time
 
 from etcd_members import EtcdMembers, Hosts
+from support import OBJD, OBJDIR, TRANSPORT, Cluster
 
-TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "ucx")
 LOSS_S = 3
 GRACE_S = 1
-RESTART_S = 120  # only a failing test waits that long
 NO_HOST = "02:00:00:00:00:01"  # a link address that nobody has
 
 
-class Site(contextlib.ExitStack):
+class Site(Cluster):
     """Hosts 0..nodes-1 run objd. The others run objdir, and with `has_etcd` a member of etcd."""
 
     def __init__(self, nodes, directories, has_etcd, has_storage):
@@ -30,13 +25,14 @@ class Site(contextlib.ExitStack):
         self.nodes, self.hosts = range(nodes), range(nodes + directories)
         self.directories = self.hosts[nodes:]
         self.has_etcd, self.has_storage = has_etcd, has_storage
-        self.folder, self.etcd = None, None
-        self.processes = {}
+        self.etcd = None
+        self.daemons = [self.prepare(installed=OBJD if host in self.nodes else OBJDIR,
+                                     on=self.on(host)) for host in self.hosts]
+        self.processes = {}  # of the daemons that should be running
         self.paused = set()
         self.dropping = set()
 
     def open(self):
-        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
         Hosts(len(self.hosts))
         if self.has_etcd:
             self.etcd = self.enter_context(EtcdMembers(self.directories, self.folder))
@@ -44,7 +40,7 @@ class Site(contextlib.ExitStack):
         self.start(*reversed(self.hosts))
 
     def socket(self, node):
-        return self.folder / f"{node}.sock"
+        return self.daemons[node].socket
 
     def on(self, host):
         return Hosts.on(host)
@@ -56,27 +52,23 @@ class Site(contextlib.ExitStack):
         is_giver = self.is_pooled and node == 0
         return ["--object-store-memory", "4M" if is_giver else "64M", "--transport", TRANSPORT]
 
-    def command(self, host):
+    def flags(self, host):
         disk = self.folder / (f"pooled{host}" if self.is_pooled and host in self.nodes
                               else f"disk{host}")
         disk.mkdir(exist_ok=True)
         if host in self.directories:
             store = ["--etcd", self.etcd.setting] if self.etcd else ["--state-directory", disk]
-            return ["objdir", "--listen", self.address(host), *store,
+            return ["--listen", self.address(host), *store,
                     "--node-loss-timeout-s", str(self.loss_s)]
         directories = ",".join(map(self.address, self.directories))
-        return ["objd", "--socket", self.socket(host), "--node-id", str(host + 1),
+        return ["--node-id", str(host + 1),
                 "--listen", self.address(host), "--directory", directories,
                 "--spill-directory" if self.has_storage else "--state-directory", disk,
-                "--objects-max", "16384", "--huge-pages", "off",
-                "--same-host", "off", *self.node_options(host)]
+                "--objects-max", "16384", "--same-host", "off", *self.node_options(host)]
 
     def start(self, *hosts):
         for host in hosts:
-            with (self.folder / f"{host}.log").open("ab") as log:
-                self.processes[host] = subprocess.Popen(
-                    [*self.on(host), *self.command(host), "--config", "/dev/null"],
-                    stdout=log, stderr=log)
+            self.processes[host] = self.daemons[host].start(*self.flags(host), waits=False).process
 
     def start_pooled(self):
         """Starts all nodes again, empty and without storage. Node 0 is then small."""
@@ -96,14 +88,12 @@ class Site(contextlib.ExitStack):
 
     def restart(self, node):
         """Runs `objctl restart`. Returns its complaint, which is empty after a success."""
-        done = subprocess.run(["objctl", "--socket", self.socket(node), "restart"], text=True,
-                              capture_output=True, timeout=RESTART_S, check=False)
+        done = self.daemons[node].call("restart")
         return done.stderr or f"status {done.returncode}" if done.returncode else ""
 
     def read_counts(self):
         """Of the nodes that answer. A daemon of an earlier release counts no hints."""
-        reports = [subprocess.run(["objctl", "--socket", self.socket(node), "status", "--json"],
-                                  capture_output=True, check=False).stdout
+        reports = [self.daemons[node].call("status", "--json").stdout
                    for node in self.nodes if node not in self.paused]
         clusters = [json.loads(each)["cluster"] for each in reports if each]
         counts = {"direct reads": sum(each["direct"]["reads"] for each in clusters)}
@@ -139,7 +129,7 @@ class Site(contextlib.ExitStack):
                      if address == f"{Hosts.address(host)}:7462"), self.directories[0])
 
     def log(self, host):
-        return (self.folder / f"{host}.log").read_text(errors="replace")
+        return self.daemons[host].log()
 
     def disconnects(self):
         """When which node lost its connection to a directory."""

@@ -16,8 +16,9 @@ import time
 
 import objd
 from chaos_site import Site
-from chaos_test import PATIENCE_S, chosen_seed
+from chaos_run import PATIENCE_S, chosen_seed
 from etcd_members import enter_namespaces
+from support import wait_until
 
 STEPS = 150
 TIMEOUT_S = 1
@@ -96,13 +97,6 @@ def strike(site, fault, process):
     if fault not in ("kill", "restart node"):
         time.sleep(PAUSE_S)
     site.heal()
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + PATIENCE_S
-    while not condition():
-        assert time.monotonic() < deadline, "the condition did not come true"
-        time.sleep(0.01)
 
 
 def is_empty(site):

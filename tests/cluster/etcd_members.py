@@ -12,8 +12,9 @@ import ssl
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.request
+
+from support import wait_until
 
 SKIPPED = 77
 
@@ -31,16 +32,6 @@ def enter_namespaces(needs_etcd=True):
         sys.exit(SKIPPED)
     os.execvpe("unshare", [*unshare, sys.executable, *sys.argv],
                {**os.environ, "OBJ_TEST_IS_UNSHARED": "1"})
-
-
-def wait_until(condition, seconds=60):
-    """Returns the first true value of `condition`."""
-    deadline = time.monotonic() + seconds
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError
-        time.sleep(0.02)
-    return value
 
 
 class Hosts:

@@ -4,7 +4,7 @@
 
 Store drives the store alone, through etcd_probe.cc. Daemons runs objd and objdir.
 OBJ_ETCD_RECORDS sets the number of records in the test of many.
-Usage: etcd_test.py PROBE OBJD OBJDIR OBJCTL [TEST]...
+Usage: etcd_test.py PROBE [TEST]...
 """
 import base64
 import http.server
@@ -21,9 +21,10 @@ import time
 import unittest
 import urllib.error
 
-from etcd_members import Certificate, EtcdMembers, Hosts, encoded, enter_namespaces, wait_until
+from etcd_members import Certificate, EtcdMembers, Hosts, encoded, enter_namespaces
+from support import DEFAULT_TRANSPORT, OBJDIR, ClusterCase, wait_until
 
-PROBE, OBJD, OBJDIR, OBJCTL = sys.argv[1:5]
+PROBE = sys.argv[1]
 HOSTS = range(3)
 FAILOVER_S = 5
 # Nothing listens there, so a directory that used a proxy would not reach etcd.
@@ -31,7 +32,7 @@ PROXIED = {**os.environ, "no_proxy": "", "NO_PROXY": "",
            **dict.fromkeys(("http_proxy", "https_proxy", "all_proxy"), "http://127.0.0.1:9")}
 
 
-class WithEtcd(unittest.TestCase):
+class WithEtcd(ClusterCase):
     @classmethod
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
@@ -274,204 +275,200 @@ class Store(WithEtcd):
         self.assertEqual(probe.ask()["term"], 0)
 
 
-class Node:
-    def __init__(self, case, host, *flags):
-        self.case = case
-        folder = pathlib.Path(case.enterContext(tempfile.TemporaryDirectory()))
-        self.socket = folder / "socket"
-        self.process = case.spawn(
-            host, OBJD, "--config", "/dev/null", "--socket", self.socket, "--log-level", "warn",
-            "--listen", f"{Hosts.address(host)}:7461", "--object-store-memory", "16M",
-            "--objects-max", "1024", "--huge-pages", "off", "--same-host", "off",
-            "--transport", os.environ.get("OBJ_TEST_TRANSPORT", "auto"), *flags)
+def call(node, *arguments, timeout_ms=1000, text=""):
+    return node.call("--timeout", str(timeout_ms), *arguments, data=text)
 
-    def run(self, *arguments, timeout_ms=1000, text=""):
-        return subprocess.run([OBJCTL, "--socket", self.socket, "--timeout", str(timeout_ms),
-                               *arguments], input=text, text=True, capture_output=True, timeout=60,
-                              check=False)
 
-    def can_decide(self):
-        return self.run("rm", "name:never-put").returncode == 0
+def can_decide(node):
+    return call(node, "rm", "name:never-put").returncode == 0
 
-    def etcd_findings(self):
-        findings = map(json.loads, self.run("doctor", "--json").stdout.splitlines())
-        return " ".join(f"{each['verdict']}: {each['says']}" for each in findings
-                        if each["check"] == "etcd")
 
-    def metric(self, name):
-        found = re.search(rf"^objd_cluster_{name} (.*)", self.run("metrics").stdout, re.MULTILINE)
-        return found and float(found[1])
+def etcd_findings(node):
+    findings = map(json.loads, call(node, "doctor", "--json").stdout.splitlines())
+    return " ".join(f"{each['verdict']}: {each['says']}" for each in findings
+                    if each["check"] == "etcd")
 
-    def put(self, name):
-        """The object's content is its name."""
-        done = self.run("put", "--keep", "--name", name, "-", text=name, timeout_ms=10_000)
-        self.case.assertEqual(done.returncode, 0, done.stderr)
 
-    def get(self, name, timeout_ms=10_000):
-        return self.run("get", f"name:{name}", "-", timeout_ms=timeout_ms).stdout
+def metric(node, name):
+    found = re.search(rf"^objd_cluster_{name} (.*)", call(node, "metrics").stdout, re.MULTILINE)
+    return found and float(found[1])
+
+
+def put(node, name):
+    """The object's content is its name."""
+    done = call(node, "put", "--keep", "--name", name, "-", text=name, timeout_ms=10_000)
+    assert done.returncode == 0, done.stderr
+
+
+def get(node, name, timeout_ms=10_000):
+    return call(node, "get", f"name:{name}", "-", timeout_ms=timeout_ms).stdout
 
 
 class Daemons(WithEtcd):
-    def objdir(self, host, *flags, **options):
-        return self.spawn(host, OBJDIR, "--config", "/dev/null", "--listen",
-                          f"{Hosts.address(host)}:7462", *flags, **options)
+    def start(self, host, port, *flags, **settings):
+        return self.cluster.prepare(*flags, listen=f"{Hosts.address(host)}:{port}",
+                                    on=Hosts.on(host), env=PROXIED, **settings).start(waits=False)
+
+    def node(self, host, *flags):
+        return self.start(host, 7461, *flags, same_host="off", transport=DEFAULT_TRANSPORT)
+
+    def objdir(self, host, *flags):
+        return self.start(host, 7462, *flags, installed=OBJDIR)
 
     def start_cluster(self):
         """Three directories, and a node beside each of the first two."""
         flags = ("--etcd", self.etcd.setting, "--etcd-prefix", self.prefix)
         addresses = [f"{Hosts.address(host)}:7462" for host in HOSTS]
         directories = {addresses[host]: self.objdir(host, *flags) for host in HOSTS}
-        nodes = [Node(self, host, "--directory", ",".join(addresses)) for host in HOSTS[:2]]
+        nodes = [self.node(host, "--directory", ",".join(addresses)) for host in HOSTS[:2]]
         for node in nodes:
-            wait_until(node.can_decide)
+            wait_until(lambda: can_decide(node))
         return directories, nodes
 
     def test_another_directory_decides_soon_after_the_leaders_death(self):
         directories, (holder, reader) = self.start_cluster()
         for name in "deleted", "kept":
-            holder.put(name)
+            put(holder, name)
         directories[self.etcd.leading_directory(self.prefix)].kill()
         killed = time.monotonic()
-        self.assertEqual(reader.get("kept"), "kept")
-        wait_until(lambda: reader.run("rm", "name:deleted").returncode == 0)
+        self.assertEqual(get(reader, "kept"), "kept")
+        wait_until(lambda: call(reader, "rm", "name:deleted").returncode == 0)
         seconds = time.monotonic() - killed
         print("a delete succeeded", seconds, "s after the leader's death")
         self.assertLess(seconds, FAILOVER_S)
-        self.assertEqual(holder.get("deleted", timeout_ms=100), "")
+        self.assertEqual(get(holder, "deleted", timeout_ms=100), "")
 
     def test_every_node_tells_of_the_leaders_work_and_of_a_dead_member_of_etcd(self):
         _, (holder, reader) = self.start_cluster()
-        holder.put("counted")
-        wait_until(lambda: reader.metric("directory_objects") == 1)
+        put(holder, "counted")
+        wait_until(lambda: metric(reader, "directory_objects") == 1)
         for name in "memory_bytes", "requests_total", "busy_seconds_total":
-            self.assertGreater(reader.metric("directory_" + name), 0)
-        self.assertRegex(reader.run("nodes").stdout, r"alive .* \d+\.\d+\.\d+ +this node")
-        wait_until(lambda: reader.etcd_findings().startswith("ok"))
+            self.assertGreater(metric(reader, "directory_" + name), 0)
+        self.assertRegex(call(reader, "nodes").stdout, r"alive .* \d+\.\d+\.\d+ +this node")
+        wait_until(lambda: etcd_findings(reader).startswith("ok"))
         dead = self.etcd_follower()
         self.etcd.kill(dead)
-        wait_until(lambda: reader.metric("etcd_members_down") == 1)
-        self.assertIn(f"warning: etcd is down at {self.etcd.urls[dead]};", reader.etcd_findings())
+        wait_until(lambda: metric(reader, "etcd_members_down") == 1)
+        self.assertIn(f"warning: etcd is down at {self.etcd.urls[dead]};", etcd_findings(reader))
 
     def test_an_etcd_that_fills_up_is_noticed_before_a_call_fails_with_its_error(self):
         quota = 4 << 20
         etcd = self.enterContext(
             EtcdMembers([0], self.folder, 2679, flags=["--quota-backend-bytes", str(quota)]))
-        node = Node(self, 0, "--etcd", etcd.setting)
-        wait_until(node.can_decide)
+        node = self.node(0, "--etcd", etcd.setting)
+        wait_until(lambda: can_decide(node))
 
         def fill():
             etcd.call("kv/put", {"key": encoded("other"), "value": encoded("x" * 50_000)})
             time.sleep(0.02)  # etcd's size follows its commits
             return int(etcd.call("maintenance/status", {})["dbSize"])
         wait_until(lambda: fill() > 0.81 * quota)
-        wait_until(lambda: node.etcd_findings().startswith("warning"))
-        self.assertEqual((node.metric("etcd_quota_bytes"), node.metric("etcd_alarms")), (quota, 0))
+        wait_until(lambda: etcd_findings(node).startswith("warning"))
+        self.assertEqual(metric(node, "etcd_quota_bytes"), quota)
+        self.assertEqual(metric(node, "etcd_alarms"), 0)
         with self.assertRaises(urllib.error.HTTPError):
             wait_until(lambda: not fill())
-        wait_until(lambda: node.metric("etcd_alarms") == 1)
-        self.assertIn("problem", node.etcd_findings())
-        self.assertIn("NOSPACE", node.run("doctor").stdout)
-        self.assertEqual(node.run("restart").returncode, 0)
-        wait_until(lambda: "database space exceeded" in node.run("rm", "name:any").stderr)
+        wait_until(lambda: metric(node, "etcd_alarms") == 1)
+        self.assertIn("problem", etcd_findings(node))
+        self.assertIn("NOSPACE", call(node, "doctor").stdout)
+        self.assertEqual(call(node, "restart").returncode, 0)
+        wait_until(lambda: "database space exceeded" in call(node, "rm", "name:any").stderr)
 
     def test_gets_and_puts_go_on_while_etcd_is_away(self):
         _, (holder, reader) = self.start_cluster()
-        holder.put("before")
+        put(holder, "before")
         self.etcd.kill(*HOSTS[1:])
-        wait_until(lambda: not reader.can_decide())
-        holder.put("during")
+        wait_until(lambda: not can_decide(reader))
+        put(holder, "during")
         for name in "before", "during":
-            self.assertEqual(reader.get(name), name)
-        refused = reader.run("rm", "name:during")
+            self.assertEqual(get(reader, name), name)
+        refused = call(reader, "rm", "name:during")
         self.assertNotEqual(refused.returncode, 0)
         self.assertIn("etcd", refused.stderr)
         self.etcd.start(*HOSTS[1:])
-        wait_until(lambda: reader.run("rm", "name:before").returncode == 0)
-        self.assertEqual(holder.get("before", timeout_ms=100), "")
+        wait_until(lambda: call(reader, "rm", "name:before").returncode == 0)
+        self.assertEqual(get(holder, "before", timeout_ms=100), "")
 
     def test_a_delete_that_a_paused_node_missed_outlives_the_leader(self):
         directories, (holder, reader) = self.start_cluster()
-        third = Node(self, 2, "--directory", ",".join(directories))
-        wait_until(third.can_decide)
+        third = self.node(2, "--directory", ",".join(directories))
+        wait_until(lambda: can_decide(third))
         for name in "deleted", "kept":
-            holder.put(name)
-            self.assertEqual(reader.get(name), name)
+            put(holder, name)
+            self.assertEqual(get(reader, name), name)
         holder.process.send_signal(signal.SIGSTOP)
-        wait_until(lambda: reader.run("rm", "name:deleted").returncode == 0)
+        wait_until(lambda: call(reader, "rm", "name:deleted").returncode == 0)
         directories[self.etcd.leading_directory(self.prefix)].kill()
-        wait_until(reader.can_decide)
+        wait_until(lambda: can_decide(reader))
         holder.process.send_signal(signal.SIGCONT)
-        wait_until(holder.can_decide)
-        self.assertEqual(holder.get("kept"), "kept")
-        self.assertEqual(holder.get("deleted", timeout_ms=100), "")
+        wait_until(lambda: can_decide(holder))
+        self.assertEqual(get(holder, "kept"), "kept")
+        self.assertEqual(get(holder, "deleted", timeout_ms=100), "")
 
     def test_without_etcd_such_a_delete_outlives_a_restart_of_the_directory(self):
         flags = ("--state-directory", self.enterContext(tempfile.TemporaryDirectory()))
         directory = self.objdir(0, *flags)
-        holder, deleter = (Node(self, host, "--directory", f"{Hosts.address(0)}:7462")
+        holder, deleter = (self.node(host, "--directory", f"{Hosts.address(0)}:7462")
                            for host in HOSTS[1:])
-        wait_until(lambda: holder.can_decide() and deleter.can_decide())
+        wait_until(lambda: can_decide(holder) and can_decide(deleter))
         for name in "deleted", "kept":
-            holder.put(name)
-            self.assertEqual(deleter.get(name), name)
+            put(holder, name)
+            self.assertEqual(get(deleter, name), name)
         holder.process.send_signal(signal.SIGSTOP)
-        wait_until(lambda: deleter.run("rm", "name:deleted").returncode == 0)
+        wait_until(lambda: call(deleter, "rm", "name:deleted").returncode == 0)
         directory.kill()
-        directory.wait()
         self.objdir(0, *flags)
         holder.process.send_signal(signal.SIGCONT)
-        wait_until(holder.can_decide)
-        self.assertEqual(holder.get("kept"), "kept")
-        self.assertEqual(holder.get("deleted", timeout_ms=100), "")
+        wait_until(lambda: can_decide(holder))
+        self.assertEqual(get(holder, "kept"), "kept")
+        self.assertEqual(get(holder, "deleted", timeout_ms=100), "")
 
     def test_a_restored_etcd_gets_a_new_identity_and_frees_nothing(self):
         directories, (holder, reader) = self.start_cluster()
         backup = self.back_up()
-        self.assertEqual(holder.run("scope", "create", "models", "--lasting").returncode, 0)
-        late = Node(self, 2, "--directory", ",".join(directories))
-        wait_until(late.can_decide)
-        late.put("kept")
+        self.assertEqual(call(holder, "scope", "create", "models", "--lasting").returncode, 0)
+        late = self.node(2, "--directory", ",".join(directories))
+        wait_until(lambda: can_decide(late))
+        put(late, "kept")
         self.restore(backup)
-        directories[self.etcd.leading_directory(self.prefix)].terminate()
+        directories[self.etcd.leading_directory(self.prefix)].process.terminate()
         identity = self.prefix + "identity"
         wait_until(lambda: self.back_up().get(identity) not in (None, backup[identity]))
-        wait_until(lambda: holder.can_decide() and late.can_decide())
-        self.assertEqual(reader.get("kept"), "kept")
-        self.assertIn("models", reader.run("scopes", timeout_ms=10_000).stdout)
+        wait_until(lambda: can_decide(holder) and can_decide(late))
+        self.assertEqual(get(reader, "kept"), "kept")
+        self.assertIn("models", call(reader, "scopes", timeout_ms=10_000).stdout)
 
     def test_a_directory_with_another_secret_leads_only_after_the_command_that_it_names(self):
         flags = ("--etcd", self.etcd.setting, "--etcd-prefix", self.prefix)
         first = self.objdir(0, *flags)
         wait_until(lambda: self.etcd.leading_directory(self.prefix))
-        first.terminate()
-        first.wait(60)
+        first.stop()
         secret = self.folder / "secret"
         secret.touch(0o600)
         secret.write_text("of another cluster")
-        log = self.folder / "second.log"
-        self.objdir(1, *flags, "--secret-file", secret, "--log-file", log)
-        node = Node(self, 1, "--directory", f"{Hosts.address(1)}:7462", "--secret-file", secret)
+        second = self.objdir(1, *flags, "--secret-file", secret)
+        node = self.node(1, "--directory", f"{Hosts.address(1)}:7462", "--secret-file", secret)
         advice = wait_until(lambda: re.search(r"etcd_prefix.*`etcdctl put (\S+) (\w+)`",
-                                              " ".join(node.run("doctor").stdout.split())))
-        self.assertIn(advice[0], log.read_text())
+                                              " ".join(call(node, "doctor").stdout.split())))
+        second.wait_for_log(re.escape(advice[0]))
         self.assertIsNone(self.etcd.leading_directory(self.prefix))
         self.etcd.call("kv/put", {"key": encoded(advice[1]), "value": encoded(advice[2])})
-        wait_until(node.can_decide)
+        wait_until(lambda: can_decide(node))
 
     def test_embedded_directories_use_etcd_too(self):
         addresses = [f"{Hosts.address(host)}:7462" for host in HOSTS]
-        nodes = {addresses[host]: Node(self, host, "--directory", ",".join(addresses),
-                                       "--directory-listen", addresses[host],
-                                       "--etcd", self.etcd.setting, "--etcd-prefix", self.prefix)
+        flags = ("--directory", ",".join(addresses), "--etcd", self.etcd.setting,
+                 "--etcd-prefix", self.prefix)
+        nodes = {addresses[host]: self.node(host, *flags, "--directory-listen", addresses[host])
                  for host in HOSTS}
         for node in nodes.values():
-            wait_until(node.can_decide)
+            wait_until(lambda: can_decide(node))
         stopped = nodes.pop(self.etcd.leading_directory(self.prefix))
         stopped.process.terminate()
         self.assertEqual(stopped.process.wait(60), 0)
         self.assertIn(self.etcd.leading_directory(self.prefix), [None, *nodes])
         for node in nodes.values():
-            wait_until(node.can_decide)
+            wait_until(lambda: can_decide(node))
 
     def test_tls_needs_the_right_certificates(self):
         right, wrong = (Certificate(self.folder, name) for name in ("right", "wrong"))
@@ -479,28 +476,24 @@ class Daemons(WithEtcd):
 
         def start(host, trusted, shown):
             return self.objdir(host, "--etcd", etcd.setting, "--etcd-ca-file", trusted.file,
-                               "--etcd-cert-file", shown.file, "--etcd-key-file", shown.key,
-                               "--log-file", self.folder / f"tls{host}.log")
-        start(1, wrong, right)
-        start(2, right, wrong)
-        for log in self.folder / "tls1.log", self.folder / "tls2.log":
-            wait_until(lambda log=log: log.exists() and "etcd_cert_file" in log.read_text())
+                               "--etcd-cert-file", shown.file, "--etcd-key-file", shown.key)
+        for refused in start(1, wrong, right), start(2, right, wrong):
+            refused.wait_for_log("etcd_cert_file")
         self.assertIsNone(etcd.leading_directory())
         admitted = start(0, right, right)
         self.assertEqual(wait_until(etcd.leading_directory), f"{Hosts.address(0)}:7462")
-        admitted.terminate()
-        self.assertEqual(admitted.wait(60), 0)
+        self.assertEqual(admitted.stop(), 0)
         self.assertIsNone(etcd.leading_directory())
 
     def test_objdir_does_not_start_without_its_files(self):
         for flags in (("--state-directory", "/no/such"),
                       ("--etcd", f"https://{Hosts.address(0)}:2379", "--etcd-ca-file", "/no/such")):
-            process = self.objdir(0, *flags, stderr=subprocess.PIPE)
-            self.assertEqual(process.wait(60), 1)
-            self.assertIn("/no/such", process.stderr.read())
+            refused = self.objdir(0, *flags)
+            self.assertEqual(refused.process.wait(60), 1)
+            self.assertIn("/no/such", refused.log())
 
 
 if __name__ == "__main__":
     enter_namespaces()
     Hosts(len(HOSTS))
-    unittest.main(argv=[sys.argv[0], "-v", *sys.argv[5:]])
+    unittest.main(argv=[sys.argv[0], "-v", *sys.argv[2:]])

@@ -32,13 +32,17 @@ gtest_programs += {
 }
 
 test('cluster/etcd_admin_guide', find_program('python3'), args: [files('admin_guide_test.py'), objd, objctl],
-  suite: 'cluster', timeout: 300)
+  suite: 'cluster', timeout: 300, kwargs: with_support)
+foreach name : ['returns', 'site_network']
+  test('cluster/' + name, find_program('python3'), args: files(name + '_test.py'), suite: 'cluster', timeout: 300,
+    kwargs: with_support)
+endforeach
 
 etcd_probe = executable('etcd_probe', 'etcd_probe.cc', dependencies: etcd_dep)
 foreach name : ['Store', 'Daemons']
   test('cluster/etcd_' + name.to_lower(), find_program('python3'),
-    args: [files('etcd_test.py'), etcd_probe, objd, objdir, objctl, name],
-    suite: ['cluster', 'threads'], timeout: 300)
+    args: [files('etcd_test.py'), etcd_probe, name],
+    suite: ['cluster', 'threads'], timeout: 300, kwargs: with_support)
 endforeach
 
 test('cluster/client_cards', on_cards,

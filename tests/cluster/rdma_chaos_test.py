@@ -17,12 +17,13 @@ import threading
 import time
 import zlib
 
-import chaos_test
+import chaos_run
 import objd
 from chaos_promises import BYTES, Violation
-from chaos_test import HEAD, PATIENCE_S, SERVICE, Client
-from etcd_members import SKIPPED, wait_until
+from chaos_run import HEAD, PATIENCE_S, SERVICE, Client
+from etcd_members import SKIPPED
 from rdma_site import MockLink, RdmaSite, SoftRoceLink
+from support import WaitedInVain, wait_until
 
 NO_LATE_BYTES = "nothing writes to a buffer after its call"
 BACK_ON_VERBS = "reads return to verbs"
@@ -47,7 +48,7 @@ def large_value(name, number):
     return HEAD.pack(number) + NOISE[start:start + max(start - HEAD.size, 5000)]
 
 
-class RdmaRun(chaos_test.Run):
+class RdmaRun(chaos_run.Run):
     def __init__(self, site, seed):
         super().__init__(site, seed)
         self.checked = collections.Counter()
@@ -147,7 +148,7 @@ class RdmaRun(chaos_test.Run):
     def check_resources(self, idle, patience_s=PATIENCE_S):
         try:
             wait_until(lambda: self.site.resources() <= idle, patience_s)
-        except TimeoutError:
+        except WaitedInVain:
             self.found.append(Violation(NO_LEAK, None, f"{self.site.resources()}, not {idle}"))
 
     def await_reads(self):
@@ -231,11 +232,11 @@ def main():
         sys.exit(SKIPPED)
     with RdmaSite(link) as site:
         site.open()
-        chaos_test.test_the_checks(site)
+        chaos_run.test_the_checks(site)
         test_the_further_checks(site)
-        with RdmaRun(site, chaos_test.chosen_seed()) as run:
+        with RdmaRun(site, chaos_run.chosen_seed()) as run:
             run.run_faults(sys.argv[1:] or FAULTS)
-            calls = chaos_test.judge(run)
+            calls = chaos_run.judge(run)
     print(dict(run.checked))
     if not all(run.checked[way] for way in WAYS if way != "hasty") or not calls["replace"]:
         sys.exit("the clients made too few calls to show anything")

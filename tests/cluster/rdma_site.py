@@ -3,12 +3,10 @@
 import collections
 import json
 import os
-import pathlib
-import socket
 import subprocess
-import tempfile
 
 from chaos_site import Site
+from support import free_address
 
 
 class SoftRoceLink:
@@ -56,16 +54,9 @@ class RdmaSite(Site):
         super().__init__(nodes=3, directories=1, has_etcd=False, has_storage=True)
         self.link = link
         self.link_faults = set()
-        self.addresses = []
+        self.addresses = [free_address() for _ in self.hosts]
 
     def open(self):
-        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
-        for _ in self.hosts:
-            # A socket that never listens keeps the port from others while its daemon is dead.
-            keeper = self.enter_context(socket.socket())
-            keeper.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            keeper.bind(("127.0.0.1", 0))
-            self.addresses.append(f"127.0.0.1:{keeper.getsockname()[1]}")
         self.callback(self.mend_link)
         self.callback(lambda: self.kill(*self.processes))
         self.start(*reversed(self.hosts))
@@ -78,7 +69,7 @@ class RdmaSite(Site):
 
     def node_options(self, node):
         return ["--object-store-memory", "12M", "--rdma-device", self.link.devices[node > 0],
-                "--net-devices", "lo", "--poll-us", "0", "--local-fs-capacity-threshold", "1"]
+                "--net-devices", "lo", "--poll-us", "0"]
 
     def break_link(self, kind):
         self.link.set_fault(kind, True)
@@ -93,8 +84,7 @@ class RdmaSite(Site):
         super().heal()
 
     def report(self, node):
-        return json.loads(subprocess.check_output(
-            ["objctl", "--socket", self.socket(node), "status", "--json"]))["cluster"]
+        return self.daemons[node].cluster()
 
     def received_bytes(self, node):
         cluster = self.report(node)

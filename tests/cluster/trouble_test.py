@@ -13,9 +13,10 @@ import subprocess
 import time
 
 import objd
-from chaos_site import TRANSPORT, Site
-from etcd_members import Hosts, enter_namespaces, wait_until
+from chaos_site import Site
+from etcd_members import Hosts, enter_namespaces
 from objd.kv import PrefixCache
+from support import TRANSPORT, wait_until
 
 READER, HEALTHY, TROUBLED = range(3)
 PAGE = 64 << 10

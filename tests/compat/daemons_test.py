@@ -5,129 +5,102 @@
 Usage: daemons_test.py BIN_FOLDER_OF_0.1 TODAYS_BUILD
 """
 import collections
-import json
-import pathlib
-import re
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 
+from support import ClusterCase
+
 Release = collections.namedtuple("Release", "objd objdir objctl refusal")
+ANY_PORT = "127.0.0.1:0"
 PROGRAMS = ("objd", "objdir", "objctl")
 OLD = Release(*(f"{sys.argv[1]}/{name}" for name in PROGRAMS), "run the same release")
 NEW = Release(*(f"{sys.argv[2]}/tools/{name}/{name}" for name in PROGRAMS), "runs objd 0.1")
 
 
-class Daemon:
-    def __init__(self, case, program, *options):
-        self.case = case
-        self.folder = pathlib.Path(case.enterContext(tempfile.TemporaryDirectory()))
-        self.log = self.folder / "log"
-        self.log.touch()
-        command = [program, "--config", "/dev/null", "--log-file", self.log, "--listen",
-                   "127.0.0.1:0", *options]
-        self.process = case.enterContext(subprocess.Popen(command, cwd=self.folder))
-        case.addCleanup(self.process.kill)
-        self.wait_for_log("event=ready")
-
-    def wait_for_log(self, pattern):
-        deadline = time.monotonic() + 60
-        while not (found := re.search(pattern, self.log.read_text())):
-            self.case.assertIsNone(self.process.poll(), self.log.read_text())
-            self.case.assertLess(time.monotonic(), deadline, self.log.read_text())
-            time.sleep(0.02)
-        return found
-
-    def stop(self):
-        self.process.terminate()
-        self.case.assertEqual(self.process.wait(60), 0, self.log.read_text())
+def start_node(case, release, directory=None, options=()):
+    role = {"directory": directory} if directory else {"directory_listen": ANY_PORT}
+    return case.cluster.prepare(*options, installed=release.objd, objctl=release.objctl,
+                                listen=ANY_PORT, **role).start()
 
 
-class Node(Daemon):
-    def __init__(self, case, release, directory=None, options=()):
-        self.socket = f"{case.enterContext(tempfile.TemporaryDirectory())}/socket"
-        self.release = release
-        super().__init__(case, release.objd, "--socket", self.socket, "--object-store-memory", "8M",
-                         "--objects-max", "100", "--huge-pages", "off", *options,
-                         "--directory" if directory else "--directory-listen",
-                         directory or "127.0.0.1:0")
-        self.cluster = json.loads(self.objctl("status", "--json").stdout)["cluster"]
+def call_of(release, node, *arguments, data=None):
+    return subprocess.run([release.objctl, "--socket", node.socket, *arguments], input=data,
+                          text=True, capture_output=True, timeout=90)
 
-    def objctl(self, *arguments, data=None, release=None):
-        return subprocess.run([(release or self.release).objctl, "--socket", self.socket,
-                               *arguments], input=data, text=True, capture_output=True, timeout=90)
 
-    def check_service(self):
-        put = self.objctl("put", "-", data="bytes")
-        self.case.assertEqual(put.returncode, 0, put.stderr)
-        self.case.assertEqual(self.objctl("get", put.stdout.strip(), "-").stdout, "bytes")
+def check_service(node):
+    assert node.run("get", node.run("put", "-", data=b"bytes").strip(), "-") == b"bytes"
+
+
+def stop(daemon):
+    assert daemon.stop() == 0
 
 
 class Refusals:
     """The release `dials` connects to the release `listens`."""
 
     def join(self, listener, address):
-        node = Node(self, self.dials, address)
+        node = start_node(self, self.dials, address)
         node.wait_for_log(f"event=directory_refuses .*{self.dials.refusal}")
         listener.wait_for_log(f"event=peer_refused .*{self.listens.refusal}")
-        node.check_service()
-        node.stop()
+        check_service(node)
+        stop(node)
 
     def test_a_node_is_refused_by_objdir(self):
-        directory = Daemon(self, self.listens.objdir)
+        directory = self.cluster.prepare(installed=self.listens.objdir, listen=ANY_PORT).start()
         self.join(directory, directory.wait_for_log(r"event=ready .*?(127\.0\.0\.1:\d+)")[1])
-        directory.stop()
+        stop(directory)
 
     def test_a_node_is_refused_by_the_directory_in_a_node(self):
-        first = Node(self, self.listens)
-        self.join(first, first.cluster["directory"])
-        first.check_service()
-        first.stop()
+        first = start_node(self, self.listens)
+        self.join(first, first.cluster()["directory"])
+        check_service(first)
+        stop(first)
 
     def test_doctor_names_the_cause(self):
-        node, peer = Node(self, self.dials), Node(self, self.listens)
-        done = node.objctl("doctor", "--peer", peer.cluster["address"])
+        node, peer = start_node(self, self.dials), start_node(self, self.listens)
+        done = node.call("doctor", "--peer", peer.cluster()["address"])
         self.assertEqual(done.returncode, 1)
         self.assertIn(self.dials.refusal, " ".join(done.stdout.split()))
         peer.wait_for_log(f"event=peer_refused .*{self.listens.refusal}")
         for each in (node, peer):
-            each.check_service()
-            each.stop()
+            check_service(each)
+            stop(each)
 
 
-class OldDialsNew(Refusals, unittest.TestCase):
+class OldDialsNew(Refusals, ClusterCase):
     dials, listens = OLD, NEW
 
 
-class NewDialsOld(Refusals, unittest.TestCase):
+class NewDialsOld(Refusals, ClusterCase):
     dials, listens = NEW, OLD
 
 
-class OldClientOfNewDaemon(unittest.TestCase):
+class OldClientOfNewDaemon(ClusterCase):
     def test_lists_a_durable_object_as_kept(self):
         storage = self.enterContext(tempfile.TemporaryDirectory())
-        node = Node(self, NEW, options=["--spill-directory", storage])
-        put = node.objctl("put", "--durable", "--name", "a", "-", data="bytes")
+        node = start_node(self, NEW, options=["--spill-directory", storage])
+        put = node.call("put", "--durable", "--name", "a", "-", data="bytes")
         self.assertEqual(put.returncode, 0, put.stderr)
-        self.assertRegex(node.objctl("ls").stdout, r"keep,durable,owner=\S+ +a\n")
-        self.assertRegex(node.objctl("ls", release=OLD).stdout, r"keep +a\n")
+        self.assertRegex(node.call("ls").stdout, r"keep,durable,owner=\S+ +a\n")
+        self.assertRegex(call_of(OLD, node, "ls").stdout, r"keep +a\n")
 
 
-class NewClientOfOldDaemon(unittest.TestCase):
+class NewClientOfOldDaemon(ClusterCase):
     """The state after the packages were upgraded, and before objd is restarted."""
 
     def test_gets_what_the_daemon_has_and_is_told_what_it_lacks(self):
-        node = Node(self, OLD)
-        put = node.objctl("put", "--name", "a", "-", data="bytes", release=NEW)
+        node = start_node(self, OLD)
+        put = call_of(NEW, node, "put", "--name", "a", "-", data="bytes")
         self.assertEqual(put.returncode, 0, put.stderr)
-        self.assertEqual(node.objctl("get", "name:a", "-", release=NEW).stdout, "bytes")
+        self.assertEqual(call_of(NEW, node, "get", "name:a", "-").stdout, "bytes")
         for listing in (["ls"], ["ls", "--cluster"]):
-            self.assertRegex(node.objctl(*listing, release=NEW).stdout, r"\ba\b")
+            self.assertRegex(call_of(NEW, node, *listing).stdout, r"\ba\b")
         for command in (["put", "--durable", "-"], ["drain", "--evict"], ["forget", "7"],
                         ["ls", "--cluster", "--lost"]):
-            done = node.objctl(*command, data="bytes", release=NEW)
+            done = call_of(NEW, node, *command, data="bytes")
             self.assertNotEqual(done.returncode, 0, command)
             self.assertIn("upgrade and restart objd", done.stderr, command)
 

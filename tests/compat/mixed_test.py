@@ -9,9 +9,8 @@ import time
 import pytest
 
 import objd
-from releases import NEW, OLD, OVER_VERBS, Cluster, Node, is_old_release
-from restart_test import content
-from support import DEADLINE, MIB, Background, wait_until
+from releases import NEW, OLD, OVER_VERBS, MixedCluster, is_old_release, program
+from support import DEADLINE, MIB, Background, content, free_address, wait_until
 
 SIZES = [100, 20_000, 3 * MIB]  # in a message, in one read of a stream, and in chunks
 OTHER = {OLD: NEW, NEW: OLD}
@@ -19,18 +18,18 @@ for_each_release = pytest.mark.parametrize("release", [OLD, NEW])
 
 
 @pytest.fixture
-def cluster(tmp_path):
-    with Cluster(tmp_path) as empty:
+def cluster():
+    with MixedCluster() as empty:
         yield empty
 
 
 @pytest.fixture(scope="module", params=itertools.product([OLD, NEW], ["node", "objdir"]),
                 ids=lambda param: "_".join(param) + "_leads")
-def nodes(request, tmp_path_factory):
+def nodes(request):
     """Two nodes of each release. Beside an objdir that leads, one of the other release stands by,
     and the nodes read over TCP. Otherwise they read each other's memory. On cards all use verbs."""
     leader, kind = request.param
-    with Cluster(tmp_path_factory.mktemp("mixed")) as cluster:
+    with MixedCluster() as cluster:
         releases = [leader, OTHER[leader]]
         for release in releases if kind == "objdir" else []:
             cluster.add_directory(release)
@@ -150,7 +149,7 @@ def test_a_node_serves_its_storage_to_the_other_release_and_drains_into_it(clust
     assert heir.store.read_range(spilled[0], 7, 9000, DEADLINE) == content(spilled[0])[7:9007]
     assert heir.store.get(spilled[1], DEADLINE) == content(spilled[1])
     source.store.drain(DEADLINE)
-    source.stop()
+    source.kill()
     assert [key for key in keys if heir.store.get(key, DEADLINE) != content(key)] == []
 
 
@@ -161,7 +160,7 @@ def test_a_lost_replica_is_restored_on_the_other_release(cluster, release):
     victim = cluster.add(release, **stays_open)
     victim.store.put("twice", content("twice"), replicas=2, timeout=DEADLINE)
     spare = cluster.add(OTHER[release])
-    victim.stop()
+    victim.kill()
     wait_until(lambda: "twice" in spare.store)
     assert spare.store.get("twice", 0) == content("twice")
 
@@ -228,7 +227,7 @@ def test_other_replaces_work_or_change_nothing_until_all_are_upgraded(cluster, l
         other.restart()
         cluster.await_verbs()
     else:
-        leader.upgrade()
+        leader.upgrade_by_a_stop()
     for node in cluster.nodes:  # an exclusive put returns once its node has joined
         node.store.put(f"joined {node}", 0, exclusive=True, timeout=DEADLINE)
     replace_in_every_way(may_fail=False)
@@ -268,19 +267,18 @@ def test_ports_close_when_the_last_old_daemon_is_upgraded(cluster, kind):
     node = cluster.add(NEW, has_storage=True)
     if kind == "member":
         old = cluster.add(OLD, has_storage=True)
-        old.stop()  # a member counts while it is absent too
+        old.kill()  # a member counts while it is absent too
     if not is_old_release("0.2", "0.3"):  # it proves the secret too
         wait_until(lambda: node.cluster()["address_guarded"])
         return
     time.sleep(12)  # more than node_loss_timeout_s
     assert not node.cluster()["address_guarded"] and node.cluster()["unproved_bytes"] > 0
 
-    old.upgrade() if kind == "standby" else old.upgrade_by_a_stop()
+    old.upgrade_by_a_stop()
     wait_until(lambda: all("event=ports_closed" in each.log()
                            for each in cluster.nodes + cluster.directories))
-    late = cluster.end_at_exit(Node(cluster.folder / "late", OLD,
-                                    directory=node.cluster()["directory"]))
-    late.store.close()
+    late = cluster.prepare(installed=program(OLD, "objd"), listen=free_address(), net_devices="lo",
+                           directory=node.cluster()["directory"]).start()
     wait_until(lambda: all("old_peers = accept" in each.log()
                            for each in cluster.directories or [node]))
     assert not late.cluster()["directory_connected"]

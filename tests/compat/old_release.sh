@@ -39,7 +39,7 @@ check_python() {
   fi
 }
 
-if [ "$release" = 0.1 ]; then check daemons python3 tests/compat/daemons_test.py "$prefix/bin" "$build"; fi
+if [ "$release" = 0.1 ]; then PYTHONPATH=tests check daemons python3 tests/compat/daemons_test.py "$prefix/bin" "$build"; fi
 
 # The old installation, in which only the daemons are today's.
 mixed=$scratch/mixed

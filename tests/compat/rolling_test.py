@@ -5,14 +5,15 @@ The nodes have no storage, so only the handover can keep an object. Run by ci/ti
 the Python package and libobj of either release."""
 import collections
 import itertools
+import pathlib
 import re
 
 import pytest
 
-from releases import NEW, OLD, OVER_VERBS, Cluster, program
-from restart_test import GUIDE, content, exchange, load
-from support import DEADLINE, MIB, churn, wait_until
+from releases import NEW, OLD, OVER_VERBS, MixedCluster, program
+from support import DEADLINE, MIB, churn, content, exchange, load, wait_until
 
+GUIDE = pathlib.Path(__file__).parents[2] / "docs/upgrading.md"
 SIZES = [100, 20_000, MIB]
 
 
@@ -96,9 +97,9 @@ def workers_of(jobs):
 
 @pytest.mark.parametrize("same_host", ["off"] if OVER_VERBS else ["auto", "off"])
 @pytest.mark.parametrize("leader", ["first node", "last node", "objdir first", "objdir last"])
-def test_no_object_is_lost_and_no_call_fails(tmp_path, leader, same_host):
+def test_no_object_is_lost_and_no_call_fails(leader, same_host):
     """`leader` says where the directory runs, and when it has its turn."""
-    with Cluster(tmp_path) as cluster:
+    with MixedCluster() as cluster:
         if "objdir" in leader:
             cluster.add_directory(OLD)
         nodes = [cluster.add(OLD, object_store_memory="48M", same_host=same_host,
@@ -110,7 +111,7 @@ def test_no_object_is_lost_and_no_call_fails(tmp_path, leader, same_host):
             rounds.await_more()
             cluster.may_use_tcp = True  # while a node restarts
             for daemon in turns if "first" in leader else reversed(turns):
-                upgrade_node(daemon) if daemon in nodes else daemon.upgrade()
+                upgrade_node(daemon) if daemon in nodes else daemon.upgrade_by_a_stop()
                 rounds.await_more()
                 if OVER_VERBS:
                     check_back_on_verbs(cluster, rounds)

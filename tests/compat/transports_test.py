@@ -8,9 +8,8 @@ import pathlib
 import pytest
 
 import objd
-from releases import NEW, OLD, OVER_VERBS, Cluster, is_old_release
-from restart_test import content
-from support import DEADLINE, MIB, wait_until
+from releases import NEW, OLD, OVER_VERBS, MixedCluster, is_old_release
+from support import DEADLINE, MIB, content, wait_until
 
 SIZES = [100, 20_000, 3 * MIB]
 FASTEST = "verbs" if OVER_VERBS else "ucx"
@@ -18,9 +17,9 @@ LIMITED = OLD if is_old_release("0.3") else None  # later releases do everything
 
 
 @pytest.fixture(params=[(OLD, NEW), (NEW, OLD), (NEW, NEW)], ids="_to_".join)
-def pair(request, tmp_path):
+def pair(request):
     """A node that writes, and one that reads from it."""
-    with Cluster(tmp_path) as cluster:
+    with MixedCluster() as cluster:
         cluster.may_use_tcp |= LIMITED in request.param  # each test says for what
         yield [cluster.add(release, has_storage=True, same_host="off", pool="off")
                for release in request.param]
@@ -82,9 +81,9 @@ def test_a_replace_with_replicas_fails_only_if_an_old_node_must_fetch_it_over_ve
 
 
 @pytest.mark.parametrize("release", [OLD, NEW])
-def test_an_old_node_keeps_such_replicas_with_transport_ucx(tmp_path, release):
+def test_an_old_node_keeps_such_replicas_with_transport_ucx(release):
     """The workaround of docs/upgrading.md."""
-    with Cluster(tmp_path) as cluster:
+    with MixedCluster() as cluster:
         cluster.may_use_tcp = True
         writer, keeper = cluster.add(release), cluster.add(OLD, transport="ucx")
         writer.store.put("key", content("old"), replicas=2, timeout=DEADLINE)

@@ -15,9 +15,10 @@ import sys
 import tempfile
 import unittest
 
-from etcd_members import Certificate, EtcdMembers, Hosts, enter_namespaces, wait_until
+from etcd_members import Certificate, EtcdMembers, Hosts, enter_namespaces
 from kubernetes import (GroupedPod, Pod, memory_limit_bytes, output_of, pod_memory_limit_bytes,
                         resource, start_api_server)
+from support import wait_until
 
 GUIDE = pathlib.Path("docs/guide/kubernetes.md").read_text()
 INSTALL = re.search(r"^    \$ (helm install .*)", GUIDE, re.MULTILINE)[1].split()

@@ -14,7 +14,8 @@ import shutil
 import subprocess
 import uuid
 
-from etcd_members import EtcdMembers, Hosts, wait_until
+from etcd_members import EtcdMembers, Hosts
+from support import wait_until
 
 
 def output_of(*command, data=None):

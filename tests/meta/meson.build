@@ -10,3 +10,4 @@ test('meta/layers', python, args: [files('../../ci/check_layers.py'), meson.proj
   suite: 'unit')
 test('meta/dropped_result', files('dropped_result_test.sh'),
   args: [meson.project_source_root(), meson.get_compiler('cpp').cmd_array()], suite: 'unit')
+test('meta/support', python, args: files('support_test.py'), suite: 'tools', timeout: 120, kwargs: with_support)

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Objects of another node and of storage."""
 import asyncio
-import contextlib
 
 import numpy as np
 import pytest
@@ -9,18 +8,6 @@ import pytest
 import objd
 import support
 from support import DEADLINE, MIB, wait_until
-
-
-@pytest.fixture(scope="module")
-def nodes():
-    directory = support.free_address()
-    options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
-    with contextlib.ExitStack() as stack:
-        first = stack.enter_context(support.start(directory_listen=directory, **options))
-        second = stack.enter_context(support.start(directory=directory, **options))
-        first.put("joined", 1)
-        second.get("joined", DEADLINE)
-        yield first, second
 
 
 def test_values_of_another_node(nodes):

@@ -4,6 +4,8 @@ import os
 import pytest
 
 import support
+from kv_pages import caches  # noqa: F401
+from support.fixtures import nodes  # noqa: F401
 
 
 @pytest.fixture

@@ -9,12 +9,8 @@ import pytest
 import objd
 import support
 from released import values
-from support import MIB, Child, churn, views
-
-
-def private_mib():
-    with open("/proc/self/status") as lines:
-        return next(int(line.split()[1]) for line in lines if line.startswith("RssAnon")) >> 10
+from stand_ins import OnlyDlpack
+from support import MIB, Child, churn, private_mib, views
 
 
 @pytest.mark.parametrize("count", [0, 10, MIB])
@@ -116,11 +112,6 @@ def test_get_into_gives_a_buffer_the_bytes(store):
             read("a", bytearray(3))
         with pytest.raises(KeyError):
             read("missing", buffer)
-
-
-class OnlyDlpack:
-    def __init__(self, array):
-        self.__dlpack__ = array.__dlpack__
 
 
 def test_the_buffer_calls_take_dlpack_objects(store):

@@ -9,7 +9,6 @@ import pytest
 
 import objd
 import support
-from cluster_test import nodes  # noqa: F401
 from support import MIB, views, wait_until
 
 LARGE = np.ones(20 * MIB, "u1")
@@ -53,7 +52,7 @@ def test_a_put_that_waits_for_room_collects(store, garbage, put):
     lambda store: store.get("far", 10), lambda store: store.get_many(["far"], 10)[0],
     lambda store: store.get_newer("far", 0, 10)[0],
     lambda store: asyncio.run(store.aio.get("far", 10))])
-def test_a_get_that_waits_for_room_collects(nodes, get):  # noqa: F811
+def test_a_get_that_waits_for_room_collects(nodes, get):
     nodes[0].put("far", LARGE)
     try:
         drop_in_cycle(deleted_array(nodes[1]))

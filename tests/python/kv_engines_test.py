@@ -24,7 +24,6 @@ import numpy as np
 import pytest
 
 import support
-from cluster_test import nodes  # noqa: F401
 from support import DEADLINE, wait_until
 
 GUIDE = (pathlib.Path(__file__).resolve().parents[2] / "docs/guide/serving.md").read_text()
@@ -75,7 +74,7 @@ def chunk_keys(count):
     return [f"org/model@{0:08x}@0@{uuid.uuid4().hex}" for _ in range(count)]
 
 
-def test_lmcache_stores_on_one_node_and_loads_on_another(nodes):  # noqa: F811
+def test_lmcache_stores_on_one_node_and_loads_on_another(nodes):
     keys, loaded = chunk_keys(3), chunks(0, 0, 0)
     with LMCache(nodes[0].socket) as first, LMCache(nodes[1].socket) as second:
         assert first.call("set", keys[:2], chunks(1, 2)) == (True, [True, True])
@@ -178,7 +177,7 @@ def sglang(monkeypatch):
 
 
 @pytest.mark.parametrize("parts, is_shared", [(1, False), (2, True), (6, False)])
-def test_sglang_reads_the_pages_of_another_node(nodes, sglang, parts, is_shared):  # noqa: F811
+def test_sglang_reads_the_pages_of_another_node(nodes, sglang, parts, is_shared):
     source, target = HostPool(parts, seed=1), HostPool(parts, is_shared=is_shared)
     first, second = sglang(nodes[0].socket, source), sglang(nodes[1].socket, target)
     assert first.batch_set_v1(["h0", "h1", "h3"], indices(5, 0, 2), None) == [True] * 3
@@ -267,7 +266,7 @@ def test_sglang_ranks_with_mla_share_only_what_the_first_writes(store, sglang, n
         assert np.array_equal(target.slots[:, 0], sources[rank * is_sharded].slots[:, 0])
 
 
-def test_sglang_caches_a_model_whose_first_pool_has_no_memory(nodes, sglang):  # noqa: F811
+def test_sglang_caches_a_model_whose_first_pool_has_no_memory(nodes, sglang):
     pools = HostPool(seed=4), HostPool()
     first, second = (sglang(node.socket, LogicalPool()) for node in nodes)
     transfers = [Transfer("deepseek_v4_c4", HASHES[:2], indices(0, 1))]

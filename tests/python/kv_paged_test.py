@@ -13,16 +13,14 @@ import pytest
 
 import objd
 import support
-from cluster_test import nodes  # noqa: F401
-from hosts.clusters import cluster
-from kv_test import KEYS, PAGE, PAGES, TIMEOUTS, caches, slots  # noqa: F401
+from kv_pages import KEYS, PAGE, PAGES, TIMEOUTS, slots
 from objd.kv import _link
 from objd.kv import PrefixCache
-from support import DEADLINE, Background, stopped, views, wait_until
+from support import DEADLINE, Background, private_nodes, stopped, views, wait_until
 
 
 @pytest.mark.parametrize("is_held", [False, True])
-def test_blocks_travel_between_layouts_and_are_ordinary_pages(caches, is_held):  # noqa: F811
+def test_blocks_travel_between_layouts_and_are_ordinary_pages(caches, is_held):
     writer, reader = caches
     source = np.random.default_rng(1).integers(1, 99, (32, 50, 16, 128), "u2")
     target = np.zeros((60, 32, 16, 128), "u2").swapaxes(0, 1)
@@ -38,7 +36,7 @@ def test_blocks_travel_between_layouts_and_are_ordinary_pages(caches, is_held): 
     assert whole == source[:, 7].tobytes() and reader.errors == 0 and writer.clear()
 
 
-def test_a_page_of_many_small_buffers_is_one_range(caches, monkeypatch):  # noqa: F811
+def test_a_page_of_many_small_buffers_is_one_range(caches, monkeypatch):
     counts, read = [], objd.Store.read_ranges_into
     monkeypatch.setattr(objd.Store, "read_ranges_into", lambda store, ranges, *more, **options:
                         counts.append(len(ranges)) or read(store, ranges, *more, **options))
@@ -48,7 +46,7 @@ def test_a_page_of_many_small_buffers_is_one_range(caches, monkeypatch):  # noqa
     assert caches[1].read(["a"], [[bytes(PAGE // 32)] * 32]).result() == [False]
 
 
-def test_a_bad_layout_raises_and_a_bad_block_misses(caches):  # noqa: F811
+def test_a_bad_layout_raises_and_a_bad_block_misses(caches):
     cache, pool = caches[1], np.zeros((2, 4, PAGE // 2), "u1")
     for tensors in ([], [b"text"], [pool[0], pool[0, :3]], pool[:, :, ::2], [np.array(1)],
                     [np.frombuffer(b"read-only", "u1")]):
@@ -64,7 +62,7 @@ def test_a_bad_layout_raises_and_a_bad_block_misses(caches):  # noqa: F811
     assert cache.errors == 6 and not pool.any()
 
 
-def test_a_detached_call_leaves_the_blocks_alone(nodes, caches):  # noqa: F811
+def test_a_detached_call_leaves_the_blocks_alone(nodes, caches):
     cache, pool = caches[1], np.ones((1, 2, PAGE), "u1")
     layout = cache.register_layout(pool)
     with stopped(nodes[1]):
@@ -78,7 +76,7 @@ def test_a_detached_call_leaves_the_blocks_alone(nodes, caches):  # noqa: F811
 
 @pytest.mark.parametrize("fault", [signal.SIGSTOP, signal.SIGKILL])
 def test_held_pages_are_read_whatever_happens(fault):
-    with cluster({}, {}) as pair, PrefixCache("m", pair[0], **TIMEOUTS) as writer, \
+    with private_nodes({}, {}) as pair, PrefixCache("m", pair[0], **TIMEOUTS) as writer, \
             PrefixCache("m", pair[1], **TIMEOUTS) as reader:
         writer.write(KEYS, PAGES)
         wait_until(lambda: all(reader.exists(KEYS).result()))
@@ -113,7 +111,7 @@ def test_holds_are_bounded_in_size_and_time(store):
 
 @pytest.mark.parametrize("before", ["a call", "a restart", "nothing"])
 def test_no_call_reaches_a_silent_daemon_until_it_answers(monkeypatch, before):
-    with cluster({}) as (store,), contextlib.ExitStack() as stack:
+    with private_nodes({}) as (store,), contextlib.ExitStack() as stack:
         def open_cache():
             return stack.enter_context(PrefixCache("m", store, timeout=99))
 

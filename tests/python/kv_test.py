@@ -17,28 +17,9 @@ import pytest
 
 import objd.kv
 import support
-from cluster_test import nodes  # noqa: F401
+from kv_pages import KEYS, PAGE, PAGES, TIMEOUTS, slots
 from objd.kv import PrefixCache, leading_hits, page_keys
 from support import DEADLINE, MIB, Child, wait_until
-
-PAGE = 128 << 10
-PAGES = [np.random.default_rng(seed).bytes(PAGE) for seed in range(4)]
-KEYS = ["a", "b", "c", "d"]
-TIMEOUTS = {"timeout": DEADLINE, "lookup_timeout": DEADLINE}
-
-
-@pytest.fixture
-def caches(nodes):  # noqa: F811
-    name = uuid.uuid4().hex
-    with PrefixCache(name, nodes[0].socket, **TIMEOUTS) as writer, \
-            PrefixCache(name, nodes[1].socket, **TIMEOUTS) as reader:
-        assert writer.write(KEYS, PAGES).result() == [True] * 4
-        wait_until(lambda: all(reader.exists(KEYS).result()))
-        yield writer, reader
-
-
-def slots(memory):
-    return [memoryview(memory)[start:start + PAGE] for start in range(0, len(memory), PAGE)]
 
 
 def test_a_key_depends_on_its_whole_prefix():
@@ -50,7 +31,7 @@ def test_a_key_depends_on_its_whole_prefix():
 
 
 @pytest.mark.parametrize("is_registered", [False, True])
-def test_another_node_reads_pages_in_parts_and_keeps_no_copy(nodes, caches,  # noqa: F811
+def test_another_node_reads_pages_in_parts_and_keeps_no_copy(nodes, caches,
                                                              is_registered):
     reader = caches[1]
     memory = reader.allocate(4 * PAGE) if is_registered else memoryview(bytearray(4 * PAGE))
@@ -78,7 +59,7 @@ def test_reads_go_on_while_all_reading_threads_are_busy(caches, monkeypatch):
     assert all(each.result() == [True] for each in busy)
 
 
-def test_a_page_is_stored_once_until_it_is_deleted(nodes, caches):  # noqa: F811
+def test_a_page_is_stored_once_until_it_is_deleted(nodes, caches):
     writer, reader = caches
     assert reader.write(KEYS, PAGES).result() == [True] * 4 and not nodes[1].list("kv/")
     assert reader.delete(["b", "none"]).result() == [True, True]
@@ -95,7 +76,7 @@ def test_a_page_of_another_size_is_replaced(caches):
     assert sum(each.bytes_written for each in caches) == 6.5 * PAGE + 7  # "b" was left alone
 
 
-def test_the_counters_count_pages_and_bytes_and_a_task_can_await(nodes):  # noqa: F811
+def test_the_counters_count_pages_and_bytes_and_a_task_can_await(nodes):
     async def use(cache):
         assert await cache.write(KEYS[:2], PAGES[:2]) == await cache.write(KEYS[1:3], PAGES[1:3])
         assert await cache.exists(KEYS) == [True, True, True, False]

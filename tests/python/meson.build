@@ -7,7 +7,8 @@ other_kernel = shared_module('other_kernel', 'other_kernel.c')
 early_library = shared_module('early_library', 'early_library.c', dependencies: threads)
 python_test_env = environment({'EARLY_LIBRARY': early_library.full_path(),
                                'OTHER_KERNEL': other_kernel.full_path(),
-                               'PYTHONPATH': meson.project_build_root() / 'python',
+                               'PYTHONPATH': ':'.join(meson.project_build_root() / 'python',
+                                                      meson.project_source_root() / 'tests'),
                                'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'})
 foreach name, value : cards_env
   python_test_env.set(name, value)
@@ -17,7 +18,7 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
 endforeach
 
 foreach name : ['early_library',
-                'limits', 'listing', 'update', 'imports', 'direct_returns', 'stops', 'ports', 'spread', 'newer', 'streams',
+                'limits', 'listing', 'update', 'imports', 'direct_returns', 'spread', 'newer', 'streams',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
                 'garbage', 'kv_paged', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
@@ -33,7 +34,14 @@ test('python/kernels', package_python,
   env: python_test_env, depends: [python_package, objd, objctl, objrun, other_kernel],
   suite: 'python', timeout: 400)
 
-# Its clients use the package. The tier `chaos` runs it for longer, and with other set-ups.
+# The clients of these tests of the cluster use the package.
+foreach name : ['ports', 'stops']
+  test('cluster/' + name, package_python,
+    args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
+           files('../cluster' / name + '_test.py')],
+    env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 240)
+endforeach
+# The tier `chaos` runs this one for longer, and with other set-ups.
 test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), '--storage'],
   env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)
 test('cluster/chaos_streams', package_python, args: files('../cluster/chaos_streams_test.py'),

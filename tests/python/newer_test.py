@@ -5,14 +5,13 @@ import asyncio
 import pytest
 
 import objd
-from stream_nodes import three_nodes
-from support import DEADLINE, MIB, Background, views, wait_until
+from support import DEADLINE, MIB, Background, Cluster, views, wait_until
 
 
 @pytest.fixture
-def nodes(tmp_path):
-    with three_nodes(tmp_path) as started:
-        yield started
+def nodes():
+    with Cluster(net_devices="lo", same_host="off", pool="off", node_loss_timeout_s=3) as three:
+        yield [three.add() for _ in range(3)]
 
 
 def parked(node, after):
@@ -57,7 +56,7 @@ def test_a_loss_fails_a_parked_get(nodes):
     _, writer, reader = nodes
     writer.store["key"] = 1
     call = parked(reader, writer.store.lookup(["key"])[0].version)
-    writer.stop()
+    writer.kill()
     assert isinstance(call.result(), objd.LostError)
 
 

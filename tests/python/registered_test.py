@@ -8,7 +8,6 @@ import pytest
 
 import objd
 import support
-from cluster_test import nodes  # noqa: F401
 from support import DEADLINE, MIB, Child
 
 DATA = np.random.default_rng(1).bytes(2 * MIB)
@@ -22,7 +21,7 @@ def file():
 
 
 @pytest.mark.parametrize("is_own_file", [False, True])
-def test_reads_of_another_node_fill_the_buffer(nodes, file, is_own_file):  # noqa: F811
+def test_reads_of_another_node_fill_the_buffer(nodes, file, is_own_file):
     first, second = nodes
     key, value = objd.Id.random(), objd.Id.random()
     first.put_many({key: DATA, value: {"w": np.arange(1000)}})

@@ -3,110 +3,46 @@
 
 Each daemon is started through a symbolic link, which a test can point at another program."""
 import asyncio
-import contextlib
-import json
 import os
 import pathlib
-import random
 import re
-import shutil
 import signal
 import socket
 import subprocess
-import threading
 import time
 
 import pytest
 
 import objd
 import support
-from support import (DEADLINE, DEFAULT_TRANSPORT, MIB, Background, skip_if_alone_over_verbs,
-                     wait_until)
+from support import (
+    DEADLINE, MIB, OBJD, Background, Cluster, content, exchange, load, skip_if_alone_over_verbs,
+    wait_until)
 
-OBJD = shutil.which("objd")
 GUIDE = pathlib.Path(__file__).parents[2] / "docs" / "upgrading.md"
 
 
-def content(key, size=MIB // 4):
-    return random.Random(key).randbytes(size)
-
-
-class Daemon:
-    def __init__(self, folder, has_storage=False, installed=OBJD, **settings):
-        self.folder, self.socket, self.installed = folder, str(folder / "objd.sock"), installed
-        (folder / "spill").mkdir(parents=True)
-        self.settings = {"socket": self.socket, "object_store_memory": "16M", "objects_max": 4096,
-                         "huge_pages": "off", "local_fs_capacity_threshold": 1, **settings}
-        if has_storage:
-            self.settings["spill_directory"] = folder / "spill"
-        self.program = folder / "objd"
-        self.start()
-
-    def configure(self, **changes):
-        lines = [f"{key} = {value}\n" for key, value in (self.settings | changes).items()]
-        (self.folder / "conf").write_text("".join(lines))
-
-    def install(self, script):
-        """The next program is a shell script, in which $fd is the manifest during a handover."""
-        self.program.unlink()
-        self.program.write_text(f'#!/bin/bash\nfd=${{OBJD_HANDOVER%% *}}\n{script}\n'
-                                f'exec {OBJD} "$@"\n')
-        self.program.chmod(0o755)
-
-    def start(self):
-        self.configure()
-        self.program.unlink(missing_ok=True)
-        self.program.symlink_to(self.installed)
-        with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen([self.program, "--config", self.folder / "conf"],
-                                            stderr=log)
-        self.wait_until_ready()
-
-    def wait_until_ready(self):
-        wait_until(lambda: self.process.poll() is not None or self.call("status").returncode == 0)
-        assert self.process.poll() is None, self.log()
-
-    def stop(self, how=signal.SIGKILL):
-        self.process.send_signal(how)
-        self.process.wait(DEADLINE)
-
-    def call(self, *arguments):
-        return subprocess.run(["objctl", "--socket", self.socket, *arguments], cwd=self.folder,
-                              capture_output=True, text=True, timeout=2 * DEADLINE)
-
-    def report(self, *arguments):
-        return json.loads(self.call("--json", *arguments).stdout)
-
-    def restart(self):
-        done = self.call("restart")
-        assert done.returncode == 0, done.stderr + self.log()
-
-    def log(self):
-        return (self.folder / "log").read_text()
+def install(daemon, script):
+    """The next program is a shell script, in which $fd is the manifest during a handover."""
+    daemon.program.unlink()
+    daemon.program.write_text(f'#!/bin/bash\nfd=${{OBJD_HANDOVER%% *}}\n{script}\n'
+                              f'exec {OBJD} "$@"\n')
+    daemon.program.chmod(0o755)
 
 
 @pytest.fixture
-def start(tmp_path):
-    daemons = []
-
-    def start_one(*arguments, **settings):
-        skip_if_alone_over_verbs(settings)
-        daemons.append(Daemon(tmp_path / str(len(daemons)), *arguments, **settings))
-        return daemons[-1]
-
-    yield start_one
-    for daemon in daemons:
-        daemon.stop()
-        print(daemon.log())
-
-
-def start_cluster(start, count=2, **settings):
+def cluster():
     """The kernel chooses the ports, which a restart must keep."""
-    common = {"listen": "127.0.0.1:0", "net_devices": "lo", "transport": DEFAULT_TRANSPORT,
-              **settings}
-    first = start(**common)
-    directory = first.report("status")["cluster"]["directory"]
-    return [first] + [start(directory=directory, **common) for _ in range(count - 1)]
+    with Cluster(net_devices="lo") as empty:
+        yield empty
+
+
+@pytest.fixture
+def start(cluster):
+    def start_alone(has_storage=False, **settings):
+        skip_if_alone_over_verbs(settings)
+        return cluster.prepare(has_storage=has_storage, **settings).start()
+    return start_alone
 
 
 @pytest.mark.parametrize("has_storage", [False, True])
@@ -155,38 +91,6 @@ def test_a_restart_keeps_the_fallback_file(start, tmp_path):
         assert [store.get(key, DEADLINE) == content(key) for key in keys] == [True] * len(keys)
 
 
-@contextlib.contextmanager
-def load(*workers):
-    """Runs each worker in a loop, and fails if one does."""
-    stop = threading.Event()
-
-    def repeat(worker):
-        rounds = 0
-        while not stop.is_set() or rounds == 0:
-            worker(rounds)
-            rounds += 1
-        return rounds
-
-    threads = [Background(lambda worker=worker: repeat(worker)) for worker in workers]
-    try:
-        yield
-    finally:
-        stop.set()
-    for thread in threads:
-        assert isinstance(thread.result(), int), repr(thread.outcome)
-
-
-def exchange(writer, reader, name, size, **options):
-    def one(number):
-        key = f"{name}/{number}"
-        writer.put(key, content(key, size), timeout=DEADLINE, **options)
-        assert reader.get(key, DEADLINE) == content(key, size)
-        assert reader.read_range(key, 1, 50, DEADLINE) == content(key, size)[1:51]
-        writer.delete(key)
-        assert not any(reader.lookup([key], DEADLINE))
-    return one
-
-
 def test_no_call_fails_during_restarts(start):
     daemon = start(True)
     with objd.connect(daemon.socket) as store:
@@ -200,18 +104,18 @@ def test_no_call_fails_during_restarts(start):
 
 
 @pytest.mark.parametrize("same_host", ["auto", "off"])
-def test_the_upgrade_of_the_guide_works_on_a_loaded_cluster(start, same_host):
+def test_the_upgrade_of_the_guide_works_on_a_loaded_cluster(cluster, same_host):
     section = GUIDE.read_text().split("\n## Upgrade a running cluster\n")[1].split("\n##")[0]
     commands = [line.split() for line in re.findall(r"^    \w+# objctl (.*)", section, re.M)]
     assert ["restart"] in commands
-    nodes = start_cluster(start, same_host=same_host)
+    nodes = [cluster.add(same_host=same_host) for _ in range(2)]
     with objd.connect(nodes[0].socket) as one, objd.connect(nodes[1].socket) as two:
         one.put("first", b"first")
         two.put("second", b"second")
         with load(exchange(one, two, "there", MIB // 4), exchange(two, one, "back", 100),
                   exchange(two, one, "twice", 100, replicas=2)):
             for node in nodes:
-                node.install("")
+                install(node, "")
                 for command in commands:
                     done = node.call("--timeout", "30000", *command)
                     assert done.returncode == 0, done.stderr
@@ -219,14 +123,14 @@ def test_the_upgrade_of_the_guide_works_on_a_loaded_cluster(start, same_host):
         assert (nodes[1].folder / "copy").read_bytes() == b"first"
 
 
-def test_a_delete_during_the_pause_reaches_the_successor(start):
-    first, second = start_cluster(start)
+def test_a_delete_during_the_pause_reaches_the_successor(cluster):
+    first, second = [cluster.add() for _ in range(2)]
     with objd.connect(first.socket) as one, objd.connect(second.socket) as two:
         two.put_many({"deleted": 1, "kept": 2})
         assert one.get("deleted", DEADLINE) == 1
         paused, resumed = second.folder / "paused", second.folder / "resumed"
-        second.install(f'[ -z "$fd" ] || {{ touch {paused}; '
-                       f'until [ -e {resumed} ]; do sleep 0.02; done; }}')
+        install(second, f'[ -z "$fd" ] || {{ touch {paused}; '
+                        f'until [ -e {resumed} ]; do sleep 0.02; done; }}')
         restart = Background(second.restart)
         wait_until(paused.exists)
         one.delete("deleted")
@@ -236,13 +140,13 @@ def test_a_delete_during_the_pause_reaches_the_successor(start):
 
 
 @pytest.mark.parametrize("has_directory", [False, True])
-def test_reads_wait_for_a_long_restart(start, has_directory):
-    nodes = start_cluster(start, same_host="off")
+def test_reads_wait_for_a_long_restart(cluster, has_directory):
+    nodes = [cluster.add(same_host="off") for _ in range(2)]
     holder, reader = nodes if has_directory else nodes[::-1]
     with objd.connect(holder.socket) as one, objd.connect(reader.socket) as two:
         one.put("first", b"first")
         assert two.get("first", DEADLINE) == b"first"
-        holder.install(f'[ -z "$fd" ] || {{ touch {holder.folder}/paused; sleep 4; }}')
+        install(holder, f'[ -z "$fd" ] || {{ touch {holder.folder}/paused; sleep 4; }}')
         for key in "ab":
             one.put(key, content(key), keep=False)
         ticket = one.ticket("a")
@@ -266,7 +170,7 @@ def test_a_bad_program_or_configuration_is_refused(start, script, changes, words
     daemon = start()
     with objd.connect(daemon.socket) as store:
         store.put("a", 1)
-        daemon.program.unlink() if script is None else daemon.install(script)
+        daemon.program.unlink() if script is None else install(daemon, script)
         daemon.configure(**changes)
         refused = daemon.call("restart")
         assert refused.returncode != 0 and words in refused.stderr
@@ -274,8 +178,8 @@ def test_a_bad_program_or_configuration_is_refused(start, script, changes, words
         assert store.get("a") == 1
 
 
-def test_a_put_that_cannot_end_refuses_the_restart(start):
-    daemon = start_cluster(start, 1)[0]
+def test_a_put_that_cannot_end_refuses_the_restart(cluster):
+    daemon = cluster.add()
     with objd.connect(daemon.socket) as store:
         put = Background(lambda: store.put("a", 1, replicas=2, timeout=None))
         wait_until(lambda: "a" in store)
@@ -289,7 +193,7 @@ def test_a_program_that_vanishes_after_its_check_leaves_the_old_one(start):
     daemon = start()
     with objd.connect(daemon.socket) as store:
         store.put("a", 1)
-        daemon.install(f"rm {daemon.program}")
+        install(daemon, f"rm {daemon.program}")
         refused = daemon.call("restart")
         assert refused.returncode != 0 and "No such file" in refused.stderr
         assert store.get("a") == 1
@@ -307,14 +211,14 @@ def test_a_failure_after_the_check_goes_back_to_the_old_program(start, fault):
             # Only the exec sees it. The port fails after the objects and sessions were adopted.
             flag = {"poll_us": "--poll-us many", "log_file": "--log-file /dev/null/log",
                     "port": f"--directory-listen 127.0.0.1:{taken.getsockname()[1]}"}[fault]
-            daemon.install(f'[ -z "$fd" ] || set -- "$@" {flag}')
+            install(daemon, f'[ -z "$fd" ] || set -- "$@" {flag}')
         for _ in range(2):
             refused = daemon.call("restart")
             assert refused.returncode != 0 and "has failed after its check" in refused.stderr
             assert store.get("viewed", DEADLINE) == content("viewed")
         assert pathlib.Path(f"/proc/{daemon.process.pid}/comm").read_text() == "objd\n"
         daemon.configure()
-        daemon.install(f"touch {daemon.folder}/ran")
+        install(daemon, f"touch {daemon.folder}/ran")
         daemon.restart()
         assert (daemon.folder / "ran").exists() and "viewed" in store
         check_clean_start(store, view)
@@ -345,7 +249,7 @@ def test_a_damaged_handover_ends_in_a_clean_start(start, damage):
     daemon = start(True)
     with objd.connect(daemon.socket) as store:
         view = fill_for_failure(store)
-        daemon.install(f'if [ -n "$fd" ]; then {damage}; fi')
+        install(daemon, f'if [ -n "$fd" ]; then {damage}; fi')
         failed = daemon.call("restart")
         assert failed.returncode != 0 and "the handover has failed" in failed.stderr
         daemon.wait_until_ready()
@@ -359,16 +263,16 @@ def test_a_kill_during_the_handover_ends_in_a_clean_start(start, step):
     with objd.connect(daemon.socket) as store:
         view = fill_for_failure(store)
         if step == "check":
-            daemon.install("kill -KILL $PPID")
+            install(daemon, "kill -KILL $PPID")
         elif step == "exec":
-            daemon.install('[ -z "$fd" ] || kill -KILL $$')
+            install(daemon, '[ -z "$fd" ] || kill -KILL $$')
         restart = Background(lambda: daemon.call("restart"))
         if isinstance(step, int):  # from the freeze on, at growing distances
             deadline = time.monotonic() + DEADLINE
             while "handing_over" not in daemon.log():
                 assert time.monotonic() < deadline
             time.sleep(0.002 * (3 ** step - 1) / 2)
-            daemon.stop()
+            daemon.kill()
         restart.result()
         daemon.process.wait(DEADLINE)
         with pytest.raises(objd.DisconnectedError):
@@ -461,7 +365,7 @@ def test_reconnects_cost_no_descriptors_or_addresses_and_spare_what_is_in_use(st
         return len(os.listdir("/proc/self/fd")), maps.count("objd-session")
 
     def crash():
-        daemon.stop()
+        daemon.kill()
         daemon.start()
         store.put("key", content("key"))
 
@@ -491,7 +395,7 @@ def test_the_arena_is_not_pinned_for_the_disks(start):
 def test_the_wait_for_a_starting_daemon_counts_against_the_timeout_of_the_call(start):
     daemon = start()
     with objd.connect(daemon.socket) as store:
-        daemon.stop()
+        daemon.kill()
         daemon.start()
         support.stop(daemon.process.pid)
         # A get whose time began with its new session would still be waiting for this put.
@@ -503,11 +407,11 @@ def test_the_wait_for_a_starting_daemon_counts_against_the_timeout_of_the_call(s
         assert "late" in store
 
 
-def test_a_get_whose_time_has_gone_into_that_wait_does_not_call_a_remote_object_absent(start):
-    holder, daemon = start_cluster(start)
+def test_a_get_whose_time_has_gone_into_that_wait_does_not_call_a_remote_object_absent(cluster):
+    holder, daemon = [cluster.add() for _ in range(2)]
     with objd.connect(holder.socket) as there, objd.connect(daemon.socket) as store:
         there.put("remote", b"1", visible=True)
-        daemon.stop()
+        daemon.kill()
         daemon.start()
         support.stop(daemon.process.pid)
         support.stop(holder.process.pid)

@@ -11,8 +11,8 @@ import pytest
 
 import objd
 import support
-from spread_support import (SCALE, SIZE, Cluster, Meter, awaited, blocking, case_handles,
-                            core_stopped, direct_reads, figures, gets, in_batches, whole)
+from holders import (SCALE, SIZE, Holders, Meter, awaited, blocking, case_handles,
+                     core_stopped, direct_reads, figures, gets, in_batches, whole)
 from support import DEADLINE, Background, wait_until
 
 WAYS = [(1, blocking), (50, blocking), (1, awaited), (20, awaited), (50, awaited), (1, gets)]
@@ -28,7 +28,7 @@ def closes_its_readers():
 @pytest.fixture(scope="module")
 def four():
     """Its cases delete nothing, so that they can count messages."""
-    with Cluster() as cluster:
+    with Holders() as cluster:
         yield cluster.open(4)
 
 
@@ -39,7 +39,7 @@ def keys(four):
 
 @pytest.fixture(scope="module")
 def changing():
-    with Cluster() as cluster:
+    with Holders() as cluster:
         yield cluster.open(3)
 
 
@@ -64,7 +64,7 @@ def check_first_reads(cluster, names):
 
 
 def test_first_reads_from_16_holders_are_direct():
-    with Cluster() as cluster:
+    with Holders() as cluster:
         check_first_reads(cluster, cluster.open(16).put("key", 16_000 * SCALE)[:4000 * SCALE])
 
 
@@ -320,7 +320,7 @@ def test_reads_that_wait_do_not_poll_the_directory(four, keys):
 @pytest.fixture(scope="module")
 def headless():
     """A cluster whose directory has ended, and a node that knows the holders' addresses."""
-    with Cluster() as cluster:
+    with Holders() as cluster:
         reader = cluster.open(2).node()
         cluster.connect(reader)
         for holder, names in cluster.greetings.items():

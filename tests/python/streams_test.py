@@ -7,14 +7,13 @@ import numpy
 import pytest
 
 import objd
-from stream_nodes import three_nodes
-from support import DEADLINE, MIB, Background, Child, is_blocked, script, wait_until
+from support import DEADLINE, MIB, Background, Child, Cluster, is_blocked, script, wait_until
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with three_nodes(tmp_path_factory.mktemp("streams")) as started:
-        yield started
+def cluster():
+    with Cluster(net_devices="lo", same_host="off", pool="off", node_loss_timeout_s=3) as three:
+        yield [three.add() for _ in range(3)]
 
 
 @pytest.fixture

@@ -2,18 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """`objctl put-many` and `objctl read-ranges` on two nodes.
 
-Usage: batches_test.py OBJD OBJCTL [CLASS]
+Usage: batches_test.py [CLASS]
 """
 import json
-import os
 import random
 import subprocess
-import sys
 import unittest
 
-from loopback_nodes import Node, new_folder, wait_until
+from support import OBJCTL, ClusterCase, new_folder, wait_until
 
-OBJD, OBJCTL = map(os.path.abspath, sys.argv[1:3])
 MIB = 1 << 20
 LARGE = random.Random(1).randbytes(7 * MIB + 1)
 
@@ -22,9 +19,9 @@ def fields(output, *names):
     return [tuple(json.loads(line)[name] for name in names) for line in output.splitlines()]
 
 
-class Batches(unittest.TestCase):
+class Batches(ClusterCase):
     def setUp(self):
-        self.holder = Node(self, OBJD, OBJCTL)
+        self.holder = self.add_node()
         self.folder = new_folder(self)
         for name, data in {"a": b"01234", "b c": b"56789", "empty": b"", "large": LARGE}.items():
             (self.folder / name).write_bytes(data)
@@ -99,7 +96,7 @@ class Batches(unittest.TestCase):
         self.assertEqual((self.folder / "out").read_bytes(), b"12")
 
     def test_each_range_has_its_own_result(self):
-        reader = Node(self, OBJD, OBJCTL, first=self.holder)
+        reader = self.add_node()
         self.ctl(self.holder, "put-many", "-", text="name:x\ta\tb c\n")
         wait_until(lambda: self.ctl(reader, "lookup", "name:x").returncode == 0)
         read = self.ctl(reader, "read-ranges", "-", "--json", text=(
@@ -118,7 +115,7 @@ class Batches(unittest.TestCase):
         self.assertIn(b"no node has it", absent.stderr)
 
     def test_a_get_of_an_object_larger_than_the_arena_writes_its_file(self):
-        reader = Node(self, OBJD, OBJCTL, first=self.holder, memory="4M")
+        reader = self.add_node(memory="4M")
         self.ctl(self.holder, "put-many", "-", text="name:x large\n")
         got = self.ctl(reader, "get", "name:x", "out", "--timeout", "60000")
         self.assertEqual(got.returncode, 0, got.stderr)
@@ -134,7 +131,7 @@ class Batches(unittest.TestCase):
             self.assertTrue((self.folder / f"out{count}").read_bytes() == LARGE, count)
 
 
-class Memory(unittest.TestCase):
+class Memory(ClusterCase):
     """Needs no daemon, and a build without sanitizers."""
 
     def check_with_100_mib(self, text):
@@ -151,4 +148,4 @@ class Memory(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1] + sys.argv[3:])
+    unittest.main()

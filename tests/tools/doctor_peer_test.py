@@ -3,7 +3,7 @@
 """`objctl doctor --peer` on real daemons: it measures a good path and explains each broken one.
 
 Firewall runs in a network namespace of its own, where routing rules drop packets.
-Usage: doctor_peer_test.py OBJD OBJCTL Loopback|Firewall
+Usage: doctor_peer_test.py Loopback|Firewall
 """
 import json
 import os
@@ -14,59 +14,35 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 
-OBJD, OBJCTL, CASES = sys.argv[1:4]
+from support import ClusterCase, wait_until
+
+CASES = sys.argv[1]
 SKIPPED = 77
 PORT_RANGE = pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range")  # of the network namespace
 
 
-def wait_until(condition):
-    deadline = time.monotonic() + 30
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError
-        time.sleep(0.02)
+def joined(node):
+    wait_until(lambda: node.cluster()["directory_connected"])
+    return node
 
 
-class Node:
-    def __init__(self, test, *flags, listen="127.0.0.1:0", **variables):
-        folder = pathlib.Path(test.enterContext(tempfile.TemporaryDirectory()))
-        self.socket, self.log = folder / "socket", folder / "log"
-        self.process = subprocess.Popen(
-            [OBJD, "--config", "/dev/null", "--socket", self.socket, "--log-file", self.log,
-             "--object-store-memory", "2M", "--objects-max", "100", "--warm-connections", "0",
-             *(("--listen", listen) if listen else ()), *flags], env={**os.environ, **variables})
-        test.addCleanup(self.stop)
-        wait_until(lambda: self.log.exists() and "event=ready" in self.log.read_text())
-        cluster = self.status().get("cluster", {})
-        self.id, self.address, self.directory = map(cluster.get, ("node", "address", "directory"))
-
-    def stop(self):
-        self.process.kill()
-        self.process.wait()
-        print(self.log.read_text())
-
-    def objctl(self, *arguments, data=None):
-        return subprocess.run([OBJCTL, "--socket", self.socket, *arguments], input=data, text=True,
-                              stdout=subprocess.PIPE, timeout=90, check=False)
-
-    def status(self):
-        return json.loads(self.objctl("status", "--json").stdout)
-
-    def joined(self):
-        wait_until(lambda: self.status()["cluster"]["directory_connected"])
-        return self
-
-    def descriptors(self):
-        return len(os.listdir(f"/proc/{self.process.pid}/fd"))
+def open_files(node):
+    return len(os.listdir(f"/proc/{node.process.pid}/fd"))
 
 
-class Case(unittest.TestCase):
+class Case(ClusterCase):
+    def start(self, *flags, listen="127.0.0.1:0", **variables):
+        node = self.cluster.prepare(*flags, object_store_memory="2M", objects_max=100,
+                                    warm_connections=0, listen=listen, env=variables).start()
+        cluster = node.status().get("cluster", {})
+        node.id, node.address, node.directory = map(cluster.get, ("node", "address", "directory"))
+        return node
+
     def doctor(self, node, peer, exit_code):
         """The findings, by check."""
-        done = node.objctl("doctor", "--json", "--peer", str(peer))
+        done = node.call("doctor", "--json", "--peer", str(peer))
         print(done.stdout)
         self.assertEqual(done.returncode, exit_code)
         return {finding["check"]: finding for finding in map(json.loads, done.stdout.splitlines())}
@@ -80,7 +56,7 @@ class Case(unittest.TestCase):
 
 class Loopback(Case):
     def node(self, *flags):
-        return Node(self, "--transport", "ucx", *flags).joined()
+        return joined(self.start("--transport", "ucx", *flags))
 
     def test_measures_the_path_to_an_empty_member_by_any_of_its_names(self):
         first = self.node()
@@ -93,28 +69,28 @@ class Loopback(Case):
             self.assertGreater(found["messages"]["latency_ns"], 0)
             self.assertEqual(found["read"]["transport"], "tcp")
             self.assertGreater(found["read"]["bytes_per_s"], 0)
-        self.assertRegex(second.objctl("doctor", "--peer", first.address).stdout, r"tcp .*B/s")
+        self.assertRegex(second.call("doctor", "--peer", first.address).stdout, r"tcp .*B/s")
 
     def test_leaves_nothing_on_full_nodes_of_two_clusters(self):
-        nodes = [Node(self).joined() for _ in range(2)]
+        nodes = [joined(self.start()) for _ in range(2)]
         for node in nodes:
-            self.assertEqual(node.objctl("put", "-", data="x" * 2_000_000).returncode, 0)
+            self.assertEqual(node.call("put", "-", data="x" * 2_000_000).returncode, 0)
         ledgers = [node.status()["ledger"] for node in nodes]
-        descriptors = [node.descriptors() for node in nodes]
+        descriptors = [open_files(node) for node in nodes]
         descriptors[1] += 2  # of the thread that serves direct connections, which stays
         found = self.doctor(nodes[0], nodes[1].address, 0)
         self.assertIn("shared memory", found["transport"]["says"])
         self.assertIn(f"directory = {nodes[0].directory}", found["membership"]["mend"])
         self.assertEqual([node.status()["ledger"] for node in nodes], ledgers)
-        wait_until(lambda: all(node.descriptors() <= n for node, n in zip(nodes, descriptors)))
+        wait_until(lambda: all(open_files(node) <= n for node, n in zip(nodes, descriptors)))
         self.assertEqual(nodes[0].status()["cluster"]["same_host"]["neighbours"], 0)
 
     def test_keeps_the_connections_that_gets_use(self):
-        first = Node(self).joined()
-        second = Node(self, "--directory", first.directory).joined()
+        first = joined(self.start())
+        second = joined(self.start("--directory", first.directory))
         for text in ("before", "after"):
-            object_id = second.objctl("put", "-", data=text).stdout.strip()
-            self.assertEqual(first.objctl("get", "--timeout", "20000", object_id, "-").stdout, text)
+            object_id = second.call("put", "-", data=text).stdout.strip()
+            self.assertEqual(first.call("get", "--timeout", "20000", object_id, "-").stdout, text)
             self.doctor(first, second.id, 0)
             self.assertEqual(first.status()["cluster"]["same_host"]["neighbours"], 1)
 
@@ -128,7 +104,7 @@ class Loopback(Case):
         self.expect_problem(node, twin.address, "connect", "same id", "node_id")
         self.expect_problem(node, node.directory, "connect", "is a directory", "listen")
         self.expect_problem(node, 8, "peer", "no node 8", "objctl nodes")
-        alone = Node(self, listen=None)
+        alone = self.start(listen=None)
         self.expect_problem(alone, node.address, "listen", "no listen", "listen =")
         self.assertEqual(self.doctor(node, 7, 0)["connect"]["verdict"], "warning")
 
@@ -169,8 +145,8 @@ class Firewall(Case):
     def setUp(self):
         PORT_RANGE.write_text("40000 49999")
         self.first, self.second = (
-            Node(self, "--transport", "ucx", listen=f"127.0.0.1:{port}",
-                 UCX_TCP_PORT_RANGE="7500-7599").joined() for port in (7461, 7471))
+            joined(self.start("--transport", "ucx", listen=f"127.0.0.1:{port}",
+                              UCX_TCP_PORT_RANGE="7500-7599")) for port in (7461, 7471))
 
     def drop(self, *ports):
         """Drops the answers from these ports, so that connecting to them times out."""
@@ -188,14 +164,14 @@ class Firewall(Case):
         PORT_RANGE.write_text("50000 59999")
         self.expect_problem(self.first, self.second.address, "connect", "data port", "allow TCP")
         for node in (self.first, self.second):
-            self.assertEqual(node.objctl("status").returncode, 0)
+            self.assertEqual(node.call("status").returncode, 0)
 
     def test_a_node_that_cannot_join_through_a_filtered_data_port_names_the_firewall(self):
         self.drop("7500-7599", "dport", "50000-59999")
         PORT_RANGE.write_text("50000 59999")
-        late = Node(self, "--directory", self.first.directory, UCX_TCP_PORT_RANGE="7500-7599")
+        late = self.start("--directory", self.first.directory, UCX_TCP_PORT_RANGE="7500-7599")
         wait_until(lambda: late.status()["cluster"]["directory_trouble"])
-        self.assertIn("close UCX's data ports", late.objctl("doctor").stdout)
+        self.assertIn("close UCX's data ports", late.call("doctor").stdout)
 
     def test_the_stream_port_is_filtered(self):
         stream = self.doctor(self.first, self.second.address, 0)["read"]["port"]

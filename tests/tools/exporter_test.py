@@ -1,9 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""`objctl metrics --listen` keeps answering through daemon restarts and misbehaving clients.
-
-Usage: exporter_test.py OBJD OBJCTL
-"""
+"""`objctl metrics --listen` keeps answering through daemon restarts and misbehaving clients."""
 import concurrent.futures
 import contextlib
 import http.client
@@ -12,12 +9,10 @@ import select
 import signal
 import socket
 import subprocess
-import sys
 import unittest
 
-from loopback_nodes import Node, spawn, start_exporter, wait_until
+from support import OBJCTL, ClusterCase, start_exporter, wait_until
 
-OBJD, OBJCTL = sys.argv[1:]
 NO_DAEMON = [OBJCTL, "--socket", "/dev/null/objd.sock"]
 
 
@@ -42,7 +37,7 @@ def has_ipv6():
     return True
 
 
-class Exporter(unittest.TestCase):
+class Exporter(ClusterCase):
     def connect(self, port):
         return self.enterContext(socket.create_connection(("127.0.0.1", port), timeout=60))
 
@@ -52,21 +47,20 @@ class Exporter(unittest.TestCase):
         return done.returncode, done.stderr
 
     def test_follows_the_daemon_through_a_restart_and_keeps_none_of_its_memory(self):
-        node = Node(self, OBJD, OBJCTL)
+        node = self.add_node()
         exporter, port = start_exporter(self, node.objctl)
         self.assertEqual(objd_up(port), "1")
         node.put("a", 10)
         self.assertIn("\nobjd_table_objects 1\n", fetch(port)[1])
-        node.process.kill()
-        node.process.wait()
+        node.kill()
         self.assertNotIn("memfd:", pathlib.Path(f"/proc/{exporter.pid}/maps").read_text())
         self.assertEqual(objd_up(port), "0")
         node.start()
         self.assertEqual(objd_up(port), "1")
 
     def test_a_node_is_ready_from_its_joining_on_also_while_the_directory_is_away(self):
-        first = Node(self, OBJD, OBJCTL)
-        node = Node(self, OBJD, OBJCTL, first=first)
+        first = self.add_node()
+        node = self.add_node()
         _, port = start_exporter(self, node.objctl)
         self.assertEqual(fetch(port, "/ready"), (200, "ready\n"))
         first.stop()
@@ -74,14 +68,14 @@ class Exporter(unittest.TestCase):
         self.assertEqual(fetch(port, "/ready")[0], 200)
         node.stop()
         self.assertEqual(fetch(port, "/ready")[0], 503)
-        spawn(self, node.command)
+        node.start(waits=False)
         wait_until(lambda: objd_up(port) == "1")
         status, why = fetch(port, "/ready")
         self.assertEqual(status, 503)
         self.assertIn("has not joined", why)
 
     def test_reports_a_stopped_daemon_to_many_clients_at_once(self):
-        node = Node(self, OBJD, OBJCTL)
+        node = self.add_node()
         _, port = start_exporter(self, [*node.objctl, "--timeout", "200"])
         node.process.send_signal(signal.SIGSTOP)
         with concurrent.futures.ThreadPoolExecutor(20) as pool:
@@ -169,4 +163,4 @@ class Exporter(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1])
+    unittest.main()

@@ -1,24 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""`objctl follow` against a daemon.
-
-Usage: follow_test.py OBJD OBJCTL
-"""
+"""`objctl follow` against a daemon."""
 import json
 import os
 import signal
 import subprocess
-import sys
 import unittest
 
-from loopback_nodes import Node, spawn
-
-OBJD, OBJCTL = map(os.path.abspath, sys.argv[1:3])
+from support import ClusterCase, spawn
 
 
-class Follow(unittest.TestCase):
+class Follow(ClusterCase):
     def setUp(self):
-        self.node = Node(self, OBJD, OBJCTL, has_storage=False)
+        self.node = self.add_node(has_storage=False)
 
     def put(self, data):
         self.node.run("put", "--name", "x", "--replace", "-", data=data)
@@ -89,4 +83,4 @@ class Follow(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1] + sys.argv[3:])
+    unittest.main()

@@ -3,17 +3,14 @@
 """A slow get's time appears in the phase that held it up, and its bytes under their transport.
 
 The tests hold a get in one phase between two real daemons. Only lower bounds on time are checked.
-Usage: get_metrics_test.py OBJD OBJCTL
 """
 import subprocess
-import sys
 import time
 import unittest
 
-from loopback_nodes import load_tests  # noqa: F401
-from loopback_nodes import Node, spawn, wait_until
+from support.network import load_tests  # noqa: F401
+from support import ClusterCase, spawn, wait_until
 
-OBJD, OBJCTL = sys.argv[1:]
 PHASES = ("lookup", "queue", "transfer", "restore")
 MIB = 1 << 20
 
@@ -23,10 +20,10 @@ def counts(node):
     return [latency[phase]["count"] for phase in PHASES]
 
 
-class GetMetrics(unittest.TestCase):
+class GetMetrics(ClusterCase):
     def start(self, *options):
-        self.reader = Node(self, OBJD, OBJCTL, "--node-id", "1", *options)
-        self.holder = Node(self, OBJD, OBJCTL, "--node-id", "2", *options, first=self.reader)
+        self.reader = self.add_node("--node-id", "1", *options)
+        self.holder = self.add_node("--node-id", "2", *options)
 
     def hold_get(self, is_held, release):
         """Gets "a" and calls `release` once `is_held`. Returns the time it was surely held."""
@@ -117,4 +114,4 @@ class GetMetrics(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1])
+    unittest.main()

@@ -2,7 +2,6 @@
 """The daemons wait for a late host name, address, link or mount, and tell systemd what is wrong.
 
 It runs in network and mount namespaces of its own, with its own hosts file and fstab.
-Usage: late_start_test.py OBJD OBJDIR OBJCTL [TEST...]
 """
 import os
 import pathlib
@@ -13,27 +12,23 @@ import sys
 import tempfile
 import unittest
 
-from loopback_nodes import new_folder, spawn, start_exporter
-
-OBJD, OBJDIR, OBJCTL = sys.argv[1:4]
+from support import OBJCTL, OBJD, OBJDIR, ClusterCase, new_folder, spawn, start_exporter
 
 
 def shell(text):
     subprocess.run(["sh", "-ec", text], check=True)
 
 
-class Daemon:
-    def __init__(self, case, program, *lines):
-        self.folder = new_folder(case)
-        self.config = self.folder / "conf"
-        if program == OBJD:
-            lines += (f"socket = {self.folder}/s", "object_store_memory = 8M", "objects_max = 64")
-        self.config.write_text("\n".join(lines) + "\n")
+class Unit:
+    """Starts a daemon as systemd would, and hears its notices."""
+
+    def __init__(self, case, program, **settings):
+        path = f"{new_folder(case)}/notify"
         self.notices = case.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
-        self.notices.bind(f"{self.folder}/notify")
+        self.notices.bind(path)
         self.notices.settimeout(60)
-        self.process = spawn(case, [program, "--config", self.config],
-                             env={**os.environ, "NOTIFY_SOCKET": f"{self.folder}/notify"})
+        daemon = case.cluster.prepare(installed=program, env={"NOTIFY_SOCKET": path}, **settings)
+        self.process, self.config = daemon.start(waits=False).process, daemon.config
 
     def says(self, text):
         """Waits for a notice with this text. A daemon that is ready does not wait any more."""
@@ -45,15 +40,15 @@ class Daemon:
         self.process.send_signal(signal.SIGHUP)
 
 
-class LateStart(unittest.TestCase):
+class LateStart(ClusterCase):
     def setUp(self):
         pathlib.Path("/etc/hosts").write_text("127.0.0.1 localhost\n")
         pathlib.Path("/etc/fstab").write_text("")
 
     def test_both_wait_for_their_name_then_their_address_then_its_link(self):
         shell("ip link add late0 type veth peer name late1; ip link set late0 up")
-        daemons = [Daemon(self, OBJD, "listen = late:7461"),
-                   Daemon(self, OBJDIR, "listen = late:7710")]
+        daemons = [Unit(self, OBJD, listen="late:7461"),
+                   Unit(self, OBJDIR, listen="late:7710")]
         for cause, cure in (("host name late is unknown", "echo 10.77.0.9 late >> /etc/hosts"),
                             ("no interface has", "ip address add 10.77.0.9/24 dev late0"),
                             ("late0 of late:", "ip link set late1 up")):
@@ -68,7 +63,7 @@ class LateStart(unittest.TestCase):
                              (OBJD, "state_directory"), (OBJDIR, "state_directory")):
             disk = new_folder(self)
             pathlib.Path("/etc/fstab").write_text(f"none {disk}/ tmpfs defaults 0 0\n")
-            daemon = Daemon(self, program, f"{key} = {disk}")
+            daemon = Unit(self, program, **{key: disk})
             daemon.says(f"the file system at {disk} is away")
             self.assertEqual(os.listdir(disk), [])
             shell(f"mount {disk}")
@@ -76,16 +71,16 @@ class LateStart(unittest.TestCase):
             daemon.says("READY=1")
 
     def test_the_wait_ends_at_a_signal_or_after_start_wait_s(self):
-        stopped = Daemon(self, OBJD, "listen = 10.78.0.1:7461")
+        stopped = Unit(self, OBJD, listen="10.78.0.1:7461")
         stopped.says("STATUS=waiting")
         stopped.process.terminate()
         self.assertEqual(stopped.process.wait(60), 0)
-        impatient = Daemon(self, OBJD, "listen = 10.78.0.1:7461", "start_wait_s = 0")
+        impatient = Unit(self, OBJD, listen="10.78.0.1:7461", start_wait_s="0")
         self.assertEqual(impatient.process.wait(60), 1)
 
     def test_the_status_names_a_reload_that_failed_or_needs_a_restart(self):
         for program in OBJD, OBJDIR:
-            daemon = Daemon(self, program)
+            daemon = Unit(self, program)
             daemon.says("READY=1")
             check = [program, "--config", daemon.config, "--check-config"]
             daemon.reload("poll_us = 7")
@@ -99,12 +94,25 @@ class LateStart(unittest.TestCase):
         secret = new_folder(self) / "secret"
         secret.touch(0o600)
         secret.write_text("one secret")
-        Daemon(self, OBJDIR, "listen = 127.0.0.1:7720", f"secret_file = {secret}").says("READY=1")
+        Unit(self, OBJDIR, listen="127.0.0.1:7720", secret_file=secret).says("READY=1")
         secret.write_text("another secret")
-        node = Daemon(self, OBJD, "listen = 127.0.0.1:0", "directory = 127.0.0.1:7720",
-                      f"secret_file = {secret}")
+        node = Unit(self, OBJD, listen="127.0.0.1:0", directory="127.0.0.1:7720",
+                    secret_file=secret)
         node.says("READY=1")
         node.says("another cluster secret")
+
+    def test_objctl_waits_for_a_late_daemon_only_on_request_and_until_its_timeout(self):
+        node = self.cluster.prepare()
+        waiting = [spawn(self, [*node.objctl, "status", "--wait", *more], stdout=subprocess.PIPE)
+                   for more in ([], ["--timeout=-1"])]
+        plain, late = node.call("status"), node.call("status", "--wait", "--timeout", "500")
+        self.assertIn("nothing listens", late.stderr)
+        self.assertEqual((late.returncode, late.stderr), (plain.returncode, plain.stderr))
+        self.assertEqual([each.poll() for each in waiting], [None, None])
+        node.start(waits=False)
+        for each in waiting:
+            self.assertIn(b"%d" % node.process.pid, each.communicate(timeout=60)[0])
+            self.assertEqual(each.returncode, 0)
 
     def test_the_exporter_finds_a_port_that_is_free_on_all_addresses_of_its_name(self):
         pathlib.Path("/etc/hosts").write_text("127.0.0.8 both\n127.0.0.9 both\n")
@@ -131,7 +139,7 @@ def main():
         shell(f"cp -L /etc/passwd /etc/group /etc/ld.so.cache {etc}; mount --bind {etc} /etc;"
               "mount -t sysfs none /sys; ip link set lo up")
         try:
-            unittest.main(argv=[sys.argv[0], *sys.argv[4:]])
+            unittest.main()
         finally:
             shell("umount --lazy /etc")
 

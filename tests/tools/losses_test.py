@@ -1,20 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A node dies with kept objects. The log, status, doctor, metrics, ls and get of the others say so.
-
-Usage: losses_test.py OBJD OBJCTL
 """
 import json
 import os
 import re
 import signal
 import subprocess
-import sys
 import unittest
 
-from loopback_nodes import Node, new_folder, spawn, wait_until
+from support import OBJCTL, OBJD, ClusterCase, new_folder, spawn, wait_until
 
-OBJD, OBJCTL = sys.argv[1:]
 TROUBLES = {"leader", "nodes", "losses", "replicas", "withheld"}
 
 
@@ -35,15 +31,14 @@ def metric(node, name):
     return int(re.search(rf"^{name} (\d+)$", node.run("metrics").decode(), re.MULTILINE)[1])
 
 
-class Losses(unittest.TestCase):
+class Losses(ClusterCase):
     def start(self, loss_timeout_s):
-        self.log = new_folder(self) / "log"
-        self.first = Node(self, OBJD, OBJCTL, "--node-loss-timeout-s", str(loss_timeout_s))
-        self.witness = Node(self, OBJD, OBJCTL, "--log-file", self.log, first=self.first)
-        self.victim = Node(self, OBJD, OBJCTL, "--node-id", "77", first=self.first)
+        self.first = self.add_node("--node-loss-timeout-s", str(loss_timeout_s))
+        self.witness = self.add_node()
+        self.victim = self.add_node("--node-id", "77")
 
     def logged(self, event):
-        return [line for line in self.log.read_text().splitlines() if f"event={event} " in line]
+        return [line for line in self.witness.log().splitlines() if f"event={event} " in line]
 
     def test_a_death_is_reported_on_a_node_without_a_directory(self):
         self.start(3)
@@ -106,7 +101,7 @@ class Losses(unittest.TestCase):
         self.victim.run("drain")
         self.victim.stop()
         self.first.run("put", "--name", "b", "--keep", "-", data=b"x")
-        marker = Node(self, OBJD, OBJCTL, "--node-id", "78", first=self.first)
+        marker = self.add_node("--node-id", "78")
         marker.process.kill()
         wait_until(lambda: self.logged("nodes_absent"))
         self.assertEqual(self.witness.status()["cluster"]["absent_nodes"], [78])
@@ -125,7 +120,7 @@ class Losses(unittest.TestCase):
         self.assertIn(b'holder="77"', self.witness.run("metrics"))
         self.assertNotIn(b'holder="', self.witness.run("metrics", "--no-holders"))
 
-        bare = Node(self, OBJD, OBJCTL, "--pool", "off", first=self.first, has_storage=False)
+        bare = self.add_node("--pool", "off", has_storage=False)
         for name in "xyz":
             bare.put(name, 9 << 20)
             self.witness.put("stored-" + name, 9 << 20)
@@ -150,4 +145,4 @@ class Losses(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1])
+    unittest.main()

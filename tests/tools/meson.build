@@ -29,24 +29,19 @@ endif
 foreach name, limit_s : {'drain': 120, 'interrupted_put': 60, 'ipv6': 60, 'metrics': 60, 'nodes': 180, 'reload': 180, 'storage': 180}
   test('tools/' + name, files(name + '_test.sh'), args: [objd, objctl], suite: 'tools', timeout: limit_s)
 endforeach
-test('tools/site_network', python, args: [files('site_network_test.py'), objd, objdir, objctl],
-  suite: 'tools', timeout: 180)
-test('tools/doctor_peer', python, args: [files('doctor_peer_test.py'), objd, objctl, 'Loopback'],
-  suite: 'tools', timeout: 180)
-test('tools/doctor_firewall', python, args: [files('doctor_peer_test.py'), objd, objctl, 'Firewall'],
-  suite: 'tools', timeout: 180)
-test('tools/put_options', python, args: [files('put_options_test.py'), objd, objctl], suite: 'tools', timeout: 180)
-test('tools/returns', python, args: [files('returns_test.py'), objd, objctl], suite: 'tools', timeout: 300)
-test('tools/batches', python, args: [files('batches_test.py'), objd, objctl, 'Batches'], suite: 'tools', timeout: 180)
+foreach name : ['exporter', 'follow', 'get_metrics', 'late_start', 'losses', 'owners', 'prometheus', 'put_options',
+                'stop', 'surroundings']
+  test('tools/' + name, python, args: files(name + '_test.py'), suite: 'tools', timeout: 300, kwargs: with_support)
+endforeach
+# name: [its file, its class]
+classes = {'doctor_peer': ['doctor_peer', 'Loopback'], 'doctor_firewall': ['doctor_peer', 'Firewall'],
+           'batches': ['batches', 'Batches']}
 if not is_sanitized
-  test('tools/batches_memory', python, args: [files('batches_test.py'), objd, objctl, 'Memory'], suite: 'tools', timeout: 180)
+  classes += {'batches_memory': ['batches', 'Memory']}
 endif
-test('tools/follow', python, args: [files('follow_test.py'), objd, objctl], suite: 'tools', timeout: 180)
-test('tools/losses', python, args: [files('losses_test.py'), objd, objctl], suite: 'tools', timeout: 180)
-test('tools/stop', python, args: [files('stop_test.py'), objd, objctl], suite: 'tools', timeout: 180)
-test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)
-foreach name : ['exporter', 'prometheus']
-  test('tools/' + name, python, args: [files(name + '_test.py'), objd, objctl], suite: 'tools', timeout: 180)
+foreach name, class : classes
+  test('tools/' + name, python, args: [files(class[0] + '_test.py'), class[1]], suite: 'tools', timeout: 180,
+    kwargs: with_support)
 endforeach
 test('tools/typed_values', python, args: [files('typed_values_test.py'), objd, objdir, objctl], suite: 'tools')
 test('tools/readme_tour', files('readme_tour_test.sh'),
@@ -54,9 +49,6 @@ test('tools/readme_tour', files('readme_tour_test.sh'),
 test('tools/service', files('service_test.sh'),
   args: [meson.project_build_root(), units[0]], depends: [objd, objctl],
   suite: 'tools', timeout: 180)
-test('tools/owners', python, args: [files('owners_test.py'), objd, objctl], suite: 'tools', timeout: 300)
-test('tools/late_start', python, args: [files('late_start_test.py'), objd, objdir, objctl], suite: 'tools', timeout: 300)
-test('tools/surroundings', python, args: [files('surroundings_test.py'), objd, objctl], suite: 'tools', timeout: 300)
 test('tools/units', files('units_test.sh'),
   args: [units[0], objd.full_path(), units[1], objdir.full_path(), units[2], objctl.full_path()],
   depends: [objd, objdir, objctl],

@@ -1,34 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real users against real daemons with access = owner. The users are numbers, so it needs root.
-
-Usage: owners_test.py OBJD OBJCTL [TEST...]
-"""
+"""Real users against real daemons with access = owner. The users are numbers, so it needs root."""
 import json
 import os
 import subprocess
 import sys
 import unittest
 
-from loopback_nodes import Node, new_folder, wait_until
+from support import ClusterCase
 
-OBJD, OBJCTL = sys.argv[1:3]
 ALICE, BOB, CAROL, ADMINS = 61901, 61902, 61903, 61999
 # The users may not be allowed into the folder of the build.
 SEARCH = ["--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"]
 
 
 def await_refusal(node, user, action):
-    """A thread writes the log, so the line may follow the answer."""
-    wait_until(lambda: f"command_refused user={user} action={action}" in node.log.read_text())
+    node.wait_for_log(f"command_refused user={user} action={action}")
 
 
-class Owners(unittest.TestCase):
-    def start(self, first=None, access="owner"):
-        log = new_folder(self) / "log"
-        node = Node(self, OBJD, OBJCTL, "--access", access, "--admin-group", str(ADMINS),
-                    "--socket-mode", "0666", "--log-file", log, first=first)
-        node.log = log
-        return node
+class Owners(ClusterCase):
+    def start(self, access="owner"):
+        return self.add_node("--access", access, "--admin-group", str(ADMINS),
+                             "--socket-mode", "0666")
 
     def call(self, user, node, *words, data="x"):
         group = ADMINS if user == CAROL else user
@@ -49,7 +41,7 @@ class Owners(unittest.TestCase):
 
     def test_another_user_is_refused_on_every_node_and_logged(self):
         one = self.start()
-        two = self.start(one)
+        two = self.start()
         self.does(ALICE, one, "put", "-", "--name", "a", "--keep", "--scope", "train")
         self.does(ALICE, one, "pin", "name:a", "--owner", "job")
         self.may_not(BOB, one, "unpin", "name:a", "--owner", "job")
@@ -70,7 +62,7 @@ class Owners(unittest.TestCase):
     def test_a_delete_by_prefix_passes_over_another_users_objects(self):
         node = self.start()
         self.does(ALICE, node, "put", "-", "--name", "p/0")
-        batch = "".join(f"name:p/{number} {node.log}\n" for number in range(1, 300))
+        batch = "".join(f"name:p/{number} {node.config}\n" for number in range(1, 300))
         self.assertEqual(self.call(BOB, node, "put-many", "-", data=batch).returncode, 0)
         done = self.call(BOB, node, "rm", "--prefix", "p/")
         self.assertEqual((done.returncode, done.stdout), (1, "deleted 299 objects\n"))
@@ -99,7 +91,7 @@ class Owners(unittest.TestCase):
 
     def test_by_default_owners_are_shown_and_everybody_may_delete(self):
         one = self.start(access="all")
-        two = self.start(one, access="all")
+        two = self.start(access="all")
         self.does(ALICE, one, "put", "-", "--name", "a", "--scope", "train")
         for node, *words in (one, "ls"), (two, "ls", "--cluster"), (one, "stat", "name:a"):
             self.assertEqual(json.loads(node.run(*words, "--json"))["owner"], ALICE)
@@ -113,4 +105,4 @@ if __name__ == "__main__":
     if os.geteuid() != 0:
         print("only root can become another user")
         sys.exit(77)
-    unittest.main(argv=[sys.argv[0], *sys.argv[3:]])
+    unittest.main()

@@ -3,7 +3,6 @@
 """A real Prometheus scrapes two busy nodes, and every query of the dashboard returns numbers.
 
 promtool checks the metrics page and the alert rules, and runs the rules' unit tests.
-Usage: prometheus_test.py OBJD OBJCTL
 """
 import contextlib
 import http.client
@@ -12,15 +11,12 @@ import json
 import math
 import pathlib
 import re
-import socket
 import subprocess
-import sys
 import unittest
 import urllib.parse
 
-from loopback_nodes import Node, new_folder, spawn, start_exporter, wait_until
+from support import ClusterCase, WaitedInVain, new_folder, spawn, start_exporter, wait_until
 
-OBJD, OBJCTL = sys.argv[1:]
 HERE = pathlib.Path(__file__).resolve().parent
 MONITORING = HERE.parent.parent / "tools" / "monitoring"
 RULES = MONITORING / "objd-alerts.yml"
@@ -39,18 +35,6 @@ def listening_port(pid):
     sockets = subprocess.check_output(["ss", "-Hltnp", "src", "127.0.0.1"], text=True)
     found = re.search(rf"127\.0\.0\.1:(\d+) .*pid={pid},", sockets)
     return found and int(found[1])
-
-
-def start_etcd(case):
-    """Returns its URL."""
-    with socket.create_server(("127.0.0.1", 0)) as first, \
-            socket.create_server(("127.0.0.1", 0)) as second:
-        url, peer = (f"http://127.0.0.1:{each.getsockname()[1]}" for each in (first, second))
-    spawn(case, ["etcd", "--data-dir", new_folder(case) / "etcd", "--listen-client-urls", url,
-                 "--advertise-client-urls", url, "--listen-peer-urls", peer,
-                 "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}"],
-          stderr=subprocess.DEVNULL)
-    return url
 
 
 class Prometheus:
@@ -83,7 +67,7 @@ class Prometheus:
         return bool(values) and all(map(math.isfinite, values))
 
 
-class Monitoring(unittest.TestCase):
+class Monitoring(ClusterCase):
     def test_promtool_accepts_the_rules_and_each_has_a_unit_test(self):
         subprocess.run(["promtool", "check", "rules", "--lint-fatal", RULES], check=True)
         subprocess.run(["promtool", "test", "rules", HERE / "alerts_test.yml"], check=True)
@@ -99,8 +83,8 @@ class Monitoring(unittest.TestCase):
         subprocess.run(["promtool", "check", "config", folder / "prometheus.yml"], check=True)
 
     def test_dashboard_and_alerts_work_on_two_nodes(self):
-        reader = Node(self, OBJD, OBJCTL, "--etcd", start_etcd(self))
-        holder = Node(self, OBJD, OBJCTL, first=reader)
+        reader = self.add_node("--etcd", self.cluster.add_etcd())
+        holder = self.add_node()
         wait_until(lambda: holder.status()["cluster"]["has_leader"])
         ports = [start_exporter(self, node.objctl)[1] for node in (reader, holder)]
         prometheus = Prometheus(self, [f"127.0.0.1:{port}" for port in ports])
@@ -122,7 +106,7 @@ class Monitoring(unittest.TestCase):
             empty[:] = [query for query in empty if not prometheus.has_data(query)]
             return not empty
 
-        with contextlib.suppress(TimeoutError):
+        with contextlib.suppress(WaitedInVain):
             wait_until(work_and_query)
         self.assertEqual(empty, [])
 
@@ -139,4 +123,4 @@ class Monitoring(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1])
+    unittest.main()

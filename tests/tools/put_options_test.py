@@ -1,39 +1,26 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Kept, cache and named objects, as a user of objctl sees them.
-
-Usage: put_options_test.py OBJD OBJCTL
-"""
+"""Kept, cache and named objects, as a user of objctl sees them."""
 import json
 import subprocess
-import sys
 import unittest
 
-from loopback_nodes import Node, new_folder, spawn, wait_until
+from support import ClusterCase
 
-OBJD, OBJCTL = sys.argv[1:3]
 MIB = 1 << 20
 
 
-class Alone:
-    """An objd without storage or cluster."""
-
-    def __init__(self, case, *options):
-        socket = new_folder(case) / "objd.sock"
-        self.objctl = [OBJCTL, "--socket", socket]
-        self.process = spawn(case, [OBJD, "--config", "/dev/null", "--socket", socket,
-                                    "--log-level", "warn", "--huge-pages", "off", *options],
-                             stderr=subprocess.PIPE)
-        wait_until(lambda: ctl(self, "status").returncode == 0)
+def alone(case, *flags):
+    return case.cluster.prepare(*flags).start()
 
 
 def ctl(node, *arguments, data=b""):
-    return subprocess.run([*node.objctl, *arguments], input=data, capture_output=True)
+    return node.call(*arguments, data=data, text=False)
 
 
-class Retention(unittest.TestCase):
+class Retention(ClusterCase):
     def test_no_kept_put_that_succeeded_is_lost(self):
-        node = Alone(self, "--object-store-memory", "64M", "--objects-max", "1024")
+        node = alone(self, "--object-store-memory", "64M", "--objects-max", "1024")
         puts = [ctl(node, "put", "-", "--keep", "--name", str(number), "--timeout", "50",
                     data=bytes([number]) * (8 * MIB)) for number in range(20)]
         self.assertEqual([put.returncode for put in puts], [0] * 8 + [1] * 12)
@@ -45,11 +32,11 @@ class Retention(unittest.TestCase):
 
         ctl(node, "rm", "name:0")
         self.assertEqual(ctl(node, "put", "-", "--keep", data=bytes(8 * MIB)).returncode, 0)
-        node.process.terminate()
-        self.assertIn(b"kept_objects_lost", node.process.communicate(timeout=60)[1])
+        node.stop()
+        self.assertIn("kept_objects_lost", node.log())
 
     def test_a_table_that_is_full_of_kept_objects_says_so(self):
-        node = Alone(self, "--object-store-memory", "16M", "--objects-max", "16")
+        node = alone(self, "--object-store-memory", "16M", "--objects-max", "16")
         for _ in range(16):
             self.assertEqual(ctl(node, "put", "-", "--keep").returncode, 0)
         error = ctl(node, "put", "-", "--timeout", "50").stderr
@@ -76,9 +63,9 @@ def names(node, *arguments):
             for row in rows(node, *arguments)]
 
 
-class Names(unittest.TestCase):
+class Names(ClusterCase):
     def test_odd_names_stay_text(self):
-        node = Alone(self, "--object-store-memory", "16M", "--objects-max", "1024")
+        node = alone(self, "--object-store-memory", "16M", "--objects-max", "1024")
         for name in ODD_NAMES:
             self.assertEqual(ctl(node, "put", "-", "--name", name).returncode, 0, name)
         self.assertEqual(names(node, "ls", "--cluster"), sorted(ODD_NAMES))
@@ -94,8 +81,8 @@ class Names(unittest.TestCase):
         self.assertEqual(read_back.split(b"\0")[:-1], sorted(ODD_NAMES))
 
     def test_names_are_listed_and_deleted_across_the_cluster(self):
-        one = Node(self, OBJD, OBJCTL)
-        two = Node(self, OBJD, OBJCTL, first=one)
+        one = self.add_node()
+        two = self.add_node()
         one.run("put", "-", "--name", "run/1", "--keep", "--ttl", "3600", data=b"one")
         two.put("run/2", 5)
         two.put("other", 5)
@@ -120,4 +107,4 @@ class Names(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1] + sys.argv[3:])
+    unittest.main()

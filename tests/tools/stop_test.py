@@ -1,24 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real daemons that get SIGTERM: what moves, the exit status, the timeout and a second signal.
-
-Usage: stop_test.py OBJD OBJCTL
-"""
+"""Real daemons that get SIGTERM: what moves, the exit status, the timeout and a second signal."""
 import signal
 import subprocess
-import sys
 import time
 import unittest
 
-from loopback_nodes import Node, new_folder, wait_until
+from support import ClusterCase, new_folder, wait_until
 
-OBJD, OBJCTL = sys.argv[1:3]
 MIB = 1 << 20
 OBJECTS_LOST = 3
 
 
-class Stop(unittest.TestCase):
-    def node(self, *options, first=None, **more):
-        node = Node(self, OBJD, OBJCTL, *options, first=first, **{"has_storage": False, **more})
+class Stop(ClusterCase):
+    def node(self, *options, **more):
+        node = self.add_node(*options, **{"has_storage": False, **more})
         node.run("put", "--visible", "--name", "joined", "-", data=b"")
         node.run("rm", "name:joined")
         return node
@@ -35,7 +30,7 @@ class Stop(unittest.TestCase):
     def test_objects_in_memory_and_in_the_fallback_file_move(self):
         stays = self.node(memory="64M")
         goes = self.node("--fallback-directory", new_folder(self), "--fallback-capacity", "16M",
-                         "--oom-grace-period-s", "0", first=stays, memory="4M")
+                         "--oom-grace-period-s", "0", memory="4M")
         self.keep(goes, 8)
         goes.run("pin", "name:result/0", "--owner", "job")
         self.assertEqual(stays.status()["cluster"]["pool"]["guest_objects"], 0)
@@ -46,7 +41,7 @@ class Stop(unittest.TestCase):
     def test_the_loss_of_another_nodes_kept_objects_is_named_and_is_a_failure(self):
         log = new_folder(self) / "log"
         busy = self.node(memory="4M")
-        idle = self.node("--log-file", log, first=busy)
+        idle = self.node("--log-file", log)
         self.keep(busy, 6)
         idle.stop()
         self.assertEqual(idle.process.returncode, OBJECTS_LOST)
@@ -55,7 +50,7 @@ class Stop(unittest.TestCase):
 
     def test_the_loss_of_its_own_objects_or_of_one_replica_is_no_failure(self):
         first = self.node("--pool", "give")
-        second = self.node(first=first)
+        second = self.node()
         self.keep(first, 1, "--replicas", "2")
         second.run("put", "--keep", "--name", "own", "-", data=b"x")
         second.stop()
@@ -63,7 +58,7 @@ class Stop(unittest.TestCase):
 
     def test_a_restarted_node_still_knows_which_objects_are_not_its_own(self):
         heir = self.node()
-        drained = self.node(first=heir)
+        drained = self.node()
         self.keep(drained, 1)
         drained.run("drain")
         drained.stop()
@@ -73,8 +68,8 @@ class Stop(unittest.TestCase):
 
     def begin_slow_stop(self, timeout_s):
         """The objects would need a minute to move."""
-        stays = self.node("--pull-bandwidth", "1M", memory="128M")
-        goes = self.node("--stop-timeout-s", str(timeout_s), first=stays, memory="64M")
+        self.node("--pull-bandwidth", "1M", memory="128M")
+        goes = self.node("--stop-timeout-s", str(timeout_s), memory="64M")
         self.keep(goes, 15, size=4 * MIB)
         goes.process.terminate()
 
@@ -96,7 +91,7 @@ class Stop(unittest.TestCase):
 
     def test_a_drained_node_works_when_it_returns_after_a_delete(self):
         heir = self.node(has_storage=True)
-        node = self.node(first=heir, has_storage=True)
+        node = self.node(has_storage=True)
         self.keep(node, 2, "--durable")
         node.run("drain")
         node.stop()
@@ -107,4 +102,4 @@ class Stop(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1])
+    unittest.main()

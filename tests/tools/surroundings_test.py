@@ -2,7 +2,6 @@
 """A logout and the memory limit of its container do not keep objd from its clients.
 
 It runs in namespaces of its own, with its own /run and /sys/fs/cgroup.
-Usage: surroundings_test.py OBJD OBJCTL [TEST...]
 """
 import json
 import os
@@ -12,9 +11,8 @@ import subprocess
 import sys
 import unittest
 
-from loopback_nodes import spawn, wait_until
+from support import OBJCTL, OBJD, spawn, wait_until
 
-OBJD, OBJCTL = sys.argv[1:3]
 USER = 2_000_000_000 + os.getpid()  # so that nobody else has its folder in /tmp
 RUNTIME = pathlib.Path(f"/run/user/{USER}")
 AS_USER = ["unshare", f"--map-user={USER}", f"--map-group={USER}",
@@ -68,7 +66,7 @@ def main():
             sys.exit(77)
         os.environ["SURROUNDINGS_APART"] = "1"
         os.execvp("unshare", [*apart, sys.executable, *sys.argv])
-    unittest.main(argv=[sys.argv[0], *sys.argv[3:]])
+    unittest.main()
 
 
 if __name__ == "__main__":

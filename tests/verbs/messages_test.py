@@ -6,8 +6,9 @@ import sys
 import unittest
 
 import objd
-from each_transfer_test import PATIENCE_S, report
+from support import status
 
+PATIENCE_S = 120
 LOOKUPS = 200
 
 
@@ -20,7 +21,7 @@ def tcp_packets():
 def packets_of_lookups(**settings):
     settings.update(listen="127.0.0.1:0", objects_max=1024, poll_us=0, stop_timeout_s=0)
     with (objd.start("4M", **settings) as first,
-          objd.start("4M", directory=report(first)["directory"], **settings) as second):
+          objd.start("4M", directory=status(first)["cluster"]["directory"], **settings) as second):
         second.lookup(["joined"], PATIENCE_S)
         before = tcp_packets()
         for number in range(LOOKUPS):

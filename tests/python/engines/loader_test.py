@@ -19,9 +19,9 @@ import vllm
 import models
 import objd
 import support
-from hosts.clusters import cluster
 from objd.torch import CheckpointWriter
 from objd.vllm import _weights
+from support import private_nodes
 
 PROMPT = models.prompt(0, 20)
 KEYS = "model.layers.1.self_attn.k_proj.weight"
@@ -105,7 +105,7 @@ both_reloads = pytest.mark.parametrize("reload", [reload_in_place, reload_by_ite
 
 @pytest.fixture(scope="module")
 def nodes():
-    with cluster({}, {"memory": "256M"}) as both:
+    with private_nodes({}, {"memory": "256M"}) as both:
         yield both
 
 

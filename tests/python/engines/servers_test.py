@@ -8,7 +8,6 @@ import itertools
 import os
 import pathlib
 import re
-import signal
 import subprocess
 
 import pytest
@@ -18,11 +17,11 @@ import models
 import support
 from objd.kv import PrefixCache
 from servers import Server
+from support import TRANSPORT, Cluster, Daemon
 
 GUIDE = (pathlib.Path(__file__).resolve().parents[3] / "docs/guide/vllm.md").read_text()
 SERVE, LIST_PAGES, PUT_FOLDER, SERVE_FOLDER, SAVE_STEP, SERVE_CHECKPOINT, TAKE_STEP = re.findall(
     r"^```\w+\n(.*?)^```$", GUIDE, re.DOTALL | re.MULTILINE)
-DIRECTORY = "127.0.0.1:7462"
 PAGE = 16
 PREFIX = 25 * PAGE
 # Each prefill takes several steps, which end inside pages. The longest request needs every block.
@@ -40,19 +39,7 @@ def shell(commands, **variables):
                                    text=True, timeout=120)
 
 
-class Node:
-    def __init__(self, socket, **settings):
-        self.socket, self.settings = str(socket), settings
-        self.start()
-
-    def start(self):
-        self.store = support.start(
-            socket=self.socket, listen="127.0.0.1:0", transport=support.TRANSPORT,
-            net_devices="lo", same_host="off", poll_us=0, **self.settings)
-
-    def close(self):
-        self.store.close()
-
+class Node(Daemon):
     def pages(self):
         return {entry.name for entry in self.store.list(prefix="kv/vllm", cluster=True)}
 
@@ -62,24 +49,15 @@ class Node:
             for seed in itertools.islice(seeds, 128):
                 assert cache.write([str(seed)], [b"\xff" * support.MIB]).result() == [True]
 
-    @contextlib.contextmanager
     def frozen(self):
-        pid = support.status(self.store)["pid"]
-        support.stop(pid)
-        try:
-            yield
-        finally:
-            os.kill(pid, signal.SIGCONT)
+        return support.stopped(self.store)
 
     @contextlib.contextmanager
     def killed(self):
-        pid = support.status(self.store)["pid"]
-        os.kill(pid, signal.SIGKILL)
-        support.wait_until(lambda: not support.is_running(pid))
+        self.kill()
         try:
             yield
         finally:
-            self.close()
             self.start()
 
 
@@ -127,11 +105,11 @@ def wait_until_they_share(engines):
 
 
 @pytest.fixture(scope="class")
-def nodes(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("nodes")
-    with contextlib.ExitStack() as stack:
-        nodes = [stack.enter_context(contextlib.closing(Node(folder / name, **{role: DIRECTORY})))
-                 for name, role in zip("abc", ["directory_listen", "directory", "directory"])]
+def nodes():
+    with Cluster(kind=Node, object_store_memory="32M", objects_max=65536, transport=TRANSPORT,
+                 net_devices="lo", same_host="off", poll_us=0) as cluster:
+        cluster.reserve_directories()
+        nodes = [cluster.add() for _ in range(3)]
         nodes[0].store.put("joined", 1)
         for node in nodes:
             node.store.get("joined", support.DEADLINE)

@@ -3,14 +3,12 @@
 import contextlib
 import gc
 import itertools
-import json
 import logging
 import os
 import random
 import signal
 import subprocess
 import sys
-import threading
 import time
 import uuid
 
@@ -18,60 +16,20 @@ import pytest
 import safetensors.torch
 import torch
 import torch.distributed.checkpoint as dcp
-from torch.distributed.checkpoint.staging import DefaultStager, StagingOptions
 from torch.distributed.checkpoint.state_dict_saver import AsyncCheckpointerType
 from torch.distributed.tensor import Replicate, Shard
 from torch.multiprocessing.reductions import StorageWeakRef
 
 import objd
 import support
-from clusters import cluster
 from objd.torch import CheckpointReader, CheckpointWriter
 from ranks import run_ranks, spread
 from released import checkpoints as released
-from support import DEADLINE, MIB, Background, stopped, wait_until
+from saving import (
+    assert_only_checkpoints_stay, loaded, pausing, save, save_in_thread, save_with_stager, state_of)
+from support import DEADLINE, MIB, Background, private_nodes, stopped, wait_until
 
 pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
-
-
-def state_of(step, **more):
-    return {"w": torch.arange(6).view(3, 2).bfloat16() + step % 100, "step": step,
-            "none": torch.zeros(0, 2), **more}
-
-
-def save(store, number, name="run", planner=None, more=None, **options):
-    dcp.save(state_of(number, **more or {}), planner=planner,
-             storage_writer=CheckpointWriter(store, name, **options))
-
-
-def loaded(store, name="run", planner=None, **options):
-    state = {"w": torch.zeros(2, 3).t(), "step": -1, "none": torch.zeros(0, 2)}
-    dcp.load(state, storage_reader=CheckpointReader(store, name, **options), planner=planner)
-    assert torch.equal(state["w"], torch.arange(6.0).view(3, 2) + state["step"] % 100)
-    return state["step"]
-
-
-def scopes(store):
-    return json.loads(support.objctl(store, "scopes", "--json"))["scopes"]
-
-
-def assert_only_checkpoints_stay(store, count):
-    wait_until(lambda: [(each["lasting"], each["members"]) for each in scopes(store)
-                        if each["objects"] or each["members"] or each["lasting"]]
-               == [(True, 0)] * count)
-    assert len(CheckpointReader(store, "run").checkpoints()) == count
-
-
-def pausing(base, method):
-    """Returns a planner that waits in that method until its `go_on` is set."""
-    def pause(self, *arguments, **options):
-        self.has_come.set()
-        assert self.go_on.wait(DEADLINE)
-        return getattr(base, method)(self, *arguments, **options)
-
-    pause.__wrapped__ = getattr(base, method)  # PyTorch looks at the signature
-    return type("Pausing", (base,), {method: pause, "has_come": threading.Event(),
-                                     "go_on": threading.Event()})()
 
 
 def test_the_last_checkpoints_stay_and_a_failed_save_leaves_nothing(node):
@@ -108,16 +66,6 @@ def save_and_load_series(store, options, save_call, ranks=1):
         target = {"rows": spread(0 * whole, Shard(1)) if ranks > 1 else 0 * whole}
         assert CheckpointReader(store, name).load_newer(target, step - 1) == step
         assert torch.equal(target["rows"].full_tensor() if ranks > 1 else target["rows"], whole)
-
-
-def save_in_thread(state, **options):
-    dcp.async_save(state, **options).result()
-
-
-def save_with_stager(state, **options):
-    in_background = StagingOptions(use_pinned_memory=False, use_non_blocking_copy=False)
-    with contextlib.closing(DefaultStager(in_background)) as stager:
-        dcp.async_save(state, async_stager=stager, **options).upload_completion.result()
 
 
 def save_in_process(state, **options):
@@ -290,7 +238,7 @@ def test_ctrl_c_at_any_moment_leaves_nothing_in_a_living_process(node):
 
 
 def test_a_checkpoint_that_is_out_of_reach_or_lost_raises_with_the_way_back():
-    with cluster({"node_loss_timeout_s": 5}, {}) as (survivor, victim):
+    with private_nodes({"node_loss_timeout_s": 5}, {}) as (survivor, victim):
         save(survivor, 1, step=1)
         run_ranks(2, lambda rank: save([victim, survivor][rank], 2, step=2,
                                        more={f"own{rank}": torch.ones(MIB // 4)}))
@@ -317,7 +265,7 @@ def test_a_checkpoint_that_is_out_of_reach_or_lost_raises_with_the_way_back():
 
 
 def test_a_lost_record_raises_too():
-    with cluster({"node_loss_timeout_s": 2}, {}) as (survivor, victim):
+    with private_nodes({"node_loss_timeout_s": 2}, {}) as (survivor, victim):
         save(survivor, 1)
         victim.put("run/saves", victim.get("run/saves"), replace=True)
         support.kill(victim)
@@ -415,7 +363,7 @@ def test_a_store_that_is_too_small_for_keep_says_so_at_once(replicas):
             save_large(2, 2)
         assert time.monotonic() - began < DEADLINE and loaded(nodes[rank]) == 1
 
-    with cluster({}, {}) as nodes:
+    with private_nodes({}, {}) as nodes:
         run_ranks(2, run)
 
 
@@ -510,7 +458,7 @@ def test_the_holder_sends_a_tensor_about_once(count, placements, shape, moved_ma
         right = spread(whole, *placements, shape=shape)
         assert torch.equal(state["w"].to_local(), right.to_local())
 
-    with cluster(*[{"same_host": "off"}] * (1 + count)) as (holder, *readers):
+    with private_nodes(*[{"same_host": "off"}] * (1 + count)) as (holder, *readers):
         dcp.save({"w": whole}, storage_writer=CheckpointWriter(holder, "run"))
         run_ranks(4 * count, run)
         moved = sum(received(each, holder) for each in readers) / whole.nbytes
@@ -519,7 +467,7 @@ def test_the_holder_sends_a_tensor_about_once(count, placements, shape, moved_ma
 
 def test_a_small_part_and_a_full_node_need_no_copy():
     state = {"w": torch.rand(1500, 1000), "small": torch.rand(9, 9), "other": torch.rand(900, 900)}
-    with cluster({"pool": "off"}, {}) as (holder, reader):
+    with private_nodes({"pool": "off"}, {}) as (holder, reader):
         dcp.save(state, storage_writer=CheckpointWriter(holder, "run"))
         for names in (["small"], ["w", "other"]):
             target = {name: torch.zeros(state[name].shape[::-1]).t() for name in names}

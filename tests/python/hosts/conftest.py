@@ -3,7 +3,8 @@
 import pytest
 
 import support
-from clusters import scopes, two_nodes
+from leftovers import scopes
+from support import private_nodes
 
 
 def emptied(store):
@@ -15,7 +16,7 @@ def emptied(store):
 
 @pytest.fixture(scope="module")
 def daemons():
-    with support.start() as alone, two_nodes() as (first, second):
+    with support.start() as alone, private_nodes({}, {}) as (first, second):
         yield alone, first, second
 
 

@@ -25,8 +25,8 @@ import objd
 import objd.kv
 import objd.torch
 import support
-from clusters import cluster
 from devices import DEVICE, backend, peek
+from support import private_nodes
 
 MIB = 1 << 20
 LARGE = 3001, 3003  # of float32: more than both staging buffers, which end within a row
@@ -36,7 +36,7 @@ torch.set_num_threads(1)  # its idle threads would spin beside the daemons
 
 @pytest.fixture(scope="module")
 def nodes():
-    with cluster({"memory": "256M"}, {"memory": "256M"}, {}) as stores:
+    with private_nodes({"memory": "256M"}, {"memory": "256M"}, {}) as stores:
         yield stores
 
 

@@ -24,9 +24,9 @@ from fsspec.tests import abstract
 
 import objd
 import support
-from clusters import parts, scopes, two_nodes
+from leftovers import parts, scopes
 from objd.fsspec import FileSystem
-from support import DEADLINE, MIB, Background, wait_until
+from support import DEADLINE, MIB, Background, private_nodes, wait_until
 
 PART = 1000
 SIZES = pytest.mark.parametrize("size", [PART, 3 * PART + 1], ids=["small", "large"])
@@ -475,7 +475,7 @@ def test_a_daemon_that_is_gone_is_no_missing_file(tmp_path):
 
 
 def test_no_listing_omits_the_files_of_a_silent_node(tmp_path):
-    with two_nodes(node_loss_timeout_s=600) as (first, second):
+    with private_nodes(dict(node_loss_timeout_s=600), {}) as (first, second):
         fs, patient = files_of(first, timeout=0.1), files_of(first, timeout=None)
         patient.pipe("both/near", b"1")
         files_of(second).pipe({"both/far": b"2", "far/large": bytes(3 * PART)})
@@ -495,7 +495,7 @@ def test_no_listing_omits_the_files_of_a_silent_node(tmp_path):
 
 
 def test_lost_files_stay_in_listings_and_fail_the_read_of_their_folder(tmp_path):
-    with two_nodes(node_loss_timeout_s=3) as (first, second):
+    with private_nodes(dict(node_loss_timeout_s=3), {}) as (first, second):
         fs = files_of(first)
         fs.pipe("d/near", b"1")
         files_of(second).pipe({"d/far": b"2", "d/gone": b"3", "d/sub/large": bytes(3 * PART),
@@ -516,7 +516,7 @@ def test_lost_files_stay_in_listings_and_fail_the_read_of_their_folder(tmp_path)
 
 
 def test_a_file_with_replicas_survives_its_node():
-    with two_nodes() as (first, second):
+    with private_nodes({}, {}) as (first, second):
         files_of(second, replicas=2).pipe({"large.tmp": bytes(3 * PART), "small": b"x"})
         files_of(second, replicas=2).mv("large.tmp", "large")
         support.kill(second)

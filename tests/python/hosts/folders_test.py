@@ -9,9 +9,9 @@ import pytest
 
 import objd
 import support
-from clusters import cluster, parts, scopes
+from leftovers import parts, scopes
 from objd.fsspec import FileSystem
-from support import MIB, objctl, wait_until
+from support import MIB, objctl, private_nodes, wait_until
 
 # None stands for an empty folder.
 MODEL = {"config.json": b"{}", "empty": b"", "a/b/weights": os.urandom(3001), "a/void": None,
@@ -190,7 +190,7 @@ def test_a_failed_get_leaves_no_new_folder_and_no_part_of_a_file(store):
 
 
 def test_a_folder_that_lies_wholly_on_a_silent_node_is_not_taken_for_absent():
-    with cluster({"node_loss_timeout_s": 600}, {}) as (first, second):
+    with private_nodes({"node_loss_timeout_s": 600}, {}) as (first, second):
         files_of(second).pipe_file("m/a", b"a")
 
         def start_get(*arguments):
@@ -213,7 +213,7 @@ def test_a_folder_that_lies_wholly_on_a_silent_node_is_not_taken_for_absent():
 
 
 def test_the_wait_for_a_folder_ends_when_the_leader_dies():
-    with cluster({"node_loss_timeout_s": 600}, {}, {}) as (leader, holder, reader):
+    with private_nodes({"node_loss_timeout_s": 600}, {}, {}) as (leader, holder, reader):
         files_of(holder).pipe_file("m/a", b"a")
         support.kill(holder)
         wait_until(lambda: support.status(reader)["cluster"]["missing_objects"])
@@ -225,7 +225,7 @@ def test_the_wait_for_a_folder_ends_when_the_leader_dies():
 
 
 def test_a_get_does_not_leave_out_the_file_of_a_dead_node():
-    with cluster({"node_loss_timeout_s": 2}, {}) as (first, second):
+    with private_nodes({"node_loss_timeout_s": 2}, {}) as (first, second):
         files_of(first).pipe_file("m/a", b"a")
         files_of(second).pipe_file("m/b", b"b")
         wait_until(lambda: (support.status(first)["cluster"]["leader_figures"] or {})

@@ -11,14 +11,13 @@ import torch.distributed.checkpoint as dcp
 from torch.distributed.checkpoint.staging import DefaultStager, StagingOptions
 
 import objd
-from checkpoints_test import (
+from saving import (
     assert_only_checkpoints_stay, loaded, pausing, save, save_in_thread, save_with_stager,
     state_of)
-from clusters import cluster
 from objd.torch import CheckpointReader, CheckpointWriter, Dataset
 from ranks import run_ranks
 from released import checkpoints as released
-from support import DEADLINE, Background, kill, wait_until
+from support import DEADLINE, Background, kill, private_nodes, wait_until
 
 pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
 
@@ -112,7 +111,7 @@ def test_samplers_follow_a_run_that_goes_back(nodes):
 
 @pytest.mark.parametrize("is_loading", [False, True])
 def test_a_sampler_outlives_the_node_of_its_trainer(is_loading, caplog):
-    with cluster({"node_loss_timeout_s": 3}, {}) as (sampler, trainer):
+    with private_nodes({"node_loss_timeout_s": 3}, {}) as (sampler, trainer):
         save(trainer, 2, step=2)
         planner = pausing(dcp.DefaultLoadPlanner, "set_up_planner")
         if not is_loading:
@@ -165,7 +164,7 @@ def test_closing_the_store_ends_a_wait(store):
 
 
 def test_more_replicas_than_nodes_are_warned_of_before_the_wait(caplog):
-    with cluster({}) as (alone,):
+    with private_nodes({}) as (alone,):
         with pytest.raises(dcp.CheckpointException):
             save(alone, 1, replicas=2, timeout=0.1)
         with pytest.raises(objd.Error):

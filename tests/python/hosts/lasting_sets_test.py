@@ -7,17 +7,16 @@ import torch
 
 import objd
 import support
-from clusters import cluster
 from objd.torch import Dataset
-from support import Background, wait_until
-from training_test import Counted
+from support import Background, private_nodes, wait_until
+from stand_ins import Counted
 
 
 @pytest.mark.parametrize("is_large", [False, True])
 @pytest.mark.parametrize("was_read", [False, True])
 def test_a_restart_puts_the_samples_of_a_dead_node_again_once(monkeypatch, is_large, was_read):
     monkeypatch.setattr(objd.torch._dataset_load, "_LOOKUP_BATCH", 32 if is_large else 64)
-    with cluster({"node_loss_timeout_s": 3}, {}, {}) as (first, second, loader):
+    with private_nodes({"node_loss_timeout_s": 3}, {}, {}) as (first, second, loader):
         Dataset(loader, "set", range(40))
         if was_read:
             assert Dataset(first, "set").__getitems__(range(10)) == list(range(10))
@@ -33,7 +32,7 @@ def test_a_restart_puts_the_samples_of_a_dead_node_again_once(monkeypatch, is_la
 
 def test_a_repaired_data_set_is_still_read_without_copies():
     source = [torch.full((8000,), number) for number in range(100)]
-    with cluster({}, {"memory": "4M"}) as (holder, small):
+    with private_nodes({}, {"memory": "4M"}) as (holder, small):
         Dataset(holder, "set", source)
         holder.delete_many(["set/samples/7", "set/samples/catalog"])
         with objd.connect(holder.socket, read_only=True) as read_only:
@@ -54,7 +53,7 @@ def test_a_data_set_lasts_until_the_last_job_that_has_used_it_ends(monkeypatch):
             child.step()
 
     settings = {"scope_grace_period_s": 1}
-    with cluster(settings, settings) as (one, two):
+    with private_nodes(settings, settings) as (one, two):
         first, second = one.scope("first"), two.scope("second")
         in_process_of(first, one, [4, 5])
         time.sleep(3)  # beyond the grace period, and the job has no Python process

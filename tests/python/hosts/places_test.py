@@ -11,12 +11,11 @@ import zarr
 
 import objd.ray
 import support
-from clusters import cluster
 from objd.fsspec import FileSystem
 from objd.kv import PrefixCache
 from objd.torch import CheckpointReader, CheckpointWriter, Dataset
 from objd.zarr import ZarrStore
-from support import DEADLINE, MIB, wait_until
+from support import DEADLINE, MIB, private_nodes, wait_until
 
 pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
 TABLE = torch.arange(300.0 * 200).view(300, 200)
@@ -24,7 +23,8 @@ TABLE = torch.arange(300.0 * 200).view(300, 200)
 
 @pytest.fixture(scope="module")
 def stores(tmp_path_factory):
-    with cluster({"spill_directory": tmp_path_factory.mktemp("spill"), "pool": "off"}, {}) as both:
+    spill = tmp_path_factory.mktemp("spill")
+    with private_nodes({"spill_directory": spill, "pool": "off"}, {}) as both:
         yield both
 
 

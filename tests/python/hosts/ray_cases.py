@@ -26,7 +26,7 @@ import torch  # noqa: E402
 
 import objd.ray  # noqa: E402
 import support  # noqa: E402
-from cluster_test import nodes  # noqa: E402, F401
+from support.fixtures import nodes  # noqa: E402, F401
 from support import MIB, wait_until  # noqa: E402
 
 SECONDS = 200  # an actor first imports PyTorch

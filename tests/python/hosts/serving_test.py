@@ -9,7 +9,7 @@ import types
 
 import torch
 
-from cluster_test import nodes  # noqa: F401
+from support.fixtures import nodes  # noqa: F401
 from objd.kv import PrefixCache, page_keys
 from support import DEADLINE, wait_until
 

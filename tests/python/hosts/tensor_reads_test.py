@@ -12,13 +12,13 @@ from torch.distributed.tensor import Shard
 
 import objd
 import support
-from clusters import cluster, scopes
+from leftovers import scopes
 from objd._files import Files
 from objd.torch import CheckpointReader, CheckpointWriter
 from objd.torch._tensor_reads import TensorReads
 from objd.vllm import _model_folder
 from ranks import run_ranks, spread
-from support import MIB
+from support import MIB, private_nodes
 
 MIXED = {"wide": torch.arange(35.0).view(5, 7), "half": torch.arange(9).bfloat16(),
          "flags": torch.tensor([True, False, True]), "one": torch.tensor(7),
@@ -94,7 +94,7 @@ def test_saves_free_the_step_only_afterwards(nodes, is_finished):
 @pytest.mark.parametrize("source", ["checkpoint", "folder"])
 def test_readers_share_one_copy_of_a_model_larger_than_the_node(source, tmp_path):
     state = layers(24)
-    with cluster({"memory": "256M"}, {}) as (holder, small):
+    with private_nodes({"memory": "256M"}, {}) as (holder, small):
         if source == "folder":
             safetensors.torch.save_file(state, tmp_path / "model.safetensors")
             support.objctl(holder, "put", tmp_path, "--name", "m")
@@ -110,7 +110,7 @@ def test_readers_share_one_copy_of_a_model_larger_than_the_node(source, tmp_path
 
 
 def test_reads_a_tensor_larger_than_the_node_and_only_what_is_wanted():
-    with cluster({"memory": "128M"}, {}) as (holder, small):
+    with private_nodes({"memory": "128M"}, {}) as (holder, small):
         model = {**layers(1, 1, 40 * MIB), **MIXED}
         save(holder, {"model": model, "moments": layers(8, size=MIB)})
         assert_same(CheckpointReader(small, "run").tensors("model."), model)

@@ -10,9 +10,9 @@ import torch
 
 import objd
 import support
-from filling_test import OnlyDlpack, private_mib
+from stand_ins import OnlyDlpack
 from released import values
-from support import MIB, churn, views
+from support import MIB, churn, private_mib, views
 
 DTYPES = sorted({each for each in vars(torch).values()
                  if isinstance(each, torch.dtype) and not str(each).startswith("torch.q")}, key=str)

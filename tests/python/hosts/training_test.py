@@ -16,10 +16,10 @@ import torch.distributed.checkpoint as dcp
 
 import objd
 import support
-from cluster_test import nodes  # noqa: F401
-from clusters import cluster
+from support.fixtures import nodes  # noqa: F401
 from objd.torch import CheckpointReader, CheckpointWriter, Dataset
-from support import MIB, Background
+from stand_ins import Counted
+from support import MIB, Background, private_nodes
 
 pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
@@ -80,17 +80,6 @@ def test_the_example_ends_while_the_workers_of_gloo_lag(store):
                                      cwd=SOURCE / "examples/python", timeout=120,
                                      env={**os.environ, "GLOO_SOCKET_IFNAME": "lo"})
     assert "began at step 9" in output
-
-
-class Counted(list):
-    reads = 0
-    fails_at = None
-
-    def __getitem__(self, index):
-        self.reads += 1
-        if index == self.fails_at:
-            raise OSError("the disk has failed")
-        return super().__getitem__(index)
 
 
 def test_a_data_set_is_loaded_once_also_after_a_failed_load(store):
@@ -187,7 +176,7 @@ def test_a_loader_gets_what_an_index_gets(store, kind, factor):
     lambda number: np.full((100, 80 + number), number, "u4" if number % 2 else "f4").T,
     lambda number: f"{number:4}" * 8000])
 def test_a_node_keeps_no_copies_of_a_data_set_that_exceeds_it(make):
-    with cluster({}, {"memory": "4M"}, {}) as (holder, small, large):
+    with private_nodes({}, {"memory": "4M"}, {}) as (holder, small, large):
         Dataset(holder, "set", [make(number) for number in range(200)])
         samples, expected = Dataset(small, "set"), repr([make(7), make(199), make(7)])
         samples.prefetch(range(200))

@@ -11,10 +11,10 @@ from zarr.testing import store as suite
 
 import objd
 import support
-from clusters import parts, two_nodes
+from leftovers import parts
 from objd.fsspec import FileSystem
 from objd.zarr import Store
-from support import Background, wait_until
+from support import Background, private_nodes, wait_until
 
 pytestmark = pytest.mark.filterwarnings("ignore:Consolidated metadata")
 
@@ -78,7 +78,7 @@ def test_another_node_sees_a_finished_write_at_once(nodes):
 
 
 def test_a_lost_chunk_is_an_error_and_not_the_fill_value():
-    with two_nodes(node_loss_timeout_s=2) as (first, second):
+    with private_nodes(dict(node_loss_timeout_s=2), {}) as (first, second):
         near, far = arrays_on((first, second), shape=(4,), chunks=(4,))
         by_url = zarr.open_array("objd://a", storage_options={"socket": first.socket})
         far[:] = 1
@@ -92,7 +92,7 @@ def test_a_lost_chunk_is_an_error_and_not_the_fill_value():
 
 
 def test_no_listing_omits_the_keys_of_a_silent_node():
-    with two_nodes(node_loss_timeout_s=600) as (first, second):
+    with private_nodes(dict(node_loss_timeout_s=600), {}) as (first, second):
         second.put("a/key", b"1", visible=True)
         store = Store(first, "a", timeout=0.1)
         with support.stopped(second):

@@ -18,8 +18,8 @@ import tempfile
 import time
 import unittest
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from loopback_nodes import load_tests  # noqa: E402, F401
+from support.network import load_tests  # noqa: F401
+from support import wait_until
 
 OBJBENCH, MAY_REPORT = sys.argv[1], sys.argv[2] == "true"
 DEADLINE_S = 120
@@ -78,15 +78,6 @@ class Scratch:
 
     def left(self):
         return list(self.path.iterdir())
-
-
-def wait_until(predicate):
-    deadline = time.monotonic() + DEADLINE_S
-    while not (found := predicate()):
-        if time.monotonic() > deadline:
-            raise TimeoutError
-        time.sleep(0.01)
-    return found
 
 
 class Arguments(unittest.TestCase):

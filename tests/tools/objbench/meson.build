@@ -27,7 +27,7 @@ gtest_programs += {
 is_timed = get_option('optimization') in ['2', '3'] and not is_sanitized ? 'true' : 'false'
 test('tools/objbench/command', find_program('python3'),
   args: [files('command_test.py'), objbench, is_timed],
-  depends: objd, suite: 'tools', timeout: 300)
+  env: {'PYTHONPATH': meson.project_source_root() / 'tests'}, depends: objd, suite: 'tools', timeout: 300)
 
 accept_args = ['-B', files('accept_test.py'), meson.project_build_root(), is_timed]
 test('verbs/accept', find_program('python3'), args: accept_args + ['OverVerbs'],

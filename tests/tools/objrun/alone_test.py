@@ -11,7 +11,8 @@ import sys
 import time
 
 import jobs
-from jobs import SMALL, wait_until
+from jobs import SMALL
+from support import wait_until
 
 # Counts real-time signals, which the kernel queues and never merges.
 COUNTER = """import signal, pathlib

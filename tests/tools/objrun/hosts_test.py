@@ -5,7 +5,8 @@ import shutil
 import signal
 
 import jobs
-from jobs import EXAMPLES, SMALL, wait_until
+from jobs import EXAMPLES, SMALL
+from support import wait_until
 
 ANALYSIS = jobs.SOURCE / "examples/mpi/analysis.py"
 # The example, but its reader joins and then takes no step until the file "go" exists.

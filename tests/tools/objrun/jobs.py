@@ -12,8 +12,9 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
+
+from support import wait_until
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -63,15 +64,6 @@ await() { until [ -e "$1" ]; do [ -e "$0" ]; sleep 0.05; done; }
 put() { echo "$2" | objctl put --no-progress --name "$1" - > /dev/null; }
 get() { objctl get --no-progress --timeout 60000 "name:$1" -; }
 """
-
-
-def wait_until(condition, what="a condition"):
-    deadline = time.monotonic() + DEADLINE_S
-    while not (result := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited in vain for {what}")
-        time.sleep(0.03)
-    return result
 
 
 def main(needs=(), needs_hosts=False):
@@ -164,11 +156,11 @@ class JobTest(unittest.TestCase):
     def run_in_terminal(self, command):
         # Its input stays open, since script(1) would type Ctrl-D at the end of it.
         job = self.start(f"script -qec {shlex.quote(command)} /dev/null", stdin=subprocess.PIPE)
-        wait_until(lambda: job.poll() is not None, command)
+        wait_until(lambda: job.poll() is not None, DEADLINE_S, command)
         return self.finish(job)
 
     def await_files(self, *names):
-        wait_until(lambda: all((self.folder / name).exists() for name in names), names)
+        wait_until(lambda: all((self.folder / name).exists() for name in names), DEADLINE_S, names)
 
     def touch(self, name):
         (self.folder / name).touch()
@@ -206,7 +198,7 @@ class JobTest(unittest.TestCase):
 
     def await_no_processes(self):
         wait_until(lambda: not self.pids("objd", "objrun", "objrun-host", "signal-witness"),
-                   "the end of the job's processes")
+                   what="the end of the job's processes")
 
     def await_clean(self):
         self.await_no_processes()

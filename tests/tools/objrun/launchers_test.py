@@ -7,7 +7,8 @@ import json
 import shlex
 
 import jobs
-from jobs import SMALL, wait_until
+from jobs import SMALL
+from support import wait_until
 
 HOSTS = ("host1", "host2", "host2")  # of ranks 0 to 2
 SECRET = "OBJRUN_SECRET=0123456789abcdef"

@@ -9,6 +9,7 @@ gtest_programs += {
 # MPI is not sanitized, and the guide's programs could not link a libobj that is.
 if not is_sanitized
   job_env = has_python_package ? {'OBJ_TEST_PYTHON': package_python.full_path()} : {}
+  job_env += {'PYTHONPATH': meson.project_source_root() / 'tests'}
   job_package = has_python_package ? python_package : []
   foreach name : ['alone', 'mpirun', 'hosts', 'launchers', 'restarts', 'guide']
     test('tools/objrun/' + name, find_program('python3'),

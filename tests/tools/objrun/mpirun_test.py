@@ -4,7 +4,8 @@ import os
 import signal
 
 import jobs
-from jobs import SMALL, wait_until
+from jobs import SMALL
+from support import wait_until
 
 
 class OneHost(jobs.JobTest):

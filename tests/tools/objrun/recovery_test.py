@@ -13,7 +13,8 @@ import subprocess
 import sys
 
 import jobs
-from jobs import SMALL, wait_until
+from jobs import SMALL
+from support import wait_until
 
 TRAINER = f"{sys.executable} {pathlib.Path(__file__).resolve().with_name('recovery_trainer.py')}"
 RANKS = 4
@@ -69,7 +70,7 @@ class Recovery(jobs.JobTest):
                 self.assertFalse(agent.poll(), f"torchrun has failed on {host}")
             return all(path.exists() for path in paths)
 
-        wait_until(is_done, f"attempt {self.attempt}")
+        wait_until(is_done, jobs.DEADLINE_S, f"attempt {self.attempt}")
         reports = [json.loads(path.read_text()) for path in paths]
         self.assertEqual([each["resumed"] for each in reports], [resumed] * RANKS)
         self.assertEqual(any(each["read_source"] for each in reports), reads_source)
@@ -80,7 +81,7 @@ class Recovery(jobs.JobTest):
         self.plan_next_attempt(until=4)
         self.start_agent("host1")
         self.start_agent("host2")
-        wait_until(lambda: self.pids("objd"), "host2's daemon")
+        wait_until(lambda: self.pids("objd"), what="host2's daemon")
         self.touch("host2_has_arrived")
         ranks = self.expect_attempt(resumed=0, reads_source=True)
 

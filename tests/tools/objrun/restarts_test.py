@@ -11,7 +11,8 @@ import signal
 import subprocess
 
 import jobs
-from jobs import SMALL, wait_until
+from jobs import SMALL
+from support import wait_until
 
 SAVE = "echo saved | objctl put --no-progress --replicas 2 --name old$rank - > /dev/null; exit 1"
 # Exclusive puts and deletes need a directory that leads.

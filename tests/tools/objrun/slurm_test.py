@@ -9,7 +9,8 @@ import pathlib
 import subprocess
 
 import jobs
-from jobs import EXAMPLES, SMALL, wait_until
+from jobs import EXAMPLES, SMALL
+from support import WaitedInVain, wait_until
 
 STATE = pathlib.Path("/run/slurm-test")
 CONFIG = f"""ClusterName=test
@@ -61,7 +62,7 @@ class Slurm(jobs.SeveralHosts, jobs.JobTest):
 
         start(f"munged -F --force --key-file={STATE}/key --socket={STATE}/munge.socket "
               f"--pid-file={STATE}/munge.pid --seed-file={STATE}/seed")
-        wait_until((STATE / "munge.socket").exists, "munged")
+        wait_until((STATE / "munge.socket").exists, what="munged")
         start("slurmctld -D")
         for host in ("host1", "host2"):
             (STATE / host).mkdir()
@@ -69,8 +70,8 @@ class Slurm(jobs.SeveralHosts, jobs.JobTest):
         try:
             wait_until(lambda: subprocess.run(["sinfo", "-h", "-o", "%D %t"], env=env, check=False,
                                               capture_output=True).stdout == b"2 idle\n",
-                       "two idle nodes")
-        except TimeoutError:
+                       what="two idle nodes")
+        except WaitedInVain:
             subprocess.run(["tail", "-n", "20", *STATE.glob("*.log")], check=False)
             raise
 

@@ -1,76 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the tests of the Python package share: objctl as an independent witness, and deadlines."""
+"""Processes and threads that a test starts, freezes and watches."""
 import contextlib
-import json
 import os
-import random
 import signal
-import socket
-import struct
 import subprocess
 import sys
 import textwrap
 import threading
-import time
 import traceback
-import unittest
 
-import objd
-
-DEADLINE = 30
-MIB = 1 << 20
-# tests/transports/run sets it to "verbs". Otherwise a test has TCP, or objd's own choice.
-TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "ucx")
-DEFAULT_TRANSPORT = os.environ.get("OBJ_TEST_TRANSPORT", "auto")
-
-
-def skip_if_alone_over_verbs(settings):
-    if TRANSPORT == "verbs" and "listen" not in settings:
-        raise unittest.SkipTest("a node without a network has no transport")
-
-
-def free_address():
-    """Its port is below those that the kernel hands out, so no other socket gets it by chance."""
-    while True:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", random.SystemRandom().randrange(20_000, 30_000)))
-            return "%s:%d" % probe.getsockname()
-
-
-def start(memory="32M", **settings):
-    settings.setdefault("stop_timeout_s", 0)  # or its objects would move to a shared node
-    if "listen" in settings:
-        settings.setdefault("transport", DEFAULT_TRANSPORT)
-    return objd.start(memory, objects_max=65536, huge_pages="off", **settings)
-
-
-def objctl(store, *arguments, **options):
-    return subprocess.run(["objctl", "--socket", store.socket, *arguments], check=True,
-                          stdout=subprocess.PIPE, timeout=DEADLINE, **options).stdout
-
-
-def views(store, name):
-    """The number of pins that the daemon sees on the object."""
-    return json.loads(objctl(store, "stat", "--json", f"name:{name}"))["views"]
-
-
-def is_in_arena(address):
-    with open("/proc/self/maps") as maps:
-        for line in maps:
-            low, high = (int(each, 16) for each in line.split()[0].split("-"))
-            if low <= address < high:
-                return "memfd:" in line
-
-
-def status(store):
-    return json.loads(objctl(store, "status", "--json"))
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline, "the condition did not come true"
-        time.sleep(0.01)
+from support.waiting import DEADLINE, wait_until
 
 
 def stop(pid):
@@ -83,20 +22,6 @@ def stop(pid):
     wait_until(lambda: all(map(is_stopped, os.listdir(f"/proc/{pid}/task"))))
 
 
-@contextlib.contextmanager
-def stopped(store):
-    """Freezes the store's daemon, and yields its pid."""
-    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as line:
-        line.connect(store.socket)
-        pid = struct.unpack("3i", line.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
-    assert pid > 0
-    stop(pid)
-    try:
-        yield pid
-    finally:
-        os.kill(pid, signal.SIGCONT)
-
-
 def is_running(pid):
     """The files and locks of a process stay until its last thread has ended."""
     try:
@@ -107,17 +32,14 @@ def is_running(pid):
         return False
 
 
-def kill(store):
-    """Kills the store's daemon, and waits for its end: its card answers reads until then."""
-    pid = status(store)["pid"]
-    os.kill(pid, signal.SIGKILL)
-    wait_until(lambda: not is_running(pid))
+def is_blocked(task):
+    with open(f"/proc/{task}/stat") as stat:
+        return stat.read().rpartition(")")[2].split()[0] == "S"
 
 
-def churn(store):
-    """Overwrites all memory that is neither pinned nor kept."""
-    for _ in range(48):
-        store.put(objd.Id.random(), b"\xff" * MIB, keep=False)
+def private_mib():
+    with open("/proc/self/status") as lines:
+        return next(int(line.split()[1]) for line in lines if line.startswith("RssAnon")) >> 10
 
 
 @contextlib.contextmanager
@@ -162,11 +84,6 @@ class Background(threading.Thread):
         self.join(DEADLINE)
         assert not self.is_alive()
         return self.outcome
-
-
-def is_blocked(task):
-    with open(f"/proc/{task}/stat") as stat:
-        return stat.read().rpartition(")")[2].split()[0] == "S"
 
 
 class Child:

@@ -18,8 +18,7 @@ import time
 import pytest
 
 import objd
-from restart_test import OBJD, Daemon, content, start_cluster
-from support import DEADLINE, MIB, skip_if_alone_over_verbs, wait_until
+from support import DEADLINE, MIB, OBJD, Cluster, content, skip_if_alone_over_verbs, wait_until
 
 SECRET, GREETING = b"thirty-two bytes of a test secret", b"OBJGATE1"
 PENDING, PROVED, OTHER_SECRET, OTHER_NETWORK = range(4)
@@ -31,29 +30,24 @@ STRAY = [b"GET /metrics HTTP/1.1\r\nHost: node\r\n\r\n", b"SSH-2.0-client_1.0\r\
 
 
 @pytest.fixture
-def start(tmp_path):
+def cluster(tmp_path):
     secret, program = tmp_path / "secret", tmp_path / "objd"
     secret.write_bytes(SECRET)
     secret.chmod(0o600)
     powerless = "setpriv --bounding-set=-all,+ipc_lock" if os.geteuid() == 0 else ""
     program.write_text(f'#!/bin/sh\nexec {powerless} {OBJD} "$@"\n')
     program.chmod(0o755)
-    daemons = []
+    with Cluster(installed=program, same_host="off", secret_file=secret, net_devices="lo") as empty:
+        yield empty
 
-    def start_one(**settings):
+
+@pytest.fixture
+def start(cluster):
+    def start_apart(**settings):
         skip_if_alone_over_verbs(settings)
-        daemons.append(Daemon(tmp_path / str(len(daemons)), installed=program, same_host="off",
-                              secret_file=secret, **settings))
-        return daemons[-1]
-
-    yield start_one
-    for daemon in daemons:
-        daemon.stop()
-        print(daemon.log())
-
-
-def cluster_of(daemon):
-    return daemon.report("status")["cluster"]
+        shared = {key: cluster.common[key] for key in ("installed", "same_host", "secret_file")}
+        return cluster.prepare(**shared, **settings).start()
+    return start_apart
 
 
 def ports_of(daemon):
@@ -101,11 +95,11 @@ def check_reads(*daemons):
 
 
 @pytest.mark.parametrize("old_peers", ["refuse", "accept"])
-def test_no_stray_byte_reaches_ucx(start, old_peers):
-    first, second = start_cluster(start, old_peers=old_peers)
+def test_no_stray_byte_reaches_ucx(cluster, old_peers):
+    first, second = [cluster.add(old_peers=old_peers) for _ in range(2)]
     assert len(ports_of(first)) == 5
     texts = [b"", GREETING[:5], *STRAY] + [UCX_REQUEST] * (old_peers == "refuse")
-    before, lines = cluster_of(first), []
+    before, lines = first.cluster(), []
     for port in ports_of(first):
         for text in texts:
             lines.append(dial(port))
@@ -114,14 +108,14 @@ def test_no_stray_byte_reaches_ucx(start, old_peers):
     for line in lines:
         await_hang_up(line)
     check_reads(first, second)
-    after = cluster_of(first)
+    after = first.cluster()
     assert after["refused_connections"] - before["refused_connections"] == 4 * len(texts)
     assert after["unproved_bytes"] == 0
     assert ("old_peers = accept" in first.log()) == (old_peers == "refuse")
 
 
-def test_a_proof_holds_for_one_secret_connection_and_port(start):
-    first, second = start_cluster(start, old_peers="refuse")
+def test_a_proof_holds_for_one_secret_connection_and_port(cluster):
+    first, second = [cluster.add(old_peers="refuse") for _ in range(2)]
     assert len(gated_ports(first)) == 4
     for port in gated_ports(first):
         with dial(port) as line:
@@ -137,13 +131,13 @@ def test_a_proof_holds_for_one_secret_connection_and_port(start):
             assert ask(line, wrong(ask(line, GREETING)) + UCX_DATA)[7] == OTHER_SECRET
             await_hang_up(line)
     check_reads(first, second)
-    assert cluster_of(first)["unproved_bytes"] == 0
+    assert first.cluster()["unproved_bytes"] == 0
 
 
 @pytest.mark.parametrize("text", [b"", GREETING])
-def test_a_node_joins_through_a_crowd_at_each_port(start, text):
+def test_a_node_joins_through_a_crowd_at_each_port(cluster, text):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    first, = start_cluster(start, 1, old_peers="refuse")
+    first = cluster.add(old_peers="refuse")
     files = f"/proc/{first.process.pid}/fd"
     before = len(os.listdir(files))
     with contextlib.ExitStack() as crowd:
@@ -155,10 +149,9 @@ def test_a_node_joins_through_a_crowd_at_each_port(start, text):
         # The node, its directory and the direct port have 256 places each, and the first two
         # may be about to close as many sockets.
         assert len(os.listdir(files)) - before <= 5 * 256 + 8
-        check_reads(first, start(listen="127.0.0.1:0", transport=first.settings["transport"],
-                                 directory=cluster_of(first)["directory"], old_peers="refuse"))
+        check_reads(first, cluster.add(old_peers="refuse"))
         wait_until(lambda: len(os.listdir(files)) - before < 100)
-    assert cluster_of(first)["unproved_bytes"] == 0
+    assert first.cluster()["unproved_bytes"] == 0
 
 
 @pytest.mark.parametrize("old_peers", ["refuse", "auto"])
@@ -173,11 +166,11 @@ def test_a_foreign_server_in_place_of_the_directory_is_named(start, old_peers):
                 line.sendall(text)
             await_hang_up(line)
         wait_until(lambda: "the server is not objd" in node.log())
-        assert cluster_of(node)["unproved_bytes"] == 0
+        assert node.cluster()["unproved_bytes"] == 0
 
 
-def test_allowed_networks_needs_no_capability(start):
-    first, second = start_cluster(start, allowed_networks="127.0.0.1")
+def test_allowed_networks_needs_no_capability(cluster):
+    first, second = [cluster.add(allowed_networks="127.0.0.1") for _ in range(2)]
     gated = gated_ports(first)
     for port in ports_of(first):
         with dial(port, "127.0.0.9") as line:
@@ -186,8 +179,8 @@ def test_allowed_networks_needs_no_capability(start):
     check_reads(first, second)
 
 
-def test_ports_close_by_themselves_and_stay_closed_until_accept(start):
-    first, second = start_cluster(start, node_loss_timeout_s=2)
+def test_ports_close_by_themselves_and_stay_closed_until_accept(cluster):
+    first, second = [cluster.add(node_loss_timeout_s=2) for _ in range(2)]
     wait_until(lambda: first.log().count("event=ports_closed") == 2)  # its directory's too
     wait_until(lambda: os.path.exists(second.socket + ".closed"))
     for port in gated_ports(first):
@@ -195,24 +188,24 @@ def test_ports_close_by_themselves_and_stay_closed_until_accept(start):
         line.sendall(UCX_REQUEST)
         await_hang_up(line)
     check_reads(first, second)
-    first.stop()
+    first.kill()
     for old_peers, is_closed in ("auto", True), ("accept", False), ("auto", False):
         second.configure(old_peers=old_peers)
         second.restart()
-        assert cluster_of(second)["address_guarded"] == is_closed
+        assert second.cluster()["address_guarded"] == is_closed
 
 
-def test_a_ucx_that_bypasses_the_gate_is_named_and_refused(start, tmp_path):
+def test_a_ucx_that_bypasses_the_gate_is_named_and_refused(cluster, tmp_path):
     """The gate does not find libucs under another file name."""
-    first, = start_cluster(start, 1)
+    first = cluster.add()
     with open(f"/proc/{first.process.pid}/maps") as maps:
         (tmp_path / "other.so").symlink_to(re.search(r"/\S*libucs\.so\S*", maps.read())[0])
-    first.stop()
+    first.kill()
     first.installed.write_text(
         f'#!/bin/sh\nLD_PRELOAD="$LD_PRELOAD {tmp_path}/other.so" exec {OBJD} "$@"\n')
     first.start()
-    assert "event=port_unguarded" in first.log() and not cluster_of(first)["address_guarded"]
-    first.stop()
+    assert first.wait_for_log("event=port_unguarded") and not first.cluster()["address_guarded"]
+    first.kill()
     for flag in "--old-peers=refuse", "--allowed-networks=127.0.0.1":
         ended = subprocess.run([first.installed, "--config", first.folder / "conf", flag],
                                text=True, capture_output=True, timeout=DEADLINE)
@@ -221,8 +214,6 @@ def test_a_ucx_that_bypasses_the_gate_is_named_and_refused(start, tmp_path):
 
 def test_a_removed_socket_returns_and_that_of_a_replacement_stays(start, tmp_path):
     path = tmp_path / "run" / "s"
-    (tmp_path / "0").mkdir()
-    (tmp_path / "0" / "objd.sock").symlink_to(path)
     first = start(socket=path)
     for remove in path.unlink, lambda: shutil.rmtree(path.parent):
         remove()
@@ -231,8 +222,6 @@ def test_a_removed_socket_returns_and_that_of_a_replacement_stays(start, tmp_pat
 
     first.process.send_signal(signal.SIGSTOP)
     shutil.rmtree(path.parent)
-    (tmp_path / "1").mkdir()
-    (tmp_path / "1" / "objd.sock").symlink_to(path)
     second = start(socket=path)
     first.process.send_signal(signal.SIGCONT)
     wait_until(lambda: "event=socket_lost" in first.log())

@@ -5,20 +5,19 @@ Their ports follow `listen`, `port_range` and `allowed_networks`.
 
 The hosts are network namespaces of this test. With NEWER_UCX, the lib folder of another UCX, the
 test instead mixes that UCX with the system's; ci/tiers/36-ucx does so.
-Usage: site_network_test.py OBJD OBJDIR OBJCTL [NEWER_UCX]
+Usage: site_network_test.py [NEWER_UCX]
 """
-import contextlib
 import json
 import os
 import pathlib
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 
-OBJD, OBJDIR, OBJCTL = sys.argv[1:4]
-NEWER_UCX = sys.argv[4] if len(sys.argv) > 4 else None
+from support import OBJD, OBJDIR, TRANSPORT, Cluster, ClusterCase, wait_until
+
+NEWER_UCX = sys.argv[1] if len(sys.argv) > 1 else None
 SKIPPED = 77
 
 # Host N has 10.1.0.N on eth0 and 10.2.0.N on the bridge br0. Where the kernel has no bridges, br0
@@ -50,14 +49,6 @@ for n in 1 2; do
 done"""
 
 
-def wait_until(condition):
-    deadline = time.monotonic() + 20
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError
-        time.sleep(0.02)
-
-
 def make_hosts():
     subprocess.run(NETWORK, shell=True, check=True)
     # UCX leaves out an interface until the kernel reports its carrier.
@@ -67,48 +58,33 @@ def make_hosts():
                                          for link in json.loads(subprocess.check_output(show))))
 
 
-class Daemon:
-    def __init__(self, stack, host, command, variables):
-        self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.enter = ["ip", "netns", "exec", f"host{host}"]
-        if command[0] == OBJD:
-            command += ["--socket", self.folder / "socket", "--object-store-memory", "32M",
-                        "--objects-max", "100", "--huge-pages", "off", "--same-host", "off",
-                        "--transport", os.environ.get("OBJ_TEST_TRANSPORT", "ucx")]
-        with (self.folder / "log").open("w") as log:
-            command = ["setpriv", "--bounding-set=-net_admin", *command]
-            self.process = subprocess.Popen([*self.enter, *command, "--config", "/dev/null"],
-                                            stderr=log, env={**os.environ, **variables})
-        stack.callback(self.stop)
-        wait_until(lambda: self.process.poll() is not None or self.events("ready"))
-
-    def stop(self):
-        self.process.kill()
-        self.process.wait()
-        print((self.folder / "log").read_text())
-
-    def events(self, name):
-        """The log lines of this event, as one text."""
-        lines = (self.folder / "log").read_text().splitlines()
-        return "".join(line for line in lines if f"event={name} " in line)
-
-    def objctl(self, *arguments, data=None, check=True):
-        command = [*self.enter, OBJCTL, "--socket", self.folder / "socket", *arguments]
-        return subprocess.run(command, input=data, stdout=subprocess.PIPE, check=check).stdout
+def events(daemon, name):
+    """The log lines of this event, as one text."""
+    return "".join(line for line in daemon.log().splitlines() if f"event={name} " in line)
 
 
-class Hosts(unittest.TestCase):
-    def setUp(self):
-        self.stack = self.enterContext(contextlib.ExitStack())
+class Hosts(ClusterCase):
+    def start(self, host, command, variables):
+        """Returns when the daemon has logged that it is ready, or has ended."""
+        program, *flags = command
+        if program == OBJD:
+            flags += ["--object-store-memory", "32M", "--same-host", "off",
+                      "--transport", TRANSPORT]
+        on = ["ip", "netns", "exec", f"host{host}", "setpriv", "--bounding-set=-net_admin"]
+        daemon = self.cluster.prepare(*flags, installed=program, on=on, env=variables)
+        daemon.start(waits=False)
+        wait_until(lambda: daemon.has_ended() or events(daemon, "ready"))
+        return daemon
 
     def node(self, host, address, *flags, **variables):
-        return Daemon(self.stack, host, [OBJD, "--listen", f"{address}:7461", *flags], variables)
+        return self.start(host, [OBJD, "--listen", f"{address}:7461", *flags], variables)
 
     def expect_read(self, holder, reader):
         for size in (1 << 10, 3 << 20):
             data = os.urandom(size)
-            object_id = holder.objctl("put", "-", data=data).decode().strip()
-            self.assertTrue(reader.objctl("get", "--timeout", "10000", object_id, "-") == data)
+            object_id = holder.run("put", "-", data=data).decode().strip()
+            got = reader.call("get", "--timeout", "10000", object_id, "-", text=False)
+            self.assertTrue(got.returncode == 0 and got.stdout == data, got.stderr)
 
     def expect_cluster(self, first, second):
         self.expect_read(first, second)
@@ -121,7 +97,7 @@ class SystemUcx(Hosts):
                             self.node(2, "10.1.0.2", "--directory", "10.1.0.1:7462"))
 
     def test_the_directory_may_listen_everywhere_and_be_on_another_network(self):
-        Daemon(self.stack, 1, [OBJDIR, "--listen", "0.0.0.0:7710"], {"UCX_NET_DEVICES": "mlx5_9:1"})
+        self.start(1, [OBJDIR, "--listen", "0.0.0.0:7710"], {"UCX_NET_DEVICES": "mlx5_9:1"})
         flags = ("--directory", "10.2.0.1:7710")
         self.expect_cluster(*(self.node(n, f"10.1.0.{n}", *flags) for n in (1, 2)))
 
@@ -136,28 +112,27 @@ class SystemUcx(Hosts):
                            UCX_TCP_RCVBUF="1m")
         self.expect_cluster(self.node(1, "10.1.0.1"), second)
         for name in broken:
-            self.assertIn(name, second.events("ucx_variable_ignored"))
-        self.assertNotIn("UCX_TCP_RCVBUF", second.events("ucx_variable_ignored"))
+            self.assertIn(name, events(second, "ucx_variable_ignored"))
+        self.assertNotIn("UCX_TCP_RCVBUF", events(second, "ucx_variable_ignored"))
 
     def test_ucx_transports_works_where_all_have_it(self):
-        Daemon(self.stack, 1, [OBJDIR, "--listen", "10.1.0.1:7710", "--ucx-transports", "shm"], {})
+        self.start(1, [OBJDIR, "--listen", "10.1.0.1:7710", "--ucx-transports", "shm"], {})
         flags = ("--directory", "10.1.0.1:7710", "--ucx-transports", "tcp, shm")
         self.expect_cluster(*(self.node(n, f"10.1.0.{n}", *flags) for n in (1, 2)))
 
     def test_a_node_with_other_transports_is_refused_and_survives(self):
         first = self.node(1, "10.1.0.1", "--ucx-transports", "tcp,shm")
         second = self.node(2, "10.1.0.2", "--directory", "10.1.0.1:7462")
-        wait_until(lambda: "ucx_transports" in str(
-            json.loads(second.objctl("status", "--json"))["cluster"]["directory_trouble"]))
-        self.assertIn("ucx_transports", first.events("peer_refused"))
+        wait_until(lambda: "ucx_transports" in str(second.cluster()["directory_trouble"]))
+        first.wait_for_log("event=peer_refused .*ucx_transports")
 
     def test_a_missing_secret_is_reported_off_loopback_only(self):
         secret = self.enterContext(tempfile.NamedTemporaryFile("w"))
         print("a secret", file=secret, flush=True)
         for node, is_open in ((self.node(1, "10.1.0.1"), True), (self.node(1, "127.0.0.1"), False),
                               (self.node(2, "10.1.0.2", "--secret-file", secret.name), False)):
-            self.assertEqual(bool(node.events("no_secret")), is_open)
-            findings = map(json.loads, node.objctl("doctor", "--json", check=False).splitlines())
+            self.assertEqual(bool(events(node, "no_secret")), is_open)
+            findings = map(json.loads, node.call("doctor", "--json").stdout.splitlines())
             warnings = [each["check"] for each in findings if each["verdict"] == "warning"]
             self.assertEqual("secret" in warnings, is_open)
 
@@ -189,7 +164,7 @@ class Ports(Hosts):
     def daemon(self, host, program, **settings):
         flags = [f"--{key.replace('_', '-')}={value}" for key, value in settings.items()]
         variables = {"LD_LIBRARY_PATH": NEWER_UCX} if NEWER_UCX else {}
-        return Daemon(self.stack, host, [program, *flags], variables)
+        return self.start(host, [program, *flags], variables)
 
     def test_hosts_share_their_settings_and_listen_only_in_the_range(self):
         # Some container networks give many interfaces one address.
@@ -208,7 +183,7 @@ class Ports(Hosts):
             for line in lines:
                 words = line.format(host).split()
                 output_on(host, "ip", "address", "add", *words)
-                self.stack.callback(output_on, host, "ip", "address", "del", *words)
+                self.cluster.callback(output_on, host, "ip", "address", "del", *words)
 
     def test_nodes_join_on_a_further_address_and_listen_nowhere_else(self):
         for listen, address in (("10.3.0.0/24", "10.3.0.{}/24 dev eth0"),
@@ -217,7 +192,7 @@ class Ports(Hosts):
                                 ("10.1.0.96/28", "10.1.0.10{}/24 dev eth0"),
                                 ("10.1.0.96/28", "10.1.0.10{}/24 dev br0"),
                                 ("10.1.0.96/28", "10.1.0.10{}/32 dev lo")):
-            with self.subTest(address), contextlib.ExitStack() as self.stack:
+            with self.subTest(address), Cluster() as self.cluster:
                 self.add_addresses("169.254.7.{}/16 dev eth0 scope link", address)
                 own = address.partition("/")[0].format
                 self.expect_cluster(*(
@@ -230,47 +205,48 @@ class Ports(Hosts):
         self.add_addresses("10.3.0.{}/24 dev eth0")
         for setting, rules in (("allowed_networks", {"allowed_networks": "10.3.0.1"}),
                                ("`listen`", {}), ("net_devices", {"net_devices": "br0"})):
-            with self.subTest(setting), contextlib.ExitStack() as self.stack:
+            with self.subTest(setting), Cluster() as self.cluster:
                 directory = self.daemon(1, OBJDIR, listen="0.0.0.0:7710", **rules)
                 node = self.daemon(2, OBJD, listen="10.3.0.2:7461", directory="10.3.0.1:7710")
-                wait_until(lambda: node.events("dial_refused") and directory.events("peer_refused"))
-                for said in (node.events("dial_refused"), directory.events("peer_refused"),
-                             node.objctl("doctor", check=False).decode()):
+                node.wait_for_log("event=dial_refused ")
+                directory.wait_for_log("event=peer_refused ")
+                for said in (events(node, "dial_refused"), events(directory, "peer_refused"),
+                             node.call("doctor").stdout):
                     self.assertRegex(said, f"(?s)10.3.0.2.*{setting}")
 
     def test_a_directory_without_a_route_to_listen_is_named(self):
         output_on(2, "ip", "address", "add", "10.4.0.2/24", "dev", "eth0")
-        self.stack.callback(output_on, 2, "ip", "address", "del", "10.4.0.2/24", "dev", "eth0")
+        self.cluster.callback(output_on, 2, "ip", "address", "del", "10.4.0.2/24", "dev", "eth0")
         self.daemon(1, OBJDIR, listen="10.1.0.1:7710")
         node = self.daemon(2, OBJD, listen="10.4.0.2:7461", directory="10.1.0.1:7710")
-        wait_until(lambda: "route_from=10.1.0.2" in node.events("dial_off_route"))
-        self.assertIn(b"no route back", node.objctl("doctor", check=False))
+        wait_until(lambda: "route_from=10.1.0.2" in events(node, "dial_off_route"))
+        self.assertIn("no route back", node.call("doctor").stdout)
 
     def test_many_interfaces_abort_no_start(self):
         for number in range(65):
             output_on(1, "sh", "-ec", f"""ip link add a{number} up group 7 type veth peer b{number}
                 ip link set b{number} up; ip address add 10.8.{number}.1/32 dev a{number}
                 ip address add 10.8.{number}.2/32 dev b{number}""")
-        self.stack.callback(output_on, 1, "ip", "link", "del", "group", "7")
+        self.cluster.callback(output_on, 1, "ip", "link", "del", "group", "7")
         wait_until(lambda: output_on(1, "ip", "link").count("state UP") > 145)
         self.expect_cluster(self.daemon(1, OBJD, listen="eth0:7461"),
                             self.daemon(2, OBJD, listen="eth0:7461", directory="10.1.0.1:7462"))
         everywhere = self.daemon(1, OBJDIR, listen="0.0.0.0:7710")
-        self.assertIn("net_devices", everywhere.events("start_failed"))
+        self.assertIn("net_devices", events(everywhere, "start_failed"))
 
     def test_restarts_do_not_use_the_range_up(self):
         first = self.daemon(1, OBJD, listen="eth0:0", port_range="7500-7509")
-        directory = json.loads(first.objctl("status", "--json"))["cluster"]["directory"]
+        directory = first.cluster()["directory"]
         second = self.daemon(2, OBJD, listen="eth0:0", directory=directory)
         for _ in range(4):
             self.expect_cluster(first, second)
             self.assertEqual(ports_of(listening(1)), set(range(7505, 7510)))
-            first.objctl("restart")
+            first.run("restart")
 
     def test_other_networks_reach_no_port(self):
         for own, allowed, other in (("10.1.0.{}", "10.8.0.0/13,10.1.0.0/30", "10.2.0.2"),
                                     ("[fd00:1::{}]", "fd00:9::/64,fd00:1::/126", "fd00:2::2")):
-            with self.subTest(allowed), contextlib.ExitStack() as self.stack:
+            with self.subTest(allowed), Cluster() as self.cluster:
                 rules = {"allowed_networks": allowed}
                 self.daemon(1, OBJDIR, listen=own.format(1) + ":7710", **rules)
                 self.expect_cluster(*(self.daemon(host, OBJD, listen=own.format(host) + ":7461",
@@ -295,7 +271,7 @@ class Ports(Hosts):
                     del settings["directory"]
                 refused = self.daemon(1, program, start_wait_s=0, **settings)
                 self.assertIn(refused.process.wait(20), (1, 2))
-                last_line = (refused.folder / "log").read_text().splitlines()[-1]
+                last_line = refused.log().splitlines()[-1]
                 self.assertRegex(last_line, f"^objd(ir)?: {key}")
 
 

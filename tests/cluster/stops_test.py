@@ -4,79 +4,37 @@ import contextlib
 import itertools
 import os
 import random
-import shutil
 import subprocess
+import tempfile
 import threading
 
 import pytest
 
 import objd
-from support import DEADLINE, MIB, TRANSPORT, Background, free_address, objctl, status, wait_until
+from support import DEADLINE, MIB, TRANSPORT, Background, Cluster, objctl, status, wait_until
 
 
-class Daemon:
-    def __init__(self, folder, command):
-        folder.mkdir()
-        self.socket, self.log = str(folder / "sock"), folder / "log"
-        self.command = [*command, "--config", "/dev/null", "--log-file", self.log,
-                        "--state-directory", folder, "--poll-us", "0"]
-        if command[0] == "objd":
-            self.command += ["--socket", self.socket]
+class Site(Cluster):
+    def __init__(self):
+        super().__init__(transport=TRANSPORT, same_host="off", object_store_memory="32M",
+                         objects_max=65536, poll_us=0)
+        self.ids = itertools.count(1)
 
-    def start(self):
-        self.log.write_text("")
-        self.process = subprocess.Popen(self.command)
-        wait_until(lambda: self.process.poll() is not None or "=ready" in self.log.read_text())
-        assert self.process.poll() is None, self.log.read_text()
-
-    def stop(self):
-        self.process.terminate()
-        return self.process.wait(2 * DEADLINE)
-
-
-class Site(contextlib.ExitStack):
-    def __init__(self, folder):
-        super().__init__()
-        self.folder, self.count = folder, 0
-        self.directories = [free_address()]
-
-    def daemon(self, *command):
-        self.count += 1
-        daemon = Daemon(self.folder / str(self.count), command)
-        self.callback(lambda: (daemon.process.kill(), daemon.process.wait()))
-        daemon.start()
-        return daemon
-
-    def node(self, *options, memory="32M"):
-        """The first ones run the directories."""
-        if self.count < len(self.directories):
-            options += ("--directory-listen", self.directories[self.count])
-        return self.daemon("objd", "--node-id", str(self.count + 1), "--listen", "127.0.0.1:0",
-                           "--directory", ",".join(self.directories), "--transport", TRANSPORT,
-                           "--same-host", "off", "--object-store-memory", memory,
-                           "--objects-max", "65536", "--huge-pages", "off", *options)
-
-    def etcd(self):
-        if shutil.which("etcd") is None:
-            pytest.skip("needs etcd: ci/setup installs it")
-        url, peer = f"http://{free_address()}", f"http://{free_address()}"
-        process = self.enter_context(subprocess.Popen(
-            ["etcd", "--data-dir", self.folder / "etcd", "--listen-client-urls", url,
-             "--advertise-client-urls", url, "--listen-peer-urls", peer],
-            stderr=subprocess.DEVNULL))
-        self.callback(process.kill)
-        self.directories += [free_address(), free_address()]
-        return url
+    def node(self, *flags):
+        """It keeps its id and its state across stops."""
+        if not self.directory_addresses:
+            self.reserve_directories()
+        return self.add(*flags, node_id=next(self.ids),
+                        state_directory=tempfile.mkdtemp(dir=self.folder))
 
     def connect(self, node):
-        store = self.enter_context(objd.connect(node.socket))
-        wait_until(lambda: status(store)["cluster"]["leader"])
-        return store
+        wait_until(lambda: node.cluster()["leader"])
+        return self.enter_context(objd.connect(node.socket))
 
 
 @pytest.fixture
-def site(tmp_path_factory):
-    with Site(tmp_path_factory.mktemp("s")) as made:
+def site():
+    with Site() as made:
         yield made
 
 
@@ -111,7 +69,8 @@ class Writer:
 
 @pytest.mark.parametrize("leader", ["embedded", "etcd"])
 def test_five_nodes_stop_and_start_in_turn_and_lose_nothing(site, leader):
-    etcd = ["--etcd", site.etcd()] if leader == "etcd" else []
+    etcd = ["--etcd", site.add_etcd()] if leader == "etcd" else []
+    site.reserve_directories(3 if etcd else 1)
     nodes = [site.node(*(etcd if number < 3 else [])) for number in range(5)]
     is_over = threading.Event()
     site.callback(is_over.set)
@@ -119,7 +78,7 @@ def test_five_nodes_stop_and_start_in_turn_and_lose_nothing(site, leader):
     wait_until(lambda: all(writer.replaces >= 5 for writer in writers))
     before = sum(writer.replaces for writer in writers)
     for node in 3 * nodes:
-        assert node.stop() == 0, node.log.read_text()
+        assert node.stop() == 0, node.log()
         node.start()
     is_over.set()
     assert [writer.thread.result() for writer in writers] == [None] * 5
@@ -133,8 +92,7 @@ def test_five_nodes_stop_and_start_in_turn_and_lose_nothing(site, leader):
 
 @pytest.mark.parametrize("leader", ["embedded", "objdir"])
 def test_a_leader_outlasts_the_nodes_that_stop_with_it(site, leader):
-    first = (site.daemon("objdir", "--listen", site.directories[0]) if leader == "objdir"
-             else site.node("--pool", "off"))
+    first = site.add_directory(poll_us=0) if leader == "objdir" else site.node("--pool", "off")
     goes, stays = site.node(), site.node("--pull-bandwidth", "8M")
     reader, writer = site.connect(stays), site.connect(goes)
     writer.put_many({f"result/{number}": bytes(MIB) for number in range(16)}, visible=True)
@@ -154,15 +112,14 @@ def test_a_whole_cluster_stops_before_its_timeout_and_names_all_losses(site):
     for node in nodes:
         node.process.wait(DEADLINE)
     assert {line.rpartition("name=")[2] for node in nodes
-            for line in node.log.read_text().splitlines() if "_loses_object " in line} == set(keys)
+            for line in node.log().splitlines() if "_loses_object " in line} == set(keys)
 
 
 def test_a_drain_outlasts_a_crash_but_not_a_stop(site):
     site.node()
     node = site.node()
     objctl(site.connect(node), "drain")
-    node.process.kill()
-    node.process.wait()
+    node.kill()
     node.start()
     with pytest.raises(objd.UnavailableError, match="drain --cancel"):
         site.connect(node).put("late", 1)
@@ -207,7 +164,7 @@ def test_a_consumer_works_off_a_backlog_that_fills_its_node(site):
         if step == steps[0]:
             in_file = status(consumer)["cluster"]["pool"]["guest_file_bytes"]
             assert 0 < guest_file(node).st_size <= 1.01 * in_file
-            assert "guests_moved_to_file" in node.log.read_text()
+            node.wait_for_log("guests_moved_to_file")
             objctl(consumer, "restart")
         assert consumer.get(step, DEADLINE) == content(step) * 349
         consumer.delete_many([step, "picture"])

@@ -11,7 +11,7 @@ import re
 
 import objd
 import support
-from support import DEADLINE, wait_until
+from support import DEADLINE, Cluster, wait_until
 
 SCALE = int(os.environ.get("OBJ_SPREAD_SCALE", "1"))  # multiplies the numbers of keys
 SIZE = 64
@@ -52,15 +52,13 @@ def gets(store, keys):
     return [store.get(key, DEADLINE, if_exists=True, default=KeyError()) for key in keys]
 
 
-class Cluster(contextlib.ExitStack):
+class Holders(Cluster):
     """The head runs the directory. Nodes stay to the end, since an absent one changes answers."""
 
     def open(self, holders):
         self.values = {}  # of all objects, by name
         self.dice = random.Random(1)
-        self.directory = None
         self.head = self.node()
-        self.directory = figures(self.head)["directory"]
         self.holders = [self.node() for _ in range(holders)]
         self.greetings = {holder: self.put(f"greeting{number}", 8, [holder])
                           for number, holder in enumerate(self.holders)}
@@ -68,10 +66,9 @@ class Cluster(contextlib.ExitStack):
 
     def node(self, **settings):
         """Without polling and with few heartbeats, a daemon wakes only for work."""
-        store = self.enter_context(objd.start(
-            f"{16 * SCALE}M", objects_max=131072 * SCALE, huge_pages="off", stop_timeout_s=0,
-            listen="127.0.0.1:0", net_devices="lo", directory=self.directory, same_host="off",
-            transport=support.TRANSPORT, pool="off", poll_us=0, heartbeat_ms=2000, **settings))
+        store = self.add_private(
+            f"{16 * SCALE}M", objects_max=131072 * SCALE, net_devices="lo", same_host="off",
+            transport=support.TRANSPORT, pool="off", poll_us=0, heartbeat_ms=2000, **settings)
         wait_until(lambda: figures(store)["has_leader"])
         return store
 
