@@ -54,6 +54,13 @@ test_packages=(
 # To check the sources.
 check_packages=(clang-format-19 shellcheck)
 
+# To build the manual as a site, with ci/site.
+site_packages=(
+  mkdocs mkdocs-material
+  python3-markdown-it # reads lists and tables as GitHub does
+  python3-pygments    # colours the code
+)
+
 # For the QEMU guest with an RDMA device. Its kernel is downloaded into a cache folder, not installed.
 guest_packages=(
   qemu-system-x86 busybox-static cpio kmod
