@@ -4,7 +4,7 @@
 
 C and C++ files get clang-tidy. Python files get flake8 and, outside tests/, mypy in strict mode.
 Files of the baseline commit are exempt, also after a move. If $CI_RESULTS names a file, one line
-for each file and check is appended to it (see ci/outcomes.py).
+for each file and check is appended to it (see ci/driver/outcomes.py).
 """
 import argparse
 import os
@@ -14,8 +14,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-import lint_clang
-import new_files
+from linters import lint_clang, new_files
 
 BASELINE = "8ab50a08d6edf3342e558f99be41113c0b12a94f"
 REASON_MAX = 300

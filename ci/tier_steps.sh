@@ -71,7 +71,7 @@ build() { ninja -C "$1" -j "$jobs"; }
 # build_suites DIR SUITE...: only what the tests of these suites run.
 build_suites() {
   ninja -C "$1" build.ninja  # brings the list of tests up to date
-  python3 ci/programs_of.py "$@" | xargs --no-run-if-empty ninja -C "$1" -j "$jobs"
+  python3 ci/steps/programs_of.py "$@" | xargs --no-run-if-empty ninja -C "$1" -j "$jobs"
 }
 
 # is_chosen_release RELEASE: OBJ_RELEASES may limit a tier to some, as in "0.3 0.4".
@@ -128,7 +128,7 @@ run_tests() {
   shift
   rm -f "$dir"/meson-logs/testlog*.json  # its name tells of a wrapper, if there is one
   meson test -C "$dir" --no-rebuild --num-processes "$jobs" --print-errorlogs "$@" || code=$?
-  python3 ci/outcomes.py "$dir"/meson-logs/testlog*.json >> "$CI_RESULTS"
+  python3 ci/driver/outcomes.py "$dir"/meson-logs/testlog*.json >> "$CI_RESULTS"
   return "$code"
 }
 
@@ -137,7 +137,7 @@ run_on_cards() {
   local dir=$1 patience=$2 code=0 log=$1/meson-logs/cards.json
   shift 2
   tests/transports/run built --jobs "$jobs" --patience "$patience" --log "$log" "$dir" "$@" || code=$?
-  python3 ci/outcomes.py "$log" | sed 's/ / cards:/' >> "$CI_RESULTS"
+  python3 ci/driver/outcomes.py "$log" | sed 's/ / cards:/' >> "$CI_RESULTS"
   return "$code"
 }
 
@@ -182,7 +182,7 @@ in_guest() {
   GUEST_LIMIT_S=${GUEST_LIMIT_S:-900} ci/rxe/run "$@" --out "$logs" \
     ci/rxe/suite "$release" "$suite" "$logs/log" || code=$?
   touch "$logs/log"
-  outcomes=$(python3 ci/outcomes.py "$logs/log" | sed "s/^\([a-z]*\) /\1 $name:/")
+  outcomes=$(python3 ci/driver/outcomes.py "$logs/log" | sed "s/^\([a-z]*\) /\1 $name:/")
   rm -rf "$logs"
   if [ -z "$outcomes" ]; then
     outcomes="fail $name:guest no test ran; exit status $code"

@@ -5,7 +5,7 @@
 # Run by ci/tiers/39-compat from the root of the project.
 # Usage: old_release.sh RELEASE ITS_SOURCE ITS_PREFIX TODAYS_BUILD
 set -euo pipefail
-. ci/private_objd.sh
+. ci/steps/private_objd.sh
 release=$1 source=$(realpath "$2") prefix=$(realpath "$3") build=$(realpath "$4")
 scratch=$(mktemp -d)
 trap 'stop_objd || true; rm -rf "$scratch"' EXIT

@@ -12,7 +12,7 @@ import unittest
 
 PROJECT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(PROJECT / "ci"))
-import new_files  # noqa: E402
+from linters import new_files  # noqa: E402
 
 # Neither the user's git settings nor the variables of a git hook may reach the scratch repository.
 for variable in [name for name in os.environ if name.startswith("GIT_")]:

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 CI = pathlib.Path(__file__).resolve().parents[2] / "ci"
-sys.path.insert(0, str(CI))
+sys.path[:0] = [str(CI), str(CI / "driver")]
 
 
 class PlantedTree(unittest.TestCase):

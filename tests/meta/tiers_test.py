@@ -20,8 +20,8 @@ class PlantedTiers(PlantedTree):
     def setUp(self):
         super().setUp()
         self.plant("ci/expected_skips.txt", "")
-        for name in "test", "run_tiers.py", "expected_skips.py", "outcomes.py":
-            shutil.copy(CI / name, self.root / "ci")
+        shutil.copy(CI / "test", self.root / "ci")
+        shutil.copytree(CI / "driver", self.root / "ci/driver")
         self.script("ci/setup", '#!/bin/sh\necho "setup $*" >> ran\n')
         self.script("ci/tiers/1-quick", TIER.format(name="quick", marks=""))
         self.script("ci/tiers/2-slow", TIER.format(name="slow", marks="# long\n# packages: uml"))

@@ -146,7 +146,7 @@ class Run(unittest.TestCase):
 
 
 class Result(unittest.TextTestResult):
-    """Reports each case as ci/outcomes.py reads it."""
+    """Reports each case as ci/driver/outcomes.py reads it."""
 
     def report(self, kind, test, reason=""):
         if "CI_RESULTS" in os.environ:

@@ -3,8 +3,8 @@
 # leaves nothing behind. Sourced by *_test.sh, whose arguments are OBJD OBJCTL.
 # shellcheck shell=bash
 set -euo pipefail
-# shellcheck source=ci/private_objd.sh
-. "${BASH_SOURCE[0]%/*}/../../ci/private_objd.sh"
+# shellcheck source=ci/steps/private_objd.sh
+. "${BASH_SOURCE[0]%/*}/../../ci/steps/private_objd.sh"
 # shellcheck disable=SC2034 # the tests start it
 objd=$1
 objctl=$2

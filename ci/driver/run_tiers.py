@@ -3,7 +3,7 @@
 """Runs the tiers in ci/tiers/ one after the other and adds up what they report.
 
 A tier is an executable file. It writes one line per test case to the file $CI_RESULTS (see
-ci/outcomes.py); its output goes to build/ci-logs/NAME.log. Its second comment line says what it is
+ci/driver/outcomes.py); its output goes to build/ci-logs/NAME.log. Its second comment line says what it is
 for. Further lines may say "# time limit: N s", "# long" (only --long or --tier runs it), and
 "# packages: GROUP" (a group of ci/setup, installed only when the tier runs). $CI_BUILD says
 which optimised build it tests (see ci/tier_steps.sh), and $CI_QUICK is 1 under --quick.
@@ -22,7 +22,7 @@ import time
 import expected_skips
 import outcomes
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 LOGS = ROOT / "build" / "ci-logs"
 LIMIT_SECONDS = 900
 TAIL_LINES = 60

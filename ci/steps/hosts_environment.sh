@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/hosts_environment.sh -- PyTorch and the other hosts of the adapters, for the absolute path $build.
+# ci/steps/hosts_environment.sh -- PyTorch and the other hosts of the adapters, for the absolute path $build.
 # Source it after ci/tier_steps.sh. "Tested versions" in docs/limits.md names what it installs.
 # shellcheck shell=bash disable=SC2034,SC2154
 oldest_hosts=(numpy=1.26 pandas=2.2 pyarrow=22 fsspec=2025.10 zarr=3.1 xarray=2025.10 transformers=5.0
@@ -54,7 +54,7 @@ use_hosts() {
     fi
     add_extension
   ) 9> "$prefix.lock"
-  "$prefix/bin/python" ci/print_versions.py "${newest_hosts[@]}"
+  "$prefix/bin/python" ci/steps/print_versions.py "${newest_hosts[@]}"
   pytest=("$prefix/bin/python" -m pytest -q -p no:cacheprovider -p pytest_asyncio.plugin --asyncio-mode=auto
     -o asyncio_default_fixture_loop_scope=function)
 }

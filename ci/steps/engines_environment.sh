@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/engines_environment.sh -- vLLM on the CPU, for the absolute path $build. Sets `prefix` and
+# ci/steps/engines_environment.sh -- vLLM on the CPU, for the absolute path $build. Sets `prefix` and
 # `engines_variables`. OBJ_ENGINES_PREFIX may name an environment. Needs ci/tier_steps.sh.
 # shellcheck shell=bash disable=SC2034,SC2154
 

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/demo_steps.sh -- the output of ci/demo, and its parts that use RDMA or MPI. Sourced by ci/demo.
+# ci/demos/demo_steps.sh -- the output of ci/demo, and its parts that use RDMA or MPI. Sourced by ci/demo.
 # The caller is in the project's root, has the programs in PATH, and sets $scratch to a temporary directory.
 # It sets $headers and $libraries to the folders of libobj, and $python to an interpreter with the package.
 # shellcheck shell=bash disable=SC2154
-# shellcheck source=ci/private_objd.sh
-. ci/private_objd.sh
+# shellcheck source=ci/steps/private_objd.sh
+. ci/steps/private_objd.sh
 
 say() { printf '\n== %s\n' "$*"; }
 note() { printf '   %s\n' "$@"; }
@@ -55,7 +55,7 @@ two_nodes() {
   cmp "$scratch/part.bin" "$scratch/copy.bin"
   note "The counters of node 2 say which transport moved the bytes:"
   if has python3; then
-    objctl --socket "${node_sockets[1]}" status --json | python3 ci/demo_transport.py | sed 's/^/       /'
+    objctl --socket "${node_sockets[1]}" status --json | python3 ci/demos/demo_transport.py | sed 's/^/       /'
   fi
   if [ -z "$ports" ]; then
     note "This machine has no RDMA device with an active port. \`ci/demo --rdma\` shows one-sided RDMA reads,"
@@ -125,7 +125,7 @@ fill_from_one_node() {
 # restart_under_a_reader: restarts the first node of several_nodes while a program reads from it.
 restart_under_a_reader() {
   note "A program on node 1 holds a view and reads in a loop. Meanwhile the node is restarted, as for an upgrade:"
-  cp ci/demo_restart.py "$scratch"
+  cp ci/demos/demo_restart.py "$scratch"
   has_python || return 0
   show "$python" -B demo_restart.py node1/objd.sock
   grep event=took_over "$scratch/node1/objd.log" | sed 's/^/       /' || true
@@ -161,7 +161,7 @@ stop_guest() {
   if [ -n "$guest_pid" ] && kill -TERM "$guest_pid" 2> /dev/null; then wait "$guest_pid"; fi
 }
 
-# rdma_in_guest FILE: runs ci/demo_rdma.py in the QEMU guest.
+# rdma_in_guest FILE: runs ci/demos/demo_rdma.py in the QEMU guest.
 rdma_in_guest() {
   local file=$1 run=$PWD/ci/rxe/run name size_mib guest_mib free_mib sha256
   name=files/${file##*/}
@@ -176,7 +176,7 @@ rdma_in_guest() {
   # The guest has its own /run and /dev/shm, so it gets copies in a folder that is shared wherever it lies.
   mkdir "$scratch/files"
   cp -L "$(command -v objd)" "$(command -v objctl)" "$libraries"/libobj{.so.0,-verbs.so} \
-    ci/demo_{rdma,transport}.py "$scratch"
+    ci/demos/demo_{rdma,transport}.py "$scratch"
   cp -L "$file" "$scratch/$name"
   sha256=$(sha256sum < "$scratch/$name")
 

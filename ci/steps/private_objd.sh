@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/private_objd.sh -- daemons of one's own, for the life of a script. Sourced by ci/demo and ci/tiers.
+# ci/steps/private_objd.sh -- daemons of one's own, for the life of a script. Sourced by ci/demo and ci/tiers.
 # shellcheck shell=bash
 node_sockets=() node_pids=()
 
