@@ -39,12 +39,13 @@ def completed(*words):
     line = " ".join((pathlib.Path(PROGRAM).name, *words))
     script = f"""
       source "$1"
+      PATH=$(dirname "$3"):$PATH
       COMP_LINE=$2 COMP_POINT=${{#2}} COMP_WORDS=($2) COMP_CWORD={len(words)}
       _{pathlib.Path(PROGRAM).name}
       printf '%s\\n' "${{COMPREPLY[@]}}"
     """
-    done = subprocess.run(["bash", "-c", script, "bash", COMPLETION, line], check=True, text=True,
-                          capture_output=True)
+    done = subprocess.run(["bash", "-c", script, "bash", COMPLETION, line, PROGRAM], check=True,
+                          text=True, capture_output=True)
     return set(done.stdout.split())
 
 
@@ -84,6 +85,11 @@ class Reference(unittest.TestCase):
             with self.subTest(command):
                 self.assertIn(command, completed(command[:2]))
                 self.assertLessEqual(options_of(text), completed(command, "--"))
+
+    def test_completion_offers_no_option_as_the_value_of_a_setting(self):
+        if "--print-config" in options_of(self.top):
+            self.assertEqual(completed("--port-range", "--"), set())
+            self.assertEqual(completed("--print-config", "--"), options_of(self.top))
 
     def test_completion_offers_no_option_that_does_not_exist(self):
         for command, text in self.commands.items():
