@@ -4,11 +4,14 @@
 
 The table below is that diagram; a value names a folder, one file, or with /* the files of a folder
 without its subfolders. The longest key that holds a source decides.
+linters/python_layers.py has the rules for Python's imports.
 Usage: check_layers.py [root]
 """
 import pathlib
 import re
 import sys
+
+from linters import python_layers
 
 DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh"]
 DIRECT = [f"fabric/direct/{name}.hh" for name in ["wire", "batch", "channel", "holder_guess"]]
@@ -147,12 +150,12 @@ def floor_of(name):
 def floor_violations(name, targets):
     own = floor_of(name)
     if own is None:
-        yield f"{name}: its folder has no floor; add it to FLOORS"
+        yield f"{name}: its folder has no level; add it to FLOORS"
         return
     upward = {target for target in targets if (floor_of(target) or 0) > own}
     listed = {f"node/{target}" for target in UPWARD.get(name.removeprefix("node/"), [])}
     for target in sorted(upward - listed):
-        yield f"{name}: the floor {list(FLOORS)[own]} may not include {target}"
+        yield f"{name}: the level {list(FLOORS)[own]} may not include {target}"
     for target in sorted(listed - upward):
         yield f"{name}: remove {target} from UPWARD"
 
@@ -183,6 +186,7 @@ def violations(root):
             for pattern, owners in ONLY_IN.items():
                 if re.match(pattern, target) and not within(name, owners):
                     yield f"{name}:{number}: only {', '.join(owners)} may include {target}"
+    yield from python_layers.violations(root)
     if seen == 0:
         yield f"no sources under {root}: wrong root?"
 

@@ -76,7 +76,7 @@ class CheckLayers(PlantedTree):
 
     def test_finds_a_folder_of_the_node_without_a_floor(self):
         self.plant("node/attic/a.cc", "")
-        self.expect_found("node/attic/a.cc: its folder has no floor")
+        self.expect_found("node/attic/a.cc: its folder has no level")
 
     def test_finds_an_exception_that_is_no_longer_needed(self):
         self.plant("node/base/node_parts.hh", "")

@@ -3,7 +3,7 @@
 # The tier lint runs lint_test.py, which needs the linters.
 python = find_program('python3')
 foreach name : ['check_layers', 'check_text', 'debian_kernel', 'expected_skips', 'guest_boot', 'outcomes', 'splats',
-                'tiers', 'transports']
+                'python_layers', 'tiers', 'transports']
   test('meta/' + name, python, args: files(name + '_test.py'), suite: 'unit', timeout: 120)
 endforeach
 test('meta/layers', python, args: [files('../../ci/check_layers.py'), meson.project_source_root()],
