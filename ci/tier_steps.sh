@@ -5,6 +5,9 @@ set -euo pipefail
 
 # A compiler takes up to 2.5 GB, and more compilers than CPUs only slow each other down.
 jobs=$(awk -v cpus="$(nproc)" '/^MemAvailable/ { fit = int($2 / 2500000); print fit < 1 ? 1 : fit < cpus ? fit : cpus }' /proc/meminfo)
+# Tests mostly wait, so three run for each compiler. Under a sanitizer or an emulator they compute.
+test_jobs=$jobs
+share_cpus() { test_jobs=${OBJ_TEST_JOBS:-$((3 * jobs))}; }
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR=$PWD  # what one clone has compiled serves the next, wherever it lies
 export CCACHE_SLOPPINESS=locale  # Python sets LC_CTYPE for its children
 
@@ -127,8 +130,9 @@ run_tests() {
   local dir=$1 code=0
   shift
   rm -f "$dir"/meson-logs/testlog*.json  # its name tells of a wrapper, if there is one
-  meson test -C "$dir" --no-rebuild --num-processes "$jobs" --print-errorlogs "$@" || code=$?
+  meson test -C "$dir" --no-rebuild --num-processes "$test_jobs" --print-errorlogs "$@" || code=$?
   python3 ci/driver/outcomes.py "$dir"/meson-logs/testlog*.json >> "$CI_RESULTS"
+  python3 ci/driver/slowest.py "$dir"/meson-logs/testlog*.json
   return "$code"
 }
 
@@ -136,8 +140,9 @@ run_tests() {
 run_on_cards() {
   local dir=$1 patience=$2 code=0 log=$1/meson-logs/cards.json
   shift 2
-  tests/transports/run built --jobs "$jobs" --patience "$patience" --log "$log" "$dir" "$@" || code=$?
+  tests/transports/run built --jobs "$test_jobs" --patience "$patience" --log "$log" "$dir" "$@" || code=$?
   python3 ci/driver/outcomes.py "$log" | sed 's/ / cards:/' >> "$CI_RESULTS"
+  python3 ci/driver/slowest.py "$log"
   return "$code"
 }
 

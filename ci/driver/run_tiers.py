@@ -91,6 +91,8 @@ def report(tier, found, seconds):
     if expected_skips.is_skipped_tier(found):
         last_line = tier.log.read_text(errors="replace").rstrip().rpartition("\n")[2]
         print(f"    SKIPPED {last_line}", flush=True)
+    for line in re.findall(r"^slowest: .*", tier.log.read_text(errors="replace"), re.MULTILINE):
+        print(f"    {line}", flush=True)
     failures = [outcome for outcome in found if outcome.kind == "fail"]
     for outcome in failures:
         print(f"    FAILED {outcome.test}  {outcome.reason}")
