@@ -477,6 +477,8 @@ cdef class Client:
                                                 "the operation may still happen")
             if status != OBJ_OK:
                 self._check_open()  # close() of a private store stops the daemon under its waiters
+            elif session.abandoned:  # their answers may have come with this one
+                session.collect_abandoned(0)
         except BaseException as error:
             if request.is_change and isinstance(error, _errors.Error):
                 error.outcome_unknown = True

@@ -138,3 +138,19 @@ def test_ctrl_c_ends_a_wait_and_leaves_nothing(store, call, stop_daemon):
         print(file=process.stdin, flush=True)
         assert process.stdout.readline() == "usable\n"
         support.wait_until(lambda: views(store, "late") == 0)
+
+
+def test_the_next_call_gives_back_what_an_interrupted_one_gets_meanwhile(store):
+    call = "store.create('late', 1, timeout=None)"
+    with support.script(INTERRUPTED, store.socket, call) as process:
+        assert process.stdout.readline() == "connected\n"
+        with support.stopped(store):
+            print(file=process.stdin, flush=True)
+            assert process.stdout.readline() == "calling\n"
+            support.wait_until(lambda: support.is_blocked(process.pid))
+            process.send_signal(signal.SIGINT)
+            assert process.stdout.readline() == "interrupted\n"
+            print(file=process.stdin, flush=True)
+            support.wait_until(lambda: support.is_blocked(process.pid))
+        assert process.stdout.readline() == "usable\n"
+        assert "late" not in [entry.name for entry in store.list()]
