@@ -121,8 +121,8 @@ These options may come before or after the command.
 
 *get* *name:*_NAME_ _FOLDER_ [*--sync*] [*--no-progress*]
 	If no object has this name, write the files below _NAME_/ on all nodes into _FOLDER_. No copy stays on this node, and
-	*--timeout* applies to each 8 MiB. A new _FOLDER_ appears when it is complete; SIGKILL leaves a hidden
-	.objctl-partial-_HEX_ beside it. In an existing one, each file is replaced atomically, and other files stay.
+	*--timeout* applies to each 8 MiB. A new _FOLDER_ appears when it is complete; SIGKILL leaves a
+	hidden .objctl-partial-_HEX_ beside it. In an existing one, each file is replaced atomically, and other files stay.
 
 	objctl never writes outside _FOLDER_. It writes nothing if a stored path has a component that is empty, "." or "..",
 	if a name belongs to both a file and a folder, or if a symbolic link within _FOLDER_ is in the way.

@@ -396,7 +396,7 @@ uint64_t obj_range_bytes(const struct obj_range *range);
  * obj_cancel() and obj_close() until objd has ended its reads, so that nothing is written later.
  * Registering is slow, so keep a few large buffers. A forked child shares the memory.
  * OBJ_ELIMIT if the node's buffers would exceed registered_memory_max; OBJ_EREFUSED if objd is of
- * an earlier release.
+ * release 0.1.
  */
 int obj_alloc(struct obj_client *client, uint64_t size_bytes, void **memory);
 
@@ -1228,8 +1228,8 @@ struct obj_completion {
  * obj_collect().
  *
  * It is readable when a watched request is complete or needs this process for its next step, now
- * and then without a cause, and for good once objd is gone. Each call returns the same descriptor.
- * Do not read or close it: obj_close() closes it. OBJ_ESYSTEM: the process has too few descriptors.
+ * and then without a cause, and from objd's end until a call reconnects. Each call returns the same
+ * descriptor. Do not read or close it: obj_close() closes it. OBJ_ESYSTEM: too few descriptors.
  */
 int obj_completion_fd(struct obj_client *client, int *fd);
 
