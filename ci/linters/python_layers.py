@@ -10,8 +10,8 @@ import re
 from collections.abc import Iterator
 
 # Each adapter may import the core, and these other adapters. All other modules are the core.
-ADAPTERS = {"torch": ["fsspec"], "kv": [], "vllm": ["kv", "torch"], "fsspec": [], "zarr": [],
-            "ray": []}
+ADAPTERS: dict[str, list[str]] = {"torch": ["fsspec"], "kv": [], "vllm": ["kv", "torch"],
+                                  "fsspec": [], "zarr": [], "ray": []}
 # The store is built from these packages, so they may not import it.
 PARTS = {"_calls", "_device", "_reads", "_values"}
 STORE = {"_base_store", "_store", "_async_store"}
