@@ -111,7 +111,7 @@ def test_no_stray_byte_reaches_ucx(cluster, old_peers):
     after = first.cluster()
     assert after["refused_connections"] - before["refused_connections"] == 4 * len(texts)
     assert after["unproved_bytes"] == 0
-    assert ("old_peers = accept" in first.log()) == (old_peers == "refuse")
+    wait_until(lambda: ("old_peers = accept" in first.log()) == (old_peers == "refuse"))
 
 
 def test_a_proof_holds_for_one_secret_connection_and_port(cluster):
