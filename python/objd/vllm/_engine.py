@@ -1,16 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the connector needs from vLLM beyond the interface for connectors."""
+"""What the plug-in needs from vLLM beyond the interface for connectors."""
 import functools
 import inspect
+import logging
+import re
 from collections.abc import Callable
 from typing import Any
 
 import vllm
 from vllm.distributed.kv_transfer.kv_connector.v1.base import KVConnectorBase_V1
 
+BY_RANK, OFFLOADING = "ObjdConnector", "ObjdOffloadingConnector"
 
-def refusal(what: str, fix: str = "start vLLM without the connector") -> ValueError:
-    return ValueError(f"ObjdConnector cannot serve {what}: {fix}")
+log = logging.getLogger("vllm.objd")  # vLLM shows only its own loggers
+
+
+def refusal(what: str, fix: str = "start vLLM without the connector", *,
+            by: str = BY_RANK) -> ValueError:
+    return ValueError(f"{by} cannot serve {what}: {fix}")
+
+
+def is_before(major: int, minor: int) -> bool:
+    """A build from a clone without tags calls itself 0.1, and counts as new."""
+    release = re.match(r"(\d+)\.(\d+)", vllm.__version__)
+    return release is not None and (0, 1) < (int(release[1]), int(release[2])) < (major, minor)
 
 
 def recomputes_failed_loads() -> bool:
@@ -23,7 +36,8 @@ def caller_with(attribute: str) -> Any:
     while frame := frame and frame.f_back:
         if hasattr(caller := frame.f_locals.get("self"), attribute):
             return caller
-    raise refusal(f"vLLM {vllm.__version__}, in which no caller has `{attribute}`")
+    raise refusal(f"vLLM {vllm.__version__}, in which no caller has `{attribute}`",
+                  "use a release that its guide names", by="objd")
 
 
 def call_before(owner: Any, method: str, hook: Callable[[], None]) -> None:

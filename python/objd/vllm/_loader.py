@@ -5,7 +5,6 @@ A load has two phases, and all ranks end each of them together. The first choose
 changes nothing. The second overwrites the model, which refuses to run until that has succeeded.
 """
 import contextlib
-import logging
 import math
 import weakref
 from collections.abc import Iterator
@@ -18,7 +17,7 @@ from vllm.model_executor.layers.linear import MergedColumnParallelLinear, QKVPar
 from objd import _reports
 from objd._store import connect
 from objd.torch._tensor_reads import TensorReads
-from objd.vllm import _ranks, _weights
+from objd.vllm import _engine, _ranks, _weights
 from objd.vllm._source import Source, Weights
 
 _Tensors = Iterator[tuple[str, Any]]
@@ -26,8 +25,7 @@ _Shapes = dict[str, tuple[int, ...]]
 
 _MIXED = "the weights are mixed, and the model refuses to run until they are loaded again"
 
-_log = logging.getLogger("vllm.objd")  # vLLM shows only its own loggers
-# What each model was loaded from and into. vLLM makes a new loader for each reload.
+# What each model was loaded from and into. vLLM may make a new loader for each reload.
 _tensor_shapes: weakref.WeakKeyDictionary[Any, _Shapes] = weakref.WeakKeyDictionary()
 _parameter_shapes: weakref.WeakKeyDictionary[Any, _Shapes] = weakref.WeakKeyDictionary()
 
@@ -43,20 +41,29 @@ class ObjdLoader(model_loader.BaseModelLoader):
         """The weights are fetched while they are loaded."""
 
     def load_model(self, vllm_config: Any, model_config: Any, *args: Any, **kwargs: Any) -> Any:
-        drafts = vllm_config.speculative_config
-        if drafts and drafts.draft_model_config is model_config is not drafts.target_model_config:
+        if _is_draft(vllm_config, model_config):
             own = LoadConfig(download_dir=self.load_config.download_dir)
             return model_loader.get_model_loader(own).load_model(vllm_config, model_config, *args,
                                                                  **kwargs)
+        if not _ranks.may_raise():
+            # Such a rank must leave vLLM's whole reload, which would take its model apart.
+            worker = _engine.caller_with("model_runner")
+            worker.reload_weights = _reporting(True)(worker.reload_weights)
         self._is_reload = False
         try:
             return super().load_model(vllm_config, model_config, *args, **kwargs)
         finally:
             self._is_reload = True
 
+    def reload_model(self, vllm_config: Any, model_config: Any, *args: Any, **kwargs: Any) -> None:
+        """A draft keeps its own files' weights. It may live on one stage of a pipeline alone."""
+        if not _is_draft(vllm_config, model_config):
+            self.load_config = vllm_config.load_config  # vLLM keeps a loader that has this method
+            super().reload_model(vllm_config, model_config, *args, **kwargs)
+
     def load_weights(self, model: Any, model_config: Any) -> None:
         """The first load, and the reload of vLLM 0.10."""
-        with self._reporting(), contextlib.ExitStack() as held:
+        with _reporting(self._is_reload), contextlib.ExitStack() as held:
             weights, tensors = self._prepare(model, model_config, held, in_place=True)
             with self._overwriting(model, model_config, weights):
                 _fill(model, tensors, model_config.quantization is None)
@@ -65,13 +72,12 @@ class ObjdLoader(model_loader.BaseModelLoader):
     def get_all_weights(self, model_config: Any, model: Any) -> _Tensors:
         """The reload of later releases. They take the model apart before they ask for a tensor."""
         def overwrite(held: contextlib.ExitStack, weights: Weights, tensors: _Tensors) -> _Tensors:
-            with self._reporting(), held, self._overwriting(model, model_config, weights):
+            with held, self._overwriting(model, model_config, weights):
                 yield from tensors
 
-        with self._reporting(), contextlib.ExitStack() as held:
+        with contextlib.ExitStack() as held:
             weights, tensors = self._prepare(model, model_config, held, in_place=False)
             return overwrite(held.pop_all(), weights, tensors)
-        return iter(())
 
     def _prepare(self, model: Any, config: Any, held: contextlib.ExitStack,
                  in_place: bool) -> tuple[Weights, _Tensors]:
@@ -107,16 +113,23 @@ class ObjdLoader(model_loader.BaseModelLoader):
         for owner, name in _outputs(model):
             setattr(owner, name, getattr(owner, name).replaced)
         _tensor_shapes[model] = _shapes_of_tensors(config, weights)
-        _log.info("objd has loaded %s", weights.title)
+        _engine.log.info("objd has loaded %s", weights.title)
 
-    @contextlib.contextmanager
-    def _reporting(self) -> Iterator[None]:
-        try:
-            yield
-        except _ranks.LoadError as error:
-            if not self._is_reload or _ranks.may_raise():
-                raise
-            _log.error("%s", str(error))
+
+@contextlib.contextmanager
+def _reporting(is_reload: bool) -> Iterator[None]:
+    try:
+        yield
+    except _ranks.LoadError as error:
+        if not is_reload or _ranks.may_raise():
+            raise
+        _engine.log.error("%s", str(error))
+
+
+def _is_draft(config: Any, model_config: Any) -> bool:
+    drafts = config.speculative_config
+    return bool(drafts) and (
+        drafts.draft_model_config is model_config is not drafts.target_model_config)
 
 
 class _Refusal:

@@ -8,6 +8,8 @@ from typing import Any
 import torch.distributed as dist
 from vllm import distributed
 
+from objd.vllm import _engine
+
 
 class LoadError(RuntimeError):
     """A failure of which all ranks know."""
@@ -49,8 +51,9 @@ def together(outcome: str) -> Iterator[None]:
 def may_raise() -> bool:
     """Returns whether this rank can report a LoadError to a server that goes on.
 
-    vLLM's multiprocessing executor stops reading replies at the first error. It would take those of
-    the further ranks for the replies to its next call.
+    vLLM's multiprocessing executor stops reading replies at the first error. Before 0.36, it would
+    take those of the further ranks for the replies to its next call.
     """
-    return not multiprocessing.current_process().name.startswith("VllmWorker") or bool(
+    is_worker = multiprocessing.current_process().name.startswith("VllmWorker")
+    return not (is_worker and _engine.is_before(0, 36)) or bool(
         distributed.get_tp_group().is_last_rank and distributed.get_pp_group().is_last_rank)
