@@ -28,9 +28,24 @@ class DeviceBytes:
 
     def copy(self, staging: Staging, start: int, memory: memoryview, *, up: bool) -> None:
         """Starts to copy the bytes from `start` on, from or to memory of staging.take()."""
-        for piece in pieces(self.tensor, start, start + len(memory)):
-            staging.copy(piece, memory[:piece.nbytes], up=up)
-            memory = memory[piece.nbytes:]
+        for piece, first, end in pieces(self.tensor, start, start + len(memory)):
+            part, memory = memory[:end - first], memory[end - first:]
+            if len(part) == piece.nbytes:
+                staging.copy(piece, part, up=up)
+            elif _devices.is_flagged(piece):
+                _copy_within_element(staging, piece, first, part, up)
+            else:
+                staging.copy(flat_bytes(piece)[first:end], part, up=up)
+
+
+def _copy_within_element(staging: Staging, element: Any, start: int, memory: memoryview,
+                         up: bool) -> None:
+    """The bytes of a flagged element are those of its value, which its memory does not have."""
+    with sys.modules["torch"].inference_mode():
+        value = _devices.plain_like(element).copy_(element)
+        staging.copy(flat_bytes(value)[start:start + len(memory)], memory, up=up)
+        if up:
+            element.copy_(value)
 
 
 def fill(staging: Staging, target: DeviceBytes | memoryview, data: memoryview) -> None:
@@ -49,20 +64,23 @@ def flat_bytes(tensor: Any) -> Any:
     return tensor.as_strided((tensor.numel(),), (1,)).view(sys.modules["torch"].uint8)
 
 
-def pieces(tensor: Any, start: int, end: int) -> Iterator[Any]:
-    """Yields a few views whose elements, one after another, are these bytes of the tensor."""
+def pieces(tensor: Any, start: int, end: int) -> Iterator[tuple[Any, int, int]]:
+    """Yields a few views, each with its first byte and the end, that make up these bytes.
+
+    A view is whole, unless it is one element, or contiguous and without flags.
+    """
     if start == end:
         return
-    if end - start == tensor.nbytes:
-        yield tensor
-    elif tensor.dim() == 0 or (tensor.is_contiguous() and not _devices.is_flagged(tensor)):
-        yield flat_bytes(tensor)[start:end]
+    if (end - start == tensor.nbytes or tensor.dim() == 0
+            or (tensor.is_contiguous() and not _devices.is_flagged(tensor))):
+        yield tensor, start, end
     else:
         row_bytes = tensor.nbytes // len(tensor)
         while start < end:
             row, skipped = divmod(start, row_bytes)
             if skipped == 0 and end - start >= row_bytes:
-                yield tensor[row:end // row_bytes]
+                rows = tensor[row:end // row_bytes]
+                yield rows, 0, rows.nbytes
                 start = end - end % row_bytes
             else:
                 yield from pieces(tensor[row], skipped, min(row_bytes, end - row * row_bytes))

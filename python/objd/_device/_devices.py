@@ -34,6 +34,11 @@ def is_flagged(values: Any) -> bool:
     return bool(values.is_conj() or values.is_neg())
 
 
+def plain_like(values: Any) -> Any:
+    """Returns an empty, contiguous tensor without flags, on the same device."""
+    return sys.modules["torch"].empty(values.shape, dtype=values.dtype, device=values.device)
+
+
 def named(device: Any) -> Any:
     """Returns the device, with its index, that `device` means in this thread."""
     import torch
@@ -214,14 +219,24 @@ class Staging:
         return self._current.memory[start:start + size]
 
     def copy(self, tensor: Any, memory: memoryview, *, up: bool, dtype: Any = None) -> None:
-        """Starts to copy a tensor's elements from or to a part of the current buffer."""
+        """Starts to copy a tensor's elements from or to a part of the current buffer.
+
+        A flagged tensor is resolved on its device. PyTorch would conjugate or negate the host's
+        buffer at once, before the bytes have arrived there.
+        """
         import torch
 
         assert self._current is not None
         host = torch.frombuffer(memory, dtype=dtype or tensor.dtype).view(tensor.shape)
-        target, source = (tensor, host) if up else (host, tensor)
+        in_background = self._current.use(tensor.device)
         with torch.inference_mode():  # only this mode may write an engine's inference tensors
-            target.copy_(source, non_blocking=self._current.use(tensor.device))
+            if not is_flagged(tensor):
+                target, source = (tensor, host) if up else (host, tensor)
+                target.copy_(source, non_blocking=in_background)
+            elif up:
+                tensor.copy_(plain_like(tensor).copy_(host, non_blocking=in_background))
+            else:
+                host.copy_(plain_like(tensor).copy_(tensor), non_blocking=in_background)
 
     def upload(self, target: Any, values: Any) -> None:
         """Starts to copy a host tensor of the same shape, which is not needed afterwards."""

@@ -3,6 +3,9 @@
 
 The simulated device runs the work of a stream only when something waits for it, so a missing wait
 gives wrong bytes. Its addresses fault on the CPU. It needs a private API of PyTorch 2.10.
+
+Its copies treat the flags of conjugated and negated views as PyTorch's copy_kernel_cuda() does.
+long_kernel() holds up a stream, and all that waits for that stream.
 """
 import collections
 import contextlib
@@ -13,7 +16,7 @@ import threading
 import torch
 
 IS_REAL = torch.cuda.is_available()
-Copy = collections.namedtuple("Copy", "direction size is_locked thread")
+Copy = collections.namedtuple("Copy", "direction size is_locked thread stream")
 watchers = []  # each is called with each Copy between the host and the device, before it starts
 locked = {}  # the size of each page-locked buffer of the simulated device, by address
 
@@ -29,10 +32,13 @@ def _note(target, source):
             for start, size in locked.copy().items())
         for watcher in watchers:
             watcher(Copy("down" if target.is_cpu else "up", host.nbytes,
-                         is_locked and host.is_contiguous(), threading.get_ident()))
+                         is_locked and host.is_contiguous(), threading.get_ident(),
+                         backend.current_stream()))
 
 
 class Stream:
+    """Its work consists of functions, of events, and of a threading.Event for each long kernel."""
+
     def __init__(self, device=None):
         self.work, self.done = collections.deque(), 0
         _streams.append(self)
@@ -43,7 +49,10 @@ class Stream:
 
     def wait_event(self, event):
         if event.stream.done < event.count:
-            self.work.append(event.synchronize)
+            self.work.append(event)
+
+    def query(self):
+        return not self.work
 
     def synchronize(self):
         self.record_event().synchronize()
@@ -51,10 +60,23 @@ class Stream:
 
 class Event(collections.namedtuple("Event", "stream count")):
     def synchronize(self):
+        while kernel := self.advance():
+            kernel.wait()
+
+    def advance(self):
+        """Runs the work before this event. Returns the long kernel at which it stops, if any."""
         with _lock, torch.inference_mode():
             while self.stream.done < self.count:
+                work = self.stream.work[0]
+                if isinstance(work, threading.Event) and not work.is_set():
+                    return work
+                if isinstance(work, Event) and (kernel := work.advance()):
+                    return kernel
                 self.stream.done += 1
-                self.stream.work.popleft()()
+                self.stream.work.popleft()
+                if callable(work):
+                    work()
+        return None
 
 
 class _Backend:
@@ -108,8 +130,15 @@ def _visible(tensor):
     if tensor.is_cpu:
         return tensor
     seen = torch.frombuffer(_memory, dtype=tensor.dtype, offset=tensor.data_ptr() - _BASE)
-    seen = seen.as_strided(tensor.shape, tensor.stride())
-    return seen.conj() if tensor.is_conj() else seen
+    return _flipped(seen.as_strided(tensor.shape, tensor.stride()), tensor)
+
+
+def _flipped(tensor, *others):
+    """Returns a view in which each flag of each other tensor has toggled that flag."""
+    for other in others:
+        tensor = tensor.conj() if other.is_conj() else tensor
+        tensor = torch._neg_view(tensor) if other.is_neg() else tensor
+    return tensor
 
 
 def _queue(function, *tensors):
@@ -121,9 +150,21 @@ def _queue(function, *tensors):
 
 def _copy(target, source, non_blocking=False):
     _note(target, source)
-    _queue(torch.Tensor.copy_, target, source)
-    if target.is_cpu != source.is_cpu and not non_blocking:
+    if target.is_cpu == source.is_cpu:
+        return _queue(torch.Tensor.copy_, target, source)
+    # The bus carries bits. Closing a source's gaps resolves it, but CUDA's copy keeps its flags.
+    bits = _flipped(source, source) if source.is_contiguous() else source
+    _queue(torch.Tensor.copy_, _flipped(target, target), bits)
+    if not non_blocking:
         backend.current_stream().synchronize()
+    if (target.is_conj(), target.is_neg()) != (source.is_conj(), source.is_neg()):
+        def correct(values):
+            values.copy_(_flipped(values.clone(), target, source))
+
+        if target.is_cpu:
+            correct(target)  # the host does not wait for the bits
+        else:
+            _queue(correct, target)
     return target
 
 
@@ -146,6 +187,18 @@ def copy_late(target, source):
     if IS_REAL:
         torch.cuda._sleep(200_000_000)
     target.copy_(source)
+
+
+@contextlib.contextmanager
+def long_kernel():
+    """Changes to a new stream of the simulated device, whose kernel runs until the block ends."""
+    kernel, stream = threading.Event(), Stream()
+    stream.work.append(kernel)
+    try:
+        with backend.stream(stream):
+            yield
+    finally:
+        kernel.set()
 
 
 def peek(tensor):
@@ -174,7 +227,7 @@ else:
     _kernels = {"empty.memory_format": _allocate, "empty_strided": _allocate, "copy_": _copy,
                 "index_select": _index_select, "index_copy_": _index_copy}
     for _view in (_aten.as_strided.default, _aten.view.default, _aten._reshape_alias.default,
-                  _aten.set_.source_Storage_storage_offset):
+                  _aten.view_as_real.default, _aten.set_.source_Storage_storage_offset):
         _kernels[_view] = lambda *given, view=_view: view.redispatch(
             torch._C.DispatchKeySet(torch._C.DispatchKey.CPU), *given)
     for _name, _kernel in _kernels.items():

@@ -7,6 +7,7 @@ import asyncio
 import collections
 import concurrent.futures
 import contextlib
+import functools
 import gc
 import os
 import pathlib
@@ -372,6 +373,66 @@ def test_other_dtypes_keep_their_values(store, dtype):
     assert peek(target).tolist() == values.t().tolist()
 
 
+FLAGGED = {"conjugated": torch.conj, "negated": torch._neg_view,
+           "both": lambda each: torch._neg_view(each.conj()),
+           "transposed": lambda each: each.mH, "imaginary": lambda each: each.conj().imag,
+           "element": lambda each: each[1, 2].conj()}
+
+
+def flagged_pair(kind, shape=(5, 7)):
+    """Returns a view with a flag on the device, and its values on the host."""
+    values = torch.rand(shape, dtype=torch.complex64)
+    return FLAGGED[kind](values.to(DEVICE)), FLAGGED[kind](values).clone()
+
+
+def values_of(flagged):
+    return flagged.clone().cpu()
+
+
+@pytest.mark.parametrize("kind, shape", [*((kind, (5, 7)) for kind in FLAGGED),
+                                         ("conjugated", (2, 2_200_001))])  # a row exceeds a buffer
+def test_a_view_with_a_flag_is_stored_and_filled_by_its_values(store, call, kind, shape):
+    source, expected = flagged_pair(kind, shape)
+    with bus(down=2 * expected.nbytes):
+        call(store, "put_buffers", {"raw": [source]})
+        call(store, "put", "value", source)
+    assert store.read("raw") == raw(expected)
+    assert torch.equal(store.get("value", device="cpu"), expected)
+    for read in (lambda into: call(store, "read_ranges_into", [("raw", 0, into)]),
+                 lambda into: call(store, "get_into", "raw", into),
+                 lambda into: call(store, "get_into", "value", into)):
+        target, _ = flagged_pair(kind, shape)
+        with bus(up=expected.nbytes):
+            read(target)
+        assert torch.equal(values_of(target), expected)
+
+
+@pytest.mark.parametrize("kind", FLAGGED)
+def test_a_short_read_may_end_within_an_element_of_a_view_with_a_flag(store, kind):
+    (target, before), (_, values) = flagged_pair(kind), flagged_pair(kind)
+    size = values.nbytes // 2 | 1
+    store.put("short", raw(values)[:size])
+    with bus(up=size):
+        store.read_ranges_into([("short", 0, target)], clip=True)
+    assert raw(values_of(target)) == raw(values)[:size] + raw(before)[size:]
+
+
+@pytest.mark.parametrize("kind", FLAGGED)
+def test_a_checkpoint_has_the_values_of_a_view_with_a_flag(store, nodes, kind):
+    source, expected = flagged_pair(kind)
+    writer = objd.torch.CheckpointWriter(store, "model")
+    dcp.save({"same": source, "real": torch.ones(source.shape)}, storage_writer=writer)
+    for node in store, nodes[1]:
+        target = {name: flagged_pair(kind)[0] for name in ("same", "real")}
+        dcp.load(target, storage_reader=objd.torch.CheckpointReader(node, "model"))
+        assert torch.equal(values_of(target["same"]), expected)
+        assert (values_of(target["real"]) == 1).all()
+    dcp.load(host := {"same": torch.zeros_like(expected)},
+             storage_reader=objd.torch.CheckpointReader(store, "model"))
+    assert torch.equal(host["same"], expected)
+    writer.delete()
+
+
 def test_many_tasks_share_few_buffers_and_leave_the_loop_free(store):
     sources, targets = torch.rand(40, 8).to(DEVICE), zeros(40, 8)
     before, counts = len(devices.locked), []
@@ -489,15 +550,20 @@ def layers(device, width, make=torch.rand):
     return [(make(8, 3) * 99).byte().to(device), both[0], both[1].transpose(1, 2)]
 
 
+PAGE_KINDS = "layout", "lists", "mixed"
+
+
+def pages_of(kind, cache, tensors, numbers):
+    if kind == "layout":
+        return cache.register_layout(tensors).blocks(numbers)
+    return [[each[n] for each in tensors] + [bytearray()] * (kind == "mixed") for n in numbers]
+
+
 @pytest.mark.parametrize("is_held", [False, True])
 @pytest.mark.parametrize("kind, width", [("layout", 5), ("layout", 200_000), ("layout", 530_000),
                                          ("lists", 5), ("lists", 200_000), ("mixed", 5)])
 def test_pages_follow_the_stream_and_take_few_copies(store, nodes, kind, width, is_held):
-    def pages(cache, tensors, numbers):
-        if kind == "layout":
-            return cache.register_layout(tensors).blocks(numbers)
-        return [[each[n] for each in tensors] + [bytearray()] * (kind == "mixed") for n in numbers]
-
+    pages = functools.partial(pages_of, kind)
     with torch.inference_mode():
         values, tensors = layers(DEVICE, width), layers(DEVICE, width, torch.zeros)
         blank = layers(DEVICE, width, torch.zeros)
@@ -519,6 +585,21 @@ def test_pages_follow_the_stream_and_take_few_copies(store, nodes, kind, width, 
     assert kind == "mixed" or len(copies) <= 2 * (1 + size // (12 * MIB))
     for tensor, wanted in zip(map(peek, tensors), expected):
         assert torch.equal(tensor[:5], wanted[blocks]) and not tensor[5:].any()
+
+
+@pytest.mark.parametrize("kind", PAGE_KINDS)
+def test_pages_have_the_values_of_views_with_flags(store, kind):
+    views = [name for name in FLAGGED if name != "element"]
+    sources, expected = zip(*(flagged_pair(name, (4, 4)) for name in views))
+    targets = [flagged_pair(name, (4, 4))[0] for name in views]
+    with objd.kv.PrefixCache("m", store, lookup_timeout=10) as cache:
+        assert cache.write(["a"], pages_of(kind, cache, sources, [2])).result() == [True]
+        assert store.read("kv/m/a") == b"".join(raw(each[2]) for each in expected)
+        assert cache.read(["a"], pages_of(kind, cache, targets, [0])).result() == [True]
+        assert cache.hold(["a"]).result() == [True]
+        assert cache.read(["a"], pages_of(kind, cache, targets, [1])).result() == [True]
+    for target, values in zip(targets, expected):
+        assert torch.equal(values_of(target)[:2], values[[2, 2]])
 
 
 def test_a_detached_write_stores_nothing_of_what_the_blocks_get_later(store, monkeypatch):
