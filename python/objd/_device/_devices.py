@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from objd import _core
+from objd._device import _stream_pool
 from objd._errors import LimitError, ReadOnlyError, RefusedError
 
 BUFFER_BYTES = 16 << 20  # a copy of this size takes far longer than its launch
@@ -71,31 +72,49 @@ class Streams:
         self.devices = set(devices)
         self._streams = {each: stream for each in self.devices
                          if (stream := _stream(each)) is not None}
-        self._events: dict[Any, Any] = {}
+        self._events: dict[Any, Any] = {}  # after branch(): the end of the caller's earlier work
+        self._borrowed: list[Any] = []  # the streams of a run() after branch()
+        self._lock = threading.Lock()  # guards `_borrowed`
 
     def branch(self) -> "Streams":
-        """Changes to objd's own streams, so that the caller's later work runs beside the copies."""
-        for device, stream in self._streams.items():
-            self._events[device] = stream.record_event()
-            if device not in _own_streams:
-                _own_streams[device] = _backend(device).Stream(device)
-            self._streams[device] = _own_streams[device]
+        """Changes to objd's own streams, so that the caller's later work runs beside the copies.
+
+        Each run() then has a stream to itself, so its function must wait for its own copies.
+        """
+        self._events = {device: each.record_event() for device, each in self._streams.items()}
+        self._streams = {}
         return self
 
     def wait(self) -> None:
-        for stream in self._streams.values():
-            stream.synchronize()
+        """Returns when the copies that have been started have finished."""
+        # An event covers none of the work that a stream gets from its next borrower.
+        with self._lock:
+            ends = [each.record_event() for each in (*self._streams.values(), *self._borrowed)]
+        for event in ends:
+            event.synchronize()
 
-    def run(self, function: Callable[..., Any], *arguments: Any) -> Any:
+    def run(self, function: Callable[..., Any], *arguments: Any, is_save: bool = False) -> Any:
         with contextlib.ExitStack() as stack:
-            for device, stream in self._streams.items():
+            for device in self._events or self._streams:
                 # Otherwise a new thread would make a context on the first device.
                 if hasattr(backend := _backend(device), "set_device"):
                     backend.set_device(device)
+                stream = (stack.enter_context(self._borrow(device, is_save)) if self._events
+                          else self._streams[device])
                 stack.enter_context(backend.stream(stream))
-                if device in self._events:
-                    stream.wait_event(self._events[device])
             return function(*arguments)
+
+    @contextlib.contextmanager
+    def _borrow(self, device: Any, is_save: bool) -> Iterator[Any]:
+        with _stream_pool.borrowed(_backend(device), device, is_save) as stream:
+            stream.wait_event(self._events[device])
+            with self._lock:
+                self._borrowed.append(stream)
+            try:
+                yield stream
+            finally:
+                with self._lock:
+                    self._borrowed.remove(stream)
 
 
 class _Buffer:
@@ -160,7 +179,6 @@ def _unlock(runtime: Any, address: int, memory: memoryview, pid: int) -> None:
         runtime.cudaHostUnregister(address)
 
 
-_own_streams: dict[Any, Any] = {}
 _idle: list[_Buffer] = []
 _registered: "weakref.WeakKeyDictionary[_core.Client, list[_Buffer]]" = weakref.WeakKeyDictionary()
 # A child would share the memory with its parent.

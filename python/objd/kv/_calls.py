@@ -73,7 +73,16 @@ class Calls:
 
     async def run(self, step: Step, call: Call) -> Exception | None:
         """Returns the first error."""
-        watchdog = asyncio.get_running_loop().call_later(self._lookup_timeout / 3, self.link.probe)
+        def watch() -> None:
+            nonlocal watchdog
+            self.link.probe()
+            if call.session is not None and loop.time() >= end:
+                self.link.abandon_if_silent(call.session)
+            watchdog = loop.call_later(self._lookup_timeout / 3, watch)
+
+        loop = asyncio.get_running_loop()
+        end = loop.time() + self._timeout
+        watchdog = loop.call_later(self._lookup_timeout / 3, watch)
         errors: list[Exception] = []
         try:
             await step(call)
@@ -199,10 +208,11 @@ class Calls:
                     call.stored_bytes += 0 if error else call.pages.sizes[index]
 
         def put_and_close() -> None:
-            with contextlib.closing(sources):
-                call.pages.streams.run(put)
+            with contextlib.closing(sources):  # it waits for the copies, within the run()
+                put()
 
         sources, deadline = call.pages.sources(indices), Deadline(self._timeout)
         if indices:
             thread = self._replacer if replace else self._writer
-            await asyncio.wrap_future(thread.submit(put_and_close))
+            await asyncio.wrap_future(
+                thread.submit(call.pages.streams.run, put_and_close, is_save=True))

@@ -31,6 +31,7 @@ from support import private_nodes
 
 MIB = 1 << 20
 LARGE = 3001, 3003  # of float32: more than both staging buffers, which end within a row
+holds_kernels = pytest.mark.skipif(devices.IS_REAL, reason="a real kernel cannot be held up")
 pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
 torch.set_num_threads(1)  # its idle threads would spin beside the daemons
 
@@ -600,6 +601,86 @@ def test_pages_have_the_values_of_views_with_flags(store, kind):
         assert cache.read(["a"], pages_of(kind, cache, targets, [1])).result() == [True]
     for target, values in zip(targets, expected):
         assert torch.equal(values_of(target)[:2], values[[2, 2]])
+
+
+def queued(start):
+    """Returns the future of a call on pages, once that call has come to a copy."""
+    copies = threading.Event()
+    with watching(lambda _: copies.set()):
+        future = start()
+        assert copies.wait(support.DEADLINE)
+    return future
+
+
+@holds_kernels
+@pytest.mark.parametrize("is_held", [False, True])
+@pytest.mark.parametrize("kind", PAGE_KINDS)
+def test_a_load_does_not_wait_for_the_kernel_of_another_call(store, kind, is_held):
+    tensor, later = zeros(4, 8), torch.full((8,), 2.0).to(DEVICE)
+    store.put("kv/m/old", raw(torch.ones(8)))
+    with objd.kv.PrefixCache("m", store, lookup_timeout=10) as cache:
+        pages = functools.partial(pages_of, kind, cache, [tensor])
+        assert not is_held or cache.hold(["old"]).result() == [True]
+        with devices.long_kernel():
+            tensor[1].copy_(later)
+            assert cache.read(["none"], pages([3])).result(support.DEADLINE) == [False]
+            waiting = [queued(lambda: cache.write(["new"], pages([1]))),
+                       queued(lambda: cache.read(["old"], pages([2])))]
+            with backend.stream(backend.Stream()):
+                load = cache.read(["old"], pages([0]))
+            assert load.result(support.DEADLINE) == [True]
+            assert peek(tensor)[:, 0].tolist() == [1, 0, 0, 0]
+        assert [each.result() for each in waiting] == [[True]] * 2
+    assert peek(tensor)[:, 0].tolist() == [1, 2, 1, 0]
+    assert store.read("kv/m/new") == raw(peek(later))
+
+
+@holds_kernels
+def test_many_saves_share_few_streams_and_leave_those_of_loads_free(store):
+    tensor, copies = torch.rand(2, 8).to(DEVICE), []
+    store.put("kv/m/old", bytes(32))
+    with contextlib.ExitStack() as stack, watching(copies.append):
+        caches = [stack.enter_context(objd.kv.PrefixCache("m", store, lookup_timeout=10))
+                  for _ in range(12)]
+        with devices.long_kernel():
+            saves = [queued(lambda: cache.write([f"new{n}"], [tensor[1]]))
+                     for n, cache in enumerate(caches)]
+            with backend.stream(backend.Stream()):
+                for cache in caches:
+                    assert cache.read(["old"], [tensor[0]]).result(support.DEADLINE) == [True]
+        assert all(each.result() == [True] for each in saves)
+    streams = [len({each.stream for each in copies if each.direction == direction})
+               for direction in ("down", "up")]
+    assert streams == [8, 1]
+    assert all(store.read(f"kv/m/new{n}") == raw(peek(tensor[1])) for n in range(12))
+
+
+@holds_kernels
+def test_detaching_a_load_waits_for_its_copies_and_not_for_a_save(store, monkeypatch):
+    """The load's thread stops before it waits for its copy, so only detach() can finish that."""
+    tensor, record_event = zeros(2, 8), devices.Stream.record_event
+    loaders, has_stopped, goes_on = set(), threading.Event(), threading.Event()
+
+    def stop_loader(stream):
+        if threading.get_ident() in loaders:
+            has_stopped.set()
+            goes_on.wait()
+        return record_event(stream)
+
+    monkeypatch.setattr(devices.Stream, "record_event", stop_loader)
+    store.put("kv/m/old", raw(torch.ones(8)))
+    with (objd.kv.PrefixCache("m", store, lookup_timeout=10) as cache,
+          concurrent.futures.ThreadPoolExecutor() as threads, devices.long_kernel(),
+          watching(lambda copy: copy.direction == "up" and loaders.add(copy.thread))):
+        try:
+            queued(lambda: cache.write(["new"], [tensor[1]]))
+            with backend.stream(backend.Stream()):
+                load = cache.read(["old"], [tensor[0]])
+            assert has_stopped.wait(support.DEADLINE) and not peek(tensor).any()
+            threads.submit(load.detach).result(support.DEADLINE)
+            assert peek(tensor[0]).all()
+        finally:
+            goes_on.set()
 
 
 def test_a_detached_write_stores_nothing_of_what_the_blocks_get_later(store, monkeypatch):
