@@ -623,9 +623,10 @@ def test_a_load_does_not_wait_for_the_kernel_of_another_call(store, kind, is_hel
         assert not is_held or cache.hold(["old"]).result() == [True]
         with devices.long_kernel():
             tensor[1].copy_(later)
-            assert cache.read(["none"], pages([3])).result(support.DEADLINE) == [False]
             waiting = [queued(lambda: cache.write(["new"], pages([1]))),
                        queued(lambda: cache.read(["old"], pages([2])))]
+            # A miss copies nothing, and leaves its stream waiting for the kernel.
+            assert cache.read(["none"], pages([3])).result(support.DEADLINE) == [False]
             with backend.stream(backend.Stream()):
                 load = cache.read(["old"], pages([0]))
             assert load.result(support.DEADLINE) == [True]
