@@ -25,6 +25,6 @@ base_lib = static_library('base',
 base_dep = declare_dependency(link_with: base_lib, include_directories: project_root,
   dependencies: [threads, xxhash])
 
-# Apart from base, so that libobj starts no threads.
+# Apart from base, so that libobj has neither a log nor threads that outlast a call.
 log_lib = static_library('log', 'log.cc', 'loop/worker_pool.cc', cpp_args: hot_args, dependencies: base_dep)
 log_dep = declare_dependency(link_with: log_lib, dependencies: base_dep)

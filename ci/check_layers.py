@@ -65,6 +65,7 @@ MAY_INCLUDE = {
     "client": ["base", "store/shared", *DIRECT],
     "client/direct": [*CLIENT, "client/connect", *DIRECT],
     "client/local": CLIENT,
+    "client/local/copy_threads.cc": [*CLIENT, "client/local", "store/host/control_groups.hh"],
     "client/connect": CLIENT,
     "client/rpc": [*CLIENT, "client/local"],
     "node": NODE,

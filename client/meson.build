@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 obj_headers = include_directories('include')
 
-client_deps = [table_view_dep, direct_batch_dep, dependency('dl')]
+client_deps = [table_view_dep, control_groups_dep, direct_batch_dep, dependency('dl')]
 obj_version_arg = '-DOBJ_VERSION="@0@"'.format(meson.project_version())
 
 client_lib = static_library('obj_static',
   'api/c_api.cc',
   'api/c_api_batches.cc',
   'api/c_api_buffers.cc',
+  'api/c_api_copy.cc',
   'api/c_api_ids.cc',
   'api/c_api_names.cc',
   'api/c_api_ranges.cc',
@@ -46,6 +47,7 @@ client_lib = static_library('obj_static',
   'fork_guard.cc',
   'last_error.cc',
   'local/arena_writer.cc',
+  'local/copy_threads.cc',
   'local/doorbell.cc',
   'local/fallback_copies.cc',
   'local/pin_pool.cc',

@@ -17,6 +17,7 @@
 #include "client/calls/direct_call.hh"
 #include "client/calls/get_calls.hh"
 #include "client/direct/process_floors.hh"
+#include "client/local/pinned_copies.hh"
 
 namespace obj::client {
 namespace {
@@ -25,12 +26,23 @@ bool lacks_buffer(const obj_range& range) {
   return range.buffer == nullptr && range.size_bytes > 0;
 }
 
-// Copies the ranges of one id under one pin. Returns the object's slot, or nothing if the object is
-// not in this node's memory or no pin cell is free.
+// Null unless the call may be worth several threads.
+std::unique_ptr<PinnedCopies> pinned_copies_for(Client& client, std::span<const obj_range> ranges) {
+  if (!client.progress().has_copy_threads()) return nullptr;
+  uint64_t size_bytes = 0;
+  for (const obj_range& range : ranges) size_bytes += range.size_bytes;
+  if (size_bytes < kThreadedCopyMinBytes) return nullptr;
+  return std::make_unique<PinnedCopies>(client.reader(), ranges.size(), client.layout().pins_max);
+}
+
+// Copies the ranges of one id under one pin, or leaves that to `later` unless it is null. Returns
+// the object's slot, or nothing if the object is not in this node's memory or no pin cell is free.
 std::optional<uint32_t> read_local_ranges(Client& client, std::span<obj_range* const> ranges,
-                                          uint32_t flags) {
+                                          uint32_t flags, PinnedCopies* later) {
   obj_view view;
-  const auto attempt = client.reader().try_view<false>(id_of(ranges.front()->id), view);
+  const ObjectId id = id_of(ranges.front()->id);
+  const auto attempt =
+      later != nullptr ? later->try_view(id, view) : client.reader().try_view<false>(id, view);
   if (attempt != LocalReader::Attempt::kViewed) return std::nullopt;
   const bool in_metadata = (flags & OBJ_RANGE_METADATA) != 0;
   const auto* const bytes = static_cast<const std::byte*>(in_metadata ? view.metadata : view.data);
@@ -39,10 +51,19 @@ std::optional<uint32_t> read_local_ranges(Client& client, std::span<obj_range* c
     const std::optional<Window> window = window_of(*range, range->object_bytes, flags);
     range->status = window ? OBJ_OK : OBJ_ERANGE;
     if (!window) continue;
-    std::copy_n(bytes + window->offset, window->size_bytes, static_cast<std::byte*>(range->buffer));
+    auto* const buffer = static_cast<std::byte*>(range->buffer);
+    if (later != nullptr) {
+      later->add({buffer, bytes + window->offset, window->size_bytes});
+    } else {
+      std::copy_n(bytes + window->offset, window->size_bytes, buffer);
+    }
   }
   const uint32_t slot = LocalReader::slot_of(view);
-  client.reader().release(view);
+  if (later != nullptr) {
+    later->release_later(view);
+  } else {
+    client.reader().release(view);
+  }
   client.reader().touches().count_ranges(session::RangePlace::kLocalMemory,
                                          static_cast<uint32_t>(ranges.size()));
   return slot;
@@ -136,12 +157,14 @@ RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges,
   std::vector<uint32_t> later_slots;
   std::optional<uint32_t> first_slot;  // apart, so that one object costs no allocation
   bool has_missed = false;
+  const std::unique_ptr<PinnedCopies> later = pinned_copies_for(client, ranges);
   for (std::span<obj_range* const> rest = misses.ranges; !rest.empty();) {
     const std::span<obj_range* const> group = first_group(rest);
     rest = rest.subspan(group.size());
     if (has_missed && !client.reader().sees(id_of(group[0]->id))) continue;
     if (std::ranges::any_of(group, names_version)) continue;
-    const std::optional<uint32_t> slot = read_local_ranges(client, group, options.flags);
+    const std::optional<uint32_t> slot =
+        read_local_ranges(client, group, options.flags, later.get());
     has_missed = !slot;
     if (slot && first_slot) later_slots.push_back(*slot);
     if (!first_slot) first_slot = slot;

@@ -29,7 +29,7 @@ uint64_t spin_ns_of(int32_t spin_us) {
 }
 
 OrStatus<void> check(const obj_open_options& options) {
-  if ((options.flags & ~(OBJ_READ_ONLY | OBJ_PREFAULT)) != 0) {
+  if ((options.flags & ~(OBJ_READ_ONLY | OBJ_PREFAULT | OBJ_COPY_THREADS)) != 0) {
     return std::unexpected(fail(OBJ_EINVAL, "obj_open: unknown flags 0x%x", options.flags));
   }
   if (options.pins_max > session::kPinsMax) {
@@ -67,6 +67,7 @@ OrStatus<OpenRequest> make_open_request(const char* socket_path, const obj_open_
   request.name = known.name != nullptr ? known.name : program_invocation_short_name;
   request.read_only = (known.flags & OBJ_READ_ONLY) != 0;
   request.prefault = (known.flags & OBJ_PREFAULT) != 0;
+  request.copy_threads = (known.flags & OBJ_COPY_THREADS) != 0;
   request.pins_max = known.pins_max;
   request.requests_max = known.requests_max;
   request.spin_ns = spin_ns_of(known.spin_us);

@@ -19,6 +19,7 @@ struct OpenRequest {
   std::string name;
   bool read_only = false;
   bool prefault = false;
+  bool copy_threads = false;
   uint32_t pins_max = 0;      // 0: the daemon's default
   uint32_t requests_max = 0;  // 0: the daemon's default
   uint64_t spin_ns = 0;

@@ -45,7 +45,7 @@ bool ArenaWriter::write(uint64_t offset, const void* data, uint64_t data_bytes,
 
 bool ArenaWriter::write(uint64_t offset, std::span<const iovec> parts, const void* metadata,
                         uint64_t metadata_bytes) {
-  const bool is_in_file = offset >= arena_.size();
+  const bool is_in_file = !is_in_arena(offset);
   uint64_t data_bytes = 0;
   for (const iovec& part : parts) {
     const auto* const data = static_cast<const std::byte*>(part.iov_base);
@@ -63,6 +63,21 @@ bool ArenaWriter::write(uint64_t offset, std::span<const iovec> parts, const voi
   if (metadata_bytes == 0) return true;
   std::memcpy(arena_.data() + offset + metadata_offset(data_bytes), metadata, metadata_bytes);
   return true;
+}
+
+void ArenaWriter::write_share(CopyShare& share, uint64_t offset, std::span<const iovec> parts,
+                              const void* metadata, uint64_t metadata_bytes) {
+  const auto write_part = [&](uint64_t place, const void* bytes, uint64_t size_bytes) {
+    share.for_each_slice(place, size_bytes, [&](uint64_t at, uint64_t slice_bytes) {
+      write_data(place + at, static_cast<const std::byte*>(bytes) + at, slice_bytes);
+    });
+  };
+  uint64_t data_bytes = 0;
+  for (const iovec& part : parts) {
+    write_part(offset + data_bytes, part.iov_base, part.iov_len);
+    data_bytes += part.iov_len;
+  }
+  write_part(offset + metadata_offset(data_bytes), metadata, metadata_bytes);
 }
 
 void ArenaWriter::write_data(uint64_t offset, const std::byte* data, uint64_t size_bytes) {

@@ -10,6 +10,7 @@
 #include <memory>
 #include <span>
 
+#include "client/local/copy_threads.hh"
 #include "client/local/fallback_copies.hh"
 
 namespace obj::client {
@@ -49,6 +50,11 @@ class ArenaWriter {
   // The same for data in parts.
   bool write(uint64_t offset, std::span<const iovec> parts, const void* metadata,
              uint64_t metadata_bytes);
+
+  // One thread's share of write(). REQUIRES: is_in_arena(offset).
+  void write_share(CopyShare& share, uint64_t offset, std::span<const iovec> parts,
+                   const void* metadata, uint64_t metadata_bytes);
+  bool is_in_arena(uint64_t offset) const { return offset < arena_.size(); }
 
   // Whether the chunk at `offset` is noted as mapped.
   bool is_populated(uint64_t offset) const;

@@ -196,7 +196,7 @@ class Operation {
 
   // The driver's, for as long as the operation lives.
   Waiter* waiter = nullptr;           // who is told of its progress
-  Operation* next_granted = nullptr;  // in the waiter's list of what it must copy
+  Operation* next_granted = nullptr;  // in a list of what one thread must copy
   std::unique_ptr<char[]> detail;     // the daemon's sentence on a failure, NUL-terminated
   Batch* batch = nullptr;             // the one that started it
   size_t entry = 0;                   // its number there

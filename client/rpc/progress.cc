@@ -2,6 +2,7 @@
 #include "client/rpc/progress.hh"
 
 #include <algorithm>
+#include <functional>
 #include <new>
 #include <utility>
 
@@ -25,6 +26,9 @@ static_assert(kTagsForPuts < session::kRequestsMin);
 
 // Seals of puts that are copied in a row are published together, after so many bytes.
 constexpr uint64_t kSealAfterBytes = 1 << 20;
+
+// Puts that threads copy together are sealed together, so no more join beyond this size.
+constexpr uint64_t kTogetherBytesMax = 64 << 20;
 
 constexpr size_t kChangedReserve = 64;
 
@@ -54,16 +58,27 @@ bool write_put(ArenaWriter& writer, uint64_t offset, const Order& order) {
   return writer.write(offset, order.data, order.data_bytes, order.metadata, order.metadata_bytes);
 }
 
+void write_share_of_puts(ArenaWriter& writer, CopyShare& share, const Operation& first) {
+  for (const Operation* put = &first; put != nullptr; put = put->next_granted) {
+    const Order& order = put->order();
+    const iovec whole{const_cast<void*>(order.data), order.data_bytes};
+    writer.write_share(share, put->place_offset(),
+                       order.parts.empty() ? std::span(&whole, 1) : order.parts, order.metadata,
+                       order.metadata_bytes);
+  }
+}
+
 }  // namespace
 
 Progress::Progress(Exchange& exchange, LocalReader& reader, ArenaWriter& writer, Liveness& liveness,
-                   DaemonLine line, Timing timing)
+                   DaemonLine line, Timing timing, bool has_copy_threads)
     : exchange_(exchange),
       reader_(reader),
       writer_(writer),
       liveness_(liveness),
       line_(line),
       timing_(timing),
+      has_copy_threads_(has_copy_threads),
       slab_(reader.client_serial()),
       batches_(exchange, slab_, timing.grace_ns),
       watch_(exchange, line, timing.spin_ns) {
@@ -306,10 +321,39 @@ void Progress::dispose(Operation& operation) {
   slab_.recycle(operation);
 }
 
-// Carries the granted puts of the requests that `is_mine` accepts, each at most once.
+// Carries some granted puts of the requests that `is_mine` accepts as one copy, if they are worth
+// threads. Returns their bytes, or 0.
+template <class IsMine>
+uint64_t Progress::carry_grants_together(Lock& lock, IsMine& is_mine) {
+  Operation* first = nullptr;
+  Operation** end = &first;
+  uint64_t size_bytes = 0;
+  granted_bytes_ = 0;
+  for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
+    Operation* const put = exchange_.holder_of(tag);
+    if (put == nullptr || put->state() != Operation::State::kGranted) continue;
+    if (put->waiter != nullptr || !may_copy_on_threads(*put)) continue;
+    granted_bytes_ += put->order().data_bytes;
+    if (size_bytes >= kTogetherBytesMax || !is_mine(request_of(*put))) continue;
+    size_bytes += put->order().data_bytes;
+    *std::exchange(end, &put->next_granted) = put;
+  }
+  *end = nullptr;
+  if (first == nullptr || size_bytes < kThreadedCopyMinBytes) return 0;
+  granted_bytes_ -= size_bytes;
+  carry_on_threads(lock, *first, size_bytes);
+  return size_bytes;
+}
+
+// Carries the granted puts of the requests that `is_mine` accepts. It ends although other threads
+// take in further grants meanwhile.
 template <class IsMine>
 void Progress::carry_grants(Lock& lock, IsMine&& is_mine) {
   if (idle_grant_ns_ == kForeverNs) return;  // no put is granted: see expect_owner()
+  for (uint64_t left_bytes = granted_bytes_; left_bytes >= kThreadedCopyMinBytes;) {
+    const uint64_t carried_bytes = carry_grants_together(lock, is_mine);
+    left_bytes = carried_bytes == 0 ? 0 : left_bytes - std::min(left_bytes, carried_bytes);
+  }
   uint64_t unsent_bytes = 0;
   for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
     Operation* const operation = exchange_.holder_of(tag);
@@ -342,6 +386,7 @@ bool Progress::copy_granted(Lock& lock, Waiter& waiter) {
 void Progress::expect_owner(const Operation& operation) {
   if (operation.state() != Operation::State::kGranted) return;
   idle_grant_ns_ = std::min(idle_grant_ns_, monotonic_ns() + kIdleGrantNs);
+  if (may_copy_on_threads(operation)) granted_bytes_ += operation.order().data_bytes;
 }
 
 // What a put was granted is nobody else's: if this thread waits for memory, it may be for that of
@@ -357,6 +402,10 @@ bool Progress::carry_idle_grant(Lock& lock) {
 // Brings a granted put's bytes into the arena, without the lock, and has it sealed. Those of a
 // range lane go to the user's buffers.
 void Progress::carry(Lock& lock, Operation& operation, Send send) {
+  if (operation.order().data_bytes >= kThreadedCopyMinBytes && may_copy_on_threads(operation)) {
+    operation.next_granted = nullptr;
+    return carry_on_threads(lock, operation, operation.order().data_bytes);
+  }
   operation.begin_copy();
   if (!operation.is_unwanted()) {
     const Order& order = operation.order();
@@ -369,6 +418,30 @@ void Progress::carry(Lock& lock, Operation& operation, Send send) {
     lock.lock();
     if (!is_written) operation.fail_copy();
   }
+  end_copy(operation, send);
+}
+
+// A write to the fallback file is the kernel's copy, under the file's lock.
+bool Progress::may_copy_on_threads(const Operation& operation) const {
+  return has_copy_threads_ && operation.order().kind == Order::Kind::kPut &&
+         !operation.is_unwanted() && writer_.is_in_arena(operation.place_offset());
+}
+
+// carry() for `first` and the puts that follow it by `next_granted`.
+void Progress::carry_on_threads(Lock& lock, Operation& first, uint64_t size_bytes) {
+  for (Operation* put = &first; put != nullptr; put = put->next_granted) put->begin_copy();
+  hand_over();
+  lock.unlock();
+  const auto job = [&](CopyShare& share) { write_share_of_puts(writer_, share, first); };
+  run_on_copy_threads(size_bytes, std::cref(job));
+  lock.lock();
+  for (Operation* put = &first; put != nullptr;) {
+    end_copy(*std::exchange(put, put->next_granted), Send::kLater);
+  }
+  if (!is_dead_) exchange_.publish();
+}
+
+void Progress::end_copy(Operation& operation, Send send) {
   if (is_dead_) {
     operation.disconnect();
     account_for(operation);

@@ -41,7 +41,10 @@ class Progress {
   };
 
   Progress(Exchange& exchange, LocalReader& reader, ArenaWriter& writer, Liveness& liveness,
-           DaemonLine line, Timing timing);
+           DaemonLine line, Timing timing, bool has_copy_threads);
+
+  // Whether the client was opened with OBJ_COPY_THREADS.
+  bool has_copy_threads() const { return has_copy_threads_; }
 
   struct Admitted {
     obj_request* operation;
@@ -161,6 +164,11 @@ class Progress {
   void expect_owner(const Operation& operation);
   bool carry_idle_grant(Lock& lock);
   void carry(Lock& lock, Operation& operation, Send send = Send::kNow);
+  void end_copy(Operation& operation, Send send);
+  bool may_copy_on_threads(const Operation& operation) const;
+  void carry_on_threads(Lock& lock, Operation& first, uint64_t size_bytes);
+  template <class IsMine>
+  uint64_t carry_grants_together(Lock& lock, IsMine& is_mine);
   template <class IsMine>
   void carry_grants(Lock& lock, IsMine&& is_mine);
   void account_for_part(Operation& operation);
@@ -190,6 +198,7 @@ class Progress {
   Liveness& liveness_;
   const DaemonLine line_;
   const Timing timing_;
+  const bool has_copy_threads_;
 
   std::mutex mutex_;
   // Guarded by mutex_; of exchange_, completions_waiting() is the leader's.
@@ -206,6 +215,8 @@ class Progress {
   uint32_t abandoned_ = 0;              // operations that still hold their tags
   // When a granted put whose owner did not come back for it is carried by whoever waits.
   uint64_t idle_grant_ns_ = kForeverNs;
+  // At least the bytes of such puts. It saves small batches a search for copies that need threads.
+  uint64_t granted_bytes_ = 0;
 
   DaemonWatch watch_;  // the leader's
 };

@@ -88,6 +88,11 @@ A client that is not read-only maps the store's memory twice, for reading and fo
 (*ulimit -v*) must allow for both mappings. Tools that add up resident pages count memory twice if the process both
 wrote and read it.
 
+One core copies more slowly than memory can. OBJ_COPY_THREADS therefore speeds up large puts and local reads in a program
+that leaves cores idle meanwhile. Leave it off if each core has a rank or a busy thread. It does not apply to ranges that
+objd reads: those of other nodes, of storage and of the fallback file, and those that name a version. A non-blocking put has
+its threads in the call that copies its bytes, such as *obj_wait_all*().
+
 ; obj.h from OBJ_READ_ONLY
 
 # RESTARTS

@@ -14,6 +14,7 @@ gtest_programs += {
     'batches',
     'cluster_calls',
     'completion_fd',
+    'copy_threads',
     'detail_text',
     'exchange',
     'extent_bounds',

@@ -84,7 +84,7 @@ TEST(OpenRequest, refuses_values_out_of_range) {
     change(options);
     return !make_open_request("/s", &options).has_value();
   };
-  EXPECT_TRUE(refused([](auto& options) { options.flags = 4; }));
+  EXPECT_TRUE(refused([](auto& options) { options.flags = 8; }));
   EXPECT_TRUE(refused([](auto& options) { options.pins_max = (1u << 20) + 1; }));
   EXPECT_TRUE(refused([](auto& options) { options.requests_max = 8; }));
   EXPECT_TRUE(refused([](auto& options) { options.requests_max = 100; }));

@@ -18,6 +18,7 @@ gtest_programs += {
   'tests': [
     'async',
     'browse',
+    'copy_threads',
     'daemon',
     'daemon_death',
     'daemon_log',

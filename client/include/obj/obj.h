@@ -21,7 +21,8 @@
  *               old one stay readable until they are released; its buffers and requests fail. The
  *               client keeps the old objd's memory until a call has noticed its end and no view or
  *               buffer points into it.
- *   Signals     The library starts no threads and installs no signal handlers.
+ *   Signals     The library installs no signal handlers. It starts no threads, unless
+ *               OBJ_COPY_THREADS asks for them.
  *   fork()      In the child every call on a client opened by the parent returns OBJ_EFORKED and
  *               changes nothing of the parent's; bytes of views that the parent holds stay readable
  *               there while the parent holds them. The child may obj_close() the handle and open
@@ -161,9 +162,20 @@ int obj_id_from_hex(const char *text, struct obj_id *id);
  * are slower than later ones. The call takes longer in return. */
 #define OBJ_PREFAULT 2u
 
+/*
+ * A put, or a read of ranges in this node's memory, of 8 MiB or more copies on several threads. So
+ * does a batch that adds up to as much. The call that copies starts the threads, and they have ended
+ * when it returns. They block all signals but those of their own faults, such as SIGBUS.
+ *
+ * A copy gets a thread for each 4 MiB, the caller's included. With those of the process's other
+ * copies they are at most 8, and at most as many as the caller's affinity and the CPU quota allow.
+ * If no thread starts, the caller copies alone. A read takes up to a quarter of pins_max meanwhile.
+ */
+#define OBJ_COPY_THREADS 4u
+
 struct obj_open_options {
 	uint32_t struct_bytes;  /* set by OBJ_OPEN_OPTIONS_INIT */
-	uint32_t flags;         /* OBJ_READ_ONLY | OBJ_PREFAULT, or 0 */
+	uint32_t flags;         /* OBJ_READ_ONLY | OBJ_PREFAULT | OBJ_COPY_THREADS, or 0 */
 	uint32_t pins_max;      /* views held at once; 0: 16384 */
 	uint32_t requests_max;  /* operations in flight at once, a power of two; 0: 4096 */
 	int32_t spin_us;        /* how long a call spins before it sleeps; -1: 200, or 0 on one CPU */
@@ -237,6 +249,23 @@ int obj_seal(struct obj_client *client, struct obj_buffer *buffer);
 
 /* Give the memory back unsealed. What becomes of the buffer is as with obj_seal(). */
 int obj_abort(struct obj_client *client, struct obj_buffer *buffer);
+
+/* One part of obj_copy(). The pointers may be NULL if the size is 0. */
+struct obj_copy_part {
+	void *destination;
+	const void *source;
+	uint64_t size_bytes;
+};
+
+/*
+ * obj_copy() -- memcpy() of `count` parts, to fill a buffer or to copy out of a view.
+ *
+ *   parts  no destination may overlap a source. Where destinations overlap, the last part wins.
+ *   flags  OBJ_COPY_THREADS, or 0
+ *
+ * It needs no client. OBJ_EINVAL.
+ */
+int obj_copy(const struct obj_copy_part *parts, size_t count, uint32_t flags);
 
 #define OBJ_PUT_KEEP 1u      /* never dropped to make room; it may be spilled or moved */
 #define OBJ_PUT_CACHE 2u     /* dropped before other objects, and from storage when that is full */

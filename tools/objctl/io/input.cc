@@ -2,6 +2,7 @@
 #include "tools/objctl/io/input.hh"
 
 #include <fcntl.h>
+#include <obj/obj.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 
@@ -102,7 +103,8 @@ Outcome<void> Input::copy_to(std::span<std::byte> destination, Progress& progres
     const std::span<std::byte> chunk =
         destination.first(std::min(destination.size(), kInputChunkBytes));
     if (is_spooled_) {
-      std::memcpy(chunk.data(), spooled.data(), chunk.size());
+      const obj_copy_part part{chunk.data(), spooled.data(), chunk.size()};
+      obj_copy(&part, 1, OBJ_COPY_THREADS);
       spooled = spooled.subspan(chunk.size());
     } else {
       OBJ_TRY(const size_t got, read_whole(file_.get(), chunk, label_));

@@ -60,7 +60,7 @@ std::optional<std::chrono::milliseconds> patience_for(int32_t timeout_ms) {
 
 Outcome<Session> Session::open(const GlobalOptions& options, Access access, size_t operations_max) {
   obj_open_options how = OBJ_OPEN_OPTIONS_INIT;
-  how.flags = access == Access::kRead ? OBJ_READ_ONLY : 0;
+  how.flags = OBJ_COPY_THREADS | (access == Access::kRead ? OBJ_READ_ONLY : 0);
   how.pins_max = kPinsMax;
   const size_t operations = std::clamp(operations_max, kOperationsMin, kOperationsMax);
   if (operations_max != kDaemonDefault) {
