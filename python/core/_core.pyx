@@ -19,7 +19,7 @@ from libc.errno cimport errno
 from libc.math cimport ceil, isnan
 from libc.stdint cimport INT32_MAX, int32_t, int64_t, uint8_t, uint32_t, uint64_t, uintptr_t
 from libc.stdlib cimport free, getenv
-from libc.string cimport memcmp, memcpy, memset, strerror, strlen
+from libc.string cimport memcmp, memcpy, memset, strcmp, strerror, strlen
 from posix.stdlib cimport posix_memalign
 
 from libobj cimport *
@@ -33,6 +33,7 @@ from objd import _errors, _garbage
 cdef extern from "Python.h":
     const char* PyUnicode_AsUTF8AndSize(object, Py_ssize_t*)
     object PyType_GenericAlloc(type, Py_ssize_t)
+    object PyByteArray_FromStringAndSize(const char*, Py_ssize_t)
     int PyObject_GenericSetAttr(object, object, object) except -1
     object PyMemoryView_FromObject(object)
     void* PyMem_Calloc(size_t, size_t)
@@ -49,6 +50,7 @@ include "session.pxi"
 include "scopes.pxi"
 include "exports.pxi"
 include "memory.pxi"
+include "copies.pxi"
 include "remains.pxi"
 include "pin.pxi"
 include "forks.pxi"

@@ -52,7 +52,7 @@ cdef class Call(Request):
         return self.pins() > SHARED_PINS_MAX
 
     def open_session(self, Client client not None):
-        self.own_session = Session(client.path, client.read_only, self.pins())
+        self.own_session = Session(client.path, client.open_flags(), self.pins())
 
     def take_results(self):
         """Returns a status for each key, or the Pin of an object that was got."""

@@ -23,6 +23,7 @@ cdef class Client:
     cdef bytes path
     cdef bint read_only
     cdef bint shares  # whether it uses the process's session, and not one of its own
+    cdef public bint _copies_alone  # whether the sessions that it opens start no threads
     cdef readonly bint closed
     cdef set scopes  # the names of the scopes that the current session has opened or put into
 
@@ -274,7 +275,7 @@ cdef class Client:
             tickets = <const obj_ticket*><const char*>ticket_array
         cdef Session session = self.session()
         if count > SHARED_PINS_MAX:
-            session = Session(self.path, self.read_only, count)
+            session = Session(self.path, self.open_flags(), count)
         cdef obj_view* views = <obj_view*>PyMem_Calloc(count, sizeof(obj_view) + sizeof(int))
         if views == NULL:
             raise MemoryError()
@@ -301,6 +302,9 @@ cdef class Client:
             results = [OBJ_OK if result == OBJ_ELIMIT else result for result in results]
         return results, message
 
+    cdef uint32_t open_flags(self):
+        return (OBJ_READ_ONLY if self.read_only else 0) | (0 if self._copies_alone else copy_flags())
+
     cdef Session session(self):
         if self.current is None:
             return self.replace_session(None)
@@ -318,9 +322,9 @@ cdef class Client:
             return session  # another thread was first
         self._check_open()
         if self.shares:
-            session = shared_session(self.path, self.read_only, full)
+            session = shared_session(self.path, self.open_flags(), full)
         else:
-            session = Session(self.path, self.read_only)
+            session = Session(self.path, self.open_flags())
         self._check_open()
         if self.current is not full and self.current is not None:
             return self.current
@@ -408,16 +412,17 @@ cdef class Client:
         cdef uint64_t size = sum([view.nbytes for view in views])
         cdef Reservation reservation = self.reserve(key, size, metadata, timeout_ms, options)
         cdef char* target = <char*>reservation.buffer.data
-        with nogil:
-            populate(target, size)
-        for view in views:
-            locate_bytes(view, &part)
-            if part.len < LARGE_BYTES:
-                memcpy(target, part.buf, part.len)
-            else:
-                with nogil:
-                    memcpy(target, part.buf, part.len)
+        cdef uint32_t flags = reservation.session.copy_flags
+        cdef size_t index, count = len(views)
+        cdef bytearray array = bytearray(count * sizeof(obj_copy_part))
+        cdef obj_copy_part* parts = <obj_copy_part*><char*>array
+        for index in range(count):
+            locate_bytes(views[index], &part)
+            parts[index] = copy_part(target, part.buf, part.len)
             target += part.len
+        with nogil:
+            populate(<char*>reservation.buffer.data, size)
+            obj_copy(parts, count, flags)
         reservation.seal()
         return 0
 

@@ -89,7 +89,7 @@ def inherit_pins():
 
 
 cdef int inherit(Session session) except -1:
-    cdef Session heir = Session(session.path, True, session.pins_max)
+    cdef Session heir = Session(session.path, OBJ_READ_ONLY, session.pins_max)
     cdef int status = obj_inherit(heir.client, session.client, session.views, session.capacity)
     if status != OBJ_OK:
         raise failure(status, None)

@@ -11,7 +11,7 @@ cdef extern from "obj/obj.h" nogil:
     enum:
         OBJ_ID_BYTES
         OBJ_FOREVER
-        OBJ_READ_ONLY
+        OBJ_READ_ONLY, OBJ_COPY_THREADS
         OBJ_NAME_BYTES_MAX
         OBJ_REPLICAS_MAX
         OBJ_PUT_KEEP
@@ -69,6 +69,13 @@ cdef extern from "obj/obj.h" nogil:
         void* metadata
         uint64_t data_bytes
         uint64_t metadata_bytes
+
+    struct obj_copy_part:
+        void* destination
+        const void* source
+        uint64_t size_bytes
+
+    int obj_copy(const obj_copy_part*, size_t, uint32_t)
 
     struct obj_info:
         obj_id id

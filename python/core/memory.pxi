@@ -105,11 +105,12 @@ cdef class Memory:
         cdef size_t offset = self.data - self.mapping
         cdef void* moved = MAP_FAILED
         cdef void* copy
+        cdef uint32_t flags = copy_flags()
         with nogil:
             copy = map_private(NULL, self.mapping_size, 0)
             if copy != MAP_FAILED:
                 populate(<char*>copy + offset, self.size)
-                memcpy(<char*>copy + offset, self.data, self.size)
+                copy_with(flags, <char*>copy + offset, self.data, self.size)
                 moved = mremap(copy, self.mapping_size, self.mapping_size,
                                MREMAP_MAYMOVE | MREMAP_FIXED, self.mapping)
                 if moved == MAP_FAILED:

@@ -39,7 +39,7 @@ def copy_pieces(list pages not None, bint gathers):
 
     REQUIRES: the pieces of those blocks are valid memory.
     """
-    cdef size_t index, number, size, count = len(pages)
+    cdef size_t index, number, size, total = 0, piece_count = 0, count = len(pages)
     cdef bytearray array = bytearray(count * sizeof(PageCopy))
     cdef PageCopy* copies = <PageCopy*><char*>array
     cdef list views = []
@@ -56,20 +56,35 @@ def copy_pieces(list pages not None, bint gathers):
             size += copies[index].pieces[number].size_bytes
         if size != <size_t>buffer.len or (gathers and buffer.readonly):
             raise ValueError(f"a page of {size} bytes does not fit its buffer of {buffer.len}")
+        total += size
+        piece_count += copies[index].count
+    cdef uint32_t flags = copy_flags() if total >= THREADED_BYTES else 0
+    cdef bytearray listed = bytearray(piece_count * sizeof(obj_copy_part) if flags else 0)
+    cdef obj_copy_part* parts = <obj_copy_part*><char*>listed
     with nogil:
+        number = 0
         for index in range(count):
-            copy_page(copies[index], gathers)
+            copy_page(copies[index], gathers, parts + number if flags else NULL)
+            number += copies[index].count
+        if flags:
+            obj_copy(parts, piece_count, flags)
 
 
-cdef void copy_page(PageCopy page, bint gathers) noexcept nogil:
+cdef void copy_page(PageCopy page, bint gathers, obj_copy_part* later) noexcept nogil:
+    """Only lists the copies in `later`, unless that is NULL."""
     cdef size_t number
     cdef Piece piece
     cdef char* place
+    cdef obj_copy_part part
     for number in range(page.count):
         piece = page.pieces[number]
         place = <char*><uintptr_t>piece.address + page.block * piece.stride_bytes
         if gathers:
-            memcpy(page.whole, place, piece.size_bytes)
+            part = copy_part(page.whole, place, piece.size_bytes)
         else:
-            memcpy(place, page.whole, piece.size_bytes)
+            part = copy_part(place, page.whole, piece.size_bytes)
+        if later == NULL:
+            memcpy(part.destination, part.source, part.size_bytes)
+        else:
+            later[number] = part
         page.whole += piece.size_bytes

@@ -132,14 +132,6 @@ def aligned_copy(part, bint read_only=False):
     return result.view(read_only)
 
 
-cdef void copy_bytes(void* target, const void* source, size_t size):
-    if size < LARGE_BYTES:
-        memcpy(target, source, size)
-    else:
-        with nogil:
-            memcpy(target, source, size)
-
-
 cdef Pin adopt_view(Session session, const obj_id* value, obj_view* view):
     """Moves `view` into a new Pin."""
     cdef Pin pin = Pin.__new__(Pin)

@@ -35,9 +35,10 @@ cdef class Reservation:
         self.client._check_open()
         if offset > self.buffer.data_bytes or <uint64_t>source.len > self.buffer.data_bytes - offset:
             raise ValueError("a buffer has grown during its put")
+        cdef uint32_t flags = self.session.copy_flags
         with nogil:
             populate(<char*>self.buffer.data + offset, source.len)
-            memcpy(<char*>self.buffer.data + offset, source.buf, source.len)
+            copy_with(flags, <char*>self.buffer.data + offset, source.buf, source.len)
         return offset + source.len
 
     def seal(self):
@@ -47,7 +48,7 @@ cdef class Reservation:
         cdef Memory emptied
         self.session = None
         try:
-            emptied = self.settle_memory()
+            emptied = self.settle_memory(session.copy_flags)
         except BaseException:
             self.session = session
             raise
@@ -95,7 +96,7 @@ cdef class Reservation:
                 "parent process", self.key)
         return 0
 
-    cdef Memory settle_memory(self):
+    cdef Memory settle_memory(self, uint32_t flags):
         """Leaves the bytes in the object, and Python code without a way to change them.
 
         Returns the memory if tensors may still read it and it has lost its content.
@@ -106,7 +107,7 @@ cdef class Reservation:
         if not self.memory.is_shared:
             with nogil:
                 populate(<char*>self.buffer.data, self.memory.size)
-                memcpy(self.buffer.data, self.memory.data, self.memory.size)
+                copy_with(flags, self.buffer.data, self.memory.data, self.memory.size)
         elif Py_REFCNT(<PyObject*>self.memory) > 1:
             self.memory.detach_with_copy()
         if self.keep_for_tensors() and self.memory.is_shared:

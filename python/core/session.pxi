@@ -6,7 +6,7 @@ cdef enum:
     SLICE_MS = 100
 
 cdef set sessions = set()  # a weak reference to each Session
-# The sessions of unpickled stores, by socket and read_only. They stay open between two tasks.
+# The sessions of unpickled stores, by socket and flags. They stay open between two tasks.
 cdef dict shared_sessions = {}
 
 
@@ -60,6 +60,7 @@ cdef class Session:
     cdef obj_client* client
     cdef bytes path
     cdef uint32_t pins_max
+    cdef uint32_t copy_flags  # for obj_copy()
     # The views of its Pins, in one array so that a fork need not touch the Pins.
     cdef obj_view* views
     cdef uint32_t* unused  # the indices of the empty views, which are capacity - pin_count
@@ -74,7 +75,7 @@ cdef class Session:
     cdef size_t awaited_pins
     cdef bint is_full  # an awaited call has found no room, so _reconnect() replaces it
 
-    def __cinit__(self, bytes path, bint read_only, uint32_t pins_max=0):
+    def __cinit__(self, bytes path, uint32_t flags, uint32_t pins_max=0):
         cdef obj_open_options options = default_open_options
         cdef const char* socket = NULL
         cdef int status
@@ -86,8 +87,8 @@ cdef class Session:
         if path is not None:
             socket = path
         options.pins_max = pins_max
-        if read_only:
-            options.flags = OBJ_READ_ONLY
+        options.flags = flags
+        self.copy_flags = flags & OBJ_COPY_THREADS
         with nogil:
             status = obj_open(socket, &options, &self.client)
         if status != OBJ_OK:
@@ -172,16 +173,16 @@ cdef inline void leave_start(void* thread) noexcept nogil:
         PyEval_RestoreThread(thread)
 
 
-cdef Session shared_session(bytes path, bint read_only, Session full):
+cdef Session shared_session(bytes path, uint32_t flags, Session full):
     """Returns the process's session with this daemon, or a new one if that is `full` or dead."""
-    cdef Session session = shared_sessions.get((path, read_only))
+    cdef Session session = shared_sessions.get((path, flags))
     if session is not None and session is not full and session.has_daemon():
         return session
     forget_ended_daemons()
-    cdef Session fresh = Session(path, read_only)
-    session = shared_sessions.get((path, read_only))  # another thread may have been first
+    cdef Session fresh = Session(path, flags)
+    session = shared_sessions.get((path, flags))  # another thread may have been first
     if session is None or session is full:
-        session = shared_sessions[path, read_only] = fresh
+        session = shared_sessions[path, flags] = fresh
     return session
 
 

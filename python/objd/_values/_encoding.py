@@ -16,7 +16,7 @@ import warnings
 from typing import Any
 
 from objd import _tensors
-from objd._core import Borrowed, Id, Pin, aligned_copy
+from objd._core import Borrowed, Id, Pin, aligned_copy, bytes_of
 from objd._device._device_bytes import DeviceBytes
 from objd._values import _arrow
 
@@ -90,9 +90,9 @@ def decode(pin: Pin, writable: bool = False, copy: bool = False, device: Any = N
         return view
     data = memoryview(pin)  # type: ignore[arg-type]
     if kind == _BYTES:
-        return bytes(data)
+        return bytes_of(data)
     if kind == _BYTEARRAY:
-        return bytearray(data)
+        return bytes_of(data, True)
     if kind == _STR:
         return str(data, "utf-8", "surrogatepass")
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping, MutableMapping
 from typing import Any, NamedTuple
 
 from objd import _errors, _tensors
-from objd._core import Borrowed, Id, Pin, aligned_copy
+from objd._core import THREADED_COPY_BYTES, Borrowed, Id, Pin, aligned_copy, copy_into
 from objd._device import _device_bytes
 from objd._device._devices import Staging, Streams
 from objd._values import _buffers, _encoding
@@ -230,17 +230,29 @@ def _copy(target: Any, value: Any, path: str) -> _Step:
         return _Upload(target, value)
     if is_tensor:
         return functools.partial(_buffers.copy_tensor, target, value)
-    return functools.partial(operator.setitem, target, ..., value)
+    return functools.partial(_copy_array, target, value)
+
+
+def _copy_array(target: Any, value: Any) -> None:
+    """NumPy copies on one thread. REQUIRES: the arrays have the same shape and dtype."""
+    numpy = sys.modules["numpy"]
+    if (target.nbytes >= THREADED_COPY_BYTES and type(target) is type(value) is numpy.ndarray
+            and target.dtype.kind in "biufc" and target.flags.forc
+            and target.strides == value.strides and not numpy.may_share_memory(target, value)):
+        copy_into(target.ravel("K"), value.ravel("K"))
+    else:
+        target[...] = value
 
 
 def _copy_bytes(target: Any, data: bytes | bytearray | memoryview) -> None:
     if not data:
         return
     if _is_array(target):
-        target[...] = sys.modules["numpy"].frombuffer(data, target.dtype).reshape(target.shape)
+        elements = sys.modules["numpy"].frombuffer(data, target.dtype)
+        _copy_array(target, elements.reshape(target.shape))
     else:
         targets = _buffers.Targets()
-        targets.add(target)[:] = data
+        copy_into(targets.add(target), data)
         targets.finish()
 
 

@@ -38,6 +38,7 @@ class _ThreadState(threading.local):
     name: "tuple[CheckpointWriter, str] | None" = None  # from `checkpoint_id`
     start: "tuple[CheckpointWriter, str, Save] | None" = None
     order: "_Order | None" = None  # the last one that has reached this thread
+    is_in_background = False  # whether this thread's save runs beside the training
 
 
 _thread = _ThreadState()
@@ -179,7 +180,7 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
         order = orders[-1] if orders[-1].save == orders[0].save else orders[0]  # or it is cached
         order.is_done = True
         saves, results = self._of(order.name), []
-        with saves.writing(order.save) as member:
+        with saves.writing(order.save, _thread.is_in_background) as member:
             packer = Packer(saves, order.save, order.rank, member)
             is_lent = _planners.may_reuse(planner)
             for item, data, dtype in _planners.resolve(planner, plan.items):
@@ -213,12 +214,13 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
 
     def _start(self, name: str) -> Save:
         if _thread.staged:
+            _thread.is_in_background = True
             staged_name, save = _thread.staged
             return save if staged_name == name else dataclasses.replace(save, number=UNNUMBERED)
         save, made = self._of(name).start(), self._made
-        is_in_background = (save.process != made.process
-                            or threading.current_thread().name.startswith("AsyncCheckpoint"))
-        if self._step is None or not is_in_background:
+        _thread.is_in_background = (threading.current_thread().name.startswith("AsyncCheckpoint")
+                                    or save.process != made.process)
+        if self._step is None or not _thread.is_in_background:
             return save
         # With another stager, the last sign of async_save() was the making of this step's writer.
         return dataclasses.replace(save, process=made.process, monotonic_ns=made.monotonic_ns)

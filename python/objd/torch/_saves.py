@@ -175,9 +175,13 @@ class Saves:
         return dataclasses.replace(save, number=max([number, *above]))
 
     @contextlib.contextmanager
-    def writing(self, save: Save) -> Iterator[Store]:
-        """Yields a member of the save's scope. An exception frees what all ranks have written."""
+    def writing(self, save: Save, is_in_background: bool = False) -> Iterator[Store]:
+        """Yields a member of the save's scope. An exception frees what all ranks have written.
+
+        In the background its puts start no threads, which would take the trainer's cores.
+        """
         with copy.copy(self.store) as member:
+            member._copies_alone = is_in_background
             try:
                 member.scope(save.scope, grace=self.grace)
                 yield member
