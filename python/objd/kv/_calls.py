@@ -36,6 +36,7 @@ class Call:
     outcomes: Outcomes = dataclasses.field(default_factory=dict)  # a page without one is a miss
     session: Session | None = None
     stored_bytes: int = 0
+    watchdog: asyncio.TimerHandle | None = None
 
 
 Step = Callable[[Call], Awaitable[None]]
@@ -73,22 +74,14 @@ class Calls:
 
     async def run(self, step: Step, call: Call) -> Exception | None:
         """Returns the first error."""
-        def watch() -> None:
-            nonlocal watchdog
-            self.link.probe()
-            if call.session is not None and loop.time() >= end:
-                self.link.abandon_if_silent(call.session)
-            watchdog = loop.call_later(self._lookup_timeout / 3, watch)
-
-        loop = asyncio.get_running_loop()
-        end = loop.time() + self._timeout
-        watchdog = loop.call_later(self._lookup_timeout / 3, watch)
+        self._watch_later(call, asyncio.get_running_loop().time() + self._timeout)
         errors: list[Exception] = []
         try:
             await step(call)
         except Exception as error:
             errors.append(error.with_traceback(None))
-        watchdog.cancel()
+        if call.watchdog is not None:
+            call.watchdog.cancel()
         call.held.clear()
         errors += [each for each in call.outcomes.values() if isinstance(each, Exception)]
         if call.session is not None and any(isinstance(each, DisconnectedError) for each in errors):
@@ -159,6 +152,17 @@ class Calls:
         session = call.session = await self.link.session(self._timeout)
         await asyncio.wrap_future(self._replacer.submit(session.store.delete_prefix, call.names[0]))
         call.outcomes[0] = True
+
+    def _watch_later(self, call: Call, end: float) -> None:
+        call.watchdog = asyncio.get_running_loop().call_later(self._lookup_timeout / 3,
+                                                              self._watch, call, end)
+
+    def _watch(self, call: Call, end: float) -> None:
+        """Probes the daemon while the call runs. After `end`, its silence ends the call."""
+        self.link.probe()
+        if call.session is not None and asyncio.get_running_loop().time() >= end:
+            self.link.abandon_if_silent(call.session)
+        self._watch_later(call, end)
 
     async def _look_up(self, session: Session, names: Iterable[str]) -> list[Presence]:
         """Has its own timeout, because libobj would wait 10 s longer for a stopped daemon."""

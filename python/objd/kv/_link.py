@@ -114,7 +114,7 @@ class Link:
 
     async def session(self, timeout: float) -> Session:
         """Raises at once while the daemon is silent."""
-        if (asked_at := self._asked_at) and time.monotonic() - asked_at >= self._patience:
+        if self._is_silent():
             self.probe()
             raise TimedOutError("objd does not answer (stopped or overloaded?)")
         if self._session is not None and self._session.has_ended():
@@ -139,6 +139,15 @@ class Link:
         if self._session is session:
             self._session = None
 
+    def abandon_if_silent(self, session: Session) -> None:
+        """Ends the session's calls, for which libobj would wait 10 s beyond their timeout.
+
+        A session with pools goes on, since objd may still write to them.
+        """
+        if self._is_silent() and not self._pools:
+            self.drop(session)
+            session.store.close()
+
     def add(self, pool: Pool) -> None:
         self._thread.submit(self._add, pool).result()
 
@@ -150,6 +159,10 @@ class Link:
         self._session = None
         while self._pools:
             self._pools.pop().file.close()
+
+    def _is_silent(self) -> bool:
+        asked_at = self._asked_at
+        return asked_at is not None and time.monotonic() - asked_at >= self._patience
 
     def _ask(self) -> None:
         began, session = time.monotonic(), self._session
