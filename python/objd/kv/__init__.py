@@ -6,15 +6,20 @@ from objd.kv._lmcache import LMCacheConnector
 from objd.kv._prefix_cache import PrefixCache, leading_hits, page_keys
 
 if TYPE_CHECKING:
+    from objd.kv._lmcache_adapter import LMCacheAdapter as LMCacheAdapter  # noqa: F401
     from objd.kv._sglang import SGLangStorage as SGLangStorage  # noqa: F401
 
 __all__ = ["LMCacheConnector", "PrefixCache", "leading_hits", "page_keys"]
 
 
 def __getattr__(name: str) -> type:
-    """SGLangStorage derives from a class of SGLang, so only its users import that."""
-    if name != "SGLangStorage":
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from objd.kv import _sglang
+    """These plug-ins derive from classes of their engines, so only their users import those."""
+    if name == "LMCacheAdapter":
+        from objd.kv import _lmcache_adapter
 
-    return _sglang.SGLangStorage
+        return _lmcache_adapter.LMCacheAdapter
+    if name == "SGLangStorage":
+        from objd.kv import _sglang
+
+        return _sglang.SGLangStorage
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The plug-in for LMCache's L2 adapter `native_plugin`, which has no base class."""
+"""The native client of LMCache's L2 adapters. It has no base class, and imports no LMCache."""
 import functools
 import itertools
+import logging
 import os
 import threading
 from collections.abc import Sequence
@@ -12,12 +13,23 @@ from objd.kv._prefix_cache import Hits, PrefixCache
 # The id, whether all went well, why not, and a result for each key.
 Completion = tuple[int, bool, str, list[bool]]
 
+_log = logging.getLogger("objd")
 
-class LMCacheConnector:
-    """LMCache passes its `adapter_params`, which are the arguments of PrefixCache."""
 
-    def __init__(self, namespace: str = "lmcache", **options: Any) -> None:
-        self._cache = PrefixCache(namespace, **options)  # LMCache's keys name model and rank
+def open_cache(namespace: str = "lmcache", **options: Any) -> PrefixCache:
+    """Takes LMCache's `adapter_params`. LMCache's keys name the model and the rank."""
+    try:
+        return PrefixCache(namespace, **options)
+    except (TypeError, ValueError) as error:
+        raise type(error)(f"objd cannot be an L2 adapter of LMCache: {error}. Correct "
+                          '"adapter_params", which are the arguments of PrefixCache') from None
+
+
+class NativeClient:
+    """Runs LMCache's batches on a prefix cache, which it closes at its end."""
+
+    def __init__(self, cache: PrefixCache) -> None:
+        self._cache = cache
         self._ids = itertools.count(1)
         self._lock = threading.Lock()
         self._completions: list[Completion] = []
@@ -29,17 +41,17 @@ class LMCacheConnector:
         return self._pipe[0]
 
     def submit_batch_exists(self, keys: Sequence[str]) -> int:
-        return self._track(self._cache.exists(keys), "")
+        return self._track(self._cache.exists(self._names(keys)), "")
 
     def submit_batch_get(self, keys: Sequence[str], views: Sequence[memoryview]) -> int:
         # Early versions of LMCache take all keys of a get that is `ok` for loaded.
-        return self._track(self._cache.read(keys, views), "read")
+        return self._track(self._cache.read(self._names(keys), views), "read")
 
     def submit_batch_set(self, keys: Sequence[str], views: Sequence[memoryview]) -> int:
-        return self._track(self._cache.write(keys, views), "store")
+        return self._track(self._cache.write(self._names(keys), views), "store")
 
     def submit_batch_delete(self, keys: Sequence[str]) -> int:
-        return self._track(self._cache.delete(keys), "delete")
+        return self._track(self._cache.delete(self._names(keys)), "delete")
 
     def drain_completions(self) -> list[Completion]:
         with self._lock:
@@ -55,6 +67,9 @@ class LMCacheConnector:
             while self._pipe:
                 os.close(self._pipe.pop())
 
+    def _names(self, keys: Sequence[str]) -> Sequence[str]:
+        return keys
+
     def _track(self, hits: Hits, verb: str) -> int:
         """Returns the id of a call. With an empty `verb`, a miss does not count as a failure."""
         number = next(self._ids)
@@ -69,3 +84,16 @@ class LMCacheConnector:
             self._completions.append((number, not misses, error, results))
             if len(self._completions) == 1 and self._pipe:
                 os.write(self._pipe[1], b"+")
+
+
+class LMCacheConnector(NativeClient):
+    """The class for the adapter type `native_plugin`, which passes only names and bytes.
+
+    LMCache passes its `adapter_params`, which are the arguments of PrefixCache.
+    """
+
+    def __init__(self, namespace: str = "lmcache", **options: Any) -> None:
+        super().__init__(open_cache(namespace, **options))
+        _log.warning('with LMCache\'s "native_plugin", objd cannot tell dtypes apart, and may '
+                     'evict the prefixes that are used most. Set "type": "plugin" and '
+                     '"class_name": "LMCacheAdapter"')

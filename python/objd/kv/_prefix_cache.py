@@ -24,6 +24,7 @@ from objd.kv._calls import Call, Calls, Step
 from objd.kv._holds import Holds
 from objd.kv._link import Pool, memory_file
 from objd.kv._paged import Blocks, Layout
+from objd.kv._touches import Touches
 from objd.kv._transfers import Transfer, transfer_of
 
 _LOG_SECONDS = 10.0  # an engine makes hundreds of calls a second while its daemon is away
@@ -40,6 +41,7 @@ class Hits(concurrent.futures.Future[list[bool]]):
 
     size = 0  # when it is done: the bytes of the pages that are True
     _pages: Transfer | None = None
+    _failure: str | None = None
 
     def detach(self) -> None:
         """Returns when the call no longer uses its pages. Those that it has not copied are False.
@@ -133,6 +135,7 @@ class PrefixCache:
         self._closed = False
         self._running: set[concurrent.futures.Future[None]] = set()
         self._calls = Calls(self._store.socket, timeout, lookup_timeout, hold_bytes)
+        self._touches = Touches(self._look_up_uncounted)
         self._loop = asyncio.SelectorEventLoop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="objd kv", daemon=True)
         self._thread.start()
@@ -171,6 +174,23 @@ class PrefixCache:
     def exists(self, keys: Iterable[str]) -> Hits:
         """Tells which pages the cluster has. One can still be evicted before it is read."""
         return self._submit(self._calls.exists, keys)
+
+    def touch(self, keys: Iterable[str]) -> None:
+        """Counts as a use of the pages, and returns at once. A full node evicts later keys first.
+
+        An engine calls it for the prefix that it serves from its own cache. objd would otherwise
+        evict that prefix, and no other engine could use the pages after it.
+        """
+        if isinstance(keys, str):
+            _batches.several(keys)
+        if os.getpid() == self._pid and not self._closed:
+            self._touches.add(keys)
+
+    def check(self) -> str | None:
+        """Returns why lookups fail, or None if they work. It waits like exists() for its result."""
+        hits = self._look_up_uncounted([""])
+        hits.result()
+        return hits._failure
 
     def hold(self, keys: Iterable[str], seconds: float | None = 30.0) -> Held:
         """Fetches the leading pages that exist and fit into `hold_bytes`, and pins them.
@@ -214,6 +234,7 @@ class PrefixCache:
         with self._lock:
             was_closed, self._closed = self._closed, True
         if not was_closed:
+            self._touches.drop_waiting()
             concurrent.futures.wait(self._running.copy())
             self._calls.close()
             self._loop.call_soon_threadsafe(self._loop.stop)
@@ -231,6 +252,10 @@ class PrefixCache:
             raise ClosedError("a forked child has no threads of its parent: make a new PrefixCache")
         if self._closed:
             raise ClosedError("the prefix cache is closed")
+
+    def _look_up_uncounted(self, keys: list[str]) -> Hits:
+        """_run() counts misses only for the step `exists` itself."""
+        return self._submit(functools.partial(self._calls.exists), keys)
 
     def _submit(self, step: Step, keys: Iterable[str], pages: Blocks | Iterable[Any] | None = None,
                 hits: Hits | None = None) -> Hits:
@@ -255,13 +280,13 @@ class PrefixCache:
                 self._running.add(task)
             task.add_done_callback(self._running.discard)
         except Exception as error:
-            self._report(error)
+            self._report(error, hits)
             hits.set_result([False] * len(names))
         return hits
 
     async def _run(self, hits: Hits, step: Step, call: Call) -> None:
         if (error := await self._calls.run(step, call)) is not None:
-            self._report(error)
+            self._report(error, hits)
         results = [call.outcomes.get(index) is True for index in range(len(call.names))]
         hits.size = sum(size for size, is_hit in zip(call.pages.sizes, results) if is_hit)
         self.bytes_written += call.stored_bytes
@@ -278,9 +303,10 @@ class PrefixCache:
         hits._pages = None
         hits.set_result(results)
 
-    def _report(self, error: Exception) -> None:
+    def _report(self, error: Exception, hits: Hits) -> None:
         self.errors += 1
+        hits._failure = f"{type(error).__name__}: {str(error) or 'objd does not answer'}"
         if (now := time.monotonic()) >= self._quiet_until:
             self._quiet_until = now + _LOG_SECONDS
-            _log.warning("the prefix cache counts an error as a miss (%d so far): %s: %s",
-                         self.errors, type(error).__name__, str(error) or "objd does not answer")
+            _log.warning("the prefix cache counts an error as a miss (%d so far): %s",
+                         self.errors, hits._failure)

@@ -1,72 +1,75 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The storage backend for SGLang's hierarchical cache.
-
-An exception would end a thread of SGLang. The code that asks SGLang's objects for pages therefore
-runs in generators, so that the prefix cache catches its exceptions.
-"""
+"""The storage backend for SGLang's hierarchical cache."""
 import collections
 import contextlib
 import importlib
+import itertools
 import logging
-import re
 import time
 import types
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from sglang.srt.mem_cache import hicache_storage
 
 from objd import _naming
-from objd._core import Borrowed
 from objd.kv._prefix_cache import PrefixCache, leading_hits
+from objd.kv._sglang_names import KV, Names
+from objd.kv._sglang_pools import Pages, try_pool
+from objd.kv._sglang_prefixes import usable_lengths
+from objd.kv._sglang_release import Release, refusal
+from objd.kv._sglang_weights import Weights
 
-_KV = "kv"  # SGLang's name of the pool that every model has
-# In a model with MLA, SGLang lets only the first tensor rank write these pools. Each rank writes
-# its own shard of "mamba". An unknown pool counts as sharded, since that can only cost hits.
-_REPLICATED = re.compile(r"kv|swa|indexer|draft\w*|deepseek_v4\w*")
-_OPTIONS = ("store", "socket", "timeout", "lookup_timeout")
+_CACHE_OPTIONS = ("store", "socket", "timeout", "lookup_timeout")
+_OPTIONS = (*_CACHE_OPTIONS, "namespace", "weights")
 _METRICS_MODULES = ("sglang.srt.observability.metrics_collector", "sglang.srt.metrics.collector")
 _READ, _WRITE = "prefetch", "backup"  # as SGLang's metrics call them
 _SAMPLES_MAX = 4096  # SGLang collects them only if its metrics are on
 
 _Waiter = Callable[[], list[bool]]
+_Move = tuple[str, Sequence[str], Any]  # a pool's name, the keys, and the slots of their tokens
 
 _log = logging.getLogger("objd")
 
 
 class SGLangStorage(hicache_storage.HiCacheStorage):
-    """Stores each page as one object. The extra configuration has the options of PrefixCache."""
+    """Stores each page as one object. The extra configuration has the options of PrefixCache.
+
+    A set-up that cannot work raises ValueError when the backend is made or a pool is registered.
+    Every later failure is a miss.
+    """
+
+    rank_keyed_mha_drafts = True  # each tensor rank of an MLA model then writes its draft's heads
 
     def __init__(self, storage_config: Any, _: object = None) -> None:
-        config, extra = storage_config, storage_config.extra_config or {}
-        self._cache = PrefixCache(f"sglang:{extra.get('namespace') or config.model_name}",
-                                  **{name: extra[name] for name in _OPTIONS if name in extra})
-        _naming.warn_of_ignored(extra.keys() - {*_OPTIONS, "namespace"}, (*_OPTIONS, "namespace"),
+        extra = storage_config.extra_config or {}
+        _naming.warn_of_ignored(extra.keys() - {*_OPTIONS}, _OPTIONS,
                                 "correct the extra configuration")
-        self._is_mla = config.is_mla_model
-        self._tensor_rank = f"tp{config.tp_rank}of{config.tp_size}"
-        context = f"cp{getattr(config, 'attn_cp_rank', 0)}of{getattr(config, 'attn_cp_size', 1)}"
-        order = "parts" if extra.get("interface_v1") else "flat"  # of the bytes in a page
-        self._other_ranks = f"pp{config.pp_rank}of{config.pp_size}-{context}-{order}"
+        self._release = Release()
+        self._weights = Weights(self._release, extra.get("weights"))
+        self._names = Names(self._release, storage_config, self._weights, extra.get("namespace"))
+        self._passes_flat_pages = not extra.get("interface_v1")
         # The pages and the GiB/s of each batch.
         self._samples = {kind: collections.deque[tuple[int, float]](maxlen=_SAMPLES_MAX)
                          for kind in (_READ, _WRITE)}
-        self._pools: dict[str, Any] = {}
+        self._pages: dict[str, Pages] = {}
         self._prefixes: dict[str, str] = {}
         self._registered: set[int] = set()
+        try:
+            self._cache = PrefixCache(self._names.namespace, **{
+                name: extra[name] for name in _CACHE_OPTIONS if name in extra})
+        except (TypeError, ValueError) as error:
+            raise refusal(f"{error}. Correct the extra configuration") from None
 
     def register_mem_pool_host(self, mem_pool_host: Any) -> None:
         self.mem_pool_host = mem_pool_host
-        self.register_mem_host_pool_v2(mem_pool_host, _KV)
+        self.register_mem_host_pool_v2(mem_pool_host, KV)
 
     def register_mem_host_pool_v2(self, host_pool: Any, host_pool_name: str) -> None:
-        # The host's dtype is uint8 for every kind of FP8.
-        dtype = getattr(getattr(host_pool, "device_pool", None), "dtype", None)
-        traits = [getattr(host_pool, name, "") for name in ("layout", "page_size", "dtype")]
-        self._prefixes[host_pool_name] = "-".join(
-            map(str, [self._rank(host_pool_name), host_pool_name, *traits, dtype])
-        ).replace("torch.", "")
-        self._pools[host_pool_name] = host_pool
+        name = getattr(host_pool_name, "value", host_pool_name)  # it may be a member of PoolName
+        is_flat = name == KV and self._passes_flat_pages
+        self._pages[name], shape = try_pool(self._release, name, host_pool, is_flat)
+        self._prefixes[name] = self._names.prefix(name, host_pool, [shape, is_flat])
         allocator = getattr(host_pool, "allocator", None)  # it has files with "allocator": "shm"
         for file, memory in zip(getattr(allocator, "fds", ()), getattr(allocator, "mms", ())):
             try:
@@ -77,38 +80,44 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
                 _log.warning("reads into SGLang's pool take a copy: %s", str(error))
 
     def batch_exists(self, keys: Sequence[str], extra_info: object = None) -> int:
-        return leading_hits(self._cache.exists(self._keys(_KV, keys)).result())
+        return leading_hits(self._look_up([KV], keys, extra_info)[KV])
 
     def batch_get_v1(self, keys: Sequence[str], host_indices: Any,
                      extra_info: object = None) -> list[bool]:
-        return self._move(_READ, _KV, keys, host_indices)()
+        return self._move(_READ, [(KV, keys, host_indices)], extra_info)[KV]
 
     def batch_set_v1(self, keys: Sequence[str], host_indices: Any,
                      extra_info: object = None) -> list[bool]:
-        return self._move(_WRITE, _KV, keys, host_indices)()
+        return self._move(_WRITE, [(KV, keys, host_indices)], extra_info)[KV]
 
     def batch_exists_v2(self, keys: Sequence[str], pool_transfers: Sequence[Any] | None = None,
                         extra_info: object = None) -> Any:
-        """Finds the longest prefix for which each pool has all its pages, or its last ones."""
-        tails = {_KV: len(keys)}
-        for each in pool_transfers or ():
-            is_tail = each.hit_policy == "trailing_pages"
-            tails[each.name] = max(len(each.keys or ()), 1) if is_tail else len(keys)
-        lookups = {name: self._cache.exists(self._keys(name, keys)) for name in tails}
-        hits = {name: lookup.result() for name, lookup in lookups.items()}
-        length = leading_hits(hits[_KV])
-        while not all(all(hits[name][max(length - tails[name], 0):length]) for name in tails):
-            length -= 1
-        return hicache_storage.PoolTransferResult(length,
-                                                  dict.fromkeys(tails if length else (), length))
+        """Finds every prefix that all pools can restore, so that the ranks can agree on one."""
+        transfers = pool_transfers or ()
+        hits = self._look_up([KV, *(each.name for each in transfers)], keys, extra_info)
+        count = leading_hits(hits[KV])
+        common, longest = set(range(1, count + 1)), {KV: count}
+        for each in transfers:
+            lengths = usable_lengths(each, hits[each.name][:count])
+            common.intersection_update(lengths)
+            longest[each.name] = min(max(lengths, default=0), longest.get(each.name, count))
+        length = max(common, default=0)
+        if not self._release.is_strict:  # there, the pools' numbers also stand for loaded pages
+            longest = dict.fromkeys(longest, length)
+        result = hicache_storage.PoolTransferResult(
+            length, {name: pages for name, pages in longest.items() if pages})
+        result.restorable_prefix_pages = sorted(common)
+        return result
 
     def batch_get_v2(self, transfers: Sequence[Any],
                      extra_info: object = None) -> dict[str, list[bool]]:
-        return self._move_all(_READ, transfers)
+        return self._move(_READ, [(each.name, each.keys or (), each.host_indices)
+                                  for each in transfers], extra_info)
 
     def batch_set_v2(self, transfers: Sequence[Any],
                      extra_info: object = None) -> dict[str, list[bool]]:
-        return self._move_all(_WRITE, transfers)
+        return self._move(_WRITE, [(each.name, each.keys or (), each.host_indices)
+                                   for each in transfers], extra_info)
 
     # Without "interface_v1", SGLang passes flat copies of its pages to the next five methods.
     def exists(self, key: str) -> bool:
@@ -124,13 +133,12 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
     def batch_get(self, keys: Sequence[str], target_locations: Sequence[Any] | None = None,
                   target_sizes: object = None) -> list[Any]:
         pages = () if target_locations is None else target_locations
-        hits = self._start(_READ, self._keys(_KV, keys), pages)()
+        hits = self._start(_READ, KV, keys, pages)()
         return [pages[index] if hit else None for index, hit in enumerate(hits)]
 
     def batch_set(self, keys: Sequence[str], values: Sequence[Any] | None = None,
                   target_locations: object = None, target_sizes: object = None) -> bool:
-        pages = () if values is None else values
-        return all(self._start(_WRITE, self._keys(_KV, keys), pages)())
+        return all(self._start(_WRITE, KV, keys, () if values is None else values)())
 
     def get_stats(self) -> Any:
         """Returns SGLang's StorageMetrics of the batches since the last call, and the totals."""
@@ -148,25 +156,64 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
         return stats
 
     def clear(self) -> bool:
-        """Deletes the pages of this model, of all ranks."""
+        """Deletes the pages of this model, of all ranks and weights."""
         return self._cache.clear()
 
     def close(self) -> None:
         self._cache.close()
 
-    def _rank(self, pool: Any) -> str:
-        is_shared = self._is_mla and _REPLICATED.fullmatch(str(getattr(pool, "value", pool)))
-        return f"{'mla' if is_shared else self._tensor_rank}-{self._other_ranks}"
+    def _serves(self, pool: str) -> bool:
+        return pool in self._prefixes and not self._weights.have_changed()
 
     def _keys(self, pool: str, keys: Sequence[str]) -> list[str]:
-        """SGLang's keys are hashes of the tokens alone."""
-        prefix = self._prefixes.get(pool, f"{self._rank(pool)}-{pool}")
-        return [f"{prefix}/{key}" for key in keys]
+        return [f"{self._prefixes[pool]}{key}" for key in keys]
 
-    def _start(self, kind: str, keys: list[str], pages: Iterable[Any]) -> _Waiter:
+    def _touch_prefix(self, pools: Iterable[str], extra_info: object) -> None:
+        """The pages of a call are useless without those before, which SGLang serves by itself."""
+        if keys := getattr(extra_info, "prefix_keys", None):
+            prefixes = [self._prefixes[pool] for pool in dict.fromkeys(pools) if self._serves(pool)]
+            self._cache.touch(f"{prefix}{key}" for key, prefix in itertools.product(keys, prefixes))
+
+    def _look_up(self, pools: list[str], keys: Sequence[str],
+                 extra_info: object) -> dict[str, list[bool]]:
+        lookups = {pool: self._cache.exists(self._keys(pool, keys))
+                   for pool in dict.fromkeys(pools) if self._serves(pool)}
+        hits = {pool: lookups[pool].result() if pool in lookups else [False] * len(keys)
+                for pool in pools}
+        self._touch_prefix(pools, extra_info)
+        return hits
+
+    def _move(self, kind: str, moves: list[_Move], extra_info: object) -> dict[str, list[bool]]:
+        pools = [pool for pool, _, _ in moves]
+        if kind == _WRITE:
+            self._touch_prefix(pools, extra_info)  # or this write might evict it
+        elif self._registered and self._cache.check() is not None:
+            # Nothing can end a read into registered memory while the daemon is frozen.
+            return {pool: [False] * len(keys) for pool, keys, _ in moves}
+        results: dict[str, list[bool]] = {}
+        for pool, wait in zip(pools, [self._start_move(kind, *move) for move in moves]):
+            # SGLang takes one list for each pool, which must not hide an earlier transfer's miss.
+            is_whole = all(results.get(pool, ()))
+            results[pool] = [is_whole and is_hit for is_hit in wait()]
+        self._touch_prefix(pools, extra_info)  # so that objd evicts it after these pages
+        return results
+
+    def _start_move(self, kind: str, pool: str, keys: Sequence[str], slots: Any) -> _Waiter:
+        if pool not in self._pages:
+            return lambda: [False] * len(keys)
+        pages = self._pages[pool]
+        if kind == _WRITE:
+            return self._start(kind, pool, keys, pages.sources(len(keys), slots))
+        copies: list[Any] = []
+        wait = self._start(kind, pool, keys, pages.targets(len(keys), slots, copies))
+        return lambda: pages.settle(wait(), slots, copies)
+
+    def _start(self, kind: str, pool: str, keys: Sequence[str], pages: Iterable[Any]) -> _Waiter:
         """Starts a read or a write, and returns the function that waits for it."""
+        if not self._serves(pool):
+            return lambda: [False] * len(keys)
         cache, began = self._cache, time.perf_counter()
-        hits = (cache.read if kind == _READ else cache.write)(keys, pages)
+        hits = (cache.read if kind == _READ else cache.write)(self._keys(pool, keys), pages)
 
         def wait() -> list[bool]:
             if count := sum(results := hits.result()):
@@ -175,25 +222,3 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
             return results
 
         return wait
-
-    def _move(self, kind: str, pool: str, keys: Sequence[str], host_indices: Any) -> _Waiter:
-        return self._start(kind, self._keys(pool, keys), self._pages(pool, len(keys), host_indices))
-
-    def _move_all(self, kind: str, transfers: Sequence[Any]) -> dict[str, list[bool]]:
-        moves = [(each.name, self._move(kind, each.name, each.keys or (), each.host_indices))
-                 for each in transfers]
-        return {name: wait() for name, wait in moves}
-
-    def _pages(self, name: str, count: int, host_indices: Any) -> Iterator[list[Borrowed]]:
-        if count == 0:
-            return
-        pool = self._pools[name]
-        if len(host_indices) != count * pool.page_size:
-            raise ValueError(f"{len(host_indices)} tokens are not {count} pages of the pool {name}")
-        # A pool without memory has empty pages, which tell that the other pools have theirs.
-        places = pool.get_page_buffer_meta(host_indices) or ((), ())
-        parts = [Borrowed(address, size, pool) for address, size in zip(*places, strict=True)]
-        step, rest = divmod(len(parts), count)
-        if rest:
-            raise ValueError(f"{len(parts)} buffers are not {count} pages of the pool {name}")
-        yield from (parts[number * step:(number + 1) * step] for number in range(count))
