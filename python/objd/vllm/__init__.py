@@ -1,29 +1,40 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The plug-in for vLLM: a KV connector, and the load format `objd`."""
+"""The plug-in for vLLM: two KV connectors, and the load format `objd`."""
 import functools
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from objd.vllm._connector import ObjdConnector as ObjdConnector  # noqa: F401
+    from objd.vllm._offloading import (  # noqa: F401
+        ObjdOffloadingConnector as ObjdOffloadingConnector)
 
 __all__ = ["register"]
 
 
 @functools.cache  # vLLM may call it again, and refuses a name that it already has
 def register() -> None:
-    """Adds both to vLLM, which calls this in each of its processes through an entry point."""
+    """Adds all to vLLM, which calls this in each of its processes through an entry point."""
     from vllm.distributed.kv_transfer.kv_connector.factory import KVConnectorFactory
 
-    from objd.vllm import _loader
+    from objd.vllm import _checks, _loader
 
-    KVConnectorFactory.register_connector("ObjdConnector", __name__, "ObjdConnector")
+    for name in "ObjdConnector", "ObjdOffloadingConnector":
+        KVConnectorFactory.register_connector(name, __name__, name)
+    _checks.watch_configurations()
     _loader.register()
 
 
 def __getattr__(name: str) -> type:
-    """ObjdConnector derives from a class of vLLM, so only its users import that."""
-    if name != "ObjdConnector":
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from objd.vllm import _connector
+    """The connectors derive from classes of vLLM, so only their users import those."""
+    if name == "ObjdConnector":
+        from objd.vllm import _connector
 
-    return _connector.ObjdConnector
+        return _connector.ObjdConnector
+    if name == "ObjdOffloadingConnector":
+        from objd.vllm import _checks
+
+        _checks.check_release()  # an older vLLM lacks what the next module imports
+        from objd.vllm import _offloading
+
+        return _offloading.ObjdOffloadingConnector
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

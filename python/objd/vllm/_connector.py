@@ -1,17 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """vLLM's interface for KV connectors, from release 0.10.2 on."""
-import math
 from typing import Any
 
 from vllm.distributed.kv_transfer.kv_connector.v1.base import KVConnectorBase_V1, KVConnectorRole
 
-from objd.vllm._engine import caller_with, refusal
+from objd.vllm import _checks
+from objd.vllm._engine import BY_RANK, caller_with
 from objd.vllm._scheduler import SchedulerHalf
 from objd.vllm._steps import Step
 from objd.vllm._worker import WorkerHalf
-
-_OPTIONS: dict[str, tuple[type, ...]] = {
-    "socket": (str,), "namespace": (str,), "timeout": (int, float), "hold_bytes": (int,)}
 
 
 class ObjdConnector(KVConnectorBase_V1):
@@ -23,19 +20,21 @@ class ObjdConnector(KVConnectorBase_V1):
         super().__init__(vllm_config, role, *([] if kv_cache_config is None else [kv_cache_config]))
         transfer = vllm_config.kv_transfer_config
         self._options = transfer.kv_connector_extra_config
-        _check_options(self._options)
-        _check_model(vllm_config)
-        _check_features(vllm_config)
+        _checks.check_by_rank(vllm_config)
         if hasattr(transfer, "kv_load_failure_policy"):
             transfer.kv_load_failure_policy = "recompute"  # the default fails the request
         if role == KVConnectorRole.SCHEDULER:
             scheduler = caller_with("reset_prefix_cache")
-            # Another connector could load blocks of other weights, on which saves would depend.
-            if scheduler.vllm_config.kv_transfer_config.kv_connector == "MultiConnector":
-                raise refusal("as a part of MultiConnector", "make it the only connector")
+            _checks.check_partners(scheduler.vllm_config.kv_transfer_config, BY_RANK)
+            _checks.warn(vllm_config, BY_RANK)
             self._scheduler = SchedulerHalf(vllm_config, scheduler)
 
     # The scheduler calls these.
+
+    def on_new_request(self, request: Any) -> None:
+        """vLLM would not let such a request wait for a new salt, so it reads no cached block."""
+        if getattr(request, "prefix_cache_hit_limit", None):
+            request.prefix_cache_hit_limit = 0
 
     def get_num_new_matched_tokens(self, request: Any,
                                    num_computed_tokens: int) -> tuple[int | None, bool]:
@@ -93,46 +92,3 @@ class ObjdConnector(KVConnectorBase_V1):
     def shutdown(self) -> None:
         if hasattr(self, "_worker"):
             self._worker.close()
-
-
-def _check_options(options: dict[str, Any]) -> None:
-    for name, value in options.items():
-        if name not in _OPTIONS:
-            raise ValueError(f"ObjdConnector has no option {name!r}: use {', '.join(_OPTIONS)}")
-        is_text = str in _OPTIONS[name]
-        if type(value) not in _OPTIONS[name] or not (value if is_text else 0 < value < math.inf):
-            raise ValueError(f"ObjdConnector's option {name!r} is {value!r}: pass a "
-                             f"{'non-empty' if is_text else 'positive'} "
-                             f"{_OPTIONS[name][-1].__name__}")
-
-
-def _check_model(config: Any) -> None:
-    model = config.model_config
-    for applies, kind in (
-            (model.is_encoder_decoder, "an encoder-decoder model"),
-            (model.is_attention_free or model.is_hybrid, "a model with state-space layers"),
-            (model.runner_type != "generate", f"a {model.runner_type} model")):
-        if applies:
-            raise refusal(f"{model.model}, which is {kind}")
-    # A rank's checksum does not cover the experts of other engines.
-    if (config.parallel_config.data_parallel_size > 1 and config.load_config.load_format != "objd"
-            and any(size for name, size in vars(model.hf_text_config).items()
-                    if name.endswith("_experts"))):
-        raise refusal("experts with --data-parallel-size", "add --load-format objd")
-
-
-def _check_features(config: Any) -> None:
-    parallel, draft = config.parallel_config, getattr(config.speculative_config, "method", None)
-    for applies, feature in (
-            (parallel.decode_context_parallel_size > 1, "--decode-context-parallel-size"),
-            (getattr(parallel, "prefill_context_parallel_size", 1) > 1,
-             "--prefill-context-parallel-size"),
-            # Each rank has a scheduler there, and they would decide differently.
-            (parallel.distributed_executor_backend == "external_launcher"
-             and parallel.world_size > 1, "several ranks under external_launcher"),
-            # The scales would depend on a server's first request.
-            (getattr(config.cache_config, "calculate_kv_scales", False), "--calculate-kv-scales"),
-            # A draft model's keys and values depend on the token after the page.
-            (draft not in (None, "ngram", "suffix"), f"speculative decoding with {draft}")):
-        if applies:
-            raise refusal(feature, "start vLLM without one of the two")

@@ -8,6 +8,8 @@ from typing import Any
 import torch
 import vllm
 
+from objd.vllm import _weights
+
 FINGERPRINT_BITS = 128
 _CHUNK_WORDS = 1 << 20  # bounds the further memory on a device, which vLLM has nearly filled
 
@@ -18,6 +20,11 @@ _SETTINGS = {
     "cache_config": "block_size cache_dtype sliding_window",
     "parallel_config": "tensor_parallel_size pipeline_parallel_size enable_expert_parallel",
 }
+# These settings for media change no page. Any other does, also one that a later vLLM adds.
+_HARMLESS_FOR_MEDIA = {
+    "limit_per_prompt", "mm_ipc_gpu_memory_gb", "mm_processor_cache_gb", "mm_processor_cache_type",
+    "mm_shm_cache_buffer_name", "mm_shm_cache_max_object_size_mb", "mm_tensor_ipc",
+    "skip_mm_profiling"}
 
 
 def digest(*values: object) -> str:
@@ -30,9 +37,42 @@ def settings(config: Any) -> str:
     media = config.model_config.multimodal_config
     return digest(
         vllm.__version__, model,
-        [getattr(media, name, None) for name in ("mm_processor_kwargs", "video_pruning_rate")],
+        [None, None] if media is None else sorted(
+            each for each in vars(media).items() if each[0] not in _HARMLESS_FOR_MEDIA),
         [getattr(getattr(config, part), name, None)
          for part, names in _SETTINGS.items() for name in names.split()])
+
+
+def of_rank(worker: Any) -> str:
+    """Names all that a worker's part of a page depends on, but the request. vLLM 0.36 or later."""
+    config, drafts = worker.vllm_config, worker.vllm_config.speculative_config
+    model, cache = config.model_config, config.cache_config
+    layers = sorted(config.compilation_config.static_forward_context.items())
+    groups = worker.model_runner.kv_cache_config.kv_cache_groups
+    return digest(
+        settings(config), _weights.source(model), model.code_revision, model.model_class_overrides,
+        model.quantization_config, config.attention_config.use_non_causal,
+        config.attention_config.indexer_kv_dtype, cache.kv_cache_layout,
+        cache.kv_sharing_fast_prefill,
+        [type(getattr(layer, "impl", None)) for _, layer in layers],
+        [group.kv_cache_specs for group in groups],
+        drafts and drafts.method, config.num_hash_lookahead_tokens,
+        [weights(each) for each in (worker.get_model(), worker.get_draft_model())
+         if each is not None])
+
+
+def has_known_inputs(request: Any) -> bool:
+    """An adapter's name and path do not tell which values the workers have loaded for it.
+
+    A resumable request may take tokens back.
+    """
+    return (request.lora_request is None and not getattr(request, "resumable", False)
+            and getattr(request, "prompt_embeds", None) is None)
+
+
+def is_hash(identifier: str) -> bool:
+    """Any other identifier of media, such as a request's number, means nothing elsewhere."""
+    return re.fullmatch("[0-9a-f]{64,}", identifier) is not None
 
 
 def weights(model: Any) -> str:
@@ -74,13 +114,9 @@ class RequestKeys:
         self._chain = [root]
         self._media = [(each.mm_position.offset, each.mm_position.length, each.identifier)
                        for each in request.mm_features or ()]
-        # An identifier that is no hash, such as a request's number, means nothing elsewhere.
         self._ends = [offset // page_size for offset, _, name in self._media
-                      if not (with_media and re.fullmatch("[0-9a-f]{64,}", name))]
-        # An adapter's name and path do not tell which values the workers have loaded for it.
-        # A resumable request may take tokens back.
-        if (request.lora_request is not None or getattr(request, "resumable", False)
-                or getattr(request, "prompt_embeds", None) is not None):
+                      if not (with_media and is_hash(name))]
+        if not has_known_inputs(request):
             self._ends.append(0)
 
     def between(self, first: int, end: int) -> list[str]:

@@ -76,6 +76,11 @@ class SchedulerHalf:
 
     def match(self, request: Any, computed: int) -> int | None:
         """Returns how many further tokens all ranks hold, or None if the request must wait."""
+        if getattr(request, "skip_reading_external_kv", False):
+            # vLLM runs it now, with the blocks that it has found under the salt that it had.
+            if getattr(request, "prefix_cache_hit_limit", None) == 0:
+                self._enter_epoch(request)
+            return 0
         if (state := self._enter_epoch(request)) is None:
             return None
         self._parked.discard(state)

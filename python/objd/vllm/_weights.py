@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which weights a worker process of vLLM holds. The loader says so, and the connector asks."""
 import uuid
+from typing import Any
 
 _identity: str | None = None
 
@@ -11,6 +12,11 @@ def identity() -> str | None:
     It is the same in all processes that have loaded the same save or files.
     """
     return _identity
+
+
+def source(model_config: Any) -> object:
+    """Names where the weights have come from, in objd or elsewhere."""
+    return _identity or (model_config.model, model_config.revision)
 
 
 def begin_change() -> None:

@@ -131,7 +131,7 @@ class WorkerHalf:
         """A rank's pages depend on the weights of all ranks, so each clears bits of its own."""
         model = self._worker.model_runner.model_config
         fingerprint = int(_keys.digest(
-            self._settings, _weights.identity() or (model.model, model.revision),
+            self._settings, _weights.source(model),
             _keys.weights(self._worker.get_model())), 16)
         zeros = {self._rank * FINGERPRINT_BITS + bit for bit in range(FINGERPRINT_BITS)
                  if not fingerprint >> bit & 1}
