@@ -1,44 +1,72 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/steps/engines_environment.sh -- vLLM on the CPU, for the absolute path $build. Sets `prefix` and
-# `engines_variables`. OBJ_ENGINES_PREFIX may name an environment. Needs ci/tier_steps.sh.
+# ci/steps/engines_environment.sh -- vLLM on the CPU, for the absolute path $build. Each use_* function
+# sets `prefix`. Source it after ci/tier_steps.sh.
 # shellcheck shell=bash disable=SC2034,SC2154
+pinned_vllm=0.36.0
 
-# The extension loads only into the version of Python that it was built for.
-version=$(compgen -G "$build/python/objd/_core.cpython-*.so" | sed -E 's/.*cpython-3([0-9]+).*/3.\1/')
-vllm="vllm=0.10.2=*py${version/./}*"
-packages=('pytorch=2.10.0=cpu_mkl*' 'transformers>=4.55.2,<5' numpy scipy pyyaml pillow tqdm psutil
-  protobuf aiohttp cloudpickle regex py-cpuinfo sentencepiece setproctitle watchfiles msgspec blake3
-  cachetools cbor2 einops pybase64 python-json-logger partial-json-parser requests pydantic diskcache
-  fastapi gguf lark numba openai openai-harmony prometheus_client pyzmq tiktoken uvloop pytest fsspec
-  safetensors)
-
-# vLLM's package depends on CUDA. Only an install by URL leaves its dependencies unsolved.
-create_environment() {
-  local url
-  if ! url=$(micromamba search --json --override-channels --channel conda-forge "$vllm" \
-    | grep -oP '"url": "\K[^"]+' | sort -V | tail -n 1); then
-    echo "conda-forge has no $vllm: name an environment with vLLM in OBJ_ENGINES_PREFIX"
-    return 1
-  fi
-  rm -rf "$prefix"
-  conda_create "$prefix" "python=$version" "${packages[@]}"
-  micromamba install --yes --quiet --no-pyc --prefix "$prefix" "$url"
-  touch "$prefix/complete"
-}
-
-# Each list has an environment of its own, so that no clone replaces one that another is using.
-digest=$(echo "$vllm ${packages[*]}" | sha256sum | cut -c 1-12)
+# The extension loads only into the version of Python that the build was configured for.
+python_version=3.$(grep -m 1 -oP '^build python/objd/_core\.cpython-3\K\d+' "$build/build.ninja")
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/objd
-prefix=$(realpath -m "${OBJ_ENGINES_PREFIX:-$cache/engines-$version-$digest}")
-if [ -z "${OBJ_ENGINES_PREFIX:-}" ]; then
+
+# use_cached NAME FUNCTION ARGUMENT...: the function fills $prefix, unless an earlier run has.
+# Each text of it has an environment of its own, so that no clone replaces one that another is using.
+use_cached() {
+  local name=$1
+  shift
+  prefix=$cache/$name-$python_version-$({ declare -f "$1" && echo "$*"; } | sha256sum | cut -c 1-12)
   mkdir -p "$cache"
   (
-    flock 9  # other clones share the cache
-    if [ ! -e "$prefix/complete" ]; then create_environment; fi
+    flock 9
+    if [ ! -e "$prefix/complete" ]; then
+      rm -rf "$prefix"
+      "$@"
+      touch "$prefix/complete"
+    fi
   ) 9> "$prefix.lock"
-fi
+}
+
+create_uv() { conda_create "$prefix" uv; }
+use_cached uv create_uv
+uv=$prefix/bin/uv
+
+# The makers' wheel for GPUs, without the kernels that only those can use. Nothing is compiled.
+create_vllm() {
+  local only_for_gpus='flashinfer|tilelang|nvidia-|quack|tokenspeed|humming|PyNvVideo|instanttensor|fastsafetensors|torchcodec'
+  "$uv" venv --quiet --no-python-downloads --python "$python_version" "$prefix"
+  "$uv" pip install --quiet --python "$prefix" --no-deps "vllm==$1"
+  sed -n 's/^Requires-Dist: //p' "$prefix"/lib/*/site-packages/vllm-*.dist-info/METADATA \
+    | grep -viE "extra ==|^($only_for_gpus)" \
+    | "$uv" pip install --quiet --python "$prefix" --requirements - pytest nixl
+  HF_HUB_DISABLE_TELEMETRY=1 "$prefix/bin/hf" download --quiet HuggingFaceTB/SmolLM2-135M-Instruct \
+    config.json tokenizer.json tokenizer_config.json model.safetensors --local-dir "$prefix/model"
+}
+
+use_vllm() { use_cached "vllm-$1" create_vllm "$1"; }
+
+newest_vllm() {
+  echo vllm | "$uv" pip compile --quiet --no-deps --no-python-downloads --python-version "$python_version" - \
+    | sed -n 's/^vllm==//p'
+}
+
+# conda-forge's package of vLLM depends on CUDA. Only an install by URL leaves its dependencies unsolved.
+create_oldest_vllm() {
+  local url vllm="vllm=0.10.2=*py${python_version/./}*"
+  if ! url=$(micromamba search --json --override-channels --channel conda-forge "$vllm" \
+    | grep -oP '"url": "\K[^"]+' | sort -V | tail -n 1); then
+    echo "conda-forge has no $vllm"
+    return 1
+  fi
+  conda_create "$prefix" "python=$python_version" 'pytorch=2.10.0=cpu_mkl*' 'transformers>=4.55.2,<5' numpy \
+    scipy pyyaml pillow tqdm psutil protobuf aiohttp cloudpickle regex py-cpuinfo sentencepiece \
+    setproctitle watchfiles msgspec blake3 cachetools cbor2 einops pybase64 python-json-logger \
+    partial-json-parser requests pydantic diskcache fastapi gguf lark numba openai openai-harmony \
+    prometheus_client pyzmq tiktoken uvloop pytest fsspec safetensors
+  micromamba install --yes --quiet --no-pyc --prefix "$prefix" "$url"
+}
+
+use_oldest_vllm() { use_cached oldest-vllm create_oldest_vllm; }
 
 # Without a cache of bytecode, each of a server's processes would compile vLLM anew.
 engines_variables=("PYTHONPATH=$build/python:$PWD/tests:$PWD/tests/python" PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
-  PYTHONDONTWRITEBYTECODE= "PYTHONPYCACHEPREFIX=$cache/bytecode"
+  PYTHONDONTWRITEBYTECODE= "PYTHONPYCACHEPREFIX=$cache/bytecode" "VLLM_CACHE_ROOT=$cache/vllm"
   "PATH=$build/tools/objd:$build/tools/objctl:$PATH")

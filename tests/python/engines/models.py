@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A tiny Llama with random weights, and the tokens that transformers makes with it."""
+"""Tiny models with random weights, and the tokens that transformers makes with them."""
 import random
 
 import tokenizers
@@ -10,12 +10,18 @@ WORDS = 512
 # With weights this large, a single wrong page changes the tokens.
 TINY = dict(vocab_size=WORDS, hidden_size=128, intermediate_size=256, num_hidden_layers=4,
             num_attention_heads=4, num_key_value_heads=2, max_position_embeddings=1024,
-            initializer_range=0.15, eos_token_id=None, architectures=["LlamaForCausalLM"])
+            head_dim=32, initializer_range=0.15, bos_token_id=None, eos_token_id=None,
+            pad_token_id=None)
+STATES = dict(kind="lfm2", layer_types=["conv", "full_attention"] * 2, conv_dim=128, block_dim=128,
+              block_auto_adjust_ff_dim=False)
 
 
-def make(seed=0, **settings):
+def make(seed=0, kind="llama", **settings):
     torch.manual_seed(seed)
-    return transformers.LlamaForCausalLM(transformers.LlamaConfig(**{**TINY, **settings})).eval()
+    config = transformers.AutoConfig.for_model(kind, **{**TINY, **settings})
+    model = transformers.AutoModelForCausalLM.from_config(config).eval()
+    config.architectures = [type(model).__name__]
+    return model
 
 
 def save(model, folder, weights=True):

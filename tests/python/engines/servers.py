@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs `vllm serve`, and talks to it as its clients do."""
 import contextlib
+import gc
 import http.client
+import importlib
 import itertools
 import json
 import os
@@ -11,22 +13,56 @@ import signal
 import subprocess
 import sys
 import time
+import traceback
 
 import psutil
 
+import plain_cpu
 import support
 
 START_DEADLINE = 600
-ANSWER_DEADLINE = 120
-ON_CPU = ["--dtype", "float32", "--enforce-eager", "--swap-space", "0", "--max-num-seqs", "4",
-          "--host", "127.0.0.1", "--enable-prompt-tokens-details"]
+ANSWER_DEADLINE = 180
+ON_CPU = ["--dtype", "float32", "--enforce-eager", "--max-num-seqs", "4", "--host", "127.0.0.1",
+          "--enable-prompt-tokens-details", "--block-size", "16",
+          *(["--swap-space", "0"] if plain_cpu.IS_OLDEST else ["--kv-cache-memory-bytes", "64M"])]
 ports = itertools.count(8000)  # the network namespace is the run's own
+
+
+def start_shell(command, variables, log):
+    return subprocess.Popen(command, shell=True, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                            env=variables, start_new_session=True).pid
+
+
+def start_fork(command, variables, log):
+    """Runs the command's `vllm` in a fork, which saves each of its processes half a minute."""
+    printed = subprocess.check_output(
+        ["bash", "-c", f'vllm() {{ env -0; printf "\\0"; printf "%s\\0" "$@"; }}; {command}'],
+        env=variables, text=True)
+    exported, arguments = (part.strip("\0").split("\0") for part in printed.split("\0\0"))
+    main = importlib.import_module("vllm.entrypoints.cli.main").main
+    for name in "vllm.entrypoints.cli.serve", "vllm.v1.engine.core", "plain_cpu.worker":
+        importlib.import_module(name)
+    gc.freeze()
+    if pid := os.fork():
+        return pid
+    try:
+        os.setsid()
+        for descriptor in 1, 2, sys.stdout.fileno(), sys.stderr.fileno():  # pytest's too
+            os.dup2(log.fileno(), descriptor)
+        os.environ.update((each.split("=", 1) for each in exported),
+                          VLLM_WORKER_MULTIPROC_METHOD="fork")
+        sys.argv = ["vllm", *arguments]
+        main()
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        os._exit(1)
 
 
 class Server:
     """Starts a shell command with further options. Its log is in the new folder."""
 
-    def __init__(self, folder, command, options, **variables):
+    def __init__(self, folder, command, options, *, forks=not plain_cpu.IS_OLDEST, **variables):
         assert [name for name, link in psutil.net_if_stats().items() if link.isup] == ["lo"], \
             "run this with tests/python/engines/isolated"
         self.folder, self.port = folder, next(ports)
@@ -34,10 +70,9 @@ class Server:
         options = shlex.join([*ON_CPU, "--port", str(self.port), *options])
         variables.update(OBJ_SERVER_FOLDER=str(folder),
                          PATH=f"{sys.prefix}/bin:{os.environ['PATH']}")
-        with open(folder / "log", "w") as log:
-            self.process = subprocess.Popen(
-                f"{command.strip()} {options}", shell=True, stdin=subprocess.DEVNULL, stdout=log,
-                stderr=log, env={**os.environ, **variables}, start_new_session=True)
+        with open(folder / "log", "a") as log:
+            self.process = psutil.Process((start_fork if forks else start_shell)(
+                f"{command.strip()} {options}", {**os.environ, **variables}, log))
 
     def __enter__(self):
         return self
@@ -45,18 +80,23 @@ class Server:
     def __exit__(self, *_):
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
+        with contextlib.suppress(psutil.NoSuchProcess):
+            self.process.wait()
 
     def log(self):
-        return (self.folder / "log").read_text(errors="replace")[-12000:]
+        return (self.folder / "log").read_text(errors="replace")
+
+    def starts(self):
+        deadline = time.monotonic() + START_DEADLINE
+        while support.is_running(self.process.pid) and time.monotonic() < deadline:
+            with contextlib.suppress(ConnectionRefusedError):
+                return self.call("GET", "/health") is not None
+            time.sleep(0.2)
+        return False
 
     def wait_until_ready(self):
-        deadline = time.monotonic() + START_DEADLINE
-        while self.process.poll() is None and time.monotonic() < deadline:
-            with contextlib.suppress(ConnectionRefusedError):
-                return self.call("GET", "/health")
-            time.sleep(0.2)
-        raise RuntimeError(f"vLLM did not start:\n{self.log()}")
+        if not self.starts():
+            raise RuntimeError(f"vLLM did not start:\n{self.log()[-12000:]}")
 
     def _send(self, method, path, body=None):
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=ANSWER_DEADLINE)
@@ -67,20 +107,20 @@ class Server:
         with contextlib.closing(connection):
             response = connection.getresponse()
             text = response.read().decode()
-        assert response.status == 200, f"{text}\n{self.log()}"
+        assert response.status == 200, f"{text}\n{self.log()[-3000:]}"
         return text
 
-    def call(self, method, path):
-        return self._receive(self._send(method, path))
+    def call(self, method, path, body=None):
+        return self._receive(self._send(method, path, body and json.dumps(body)))
 
-    def submit(self, prompt, count=12, **options):
+    def submit(self, prompt, count, **options):
         """Returns a request for answer(). Its close() aborts it."""
         return self._send("POST", "/v1/completions", json.dumps(dict(
             prompt=prompt, max_tokens=count, temperature=0, return_token_ids=True, **options)))
 
     def answer(self, request):
         """Returns the new tokens, and the number of the prompt's tokens that were reused."""
-        answer = json.loads(self._receive(request))
+        answer = self.last_answer = json.loads(self._receive(request))
         details = answer["usage"]["prompt_tokens_details"] or {"cached_tokens": 0}
         return answer["choices"][0]["token_ids"], details["cached_tokens"]
 
@@ -90,8 +130,8 @@ class Server:
         return sum(map(float, values))
 
     @contextlib.contextmanager
-    def paused_before_read(self, prompt, count=12):
-        """Yields a request whose pages the connector has promised. Needs pausing.Scheduler."""
+    def paused_before_read(self, prompt, count):
+        """Yields a request whose pages the connector has promised. Needs oldest/pausing.py."""
         (self.folder / "pause").touch()
         try:
             request = self.submit(prompt, count)

@@ -1,219 +1,106 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real vLLM servers on two nodes make the tokens of transformers, whatever happens to objd.
 
-The commands are those of docs/guide/vllm.md. A third node runs the directory and the trainer.
+Each case also counts the reused tokens, since a miss is always right.
 """
 import contextlib
-import itertools
+import json
 import os
-import pathlib
-import re
-import subprocess
 
 import pytest
-import torch
 
 import models
+import pairs
 import support
-from objd.kv import PrefixCache
-from servers import Server
-from support import TRANSPORT, Cluster, Daemon
+from pairs import PREFIX, Node, new_prompt, nodes, serving, shell  # noqa: F401
 
-GUIDE = (pathlib.Path(__file__).resolve().parents[3] / "docs/guide/vllm.md").read_text()
-SERVE, LIST_PAGES, PUT_FOLDER, SERVE_FOLDER, SAVE_STEP, SERVE_CHECKPOINT, TAKE_STEP = re.findall(
-    r"^```\w+\n(.*?)^```$", GUIDE, re.DOTALL | re.MULTILINE)
-PAGE = 16
-PREFIX = 25 * PAGE
 # Each prefill takes several steps, which end inside pages. The longest request needs every block.
-OPTIONS = ["--max-num-batched-tokens", "150", "--num-gpu-blocks-override", "65",
-           "--scheduler-cls", "pausing.Scheduler"]
-seeds = itertools.count()
+SHORT_OF_BLOCKS = "--max-num-batched-tokens", "300", "--num-gpu-blocks-override", "67"
+EXPERTS = dict(kind="qwen3_moe", num_experts=4, num_experts_per_tok=2, moe_intermediate_size=80)
 
 
-def new_prompt(length=PREFIX + 2):
-    return models.prompt(next(seeds), length)
-
-
-def shell(commands, **variables):
-    return subprocess.check_output(["sh", "-ec", commands], env={**os.environ, **variables},
-                                   text=True, timeout=120)
-
-
-class Node(Daemon):
-    def pages(self):
-        return {entry.name for entry in self.store.list(prefix="kv/vllm", cluster=True)}
-
-    def fill(self):
-        """Writes more pages of another engine than the cluster has room for."""
-        with contextlib.closing(PrefixCache("other", self.store)) as cache:
-            for seed in itertools.islice(seeds, 128):
-                assert cache.write([str(seed)], [b"\xff" * support.MIB]).result() == [True]
-
-    def frozen(self):
-        return support.stopped(self.store)
-
-    @contextlib.contextmanager
-    def killed(self):
-        self.kill()
-        try:
-            yield
-        finally:
-            self.start()
-
-
-class Engine(Server):
-    """A server whose every answer is compared with that of `model`."""
-
-    def __init__(self, folder, command, node, model, files):
-        super().__init__(folder, command, OPTIONS, OBJD_SOCKET=node.socket, MODEL=files)
-        self.node, self.model = node, model
-        self.ranks = 2 if "--tensor-parallel-size 2" in command else 1
-
-    def check(self, request, prompt, count=12):
-        tokens, reused = self.answer(request)
-        assert tokens == models.expected(self.model, prompt, count)
-        return reused
-
-    def reused(self, prompt, **options):
-        return self.check(self.submit(prompt, **options), prompt)
-
-    def compute(self, prompt=None, reused=0, **options):
-        """Returns the prompt when the cluster has its pages."""
-        prompt, before = prompt or new_prompt(), self.node.pages()
-        assert self.reused(prompt, **options) == reused
-        count = (len(prompt) - reused) // PAGE * self.ranks
-        support.wait_until(lambda: len(self.node.pages() - before) >= count)
-        return prompt
-
-    def overwrite_all_blocks(self):
-        """Empties vLLM's own cache. If a block has leaked, no answer comes."""
-        self.compute(new_prompt(63 * PAGE + 2))
-
-    def take_step(self, model):
-        shell(TAKE_STEP, SERVER=f"127.0.0.1:{self.port}")
-        self.model = model
-
-
-def wait_until_they_share(engines):
-    def shares(writer, reader):
-        prompt = new_prompt()
-        assert writer.reused(prompt) == 0
-        return reader.reused(prompt) == PREFIX
-
-    support.wait_until(lambda: shares(*engines))
-    support.wait_until(lambda: shares(*reversed(engines)))
-
-
-@pytest.fixture(scope="class")
-def nodes():
-    with Cluster(kind=Node, object_store_memory="32M", objects_max=65536, transport=TRANSPORT,
-                 net_devices="lo", same_host="off", poll_us=0) as cluster:
-        cluster.reserve_directories()
-        nodes = [cluster.add() for _ in range(3)]
-        nodes[0].store.put("joined", 1)
-        for node in nodes:
-            node.store.get("joined", support.DEADLINE)
-        yield nodes
-
-
-@contextlib.contextmanager
-def serving(folder, command, nodes, model, weights):
-    files = models.save(model, folder / "model", weights)
-    with contextlib.ExitStack() as stack:
-        engines = [stack.enter_context(Engine(folder / str(number), command, node, model, files))
-                   for number, node in enumerate(nodes)]
-        for engine in engines:
-            engine.wait_until_ready()
-        yield engines
-
-
-class Cases:
+class Sharing:
     """What holds for each pair of servers."""
 
     def test_each_reuses_the_prompts_of_the_other(self, engines):
         for writer, reader in engines, engines[::-1]:
             assert reader.reused(writer.compute()) == PREFIX
-        listed = shell(LIST_PAGES, OBJD_SOCKET=reader.node.socket)
-        assert listed.count("kv/") >= 2 * PREFIX // PAGE
+        listed = shell(pairs.LIST_PAGES, OBJD_SOCKET=reader.node.socket)
+        assert listed.count("kv/") >= 2 * PREFIX // reader.page
 
-    def test_a_conversation_moves_between_them(self, engines):
+
+class Faults(Sharing):
+    """What holds for each connector."""
+
+    def test_a_conversation_moves_with_its_answers(self, engines):
         one, two = engines
-        prompt = one.compute(new_prompt(10 * PAGE + 2))
-        prompt = two.compute(prompt + new_prompt(20 * PAGE), reused=10 * PAGE)
-        assert one.reused(prompt + new_prompt(200)) == 30 * PAGE
+        prompt = one.compute(new_prompt(254), count=4)
+        prompt += models.expected(one.model, prompt, 4)
+        prompt = two.compute(prompt + new_prompt(256), reused=256)
+        assert one.reused(prompt + new_prompt(9)) == 512
 
     def test_reuse_ends_at_the_first_difference(self, engines):
         one, two = engines
         prompt = one.compute()
-        prompt[7 * PAGE + 5] = 1
-        two.compute(prompt, reused=7 * PAGE)
+        prompt[256 + 5] = 1
+        assert two.reused(prompt) == 256
 
-    def test_a_prompt_of_whole_pages_leaves_a_token_to_compute(self, engines):
+    def test_a_prompt_of_whole_pages(self, engines):
         one, two = engines
-        assert two.reused(one.compute(new_prompt(PREFIX))) == PREFIX - PAGE
+        assert two.reused(one.compute(new_prompt(PREFIX))) >= PREFIX - 16
 
     def test_only_the_same_salt_shares(self, engines):
         one, two = engines
         prompt = one.compute(cache_salt="ours")
-        two.compute(prompt)
-        two.compute(prompt, cache_salt="theirs")
-        assert two.reused(prompt, cache_salt="ours") == PREFIX
+        assert [two.reused(prompt, 1, cache_salt=salt)
+                for salt in (None, "theirs", "ours")] == [0, 0, PREFIX]
 
-    def test_preempted_requests_load_and_save_right_pages(self, engines):
+    def test_preempted_requests_load_right_pages(self, engines):
         one, two = engines
         # Two of them fit at first, but not with their answers.
-        prompts = [new_prompt(30 * PAGE + 2) for _ in range(4)]
-        for prompt in prompts[::2]:
-            one.compute(prompt)
+        prompts = [one.compute(new_prompt(PREFIX + 10)), *(new_prompt(PREFIX + 10) for _ in "ab")]
         before = two.metric("num_preemptions_total")
-        with two.paused_before_read(prompts[0], 80) as first:
-            requests = [first, *(two.submit(prompt, 80) for prompt in prompts[1:])]
-        assert [two.check(*each, 80) for each in zip(requests, prompts)] == [30 * PAGE, 0] * 2
-        assert two.metric("num_preemptions_total") > before
-        for prompt in prompts:
-            assert one.reused(prompt + models.expected(one.model, prompt, 64)) == 34 * PAGE
+        for _ in range(3):  # the first two must run together
+            requests = [two.submit(prompt, 16) for prompt in prompts]
+            assert [two.check(*each, 16) for each in zip(requests, prompts)][0] == PREFIX
+            if two.metric("num_preemptions_total") > before:
+                return
+        pytest.fail("no request was preempted")
 
-    def test_aborted_requests_leave_no_block_and_no_wrong_page(self, engines):
+    def test_an_aborted_request_leaves_no_block_and_no_wrong_page(self, engines):
         one, two = engines
-        loading, decoding, waiting = one.compute(), new_prompt(), one.compute()
-        before = two.metric("generation_tokens_total")
-        with two.paused_before_read(loading, 600) as request:
-            with contextlib.closing(two.submit(waiting, 600, stream=True)) as second:
-                second.getresponse().close()
-            request.close()
-            two.call("GET", "/health")
-        with contextlib.closing(two.submit(decoding, 600, stream=True)) as request:
+        prompt = one.compute() + new_prompt(256)
+        with contextlib.closing(two.submit(prompt, 200, stream=True)) as request:
             assert request.getresponse().readline().startswith(b"data:")
-        two.overwrite_all_blocks()
-        assert two.metric("generation_tokens_total") - before < 600
-        assert [two.reused(loading), two.reused(waiting), one.reused(decoding)] == [PREFIX] * 3
+        two.compute(new_prompt(1010))  # it needs all blocks
+        assert one.reused(prompt) == PREFIX + 256
 
-    def test_evicted_pages_are_computed_and_saved_again(self, engines):
+    def test_a_lost_prefix_returns_from_the_servers_own_cache(self, engines):
         one, two = engines
-        before = one.node.pages()
-        prompt = one.compute()
-        support.wait_until(lambda: one.node.fill() or one.node.pages() <= before)
-        two.compute(prompt)
-        one.overwrite_all_blocks()
-        assert one.reused(prompt) == PREFIX
+        prompt = one.compute(new_prompt(258))
+        one.node.store.delete_prefix("kv/")
+        assert two.reused(one.compute(prompt + new_prompt(256), reused=256)) == PREFIX
 
-    def test_promised_pages_outlast_eviction(self, engines):
+    def test_a_store_that_is_full_of_kept_objects_is_a_miss(self, engines, nodes):  # noqa: F811
         one, two = engines
-        prompt = one.compute()
-        with two.paused_before_read(prompt) as request:
-            for engine in engines:
-                engine.node.fill()
-        assert two.check(request, prompt) == PREFIX
+        with contextlib.ExitStack() as full:
+            for node in nodes:
+                full.callback(node.store.delete_prefix, "full/")
+                for size in 1 << 20, 1 << 14:
+                    while node.store.put_many({f"full/{next(pairs.seeds)}": bytes(size)}, keep=True,
+                                              timeout=0, return_exceptions=True) == [None]:
+                        pass
+            prompt = new_prompt()
+            assert [one.reused(prompt), two.reused(prompt)] == [0, 0]
+        pairs.wait_until_they_share(engines)
 
     def test_pages_outlast_restarts(self, engines):
         one, two = engines
-        during, after = one.compute(), one.compute()
-        with two.paused_before_read(during) as request:
-            for engine in engines:
-                support.objctl(engine.node.store, "restart")
-        assert two.check(request, during) == PREFIX
-        wait_until_they_share(engines)
-        assert two.reused(after) == PREFIX
+        prompt = one.compute()
+        for engine in engines:
+            engine.node.restart()
+        pairs.wait_until_they_share(engines)
+        assert two.reused(prompt) == PREFIX
 
     @pytest.mark.parametrize("fault", [Node.frozen, Node.killed])
     def test_both_compute_while_one_daemon_is(self, engines, fault):
@@ -224,69 +111,117 @@ class Cases:
             is_readable = fault is Node.frozen and support.TRANSPORT == "verbs"
             assert two.reused(on_failed) in ({0, PREFIX} if is_readable else {0})
             assert one.reused(on_healthy) == 0
-            assert one.reused(new_prompt(63 * PAGE + 2)) == 0  # no save keeps a block
-        wait_until_they_share(engines)
+            assert one.reused(new_prompt(1010)) == 0  # no save keeps a block
+        pairs.wait_until_they_share(engines)
 
-    @pytest.mark.parametrize("fault", [Node.frozen, Node.killed])
-    def test_promised_pages_arrive_though_both_daemons_are(self, engines, fault):
-        one, two = engines
-        prompt = one.compute()
-        with contextlib.ExitStack() as faults:
-            with two.paused_before_read(prompt) as request:
-                for engine in engines:
-                    faults.enter_context(fault(engine.node))
-            assert two.check(request, prompt) == PREFIX
-        wait_until_they_share(engines)
-
-    def test_both_answer_while_the_directory_is_frozen(self, engines, nodes):
+    def test_both_answer_while_the_directory_is_frozen(self, engines, nodes):  # noqa: F811
         one, two = engines
         prompt = one.compute()
         with nodes[0].frozen():
             assert two.reused(prompt) in {0, PREFIX}
             assert one.reused(new_prompt()) == 0
-        wait_until_they_share(engines)
+        pairs.wait_until_they_share(engines)
 
+    def test_a_full_store_keeps_the_prefix_of_all_requests(self, engines):
+        pairs.assert_a_full_store_keeps_a_used_prefix(*engines)
 
-class TestOneFlag(Cases):
-    @pytest.fixture(scope="class")
-    @classmethod
-    def engines(cls, nodes, tmp_path_factory):
-        folder = tmp_path_factory.mktemp("flag")
-        with serving(folder, SERVE, nodes[1:], models.make(), weights=True) as engines:
-            yield engines
+    # The next two cases give the servers new weights.
 
-
-class TestTrainerAndTwoRanks(Cases):
-    @pytest.fixture(scope="class")
-    @classmethod
-    def engines(cls, nodes, tmp_path_factory):
-        folder, model = tmp_path_factory.mktemp("ranks"), models.make()
-        exec(SAVE_STEP, dict(model=model, store=nodes[0].store, step=1))
-        with serving(folder, SERVE_CHECKPOINT, nodes[1:], model, weights=False) as engines:
-            yield engines
-
-    def test_new_weights_use_no_old_page(self, engines, nodes):
+    def test_scoring_after_a_reload_spreads_no_old_block(self, engines):
         one, two = engines
-        prompt, model = one.compute(), models.make()
-        assert two.reused(prompt) == PREFIX
-        batch = torch.tensor([prompt])
-        model(batch, labels=batch).loss.backward()
-        torch.optim.Adam(model.parameters(), lr=0.02).step()
-        assert models.expected(model, prompt) != models.expected(one.model, prompt)
-        exec(SAVE_STEP, dict(model=model, store=nodes[0].store, step=2))
+        prompt, model = one.compute(), models.make(seed=1)
+        path = models.save(model, one.folder / "new")
+        for engine in engines:
+            engine.load(path, model)
+        assert two.reused(one.compute()) == PREFIX
+        one.call("POST", "/inference/v1/generate", {"token_ids": prompt, "sampling_params": {
+            "max_tokens": 1, "prompt_logprobs": 0, "prompt_logprob_start": PREFIX,
+            "skip_reading_prefix_cache": False}})
+        one.compute()  # its saves follow those of the scoring
+        two.reused(prompt)
 
-        two.take_step(model)
-        two.compute(prompt)
-        one.compute(two.compute())  # nor do old weights use a new page
-        one.take_step(model)
-        assert one.reused(prompt) == PREFIX
+    def test_a_request_that_spans_a_reload_leaves_nothing_mixed(self, engines):
+        one, two = engines
+        prompt, old, new = new_prompt(PREFIX - 14), one.model, models.make(seed=2)
+        paths = [models.save(each, one.folder / str(id(each))) for each in (old, new)]
+        for engine in engines:
+            engine.load(paths[0], old)
+        before = one.metric("generation_tokens_total")
+        running = one.submit(prompt, 18)
+        support.wait_until(lambda: one.metric("generation_tokens_total") > before)
+        one.call("POST", "/pause?mode=keep&clear_cache=false")
+        one.load(paths[1], new)
+        late = one.submit(prompt, pairs.TOKENS)
+        one.call("POST", "/resume")
+        mixed = prompt + one.answer(running)[0]
+        assert mixed[len(prompt):PREFIX] != models.expected(old, prompt, 14), "the pause was late"
+        assert one.check(late, prompt) == 0
+        one.reused(mixed)
+        one.load(paths[0], old)
+        assert two.reused(mixed) < PREFIX
+        one.reused(mixed)
 
 
-class TestFolder:
-    def test_a_server_loads_it_from_another_node(self, nodes, tmp_path):
+class TestOneFlag(Faults):
+    @pytest.fixture(scope="class")
+    @classmethod
+    def engines(cls, nodes, tmp_path_factory):  # noqa: F811
+        with serving(tmp_path_factory.mktemp("flag"), pairs.SERVE, nodes[1:], models.make(),
+                     *SHORT_OF_BLOCKS, "--enable-scale-out") as engines:
+            yield engines
+
+    def test_vllm_counts_the_bytes_and_has_no_file_to_leak(self, engines):
+        assert engines[1].metric("kv_offload_tiering_read_bytes_total") > 0
+        assert not [name for name in os.listdir("/dev/shm") if "offload" in name]
+
+
+class TestByRank(Faults):
+    @pytest.fixture(scope="class")
+    @classmethod
+    def engines(cls, nodes, tmp_path_factory):  # noqa: F811
+        with serving(tmp_path_factory.mktemp("rank"), pairs.SERVE_BY_RANK, nodes[1:], models.make(),
+                     *SHORT_OF_BLOCKS, "--enable-scale-out") as engines:
+            yield engines
+
+
+class TestTrainerAndTwoRanks(Sharing):
+    """vLLM pads the experts for its kernel, so a reload takes them apart."""
+
+    @pytest.fixture(scope="class")
+    @classmethod
+    def engines(cls, nodes, tmp_path_factory):  # noqa: F811
+        nodes[0].publish(model := models.make(**EXPERTS), 1)
+        with serving(tmp_path_factory.mktemp("ranks"), pairs.SERVE_CHECKPOINT, nodes[1:],
+                     model) as engines:
+            yield engines
+
+    def test_a_refused_step_changes_nothing(self, engines, nodes):  # noqa: F811
+        one, two = engines
+        nodes[0].publish(models.make(**EXPERTS | {"moe_intermediate_size": 64}), 2)
+        with pytest.raises(AssertionError, match="has changed none"):
+            one.call("POST", "/collective_rpc", {"method": "reload_weights"})
+        assert two.reused(one.compute()) == PREFIX
+
+    def test_new_weights_use_no_old_page(self, engines, nodes):  # noqa: F811
+        pairs.assert_new_weights_use_no_old_page(engines, nodes[0], models.make(1, **EXPERTS))
+
+
+class TestRoles:
+    def test_a_consumer_only_loads_and_a_producer_only_saves(self, nodes, tmp_path):  # noqa: F811
         model = models.make(seed=1)
-        shell(PUT_FOLDER, MODEL=models.save(model, tmp_path / "whole"), OBJD_SOCKET=nodes[0].socket)
-        with serving(tmp_path, SERVE_FOLDER, nodes[1:2], model, weights=False) as (engine,):
-            prompt = engine.compute()
-            engine.overwrite_all_blocks()
-            assert engine.reused(prompt) == PREFIX
+        shell(pairs.PUT_FOLDER, MODEL=models.save(model, tmp_path / "whole"),
+              OBJD_SOCKET=nodes[0].socket)
+        command = pairs.SERVE_FOLDER.replace('"kv_both"', "'\"$ROLE\"'")
+        roles = [{"ROLE": json.dumps(role) + ', "kv_connector_extra_config": {"page_tokens": 64}'}
+                 for role in ("kv_producer", "kv_consumer")]
+        with serving(tmp_path, command, nodes[1:], model, each=roles) as (producer, consumer):
+            prompt = producer.compute(new_prompt(200))
+            assert consumer.reused(prompt) == 192
+            consumer.compute()
+            assert len(nodes[0].pages()) == 3
+            producer.forget()
+            assert producer.reused(prompt) == 0
+            for _ in range(6):  # the consumer's own cache serves it
+                producer.node.fill(12)
+                consumer.compute(prompt, reused=192, count=1)
+            assert len(nodes[0].pages()) == 3

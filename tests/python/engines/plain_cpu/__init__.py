@@ -1,20 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A platform plug-in that runs an unedited vLLM on the CPU, without its compiled kernels."""
-import sys
-from unittest.mock import MagicMock
+"""A platform plug-in that runs an unedited vLLM on the CPU, without its compiled kernels.
 
-# vLLM imports these, but a dense model does not use them.
-for name in ("compressed_tensors", "compressed_tensors.quantization",
-             "prometheus_fastapi_instrumentator"):
-    sys.modules.setdefault(name, MagicMock(__spec__=None))
+Triton's interpreter runs the small kernels of the model runner for GPUs. Import this before vLLM.
+"""
+import importlib.metadata
+import os
+
+IS_OLDEST = importlib.metadata.version("vllm").startswith("0.10.")
+
+if IS_OLDEST:
+    from plain_cpu import oldest
+else:
+    # With an empty CUDA_VISIBLE_DEVICES, vLLM accepts a Triton that has no device.
+    os.environ.update(TRITON_INTERPRET="1", CUDA_VISIBLE_DEVICES="",
+                      VLLM_CPU_OMP_THREADS_BIND="nobind")
 
 
 def platform():
-    return "plain_cpu.host.Platform"
+    return "plain_cpu.oldest.host.Platform" if IS_OLDEST else "plain_cpu.host.Platform"
 
 
-def models():
-    """Saves the subprocess in which vLLM would inspect the class."""
-    from vllm import ModelRegistry
-    from vllm.model_executor.models.llama import LlamaForCausalLM
-    ModelRegistry.register_model("LlamaForCausalLM", LlamaForCausalLM)
+def register():
+    if IS_OLDEST:
+        return oldest.register()
+    from vllm.platforms import PlatformEnum
+    from vllm.v1.kv_offload.cpu.platforms.factory import DeviceRuntimeFactory
+    DeviceRuntimeFactory.register(PlatformEnum.CPU, "plain_cpu.copies", "Runtime")

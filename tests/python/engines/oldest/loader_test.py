@@ -63,10 +63,17 @@ def reload_in_place(worker):
 
 
 def reload_by_iterator(worker):
-    """Makes the calls of vLLM's later releases."""
+    """Makes the calls of vLLM's later releases, whose executor is as this one before 0.36."""
     from vllm.model_executor.model_loader import get_model_loader
-    loader, model = get_model_loader(worker.model_runner.load_config), worker.get_model()
-    model.load_weights(loader.get_all_weights(worker.model_config, model))
+
+    def reload():
+        loader, model = get_model_loader(worker.model_runner.load_config), worker.get_model()
+        tensors = loader.get_all_weights(worker.model_config, model)
+        model.model.norm.weight.data.zero_()  # they take the model apart
+        model.load_weights(tensors)
+
+    with mock.patch.object(worker.model_runner, "reload_weights", reload):
+        worker.reload_weights()
 
 
 def start_again(worker):
