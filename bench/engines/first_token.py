@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures vLLM's time to the first token with objd, with files, and without a connector.
 
-Run it with the Python of the tier `engines`. "vLLM" in docs/performance.md has the method.
+Run it with the tier `engines`' Python for vLLM 0.10.2, whose steps need no interpreter of kernels.
+"vLLM" in docs/internals/figures.md has the method.
 """
 import argparse
 import contextlib
@@ -107,12 +108,12 @@ def start_again_isolated(build: pathlib.Path, is_quick: bool) -> None:
         compare.require_optimised(build)
     os.execve(TESTS / "engines/isolated", ["isolated", sys.executable, *sys.argv], {
         **os.environ, isolation.OUTER_NETWORK: os.readlink("/proc/self/ns/net"), "UCX_TLS": "tcp",
-        "PATH": f"{build}/tools/objd:{os.environ['PATH']}",
+        "PATH": f"{build}/tools/objd:{build}/tools/objctl:{os.environ['PATH']}",
         "PYTHONPATH": f"{HERE}:{TESTS}:{TESTS.parent}:{build}/python"})
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+def isolated_arguments(parser: argparse.ArgumentParser) -> argparse.Namespace:
+    """Returns only in a network namespace of the run's own."""
     parser.add_argument("--build", type=pathlib.Path, default=HERE.parents[1] / "build",
                         metavar="FOLDER", help="objd's build folder (default: build)")
     parser.add_argument("--quick", action="store_true",
@@ -120,6 +121,11 @@ def main() -> None:
     arguments = parser.parse_args()
     if not isolation.is_isolated():
         start_again_isolated(arguments.build.resolve(), arguments.quick)
+    return arguments
+
+
+def main() -> None:
+    arguments = isolated_arguments(argparse.ArgumentParser(description=__doc__))
     with tempfile.TemporaryDirectory(prefix="engines-", dir="/dev/shm") as folder:
         times = measure(pathlib.Path(folder), 1 if arguments.quick else ROUNDS)
     if arguments.quick:
