@@ -77,7 +77,8 @@ class ObjdLoader(model_loader.BaseModelLoader):
 
         with contextlib.ExitStack() as held:
             weights, tensors = self._prepare(model, model_config, held, in_place=False)
-            return overwrite(held.pop_all(), weights, tensors)
+            still_held = held.pop_all()
+        return overwrite(still_held, weights, tensors)
 
     def _prepare(self, model: Any, config: Any, held: contextlib.ExitStack,
                  in_place: bool) -> tuple[Weights, _Tensors]:

@@ -93,7 +93,8 @@ def test_the_connector_refuses_by_name(configure, options, flags, words):
 
 
 @pytest.mark.parametrize("hold_bytes, words", [
-    (1 << 45, f"MiB of /dev/shm.*lower hold_bytes.*use {OLD}"), (1, "holds no page: pass at least")])
+    (1 << 45, f"MiB of /dev/shm.*lower hold_bytes.*use {OLD}"),
+    (1, "holds no page: pass at least")])
 def test_a_server_names_what_its_memory_lacks(folders, tmp_path, hold_bytes, words):
     flag = json.dumps(transfer(NEW, hold_bytes=hold_bytes))
     with Server(tmp_path / "server", f"vllm serve {folders['dense']}",
