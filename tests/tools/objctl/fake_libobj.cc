@@ -190,6 +190,13 @@ int obj_create_with_async(obj_client*, const obj_id* id, uint64_t data_bytes,
   return begin(status, request);
 }
 
+int obj_copy(const obj_copy_part* parts, size_t count, uint32_t) {
+  for (size_t i = 0; i < count; i++) {
+    std::memcpy(parts[i].destination, parts[i].source, parts[i].size_bytes);
+  }
+  return OBJ_OK;
+}
+
 int obj_seal_async(obj_client*, obj_buffer* buffer, obj_request** request) {
   if (const int status = planned("obj_seal")) return begin(status, request);
   for (auto& [id, object] : store().objects) {
