@@ -47,8 +47,9 @@ class ObjdLoader(model_loader.BaseModelLoader):
                                                                  **kwargs)
         if not _ranks.may_raise():
             # Such a rank must leave vLLM's whole reload, which would take its model apart.
-            worker = _engine.caller_with("model_runner")
-            worker.reload_weights = _reporting(True)(worker.reload_weights)
+            with contextlib.suppress(ValueError):  # a program may load a model without the worker
+                worker = _engine.caller_with("model_runner")
+                worker.reload_weights = _reporting(True)(worker.reload_weights)
         self._is_reload = False
         try:
             return super().load_model(vllm_config, model_config, *args, **kwargs)
