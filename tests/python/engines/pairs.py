@@ -168,8 +168,8 @@ def assert_new_weights_use_no_old_page(engines, trainer, model):
 
 def assert_a_full_store_keeps_a_used_prefix(one, two):
     """The second and later requests take all of it from the device, and end inside a page."""
-    prefix = one.compute()[:PREFIX]
-    for _ in range(6):
+    prefix, unused = one.compute()[:PREFIX], one.compute()
+    for _ in range(10):  # a full node first hands its pages to the others
         one.node.fill(12)
         one.compute(prefix + new_prompt(2), reused=PREFIX, count=1)
-    assert two.reused(prefix + new_prompt(2)) == PREFIX
+    assert [two.reused(unused), two.reused(prefix + new_prompt(2))] == [0, PREFIX]

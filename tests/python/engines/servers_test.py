@@ -221,7 +221,7 @@ class TestRoles:
             assert len(nodes[0].pages()) == 3
             producer.forget()
             assert producer.reused(prompt) == 0
-            for _ in range(6):  # the consumer's own cache serves it
+            for _ in range(10):  # the consumer's own cache serves it
                 producer.node.fill(12)
                 consumer.compute(prompt, reused=192, count=1)
             assert len(nodes[0].pages()) == 3
