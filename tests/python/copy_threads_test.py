@@ -164,6 +164,14 @@ def cache_read(store, stack):
 
 
 @case
+def cache_read_of_held_page(store, stack):
+    cache, results = cache_of(store, stack), []
+    cache.write(["a"], [DATA]).result()
+    assert stack.enter_context(cache.hold(["a"])).result() == [True]
+    return lambda: results.append(read_page(cache)), results.pop
+
+
+@case
 def cache_read_into_blocks(store, stack):
     cache, target = cache_of(store, stack), np.zeros((180, 2, PIECE), "u1")
     cache.write(["a"], [DATA]).result()

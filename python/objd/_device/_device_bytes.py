@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from objd._device import _devices
+from objd import _core
 from objd._device._devices import Staging
 
 Cut = tuple[int, int, int]  # the index of a part, its first byte, and the end
@@ -56,7 +57,7 @@ def fill(staging: Staging, target: DeviceBytes | memoryview, data: memoryview) -
             memory[:] = data[start:end]
             target.copy(staging, start, memory, up=True)
     elif data:
-        target.cast("B")[:len(data)] = data
+        _core.copy_into(target.cast("B")[:len(data)], data)
 
 
 def flat_bytes(tensor: Any) -> Any:
