@@ -70,6 +70,10 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
         is_flat = name == KV and self._passes_flat_pages
         self._pages[name], shape = try_pool(self._release, name, host_pool, is_flat)
         self._prefixes[name] = self._names.prefix(name, host_pool, [shape, is_flat])
+        # A frozen daemon keeps a read into registered memory from ending, and under this policy a
+        # request waits for that end.
+        if self._release.option("memory", "hicache_storage_prefetch_policy") == "wait_complete":
+            return
         allocator = getattr(host_pool, "allocator", None)  # it has files with "allocator": "shm"
         for file, memory in zip(getattr(allocator, "fds", ()), getattr(allocator, "mms", ())):
             try:

@@ -14,7 +14,7 @@ import numpy as np
 import safetensors.numpy
 
 import support
-from cache_guide import LMCACHE, SGLANG
+from cache_guide import LMCACHE, SGLANG, SGLANG_EXTRA
 
 START_DEADLINE = 600
 ANSWER_DEADLINE = 120
@@ -89,12 +89,15 @@ class Server:
         return self
 
 
+# With SGLang's default of a second, a slow machine would turn a hit into a miss.
+PATIENT_EXTRA = json.dumps({**SGLANG_EXTRA, "prefetch_timeout_base": 60})
+
+
 class SGLangServer(Server):
     def __init__(self, node, model, *options, has_objd=True):
         port, program = free_port(), pathlib.Path(__file__).with_name("sglang_on_cpu.py")
         own = [model if word == "MODEL" else word for word in SGLANG[3:]]
-        # With the default policy, a slow machine would turn a hit into a miss.
-        own += ["--hicache-storage-prefetch-policy", "wait_complete"]
+        own[own.index("--hicache-storage-backend-extra-config") + 1] = PATIENT_EXTRA
         super().__init__(node, port, [
             sys.executable, program, *(own if has_objd else ["--model-path", model]), *ON_CPU,
             "--host", "127.0.0.1", "--port", port, *options], "/model_info")

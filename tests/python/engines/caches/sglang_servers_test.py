@@ -12,15 +12,16 @@ import types
 import pytest
 
 import support
-from cache_guide import GUIDE, SGLANG_EXTRA, fill_twice, tokens, two_nodes, wait_for_reports
-from cache_servers import SGLangServer, write_llama
+from cache_guide import GUIDE, fill_twice, tokens, two_nodes, wait_for_reports
+from cache_servers import PATIENT_EXTRA, SGLangServer, write_llama
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     folder = tmp_path_factory.mktemp("models")
     base, tuned = write_llama(folder / "base", 1), write_llama(folder / "tuned", 2)
-    with two_nodes("16M") as (a, b), SGLangServer(a, base) as first, \
+    waiting = "--hicache-storage-prefetch-policy", "wait_complete"
+    with two_nodes("16M") as (a, b), SGLangServer(a, base, *waiting) as first, \
             SGLangServer(b, base, "--enable-metrics") as second, \
             SGLangServer(a, base, has_objd=False) as plain:
         for server in first, second, plain:
@@ -42,6 +43,7 @@ def test_a_server_reuses_the_pages_of_another_node(site):
     assert site.second.answer(prompt) == (right, 320)
     assert site.second.answer(prompt, cache_salt="other") == (right, 0)
     assert support.status(site.b.store)["buffers"]["bytes"] > 0
+    assert support.status(site.a.store)["buffers"]["bytes"] == 0  # its reads must be able to end
     longer = prompt[:300] + tokens(2, 200)
     site.second.flush()
     assert site.second.answer(longer) == (site.plain.answer(longer)[0], 256)
@@ -79,7 +81,7 @@ def test_a_frozen_or_dead_daemon_is_a_miss_until_it_returns(site):
 def test_new_weights_use_no_old_page_and_share_again_after_the_steps_of_the_guide(site):
     def send(server, method, path, body):
         body = body.replace("PATH", site.tuned)
-        body = body.replace("EXTRA", json.dumps(json.dumps(SGLANG_EXTRA)))
+        body = body.replace("EXTRA", json.dumps(PATIENT_EXTRA))
         server.call(method, path, json.loads(body) if body else None)
 
     update, *attach = re.findall(r"(?m)^\| `([A-Z]+) (/\S+)` \| (?:`(.*)`|none) \|$", GUIDE)
