@@ -38,11 +38,12 @@ class Node(support.Daemon):
     def pages(self):
         return {entry.name for entry in self.store.list(prefix="kv/vllm", cluster=True)}
 
-    def fill(self, mib=128):
-        """Writes pages of another engine, by default more than the cluster has room for."""
+    def fill(self, mib=64, size=support.MIB):
+        """Writes pages of another engine, by default more than the node has room for."""
         with contextlib.closing(PrefixCache("other", self.store)) as cache:
-            for seed in itertools.islice(seeds, mib):
-                assert cache.write([str(seed)], [b"\xff" * support.MIB]).result() == [True]
+            for _ in range(mib):
+                keys = list(map(str, itertools.islice(seeds, support.MIB // size)))
+                assert all(cache.write(keys, [b"\xff" * size] * len(keys)).result())
 
     def frozen(self):
         return support.stopped(self.store)
@@ -61,8 +62,10 @@ class Node(support.Daemon):
 
 @contextlib.contextmanager
 def three_nodes(memory):
+    """A full node evicts its pages, and hands none to the others."""
     with support.Cluster(kind=Node, object_store_memory=memory, objects_max=65536, poll_us=0,
-                         transport=support.TRANSPORT, net_devices="lo", same_host="off") as cluster:
+                         transport=support.TRANSPORT, net_devices="lo", same_host="off",
+                         pool="off") as cluster:
         cluster.reserve_directories()
         nodes = [cluster.add() for _ in range(3)]
         nodes[0].store.put("joined", 1)
@@ -166,10 +169,16 @@ def assert_new_weights_use_no_old_page(engines, trainer, model):
     assert one.reused(prompt) == PREFIX
 
 
+def fill_twice(node, use_prefix):
+    """A larger object than the pages would also evict the neighbours of the coldest one."""
+    size = max(entry.size for entry in node.store.list(prefix="kv/vllm"))
+    for _ in range(8):
+        node.fill(8, size)
+        use_prefix()
+
+
 def assert_a_full_store_keeps_a_used_prefix(one, two):
     """The second and later requests take all of it from the device, and end inside a page."""
     prefix, unused = one.compute()[:PREFIX], one.compute()
-    for _ in range(10):  # a full node first hands its pages to the others
-        one.node.fill(12)
-        one.compute(prefix + new_prompt(2), reused=PREFIX, count=1)
+    fill_twice(one.node, lambda: one.compute(prefix + new_prompt(2), reused=PREFIX, count=1))
     assert [two.reused(unused), two.reused(prefix + new_prompt(2))] == [0, PREFIX]

@@ -81,10 +81,10 @@ class Faults(Sharing):
         one.node.store.delete_prefix("kv/")
         assert two.reused(one.compute(prompt + new_prompt(256), reused=256)) == PREFIX
 
-    def test_a_store_that_is_full_of_kept_objects_is_a_miss(self, engines, nodes):  # noqa: F811
+    def test_a_store_that_is_full_of_kept_objects_is_a_miss(self, engines):
         one, two = engines
         with contextlib.ExitStack() as full:
-            for node in nodes:
+            for node in one.node, two.node:
                 full.callback(node.store.delete_prefix, "full/")
                 for size in 1 << 20, 1 << 14:
                     while node.store.put_many({f"full/{next(pairs.seeds)}": bytes(size)}, keep=True,
@@ -221,7 +221,6 @@ class TestRoles:
             assert len(nodes[0].pages()) == 3
             producer.forget()
             assert producer.reused(prompt) == 0
-            for _ in range(10):  # the consumer's own cache serves it
-                producer.node.fill(12)
-                consumer.compute(prompt, reused=192, count=1)
+            # The consumer's own cache serves it.
+            pairs.fill_twice(producer.node, lambda: consumer.compute(prompt, reused=192, count=1))
             assert len(nodes[0].pages()) == 3
