@@ -182,7 +182,7 @@ TEST_F(Commands, get_writes_an_object_to_a_file) {
   EXPECT_EQ(ran.out, "");
   EXPECT_EQ(read_file(path("out")), "bytes");
   EXPECT_EQ(store().views_held, 0);
-  EXPECT_EQ(store().open_flags, OBJ_READ_ONLY);
+  EXPECT_EQ(store().open_flags, OBJ_READ_ONLY | OBJ_COPY_THREADS);
 }
 
 // An object that is in storage or on another node takes a while.
