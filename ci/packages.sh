@@ -34,7 +34,7 @@ mpi_packages=(openmpi-bin libopenmpi-dev)
 test_packages=(
   libgtest-dev libgmock-dev libbenchmark-dev
   python3-swift       # an S3 server to test against
-  etcd-server openssl # an etcd to test against, and its certificates
+  etcd-server openssl # an etcd for the tests and the tiers chaos and soak, and its certificates
   etcd-client         # etcdctl, which the test of the guide for administrators calls
   fio                 # the yardstick of what is spilled
   e2fsprogs           # mkfs.ext4, for a disk that is frozen

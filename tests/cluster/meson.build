@@ -37,6 +37,7 @@ foreach name : ['returns', 'site_network']
   test('cluster/' + name, find_program('python3'), args: files(name + '_test.py'), suite: 'cluster', timeout: 300,
     kwargs: with_support)
 endforeach
+test('cluster/soak_verdict', find_program('python3'), args: ['-B', files('soak_verdict_test.py')], suite: 'unit')
 
 etcd_probe = executable('etcd_probe', 'etcd_probe.cc', dependencies: etcd_dep)
 foreach name : ['Store', 'Daemons']
