@@ -543,7 +543,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, hints, direct, payload, same_host, has_leader, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
+*cluster*: node, address, address_guarded, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether UCX's ports admit only peers that prove the secret; see *old_peers* in *objd.conf*(5).
 	refused_connections counts the connections that those ports have refused, and unproved_bytes what UCX has received
@@ -562,7 +562,8 @@ add new ones.
 
 	leader has the address of the directory that leads, its epoch, and the identity of its store. Without
 	has_leader it is null, and leader_trouble says why. With store_failing, store_trouble says why the leader
-	cannot store its decisions.
+	cannot store its decisions. admitted says that this node has applied the deletes that it had missed, and that the
+	leader knows its objects.
 
 	leader_figures has the last leader's nodes_alive, nodes_dead and objects, the memory_bytes and memory_limit_bytes of
 	its process, and since its start requests, busy_s and last_store_error. It is null with a leader of release 0.2.

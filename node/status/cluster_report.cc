@@ -348,6 +348,7 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"directory_trouble", text_or_null(objects.directory.trouble())},
        {"directories", json_of(objects.directory.replicas())},
        {"has_leader", objects.directory.has_leader()},
+       {"admitted", objects.membership.is_admitted()},
        {"leader", leader_json(objects.directory)},
        {"leader_trouble", leader_trouble_json(objects.directory)},
        {"leader_figures", json_of(health.figures)},
