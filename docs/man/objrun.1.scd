@@ -40,7 +40,7 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 	1 GiB for each of its ranks on the host. objd allocates the whole arena when it starts.
 
 *--spill* _FOLDER_
-	Write objects to disk when memory is full, instead of evicting them. Each daemon gets a new subfolder,
+	Write objects to disk when memory is full, instead of evicting them. Each host gets a new subfolder,
 	which is removed when the job ends. May be repeated. For storage that outlasts the job, or a bucket, set
 	*spill_directory* instead.
 
@@ -142,6 +142,9 @@ pods may be independent, it warns. A launcher that leaves no such sign, such as 
 Under torchrun the store lasts until the agents of all hosts have ended, in any way. Restarted workers find their
 objects, and so does a worker's second objrun. A shell may lie between torchrun and objrun, but both must run in one
 container.
+
+A daemon that has died starts again with the next attempt, and has the objects that were in its storage. Put with *--durable*
+what must survive that.
 
 The job may restart with fewer, more or other hosts. A lost host takes its copies along, so put what must survive with
 replicas. If that host ran the directory, another one takes over at the restart; *--join* programs on other hosts must then join

@@ -36,6 +36,8 @@ void Coordinator::on_running_message(PeerId peer, const Message& message) {
     if (!member.is_held) member.called_ranks = 0;
     stop_if_idle();
     if (phase_ == Phase::kRunning) deliveries_.push_back({peer, {"wait"}});
+  } else if (message.verb == "down") {
+    on_down(peer);
   } else if (message.verb == "done") {
     member.is_done = true;
     member.called_ranks = 0;
@@ -70,10 +72,11 @@ void Coordinator::begin_if_ready() {
   if (called_launch_.empty()) return;
   uint64_t ranks = 0;
   for (const auto& [peer, member] : members_) ranks += member.is_ready ? member.called_ranks : 0;
-  if (ranks < terms_.ranks) return;
+  if (ranks < terms_.ranks || (is_member(leader_) && !members_.at(leader_).is_ready)) return;
   std::set<uint32_t> absent = rank_nodes_;
   for (const auto& [peer, member] : members_) {
-    if (member.called_ranks != 0) absent.erase(member.node_id);
+    // A node that is forgotten while it starts would withhold its stored objects.
+    if (member.called_ranks != 0 || !member.is_ready) absent.erase(member.node_id);
   }
   for (const uint32_t node : absent) {
     if (is_member(leader_)) deliveries_.push_back({leader_, {"forget", {std::to_string(node)}}});
@@ -179,6 +182,14 @@ void Coordinator::on_ready(PeerId peer, const std::string& directory) {
     start_daemons();
   }
   run_if_ready();
+}
+
+// The other nodes must join the new directory, or it would not know their objects yet.
+void Coordinator::on_down(PeerId peer) {
+  for (auto& [other, member] : members_) {
+    if (other == peer || (peer == leader_ && !member.is_done)) member.is_ready = false;
+  }
+  if (!called_launch_.empty()) tell_all({"call", {called_launch_}});
 }
 
 // An idle host may have no wrapper left that could print it.

@@ -66,6 +66,7 @@ class Coordinator {
   bool admit(PeerId peer, const Message& hello);
   bool count_arrivals(const Member& member, uint32_t ranks);
   void on_ready(PeerId peer, const std::string& directory);
+  void on_down(PeerId peer);
   void on_warning(PeerId peer, const Message& warning);
   void run_if_ready();
   void stop_if_idle();

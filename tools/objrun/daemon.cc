@@ -221,6 +221,9 @@ std::optional<Daemon::Status> Daemon::status(const std::string& socket) {
     const auto& error = cluster["directory_trouble"];
     status.error = "objd cannot reach the job's directory at " + status.directory + ": " +
                    (error.is_string() ? error.get<std::string>() : "no answer");
+  } else if (cluster["admitted"] == false) {
+    // It withholds its stored objects until then, and a program would take them for absent.
+    status.error = "the job's directory at " + status.directory + " does not admit objd";
   }
   return status;
 }

@@ -44,7 +44,7 @@ class Daemon {
  public:
   struct Status {
     std::string directory;  // HOST:PORT; empty for a daemon that is alone
-    std::string error;      // why the directory is not connected; empty if it is
+    std::string error;      // why the directory has not admitted it; empty if it has
   };
 
   // Takes the objd beside this program, or else the one on PATH.

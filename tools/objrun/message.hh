@@ -25,7 +25,8 @@
 //     here JOB LOCAL_RANKS       the answer to call, of a host whose agent runs that launch
 //     done                       the named job has ended here, though guests may run
 //     more                       one more rank has come than this host has reported
-//     ready DIRECTORY            the daemon serves, and uses this directory
+//     ready DIRECTORY            the daemon serves, and uses this directory; repeated after call
+//     down                       the daemon has died; the next call starts it again
 //     idle [HELD] | busy         no rank runs or is expected here; one has come after all
 //                                HELD: the agent lives, and may start its ranks again
 //     warn TEXT                  the daemon reads without RDMA

@@ -126,8 +126,8 @@ class Supervisor {
       serve_wrappers(0);
       return !wrappers_.empty() && launch_.job.id == launch_id;
     };
-    membership_ =
-        std::make_unique<Membership>(launch_, has_objects() ? plan_.node_id : 0, expects_daemons);
+    const uint32_t node_id = has_objects() || has_records() ? plan_.node_id : 0;
+    membership_ = std::make_unique<Membership>(launch_, node_id, expects_daemons);
     const Outcome<bool> is_member = folder_ ? membership_->establish(ready_deadline_ns_, is_wanted)
                                             : std::unexpected(folder_.error());
     call_deadline_ns_ = obj::kForeverNs;
@@ -145,7 +145,8 @@ class Supervisor {
 
   void drop_coordinator() {
     membership_.reset();
-    is_daemon_starting_ = false;
+    if (is_reviving_) daemon_.stop(0);  // it may not answer an order to restart yet
+    is_daemon_starting_ = is_reviving_ = false;
     state_.on_coordinator_closed();
   }
 
@@ -154,19 +155,22 @@ class Supervisor {
     const bool awaits_call = call_deadline_ns_ != obj::kForeverNs;
     // The launch for which this host has joined may have failed, or another may have followed it.
     if (state_.is_new_member()) return !state_.is_gathering() || awaits_call;
-    // The directory has ended with this host's daemon.
-    if (launch_.may_restart() && plan_.directory.empty() && !daemon_.is_running()) return true;
+    // The directory's port may be taken. Any other cause recurs, and is told, in the next start.
+    if (is_reviving_ && !daemon_.is_running()) return true;
     const bool lacks_network =
         !membership_->admits_hosts() && launch_.job.local_ranks < launch_.job.ranks;
-    return now_ns > call_deadline_ns_ ||
-           (state_.is_gathering() && (lacks_network || (!awaits_call && !daemon_.is_running())));
+    return now_ns > call_deadline_ns_ || (state_.is_gathering() && lacks_network);
   }
 
   bool has_objects() const { return state_.has_started() && daemon_.is_running(); }
 
-  void tell_coordinator(Message message) {
-    // Without a daemon this host only opens the roll call, and then joins it like a new one.
-    if (message.verb == "launch" && !daemon_.is_running()) message.fields.at(1) = "0";
+  // The job's objects may be in this host's storage, also while no daemon runs.
+  bool has_records() const {
+    return state_.has_started() &&
+           (!spill_folders_.empty() || plan_.settings.contains("spill_directory"));
+  }
+
+  void tell_coordinator(const Message& message) {
     if (membership_) membership_->coordinator().send(message);
   }
 
@@ -262,9 +266,7 @@ class Supervisor {
   void hear_coordinator() {
     Channel& coordinator = membership_->coordinator();
     while (const auto message = coordinator.receive()) {
-      if (message->verb == "call") call_deadline_ns_ = obj::kForeverNs;
-      const bool is_roll_call = message->verb == "call" || message->verb == "begin";
-      if (is_roll_call && !daemon_.is_running()) continue;
+      if (message->verb == "call") on_call();
       if (message->verb == "forget") {
         Daemon::forget_node(plan_.socket, message->number(0));
       } else if (message->verb != "start") {
@@ -295,12 +297,12 @@ class Supervisor {
           plan.config_file, plan.directory.empty() ? "" : "directory = " + plan.directory + "\n");
     }
     if (!written) return written;
-    is_daemon_starting_ = true;
-    directory_deadline_ns_ = 0;
+    await_daemon();
     // A new directory takes the scope over from the daemons that have it.
     creates_scope_ = plan.directory.empty() && order.field(2).empty();
-    const bool fits =
-        plan.node_id == plan_.node_id && (plan.address.empty() || !plan_.address.empty());
+    const bool has_same_id = plan.node_id == plan_.node_id;
+    const bool fits = has_same_id && (plan.address.empty() || !plan_.address.empty());
+    const bool keeps_records = has_same_id && has_records();
     plan_.directory = plan.directory;
     if (has_objects() && fits) return Daemon::restart(plan.socket);
     plan_ = plan;
@@ -308,26 +310,72 @@ class Supervisor {
       state_.on_coordinator_message(
           {"warn",
            {"host " + launch_.job.host +
-            ": objd cannot join the job's new hosts, and starts again without its objects; give "
-            "torchrun --nnodes MIN:MAX, or use --attach"}});
+            ": objd cannot join the job's new hosts, and starts again without its objects" +
+            (keeps_records ? " in memory" : "") +
+            "; give torchrun --nnodes MIN:MAX, or use --attach"}});
     }
     daemon_.stop(0);
-    for (const char* state : {".journal", ".decisions"}) ::unlink((plan.socket + state).c_str());
-    spill_folders_.clear();
-    for (const std::string& parent : launch_.options.spill_folders) {
-      OBJ_TRY(ScratchFolder folder, ScratchFolder::create(parent, launch_.job.host));
-      plan.spill_folders.push_back(folder.path());
+    if (!keeps_records) {
+      for (const char* state : {".journal", ".decisions"}) ::unlink((plan.socket + state).c_str());
+      spill_folders_.clear();
+    }
+    return run_daemon();
+  }
+
+  Outcome<void> run_daemon() {
+    const auto& parents = launch_.options.spill_folders;
+    while (spill_folders_.size() < parents.size()) {
+      OBJ_TRY(ScratchFolder folder,
+              ScratchFolder::create(parents[spill_folders_.size()], launch_.job.host));
       spill_folders_.push_back(std::move(folder));
     }
+    DaemonPlan plan = plan_;
+    for (const ScratchFolder& folder : spill_folders_) plan.spill_folders.push_back(folder.path());
     OBJ_TRY(const auto arguments, daemon_arguments(plan));
     return daemon_.start(arguments, path_of("objd.log"), path_of("warning"));
+  }
+
+  void await_daemon() {
+    is_daemon_starting_ = true;
+    directory_deadline_ns_ = 0;
+  }
+
+  bool may_revive() const {
+    return launch_.may_restart() && membership_ && !state_.is_new_member();
+  }
+
+  void on_call() {
+    call_deadline_ns_ = obj::kForeverNs;
+    if (may_revive() && !daemon_.is_running()) revive_daemon();
+    if (launch_.may_restart()) await_daemon();
+  }
+
+  // See "A dead daemon" in docs/internals/objrun.md.
+  void revive_daemon() {
+    is_reviving_ = true;
+    creates_scope_ = plan_.directory.empty();
+    const bool runs_directory = plan_.directory.empty() && !plan_.address.empty();
+    const bool is_configured =
+        !runs_directory ||
+        write_private_file(plan_.config_file, "directory_listen = " + directory_ + "\n");
+    if (is_configured) static_cast<void>(run_daemon());  // is_coordinator_useless() sees a failure
+  }
+
+  void on_daemon_ended(const std::string& fate) {
+    if (is_reviving_) return;
+    if (may_revive()) tell_coordinator({"down"});
+    if (may_revive() && state_.is_gathering()) {
+      state_.on_coordinator_message({"warn", {"host " + launch_.job.host + ": " + fate}});
+    } else {
+      state_.on_error(fate);
+    }
   }
 
   void watch_daemon(uint64_t now_ns) {
     if (const auto warning = daemon_.take_warning()) {
       tell_coordinator({"warn", {"host " + launch_.job.host + ": " + *warning}});
     }
-    if (const auto fate = daemon_.reap()) state_.on_error(*fate);
+    if (const auto fate = daemon_.reap()) on_daemon_ended(*fate);
     // Later than the coordinator's deadline, whose message says more.
     if (state_.is_gathering() && now_ns > ready_deadline_ns_ + kFarewellNs) {
       state_.on_error(
@@ -339,8 +387,9 @@ class Supervisor {
     const auto status = Daemon::status(path_of("objd.sock"));
     if (!status) return;
     if (status->error.empty()) {
-      is_daemon_starting_ = false;
-      if (creates_scope_) {
+      is_daemon_starting_ = is_reviving_ = false;
+      directory_ = status->directory;
+      if (std::exchange(creates_scope_, false)) {
         const auto created = create_own_store_scope(path_of("objd.sock"));
         if (!created) return state_.on_error(created.error());
       }
@@ -382,6 +431,7 @@ class Supervisor {
   uint64_t directory_deadline_ns_ = 0;
   bool creates_scope_ = false;
   bool is_daemon_starting_ = false;
+  bool is_reviving_ = false;  // it starts in place of a dead one, and without an order
   bool is_terminated_ = false;
 };
 

@@ -108,4 +108,37 @@ TEST_F(CoordinatorTest, survives_a_guest_that_fails) {
   EXPECT_EQ(coordinator_.phase(), Coordinator::Phase::kRunning);
 }
 
+TEST_F(CoordinatorTest, begins_a_launch_only_when_its_dead_daemons_are_back) {
+  form();
+  tell(2, {"down"});
+  tell(1, {"launch", {"next", "2", "4"}});
+  EXPECT_EQ(tell(2, {"launch", {"next", "2", "4"}}), (Deliveries{{2, {"call", {"next"}}}}));
+  EXPECT_EQ(tell(2, {"ready"}), (Deliveries{{1, {"begin", {"next"}}}, {2, {"begin", {"next"}}}}));
+}
+
+TEST_F(CoordinatorTest, waits_for_the_directory_although_its_host_has_no_ranks) {
+  form();
+  tell(1, {"down"});
+  EXPECT_EQ(tell(2, {"launch", {"next", "2", "2"}}).back(), (Delivery{2, {"call", {"next"}}}));
+  EXPECT_EQ(tell(2, {"ready"}), Deliveries{});
+  EXPECT_EQ(tell(1, {"ready", {"a:1"}}).back(), (Delivery{2, {"begin", {"next"}}}));
+}
+
+TEST_F(CoordinatorTest, calls_again_and_waits_for_all_if_the_directory_dies_in_a_roll_call) {
+  form();
+  tell(2, {"launch", {"next", "2", "4"}});
+  EXPECT_EQ(tell(1, {"down"}), (Deliveries{{1, {"call", {"next"}}}, {2, {"call", {"next"}}}}));
+  tell(1, {"launch", {"next", "2", "4"}});
+  EXPECT_EQ(tell(1, {"ready", {"a:1"}}), Deliveries{});
+  EXPECT_EQ(tell(2, {"ready"}), (Deliveries{{1, {"begin", {"next"}}}, {2, {"begin", {"next"}}}}));
+}
+
+TEST_F(CoordinatorTest, does_not_forget_a_node_that_is_starting_again) {
+  form();
+  tell(2, {"down"});
+  const Deliveries told = tell(1, {"launch", {"next", "2", "2"}});
+  EXPECT_EQ(told.back(), (Delivery{2, {"begin", {"next"}}}));
+  for (const Delivery& each : told) EXPECT_NE(each.message.verb, "forget");
+}
+
 }  // namespace objrun::coordinator_test

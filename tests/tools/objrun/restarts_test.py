@@ -5,10 +5,12 @@ The agent is a shell that runs the lines which the test sends it. Hosts are name
 """
 import contextlib
 import itertools
+import json
 import os
 import select
 import signal
 import subprocess
+import sys
 
 import jobs
 from jobs import SMALL
@@ -23,6 +25,11 @@ RESUME = """get old0; get old1; name=new$rank.$MASTER_PORT
         sleep 0.2
     done"""
 RESUMED = "saved\nsaved\nstatus 0\n"
+# `contains` does not wait, so the records must be there when the program starts.
+COUNT = """if objctl contains name:step$rank > /dev/null; then step=$(get step$rank); fi
+    step=$((step + 1))
+    echo $step | objctl put --no-progress --durable --replace --name step$rank - >/dev/null
+    objctl scopes | grep -q '^job .*lasting'; echo $step"""
 
 
 class Restarts(jobs.JobTest):
@@ -33,12 +40,12 @@ class Restarts(jobs.JobTest):
         self.addCleanup(agent.stdin.close)
         return agent
 
-    def start_worker(self, agent, text, rank=0, ranks=1, port=1):
+    def start_worker(self, agent, text, rank=0, ranks=1, port=1, restarts=0):
         worker = self.script(f"objrun {self.options} {self.script(text)}; exit")
         print(f"RANK={rank} GROUP_RANK={rank} WORLD_SIZE={ranks} LOCAL_WORLD_SIZE=1 "
               f"MASTER_ADDR=login MASTER_PORT={port} TORCHELASTIC_RUN_ID=none "
-              f"TORCHELASTIC_RESTART_COUNT={rank * port} {worker}; echo status $?; echo end",
-              file=agent.stdin, flush=True)
+              f"TORCHELASTIC_RESTART_COUNT={restarts + rank * port} {worker}; "
+              "echo status $?; echo end", file=agent.stdin, flush=True)
 
     def outputs(self, agents):
         return ["".join(itertools.takewhile("end\n".__ne__, agent.stdout)) for agent in agents]
@@ -135,6 +142,67 @@ class Restarts(jobs.JobTest):
             self.expect_resume(agents, port)
         self.end(*agents)
 
+    def expect_step(self, agents, step):
+        self.assertEqual(self.attempt(agents, COUNT, step), [f"{step}\nstatus 0\n"] * len(agents))
+
+    def test_durable_objects_outlive_the_daemons_of_one_host_but_not_its_job(self):
+        self.options += " --spill disk"
+        for arguments in "", "torchrun --nnodes 1:2":  # the second runs a directory
+            agent = self.agent("host1", arguments)
+            for step in 1, 2, 3:
+                self.expect_step([agent], step)
+                self.lose("host1", "objd")
+            self.end(agent)
+            self.expect_clean_now()
+
+    def test_durable_objects_outlive_any_daemon_and_the_first_host(self):
+        self.options += " --spill disk"
+        agents = [self.agent("host1"), self.agent("host2")]
+        for step, hosts in enumerate((["host2"], ["host1"], ["host1", "host2"], ["host2"]), 1):
+            self.expect_step(agents, step)
+            for host in hosts:
+                self.lose(host, "objd")
+        self.lose("host1")
+        self.assertEqual(self.attempt(agents[1:], f"rank=1; {COUNT}", 5), ["5\nstatus 0\n"])
+        self.end(agents[1])
+
+    def test_durable_objects_outlive_a_daemon_that_cannot_join_new_hosts(self):
+        self.options += " --spill disk"
+        agents = [self.agent("host1"), self.agent("host2")]
+        self.expect_step(agents[:1], 1)
+        self.assertRegex("".join(self.attempt(agents, COUNT, 2)), "2\nstatus 0\n1\nstatus 0\n$")
+        self.end(*agents)
+
+    def test_a_delete_that_a_dead_daemon_has_missed_outlives_the_directory(self):
+        self.options += " --spill disk"
+        agents = [self.agent("host1"), self.agent("host2")]
+        self.expect_step(agents, 1)
+        self.start_worker(agents[0], "touch begun; await dead; objctl rm name:step1", 0, 2)
+        self.await_files("begun")
+        self.lose("host2", "objd")
+        self.touch("dead")
+        self.assertIn("status 0", self.outputs(agents[:1])[0])
+        self.lose("host1", "objd")
+        self.assertEqual(self.attempt(agents[::-1], f"rank=$((1 - rank)); {COUNT}", 2),
+                         ["1\nstatus 0\n", "2\nstatus 0\n"])
+        self.end(*agents)
+        self.expect_clean_now()
+
+    def test_durable_objects_outlive_a_directory_whose_port_is_taken(self):
+        self.options += " --spill disk"
+        agents = [self.agent("host1"), self.agent("host2")]
+        self.expect_step(agents, 1)
+        report = self.attempt(agents, "objctl status --json", 2)[0].removesuffix("status 0\n")
+        port = json.loads(report)["cluster"]["directory"].rpartition(":")[2]
+        self.lose("host1", "objd")
+        (self.folder / "squat.py").write_text(
+            f"import signal, socket\nheld = socket.create_server(('', {port}))\n"
+            "print(flush=True)\nsignal.pause()")
+        self.assertEqual(self.start(f"on host1 {sys.executable} squat.py").stdout.readline(), "\n")
+        self.assertEqual(self.attempt(agents, COUNT, 3), ["2\nstatus 0\n"] * 2)
+        self.end(*agents)
+        self.expect_clean_now()
+
     def test_new_hosts_meet_the_others_at_the_coordinator(self):
         self.options += " --coordinator host1:7700"
         agents = self.crashed_job("host1", "host2")
@@ -145,12 +213,15 @@ class Restarts(jobs.JobTest):
             self.assertEqual(self.run_job("on host1 ss -Hltn sport = :7700"), "")
         self.end(*agents)
 
-    def test_an_attached_job_keeps_its_scope_until_the_agent_is_killed(self):
+    def attach(self):
         self.env["OBJD_SOCKET"] = str(self.folder / "socket")
         daemon = self.start(f"{jobs.BUILD}/tools/objd/objd --config /dev/null "
                             "--object-store-memory 16M --scope-grace-period-s 0")
         next(line for line in daemon.stdout if "event=ready" in line)
         self.options = "--attach"
+
+    def test_an_attached_job_keeps_its_scope_until_the_agent_is_killed(self):
+        self.attach()
         agent = self.agent("host1")
         first = self.attempt([agent], "put a b; echo $OBJD_SCOPE b")
         self.start_worker(agent, "echo $OBJD_SCOPE $(get a)", 1, 2, port=2)
