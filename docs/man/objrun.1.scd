@@ -174,6 +174,10 @@ in a later attempt may get another name. A scope lasts while any agent of its at
 A job with its own store has the lasting scope "job", which goes with that store. In a *spill_directory* that
 outlasts the job, its objects stay until *objctl scope end job*.
 
+Under torchrun, and for a job with a name, each attempt has a further scope. It owns the objects of Python's *put_ref*(), unless
+the call or the user's OBJD_SCOPE names a scope. It ends 5 s after the attempt's last rank, so killed workers leave nothing
+behind. A helper named objrun-scope holds it for each rank.
+
 # PROCESSES AND SIGNALS
 
 The program is a child of objrun, with the same standard streams, terminal and process group. It gets each
@@ -239,6 +243,9 @@ That of _PROGRAM_, or:
 
 *OBJRUN_RANK*, *OBJRUN_RANKS*
 	Set for the program: its rank and the number of ranks, under any launcher.
+
+*OBJRUN_REF_SCOPE*
+	Set for the program of a job that may restart: the scope of its attempt.
 
 *OBJRUN_RENDEZVOUS*
 	The default rendezvous folder.

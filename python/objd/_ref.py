@@ -206,6 +206,13 @@ class Ref:
         return f"<objd.Ref {self._id}{', owner' * self.owns}>"
 
 
+def default_scope() -> str | None:
+    """Returns the scope of objrun's attempt, unless the program has changed $OBJD_SCOPE."""
+    attempt = os.environ.get("OBJRUN_REF_SCOPE", "")
+    job, _, _ = attempt.rpartition("/")
+    return attempt if job and job == os.environ.get("OBJD_SCOPE") else None
+
+
 def new_ref(store: BaseStore) -> Ref:
     """Returns the owning reference of a random id, under which the caller then puts an object.
 

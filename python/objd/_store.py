@@ -18,7 +18,7 @@ from objd._reads import _listing, _lookup, _ranges, _registered
 from objd._reads._listing import Entry
 from objd._reads._lookup import Presence
 from objd._reads._value_reads import ValueRead
-from objd._ref import Ref, new_ref
+from objd._ref import Ref, default_scope, new_ref
 from objd._scope import Scope
 from objd._streams import StreamReader, StreamWriter
 from objd._values import _encoding, _filling
@@ -43,8 +43,12 @@ class Store(BaseStore):
                 cache: bool = False, scope: str | None = None, ttl: float | None = None,
                 exclusive: bool = False, replicas: int = 1, durable: bool = False,
                 visible: bool = False, rebuild: Callable[[], object] | None = None) -> Ref:
-        """Like put() under a random id. The object is freed when this process drops the result."""
+        """Like put() under a random id. The object is freed when this process drops the result.
+
+        In a job that objrun may restart, the default `scope` ends 5 s after the attempt.
+        """
         reference = new_ref(self)
+        scope = default_scope() if scope is None else scope
         self.put(reference.id, value, timeout=timeout, keep=keep, cache=cache, scope=scope, ttl=ttl,
                  exclusive=exclusive, replicas=replicas, durable=durable, visible=visible,
                  rebuild=rebuild)

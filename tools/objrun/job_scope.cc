@@ -23,6 +23,8 @@ namespace {
 
 constexpr int kScopeCheckMs = 1000;
 constexpr int32_t kHoldRequestMs = 10'000;
+// A put waits 10 s for room, so the next attempt's first one outlasts the last attempt's Refs.
+constexpr int64_t kAttemptGraceMs = 5000;
 
 using ScopeMember =
     std::unique_ptr<obj_client, decltype([](obj_client* client) { obj_close(client); })>;
@@ -49,7 +51,8 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
 }
 
 // `process` is negative before Linux 5.3; then it asks for `pid` once a second.
-[[noreturn]] void hold_scopes(const char* socket, pid_t pid, int process, int listener) {
+[[noreturn]] void hold_scopes(const char* socket, const obj_scope_options* settings, pid_t pid,
+                              int process, int listener) {
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) redirect_to_null(fd);
   close_other_descriptors({process, listener});
   set_process_title("objrun-scope");
@@ -59,7 +62,7 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
   while (::poll(watched, 2, kScopeCheckMs) <= 0 || watched[0].revents == 0) {
     if (process < 0 && ::kill(pid, 0) != 0 && errno == ESRCH) break;
     for (auto& [name, member] : members) {
-      if (has_lost_daemon(member)) member = join_scope(socket, name, nullptr);
+      if (has_lost_daemon(member)) member = join_scope(socket, name, settings);
     }
     auto rank = accept_channel(listener);
     if (!rank) continue;
@@ -67,7 +70,7 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
     if (!request) continue;
     const std::string name = request->field(0);
     if (first.empty()) first = name;
-    if (!members.contains(name)) members.emplace(name, join_scope(socket, name, nullptr));
+    if (!members.contains(name)) members.emplace(name, join_scope(socket, name, settings));
     const auto& member = members.at(first);
     rank->send(member ? Message{"held", {first}} : Message{"fail", {member.error()}});
   }
@@ -76,7 +79,7 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
 
 // Starts the holder that `key` names, unless it runs. It ends with the process `pid`.
 Outcome<std::string> ask_holder(const char* socket, const std::string& name, const std::string& key,
-                                pid_t pid) {
+                                pid_t pid, const obj_scope_options* settings = nullptr) {
   const std::string address = "objrun-scope-" + digest(key);
   std::optional<Channel> holder;
   while (!holder) {
@@ -92,7 +95,7 @@ Outcome<std::string> ask_holder(const char* socket, const std::string& name, con
       sigset_t all;
       ::sigfillset(&all);
       ::sigprocmask(SIG_SETMASK, &all, nullptr);
-      if (::fork() == 0) hold_scopes(socket, pid, process.get(), listener->get());
+      if (::fork() == 0) hold_scopes(socket, settings, pid, process.get(), listener->get());
       ::_exit(0);
     }
     ::waitpid(child, nullptr, 0);
@@ -129,6 +132,18 @@ Outcome<std::string> hold_scope_for_agent(const char* socket, const std::string&
   return ask_holder(socket, name,
                     launch.agent + environment["OBJD_SOCKET"] + "\n" + environment["OBJD_SCOPE"],
                     launch.launcher.pid());
+}
+
+// The rank holds it too, since a loader's worker may end long before its Refs are read.
+void export_attempt_scope(const char* socket, const std::string& attempt) {
+  const std::string name =
+      current_environment()["OBJD_SCOPE"] + "/attempt-" + digest(attempt).substr(0, 16);
+  obj_scope_options settings = OBJ_SCOPE_OPTIONS_INIT;
+  settings.grace_ms = kAttemptGraceMs;
+  const auto held =
+      ask_holder(socket, name, obj::to_hex(obj::random_object_id()), ::getpid(), &settings);
+  if (!held) return complain("the rank runs without the scope " + name + ": " + held.error());
+  ::setenv(kRefScopeVariable, name.c_str(), 1);
 }
 
 }  // namespace objrun

@@ -12,6 +12,8 @@ namespace objrun {
 // The scope of a job that has its own store.
 inline constexpr const char* kOwnStoreScope = "job";
 
+inline constexpr const char* kRefScopeVariable = "OBJRUN_REF_SCOPE";
+
 // The user has set OBJD_SCOPE to the empty text.
 bool is_scope_declined();
 
@@ -26,5 +28,10 @@ Outcome<std::string> hold_scope_until_exit(const char* socket, const std::string
 // the agent's first attempt. Later ones are held too, since hosts that are new in them use those.
 Outcome<std::string> hold_scope_for_agent(const char* socket, const std::string& name,
                                           const Launch& launch);
+
+// Names the scope of Python's Refs in OBJRUN_REF_SCOPE, and holds it until this process ends. All
+// ranks of an attempt pass the same `attempt`, and the next attempt another. REQUIRES: OBJD_SCOPE
+// names the job's scope. A failure is printed, and leaves the Refs to that scope.
+void export_attempt_scope(const char* socket, const std::string& attempt);
 
 }  // namespace objrun

@@ -133,6 +133,9 @@ void export_attached_scope(const Options& options, const char* socket) {
     return complain("the job runs without holding the scope " + name + ": " + held.error());
   }
   ::setenv("OBJD_SCOPE", held->c_str(), 1);
+  if (given != nullptr || launch->agent.empty()) return;
+  export_attempt_scope(socket, launch->job.id + " " + std::to_string(launch->job.ranks) + " " +
+                                   current_environment()["TORCHELASTIC_RESTART_COUNT"]);
 }
 
 // Returns only on failure.

@@ -9,7 +9,7 @@
 //     guest                      so does a program that joins
 //     end | linger               the program has ended; linger: hold me until the job is over
 //   supervisor to wrapper
-//     run SOCKET                 start the program
+//     run SOCKET LAUNCHES        start the program; so many launches came before it on this host
 //     later                      this rank has run before: ask again when the connection closes
 //     note TEXT                  print this error
 //     warn TEXT                  print this; the store goes on

@@ -177,6 +177,7 @@ class Supervisor {
   void follow_later_launch() {
     const auto request = state_.take_launch();
     if (!request) return;
+    later_launches_++;
     launch_.job.id = request->field(RankField::kJob);
     launch_.job.rank = request->number(RankField::kRank);
     launch_.job.ranks = request->number(RankField::kRanks);
@@ -213,7 +214,9 @@ class Supervisor {
       if (delivery.to == HostState::kCoordinator) {
         tell_coordinator(delivery.message);
       } else if (wrappers_.contains(delivery.to)) {
-        wrappers_.at(delivery.to).send(delivery.message);
+        Message message = delivery.message;
+        if (message.verb == "run") message.fields.push_back(std::to_string(later_launches_));
+        wrappers_.at(delivery.to).send(message);
       }
     }
     if (!state_.ending() && !is_terminated_) sleep();
@@ -426,6 +429,8 @@ class Supervisor {
   std::unique_ptr<Membership> membership_;  // null while this host has no coordinator
   DaemonPlan plan_;
   Daemon daemon_;
+  std::string directory_;  // HOST:PORT, when the daemon was last ready
+  uint64_t later_launches_ = 0;
   uint64_t ready_deadline_ns_ = 0;
   uint64_t call_deadline_ns_ = obj::kForeverNs;
   uint64_t directory_deadline_ns_ = 0;

@@ -27,6 +27,7 @@ constexpr const char* kLauncherEnded = "the launcher has ended";
 struct Admission {
   Channel supervisor;
   std::string socket;
+  std::string earlier_launches;
 };
 
 std::string supervisor_name(const Launch& launch) {
@@ -76,9 +77,8 @@ Outcome<std::optional<Channel>> reach_supervisor(const Launch& launch, bool is_a
   return channel;
 }
 
-// The path of the daemon's socket. Empty if the supervisor ended without an answer.
-Outcome<std::string> ask_for_store(const Launch& launch, Channel& supervisor,
-                                   uint64_t& deadline_ns) {
+// The answer "run". Its verb is empty if the supervisor ended without one.
+Outcome<Message> ask_for_store(const Launch& launch, Channel& supervisor, uint64_t& deadline_ns) {
   supervisor.send(
       launch.is_guest()
           ? Message{"guest"}
@@ -93,7 +93,7 @@ Outcome<std::string> ask_for_store(const Launch& launch, Channel& supervisor,
     const auto answer =
         supervisor.receive(obj::deadline_after_ms(obj::monotonic_ns(), kLauncherCheckMs));
     if (!answer) continue;
-    if (answer->verb == "run") return answer->field(0);
+    if (answer->verb == "run") return *answer;
     if (answer->verb == "later") is_deferred = true;
     if (answer->verb == "note" || answer->verb == "warn") complain(answer->field(0));
     if (answer->verb != "fail" && answer->verb != "missing") continue;
@@ -106,7 +106,7 @@ Outcome<std::string> ask_for_store(const Launch& launch, Channel& supervisor,
     return std::unexpected("");
   }
   if (is_deferred) deadline_ns = obj::monotonic_ns() + launch.options.timeout_ns();
-  return "";
+  return Message{};
 }
 
 Outcome<Admission> await_store(const Launch& launch, bool is_apart) {
@@ -115,8 +115,8 @@ Outcome<Admission> await_store(const Launch& launch, bool is_apart) {
     if (launch.launcher.has_ended()) return std::unexpected(kLauncherEnded);
     OBJ_TRY(auto supervisor, reach_supervisor(launch, is_apart));
     if (supervisor) {
-      OBJ_TRY(std::string socket, ask_for_store(launch, *supervisor, deadline_ns));
-      if (!socket.empty()) return Admission{std::move(*supervisor), std::move(socket)};
+      OBJ_TRY(const Message run, ask_for_store(launch, *supervisor, deadline_ns));
+      if (!run.verb.empty()) return Admission{std::move(*supervisor), run.field(0), run.field(1)};
     }
     ::usleep(kRetryPauseUs);
   }
@@ -208,7 +208,14 @@ std::string run_wrapped(const Launch& launch) {
   if (!admission) return admission.error();
   Channel& supervisor = admission->supervisor;
   ::setenv("OBJD_SOCKET", admission->socket.c_str(), 1);
-  if (!is_scope_declined()) ::setenv("OBJD_SCOPE", kOwnStoreScope, 1);
+  ::unsetenv(kRefScopeVariable);  // of an objrun around this one
+  if (!is_scope_declined()) {
+    ::setenv("OBJD_SCOPE", kOwnStoreScope, 1);
+    if (launch.may_restart()) {
+      export_attempt_scope(admission->socket.c_str(),
+                           launch.job.id + " " + admission->earlier_launches);
+    }
+  }
   Program program;
   if (const auto started = program.start(launch.options.command); !started) {
     return started.error();

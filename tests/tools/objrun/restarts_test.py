@@ -30,6 +30,20 @@ COUNT = """if objctl contains name:step$rank > /dev/null; then step=$(get step$r
     step=$((step + 1))
     echo $step | objctl put --no-progress --durable --replace --name step$rank - >/dev/null
     objctl scopes | grep -q '^job .*lasting'; echo $step"""
+# The worker that owns the Ref ends first, as that of a data loader may.
+REFS = """import os, pickle, signal, sys, time, objd
+store = objd.connect()
+reading, writing = os.pipe()
+if os.fork() == 0:
+    os.write(writing, pickle.dumps(batch := store.put_ref(bytes(10 << 20), timeout=60)))
+    os._exit(0)
+os.close(writing)
+batch = pickle.load(open(reading, "rb"))
+os.wait()
+time.sleep(float(sys.argv[1]))
+print(len(batch.get()) >> 20, flush=True)
+os.kill(os.getpid(), signal.SIGKILL)
+"""
 
 
 class Restarts(jobs.JobTest):
@@ -202,6 +216,24 @@ class Restarts(jobs.JobTest):
         self.assertEqual(self.attempt(agents, COUNT, 3), ["2\nstatus 0\n"] * 2)
         self.end(*agents)
         self.expect_clean_now()
+
+    def expect_refs_to_end_with_their_attempt(self, pause_s):
+        """The store has room for one of them."""
+        self.prepare_python()
+        (self.folder / "refs.py").write_text(REFS)
+        agent = self.agent("host1")
+        for restarts, seconds in enumerate((pause_s, 0)):
+            self.start_worker(agent, f"exec python3 refs.py {seconds}", restarts=restarts)
+            self.assertRegex(self.outputs([agent])[0], "^10\n")
+        agent.kill()
+
+    def test_refs_outlive_their_worker_but_not_their_attempt(self):
+        self.expect_refs_to_end_with_their_attempt(pause_s=6)  # beyond the grace period
+        self.await_clean()
+
+    def test_refs_of_an_attached_job_end_with_their_attempt(self):
+        self.attach()
+        self.expect_refs_to_end_with_their_attempt(pause_s=0)
 
     def test_new_hosts_meet_the_others_at_the_coordinator(self):
         self.options += " --coordinator host1:7700"
