@@ -961,7 +961,8 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
   const uint64_t now_ns = monotonic_ns();
   const auto answer = [this, session](const std::string& text) { answer_status(session, text); };
   switch (query.topic) {
-    case StatusTopic::kStatus: return report_status(session, nullptr);
+    case StatusTopic::kStatus:
+      return secret_check_.run([this, session] { report_status(session, nullptr); });
     case StatusTopic::kStatusAudit:
       return auditor_.audit(
           [this, session](const Auditor::Finding& finding) { report_status(session, &finding); });
@@ -1047,10 +1048,13 @@ void Node::on_line_list(SessionId session, const ListQuery& query) {
 void Node::report_status(SessionId session, const Auditor::Finding* audit) {
   BufferTotals buffers = buffers_.totals();
   buffers.disk_direct_bytes = core_.ranges().record_counters().direct_bytes;
-  const StatusSources sources{config_,         arena_,      table_pages_,    core_.store(),
-                              table_.header(), sessions_,   core_.service(), cluster_.get(),
-                              storage_.get(),  started_ns_, numa_,           core_.lifetimes(),
-                              buffers};
+  const StatusSources sources{config_,         arena_,
+                              table_pages_,    core_.store(),
+                              table_.header(), sessions_,
+                              core_.service(), cluster_.get(),
+                              storage_.get(),  started_ns_,
+                              numa_,           core_.lifetimes(),
+                              buffers,         secret_check_.outdated()};
   answer_status(session, status_report(sources, audit, monotonic_ns()));
 }
 

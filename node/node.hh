@@ -24,6 +24,7 @@
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
 #include "node/status/auditor.hh"
+#include "node/status/secret_check.hh"
 #include "node/storage/storage_host.hh"
 #include "node/wiring/cluster.hh"
 #include "node/wiring/node_core.hh"
@@ -162,6 +163,7 @@ class Node : private HelloHandler, private LineEvents {
                           sessions_,      reactor_,
                           core_.timers(), config_.socket_path};
   Auditor auditor_{core_.store(), core_.timers()};
+  SecretCheck secret_check_{config_, *workers_, core_.timers()};
   RequestPump pump_;
   Acceptor acceptor_;
   StopBell stop_bell_;

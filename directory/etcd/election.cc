@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
+#include <string_view>
 
 #include "base/check.hh"
 #include "base/log.hh"
@@ -25,17 +26,19 @@ constexpr uint64_t kLeaseSecondNs = 980'000'000;
 
 Json read_step(const std::string& key) { return {{"request_range", {{"key", encoded(key)}}}}; }
 
+Json put_step(const std::string& key, const std::string& value, uint64_t lease_id = 0) {
+  return {
+      {"request_put",
+       {{"key", encoded(key)}, {"value", encoded(value)}, {"lease", std::to_string(lease_id)}}}};
+}
+
 // Puts the key unless it exists.
 Json create_step(const std::string& key, const std::string& value, uint64_t lease_id = 0) {
   const Json is_absent{{"key", encoded(key)}, {"target", "CREATE"}, {"create_revision", 0}};
-  const Json put{
-      {"key", encoded(key)}, {"value", encoded(value)}, {"lease", std::to_string(lease_id)}};
   const Json txn{{"compare", Json::array({is_absent})},
-                 {"success", Json::array({{{"request_put", put}}})}};
+                 {"success", Json::array({put_step(key, value, lease_id)})}};
   return {{"request_txn", txn}};
 }
-
-}  // namespace
 
 // Whoever reads etcd can test guesses of the secret against it, so each guess costs some time.
 std::string fingerprint_of(std::string_view secret) {
@@ -48,6 +51,14 @@ std::string fingerprint_of(std::string_view secret) {
                                 static_cast<int>(digest.bytes.size()),
                                 reinterpret_cast<unsigned char*>(digest.bytes.data())) == 1);
   return to_hex(digest);
+}
+
+}  // namespace
+
+Secrets fingerprints_of(const Secrets& secrets) {
+  Secrets fingerprints(fingerprint_of(secrets.own));
+  if (secrets.accepted) fingerprints.accepted = fingerprint_of(*secrets.accepted);
+  return fingerprints;
 }
 
 Answer<void> Election::turn(uint64_t now_ns) { return leadership_ ? renew(now_ns) : campaign(); }
@@ -75,16 +86,19 @@ Answer<Json> Election::look() {
   OBJ_TRY(const Json seen, gateway_.call("kv/txn", {{"success", reads}}));
   Json found = part_at(seen, "/responses/0/response_range/kvs/0");
   if (found.is_null()) {
-    const Json steps = Json::array({create_step(key, fingerprint_), read_step(key)});
+    const Json steps = Json::array({create_step(key, fingerprints_.own), read_step(key)});
     OBJ_TRY(const Json created, gateway_.call("kv/txn", {{"success", steps}}));
     found = part_at(created, "/responses/1/response_range/kvs/0");
   }
-  const bool was_foreign = std::exchange(is_foreign_, bytes_at(found, "/value") != fingerprint_);
+  seen_fingerprint_ = bytes_at(found, "/value");
+  const bool was_foreign =
+      std::exchange(is_foreign_, seen_fingerprint_ != fingerprints_.own &&
+                                     seen_fingerprint_ != fingerprints_.accepted);
   if (!is_foreign_) return part_at(seen, "/responses/1/response_range");
   const std::string why = "etcd's keys under " + prefix_ +
                           " belong to a cluster with another secret; give this cluster its own "
                           "etcd_prefix, or if its secret has changed, run `etcdctl put " +
-                          key + " " + fingerprint_ + "`";
+                          key + " " + fingerprints_.own + "`";
   if (!was_foreign) log::error("etcd_prefix_taken", {{"cause", why}});
   return std::unexpected(why);
 }
@@ -104,13 +118,19 @@ Answer<void> Election::campaign() {
   random_ = Jitter(random_).next();
   const Json is_ours{{"key", encoded(prefix_ + kFingerprintKey)},
                      {"target", "VALUE"},
-                     {"value", encoded(fingerprint_)}};
-  const Json steps =
-      Json::array({create_step(prefix_ + kLeaderKey, name_, lease_id_),
-                   create_step(prefix_ + kIdentityKey, std::to_string(random_ | 1)),
-                   read_step(prefix_ + kLeaderKey), read_step(prefix_ + kIdentityKey)});
-  OBJ_TRY(const Json outcome,
-          gateway_.call("kv/txn", {{"compare", Json::array({is_ours})}, {"success", steps}}));
+                     {"value", encoded(seen_fingerprint_)}};
+  Json win = create_step(prefix_ + kLeaderKey, name_, lease_id_);
+  win["request_txn"]["success"].push_back(put_step(prefix_ + kFingerprintKey, fingerprints_.own));
+  const Json who_leads = read_step(prefix_ + kLeaderKey);
+  const Json identity = read_step(prefix_ + kIdentityKey);
+  const Json steps = Json::array(
+      {win, create_step(prefix_ + kIdentityKey, std::to_string(random_ | 1)), who_leads, identity});
+  // A repeated request finds the fingerprint that the first has written. Its answer needs the same
+  // reads in the same places.
+  const Json reads = Json::array({who_leads, identity, who_leads, identity});
+  OBJ_TRY(const Json outcome, gateway_.call("kv/txn", {{"compare", Json::array({is_ours})},
+                                                       {"success", steps},
+                                                       {"failure", reads}}));
 
   // The key says who has won, also if this answer is that of a repeated request.
   const Json& leader = part_at(outcome, "/responses/2/response_range/kvs/0");

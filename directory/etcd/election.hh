@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 
+#include "base/secrets.hh"
 #include "directory/etcd/gateway.hh"
 #include "directory/server/decision_store.hh"
 
@@ -20,23 +20,23 @@ struct Leadership {
   directory::Lease lease{};  // `until_ns` is 0 before the first renewal
 };
 
-// Tells clusters with different secrets apart, and does not reveal the secret.
-std::string fingerprint_of(std::string_view secret);
+// Fingerprints tell clusters with different secrets apart, and do not reveal the secrets.
+Secrets fingerprints_of(const Secrets& secrets);
 
 // Lifetime: `gateway` must outlive it.  Threads: one at a time.
 class Election {
  public:
   // `name` tells administrators who leads. `random` becomes the identity of an empty store.
-  Election(Gateway& gateway, std::string prefix, std::string fingerprint, std::string name,
+  Election(Gateway& gateway, std::string prefix, Secrets fingerprints, std::string name,
            uint64_t random)
       : gateway_(gateway),
         prefix_(std::move(prefix)),
-        fingerprint_(std::move(fingerprint)),
+        fingerprints_(std::move(fingerprints)),
         name_(std::move(name)),
         random_(random) {}
 
-  // Renews the term, or campaigns if nobody has one. It fails while the keys have another
-  // fingerprint. `now_ns` is read before the call.
+  // Renews the term, or campaigns if nobody has one. It fails while the keys have neither
+  // fingerprint, and the winner writes its own. `now_ns` is read before the call.
   Answer<void> turn(uint64_t now_ns);
   const std::optional<Leadership>& leadership() const { return leadership_; }
   // Ends the term and lets a successor begin at once. If etcd cannot be told, a later turn tells
@@ -54,12 +54,13 @@ class Election {
 
   Gateway& gateway_;
   const std::string prefix_;
-  const std::string fingerprint_;
+  const Secrets fingerprints_;
   const std::string name_;
   uint64_t random_;
   uint64_t lease_id_ = 0;  // the last one that may hold the key
   std::optional<Leadership> leadership_;
-  bool is_foreign_ = false;  // at the last look
+  std::string seen_fingerprint_;  // these two at the last look
+  bool is_foreign_ = false;
 };
 
 }  // namespace obj::etcd

@@ -87,13 +87,13 @@ class EtcdDecisionStore::Threads {
 
   using Transport = std::unique_ptr<s3::HttpTransport>;
 
-  Threads(const EtcdOptions& options, std::array<Transport, 3> transports,
-          const std::string& secret, const std::string& name, uint64_t random)
+  Threads(const EtcdOptions& options, std::array<Transport, 3> transports, const Secrets& secrets,
+          const std::string& name, uint64_t random)
       : lease_gateway_(options.urls, std::move(transports[0]), kEtcdLeaseTimeouts),
         log_gateway_(options.urls, std::move(transports[1]), kEtcdLogTimeouts),
         watch_(options.urls, std::move(transports[2])),
         prefix_(options.prefix),
-        election_(lease_gateway_, prefix_, etcd::fingerprint_of(secret), name, random),
+        election_(lease_gateway_, prefix_, etcd::fingerprints_of(secrets), name, random),
         lease_thread_([this] { hold_lease(); }),
         log_thread_([this] { keep_logs(); }),
         health_thread_([this] { watch_health(); }) {}
@@ -263,7 +263,7 @@ void EtcdDecisionStore::Threads::write_commits(LeaderState& served, etcd::Fenced
 // ---- on the reactor thread ----------------------------------------------------------------------
 
 std::expected<std::unique_ptr<EtcdDecisionStore>, std::string> EtcdDecisionStore::start(
-    const EtcdOptions& options, const std::string& secret, const std::string& name, uint64_t random,
+    const EtcdOptions& options, const Secrets& secrets, const std::string& name, uint64_t random,
     Reactor& reactor) {
   if (auto checked = check_tls_files(options); !checked) return std::unexpected(checked.error());
   std::array<Threads::Transport, 3> transports;
@@ -272,7 +272,7 @@ std::expected<std::unique_ptr<EtcdDecisionStore>, std::string> EtcdDecisionStore
   }
   log::info("etcd_in_use", {{"etcd", join_list(options.urls)}, {"etcd_prefix", options.prefix}});
   std::unique_ptr<EtcdDecisionStore> store(new EtcdDecisionStore(
-      std::make_unique<Threads>(options, std::move(transports), secret, name, random), reactor));
+      std::make_unique<Threads>(options, std::move(transports), secrets, name, random), reactor));
   const auto watched = reactor.watch_edges(store->threads_->bell.get(), *store);
   if (!watched) return std::unexpected("etcd: eventfd: " + log::Field("", watched.error()).value);
   store->is_watched_ = true;

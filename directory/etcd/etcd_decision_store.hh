@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/loop/reactor.hh"
+#include "base/secrets.hh"
 #include "directory/etcd/etcd_options.hh"
 #include "directory/server/decision_store.hh"
 
@@ -24,11 +25,11 @@ namespace obj {
 // Lifetime: the reactor must outlive it.  Threads: the reactor thread.
 class EtcdDecisionStore : public directory::DecisionStore, private FdHandler {
  public:
-  // Does not wait for etcd. `secret` is the cluster's, and `name` tells administrators who leads.
+  // Does not wait for etcd. `secrets` are the cluster's, and `name` tells administrators who leads.
   // On failure: a sentence with cause and fix.
   static std::expected<std::unique_ptr<EtcdDecisionStore>, std::string> start(
-      const EtcdOptions& options, const std::string& secret, const std::string& name,
-      uint64_t random, Reactor& reactor);
+      const EtcdOptions& options, const Secrets& secrets, const std::string& name, uint64_t random,
+      Reactor& reactor);
   // Revokes the lease, which takes seconds if etcd does not answer.
   // REQUIRES: the directory answers nobody any more.
   ~EtcdDecisionStore() override;

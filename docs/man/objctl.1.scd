@@ -347,7 +347,8 @@ These options may come before or after the command.
 *doctor* [*--memory* _SIZE_] [*--listen* _HOST:PORT_] [*--directory* _HOST:PORT_[,...]]
 	Check this machine and its objd: memory, huge pages, NUMA, locked memory, /dev/shm, io_uring, storage, RDMA
 	devices (ports, GIDs in the order in which objd tries them, limits, nodes that did not answer the probe), UCX's
-	transports, the connections to objd and its directory, and the secret. Of the cluster it checks the leader and
+	transports, the connections to objd and its directory, a tunnel that RDMA bypasses, and whether the
+	secret in use is still that of its file. Of the cluster it checks the leader and
 	etcd's members, size and alarms, and
 	reports absent nodes, lost objects, missing replicas, what this node withholds, and why its clients do not read
 	directly. Each finding is *ok*,
@@ -543,9 +544,12 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
+*cluster*: node, address, address_guarded, gate_works, bypassed_tunnel, outdated_secrets, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether UCX's ports admit only peers that prove the secret; see *old_peers* in *objd.conf*(5).
+	gate_works is false if this UCX bypasses that check. bypassed_tunnel names the interface of *listen* if it is a tunnel
+	that RDMA goes around. outdated_secrets lists the keys, of *secret_file* and *accepted_secret_file*, whose files no
+	longer hold the secret in use.
 	refused_connections counts the connections that those ports have refused, and unproved_bytes what UCX has received
 	without a proof, as from peers of release 0.3. Their metrics are objd_cluster_refused_connections_total and
 	objd_cluster_unproved_bytes_total. transport is

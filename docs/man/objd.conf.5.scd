@@ -217,9 +217,9 @@ Lists
 
 *etcd_prefix* = _NAME_
 	The beginning of this cluster's keys in etcd. Clusters that share an etcd need different ones. A missing
-	slash at the end is added. The keys include a fingerprint of the secret. A directory that finds another
-	one does not lead; it logs *etcd_prefix_taken* with the command that replaces the fingerprint after a
-	change of the secret. Default: /objd/.
+	slash at the end is added. The keys include a fingerprint of the secret. A directory may lead if that is the one of
+	*secret_file* or of *accepted_secret_file*, and then writes the first. Otherwise it logs *etcd_prefix_taken*,
+	with the command that replaces the fingerprint. Default: /objd/.
 
 *etcd_ca_file* = _PATH_
 	With https: a PEM file with the authorities that etcd's certificates must be signed by. Default: empty,
@@ -250,7 +250,13 @@ Lists
 	A file whose content is the cluster's shared secret. objd refuses peers that do not know it. Traffic is
 	not encrypted, so *listen* must be on a trusted network. Default: empty, no secret. objd then warns at
 	start and in *objctl doctor*, unless *listen* is a loopback address. Only line ends at the end are
-	removed. objd warns of blanks at either end, and of a secret of fewer than 16 bytes.
+	removed. objd warns of blanks at either end, and of a secret of fewer than 16 bytes. objd reads the file at its
+	start and at *objctl restart*. If the content has changed since, a reload and *objctl doctor* warn.
+
+*accepted_secret_file* = _PATH_
+	A file with a second secret, under the same rules. objd proves the one in *secret_file*, and accepts peers that
+	prove either. Three rounds of restarts of all nodes and directories change the secret of a running cluster: name
+	the new secret here, swap the two, and remove this key. Default: empty, no second secret.
 
 *node_id* = _NUMBER_
 	The number of this node. It must be unique in the cluster and on shared storage, and the directory

@@ -56,6 +56,9 @@ the file, and the file overrides the default.
 	default there is no secret, and any process that reaches the port is admitted. The secret authenticates
 	peers; it does not encrypt.
 
+*--accepted-secret-file* _FILE_
+	A file with a second secret that peers may prove, while the cluster's secret changes; see *objd.conf*(5).
+
 *--state-directory* _FOLDER_
 	An existing folder for the decisions, in the file _objdir.decisions_. objdir does not start if it cannot read
 	the file. It keeps no decisions there if *etcd* is set. The default is $STATE_DIRECTORY, which the service sets to
@@ -125,7 +128,7 @@ the file, and the file overrides the default.
 
 *SIGHUP*
 	Reopen *log_file*, for log rotation. No setting changes, but objdir reads the configuration again and reports
-	an error or a changed key, in its log and in *systemctl status*.
+	an error, a changed key or a changed secret, in its log and in *systemctl status*.
 
 # READINESS
 

@@ -120,19 +120,23 @@ class Connector::Handshake final : public FdHandler {
   void on_hello() {
     welcome_ = proof_of("direct holder");
     const bool is_admitted = hello_.claim.magic == kDirectMagic &&
-                             ucx::same_proof(hello_.proof, proof_of("direct reader")) &&
+                             is_proof_of("direct reader", hello_.proof) &&
                              owner_.listener_.admits(role());
     is_admitted&& send(bytes_of(welcome_)) ? owner_.finish(*this, {}) : fail(kHandshakeRefused);
   }
 
   void on_welcome() {
-    if (!ucx::same_proof(welcome_, proof_of("direct holder"))) return fail(kHandshakeRefused);
+    if (!is_proof_of("direct holder", welcome_)) return fail(kHandshakeRefused);
     widen_window(socket.get());
     owner_.finish(*this, {});
   }
 
   ucx::Proof proof_of(const char* side) {
-    return ucx::make_proof(owner_.secret_, side, bytes_of(hello_.claim), bytes_of(challenge_));
+    return ucx::make_proof(owner_.secrets_.own, side, bytes_of(hello_.claim), bytes_of(challenge_));
+  }
+  bool is_proof_of(const char* side, const ucx::Proof& proof) {
+    return ucx::is_proof(proof, owner_.secrets_, side, bytes_of(hello_.claim),
+                         bytes_of(challenge_));
   }
   bool send(std::span<const std::byte> bytes) const {
     return ::send(socket.get(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL) ==
@@ -150,11 +154,11 @@ class Connector::Handshake final : public FdHandler {
   bool is_watched_ = false;
 };
 
-Connector::Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, std::string secret,
+Connector::Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, Secrets secrets,
                      const ucx::Gate* gate)
     : reactor_(reactor),
       self_(self),
-      secret_(std::move(secret)),
+      secrets_(std::move(secrets)),
       gate_(gate),
       timer_(timers, [this](uint64_t now_ns) { expire(now_ns); }) {}
 

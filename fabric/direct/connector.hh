@@ -18,6 +18,7 @@
 #include "base/loop/timer_queue.hh"
 #include "base/os/unique_fd.hh"
 #include "base/result.hh"
+#include "base/secrets.hh"
 #include "fabric/direct/wire.hh"
 #include "fabric/source_node.hh"
 #include "fabric/ucx/socket_address.hh"
@@ -43,7 +44,7 @@ class Connector : private FdHandler {
   using Dialled = std::move_only_function<void(Result<UniqueFd>)>;
 
   // `gate` says who may connect, and from where to dial. Null: anybody, and from anywhere.
-  Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, std::string secret,
+  Connector(Reactor& reactor, TimerQueue& timers, SourceNode self, Secrets secrets,
             const ucx::Gate* gate = nullptr);
   ~Connector() override;
 
@@ -65,7 +66,7 @@ class Connector : private FdHandler {
 
   Reactor& reactor_;
   const SourceNode self_;
-  const std::string secret_;
+  const Secrets secrets_;
   const ucx::Gate* const gate_;
   Timer timer_;
   UniqueFd listening_{-1};

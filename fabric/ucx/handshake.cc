@@ -81,8 +81,8 @@ HandshakeStep refused_by_peer(std::span<const std::byte> payload, const Protocol
 
 }  // namespace
 
-DialHandshake::DialHandshake(SourceNode self, Service service, std::string secret,
-                             const Nonce& nonce, const Protocol& ours)
+DialHandshake::DialHandshake(SourceNode self, Service service, Secrets secrets, const Nonce& nonce,
+                             const Protocol& ours)
     : hello_{.magic = kHandshakeMagic,
              .newest = ours.newest,
              .service = static_cast<uint8_t>(service),
@@ -93,7 +93,7 @@ DialHandshake::DialHandshake(SourceNode self, Service service, std::string secre
              .incarnation = self.incarnation,
              .nonce = nonce,
              .features = ours.features},
-      secret_(std::move(secret)),
+      secrets_(std::move(secrets)),
       protocol_(ours) {}
 
 HandshakeFrame DialHandshake::hello() const {
@@ -117,10 +117,8 @@ HandshakeStep DialHandshake::on_challenge(std::span<const std::byte> payload) {
   if (payload.size() < sizeof(listener) + sizeof(Proof))
     return refuse(RefusalReason::kMalformed, protocol_);
   const auto said = payload.first(payload.size() - sizeof(Proof));
-  Proof proof;
   load_frame(said, listener);
-  load_frame(payload.last(sizeof(Proof)), proof);
-  if (!same_proof(proof, make_proof(secret_, "listener", frame_bytes(hello_), said))) {
+  if (!is_proof(payload.last(sizeof(Proof)), secrets_, "listener", frame_bytes(hello_), said)) {
     return refuse(RefusalReason::kSecret, protocol_);
   }
   const auto common = in_common(protocol_, {listener.oldest, listener.newest, listener.features});
@@ -128,13 +126,13 @@ HandshakeStep DialHandshake::on_challenge(std::span<const std::byte> payload) {
   protocol_ = *common;
   peer_ = {listener.node, listener.incarnation};
   state_ = State::kAwaitsWelcome;
-  return {Outcome::kWaits,
-          frame_of(FrameKind::kProof, make_proof(secret_, "dialler", frame_bytes(hello_), said))};
+  const Proof proof = make_proof(secrets_.own, "dialler", frame_bytes(hello_), said);
+  return {Outcome::kWaits, frame_of(FrameKind::kProof, proof)};
 }
 
 ListenHandshake::ListenHandshake(SourceNode self, std::span<const bool, kServices> offered,
-                                 std::string secret, const Nonce& nonce, const Protocol& ours)
-    : secret_(std::move(secret)),
+                                 Secrets secrets, const Nonce& nonce, const Protocol& ours)
+    : secrets_(std::move(secrets)),
       self_{self.node, ours.oldest, ours.newest, self.incarnation, nonce, ours.features},
       protocol_(ours) {
   std::copy(offered.begin(), offered.end(), offered_.begin());
@@ -163,18 +161,18 @@ HandshakeStep ListenHandshake::on_hello(std::span<const std::byte> payload) {
     return refuse(RefusalReason::kService, protocol_);
   }
   protocol_ = *common;
-  expected_ = make_proof(secret_, "dialler", payload, frame_bytes(self_));
+  whole_hello_.assign(payload.begin(), payload.end());
   state_ = State::kAwaitsProof;
   ByteWriter challenge;
   challenge.raw(frame_bytes(self_))
-      .raw(make_proof(secret_, "listener", payload, frame_bytes(self_)));
+      .raw(make_proof(secrets_.own, "listener", payload, frame_bytes(self_)));
   return {Outcome::kWaits, frame_of(FrameKind::kChallenge, challenge.bytes())};
 }
 
 HandshakeStep ListenHandshake::on_proof(std::span<const std::byte> payload) {
   Proof proof;
   if (!load_frame(payload, proof)) return refuse(RefusalReason::kMalformed, protocol_);
-  if (!same_proof(proof, expected_)) {
+  if (!is_proof(proof, secrets_, "dialler", whole_hello_, frame_bytes(self_))) {
     return refuse(RefusalReason::kSecret, protocol_);
   }
   return {Outcome::kPassed, HandshakeFrame{FrameKind::kWelcome, {}}};
@@ -195,8 +193,15 @@ Proof make_proof(const std::string& secret, std::string_view role, std::span<con
   return proof;
 }
 
-bool same_proof(const Proof& left, const Proof& right) {
-  return ::CRYPTO_memcmp(left.data(), right.data(), left.size()) == 0;
+bool is_proof(std::span<const std::byte> proof, const Secrets& secrets, std::string_view role,
+              std::span<const std::byte> hello, std::span<const std::byte> listener) {
+  const auto fits = [&](const std::string& secret) {
+    const Proof right = make_proof(secret, role, hello, listener);
+    return proof.size() == right.size() &&
+           ::CRYPTO_memcmp(proof.data(), right.data(), right.size()) == 0;
+  };
+  const bool is_of_accepted = secrets.accepted && fits(*secrets.accepted);
+  return fits(secrets.own) || is_of_accepted;
 }
 
 Nonce random_nonce() {

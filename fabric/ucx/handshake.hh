@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/result.hh"
+#include "base/secrets.hh"
 #include "fabric/pull/source.hh"
 #include "fabric/ucx/handshake_wire.hh"
 
@@ -26,8 +27,10 @@ namespace obj::ucx {
 Proof make_proof(const std::string& secret, std::string_view role, std::span<const std::byte> hello,
                  std::span<const std::byte> listener);
 
-// In constant time.
-bool same_proof(const Proof& left, const Proof& right);
+// Whether `proof` is make_proof() of the other arguments under either secret. All handshakes
+// check with it. Its time does not depend on the proof.
+bool is_proof(std::span<const std::byte> proof, const Secrets& secrets, std::string_view role,
+              std::span<const std::byte> hello, std::span<const std::byte> listener);
 
 // From getrandom(2).
 Nonce random_nonce();
@@ -48,7 +51,7 @@ struct HandshakeStep {
 
 class DialHandshake {
  public:
-  DialHandshake(SourceNode self, Service service, std::string secret, const Nonce& nonce,
+  DialHandshake(SourceNode self, Service service, Secrets secrets, const Nonce& nonce,
                 const Protocol& ours = kFabricProtocol);
 
   HandshakeFrame hello() const;
@@ -64,7 +67,7 @@ class DialHandshake {
   HandshakeStep on_challenge(std::span<const std::byte> payload);
 
   HelloFrame hello_;
-  std::string secret_;
+  Secrets secrets_;
   Protocol protocol_;
   SourceNode peer_;
   State state_ = State::kAwaitsChallenge;
@@ -73,7 +76,7 @@ class DialHandshake {
 class ListenHandshake {
  public:
   // `offered[s]`: service s is attached here.
-  ListenHandshake(SourceNode self, std::span<const bool, kServices> offered, std::string secret,
+  ListenHandshake(SourceNode self, std::span<const bool, kServices> offered, Secrets secrets,
                   const Nonce& nonce, const Protocol& ours = kFabricProtocol);
 
   HandshakeStep on_frame(FrameKind kind, std::span<const std::byte> payload);
@@ -90,11 +93,11 @@ class ListenHandshake {
   HandshakeStep on_proof(std::span<const std::byte> payload);
 
   std::array<bool, kServices> offered_{};
-  std::string secret_;
+  Secrets secrets_;
   ListenerFields self_;
   Protocol protocol_;
   HelloFrame hello_{};
-  Proof expected_{};
+  std::vector<std::byte> whole_hello_;  // with the fields of a later release
   State state_ = State::kAwaitsHello;
 };
 

@@ -123,7 +123,8 @@ Result<void> UcxFabric::start() {
   if (!where) return {};
   gate_->expect_listener();
   OBJ_TRY(listener_, ucx::Listener::create(*worker_, options_.listen, options_.ports));
-  warn_of_secret(options_.secret, *where);
+  warn_of_secret(options_.secret.own, *where);
+  if (options_.secret.accepted) warn_of_secret(*options_.secret.accepted, *where);
   return check_gate(*where);
 }
 

@@ -17,6 +17,7 @@
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
 #include "base/result.hh"
+#include "base/secrets.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/port_rules.hh"
 #include "fabric/pull/source.hh"
@@ -33,7 +34,7 @@ namespace obj {
 
 struct UcxFabricOptions {
   std::string listen{};  // "HOST:PORT", port 0: any; empty: dials only
-  std::string secret{};  // of the cluster; may be empty, and then keeps nobody out
+  Secrets secret{};
   SourceNode self{};
   uint32_t heartbeat_period_ms = 200;
   uint32_t heartbeat_misses = 4;  // periods of silence until a peer is down

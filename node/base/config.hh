@@ -10,6 +10,7 @@
 
 #include "base/access.hh"
 #include "base/loop/adaptive_spin.hh"
+#include "base/secrets.hh"
 #include "client/session/layout.hh"
 #include "directory/etcd/etcd_options.hh"
 #include "directory/replication_messages.hh"
@@ -63,7 +64,7 @@ struct ClusterConfig {
   uint32_t loss_timeout_ms = 10'000;
   uint32_t tombstone_retention_s = 7 * 24 * 3600;
   UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
-  std::string secret;          // that all nodes share; empty: whoever reaches the port is let in
+  Secrets secret;
   uint32_t node_id = 0;        // 0: drawn from the address
   std::string net_devices;     // UCX_NET_DEVICES; empty: chosen by the fabric
   std::string ucx_transports;  // UCX_TLS; empty: TCP

@@ -280,6 +280,7 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
   if (sources.cluster != nullptr) {
     report["cluster"] =
         Json::parse(cluster_summary(*sources.cluster, sources.sessions.direct_reads(), now_ns));
+    report["cluster"]["outdated_secrets"] = sources.outdated_secrets;
   }
   if (sources.storage != nullptr) {
     report["storage"] = Json::parse(storage_report(*sources.storage));

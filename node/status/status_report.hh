@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "node/base/buffer_table.hh"
 #include "node/base/config.hh"
@@ -32,6 +33,7 @@ struct StatusSources {
   const NumaPlan& numa;
   const Lifetimes& lifetimes;
   BufferTotals buffers;
+  const std::vector<std::string>& outdated_secrets;  // see SecretCheck
 };
 
 // `audit`: null if none was asked for.

@@ -206,7 +206,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
                               {"directory", impl->directory_address_},
                               {"directory_embedded", impl->directory_thread_ != nullptr},
                               {"transport", impl->between_hosts_->text()},
-                              {"secret", config.secret.empty() ? "none" : "yes"}});
+                              {"secret", config.secret.own.empty() ? "none" : "yes"}});
   return std::unique_ptr<Cluster>(new Cluster(std::move(impl)));
 }
 

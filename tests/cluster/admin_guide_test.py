@@ -1,28 +1,34 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The commands of the administrator's guide, from two nodes to three directories and back.
+"""The commands of the administrator's guide: a cluster's growth, new secrets, and encryption.
 
 Each machine is a network namespace, with a folder in place of /etc and /var. Stand-ins for apt-get,
 scp and systemctl do what the packages would. The tier "debs" has the real packages.
-Usage: admin_guide_test.py OBJD OBJCTL
+Usage: admin_guide_test.py OBJD OBJCTL TEST...
 """
+import contextlib
+import itertools
 import json
 import os
 import pathlib
 import re
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
+import time
 import unittest
 
-from etcd_members import Hosts, enter_namespaces
-from support import WaitedInVain, wait_until
+from etcd_members import SKIPPED, Hosts, enter_namespaces
+from support import WaitedInVain, content, load, wait_until
 
-OBJD, OBJCTL = (os.path.abspath(path) for path in sys.argv[1:])
+OBJD, OBJCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROMPTS = {"one": [0], "two": [1], "three": [2], "both": [0, 1], "all": [0, 1, 2]}
 # A person types more slowly than daemons connect, so these are repeated until they succeed.
 PATIENT = ("objctl nodes", "objctl get", "etcdctl")
+SO_RCVBUFFORCE, ETH_P_ALL, ETH_P_IP = 33, 3, 0x800
 
 
 class Machine:
@@ -32,7 +38,8 @@ class Machine:
         self.services = {}
         self.assignments = ""
         self.printed = ""
-        for folder in "etc/objd", "etc/default", "var/lib/objd", "usr/bin":
+        self.in_use = threading.Lock()  # by a client, or by a stop
+        for folder in "etc/objd", "etc/default", "etc/wireguard", "var/lib/objd", "usr/bin":
             (self.root / folder).mkdir(parents=True)
         (self.root / "usr/bin/objd").write_bytes(bytes(range(256)) * 400)
         (self.root / "usr/bin/objctl").symlink_to(OBJCTL)
@@ -53,8 +60,12 @@ class Machine:
                 self.start("etcd")
         elif command.startswith("systemctl"):
             _, verb, *_, service = command.split()
-            {"enable": self.start, "disable": self.stop, "stop": self.stop}[verb](service)
-        elif re.fullmatch(r"(export )?\w+=\S+", command):
+            with self.in_use:
+                if verb in ("disable", "stop", "restart") and service in self.services:
+                    self.stop(service)
+                if verb in ("enable", "start", "restart"):
+                    self.start(service)
+        elif re.fullmatch(r"(export )?(\w+=\S+ ?)+", command):
             self.assignments += self.localised(command) + "\n"
         elif command.startswith(PATIENT):
             try:
@@ -75,12 +86,23 @@ class Machine:
         self.printed = done.stdout
         return done.returncode
 
+    def objctl(self, *words, data=None):
+        """For a client beside the administrator. Returns what it has printed."""
+        done = subprocess.run([OBJCTL, "--timeout", "60000", *words], input=data, timeout=120,
+                              env=self.environment, capture_output=True, check=False)
+        self.case.assertEqual(done.returncode, 0, (self.host, words, done.stderr))
+        return done.stdout
+
     def start(self, service):
+        if service == "wg-quick@wg0":
+            self.type("wg-quick up /etc/wireguard/wg0.conf")
+            return
         # The test wants a smaller arena than the guide, and may run on a full disk.
         command = [OBJD, "--config", self.root / "etc/objd/objd.conf", "--log-level", "warn",
                    "--object-store-memory", "16M", "--objects-max", "1024", "--same-host", "off",
-                   "--local-fs-capacity-threshold", "1",
-                   "--transport", os.environ.get("OBJ_TEST_TRANSPORT", "auto")]
+                   "--local-fs-capacity-threshold", "1"]
+        if "OBJ_TEST_TRANSPORT" in os.environ:
+            command += ["--transport", os.environ["OBJ_TEST_TRANSPORT"]]
         environment = self.environment
         if service == "etcd":
             command = ["etcd", "--data-dir", f"/run/etcd{self.host}", "--logger", "zap",
@@ -107,8 +129,12 @@ class Machine:
                 if each["check"] in ("listen", "directory", "leader", "etcd", "nodes", "withheld")}
 
 
-class Guide(unittest.TestCase):
-    def follow(self, heading):
+class GuideCase(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.machines = [Machine(self, host) for host in range(3)]
+
+    def follow(self, heading, edit=lambda command: command):
         guide = (ROOT / "docs/guide/admin.md").read_text()
         section = guide.split(f"\n## {heading}\n")[1].split("\n## ")[0]
         commands = re.findall(r"^    (\w+)# (.*)", section, re.MULTILINE)
@@ -116,7 +142,7 @@ class Guide(unittest.TestCase):
         printed = ""
         for prompt, command in commands:
             for machine in (self.machines[host] for host in PROMPTS[prompt]):
-                machine.type(command)
+                machine.type(edit(command))
                 printed += machine.printed
         return printed
 
@@ -128,9 +154,85 @@ class Guide(unittest.TestCase):
             directories = json.loads(machine.printed)["cluster"]["directories"]
             self.assertEqual([each["connected"] for each in directories], [True] * len(machines))
 
+    def change_secret_under_readers(self):
+        """Once by objctl restart, and once by stops and starts."""
+        kept = {f"kept/{each.host}/{copies}": (each, copies)
+                for each in self.machines for copies in "12"}
+        for name, (machine, copies) in kept.items():
+            machine.objctl("put", "-", "--name", name, "--replicas", copies, data=content(name))
+        pairs = itertools.cycle(itertools.permutations(self.machines, 2))
+
+        # A new object each time, since only the first get of a node reads from another.
+        def exchange(number):
+            writer, reader = next(pairs)
+            with contextlib.ExitStack() as held:
+                for machine in writer, reader:
+                    if not machine.in_use.acquire(blocking=False):
+                        return
+                    held.callback(machine.in_use.release)
+                data = content(number, 20_000)
+                ticket = writer.objctl("put", "-", data=data).decode().strip()
+                self.assertEqual(reader.objctl("get", ticket, "-"), data)
+                exchanged.append(number)
+
+        secret = self.machines[2].root / "etc/objd/secret"
+        for restart in "objctl restart", "systemctl restart objd":
+            before, exchanged = secret.read_text(), []
+            with load(lambda number: (exchange(number), time.sleep(0.05))):
+                self.follow("Change the secret",
+                            lambda command: command.replace("objctl restart", restart))
+            self.assertNotEqual(secret.read_text(), before)
+            self.assertTrue(exchanged)
+        for machine in self.machines:
+            status = json.loads(machine.objctl("status", "--json"))
+            self.assertEqual(status["config"]["accepted_secret_file"]["value"], "")
+            self.assertEqual(status["cluster"]["outdated_secrets"], [])
+            for name in kept:
+                self.assertEqual(machine.objctl("get", f"name:{name}", "-"), content(name))
+        self.machines[2].objctl("rm", "name:kept/0/2")
+
+
+class OneDirectory(GuideCase):
+    def test_the_secret_changes_under_readers(self):
+        self.follow("Form a cluster")
+        for command in ("scp 10.0.0.1:/etc/objd/secret /etc/objd/secret",
+                        "scp 10.0.0.1:/etc/objd/objd.conf /etc/objd/objd.conf",
+                        "systemctl start objd", "objctl nodes"):
+            self.machines[2].type(command)
+        self.change_secret_under_readers()
+
+
+class Encryption(GuideCase):
+    def test_only_wireguard_crosses_the_network(self):
+        self.follow("Form a cluster", lambda command:
+                    command if command.startswith(("scp", "printf")) else "apt-get")
+        self.follow("Encrypt the network")
+        one, two, _ = self.machines
+        wire = self.enterContext(socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM))
+        wire.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 16 << 20)
+        wire.bind(("p1", ETH_P_ALL))
+        data = content("secret")
+        one.objctl("put", "-", "--name", "secret", data=data)
+        self.assertEqual(two.objctl("get", "name:secret", "-"), data)
+        carried_bytes = 0
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                packet, (_, kind, *_) = wire.recvfrom(1 << 17, socket.MSG_DONTWAIT)
+                if kind == ETH_P_IP:
+                    self.assertEqual((packet[9], int.from_bytes(packet[22:24], "big")),
+                                     (socket.IPPROTO_UDP, 51820))
+                    carried_bytes += len(packet)
+        self.assertGreater(carried_bytes, len(data))
+
+        self.assertIsNone(json.loads(two.objctl("status", "--json"))["cluster"]["bypassed_tunnel"])
+        for command in "sed -i '/^transport = /d' /etc/objd/objd.conf", "systemctl restart objd":
+            two.type(command)
+        self.assertEqual(json.loads(two.objctl("status", "--json"))["cluster"]["bypassed_tunnel"],
+                         "wg0")
+
+
+class Guide(GuideCase):
     def test_from_two_nodes_to_three_directories_and_back(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.machines = [Machine(self, host) for host in range(3)]
         self.follow("Form a cluster")
         self.follow("Close the ports")
         self.follow("Check it")
@@ -138,6 +240,8 @@ class Guide(unittest.TestCase):
         self.wait_until_healthy(self.machines)
         self.assertEqual((self.machines[2].root / "copy").read_bytes(),
                          (self.machines[0].root / "usr/bin/objd").read_bytes())
+        self.change_secret_under_readers()
+        self.wait_until_healthy(self.machines)
 
         printed = self.follow("Retire a directory's machine")
         self.assertIn("one of the cluster's directories", printed)
@@ -146,6 +250,9 @@ class Guide(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    enter_namespaces()
+    if "Encryption" in sys.argv and os.environ.get("OBJ_RXE_GUEST") != "qemu":
+        print("needs WireGuard and an RDMA device: run it with ci/rxe/run --qemu")
+        sys.exit(SKIPPED)
+    enter_namespaces(needs_etcd="Guide" in sys.argv)
     Hosts(3)
-    unittest.main(argv=sys.argv[:1])
+    unittest.main(argv=[sys.argv[0], *sys.argv[3:]])

@@ -455,6 +455,27 @@ class Daemons(WithEtcd):
         self.etcd.call("kv/put", {"key": encoded(advice[1]), "value": encoded(advice[2])})
         wait_until(lambda: can_decide(node))
 
+    def test_the_leader_and_no_standby_replaces_the_fingerprint_of_an_accepted_secret(self):
+        old, new = self.folder / "old", self.folder / "new"
+        for secret in old, new:
+            secret.touch(0o600)
+            secret.write_text(f"the {secret.name} secret of this test")
+        flags = ("--etcd", self.etcd.setting, "--etcd-prefix", self.prefix, "--secret-file")
+
+        def fingerprint_under(host):
+            wait_until(lambda: self.etcd.leading_directory(self.prefix)
+                       == f"{Hosts.address(host)}:7462")
+            return self.etcd.entries(self.prefix)[self.prefix + "fingerprint"]["value"]
+        first = self.objdir(0, *flags, old)
+        before = fingerprint_under(0)
+        second = self.objdir(1, *flags, new, "--accepted-secret-file", old)
+        self.objdir(2, *flags, new).wait_for_log("event=etcd_prefix_taken")
+        self.assertEqual(fingerprint_under(0), before)
+        first.stop()
+        self.assertNotEqual(fingerprint_under(1), before)
+        second.stop()
+        self.assertNotEqual(fingerprint_under(2), before)
+
     def test_embedded_directories_use_etcd_too(self):
         addresses = [f"{Hosts.address(host)}:7462" for host in HOSTS]
         flags = ("--directory", ",".join(addresses), "--etcd", self.etcd.setting,

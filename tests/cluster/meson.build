@@ -31,8 +31,14 @@ gtest_programs += {
   },
 }
 
-test('cluster/etcd_admin_guide', find_program('python3'), args: [files('admin_guide_test.py'), objd, objctl],
-  suite: 'cluster', timeout: 300, kwargs: with_support)
+foreach name, options : {
+  'cluster/etcd_admin_guide': ['Guide', 'cluster'],
+  'cluster/admin_guide': ['OneDirectory', 'cluster'],
+  'verbs/wireguard': ['Encryption', 'rxe_cross'],
+}
+  test(name, find_program('python3'), args: [files('admin_guide_test.py'), objd, objctl, options[0]],
+    suite: options[1], timeout: 400, kwargs: with_support)
+endforeach
 foreach name : ['returns', 'site_network']
   test('cluster/' + name, find_program('python3'), args: files(name + '_test.py'), suite: 'cluster', timeout: 300,
     kwargs: with_support)

@@ -35,11 +35,11 @@ test('python/kernels', package_python,
   suite: 'python', timeout: 400)
 
 # The clients of these tests of the cluster use the package.
-foreach name : ['ports', 'stops']
+foreach name : ['ports', 'secrets', 'stops']
   test('cluster/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files('../cluster' / name + '_test.py')],
-    env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 240)
+    env: python_test_env, depends: [python_package, objd, objdir, objctl, objrun], suite: 'cluster', timeout: 240)
 endforeach
 # The tier `chaos` runs this one for longer, and with other set-ups.
 test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), '--storage'],

@@ -12,6 +12,7 @@
 #include "base/os/small_file.hh"
 #include "base/os/unique_fd.hh"
 #include "base/parse.hh"
+#include "base/secrets.hh"
 
 namespace obj {
 namespace {
@@ -65,8 +66,7 @@ std::expected<std::string, std::string> read_secret_file(const std::string& path
   Result<std::string> content = read_small_file(file.get());
   if (!content && content.error().code == ErrorCode::kSystem) return cannot_be_read(path);
   if (!content) return std::unexpected("is larger than 1 MiB; a secret has at most 4096 bytes");
-  std::string secret = std::move(*content);
-  while (secret.ends_with('\n') || secret.ends_with('\r')) secret.pop_back();
+  std::string secret = secret_in(std::move(*content));
   if (trimmed(secret).empty() && S_ISFIFO(about.st_mode))
     return std::unexpected("is an empty pipe");
   if (trimmed(secret).empty()) return not_made_yet("is empty", path);

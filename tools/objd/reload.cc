@@ -16,7 +16,9 @@ bool reload(const ObjdCommand& changed, Node& node, ServiceStatus& status) {
   std::string unchanged;
   for (size_t i = 0; i < next.shown.size(); i++) {
     ShownSetting& setting = next.shown[i];
-    if (setting.value == present[i].value) continue;
+    const bool has_other_secret =
+        next.cluster.secret.differs_in(setting.key, node.config().cluster.secret);
+    if (setting.value == present[i].value && !has_other_secret) continue;
     if (changes_live(setting.key)) {
       log::info("setting_changed", {{"key", setting.key}, {"value", setting.value}});
     } else {

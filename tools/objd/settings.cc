@@ -217,15 +217,12 @@ Problem apply_listen(const std::string& text, ClusterConfig& cluster) {
   return {};
 }
 
-Problem apply_secret_file(const std::string& path, ClusterConfig& cluster) {
-  if (path.empty()) return {};
+template <class Secret>
+Problem apply_node_secret(const std::string& path, const ClusterConfig& cluster, Secret& target) {
   // A user's private objd reads the machine's configuration, which names a secret that only the
   // service may read. A node without a port does not need it.
   if (cluster.listen.empty() && ::access(path.c_str(), R_OK) != 0 && errno == EACCES) return {};
-  auto secret = read_secret_file(path);
-  if (!secret) return secret.error();
-  cluster.secret = std::move(*secret);
-  return {};
+  return apply_secret_file(path, target);
 }
 
 // A size, with or without "/s".
@@ -350,7 +347,14 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        "false", [&](const std::string& value) { return apply_embedded(value, cluster); }, "default",
        true},
       {"secret_file", "file with the cluster's secret; empty: whoever reaches the port is let in",
-       "", [&](const std::string& value) { return apply_secret_file(value, cluster); }},
+       "",
+       [&](const std::string& value) {
+         return apply_node_secret(value, cluster, cluster.secret.own);
+       }},
+      {"accepted_secret_file", kAcceptedSecretHelp, "",
+       [&](const std::string& value) {
+         return apply_node_secret(value, cluster, cluster.secret.accepted);
+       }},
       {"node_id", "number of this node in the cluster; 0: chosen once, and saved", "0",
        [&](const std::string& value) {
          return apply_number(value, 0, UINT32_MAX, cluster.node_id);

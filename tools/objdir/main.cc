@@ -21,7 +21,8 @@ namespace obj {
 namespace {
 
 // No setting changes while objdir runs, so a reload says what the next start would do.
-void check_changes(const CommandLine& present, const CommandLine& changed, ServiceStatus& status) {
+void check_changes(const ObjdirCommand& present, const ObjdirCommand& next, ServiceStatus& status) {
+  const CommandLine& changed = next.line;
   if (changed.what != CommandLine::What::kRun) {
     log::error("reload_failed", {{"reason", changed.problem}, {"note", "nothing was changed"}});
     return status.set_reload("reload failed: " + changed.problem);
@@ -29,7 +30,9 @@ void check_changes(const CommandLine& present, const CommandLine& changed, Servi
   std::string unchanged;
   for (size_t i = 0; i < changed.shown.size(); i++) {
     const ShownSetting& setting = changed.shown[i];
-    if (setting.value == present.shown[i].value) continue;
+    const bool has_other_secret =
+        next.host.fabric.secret.differs_in(setting.key, present.host.fabric.secret);
+    if (setting.value == present.line.shown[i].value && !has_other_secret) continue;
     log::warn("setting_needs_restart", {{"key", setting.key}, {"value", setting.value}});
     unchanged += (unchanged.empty() ? "a restart is needed to change " : ", ") + setting.key;
   }
@@ -68,7 +71,7 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
   ServiceStatus status;
   const auto on_hang_up = [&] {
     reopen_log(command.log_level, command.log_file);
-    check_changes(command.line, read_objdir_command_line(argc, argv).line, status);
+    check_changes(command, read_objdir_command_line(argc, argv), status);
   };
   DaemonSignals signals((*host)->reactor(), [&] { (*host)->stop(); }, on_hang_up);
   if (const auto started = signals.start(); !started) {

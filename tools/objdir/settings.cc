@@ -69,14 +69,9 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
       allowed_networks_setting(fabric.ports),
       old_peers_setting(fabric.ports),
       {"secret_file", "file with the cluster's secret; empty: whoever reaches the port is let in",
-       "",
-       [&](const std::string& value) -> Problem {
-         if (value.empty()) return {};
-         auto secret = read_secret_file(value);
-         if (!secret) return secret.error();
-         fabric.secret = std::move(*secret);
-         return {};
-       }},
+       "", [&](const std::string& value) { return apply_secret_file(value, fabric.secret.own); }},
+      {"accepted_secret_file", kAcceptedSecretHelp, "",
+       [&](const std::string& value) { return apply_secret_file(value, fabric.secret.accepted); }},
       net_devices_setting(fabric.transport.net_devices),
       ucx_transports_setting(fabric.transport.transports),
       number("lease_ms", "a node that is silent for so long is dead", "1000", 100, 600'000,

@@ -85,7 +85,7 @@ int Gate::on_accept(int port, sockaddr* peer, socklen_t* size) {
              !terms_.uses_all_devices && !own.is_loopback() && !has_data_port_at(own)) {
     objection = GateVerdict::kNoDataPort;
   }
-  add(fd, {fd, SocketAddress::of(*peer), ports_.at(port).is_data, terms_.secret, objection});
+  add(fd, {fd, SocketAddress::of(*peer), ports_.at(port).is_data, terms_.secrets, objection});
   unproved_.insert(fd);
   return fd;
 }
@@ -143,7 +143,7 @@ ssize_t Gate::on_receive(int fd, void* bytes, size_t size, int flags) {
 
 std::optional<ssize_t> Gate::on_send(int fd, std::string_view bytes) {
   GatedSocket& socket = sockets_.at(fd);
-  return socket.is_open() ? std::nullopt : std::optional(socket.hold(bytes, terms_.secret));
+  return socket.is_open() ? std::nullopt : std::optional(socket.hold(bytes, terms_.secrets));
 }
 
 // The data connection of an old peer follows one between a dialler and a listener.

@@ -36,7 +36,7 @@ class Gate {
   static constexpr size_t kUnprovedMax = 256;
 
   struct Terms {
-    std::string secret;
+    Secrets secrets;
     PortRules rules;
     OwnRoutes routes;
     uint32_t patience_ms;   // for a handshake

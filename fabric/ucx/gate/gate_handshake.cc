@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fabric/ucx/gate/gate_handshake.hh"
 
-#include <openssl/crypto.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -20,21 +19,29 @@ std::string as_text(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
+std::span<const std::byte> text_bytes(std::string_view text) {
+  return std::as_bytes(std::span(text));
+}
+
+const char* label_of(GateHandshake::Side side) {
+  return side == GateHandshake::Side::kDialler ? "gate dialler" : "gate listener";
+}
+
 }  // namespace
 
-GateHandshake::GateHandshake(Side side, std::string secret, std::string listener,
-                             const Nonce& nonce, GateVerdict objection)
+GateHandshake::GateHandshake(Side side, Secrets secrets, std::string listener, const Nonce& nonce,
+                             GateVerdict objection)
     : side_(side),
-      secret_(std::move(secret)),
+      secrets_(std::move(secrets)),
       listener_(std::move(listener)),
       nonces_(as_text(nonce)),
       objection_(objection),
       output_(side == Side::kDialler ? kGreeting : "") {}
 
-GateHandshake GateHandshake::on_socket(int socket, Side side, std::string secret,
+GateHandshake GateHandshake::on_socket(int socket, Side side, Secrets secrets,
                                        GateVerdict objection) {
   const SocketAddress listener = side == Side::kListener ? own_end(socket) : peer_end(socket);
-  return {side, std::move(secret), to_string(listener.storage), random_nonce(), objection};
+  return {side, std::move(secrets), to_string(listener.storage), random_nonce(), objection};
 }
 
 size_t GateHandshake::missing() const {
@@ -87,13 +94,13 @@ void GateHandshake::answer(GateVerdict verdict, std::string_view content) {
 }
 
 std::string GateHandshake::proof_of(Side side) const {
-  return as_text(make_proof(secret_, side == Side::kDialler ? "gate dialler" : "gate listener",
-                            std::as_bytes(std::span(nonces_)),
-                            std::as_bytes(std::span(listener_))));
+  return as_text(
+      make_proof(secrets_.own, label_of(side), text_bytes(nonces_), text_bytes(listener_)));
 }
 
 bool GateHandshake::is_proof_of(Side side, std::string_view proof) const {
-  return ::CRYPTO_memcmp(proof_of(side).data(), proof.data(), proof.size()) == 0;
+  return is_proof(text_bytes(proof), secrets_, label_of(side), text_bytes(nonces_),
+                  text_bytes(listener_));
 }
 
 // A new socket has room for a whole handshake.

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/secrets.hh"
 #include "fabric/ucx/handshake_wire.hh"
 
 namespace obj::ucx {
@@ -37,9 +38,9 @@ class GateHandshake {
   static constexpr size_t kClaimBytes = sizeof(Nonce) + sizeof(Proof);
 
   // `listener` is that side's address and port. A listener answers a greeting with its `objection`.
-  GateHandshake(Side side, std::string secret, std::string listener, const Nonce& nonce,
+  GateHandshake(Side side, Secrets secrets, std::string listener, const Nonce& nonce,
                 GateVerdict objection = GateVerdict::kPending);
-  static GateHandshake on_socket(int socket, Side side, std::string secret,
+  static GateHandshake on_socket(int socket, Side side, Secrets secrets,
                                  GateVerdict objection = GateVerdict::kPending);
 
   // How many bytes complete the peer's next record. 0: there is a verdict.
@@ -61,7 +62,7 @@ class GateHandshake {
   [[nodiscard]] bool is_proof_of(Side side, std::string_view proof) const;
 
   Side side_;
-  std::string secret_;
+  Secrets secrets_;
   std::string listener_;
   std::string nonces_;  // its own, and later both, the listener's first
   GateVerdict objection_;

@@ -37,7 +37,7 @@ bool is_first_message(std::string_view bytes, bool may_reject) {
 
 }  // namespace
 
-GatedSocket::GatedSocket(int fd, const SocketAddress& peer, bool is_data, const std::string& secret,
+GatedSocket::GatedSocket(int fd, const SocketAddress& peer, bool is_data, const Secrets& secrets,
                          GateVerdict objection)
     : fd_(fd),
       peer_(peer),
@@ -45,7 +45,7 @@ GatedSocket::GatedSocket(int fd, const SocketAddress& peer, bool is_data, const 
       is_data_(is_data),
       why_(objection),
       began_ns_(monotonic_ns()),
-      handshake_(GateHandshake::on_socket(fd, GateHandshake::Side::kListener, secret, objection)) {
+      handshake_(GateHandshake::on_socket(fd, GateHandshake::Side::kListener, secrets, objection)) {
   // Its silence in the listener's queue counts too.
   tcp_info info{};
   socklen_t size = sizeof info;
@@ -108,7 +108,7 @@ void GatedSocket::advance(bool takes_old) {
 }
 
 // UCX sends first when it has connected, and would spin if that send took nothing.
-ssize_t GatedSocket::hold(std::string_view bytes, const std::string& secret) {
+ssize_t GatedSocket::hold(std::string_view bytes, const Secrets& secrets) {
   if (stage_ == Stage::kEnded) return -EPIPE;
   if (held_.size() == kHeldBytesMax) return -EAGAIN;
   bytes = bytes.substr(0, kHeldBytesMax - held_.size());
@@ -118,7 +118,7 @@ ssize_t GatedSocket::hold(std::string_view bytes, const std::string& secret) {
   } else if (!handshake_) {
     is_data_ = bytes.starts_with(kDataMagic);
     began_ns_ = monotonic_ns();
-    handshake_ = GateHandshake::on_socket(fd_, GateHandshake::Side::kDialler, secret);
+    handshake_ = GateHandshake::on_socket(fd_, GateHandshake::Side::kDialler, secrets);
     const std::string greeting = handshake_->take_output();
     ::send(fd_, greeting.data(), greeting.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
   }

@@ -28,7 +28,7 @@ class GatedSocket {
   };
 
   // An accepted one. `is_data`: at a data port, and not at the listener.
-  GatedSocket(int fd, const SocketAddress& peer, bool is_data, const std::string& secret,
+  GatedSocket(int fd, const SocketAddress& peer, bool is_data, const Secrets& secrets,
               GateVerdict objection);
   // A dialled one.
   GatedSocket(int fd, const SocketAddress& peer, bool is_old);
@@ -36,7 +36,7 @@ class GatedSocket {
   // It is readable. `takes_old`: it may be of a release without the gate.
   void advance(bool takes_old);
   // Keeps what UCX sends. Returns how much it took, or a negative errno.
-  ssize_t hold(std::string_view bytes, const std::string& secret);
+  ssize_t hold(std::string_view bytes, const Secrets& secrets);
   // Sends what it keeps, once a second dial has connected.
   void flush();
   // Makes it readable, so that advance() dials again without the gate.

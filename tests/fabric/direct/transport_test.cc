@@ -82,8 +82,8 @@ class DirectTransport : public testing::TestWithParam<uint32_t>, ReadCompletions
     transport_.add_holder(kHolder, address_);
     ASSERT_TRUE(run_until([this] { return transport_.reaches(kHolder); }));
   }
-  Result<UniqueFd> dial(const char* secret, SourceNode holder, Role role) {
-    Connector connector(reactor_, timers_, {2, 20}, secret);
+  Result<UniqueFd> dial(const Secrets& secrets, SourceNode holder, Role role) {
+    Connector connector(reactor_, timers_, {2, 20}, secrets);
     std::optional<Result<UniqueFd>> result;
     connector.dial(holder, address_, role,
                    [&](Result<UniqueFd> made) { result = std::move(made); });
@@ -123,7 +123,7 @@ class DirectTransport : public testing::TestWithParam<uint32_t>, ReadCompletions
   std::unique_ptr<WorkerPool> workers_ = WorkerPool::create(GetParam()).value();
   Reactor reactor_ = Reactor::create().value();
   TimerQueue timers_;
-  Connector listener_{reactor_, timers_, kHolder, "secret"};
+  Connector listener_{reactor_, timers_, kHolder, Secrets("secret", "next")};
   Connector dialler_{reactor_, timers_, {2, 20}, "secret"};
   Transport transport_{{dialler_, reactor_, timers_, *workers_, *this,
                         [this](const ReadOrder& order) { passed_.insert(order.cookie); },
@@ -247,6 +247,9 @@ TEST_P(DirectTransport, any_bytes_in_place_of_a_handshake_cost_only_their_connec
 
 TEST_P(DirectTransport, a_connection_needs_the_secret_the_right_holder_and_an_admitted_role) {
   EXPECT_FALSE(dial("other", kHolder, Role::kDaemon));
+  EXPECT_FALSE(dial(Secrets("other", "secret"), kHolder, Role::kDaemon));
+  EXPECT_FALSE(dial("next", kHolder, Role::kDaemon));
+  EXPECT_TRUE(dial(Secrets("next", "secret"), kHolder, Role::kDaemon));
   EXPECT_FALSE(dial("secret", {kHolder.node, 11}, Role::kDaemon));
   EXPECT_FALSE(dial("secret", kHolder, Role::kClient));
   const Result<UniqueFd> socket = dial("secret", kHolder, Role::kDaemon);

@@ -57,6 +57,19 @@ TEST(GateHandshake, fails_with_another_secret_or_through_a_relay) {
   }
 }
 
+TEST(GateHandshake, passes_if_each_side_accepts_what_the_other_proves) {
+  const auto verdict = [](const Secrets& dials, const Secrets& listens) {
+    Talk talk{{Side::kDialler, dials, "10.0.0.1:7", {}},
+              {Side::kListener, listens, "10.0.0.1:7", {}}};
+    talk.run();
+    return talk.dialler.verdict();
+  };
+  EXPECT_EQ(verdict(Secrets("old", "new"), Secrets("new", "old")), kProved);
+  EXPECT_EQ(verdict("old", Secrets("new", "old")), kOtherSecret);
+  EXPECT_EQ(verdict(Secrets("old", "new"), "new"), kOtherSecret);
+  EXPECT_EQ(verdict(Secrets("", "new"), "new"), kOtherSecret);
+}
+
 TEST(GateHandshake, cannot_be_replayed_to_either_side) {
   Talk recorded;
   recorded.run();

@@ -102,6 +102,23 @@ std::pair<HandshakeStep, HandshakeStep> shake(DialHandshake& dialler, ListenHand
   return {dialled, listened};
 }
 
+TEST(Handshake, passes_if_each_side_accepts_what_the_other_proves) {
+  const auto passes = [](const Secrets& dials, const Secrets& listens) {
+    DialHandshake dialler({1, 10}, Service::kNode, dials, random_nonce());
+    ListenHandshake listener({2, 20}, kAll, listens, random_nonce());
+    const auto [dialled, listened] = shake(dialler, listener);
+    EXPECT_EQ(dialled.outcome, listened.outcome);
+    return listened.outcome == Outcome::kPassed;
+  };
+  const std::vector<Secrets> rounds{"old", Secrets("old", "new"), Secrets("new", "old"), "new"};
+  for (size_t a = 0; a < rounds.size(); a++) {
+    for (size_t b = 0; b < rounds.size(); b++) {
+      EXPECT_EQ(passes(rounds[a], rounds[b]), a <= b + 1 && b <= a + 1) << a << " " << b;
+    }
+    EXPECT_FALSE(passes(Secrets("", rounds[a].own), rounds[a])) << a;
+  }
+}
+
 TEST(Handshake, both_sides_use_the_versions_and_features_that_both_have) {
   DialHandshake dialler({1, 10}, Service::kNode, "s", random_nonce(), {6, 8, 0b0111});
   ListenHandshake listener({2, 20}, kAll, "s", random_nonce(), {7, 9, 0b1101});

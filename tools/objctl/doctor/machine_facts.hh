@@ -144,6 +144,10 @@ struct MachineFacts {
   std::string directories_missing;          // of several, those to which it is not, with commas
   std::string directory_trouble;            // why not, in its words; may be empty
   std::string secret_file;                  // of the running objd; may be empty
+  std::string accepted_secret_file;         // the same
+  std::vector<std::string> outdated_secrets;  // the keys of those two whose files have changed
+  bool has_gate = true;                       // false: its UCX bypasses the check of the secret
+  std::string bypassed_tunnel;                // the interface of `listen`, if RDMA goes around it
 
   std::optional<ClusterFact> cluster;  // nothing: the running objd does not tell, or none runs
 

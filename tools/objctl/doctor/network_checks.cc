@@ -200,9 +200,19 @@ Finding check_listen(const MachineFacts& facts) {
 
 std::vector<Finding> check_secret(const MachineFacts& facts) {
   const std::string& address = facts.listen.address;
+  if (!facts.outdated_secrets.empty()) {
+    return {
+        {"secret", Verdict::kWarning,
+         "the secret in use is not the content of " + joined(facts.outdated_secrets) +
+             ", which has changed since objd started; a reload does not apply it",
+         "objctl restart   # once all peers accept it: see accepted_secret_file in objd.conf(5)"}};
+  }
   if (!daemon_runs(facts) || address.empty() || is_loopback(address)) return {};
   if (!facts.secret_file.empty()) {
-    return {{"secret", Verdict::kOk, "peers must know the secret in " + facts.secret_file, ""}};
+    const std::string second =
+        facts.accepted_secret_file.empty() ? "" : " or in " + facts.accepted_secret_file;
+    return {{"secret", Verdict::kOk, "peers must know the secret in " + facts.secret_file + second,
+             ""}};
   }
   return {{"secret", Verdict::kWarning,
            "objd has no secret: anyone who reaches " + address + " can read and delete all objects",
