@@ -10,6 +10,8 @@ image:
 # A Secret whose key `secret` is the cluster's secret. Empty: the chart makes one and keeps it
 # through upgrades. `helm template` cannot keep it, so name one there.
 existingSecret: ""
+# A second such Secret, which all daemons accept too while the cluster's secret changes.
+acceptedSecret: ""
 
 # All pods use their hosts' network, as RDMA usually requires. A NetworkPolicy does not apply to
 # them then, so this needs allowedNetworks.

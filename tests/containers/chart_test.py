@@ -122,6 +122,26 @@ class Values(unittest.TestCase):
         self.assertNotIn("old_peers", files["objd.conf"])
         self.assertIn('old_peers = "accept"', files["objdir.conf"])
 
+    def test_all_daemons_get_the_secrets_of_each_round_of_a_change(self):
+        made = self.rendered()["Secret"]["metadata"]["name"]
+        for own, accepted in (made, None), (made, "new"), ("new", made), ("new", ""):
+            found = self.rendered(existingSecret="" if own == made else own,
+                                  acceptedSecret=accepted)
+            self.assertEqual("Secret" in found, made in (own, accepted))
+            for kind in "DaemonSet", "StatefulSet":
+                spec = found[kind]["spec"]["template"]["spec"]
+                names = {each["name"]: each["secret"]["secretName"]
+                         for each in spec["volumes"] if "secret" in each}
+                daemon = spec["containers"][0]
+                files = {each["mountPath"] + "/secret": names[each["name"]]
+                         for each in daemon["volumeMounts"] if each["name"] in names}
+                flags = dict(each.split("=") for each in daemon["args"])
+                self.assertRegex(flags["--listen"], r"^\$\(POD_IP\):746[12]$")
+                self.assertEqual(files.pop("/etc/objd-secret/secret"), own)
+                self.assertEqual(files,
+                                 {flags["--accepted-secret-file"]: accepted} if accepted else {})
+                self.assertEqual(len(flags), 1 + len(files))
+
     def test_a_rollout_may_pass_dead_hosts(self):
         # None removes the value, as `helm upgrade --reuse-values` from an older chart does.
         for value, expected in (None, 1), (3, 3), ("10%", "10%"):

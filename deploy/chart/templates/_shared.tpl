@@ -70,6 +70,22 @@ command: [{{ first . }}]
   secret:
     secretName: {{ .Values.existingSecret | default (include "objd.name" .) | quote }}
     defaultMode: 288  # 0440, since objd refuses a secret that everybody can read
+{{- with .Values.acceptedSecret }}
+- name: accepted
+  secret: {secretName: {{ quote . }}, defaultMode: 288}
+{{- end }}
+{{- end -}}
+
+{{/*
+A daemon's arguments. It takes the root and the address. The second secret is not in the ConfigMap,
+because the container of an older pod, which lacks the volume, would not start again.
+*/}}
+{{- define "objd.args" -}}
+args:
+  - {{ printf "--listen=%s" (index . 1) | quote }}
+  {{- if (index . 0).Values.acceptedSecret }}
+  - --accepted-secret-file=/etc/objd-accepted/secret
+  {{- end }}
 {{- end -}}
 
 {{/*

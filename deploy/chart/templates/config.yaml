@@ -17,7 +17,7 @@ metadata:
 data:
   objd.conf: | {{- include "objd.objd.conf" . | trim | nindent 4 }}
   objdir.conf: | {{- include "objd.objdir.conf" . | trim | nindent 4 }}
-{{- if not .Values.existingSecret }}
+{{- if or (not .Values.existingSecret) (eq (toString .Values.acceptedSecret) $name) }}
 {{- $old := lookup "v1" "Secret" .Release.Namespace $name }}
 ---
 apiVersion: v1

@@ -50,7 +50,7 @@ spec:
         - name: objdir
           {{- include "objd.image" . | nindent 10 }}
           {{- include "objd.daemon" (list "objdir") | nindent 10 }}
-          args: ["--listen=$(POD_IP):7462"]
+          {{- include "objd.args" (list . "$(POD_IP):7462") | nindent 10 }}
           ports: [{name: objdir, containerPort: 7462}]
           resources:
             requests: {cpu: {{ quote $directory.cpu }}, memory: {{ $directory.memory }}}
@@ -63,6 +63,9 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/objd, readOnly: true}
             - {name: secret, mountPath: /etc/objd-secret, readOnly: true}
+            {{- if .Values.acceptedSecret }}
+            - {name: accepted, mountPath: /etc/objd-accepted, readOnly: true}
+            {{- end }}
             {{- if $directory.etcd.tlsSecret }}
             - {name: etcd, mountPath: /etc/objd-etcd, readOnly: true}
             {{- end }}

@@ -53,7 +53,7 @@ spec:
           {{- else }}
           {{- include "objd.daemon" (list "objd") | nindent 10 }}
           {{- end }}
-          args: ["--listen={{ $node.network | default "$(POD_IP)" }}:7461"]
+          {{- include "objd.args" (list . (printf "%s:7461" ($node.network | default "$(POD_IP)"))) | nindent 10 }}
           ports: [{name: objd, containerPort: 7461}]
           resources:
             requests: {cpu: {{ quote $node.cpu }}, memory: {{ $node.memory }}}
@@ -74,6 +74,9 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/objd, readOnly: true}
             - {name: secret, mountPath: /etc/objd-secret, readOnly: true}
+            {{- if .Values.acceptedSecret }}
+            - {name: accepted, mountPath: /etc/objd-accepted, readOnly: true}
+            {{- end }}
             - {name: socket, mountPath: /run/objd}
             - {name: state, mountPath: /var/lib/objd}
             {{- if $node.spill.volume }}
