@@ -67,6 +67,7 @@ guest_packages=(
   zstd                # Ubuntu compresses the modules with it
   iproute2            # rdma, tc
   ibverbs-utils       # ibv_devinfo, ibv_rc_pingpong
+  wireguard-tools     # the guide's recipe for an encrypted network
   perftest            # ib_read_bw, ib_read_lat: the baselines of the verbs figures
 )
 

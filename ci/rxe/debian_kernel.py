@@ -29,7 +29,7 @@ KEPT = re.compile(r"""
   | lib/modules/[^/]+/modules\.[^/]+
   | lib/modules/[^/]+/kernel/(?!drivers/|sound/).+
   | lib/modules/[^/]+/kernel/drivers/(block|dax|md|virtio|infiniband/(core|sw|ulp))/.+
-  | lib/modules/[^/]+/kernel/drivers/net/((bonding|ipvlan|vxlan)/)?[^/]+
+  | lib/modules/[^/]+/kernel/drivers/net/((bonding|ipvlan|vxlan|wireguard)/)?[^/]+
 """, re.VERBOSE)
 NEEDED_BYTES = 300 << 20  # package lists, the package and the unpacked files
 # The machine's hooks maintain the machine's own lists and caches, so a private update skips them.

@@ -4,14 +4,19 @@
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <net/if_arp.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
 
 #include <charconv>
 #include <cstdint>
 #include <cstring>
 #include <string_view>
 #include <utility>
+
+#include "base/os/unique_fd.hh"
 
 #include "base/host_port.hh"
 
@@ -140,6 +145,17 @@ std::vector<InterfaceAddress> interface_addresses() {
   }
   ::freeifaddrs(all);
   return found;
+}
+
+// A tap device claims to be Ethernet.
+bool is_tunnel(const std::string& interface) {
+  const UniqueFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  ifreq request{};
+  interface.copy(request.ifr_name, IFNAMSIZ - 1);
+  if (::ioctl(socket.get(), SIOCGIFHWADDR, &request) != 0) return false;
+  const auto kind = request.ifr_hwaddr.sa_family;
+  if (kind != ARPHRD_ETHER) return kind != ARPHRD_INFINIBAND && kind != ARPHRD_LOOPBACK;
+  return ::access(("/sys/class/net/" + interface + "/tun_flags").c_str(), F_OK) == 0;
 }
 
 std::string interface_of(const SocketAddress& address) {

@@ -62,6 +62,9 @@ std::vector<InterfaceAddress> interface_addresses();
 // The network interface that has this address; empty: none, or all, as with "::".
 std::string interface_of(const SocketAddress& address);
 
+// Whether the interface wraps its packets in others, as WireGuard, a VPN or IPsec does.
+bool is_tunnel(const std::string& interface);
+
 // "?" if the family is unknown.
 std::string to_string(const sockaddr_storage& address);
 

@@ -104,6 +104,19 @@ class DataPlane::Impl {
         .is_everywhere = true, .count = 1, .last = verbs::Downgrade{0, why, monotonic_ns()}};
   }
 
+  // RDMA takes the cards' own network, whatever address a node has.
+  void look_for_tunnel(const std::string& listen) {
+    if (verbs_ == nullptr && (is_tcp_alone_ || verbs::list_devices().empty())) return;
+    const auto address = ucx::parse_numeric_address(listen);
+    const std::string interface = address ? ucx::interface_of(*address) : "";
+    if (!ucx::is_tunnel(interface)) return;
+    bypassed_tunnel_ = interface;
+    log::warn("rdma_bypasses_tunnel",
+              {{"interface", interface},
+               {"note", "objects travel outside of the tunnel, without its encryption"},
+               {"mend", "set transport = ucx on all nodes, and leave ucx_transports unset"}});
+  }
+
   // Other nodes are told why this one cannot be read over verbs.
   void refuse_verbs(UcxFabric& fabric, const std::string& why) {
     why_not_ = why;
@@ -131,6 +144,7 @@ class DataPlane::Impl {
   std::unique_ptr<VerbsReads> verbs_;      // null: not used
   std::unique_ptr<VerbsRefusal> refusal_;  // then
   std::string why_not_;
+  std::string bypassed_tunnel_;
   verbs::Downgrades at_start_;
 };
 
@@ -155,6 +169,7 @@ std::expected<std::unique_ptr<DataPlane>, std::string> DataPlane::create(
                                                      parts.reactor, impl->memory_, parts.source)
                                                : nullptr);
   impl->add_routes();
+  impl->look_for_tunnel(parts.fabric.listen_address());
   return std::unique_ptr<DataPlane>(new DataPlane(std::move(impl)));
 }
 
@@ -177,6 +192,7 @@ Result<void> DataPlane::add_to(Reactor& reactor) {
 }
 
 UcxReads& DataPlane::ucx_reads() { return impl_->ucx_; }
+const std::string& DataPlane::bypassed_tunnel() const { return impl_->bypassed_tunnel_; }
 DirectPlane& DataPlane::direct() { return impl_->direct_; }
 VerbsReads* DataPlane::verbs() { return impl_->verbs_.get(); }
 

@@ -102,6 +102,8 @@ class DataPlane {
 
   // "verbs over rxe0:1 RoCEv2 IPv4 10.99.0.1", "ucx".
   std::string text() const;
+  // The interface of `listen`, if that is a tunnel and objects may travel by RDMA. Else empty.
+  const std::string& bypassed_tunnel() const;
   PayloadCounts payload() const;  // over TCP
   // Of the nodes that were read from. Empty over UCX alone.
   std::vector<ReadPath> paths() const;

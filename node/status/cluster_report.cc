@@ -11,6 +11,7 @@
 
 #include "base/log.hh"
 #include "fabric/ucx/gate/gate.hh"
+#include "node/network/data_plane.hh"
 #include "node/network/direct_grants.hh"
 #include "node/network/direct_plane.hh"
 #include "node/network/peer_tests.hh"

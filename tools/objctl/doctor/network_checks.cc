@@ -141,6 +141,12 @@ Finding directory_not_connected(const MachineFacts& facts) {
 }  // namespace
 
 Finding check_transports(const MachineFacts& facts) {
+  if (!facts.bypassed_tunnel.empty()) {
+    return {"transports", Verdict::kWarning,
+            "objd listens on the tunnel " + facts.bypassed_tunnel +
+                ", but RDMA bypasses it, so objects travel without its encryption",
+            "transport = ucx   # in objd.conf of all nodes, and leave ucx_transports unset"};
+  }
   // There is a card, and objd says why it does without.
   const bool is_downgrade =
       facts.transport_in_use.starts_with("ucx (auto:") && !facts.rdma_ports.empty();
