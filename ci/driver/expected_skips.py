@@ -105,6 +105,7 @@ CONDITIONS = {
     "no-io-uring": lambda: not io_uring_allowed(),
     "no-swift": lambda: not swift_installed(),
     "no-etcd": lambda: shutil.which("etcd") is None,
+    "no-tun": lambda: not os.access("/dev/net/tun", os.W_OK),
     "no-micromamba": lambda: shutil.which("micromamba") is None,
     "no-history": lambda: not has_first_release(),
     "no-uml": lambda: not (os.path.exists("/usr/src/linux-source-6.1.tar.xz")

@@ -5,6 +5,7 @@
 #include <linux/tcp.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <span>
 
@@ -96,7 +97,7 @@ class Connector::Handshake final : public FdHandler {
 
   UniqueFd socket;
   Dialled done;  // empty on the holder's side
-  const uint64_t until_ns = monotonic_ns() + kHandshakeNs;
+  uint64_t until_ns = monotonic_ns() + kHandshakeNs;
 
  private:
   void on_ready() override {
@@ -115,6 +116,7 @@ class Connector::Handshake final : public FdHandler {
     if (!is_holder || !send(bytes_of(hello_))) return fail(kHandshakeRefused);
     missing_ = bytes_of(welcome_);
     next_ = &Handshake::on_welcome;
+    owner_.prolong(*this);
   }
 
   void on_hello() {
@@ -208,6 +210,13 @@ void Connector::dial(SourceNode holder, const ucx::SocketAddress& address, Role 
   if (::connect(fd, address.get(), address.size_bytes) == 0 || errno == EINPROGRESS) {
     handshake.watch();
   }
+}
+
+// The deadline counts silence, so that a far holder has time for its second answer too.
+void Connector::prolong(Handshake& dial) {
+  dial.until_ns = monotonic_ns() + kHandshakeNs;
+  const auto is_it = [&](const Handshake& each) { return &each == &dial; };
+  dials_.splice(dials_.end(), dials_, std::ranges::find_if(dials_, is_it));
 }
 
 void Connector::finish(Handshake& handshake, const Result<void>& result) {

@@ -61,6 +61,7 @@ class Connector : private FdHandler {
 
   void on_ready() override;
   void greet(UniqueFd socket);
+  void prolong(Handshake& dial);
   void finish(Handshake& handshake, const Result<void>& result);
   void expire(uint64_t now_ns);
 
@@ -72,7 +73,7 @@ class Connector : private FdHandler {
   UniqueFd listening_{-1};
   Listener listener_;
   SpareDescriptor spare_;
-  std::list<Handshake> newcomers_;  // both lists: the oldest first
+  std::list<Handshake> newcomers_;  // both lists: the earliest deadline first
   std::list<Handshake> dials_;
 };
 

@@ -169,7 +169,7 @@ void Connection::greet(FrameKind kind, std::span<const std::byte> payload) {
                                  : std::get<ListenHandshake>(handshake_).on_frame(kind, payload);
   if (step.reply) send_frame(step.reply->kind, step.reply->payload);
   switch (step.outcome) {
-    case HandshakeStep::Outcome::kWaits: return;
+    case HandshakeStep::Outcome::kWaits: ticks_left_ = limits_.greeting_ticks; return;
     case HandshakeStep::Outcome::kPassed: return go_up();
     case HandshakeStep::Outcome::kRefused:
       if (is_ours() || !step.reply) return doom(step.why);
@@ -204,11 +204,24 @@ void Connection::on_heartbeat(std::span<const std::byte> payload) {
   liveness_.on_peer_promise(silent_ms_max / limits_.tick_ms + (is_cut ? 1 : 0));
 }
 
+// UCX makes two connections before the first frame, and only the gate sees them advance.
+bool Connection::is_greeting_late() {
+  if (greeted_ticks_++ == limits_.greeting_ticks_max) return true;
+  if (ticks_left_-- > 0) return false;
+  const Gate& gate = fabric_.gate();
+  if (state_ == State::kRefused || (is_ours() && !gate.has_heard_from(dialled_address_)))
+    return true;
+  const uint64_t silent_ticks = gate.ms_since_opening(host_) / limits_.tick_ms;
+  if (silent_ticks >= limits_.greeting_ticks) return true;
+  ticks_left_ = limits_.greeting_ticks - static_cast<uint32_t>(silent_ticks) - 1;
+  return false;
+}
+
 void Connection::tick(uint32_t beat_ticks) {
   if (is_doomed()) return;
   idle_ticks_++;
   if (!is_up()) {
-    if (ticks_left_-- == 0) doom(why_not_up(kNoAnswer));
+    if (is_greeting_late()) doom(why_not_up(kNoAnswer));
     return;
   }
   // A node renews its lease four times a second. Under a longer promise, those messages suffice.

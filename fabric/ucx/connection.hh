@@ -72,11 +72,15 @@ class Liveness {
   bool sent_ = true;
 };
 
+// A handshake takes about twelve round trips, and ends after this long even if it still advances.
+inline constexpr uint32_t kHandshakeMsMax = 10'000;
+
 // Limits of one connection, in ticks of half a heartbeat period.
 struct ConnectionLimits {
   uint32_t tick_ms = 0;
   uint32_t heartbeat_misses = 0;
-  uint32_t greeting_ticks = 0;
+  uint32_t greeting_ticks = 0;      // of silence
+  uint32_t greeting_ticks_max = 0;  // in all
   uint32_t refusal_ticks = 0;
   size_t queue_bytes_max = 0;
 };
@@ -139,6 +143,7 @@ class Connection {
 
  private:
   void greet(FrameKind kind, std::span<const std::byte> payload);
+  bool is_greeting_late();
   void go_up();
   Error why_not_up(const Error& otherwise) const;
   void watch_bulks(uint32_t look_ticks);
@@ -166,6 +171,7 @@ class Connection {
   uint64_t host_bytes_ = 0;        // exchanged with it, at the last look
   size_t largest_bulk_bytes_ = 0;  // since there was none
   uint32_t ticks_left_;            // while greeting or refused
+  uint32_t greeted_ticks_ = 0;
   uint32_t send_sequence_ = 0;
   uint32_t receive_sequence_ = 0;
   std::deque<std::vector<std::byte>> waiting_;  // messages, until it is up

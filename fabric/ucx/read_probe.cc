@@ -20,6 +20,7 @@ constexpr uint64_t kProbeConnectNs = 2'000'000'000;
 constexpr uint64_t kProbeQuietNs = 100'000'000;
 // Below the fabric's own timeout, which closes the socket that tells the causes apart.
 constexpr uint64_t kProbeHandshakeNs = 2'800'000'000;
+constexpr uint64_t kProbeHandshakeNsMax = to_ns(kHandshakeMsMax - 200);
 constexpr uint64_t kProbeTransferNs = 4'000'000'000;
 
 constexpr size_t kProbeRoundTrips = 101;
@@ -84,6 +85,13 @@ void ReadProbe::step(uint64_t now_ns) {
     case Stage::kQuiet: return check_quiet(is_late);
     case Stage::kDirect: return check_direct(is_late);
     case Stage::kHandshake:
+      // A far peer's handshake is slow, but not silent.
+      if (is_late && now_ns - entered_ns_ < kProbeHandshakeNsMax &&
+          fabric_.gate().has_heard_from(address_) &&
+          fabric_.gate().ms_since_opening(address_.host()) < kProbeHandshakeNs / 1'000'000) {
+        return;
+      }
+      [[fallthrough]];
     case Stage::kMessages:
     case Stage::kRead:
       if (is_late) fail_stage(kProbeLate);

@@ -42,6 +42,8 @@ ucx::ConnectionLimits limits_of(const UcxFabricOptions& options) {
   return {.tick_ms = tick_ms,
           .heartbeat_misses = options.heartbeat_misses,
           .greeting_ticks = options.connect_timeout_ms / tick_ms + 1,
+          .greeting_ticks_max =
+              std::max(options.connect_timeout_ms, ucx::kHandshakeMsMax) / tick_ms + 1,
           .refusal_ticks = kRefusalMs / tick_ms + 1,
           .queue_bytes_max = options.queue_bytes_max};
 }

@@ -165,6 +165,9 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   options.seed = random_number();
   options.unconfirmed = config.unconfirmed;
   options.directory.addresses = own.directories;
+  // The fabric ends a handshake that is silent or too long, and knows why.
+  options.directory.link.connect_timeout_ms =
+      ucx::kHandshakeMsMax + options.directory.link.reply_timeout_ms;
   ucx::Gate& gate = (*fabric)->gate();
   if (gate.works()) options.directory.link.protocol.features |= directory::wire::kFeatureGate;
   options.directory.on_all_gated = std::bind_front(

@@ -56,6 +56,8 @@ test('cards/each_transfer', on_cards, args: [package_python.full_path(), each_tr
   suite: 'cluster', kwargs: over_rdma)
 test('cards/chaos', on_cards, args: ['--cards', '400,400', package_python.full_path(), rdma_chaos],
   suite: 'cluster', kwargs: over_rdma)
+test('cluster/tunnel', on_cards, args: [package_python.full_path(), files('../cluster/tunnel_test.py')],
+  suite: 'cluster', kwargs: over_rdma)
 test('verbs/each_transfer', package_python, args: each_transfer, suite: ['rxe', 'rxe_cross'], kwargs: over_rdma)
 test('verbs/messages', package_python, args: files('../verbs/messages_test.py'), suite: 'rxe', kwargs: over_rdma)
 test('verbs/chaos', package_python, args: rdma_chaos, suite: 'rxe_wire', kwargs: over_rdma)

@@ -309,6 +309,16 @@ bool Gate::has_heard_from(const SocketAddress& listener) const {
   });
 }
 
+uint64_t Gate::ms_since_opening(const std::string& host) const {
+  const auto held = socket_calls::lock();
+  uint64_t least_ms = UINT64_MAX;
+  for (const auto& [fd, socket] : sockets_) {
+    if (socket.is_open() && socket.peer().host() == host)
+      least_ms = std::min(least_ms, socket.age_ms());
+  }
+  return least_ms;
+}
+
 std::map<std::string, uint64_t> Gate::bytes_by_host() const {
   const auto held = socket_calls::lock();
   std::map<std::string, uint64_t> bytes;

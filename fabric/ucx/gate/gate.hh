@@ -77,6 +77,8 @@ class Gate {
   // What the gate knows of the failure of the last dial to that listener.
   [[nodiscard]] std::optional<Error> why_dial_failed(const SocketAddress& listener) const;
   [[nodiscard]] bool has_heard_from(const SocketAddress& listener) const;
+  // Since a connection with that host has last passed. UINT64_MAX: none is open.
+  [[nodiscard]] uint64_t ms_since_opening(const std::string& host) const;
   // The bytes that its connections have received or had acknowledged, by the host() of their peers.
   // Connections within this machine are left out.
   [[nodiscard]] std::map<std::string, uint64_t> bytes_by_host() const;

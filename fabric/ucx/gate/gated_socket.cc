@@ -88,6 +88,7 @@ void GatedSocket::advance(bool takes_old) {
     if (!is_ucx) return;
     if (*is_ucx && takes_old && why_ == kPending) {
       stage_ = Stage::kOld;
+      began_ns_ = monotonic_ns();
       return;
     }
     if (*is_ucx) return end(is_data_ ? kForeign : kOldPeer);
@@ -98,6 +99,7 @@ void GatedSocket::advance(bool takes_old) {
   if (verdict == kPending) return;
   if (verdict == kProved) {
     stage_ = Stage::kProved;
+    began_ns_ = monotonic_ns();
     handshake_.reset();
     return flush();
   }
