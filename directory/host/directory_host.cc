@@ -47,8 +47,9 @@ std::string sentence(const std::string& what, const Error& error) {
 
 std::string cannot_listen(const std::string& address, const Error& error) {
   const std::string text = sentence("cannot listen on '" + address + "'", error);
-  const bool is_about_devices = std::string_view(error.where).starts_with("ucp_init");
-  return is_about_devices ? text : text + "; give an address of this machine and a free port";
+  const bool is_about_ucx =
+      error.code == ErrorCode::kVersion || std::string_view(error.where).starts_with("ucp_init");
+  return is_about_ucx ? text : text + "; give an address of this machine and a free port";
 }
 
 std::expected<std::unique_ptr<UcxFabric>, std::string> open_fabric(UcxFabricOptions options) {

@@ -174,7 +174,7 @@ These events concern the ports; see *old_peers* and *allowed_networks* in *objd.
 	objd has refused a peer, or a peer has refused objd. The line names the address and the setting.
 
 *old_peer_refused*
-	A peer seems to run release 0.3 or older, and the ports are closed to those.
+	A peer seems to run release 0.3 or older, or has logged *port_unguarded*, and the ports are closed to those.
 
 *stranger_refused*
 	A connection was silent or sent foreign bytes. This is a debug line.
@@ -184,6 +184,10 @@ These events concern the ports; see *old_peers* and *allowed_networks* in *objd.
 
 *port_unguarded*
 	This build of UCX bypasses the check of the secret. With closed ports or *allowed_networks*, objd does not start.
+	Otherwise it reaches only daemons whose ports are open, so all others need *old_peers* = accept.
+
+*rdma_bypasses_tunnel*
+	*listen* is on a tunnel such as WireGuard, but objects may travel by RDMA, outside of it. Set *transport* = ucx.
 
 # ENVIRONMENT
 

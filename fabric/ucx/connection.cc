@@ -37,6 +37,10 @@ constexpr Error kOffRoute{
     "connect: no answer in time; the peer is down, or has no route back to this node's `listen`; "
     "add one, or listen on the address that `ip route get` names for the peer"};
 
+constexpr const char* kNoGateHere =
+    "connect: the peer is down, or has closed ports: this UCX bypasses objd's check of the secret, "
+    "so only daemons with old_peers = accept let it in";
+
 // Why a connection broke; `greeting`: before its handshake had passed.
 Error error_of_connection(ucs_status_t status, bool greeting) {
   if (!greeting) return {ErrorCode::kDisconnected, 0, "connection: the peer hung up or died"};
@@ -261,7 +265,9 @@ void Connection::on_broken(ucs_status_t status) {
 
 Error Connection::why_not_up(const Error& otherwise) const {
   const Gate& gate = fabric_.gate();
-  if (!is_ours() || !gate.works()) return otherwise;
+  if (!is_ours()) return otherwise;
+  if (!gate.works())
+    return otherwise.code == ErrorCode::kLimit ? otherwise : Error{otherwise.code, 0, kNoGateHere};
   if (const auto known = gate.why_dial_failed(dialled_address_)) return *known;
   if (otherwise.code != ErrorCode::kTimeout || gate.has_heard_from(dialled_address_))
     return otherwise;

@@ -35,7 +35,8 @@ constexpr Error kUnusedAddress{ErrorCode::kInvalid, 0,
 constexpr Error kBypassed{
     ErrorCode::kVersion, 0,
     "UCX, whose sockets bypass objd's check of the secret; old_peers = refuse and allowed_networks "
-    "need the shared libraries of a UCX from 1.13 to 1.22"};
+    "need the shared libraries of a UCX from 1.13 to 1.22; with this UCX, set old_peers = accept "
+    "on all nodes and directories"};
 
 ucx::ConnectionLimits limits_of(const UcxFabricOptions& options) {
   const uint32_t tick_ms = std::max(options.heartbeat_period_ms / 2, 1u);

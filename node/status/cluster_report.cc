@@ -339,6 +339,8 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
       {{"node", cluster.self().node},
        {"address", cluster.address()},
        {"address_guarded", cluster.is_guarded()},
+       {"gate_works", cluster.has_gate()},
+       {"bypassed_tunnel", text_or_null(cluster.data_plane().bypassed_tunnel())},
        {"refused_connections", gates.refused},
        {"unproved_bytes", gates.unproved_bytes},
        {"transport", cluster.transport_text()},

@@ -233,6 +233,7 @@ void Cluster::flush() { impl_->between_hosts_->flush(); }
 SourceNode Cluster::self() const { return impl_->self_; }
 const std::string& Cluster::address() const { return impl_->fabric_->listen_address(); }
 bool Cluster::is_guarded() const { return impl_->fabric_->gate().is_closed(); }
+bool Cluster::has_gate() const { return impl_->fabric_->gate().works(); }
 const std::string& Cluster::directory_address() const { return impl_->directory_address_; }
 bool Cluster::has_directory() const { return impl_->directory_thread_ != nullptr; }
 bool Cluster::is_directory_needed(uint64_t stop_ns) const {

@@ -67,6 +67,7 @@ class Cluster : public IoDriver {
   SourceNode self() const;
   const std::string& address() const;                // where other nodes reach this one
   bool is_guarded() const;                           // whether strangers can do no harm there
+  bool has_gate() const;                             // false: UCX bypasses it
   const std::string& directory_address() const;      // as other nodes name it: one, or a list
   bool has_directory() const;                        // this node runs it, or one of them
   bool is_directory_needed(uint64_t stop_ns) const;  // see DirectoryHost::is_needed()

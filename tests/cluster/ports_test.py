@@ -210,6 +210,27 @@ def test_a_ucx_that_bypasses_the_gate_is_named_and_refused(cluster, tmp_path):
         ended = subprocess.run([first.installed, "--config", first.folder / "conf", flag],
                                text=True, capture_output=True, timeout=DEADLINE)
         assert ended.returncode > 0 and "bypass objd's check" in ended.stderr
+        assert "old_peers = accept" in ended.stderr and "free port" not in ended.stderr
+
+
+def test_doctor_and_objrun_name_the_setting_for_a_ucx_that_bypasses_the_gate(cluster, tmp_path):
+    first = cluster.add(old_peers="refuse")
+    with open(f"/proc/{first.process.pid}/maps") as maps:
+        (tmp_path / "other.so").symlink_to(re.search(r"/\S*libucs\.so\S*", maps.read())[0])
+    preload = {"LD_PRELOAD": f"{os.environ.get('LD_PRELOAD', '')} {tmp_path}/other.so"}
+    second = cluster.add(env=preload)
+    wait_until(lambda: "bypasses" in str(second.cluster()["directory_trouble"]))
+    said = second.call("doctor").stdout
+    assert re.search("directory .*old_peers = accept", said)
+    assert "firewall" not in said and "old_peers = refuse" not in said
+
+    def run_job(*flags):
+        return subprocess.run(["objrun", "--job", "gate", "--rendezvous", tmp_path, "--interface",
+                               "lo", "--memory", "16M", *flags, "true"], text=True,
+                              env=os.environ | preload, capture_output=True, timeout=DEADLINE)
+    failed = run_job()
+    assert failed.returncode != 0 and "free port" not in failed.stderr
+    assert run_job(*re.search(r"objrun (--set) (\S+)", failed.stderr).groups()).returncode == 0
 
 
 def test_a_removed_socket_returns_and_that_of_a_replacement_stays(start, tmp_path):

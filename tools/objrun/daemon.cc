@@ -254,8 +254,12 @@ std::optional<std::string> Daemon::reap() {
                               ? "was killed by signal " + std::to_string(WTERMSIG(status))
                               : "ended with status " + std::to_string(WEXITSTATUS(status));
   const bool is_misconfigured = WIFEXITED(status) && WEXITSTATUS(status) == 2;
+  const std::string errors = last_errors(read_file(log_path_));
   return "objd " + (is_misconfigured ? "refuses a setting; objd.conf(5) lists them" : how) +
-         last_errors(read_file(log_path_));
+         errors +
+         (errors.contains("set old_peers = accept")
+              ? "\n  for this job: objrun --set old_peers=accept"
+              : "");
 }
 
 void Daemon::stop(uint64_t deadline_ns) {

@@ -10,6 +10,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/clock.hh"
 #include "base/log.hh"
 #include "base/os/descriptor_limit.hh"
 #include "base/os/unique_fd.hh"
@@ -23,6 +24,10 @@ namespace {
 constexpr uint64_t kOldListenerMs = 1000;
 // When all places are taken, a handshake has only so long.
 constexpr uint64_t kCrowdedMs = 500;
+// A peer that has shown a gate is not called old for one to two such periods. It may be downgraded.
+constexpr uint64_t kGatedPeriodNs = 30'000'000'000;
+// Strangers can greet too. The limit is that of a directory's nodes.
+constexpr size_t kGatedMax = 16'384;
 
 constinit GateCounts all_counts;
 
@@ -87,6 +92,7 @@ int Gate::on_accept(int port, sockaddr* peer, socklen_t* size) {
   }
   add(fd, {fd, SocketAddress::of(*peer), ports_.at(port).is_data, terms_.secrets, objection});
   unproved_.insert(fd);
+  note_greeting(sockets_.at(fd));
   return fd;
 }
 
@@ -111,7 +117,12 @@ bool Gate::on_close(int fd) {
     return true;
   }
   // The old peer may have been upgraded, so the next dial greets it again.
-  if (sockets_.at(fd).stage() == Stage::kUngated) end(fd, GateVerdict::kHungUp);
+  const GatedSocket& socket = sockets_.at(fd);
+  if (socket.stage() == Stage::kUngated) end(fd, GateVerdict::kHungUp);
+  note_greeting(socket);
+  if (socket.stage() == Stage::kProved && socket.is_dialled() && !socket.is_data()) {
+    note_gated(to_string(socket.peer().storage));
+  }
   const bool is_data = sockets_.extract(fd).mapped().is_data();
   if (watched_.erase(fd) > 0) socket_calls::unwatch(fd);
   forget_unproved(fd);
@@ -131,6 +142,7 @@ std::vector<UniqueFd> Gate::take_retired() {
 ssize_t Gate::on_receive(int fd, void* bytes, size_t size, int flags) {
   GatedSocket& socket = sockets_.at(fd);
   if (const Stage before = socket.stage(); !socket.is_open()) {
+    note_greeting(socket);
     socket.advance(takes_old(socket));
     if (socket.stage() != before && socket.stage() != Stage::kUngated) on_settled(fd, socket);
   }
@@ -169,7 +181,24 @@ void Gate::on_settled(int fd, const GatedSocket& socket) {
   if (socket.is_open() || socket.why() == GateVerdict::kHungUp) return;
   if (socket.is_dialled()) return log_refused_dial(socket.why(), own_end(fd), socket.peer());
   all_counts.refused++;
-  log_refusal(socket.why(), socket.peer());
+  const bool is_impatient = socket.why() == GateVerdict::kOldPeer && is_gated(socket.peer().host());
+  log_refusal(is_impatient ? GateVerdict::kSilent : socket.why(), socket.peer());
+}
+
+// A dialler that gets no answer in time hangs up, and dials again as an old peer would. All daemons
+// of a machine share its loopback address, so there only such a greeting counts.
+void Gate::note_greeting(const GatedSocket& socket) {
+  if (socket.has_unread_greeting() && (!socket.peer().is_loopback() || socket.has_hung_up())) {
+    note_gated(socket.peer().host());
+  }
+}
+
+void Gate::note_gated(std::string peer) {
+  if (gated_[0].size() < kGatedMax) gated_[0].insert(std::move(peer));
+}
+
+bool Gate::is_gated(const std::string& peer) const {
+  return gated_[0].contains(peer) || gated_[1].contains(peer);
 }
 
 void Gate::end(int fd, GateVerdict why) {
@@ -181,6 +210,10 @@ void Gate::end(int fd, GateVerdict why) {
 
 bool Gate::step() {
   const auto held = socket_calls::lock();
+  if (const uint64_t now_ns = monotonic_ns(); now_ns >= next_period_ns_) {
+    gated_[1] = std::exchange(gated_[0], {});
+    next_period_ns_ = now_ns + kGatedPeriodNs;
+  }
   for (const int fd : watched_) {
     GatedSocket& socket = sockets_.at(fd);
     if (socket.stage() == Stage::kUngated) socket.flush();
@@ -193,7 +226,8 @@ bool Gate::step() {
       if (takes_old_) {
         socket.give_up_gate();
       } else {
-        last_dials_[to_string(socket.peer().storage)] = GateVerdict::kSilent;
+        const std::string listener = to_string(socket.peer().storage);
+        last_dials_[listener] = is_gated(listener) ? GateVerdict::kStalled : GateVerdict::kSilent;
       }
     }
   }

@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -104,6 +105,9 @@ class Gate {
 
   void add(int fd, GatedSocket socket);
   void on_settled(int fd, const GatedSocket& socket);
+  void note_greeting(const GatedSocket& socket);
+  void note_gated(std::string peer);
+  [[nodiscard]] bool is_gated(const std::string& peer) const;
   void forget_unproved(int fd);
   void end(int fd, GateVerdict why);
   bool make_room();
@@ -124,6 +128,9 @@ class Gate {
   std::vector<UniqueFd> retired_;
   // By the listener's address. kOldPeer: the next dial goes without the gate.
   std::map<std::string, GateVerdict> last_dials_;
+  // The hosts and listeners that have lately shown a gate: in this period, and in the one before.
+  std::array<std::set<std::string>, 2> gated_;
+  uint64_t next_period_ns_ = 0;
 };
 
 }  // namespace obj::ucx

@@ -25,6 +25,7 @@ enum class GateVerdict : uint8_t {
   kForeign,
   kOldPeer,
   kSilent,
+  kStalled,  // silent, but it has lately passed the gate
   kHungUp,
 };
 

@@ -66,6 +66,18 @@ bool GatedSocket::is_silent() const {
   return stage_ == Stage::kProving && handshake_ && !handshake_->has_heard() && !has_input();
 }
 
+bool GatedSocket::has_unread_greeting() const {
+  if (is_dialled_ || stage_ != Stage::kProving || handshake_->has_heard()) return false;
+  std::array<char, GateHandshake::kGreeting.size()> bytes{};
+  ::recv(fd_, bytes.data(), bytes.size(), MSG_PEEK | MSG_DONTWAIT);
+  return std::string_view(bytes.data(), bytes.size()) == GateHandshake::kGreeting;
+}
+
+bool GatedSocket::has_hung_up() const {
+  pollfd end_of_input{fd_, POLLRDHUP, 0};
+  return ::poll(&end_of_input, 1, 0) > 0;
+}
+
 uint64_t GatedSocket::age_ms() const { return (monotonic_ns() - began_ns_) / 1'000'000; }
 
 // Nothing: neither a byte nor the end has come.

@@ -53,7 +53,10 @@ class GatedSocket {
   // Its handshake has begun, and the peer has sent nothing.
   [[nodiscard]] bool is_silent() const;
   [[nodiscard]] bool has_input() const;
-  // Since its handshake began.
+  // An accepted one whose first bytes, which nobody has read yet, are a greeting.
+  [[nodiscard]] bool has_unread_greeting() const;
+  [[nodiscard]] bool has_hung_up() const;
+  // Since its handshake began, or since it has opened.
   [[nodiscard]] uint64_t age_ms() const;
 
  private:
