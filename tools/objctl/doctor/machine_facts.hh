@@ -145,7 +145,8 @@ struct MachineFacts {
   std::string directory_trouble;            // why not, in its words; may be empty
   std::string secret_file;                  // of the running objd; may be empty
   std::string accepted_secret_file;         // the same
-  std::vector<std::string> outdated_secrets;  // the keys of those two whose files have changed
+
+  std::vector<std::string> outdated_secrets;  // keys whose files no longer hold what is in use
   bool has_gate = true;                       // false: its UCX bypasses the check of the secret
   std::string bypassed_tunnel;                // the interface of `listen`, if RDMA goes around it
 
