@@ -18,6 +18,7 @@
 #include <string>
 #include <tuple>
 #include <variant>
+#include <vector>
 
 #include "base/access.hh"
 #include "base/fields.hh"
@@ -157,14 +158,15 @@ struct ClaimMessage {
   // has its version and that node, and each answer echoes the version. A node or leader that knows
   // only the first step supersedes at kDone.
   std::optional<Version> version{};
-  Access access{};             // kClaim of a replace: its client's
-  UserId owner = kNoUser;      // kNotOwner
-  bool is_replaced = false;    // kTaken: the object has replaced the version of the claim
-  bool shows_replace = false;  // after a comparison: the object is a replace that stands
+  Access access{};                  // kClaim of a replace: its client's
+  UserId owner = kNoUser;           // kNotOwner
+  bool is_replaced = false;         // kTaken: the object has replaced the version of the claim
+  bool shows_replace = false;       // after a comparison: the object is a replace that stands
+  std::vector<uint32_t> origins{};  // kGranted of a replace: those of the id's puts
 
   static auto fields(auto& m) {
     return std::tie(m.kind, m.id, m.number, m.node, m.is_replacing, m.version, m.access, m.owner,
-                    m.is_replaced, m.shows_replace);
+                    m.is_replaced, m.shows_replace, m.origins);
   }
 };
 

@@ -167,7 +167,8 @@ void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const st
       .lost = result && !pending.put.is_replacing ? last.node : directory::kNoNode,
       .shown = is_taken ? last.version.value_or(0) : 0,
       .is_replaced = last.is_replaced,
-      .shows_replace = last.shows_replace};
+      .shows_replace = last.shows_replace,
+      .origins = last.origins};
   const Version taken = pending.done(answer);
   if (pending.is_second_step() && last.version) return;  // it has got no claim
   // A put that was deleted while it waited may have a successor, whose claim this must not end.

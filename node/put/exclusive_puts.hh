@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 #include <optional>
+#include <vector>
 
 #include "base/access.hh"
 #include "base/loop/open_requests.hh"
@@ -45,6 +46,7 @@ struct ClaimAnswer {
   Version shown = 0;           // of a comparison that has failed
   bool is_replaced = false;    // the same: that put has replaced the version that was asked for
   bool shows_replace = false;  // of any comparison: the object is a replace that stands
+  std::vector<uint32_t> origins{};  // of a replace's grant: those of the id's other puts
 };
 // Returns the version that the put has taken, or 0.
 using ClaimCallback = std::function<Version(const ClaimAnswer&)>;

@@ -89,7 +89,7 @@ Version Replacer::on_claimed(OpenPut& put, const ClaimAnswer& answer) {
     failure = objection(put);
     if (!failure && !put.is_answered) failure = hide_later_put(put, answer);
   }
-  if (!failure && !put.is_answered) return stage(put);
+  if (!failure && !put.is_answered) return stage(put, answer);
   fail(put, failure.value_or(PutFailure{}));
   return 0;
 }
@@ -177,16 +177,26 @@ std::optional<PutFailure> Replacer::objection(const OpenPut& put) const {
 
 // ---- staged -------------------------------------------------------------------------------------
 
+// The origin of another put of the id would make the two one. A leader before release 0.5 names
+// none. Returns 0 if the put keeps the origin of its slot.
+uint32_t Replacer::choose_origin(const OpenPut& put, Version version,
+                                 std::vector<uint32_t> taken) const {
+  if (const auto held = parts_.puts.current(put.id())) taken.push_back(held->origin);
+  const uint32_t own = parts_.puts.origin_of(put.object);
+  // Storage tells records apart by their origin, so each attempt has its own.
+  if (!needs_copies(put.object.attributes) && std::ranges::count(taken, own) == 0) return 0;
+  auto origin = static_cast<uint32_t>(hash(put.id(), version ^ own));
+  while (origin == 0 || std::ranges::count(taken, origin) > 0) origin++;
+  return origin;
+}
+
 // The grant carried the leader's clock, so the version is above all that the leader knows. For a
 // put that needs no copies, the grant was the commit.
-Version Replacer::stage(OpenPut& put) {
+Version Replacer::stage(OpenPut& put, const ClaimAnswer& answer) {
   const AttributesRef attributes = put.object.attributes;
   if (parts_.cluster != nullptr) parts_.cluster->replication.set_version_apart(true);
   const Version version = parts_.store.clock().stamp();
-  // Storage tells records apart by their origin, so each attempt has its own.
-  const auto attempt =
-      static_cast<uint32_t>(hash(put.id(), version ^ parts_.puts.origin_of(put.object)));
-  const uint32_t origin = needs_copies(attributes) ? std::max(attempt, 1U) : 0;
+  const uint32_t origin = choose_origin(put, version, answer.origins);
   put.object = parts_.staged.add(put.object.ref, version, origin);
   put.stage = Stage::kCopying;
   put.awaits_replicas = attributes->replicas > 1;

@@ -49,7 +49,9 @@ class Replacer {
   std::optional<PutFailure> hide_later_put(const OpenPut& put, const ClaimAnswer& answer);
   void put_aside(const OpenPut& put, Version own, bool is_behind_replace);
   [[nodiscard]] std::optional<PutFailure> objection(const OpenPut& put) const;
-  Version stage(OpenPut& put);
+  [[nodiscard]] uint32_t choose_origin(const OpenPut& put, Version version,
+                                       std::vector<uint32_t> taken) const;
+  Version stage(OpenPut& put, const ClaimAnswer& answer);
   void commit(OpenPut& put);
   void begin_again(OpenPut& put);
   void begin_removal(OpenPut& put);

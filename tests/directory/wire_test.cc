@@ -238,8 +238,8 @@ TEST(Wire, golden_bytes_of_a_replace) {
   const std::string id(32, '0');
   const ClaimMessage claim{.number = 1, .is_replacing = true, .version = 2};
   EXPECT_EQ(to_hex(encode_record(claim).bytes()),
-            to_hex(from_hex("3400 00" + id + "0100000000000000 00000000 01 01 0200000000000000" +
-                            "0500 ffffffff 00 ffffffff 00 00")));
+            to_hex(from_hex("3600 00" + id + "0100000000000000 00000000 01 01 0200000000000000" +
+                            "0500 ffffffff 00 ffffffff 00 00 0000")));
   const deletes::ReplaceResult replace{.put = {{}, 5}};
   const std::string verdict_bytes = "1b00 1800" + id + "0500000000000000 00";
   EXPECT_EQ(to_hex(encode_message(deletes::ToNode(replace)).bytes()),

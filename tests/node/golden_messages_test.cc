@@ -382,9 +382,10 @@ TEST(GoldenMessages, losses_and_progress) {
 TEST(GoldenMessages, claims_and_names) {
   using wire::ClaimMessage;
   expect_record(
-      ClaimMessage{ClaimMessage::Kind::kNotOwner, kId, 2, 3, true, 4, kLimitedUser, 6, true, true},
-      "340005a1a20000000000000000000000000000020000000000000003000000010104000000000000"
-      "000500e903000001060000000101");
+      ClaimMessage{
+          ClaimMessage::Kind::kNotOwner, kId, 2, 3, true, 4, kLimitedUser, 6, true, true, {7}},
+      "3a0005a1a20000000000000000000000000000020000000000000003000000010104000000000000"
+      "000500e903000001060000000101010007000000");
   const ListCursor cursor{ListPart::kEnd, 3, 4, "after"};
   const ListQuery query{.prefix = "a",
                         .from = cursor,

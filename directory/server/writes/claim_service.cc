@@ -24,6 +24,17 @@ NodeId withdrawing_holder(DirectoryState& state, const ObjectId& id, const Locat
   return kNoNode;
 }
 
+// The table refuses the report of a put that repeats one of these, also that of a hidden put.
+std::vector<uint32_t> origins_of(DirectoryState& state, const ObjectId& id) {
+  constexpr size_t kOriginsMax = 256;
+  std::vector<uint32_t> origins;
+  state.holdings().for_each_copy(id, [&](const ObjectShape& put, const Location& /*copy*/) {
+    if (origins.size() < kOriginsMax && std::ranges::count(origins, put.origin) == 0)
+      origins.push_back(put.origin);
+  });
+  return origins;
+}
+
 }  // namespace
 
 ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
@@ -154,10 +165,11 @@ ClaimMessage ClaimService::decide_replace(Queued& queued) {
   const UserId owner = deletes_.foreign_owner(id, queued.request.access);
   if (owner != kNoUser) return {.kind = kNotOwner, .owner = owner};
   const std::optional<Version> wanted = queued.request.version;
-  const ClaimMessage compared = wanted ? compare(id, *wanted) : ClaimMessage{.kind = kGranted};
+  ClaimMessage compared = wanted ? compare(id, *wanted) : ClaimMessage{.kind = kGranted};
   if (compared.kind != kGranted) return compared;
   grant(queued.node, id, true);
   claims_.at(id).condition = wanted;
+  compared.origins = origins_of(state_, id);
   return compared;
 }
 
