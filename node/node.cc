@@ -13,6 +13,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 #include <functional>
 #include <optional>
 #include <span>
@@ -53,7 +54,13 @@ constexpr uint64_t kStopPatienceNs = 3'000'000'000;
 // How often a restart looks at what it waits for.
 constexpr uint64_t kRestartLookNs = 1'000'000;
 
-// Also the node's incarnation: a later start has a larger one, on which the directory insists.
+std::string boot_id() {
+  std::string id;
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
+  return id;
+}
+
+// Also the node's incarnation, since directories before release 0.5 insist on a larger one.
 uint64_t wall_clock_ns() {
   const auto since_epoch = std::chrono::system_clock::now().time_since_epoch();
   return static_cast<uint64_t>(
@@ -446,6 +453,7 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
              .timers = timers_,
              .workers = *workers_,
              .clock = {wall_clock_ns(), monotonic_ns()},
+             .machine = {wall_clock_ns, boot_id()},
              .journal = &journal_,
              .scope_grace_ms = uint64_t{config.scope_grace_period_s} * 1000}),
       buffers_(core_.buffers(), reactor_, *workers_, config.registered_bytes_max),
@@ -1032,7 +1040,7 @@ void Node::on_line_peer_test(SessionId session, const std::string& address) {
 }
 
 void Node::on_line_list(SessionId session, const ListQuery& query) {
-  const NodeParts& parts = core_.parts();
+  NodeParts& parts = core_.parts();
   const bool reads_extensions =
       (sessions_.find(session)->peer().features & session::kFeatureDurablePuts) != 0;
   report_listing(parts, query, monotonic_ns(), [this, session, reads_extensions](ListPage page) {

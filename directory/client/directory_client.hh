@@ -42,7 +42,7 @@ namespace obj::directory {
 struct DirectoryClientOptions {
   std::vector<std::string> addresses = {};  // of the directories, "host:port"; alike on all nodes
   LinkOptions link;
-  NodeInfo node;                          // this node; a larger incarnation after each start
+  NodeInfo node;                          // this node; another incarnation after each start
   size_t pending_reports_max = 1u << 20;  // beyond that, an inventory instead
   size_t questions_max = 1u << 20;        // lookups and node queries, each
   // It is called again and again while all nodes and directories have wire::kFeatureGate.

@@ -81,7 +81,7 @@ void DirectoryLink::on_up(uint64_t now_ns) {
   state_ = State::kRegistering;
   send(wire::encode_register(writer_, node_, options_.is_first, options_.protocol,
                              options_.seen != nullptr ? *options_.seen : SeenStoreState(),
-                             OBJD_VERSION));
+                             OBJD_VERSION, accepted_));
 }
 
 bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_ns) {
@@ -99,12 +99,7 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
                 ? "directory: its release is too old for this node; upgrade the directory"
                 : "directory: its release is too new for this node; upgrade this node"});
       return false;
-    case wire::RegisterStatus::kOldIncarnation:
-      say_outdated();
-      fail({ErrorCode::kStale, 0,
-            "directory: a node with this node_id and a later start is registered; another node has "
-            "the same node_id, or the clock here was set back"});
-      return false;
+    case wire::RegisterStatus::kOldIncarnation: refuse_as_outdated(); return false;
     case wire::RegisterStatus::kLimit:
       fail({ErrorCode::kLimit, 0, "directory: too many nodes"});
       return false;
@@ -118,6 +113,7 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
   }
   state_ = State::kReady;
   common_ = *common;
+  accepted_ = answer.accepted;
   cluster_features_ = answer.cluster_features;
   store_trouble_.clear();
   said_outdated_ = has_told_gated_ = false;
@@ -190,16 +186,19 @@ void DirectoryLink::begin_anew() {
   redial_at_ns_ = now_ns_;
 }
 
-// It is refused for as long as it lives: an incarnation is the time of its start.
-void DirectoryLink::say_outdated() {
-  if (std::exchange(said_outdated_, true)) return;
-  log::error("directory_refuses_node",
-             {{"node", node_.node.node},
-              {"incarnation", node_.node.incarnation},
-              {"why", "a node with this node_id is known that started later by its clock"},
-              {"mend",
-               "was the clock of this machine set back, start objd again once it is past the time "
-               "of the earlier start, or restart the directory; else two nodes have one node_id"}});
+// Only a directory of a release before 0.5 refuses a process that it has never accepted.
+void DirectoryLink::refuse_as_outdated() {
+  const char* const why =
+      accepted_ == Version{0}
+          ? "directory: its release refuses a node whose clock was set back; upgrade or restart "
+            "the directory, unless another node has the same node_id"
+          : "directory: a later process with this node_id has taken the place of this one; stop "
+            "this one, or give it a node_id of its own";
+  if (!std::exchange(said_outdated_, true)) {
+    log::error("directory_refuses_node",
+               {{"node", node_.node.node}, {"incarnation", node_.node.incarnation}, {"why", why}});
+  }
+  fail({ErrorCode::kStale, 0, why});
 }
 
 void DirectoryLink::go_down(const Error& why) {
@@ -217,7 +216,7 @@ void DirectoryLink::go_down(const Error& why) {
 }
 
 // A directory that is away comes back by itself. One that refuses us wants somebody to mend it, who
-// is told of each reason once, not at each attempt; say_outdated() has its own words.
+// is told of each reason once, not at each attempt; refuse_as_outdated() has its own words.
 void DirectoryLink::tell(const Error& why) {
   const bool is_refusal = why.code == ErrorCode::kInvalid || why.code == ErrorCode::kVersion ||
                           why.code == ErrorCode::kLimit || why.code == ErrorCode::kExists;

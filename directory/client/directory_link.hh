@@ -109,7 +109,7 @@ class DirectoryLink {
 
   void dial(uint64_t now_ns);
   void go_down(const Error& why);
-  void say_outdated();
+  void refuse_as_outdated();
   void tell(const Error& why);
 
   // Fixed after construction.
@@ -119,7 +119,8 @@ class DirectoryLink {
   const NodeInfo node_;
   const uint64_t began_ns_;
 
-  Protocol common_;  // with the directory
+  std::optional<Version> accepted_ = 0;  // see wire::Register
+  Protocol common_;                      // with the directory
   uint64_t cluster_features_ = 0;
   std::string store_trouble_;
   State state_ = State::kDown;

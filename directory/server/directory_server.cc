@@ -349,7 +349,7 @@ bool DirectoryServer::handle(Peer& peer, std::span<const std::byte> bytes) {
     drop(peer, message.error());
     return true;
   }
-  state_.clock().observe(wire::clock_of(bytes));
+  state_.observe(wire::clock_of(bytes));
   is_asked_ |= !std::holds_alternative<wire::Report>(*message) &&
                !std::holds_alternative<wire::Heartbeat>(*message);
   const bool is_done = std::visit([&](const auto& each) { return take(peer, each); }, *message);
@@ -369,8 +369,8 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
          level_of_refusal(message.info.node.node, ErrorCode::kVersion));
     return true;
   }
-  const auto registration =
-      state_.register_node(peer.id, message.info, message.is_first, message.release);
+  const auto registration = state_.register_node(peer.id, message.info, message.is_first,
+                                                 message.release, message.accepted);
   wire::Registered answer{.started = started_,
                           .applied_sequence = 0,
                           .lease_ms = options_.lease_ms,
@@ -383,6 +383,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
     announce_features();
     answer.cluster_features = cluster_features_;
     peer.node = message.info.node.node;
+    answer.accepted = registration->accepted;
     answer.applied_sequence = registration->applied_sequence;
     answer.inventory_needed = registration->inventory_needed;
     if (check_store(message) && state_.is_leading() && (answer.is_elected || message.is_first)) {

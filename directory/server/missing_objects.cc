@@ -125,10 +125,8 @@ MissingObjects::Entry& MissingObjects::insert(const ObjectId& id, const ObjectSh
 
 bool MissingObjects::is_freed(const ObjectShape& put) const {
   const Attributes& attributes = *put.attributes;
-  const Version now = state_.clock().now();
-  const bool has_expired = attributes.ttl_ms != 0 && now >= put.version &&
-                           (now - put.version) / 1'000'000 >= attributes.ttl_ms;
-  return has_expired || (attributes.scope != kNoScope && has_ended_(attributes.scope, put.version));
+  return state_.has_expired(put.version, attributes.ttl_ms) ||
+         (attributes.scope != kNoScope && has_ended_(attributes.scope, put.version));
 }
 
 const MissingObjects::Entry* MissingObjects::find(const ObjectId& id) {

@@ -24,7 +24,6 @@ void OrphanedLifetimes::on_copy_changed(const LocationChange& change, ChangeCaus
 }
 
 void OrphanedLifetimes::step(uint64_t now_ns, ScopeCoordinator& scopes) {
-  ages_.read(state_.clock().now(), state_.clock().now_ns());
   if (now_ns < walk_at_ns_) return;
   for (uint32_t work = 0; work < kWorkMax; work++) {
     const auto entry = records_.upper_bound(cursor_);
@@ -49,7 +48,7 @@ void OrphanedLifetimes::step(uint64_t now_ns, ScopeCoordinator& scopes) {
 }
 
 bool OrphanedLifetimes::is_due(const Record& record, const ScopeCoordinator& scopes) const {
-  if (record.ttl_ms != 0 && ages_.age_ns(record.version) >= record.ttl_ms * 1'000'000) return true;
+  if (state_.has_expired(record.version, record.ttl_ms)) return true;
   return record.scope != kNoScope && scopes.has_freed(record.scope, record.version);
 }
 

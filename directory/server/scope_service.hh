@@ -50,7 +50,6 @@ class OrphanedLifetimes : private ObjectObserver {
   void count(const Record& record);
 
   DirectoryState& state_;
-  AgeClock ages_;
   std::map<Key, Record> records_;
   Key cursor_{};
   std::map<ScopeId, ScopeUse> uses_;  // of the walk so far

@@ -47,10 +47,12 @@ void MessageWriter::add(const NodeAnswer& answer) {
 
 std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
                                            bool is_first, const Protocol& protocol,
-                                           const SeenStoreState& seen, const std::string& release) {
+                                           const SeenStoreState& seen, const std::string& release,
+                                           std::optional<Version> accepted) {
   OBJ_CHECK(!info.address.empty() && info.address.size() <= kAddressBytesMax &&
             info.node.node != kNoNode);
-  return encode_fields(writer, Type::kRegister, Register{info, is_first, protocol, seen, release});
+  return encode_fields(writer, Type::kRegister,
+                       Register{info, is_first, protocol, seen, release, accepted});
 }
 
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load) {

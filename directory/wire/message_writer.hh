@@ -108,7 +108,8 @@ std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo
                                            bool is_first = true,
                                            const Protocol& protocol = kDirectoryProtocol,
                                            const SeenStoreState& seen = {},
-                                           const std::string& release = {});
+                                           const std::string& release = {},
+                                           std::optional<Version> accepted = {});
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load);
 std::span<const std::byte> encode_registered(MessageWriter& writer, const Registered& answer);
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after);

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <span>
 #include <string>
 #include <tuple>
@@ -110,10 +111,13 @@ struct Register {
   Protocol protocol = kDirectoryProtocol;
   SeenStoreState seen{};
   std::string release{};  // for people: the node's version number
+  // Registered::accepted of this process's last registration at this address. 0: it has had none.
+  // Nothing: the node, or the directory of that registration, is of a release before 0.5.
+  std::optional<Version> accepted{};
 
   bool is_valid() const { return release.size() <= kReleaseBytesMax; }
   static auto fields(auto& m) {
-    return std::tie(m.protocol, m.info, m.is_first, m.seen, m.release);
+    return std::tie(m.protocol, m.info, m.is_first, m.seen, m.release, m.accepted);
   }
 };
 struct Heartbeat {
@@ -156,10 +160,10 @@ struct NodeList {
 
 enum class RegisterStatus : uint8_t {
   kAccepted = 0,
-  kOldIncarnation = 1,  // a newer life of this node is registered
+  kOldIncarnation = 1,  // a later life of this node has registered
   kLimit = 2,           // too many nodes
   kInvalid = 3,         // this connection registered before
-  kTaken = 4,           // a node of this number is connected, and lives at another address
+  kTaken = 4,           // another life of this node may still be running
   kNoCommonVersion = 5,
   kLast = kNoCommonVersion,
 };
@@ -173,11 +177,12 @@ struct Registered {
   Epoch epoch{};  // in which it leads, for as long as the connection lasts; store 0: it does not
   Protocol protocol = kDirectoryProtocol;  // the directory's own
   uint64_t cluster_features = 0;
+  std::optional<Version> accepted{};  // the version clock when the process was first accepted
 
   static auto fields(auto& m) {
     return std::tie(m.protocol, m.status, m.started, m.applied_sequence, m.lease_ms,
                     m.inventory_needed, m.is_elected, m.epoch.store, m.epoch.term,
-                    m.cluster_features);
+                    m.cluster_features, m.accepted);
   }
 };
 // The directory sends it whenever a field changes. A node sends it with kFeatureGate alone, when

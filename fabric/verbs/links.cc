@@ -180,10 +180,8 @@ void Links::on_peer_up(PeerId peer) {
   if (link == nullptr) return;
   const std::optional<SourceNode> found = identity_(peer);
   if (found != link->node) {
-    // That life of the node is over, and nothing can be read from it again.
-    const bool is_later =
-        found && found->node == link->node.node && found->incarnation > link->node.incarnation;
-    link->is_forgotten |= is_later;
+    // Another life has taken its address, so nothing can be read from that one again.
+    link->is_forgotten |= found && found->node == link->node.node;
     return hang_up(*link, kOtherNode);
   }
   link->state = Link::State::kUp;

@@ -22,6 +22,7 @@
 #include "node/base/local_puts.hh"
 #include "node/base/local_tombstones.hh"
 #include "node/base/read_leases.hh"
+#include "node/base/saved_clock.hh"
 #include "node/storage/storage.hh"
 #include "spill/journal/journal.hh"
 #include "store/file/fallback_file.hh"
@@ -148,13 +149,13 @@ struct NodeParts {
   const std::span<std::byte> arena;
   TimerQueue& timers;
   Workers& workers;
-  SourceNode self{};             // node 0: not in a cluster
-  VersionClock machine_clock{};  // as the node started, before it observed anything
-  uint64_t now_ns = 0;           // of the request or event being handled
+  SourceNode self{};    // node 0: not in a cluster
+  uint64_t now_ns = 0;  // of the request or event being handled
 
   DaemonPins pins;  // for pulls, for other nodes, and for calls that have read a replaced put
   DaemonPins spill_pins{kSpillSession};
   ReadLeases leases;  // that other nodes are given
+  SavedClock saved_clock;
   StagedPuts staged{*this};
   LocalPuts puts{store, staged};
 

@@ -20,7 +20,6 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
       directory_(directory),
       events_(std::move(events)),
       timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
-      saved_clock_(parts.store.clock(), parts.machine_clock, parts.journal),
       inherited_(parts.journal, *parts.tombstones, parts.self.node),
       review_(parts, timer_, std::bind_front(&Membership::confirm, this, false)),
       had_records_(has_hidden_copies() || parts.store.table().first_unused() > 0),
@@ -44,7 +43,7 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
 
 void Membership::step(uint64_t now_ns) {
   leader_clock_.advance(now_ns);
-  saved_clock_.step(now_ns);
+  parts_.saved_clock.save(parts_.store.clock());
   review_.step(now_ns);
   if (!directory_.has_leader()) stage_ = Stage::kAway;
   if (holds_inventory_ && directory_.connected()) {

@@ -12,9 +12,9 @@ bool has_lifetime(const AttributesRef& attributes) {
 
 }  // namespace
 
-LifetimeIndex::LifetimeIndex(const VersionClock& clock, ScopeUses& uses, ScopeTable& table,
-                             Timer& timer)
-    : clock_(clock), uses_(uses), table_(table), timer_(timer) {
+LifetimeIndex::LifetimeIndex(const VersionClock& clock, SavedClock& saved, ScopeUses& uses,
+                             ScopeTable& table, Timer& timer)
+    : clock_(clock), saved_(saved), uses_(uses), table_(table), timer_(timer) {
   read_clock();
 }
 
@@ -35,8 +35,8 @@ LifetimeIndex::Copies::iterator LifetimeIndex::find_or_add(const Object& object,
   Copy& copy = entry->second;
   copy.bytes = object.data_bytes + object.metadata_bytes;
   if (const uint64_t ttl_ns = object.attributes->ttl_ms * 1'000'000; ttl_ns != 0) {
-    read_clock();
-    copy.expires_ns = clock_.now_ns() + ttl_ns - std::min(ttl_ns, ages_.age_ns(key.version));
+    const uint64_t age_ns = saved_.save(clock_).age_ns(key.version);
+    copy.expires_ns = clock_.now_ns() + ttl_ns - std::min(ttl_ns, age_ns);
     by_expiry_.emplace(copy.expires_ns, key);
     timer_.fire_by(copy.expires_ns);
   }

@@ -14,6 +14,7 @@
 #include "base/clock.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/version_clock.hh"
+#include "node/base/saved_clock.hh"
 #include "node/scope/scope_table.hh"
 #include "node/storage/storage.hh"
 #include "store/store_listener.hh"
@@ -36,10 +37,12 @@ class LifetimeIndex : public StoreListener, public RecordListener {
   };
 
   // `timer` is set when a copy becomes due.
-  LifetimeIndex(const VersionClock& clock, ScopeUses& uses, ScopeTable& table, Timer& timer);
+  LifetimeIndex(const VersionClock& clock, SavedClock& saved, ScopeUses& uses, ScopeTable& table,
+                Timer& timer);
 
-  // Call it now and then, so that it knows when the version clock has jumped.
-  void read_clock() { ages_.read(clock_.now(), clock_.now_ns()); }
+  // Call it now and then, so that it knows when the version clock has jumped. A node
+  // that is alone needs the clock in its journal only for TTLs.
+  void read_clock() { by_expiry_.empty() ? saved_.read(clock_) : saved_.save(clock_); }
   // The copies that the end concerns become due. The table judges those that arrive later.
   void on_end(const ScopeTable::Ending& ending);
   // So do the readers' copies of scopes without a record. The node may have pulled them while it
@@ -88,11 +91,11 @@ class LifetimeIndex : public StoreListener, public RecordListener {
   Due take(Copies::iterator entry, bool has_expired, bool is_late_put = false);
 
   const VersionClock& clock_;
+  SavedClock& saved_;
   ScopeUses& uses_;
   ScopeTable& table_;
   Timer& timer_;
 
-  AgeClock ages_;
   Copies copies_;
   std::map<uint32_t, Key> withheld_;  // by slot: those that are withheld in memory
   std::set<std::pair<uint64_t, Key>> by_expiry_;

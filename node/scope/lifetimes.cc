@@ -13,7 +13,7 @@ Lifetimes::Lifetimes(NodeParts& parts)
     : parts_(parts),
       timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
       table_(parts.store.clock(), uses_, parts.journal, timer_),
-      index_(parts.store.clock(), uses_, table_, timer_) {
+      index_(parts.store.clock(), parts.saved_clock, uses_, table_, timer_) {
   parts_.store.listeners().add(index_);
   table_.add_listener([this](const ScopeTable::Ending& ending) { index_.on_end(ending); });
   // After the index has read the clock, since the stored versions may be ahead of it.

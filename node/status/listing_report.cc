@@ -119,13 +119,25 @@ void look_up_in_cluster(ClusterParts& cluster, const ObjectId& id, uint64_t now_
   if (!asked) answer(std::unexpected(asked.error()));
 }
 
+// libobj subtracts the difference of the versions from the TTL, and that includes the jumps.
+void add_skipped_time(ListedObject& object, const VersionAges& ages) {
+  if (object.attributes->ttl_ms == 0 || object.version == 0 || object.version > ages.version())
+    return;
+  const uint64_t skipped_ns = ages.version() - object.version - ages.age_ns(object.version);
+  Attributes shown = *object.attributes;
+  shown.ttl_ms = std::min(shown.ttl_ms + skipped_ns / 1'000'000, kTtlMsMax);
+  object.attributes = AttributesRef(std::move(shown));
+}
+
 }  // namespace
 
-void report_listing(const NodeParts& parts, const ListQuery& query, uint64_t now_ns,
+void report_listing(NodeParts& parts, const ListQuery& query, uint64_t now_ns,
                     const ClusterListing::Done& done) {
   const auto complete = [&parts, done](ListPage page) {
     page.now = parts.store.clock().now();
+    const VersionAges& ages = parts.saved_clock.read(parts.store.clock());
     for (ListedObject& object : page.objects) {
+      add_skipped_time(object, ages);
       const ScopeId scope = object.attributes->scope;
       object.scope_name = scope == kNoScope ? "" : parts.scope_text(scope);
     }

@@ -16,7 +16,7 @@ namespace obj {
 
 // `done` is called once, now or later. A node lists every object that it has all the while; an
 // unnamed one that is spilled meanwhile may be listed twice. A node alone is the whole cluster.
-void report_listing(const NodeParts& parts, const ListQuery& query, uint64_t now_ns,
+void report_listing(NodeParts& parts, const ListQuery& query, uint64_t now_ns,
                     const ClusterListing::Done& done);
 
 // The bytes of a document of StatusTopic::kStored. `objects`: null if the node has no storage.

@@ -15,12 +15,13 @@ NodeCore::NodeCore(const Setup& setup)
       admission_(store_),
       service_(parts_, readers_) {
   parts_.self = setup.self;
-  parts_.machine_clock = setup.clock;
   parts_.journal = setup.journal;
   store_.mover().set_origin_of([this](const Placement& placement) { return origin_of(placement); });
   parts_.puts.set_origin_of(std::bind_front(&NodeCore::origin_of, this));
   store_.mover().set_workers(parts_.workers, [this] { admission_.wake(); });
   store_.clock() = setup.clock;
+  if (setup.journal != nullptr)
+    parts_.saved_clock.attach(*setup.journal, setup.machine, store_.clock());
   parts_.ranges = &ranges_;
   parts_.lifetimes = &lifetimes_.emplace(parts_);
   service_.enable_scopes(setup.scope_grace_ms);

@@ -50,6 +50,7 @@ class NodeCore {
     TimerQueue& timers;
     Workers& workers;
     VersionClock clock{};              // as it starts
+    MachineClock machine{};            // REQUIRES: set, if there is a journal
     Journal* journal = nullptr;        // null: nothing is stored
     uint64_t scope_grace_ms = 30'000;  // of a scope that names none
   };

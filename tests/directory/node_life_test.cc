@@ -107,6 +107,69 @@ TEST(NodeLife, number_is_free_at_once_for_the_next_life_on_the_same_host) {
   EXPECT_TRUE(directory.state.register_node(2, next));
 }
 
+// A process of node 1, which remembers what it is told. Each has a port of its own.
+struct NodeProcess {
+  // Nothing: it is accepted.
+  std::optional<ErrorCode> refusal(TestDirectory& directory, PeerId peer) {
+    NodeInfo info = TestDirectory::info(1, incarnation);
+    info.address = "host:" + std::to_string(incarnation);
+    const auto answer = directory.state.register_node(peer, info, true, "", accepted);
+    if (!answer) return answer.error().code;
+    accepted = answer->accepted;
+    return std::nullopt;
+  }
+
+  uint64_t incarnation = 0;
+  std::optional<Version> accepted = 0;
+};
+
+TEST(NodeLife, new_process_with_a_lower_incarnation_waits_only_while_the_last_may_run) {
+  TestDirectory directory;
+  NodeProcess last{9};
+  NodeProcess next{5};
+  ASSERT_FALSE(last.refusal(directory, 1));
+  EXPECT_EQ(next.refusal(directory, 2), ErrorCode::kExists);
+  directory.state.peer_gone(1);
+  EXPECT_EQ(next.refusal(directory, 3), ErrorCode::kExists) << "the last one redials";
+  directory.wait_ms(1100);
+  EXPECT_FALSE(next.refusal(directory, 4));
+}
+
+TEST(NodeLife, frozen_process_never_displaces_its_successor) {
+  for (const uint64_t incarnation : {5U, 15U}) {
+    TestDirectory directory;
+    NodeProcess frozen{9};
+    NodeProcess successor{incarnation};
+    ASSERT_FALSE(frozen.refusal(directory, 1));
+    directory.wait_ms(1100);
+    ASSERT_FALSE(successor.refusal(directory, 2));
+    EXPECT_EQ(frozen.refusal(directory, 3), ErrorCode::kStale);
+    directory.wait_ms(1100);
+    EXPECT_EQ(frozen.refusal(directory, 4), ErrorCode::kStale) << "the successor is only silent";
+    EXPECT_FALSE(successor.refusal(directory, 5));
+
+    TestDirectory restarted;
+    ASSERT_FALSE(frozen.refusal(restarted, 1)) << "it has come first";
+    EXPECT_EQ(successor.refusal(restarted, 2), ErrorCode::kExists);
+    restarted.wait_ms(1100);
+    EXPECT_FALSE(successor.refusal(restarted, 3));
+    restarted.wait_ms(1100);
+    EXPECT_EQ(frozen.refusal(restarted, 4), ErrorCode::kStale);
+  }
+}
+
+TEST(NodeLife, incarnations_order_the_processes_of_an_earlier_release) {
+  TestDirectory directory;
+  NodeProcess frozen{5};
+  ASSERT_FALSE(frozen.refusal(directory, 1));
+  directory.wait_ms(1100);
+  EXPECT_EQ((NodeProcess{4, std::nullopt}.refusal(directory, 2)), ErrorCode::kStale);
+  ASSERT_FALSE((NodeProcess{9, std::nullopt}.refusal(directory, 3)));
+  directory.wait_ms(1100);
+  EXPECT_EQ(frozen.refusal(directory, 4), ErrorCode::kStale);
+  EXPECT_FALSE(NodeProcess{3}.refusal(directory, 5));
+}
+
 TEST(NodeLife, two_incarnations_never_show_together) {
   TestDirectory directory;
   directory.join(1, {sealed(5)});

@@ -39,7 +39,7 @@ struct Encoder {
   }
 
   Encoded operator()(const Register& m) {
-    return encode_register(writer, m.info, m.is_first, m.protocol, m.seen);
+    return encode_register(writer, m.info, m.is_first, m.protocol, m.seen, m.release, m.accepted);
   }
   Encoded operator()(const Heartbeat& m) { return encode_heartbeat(writer, m.load); }
   Encoded operator()(const Report& m) { return records(Type::kReport, m.sequence, m.reports); }

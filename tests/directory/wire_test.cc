@@ -261,12 +261,13 @@ TEST(Wire, golden_bytes_of_a_registration_are_read_whatever_version_the_header_h
   EXPECT_EQ(node.protocol, (Protocol{5, 99, 3}));
   EXPECT_EQ(node.info, (NodeInfo{{7, 99}, "x", 1 << 30}));
   EXPECT_FALSE(node.is_first);
+  EXPECT_FALSE(node.accepted);
   MessageWriter writer;
-  const Registered answer{1, 2, 3, RegisterStatus::kTaken, true, false, {6, 7}, {5, 5, 8}, 9};
+  const Registered answer{1, 2, 3, RegisterStatus::kTaken, true, false, {6, 7}, {5, 5, 8}, 9, 10};
   EXPECT_EQ(to_hex(encode_registered(writer, answer).subspan(sizeof(Header))),
-            to_hex(from_hex("3d00 0c00 0500 0500 0800000000000000 04 0100000000000000"
+            to_hex(from_hex("4600 0c00 0500 0500 0800000000000000 04 0100000000000000"
                             "0200000000000000 03000000 01 00 0600000000000000 0700000000000000"
-                            "0900000000000000")));
+                            "0900000000000000 01 0a00000000000000")));
 }
 
 // {message, offset, a value of 16 bits that cannot be there}

@@ -5,8 +5,10 @@ endif
 
 other_kernel = shared_module('other_kernel', 'other_kernel.c')
 early_library = shared_module('early_library', 'early_library.c', dependencies: threads)
+stepped_clock = shared_module('stepped_clock', 'stepped_clock.c')
 python_test_env = environment({'EARLY_LIBRARY': early_library.full_path(),
                                'OTHER_KERNEL': other_kernel.full_path(),
+                               'STEPPED_CLOCK': stepped_clock.full_path(),
                                'PYTHONPATH': ':'.join(meson.project_build_root() / 'python',
                                                       meson.project_source_root() / 'tests'),
                                'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'})
@@ -17,7 +19,7 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
-foreach name : ['early_library', 'copy_threads',
+foreach name : ['early_library', 'copy_threads', 'clock',
                 'limits', 'listing', 'update', 'direct_returns', 'spread', 'newer', 'streams',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
@@ -25,7 +27,7 @@ foreach name : ['early_library', 'copy_threads',
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
-    env: python_test_env, depends: [python_package, objd, objctl, objdir, objrun, early_library],
+    env: python_test_env, depends: [python_package, objd, objctl, objdir, objrun, early_library, stepped_clock],
     suite: 'python', timeout: name == 'spread' ? 480 : 240)
 endforeach
 

@@ -63,6 +63,8 @@ struct Faults {
   NodeSet with_stalled_storage = 0;
   NodeSet with_slow_reads = 0;
   NodeSet without_etcd = 0;
+  NodeSet stepping_forward = 0;  // these two: their wall clock, once and for good
+  NodeSet stepping_back = 0;
   std::set<std::pair<uint32_t, uint32_t>> dropping{};   // links, from one host to another
   std::set<std::pair<uint32_t, uint32_t>> resetting{};  // from a node to a directory
   bool fails_commits = false;
@@ -79,6 +81,8 @@ struct Faults {
     with_stalled_storage |= other.with_stalled_storage;
     with_slow_reads |= other.with_slow_reads;
     without_etcd |= other.without_etcd;
+    stepping_forward |= other.stepping_forward;
+    stepping_back |= other.stepping_back;
     dropping.insert(other.dropping.begin(), other.dropping.end());
     resetting.insert(other.resetting.begin(), other.resetting.end());
     fails_commits = fails_commits || other.fails_commits;
@@ -107,6 +111,7 @@ class FaultPlan {
       const uint32_t directory =
           leader && dice_.chance(70) ? *leader : shape_.nodes + 1 + dice_.below(shape_.directories);
       episode = dice_.chance(35) ? any_maintenance(node) : any_failure(node, directory);
+      if (dice_.chance(25)) add_clock_step(episode, only(dice_.chance(65) ? node : directory));
       begin += dice_.below(dice_.chance(50) ? 100 : 3'000) * kMs;
       episode.begin = begin;
       episode.end = begin + dice_.one_of(std::array<Time, 5>{50, 600, 1'500, 3'500, 9'000}) * kMs;
@@ -123,6 +128,17 @@ class FaultPlan {
   }
   NodeSet all_hosts() const { return only(shape_.hosts() + 1) - 2; }
   NodeSet all_directories() const { return all_hosts() & ~(only(shape_.nodes + 1) - 1); }
+
+  // A daemon acts on a step at its next start, so the step prefers the hosts that start again.
+  void add_clock_step(Episode& episode, NodeSet otherwise) {
+    Faults& faults = episode.faults;
+    const NodeSet starting = faults.dead | faults.stopped | faults.restarting;
+    const NodeSet hosts = starting != 0 ? starting : otherwise;
+    const bool is_forward = dice_.chance(50);
+    (is_forward ? faults.stepping_forward : faults.stepping_back) = hosts;
+    episode.text += (is_forward ? ", and advance the clock of" : ", and set back the clock of") +
+                    hosts_text(hosts);
+  }
 
   Episode any_partition(NodeSet side) {
     const uint32_t roll = dice_.below(4);

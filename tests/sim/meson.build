@@ -13,6 +13,7 @@ gtest_programs += {
     'whole_attributes',
     'whole_broadcast',
     'whole_cache',
+    'whole_clock',
     'whole_cluster',
     'whole_counts',
     'whole_gates',

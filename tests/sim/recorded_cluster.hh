@@ -110,6 +110,10 @@ class RecordedCluster {
     cluster.fabric.failures_per_1000 = faults.is_flaky ? 100 : 0;
     for (uint32_t host = 1; host <= shape_.hosts(); host++) {
       const auto has = [host](NodeSet set) { return (set & only(host)) != 0; };
+      if (has(faults.stepping_forward & ~before.stepping_forward))
+        cluster.step_wall_clock(shape_.host_name(host), kClockStepNs);
+      if (has(faults.stepping_back & ~before.stepping_back))
+        cluster.step_wall_clock(shape_.host_name(host), -kClockStepNs);
       if (has(faults.dead & ~before.dead)) kill(host);
       if (has(faults.wiped & ~before.wiped)) wipe(host);
       for (uint32_t to = 1; to <= shape_.hosts(); to++) set_link(host, to);
@@ -143,6 +147,7 @@ class RecordedCluster {
  private:
   static constexpr Time kObservationInterval = 50 * kMs;
   static constexpr uint64_t kStepsPerRecount = 20;
+  static constexpr int64_t kClockStepNs = 8 * 3'600'000'000'000;
   // A report waits for its timer, and a few steps on the network.
   static constexpr Time kReportTime = 150 * kMs;
   static constexpr Time kHeartbeatTime = 250 * kMs;
@@ -248,6 +253,7 @@ class RecordedCluster {
     nodes_[host].skew_ns = skew_ns_();
     if (history.absences[host].empty()) history.absences[host].push_back({.has_cause = true});
     history.starts[host].push_back(now());
+    if (history.starts[host].size() % 2 == 0) cluster.reboot(host);
     cluster.start_node(host, options_of(host));
     apply_node_faults(host);
     if ((faults_.draining & only(host)) == 0) calls.cancel_drain(host);  // it outlasts a crash

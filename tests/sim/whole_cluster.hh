@@ -53,14 +53,28 @@ class WholeCluster {
 
   WholeNode& start_node(uint32_t number, const WholeNodeOptions& options = {}) {
     auto& node = nodes_[number];
+    const Machine& machine = machines_[address_of(number)];
+    const auto wall_ns = [this, &machine, skew_ns = options.clock_skew_ns] {
+      return wall_ns_of(machine) + static_cast<uint64_t>(skew_ns);
+    };
+    // As in the daemon: only the successor of a handover knows its predecessor's.
+    const uint64_t least = node && options.adopt ? node->self().incarnation + 1 : 0;
+    const uint64_t incarnation = std::max(wall_ns() + ++starts_, least);
     node.reset();
     WholeNodeOptions with = options;
     with.directories.clear();
     for (const Directory& each : directories_) with.directories.push_back(each.name);
-    node = std::make_unique<WholeNode>(network, fabric, SourceNode{number, ++incarnations_}, with,
+    node = std::make_unique<WholeNode>(network, fabric, SourceNode{number, incarnation}, with,
+                                       MachineClock{wall_ns, std::to_string(machine.boots)},
                                        seed_ + number, now_ns_);
     return *node;
   }
+  // `host`: the address of a node or a directory.
+  void step_wall_clock(const std::string& host, int64_t by_ns) {
+    machines_[host].ahead_ns += by_ns;
+  }
+  // The node's next start cannot compare its monotonic clock with that of the last.
+  void reboot(uint32_t number) { machines_[address_of(number)].boots++; }
   void kill_node(uint32_t number) { nodes_.erase(number); }
   // Ends a stop, which it begins if necessary. Returns what its log would name as lost.
   std::vector<StopLosses::Object> stop_node(uint32_t number) {
@@ -79,10 +93,8 @@ class WholeCluster {
     started.store = decisions(index).open(index);
     started.endpoint = std::make_unique<directory::FakeEndpoint>(network, started.name);
     started.server = std::make_unique<directory::DirectoryServer>(
-        *started.endpoint, options, seed_ + index, ++incarnations_, now_ns_, started.store.get());
-    const Version stored = started.server->clock().now();
-    started.server->clock() = VersionClock(kWallClockStartNs + now_ns_, now_ns_);
-    started.server->clock().observe(stored);
+        *started.endpoint, options, seed_ + index, wall_ns_of(machines_[started.name]) + ++starts_,
+        now_ns_, started.store.get());
     started.endpoint->set_handler(*started.server);
   }
   // REQUIRES: it has just started.
@@ -151,9 +163,19 @@ class WholeCluster {
   FakeFabric fabric;
 
  private:
+  struct Machine {
+    int64_t ahead_ns = 0;  // of its wall clock
+    uint32_t boots = 0;
+  };
+
+  uint64_t wall_ns_of(const Machine& machine) const {
+    return kWallClockStartNs + now_ns_ + static_cast<uint64_t>(machine.ahead_ns);
+  }
+
   uint64_t seed_;
   uint64_t now_ns_ = 1'000'000'000;
-  uint64_t incarnations_ = 0;
+  uint64_t starts_ = 0;  // each takes a nanosecond, so that two in one step differ
+  std::map<std::string, Machine> machines_;
   struct Directory {
     std::string name;
     std::unique_ptr<directory::FakeDecisionStore> store;

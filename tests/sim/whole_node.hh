@@ -83,7 +83,7 @@ struct WholeNodeOptions {
   StorageOptions storage{};
   FakeJournalDisk* journal_disk = nullptr;  // null: its journal does not outlive it
   UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
-  int64_t clock_skew_ns = 0;  // of its wall clock
+  int64_t clock_skew_ns = 0;  // of its wall clock in this life, beside WholeCluster's steps
   uint64_t scope_grace_ms = 30'000;
   std::string failure_domain{};
   PoolMode pool = PoolMode::kOff;
@@ -105,7 +105,8 @@ inline std::string address_of(uint32_t node) { return "node:" + std::to_string(n
 class WholeNode {
  public:
   WholeNode(directory::FakeNetwork& network, FakeFabric& fabric, SourceNode self,
-            const WholeNodeOptions& options, uint64_t seed, uint64_t now_ns)
+            const WholeNodeOptions& options, const MachineClock& machine, uint64_t seed,
+            uint64_t now_ns)
       : self_(self),
         table_(ObjectTable::create({.slot_count = options.slots,
                                     .incarnation = self.incarnation,
@@ -126,8 +127,8 @@ class WholeNode {
                .answers = clients,
                .timers = timers_,
                .workers = workers,
-               .clock = {kWallClockStartNs + now_ns + static_cast<uint64_t>(options.clock_skew_ns),
-                         now_ns},
+               .clock = {machine.wall_ns(), now_ns},
+               .machine = machine,
                .journal = &journal,
                .scope_grace_ms = options.scope_grace_ms}),
         tier(options.disk != nullptr ? std::make_unique<FakeTier>(*options.disk, self.node)

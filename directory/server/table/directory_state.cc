@@ -21,6 +21,30 @@ Result<bool> is_next(const NodeEntry& node, uint64_t sequence) {
 
 std::string_view host_of(std::string_view address) { return address.substr(0, address.rfind(':')); }
 
+// Whether another process may take the place of the node's last one. An incarnation is a wall
+// clock's reading, so it orders lives only if a release has nothing better. See "Identity" in
+// docs/internals/leader.md.
+Result<void> check_succession(const NodeEntry& last, const NodeInfo& next,
+                              std::optional<Version> accepted) {
+  const bool is_new = accepted == Version{0};
+  const bool is_lower = next.node.incarnation < last.info.node.incarnation;
+  if (!is_new && (accepted && last.accepted ? *accepted < *last.accepted : is_lower)) {
+    return std::unexpected(Error{ErrorCode::kStale, 0, "a later life has registered"});
+  }
+  // A node that starts again has no connection any more, or its address is the same. One that was
+  // moved to another host takes longer than a lease, and one that only redials less.
+  const bool is_elsewhere = next.address != last.info.address;
+  const bool is_moved = host_of(next.address) != host_of(last.info.address);
+  const bool is_alive = last.stage != NodeStage::kDead;
+  // It may be a predecessor that was frozen, or whose message was held up.
+  const bool is_doubtful = is_lower || accepted.value_or(0) != 0;
+  const bool is_taken =
+      last.peer ? is_elsewhere || is_doubtful
+                : is_alive && (is_moved || (is_doubtful && is_elsewhere && !last.is_suspended));
+  if (is_taken) return std::unexpected(Error{ErrorCode::kExists, 0, "node_id is taken"});
+  return {};
+}
+
 }  // namespace
 
 DirectoryState::DirectoryState(const DirectoryOptions& options, uint64_t seed, uint64_t now_ns,
@@ -45,6 +69,7 @@ bool DirectoryState::advance(uint64_t now_ns) {
   const uint64_t gap_ns = now_ns - now_ns_;
   now_ns_ = now_ns;
   clock_.advance(now_ns);
+  if (ages_.is_started()) ages_.read(clock_.now(), now_ns);
   // Their heartbeats wait in our own queues, and who would have come in that time could not.
   if (gap_ns >= to_ns(options_.lease_ms) / 2) {
     nodes_.extend_leases(gap_ns);
@@ -64,25 +89,20 @@ bool DirectoryState::advance(uint64_t now_ns) {
 uint32_t DirectoryState::step(uint32_t work_max) { return holdings_.sweep(work_max); }
 
 Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& info, bool is_first,
-                                                   const std::string& release) {
+                                                   const std::string& release,
+                                                   std::optional<Version> accepted) {
   if (nodes_.find_by_peer(peer) != nullptr) {
     return std::unexpected(Error{ErrorCode::kInvalid, 0, "registered twice"});
   }
   OBJ_TRY(NodeEntry* const node, nodes_.find_or_add(info.node.node));
-  if (info.node.incarnation < node->info.node.incarnation) {
-    return std::unexpected(Error{ErrorCode::kStale, 0, "older incarnation"});
+  const bool is_new_life = info.node.incarnation != node->info.node.incarnation;
+  if (is_new_life) {
+    if (const auto may = check_succession(*node, info, accepted); !may)
+      return std::unexpected(may.error());
   }
-  // A node that starts again has no connection any more, or its address is the same. One that was
-  // moved to another host takes longer than a lease, and one that only redials less.
-  const bool is_moved = host_of(info.address) != host_of(node->info.address);
-  const bool is_another = info.node.incarnation != node->info.node.incarnation &&
-                          info.address != node->info.address &&
-                          (node->peer.has_value() || (is_moved && node->stage != NodeStage::kDead));
-  if (is_another) return std::unexpected(Error{ErrorCode::kExists, 0, "node_id is taken"});
   is_listed_first_ = is_listed_first_ || is_first;
   const bool is_alone = nodes_.alive() == 0;
   expel(*node, "its node registered again");
-  const bool is_new_life = info.node.incarnation != node->info.node.incarnation;
   const bool inherits = is_new_life && restart_ns_left(info.node.node) > 0;
   if (!inherits && (is_new_life || node->is_suspended)) end_life(*node);
   node->restart_until_ns = 0;
@@ -108,9 +128,10 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
   set_tenure_peer(*node);
   node->info = info;
   node->release = release;
+  node->accepted = accepted == Version{0} ? clock_.stamp() : accepted;
   renew(*node);
   note_rebuilt();
-  return Registration{node->applied_sequence, node->stage != NodeStage::kComplete};
+  return Registration{node->applied_sequence, node->stage != NodeStage::kComplete, node->accepted};
 }
 
 Result<void> DirectoryState::heartbeat(PeerId peer, const NodeLoad& load) {

@@ -16,6 +16,7 @@
 
 #include "base/clock.hh"
 #include "base/result.hh"
+#include "base/version_ages.hh"
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
 #include "directory/server/decisions.hh"
@@ -57,6 +58,7 @@ struct DirectoryOptions {
 struct Registration {
   uint64_t applied_sequence;  // its last report that counts
   bool inventory_needed;      // begin_inventory() must come before any report
+  std::optional<Version> accepted{};
 };
 
 // What a batch of reports led to, summed over its slices.
@@ -92,12 +94,12 @@ class DirectoryState {
   uint32_t step(uint32_t work_max);
 
   // ---- nodes -----------------------------------------------------------------------------------
-  // kStale: a newer incarnation is registered. kExists: another one is connected, from another
-  // address. kLimit: too many nodes. kInvalid: this connection
-  // has registered before. An earlier connection of the node is expelled. wire::Register
-  // describes `is_first` and `release`.
+  // kStale: a later life has registered. kExists: another life may still be running. kLimit: too
+  // many nodes. kInvalid: this connection has registered before. An earlier connection of the node
+  // is expelled. wire::Register describes the last three arguments.
   Result<Registration> register_node(PeerId peer, const NodeInfo& info, bool is_first = true,
-                                     const std::string& release = {});
+                                     const std::string& release = {},
+                                     std::optional<Version> accepted = {});
   // These four: kStale: the connection's node is registered elsewhere or expired, or never was.
   Result<void> heartbeat(PeerId peer, const NodeLoad& load);
   Result<void> begin_inventory(PeerId peer, uint64_t sequence);
@@ -204,6 +206,17 @@ class DirectoryState {
   const DirectoryOptions& options() const { return options_; }
   uint64_t now_ns() const { return now_ns_; }
   VersionClock& clock() { return clock_; }
+  // Call it with the clock of each message.
+  void observe(Version clock) {
+    // Ages begin with a node's clock, since this machine's may have stepped before the start.
+    if (!ages_.is_started() && clock <= VersionClock::kObservedMax) ages_.resume(clock, now_ns_);
+    clock_.observe(clock);
+  }
+  // Whether that much time has passed since the version was stamped.
+  bool has_expired(Version stamped, uint64_t ttl_ms) {
+    ages_.read(clock_.now(), now_ns_);
+    return ttl_ms != 0 && ages_.age_ns(stamped) / 1'000'000 >= ttl_ms;
+  }
   DirectoryCounts counts() const;
 
  private:
@@ -227,6 +240,7 @@ class DirectoryState {
   uint64_t now_ns_;
   uint64_t settled_ns_;
   VersionClock clock_;
+  VersionAges ages_;
   MemoryDecisionStore own_store_;
   Decisions decisions_;
   StoreHistory history_{decisions_};

@@ -36,6 +36,7 @@ struct NodeEntry {
   NodeInfo info;
   NodeLoad load;
   std::string release;
+  std::optional<Version> accepted;  // of this life: see wire::Register
   NodeStage stage = NodeStage::kDead;
   std::optional<PeerId> peer;         // its connection, while there is one
   uint64_t lease_until_ns = 0;        // of a node that is not dead
@@ -53,7 +54,7 @@ struct NodeEntry {
 // Records only: what follows from a death or a second connection is decided above.
 //
 // Threads: the reactor thread.
-// Limits:  nodes_max. Dead ones are kept, so that an older incarnation is known as such, until
+// Limits:  nodes_max. Dead ones are kept, so that an earlier life is known as such, until
 //          their place is needed: then the longest dead one goes.
 class NodeRegistry {
  public:

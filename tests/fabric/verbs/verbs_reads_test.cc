@@ -297,6 +297,15 @@ TEST_F(VerbsReadsOnFakes, reads_that_wait_for_a_node_end_when_it_is_forgotten) {
   EXPECT_TRUE(run_until([&] { return reader.completions.done() == 1; }, 3));
 }
 
+// The clock of the node may have been set back, so the next life's incarnation may be lower.
+TEST_F(VerbsReadsOnFakes, a_life_is_given_up_when_another_answers_at_its_address) {
+  for (const uint64_t incarnation : {kOwner.incarnation - 1, kOwner.incarnation + 1}) {
+    const SourceNode ended{kOwner.node, incarnation};
+    reader.transport().connect(ended, "owner:1");
+    EXPECT_TRUE(run_until([&] { return !reader.reads->reader().path_state(ended); }, 100));
+  }
+}
+
 TEST_F(VerbsReadsOnFakes, nodes_that_are_switched_off_keep_no_other_from_connecting) {
   constexpr SourceNode kBack{500, 1};
   constexpr SourceNode kNew{501, 1};
