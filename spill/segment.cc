@@ -13,6 +13,10 @@ namespace {
 // Slots fit the seed of an entry's checksum, offsets the entry's units.
 constexpr uint64_t kSlotsMax = uint64_t{1} << 24;
 constexpr uint64_t kSegmentBytesMax = kRecordAlign * UINT32_MAX / kSpillBlock * kSpillBlock;
+// A segment reuses slots once so many are free, since fresh ones would take new pages of memory.
+constexpr size_t kReturnedSlotsMax = 1024;
+
+bool is_empty_slot(const IndexEntry& entry) { return entry.layout == RecordLayout{}; }
 
 }  // namespace
 
@@ -46,7 +50,6 @@ Segment::Segment(uint64_t number, const SegmentShape& shape)
       room_(shape.records_begin(), shape.segment_bytes),
       pages_(shape.page_count()),
       first_in_block_((shape.segment_bytes - shape.records_begin()) / kSpillBlock, kNone),
-      next_(shape.slot_count(), kNone),
       free_slots_(shape.slot_count()),
       is_page_left_(shape.page_count()),
       is_page_dirty_(shape.page_count()) {
@@ -95,12 +98,22 @@ void Segment::publish(const IndexEntry& entry, const AttributesRef& attributes) 
 AttributesRef Segment::attributes_of(const IndexEntry& entry) const {
   if (!entry.has_attributes()) return {};
   std::vector<IndexEntry> parts;
-  for (uint32_t at = first_attribute_of(slot_of(entry.offset())); at != kNone; at = next_[at]) {
+  for (uint32_t at = links(slot_of(entry.offset())).first_attribute; at != kNone;
+       at = links(at).next) {
     parts.push_back(entry_at(at));
   }
   const auto attributes = join_attributes(parts);
   OBJ_CHECK(attributes.has_value());
   return *attributes;
+}
+
+uint32_t Segment::slots_of(const IndexEntry& entry) const {
+  uint32_t slots = 1;
+  for (uint32_t at = links(slot_of(entry.offset())).first_attribute; at != kNone;
+       at = links(at).next) {
+    slots++;
+  }
+  return slots;
 }
 
 const IndexEntry* Segment::find(uint64_t offset) const {
@@ -112,7 +125,7 @@ std::vector<IndexEntry> Segment::records_in(uint64_t begin, uint64_t end) const 
   std::vector<IndexEntry> records;
   for (uint64_t block = block_of(begin); block < block_of(end); block++) {
     const auto first = static_cast<ptrdiff_t>(records.size());
-    for (uint32_t slot = first_in_block_[block]; slot != kNone; slot = next_[slot]) {
+    for (uint32_t slot = first_in_block_[block]; slot != kNone; slot = links(slot).next) {
       records.push_back(entry_at(slot));
     }
     std::ranges::sort(records.begin() + first, records.end(), {}, &IndexEntry::offset_units);
@@ -124,12 +137,12 @@ IndexEntry Segment::retract(uint64_t offset) {
   const uint32_t slot = slot_of(offset);
   OBJ_CHECK(slot != kNone);
   uint32_t* at = &first_in_block_[block_of(offset)];
-  while (*at != slot) at = &next_[*at];
-  *at = next_[slot];
+  while (*at != slot) at = &links(*at).next;
+  *at = links(slot).next;
 
-  for (uint32_t part = first_attribute_of(slot); part != kNone; part = next_[part])
+  for (uint32_t part = links(slot).first_attribute; part != kNone; part = links(part).next)
     clear_slot(part);
-  if (!first_attribute_.empty()) first_attribute_[slot] = kNone;
+  links(slot).first_attribute = kNone;
   const IndexEntry was = clear_slot(slot);
   live_bytes_ -= was.size_bytes();
   removed_bytes_ += was.size_bytes();
@@ -143,18 +156,17 @@ void Segment::restore_slot(uint32_t slot, const IndexEntry& entry) {
   next_slot_ = slot + 1;
   free_slots_--;
   entry_at(slot) = entry;
-  next_[slot] = kUnlinked;
+  links(slot).next = kUnlinked;
 }
 
 void Segment::restore_record(uint32_t slot, std::span<const uint32_t> attribute_slots) {
   const IndexEntry& entry = entry_at(slot);
   room_.hold(entry.offset(), entry.size_bytes());
-  next_[slot] = std::exchange(first_in_block_[block_of(entry.offset())], slot);
+  links(slot).next = std::exchange(first_in_block_[block_of(entry.offset())], slot);
   live_bytes_ += entry.size_bytes();
   records_++;
-  if (!attribute_slots.empty()) first_attribute_.resize(shape_.slot_count(), kNone);
   for (const uint32_t part : attribute_slots | std::views::reverse) {
-    next_[part] = std::exchange(first_attribute_[slot], part);
+    links(part).next = std::exchange(links(slot).first_attribute, part);
   }
 }
 
@@ -166,11 +178,10 @@ void Segment::touch_page(uint32_t page) {
 
 bool Segment::leave_page(uint32_t page) {
   if (is_page_left_[page]) return true;
-  const auto is_empty = [](const IndexEntry& each) { return each.layout == RecordLayout{}; };
-  const auto free_there =
-      pages_[page] == nullptr
-          ? IndexPage::kEntries
-          : static_cast<uint32_t>(std::ranges::count_if(pages_[page]->entries, is_empty));
+  const auto free_there = pages_[page] == nullptr
+                              ? IndexPage::kEntries
+                              : static_cast<uint32_t>(std::ranges::count_if(
+                                    pages_[page]->index.entries, is_empty_slot));
   if (free_slots_ < free_there) return false;
   free_slots_ -= free_there;
   is_page_left_[page] = true;
@@ -181,10 +192,10 @@ bool Segment::leave_page(uint32_t page) {
   if (free_there == IndexPage::kEntries) return true;
   // A record's entries on other pages stay where they are: a crash could tear their move.
   for (uint32_t& first : first_in_block_) {
-    for (uint32_t* record = &first; *record != kNone; record = &next_[*record]) {
+    for (uint32_t* record = &first; *record != kNone; record = &links(*record).next) {
       move_if_left(*record);
-      if (first_attribute_.empty()) continue;
-      for (uint32_t* part = &first_attribute_[*record]; *part != kNone; part = &next_[*part]) {
+      for (uint32_t* part = &links(*record).first_attribute; *part != kNone;
+           part = &links(*part).next) {
         move_if_left(*part);
       }
     }
@@ -198,21 +209,24 @@ void Segment::move_if_left(uint32_t& link) {
   const uint32_t from = link;
   free_slots_--;
   link = fill_slot(clear_slot(from));
-  next_[link] = next_[from];
-  if (!first_attribute_.empty()) std::swap(first_attribute_[link], first_attribute_[from]);
+  links(link) = std::exchange(links(from), {});
 }
 
 std::vector<uint32_t> Segment::take_dirty_pages() {
   std::vector<uint32_t> pages = std::exchange(dirty_pages_, {});
   std::ranges::sort(pages);
-  for (const uint32_t page : pages) is_page_dirty_[page] = false;
+  for (const uint32_t page : pages) {
+    is_page_dirty_[page] = false;
+    std::unique_ptr<Page>& held = pages_[page];
+    if (held != nullptr && std::ranges::all_of(held->index.entries, is_empty_slot)) held.reset();
+  }
   return pages;
 }
 
 void Segment::fill_page(uint32_t page, uint64_t durable_sequence, std::span<std::byte> out) const {
   OBJ_CHECK(out.size() == sizeof(IndexPage));
   if (pages_[page] != nullptr) {
-    std::memcpy(out.data(), pages_[page].get(), sizeof(IndexPage));
+    std::memcpy(out.data(), &pages_[page]->index, sizeof(IndexPage));
   } else {
     std::memset(out.data(), 0, sizeof(IndexPage));
   }
@@ -257,18 +271,18 @@ void Segment::check_invariants() const {
 
 IndexEntry& Segment::entry_at(uint32_t slot) {
   auto& page = pages_[slot / IndexPage::kEntries];
-  if (page == nullptr) page = std::make_unique<IndexPage>();
-  return page->entries[slot % IndexPage::kEntries];
+  if (page == nullptr) page = std::make_unique<Page>();
+  return page->index.entries[slot % IndexPage::kEntries];
 }
 
 const IndexEntry& Segment::entry_at(uint32_t slot) const {
-  return pages_[slot / IndexPage::kEntries]->entries[slot % IndexPage::kEntries];
+  return pages_[slot / IndexPage::kEntries]->index.entries[slot % IndexPage::kEntries];
 }
 
 uint32_t Segment::slot_of(uint64_t offset) const {
   if (offset < shape_.records_begin() || offset >= shape_.segment_bytes) return kNone;
   uint32_t slot = first_in_block_[block_of(offset)];
-  while (slot != kNone && entry_at(slot).offset() != offset) slot = next_[slot];
+  while (slot != kNone && entry_at(slot).offset() != offset) slot = links(slot).next;
   return slot;
 }
 
@@ -294,8 +308,10 @@ IndexEntry Segment::clear_slot(uint32_t slot) {
 
 uint32_t Segment::free_slot() {
   while (next_slot_ < shape_.slot_count() && is_left(next_slot_)) next_slot_++;
-  // Fresh ones first while there are any: entries of one batch then share pages.
-  if (next_slot_ < shape_.slot_count()) return next_slot_++;
+  // Fresh ones first: entries of one batch then share pages.
+  if (next_slot_ < shape_.slot_count() && returned_slots_.size() < kReturnedSlotsMax) {
+    return next_slot_++;
+  }
   OBJ_CHECK(!returned_slots_.empty());
   const uint32_t slot = returned_slots_.back();
   returned_slots_.pop_back();

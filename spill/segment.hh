@@ -88,6 +88,8 @@ class Segment {
   const IndexEntry* find(uint64_t offset) const;
   // REQUIRES: the record is here.
   AttributesRef attributes_of(const IndexEntry& entry) const;
+  // The same as slots_for() of those attributes, without a copy of them.
+  uint32_t slots_of(const IndexEntry& entry) const;
   // Those that begin in [begin, end), ascending. REQUIRES: whole blocks of the records' part.
   std::vector<IndexEntry> records_in(uint64_t begin, uint64_t end) const;
   // Out of the index from the next write of its page on. Its blocks stay taken until settle().
@@ -134,13 +136,23 @@ class Segment {
 
  private:
   static constexpr uint32_t kNone = UINT32_MAX;
-  static constexpr uint32_t kUnlinked = kNone - 1;  // in next_: restored, but part of no record
+  static constexpr uint32_t kUnlinked = kNone - 1;  // as `next`: restored, but part of no record
+
+  struct Links {
+    uint32_t next = kNone;  // the next record of its block, or the next part of its attributes
+    uint32_t first_attribute = kNone;
+  };
+  struct Page {
+    IndexPage index{};
+    std::array<Links, IndexPage::kEntries> links{};
+  };
 
   IndexEntry& entry_at(uint32_t slot);
   const IndexEntry& entry_at(uint32_t slot) const;
   uint32_t slot_of(uint64_t offset) const;
-  uint32_t first_attribute_of(uint32_t slot) const {
-    return first_attribute_.empty() ? kNone : first_attribute_[slot];
+  // REQUIRES: the slot has an entry, or had one since the last take_dirty_pages().
+  Links& links(uint32_t slot) const {
+    return pages_[slot / IndexPage::kEntries]->links[slot % IndexPage::kEntries];
   }
   uint32_t free_slot();
   uint32_t fill_slot(const IndexEntry& entry);
@@ -155,12 +167,10 @@ class Segment {
   uint64_t number_;
   SegmentShape shape_;
   SegmentRoom room_;
-  std::vector<std::unique_ptr<IndexPage>> pages_;  // null: all zero
+  // Null: all zero. So the index takes memory for its entries, and not for its size.
+  std::vector<std::unique_ptr<Page>> pages_;
   std::vector<uint32_t> first_in_block_;  // of each block: a slot whose record begins there
-  // Of each slot: the next record of its block, or the next part of its attributes.
-  std::vector<uint32_t> next_;
-  std::vector<uint32_t> first_attribute_;  // of each slot; empty until a record has attributes
-  std::vector<uint32_t> returned_slots_;   // free ones below next_slot_
+  std::vector<uint32_t> returned_slots_;  // free ones below next_slot_
   uint32_t next_slot_ = 0;
   uint32_t free_slots_ = 0;         // not reserved either
   std::vector<bool> is_page_left_;  // as leave_page() says
@@ -178,9 +188,9 @@ void Segment::for_each(Visit visit) const {
   for (size_t page = 0; page < pages_.size(); page++) {
     if (pages_[page] == nullptr) continue;
     for (size_t i = 0; i < IndexPage::kEntries; i++) {
-      const IndexEntry& entry = pages_[page]->entries[i];
+      const IndexEntry& entry = pages_[page]->index.entries[i];
       const bool is_record = !is_attribute_entry(entry) && entry.size_units > 0;
-      if (is_record && next_[page * IndexPage::kEntries + i] != kUnlinked) visit(entry);
+      if (is_record && pages_[page]->links[i].next != kUnlinked) visit(entry);
     }
   }
 }

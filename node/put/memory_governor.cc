@@ -24,8 +24,7 @@ constexpr uint64_t kNoticeLifeNs = 1'000'000'000;
 constexpr uint64_t kReservedForRecord = 256;
 constexpr uint64_t kReservedForWrite = 512;
 constexpr uint64_t kReservedForStart = 128;
-// The tables of a new segment for small records, and the cleaner's buffers. Few objects need
-// neither.
+// A start also holds the index of one segment a second time. Few objects have a small index.
 constexpr uint64_t kReservedForSegment = uint64_t{24} << 20;
 constexpr uint64_t kSegmentShareOfObject = 4096;
 

@@ -14,6 +14,8 @@ namespace {
 
 // Read at once, and a sixteenth of the staging.
 constexpr uint64_t kRunBytes = uint64_t{1} << 20;
+// A move copies the names of its records, and holds their entries twice until it is durable.
+constexpr uint32_t kRunSlots = 4096;
 // Larger ones, which are compressed, waste less than a tenth of their blocks.
 constexpr uint64_t kRecordBytesMax = kInPlaceMin;
 // 64 MiB a second are read, and less is written: a twentieth of what a disk of today can do.
@@ -150,11 +152,14 @@ std::vector<IndexEntry> Cleaner::next_run() {
     return each.layout != RecordLayout::kPacked || each.size_bytes() > kRecordBytesMax;
   });
   sweep_->offset = end;
-  // One that goes on behind the end belongs to the next run.
-  if (!records.empty() && records.back().offset() + records.back().size_bytes() > end) {
-    sweep_->offset = records.back().offset() / kSpillBlock * kSpillBlock;
-    records.pop_back();
-  }
+  // One that goes on behind the end, or has too many slots before it, begins the next run.
+  uint32_t slots = 0;
+  const auto next = std::ranges::find_if(records, [&](const IndexEntry& each) {
+    slots += segment.slots_of(each);
+    return slots > kRunSlots || each.offset() + each.size_bytes() > end;
+  });
+  if (next != records.end()) sweep_->offset = next->offset() / kSpillBlock * kSpillBlock;
+  records.erase(next, records.end());
   return records;
 }
 
@@ -211,7 +216,7 @@ std::optional<SpillExtent> Cleaner::reserve(std::span<const IndexEntry> records)
 uint32_t Cleaner::slots_of(std::span<const IndexEntry> records) const {
   const Segment& segment = *directory_.segments().find(sweep_->segment);
   uint32_t slots = 0;
-  for (const IndexEntry& each : records) slots += slots_for(segment.attributes_of(each));
+  for (const IndexEntry& each : records) slots += segment.slots_of(each);
   return slots;
 }
 
