@@ -84,6 +84,17 @@ void Segment::finish(const SegmentRoom::Run& run, uint32_t unused_slots) {
   room_.drop(run.offset, run.size_bytes);
 }
 
+void Segment::begin_change(const SegmentRoom::Run& run, bool is_hole) {
+  if (is_hole) room_.fill_hole(run);
+  room_.hold(run.offset, run.size_bytes);
+  writing_bytes_ += run.size_bytes;
+}
+
+void Segment::end_change(const SegmentRoom::Run& run, bool is_hole) {
+  finish(run, 0);
+  if (is_hole) room_.add_hole(run);
+}
+
 void Segment::publish(const IndexEntry& entry, const AttributesRef& attributes) {
   const uint32_t slot = fill_slot(entry);
   std::vector<uint32_t> attribute_slots;
@@ -242,11 +253,11 @@ void Segment::fill_page(uint32_t page, uint64_t durable_sequence, std::span<std:
 
 SpillLedger Segment::ledger() const {
   SpillLedger ledger;
-  ledger.size_bytes = shape_.segment_bytes;
+  ledger.size_bytes = shape_.segment_bytes - room_.hole_bytes();
   ledger.overhead_bytes = shape_.records_begin();
   ledger.live_bytes = live_bytes_;
   ledger.writing_bytes = writing_bytes_;
-  ledger.free_bytes = room_.free_bytes();
+  ledger.free_bytes = free_bytes();
   ledger.records = records_;
   ledger.dead_bytes = ledger.size_bytes - ledger.overhead_bytes - ledger.live_bytes -
                       ledger.writing_bytes - ledger.free_bytes;

@@ -16,6 +16,10 @@
 
 namespace obj {
 
+constexpr uint64_t bytes_above(uint64_t bytes, uint64_t limit) {
+  return bytes - std::min(bytes, limit);
+}
+
 struct SegmentShape {
   uint64_t segment_bytes = 0;
   uint64_t index_bytes = 0;
@@ -35,10 +39,10 @@ struct SegmentShape {
 
 // size_bytes == overhead + live + writing + free + dead, always.
 struct SpillLedger {
-  uint64_t size_bytes = 0;
+  uint64_t size_bytes = 0;      // without holes
   uint64_t overhead_bytes = 0;  // headers and indexes
   uint64_t live_bytes = 0;      // records that are found after a crash, or soon will be
-  uint64_t writing_bytes = 0;   // taken for writes in flight, or lent to the file system
+  uint64_t writing_bytes = 0;   // taken for writes in flight, or being punched or refilled
   uint64_t free_bytes = 0;
   uint64_t dead_bytes = 0;  // between live records, or of removed ones that a crash may bring back
   uint64_t records = 0;     // live
@@ -80,6 +84,11 @@ class Segment {
   // The reservation ends: its records were published and are durable, or nothing of it was.
   // `unused_slots` are given back.
   void finish(const SegmentRoom::Run& run, uint32_t unused_slots);
+
+  // Reserves a part of room().parts() while it is punched or refilled. It counts as allocated until
+  // end_change().
+  void begin_change(const SegmentRoom::Run& run, bool is_hole);
+  void end_change(const SegmentRoom::Run& run, bool is_hole);
 
   // The record's entry is in the index from the next write of its page on. The checksum is set
   // here. REQUIRES: within a reservation, which has the slots left for it.
@@ -125,7 +134,9 @@ class Segment {
 
   uint32_t free_slots() const { return free_slots_; }
   uint64_t largest_free_bytes_max() const { return room_.largest_free_bytes_max(); }
-  uint64_t free_bytes() const { return room_.free_bytes(); }
+  const SegmentRoom& room() const { return room_; }
+  // Without the holes. A closed room has holes, but no free bytes.
+  uint64_t free_bytes() const { return bytes_above(room_.free_bytes(), room_.hole_bytes()); }
   // Of all records that were ever retracted.
   uint64_t removed_bytes() const { return removed_bytes_; }
   SpillLedger ledger() const;

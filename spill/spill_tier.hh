@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -236,6 +237,23 @@ class SpillTier {
 
   // Bytes that could be written now, over all stores that work. 0: full or broken.
   virtual uint64_t room_bytes() const = 0;
+
+  // Shows the records that may be removed, the coldest first, until the visitor returns false.
+  using Candidates = std::function<void(const std::function<bool(const SpillPlace&)>&)>;
+  // A write of `payload_bytes` has ended with kLimit. Returns the positions of the candidates that
+  // must go for it, ascending; none if it would not fit even then. The caller removes them, and
+  // calls sync_removals().
+  virtual std::vector<size_t> choose_victims(uint64_t payload_bytes, const Candidates& candidates) {
+    std::vector<size_t> victims;
+    uint64_t freed = 0;
+    candidates([&](const SpillPlace& place) {
+      victims.push_back(victims.size());
+      freed += place.size;
+      return freed < payload_bytes;
+    });
+    if (freed < payload_bytes && room_bytes() < payload_bytes - freed) victims.clear();
+    return victims;
+  }
 };
 
 }  // namespace obj

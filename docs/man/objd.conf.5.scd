@@ -493,9 +493,12 @@ Lists
 
 *spill_capacity* = _SIZE_
 	The most disk space that the segments of all spill directories take, in equal shares of at least 16 MiB.
-	Buckets, the journal and the fallback file do not count. At the limit objd evicts the records of cache
-	objects, the coldest first. If there are none, objects stay in memory, and a put that finds no room there fails
-	with a message that names this key. If the files are larger already, objd adds none. Default: 0, no limit.
+	Buckets, the journal and the fallback file do not count. Segments have holes, so use *du*(1) to see their
+	space. An object must fit into one share. Default: 0, no limit.
+
+	At the limit objd evicts the records of cache objects, the coldest first, if that makes enough room. Otherwise
+	objects stay in memory, and a put that finds no room there fails with a message that names this key. If the
+	segments take more space already, objd allocates none until they are within the limit.
 
 *spill_compression* = none | lz4 | zstd
 	objd compresses objects below 1 MiB if that saves an eighth of their size. This costs CPU time, and

@@ -271,8 +271,9 @@ void Spiller::post() {
 bool Spiller::wait_for_room(SpillCookie cookie, uint64_t now_ns) {
   const Write& write = writes_[cookie];
   if (write.is_removed || write.payload.data() == nullptr) return false;
-  if (unclaimed_room_bytes_ <= write.bytes) {
-    const uint64_t freed_bytes = events_.on_full(write.copy, write.bytes - unclaimed_room_bytes_);
+  const uint64_t bytes = write.payload.size();
+  if (unclaimed_room_bytes_ <= bytes) {
+    const uint64_t freed_bytes = events_.on_full(write.copy, bytes - unclaimed_room_bytes_);
     if (freed_bytes == 0 && waiting_for_room_.empty()) return false;
     if (freed_bytes > 0) tier_.sync_removals();
     unclaimed_room_bytes_ += freed_bytes;

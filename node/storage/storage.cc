@@ -173,13 +173,29 @@ uint64_t Storage::evict_cache(const SpillCopy& waiting, uint64_t bytes) {
   const bool may_take_resident = !waiting.attributes.is_cache();
   const uint64_t cache_bytes =
       spilled_.cache_bytes(false) + (may_take_resident ? spilled_.cache_bytes(true) : 0);
-  if (cache_bytes == 0 || (cache_bytes < bytes && tier_.room_bytes() < bytes - cache_bytes))
-    return 0;
-  const uint64_t goal = std::max(bytes, std::min(cache_bytes / kShare, kShareBytesMax));
+  if (cache_bytes == 0) return 0;
   const auto is_wanted = [this](const SpilledObject& each) {
     return restorer_.is_wanted(each.copy.id);
   };
+  std::vector<ObjectId> shown;
+  const auto victims = tier_.choose_victims(bytes, [&](const auto& wants_more) {
+    const auto show = [&](const SpilledObject& each) {
+      if (is_wanted(each)) return true;
+      shown.push_back(each.copy.id);
+      return wants_more(each.place);
+    };
+    const bool is_enough = spilled_.coldest_cache(false, show) != nullptr;
+    if (!is_enough && may_take_resident) spilled_.coldest_cache(true, show);
+  });
+  if (victims.empty()) return 0;
   uint64_t freed = 0;
+  for (const size_t position : victims) {
+    const SpilledObject* const record = spilled_.find(shown[position]);
+    if (record == nullptr) continue;  // a listener has removed it
+    freed += record->place.size;
+    evict_record(*record);
+  }
+  const uint64_t goal = std::min(cache_bytes / kShare, kShareBytesMax);
   while (freed < goal) {
     const SpilledObject* record = spilled_.coldest_cache(false, is_wanted);
     if (record == nullptr && may_take_resident) record = spilled_.coldest_cache(true, is_wanted);

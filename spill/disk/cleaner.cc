@@ -61,8 +61,14 @@ size_t count_fitting(std::span<const IndexEntry> records, uint64_t room_bytes) {
 Cleaner::~Cleaner() { OBJ_CHECK(is_idle()); }
 
 void Cleaner::step(uint64_t now_ns) {
+  const bool is_writer_waiting = directory_.take_writer_waiting();
+  if (is_look_wanted_ && directory_.are_removals_synced()) {
+    is_look_wanted_ = false;
+    if (!sweep_) next_ns_ = 0;
+  }
   if (due_ns() > now_ns) return;
   next_ns_ = now_ns + kRunNs;
+  if (is_writer_waiting) return;
   if (!sweep_ && !begin_sweep()) {
     next_ns_ = now_ns + kLookNs;
     return;
@@ -115,9 +121,13 @@ void Cleaner::sync_removals() {
       move_->records, [this](const IndexEntry& each) { return is_there(*move_, each); });
 }
 
+bool Cleaner::is_wasteful(uint64_t dead_bytes, uint64_t live_bytes) {
+  return dead_bytes >= std::max(kDeadLeast, live_bytes / 4);
+}
+
 bool Cleaner::is_worth_sweeping(const Segment& segment) const {
   const SpillLedger ledger = segment.ledger();
-  if (ledger.dead_bytes < std::max(kDeadLeast, ledger.live_bytes / 4)) return false;
+  if (!is_wasteful(ledger.dead_bytes, ledger.live_bytes)) return false;
   const auto last = swept_.find(segment.number());
   return last == swept_.end() || last->second != segment.removed_bytes();
 }
@@ -172,7 +182,7 @@ bool Cleaner::begin_move(std::vector<IndexEntry> records, std::span<std::byte> s
     // What was moved before is free soon.
     next_ns_ += kNoRoomNs;
     sweep_->offset = begin;
-    if (!directory_.hurry_removals()) end_sweep();
+    if (!directory_.expect_room()) end_sweep();
     return false;
   }
   const size_t count = count_fitting(records, extent->run.size_bytes);

@@ -33,10 +33,16 @@ class Cleaner : public DiskTask, public CommitListener {
       : store_(store), directory_(directory), on_moved_(std::move(on_moved)) {}
   ~Cleaner() override;
 
+  // Whether a segment with so many dead and live bytes is swept.
+  static bool is_wasteful(uint64_t dead_bytes, uint64_t live_bytes);
+
   void step(uint64_t now_ns);
   // When step() is due without any event.
   uint64_t due_ns() const;
   bool is_idle() const { return !move_; }
+  // Looks for dead bytes as soon as the next sync_removals() has ended, so that a write waits for
+  // the sweep, and does not evict more.
+  void look_soon() { is_look_wanted_ = true; }
   // Ends what is under way, and begins nothing more.
   void stop();
   // A record that was removed during its move can still get a new index entry. The removal of that
@@ -88,6 +94,7 @@ class Cleaner : public DiskTask, public CommitListener {
   std::map<SegmentNumber, uint64_t> swept_;
   uint64_t removals_seen_ = UINT64_MAX;  // when a segment was last looked for
   uint64_t next_ns_ = 0;
+  bool is_look_wanted_ = false;
   bool is_stopped_ = false;
 };
 

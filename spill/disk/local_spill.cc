@@ -8,6 +8,8 @@
 #include <cerrno>
 #include <cstring>
 #include <functional>
+#include <map>
+#include <set>
 #include <unordered_map>
 #include <unordered_set>
 #include <utility>
@@ -16,6 +18,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/os/unique_fd.hh"
+#include "spill/disk/room_forecast.hh"
 #include "spill/io/open_disk.hh"
 #include "spill/segment_format.hh"
 
@@ -452,6 +455,37 @@ uint64_t LocalSpill::room_bytes() const {
     if (directory != nullptr) sum += directory->room_bytes();
   }
   return sum;
+}
+
+// A record lies in one directory, so only the candidates of the first one that they open count. The
+// search for a second copy's directory may take as long again.
+std::vector<size_t> LocalSpill::choose_victims(uint64_t payload_bytes,
+                                               const Candidates& candidates) {
+  constexpr size_t kFurtherMin = 1024;
+  std::map<uint16_t, RoomForecast> forecasts;
+  for (uint16_t store = 0; store < directories_.size(); store++) {
+    if (directories_[store] == nullptr || !directories_[store]->is_working()) continue;
+    forecasts.try_emplace(store, *directories_[store], raw_shape(payload_bytes));
+  }
+  std::set<size_t> victims;
+  uint32_t copies = 0;
+  size_t position = 0;
+  size_t end = SIZE_MAX;
+  const auto consider = [&](const SpillPlace& place) {
+    const auto forecast = forecasts.find(place.store);
+    if (forecast == forecasts.end() || !forecast->second.add(position, place)) return;
+    for (const size_t each : forecast->second.victims()) victims.insert(each);
+    forecasts.erase(forecast);
+    cleaners_[place.store]->look_soon();
+    copies++;
+    end = 2 * position + kFurtherMin;
+  };
+  candidates([&](const SpillPlace& place) {
+    consider(place);
+    if (const auto second = twins_.find(place)) consider(*second);
+    return ++position < end && copies < options_.writer.copies && !forecasts.empty();
+  });
+  return {victims.begin(), victims.end()};
 }
 
 SpillStatus LocalSpill::status() const {

@@ -2,8 +2,10 @@
 #include "spill/disk/segment_allocator.hh"
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
+#include "base/clock.hh"
 #include "base/log.hh"
 
 namespace obj {
@@ -21,28 +23,51 @@ constexpr uint32_t kClosedInARowMax = 4;
 
 }  // namespace
 
-uint64_t SegmentAllocator::available_bytes(uint64_t hole_bytes) const {
-  if (now_ns_ < paused_until_ns_) return 0;
+uint64_t SegmentAllocator::file_system_bytes() const {
+  const uint64_t credit = now_ns_ < credit_until_ns_ ? credit_bytes_ : 0;
   const auto room = files_.io.room(files_.directory);
-  if (!room) return 0;
-  const auto excess = [](uint64_t bytes, uint64_t over) { return bytes - std::min(bytes, over); };
-  return std::min(
-      excess(room->available_bytes, files_.guard_bytes(*room)),
-      excess(files_.options.capacity_bytes, files_.segments.ledger().size_bytes - hole_bytes));
+  if (!room || now_ns_ < paused_until_ns_) return credit;
+  return std::max(credit, bytes_above(room->available_bytes, files_.guard_bytes(*room)));
 }
 
-std::optional<SegmentShape> SegmentAllocator::plan(RecordLayout layout, uint64_t bytes,
-                                                   uint64_t record_bytes) const {
+uint64_t SegmentAllocator::available_bytes() const {
+  const uint64_t used = files_.segments.ledger().size_bytes;
+  return std::min(file_system_bytes(), bytes_above(files_.options.capacity_bytes, used));
+}
+
+uint64_t SegmentAllocator::lacking_bytes(uint64_t bytes) const {
+  const uint64_t used = files_.segments.ledger().size_bytes;
+  return std::max(bytes_above(bytes, file_system_bytes()),
+                  bytes_above(used + bytes, files_.options.capacity_bytes));
+}
+
+void SegmentAllocator::on_returned(uint64_t bytes) {
+  credit_bytes_ = bytes == 0 ? available_bytes() : credit_bytes_ + bytes;
+  credit_until_ns_ = now_ns_ + kFullPauseNs;
+}
+
+void SegmentAllocator::on_punch_failed(const Error& error) {
+  const bool may_pass = is_of_medium(error) || error.code == ErrorCode::kLimit;
+  punches_from_ns_ = may_pass ? now_ns_ + kFullPauseNs : kForeverNs;
+}
+
+// A segment that begins as a hole keeps the number of files low. One for packed records is the
+// smallest, because its index is large.
+SegmentAllocator::Plan SegmentAllocator::plan(RecordLayout layout, uint64_t bytes,
+                                              uint64_t record_bytes) const {
   const uint64_t bytes_a_record = SegmentSet::bytes_a_record(layout, record_bytes);
   const uint64_t segment_bytes = files_.options.segment_bytes;
   // The index also has entries for its own bytes; twice the records' entries covers them.
   const uint64_t needed = round_up(
       bytes + 4 * kSpillBlock + bytes / bytes_a_record * 2 * sizeof(IndexEntry), kSpillBlock);
   const uint64_t wanted = std::max(segment_bytes, needed);
-  const uint64_t least = std::max(needed, std::min(segment_bytes, kSegmentBytesMin));
-  const uint64_t possible = std::min(wanted, available_bytes()) / kSpillBlock * kSpillBlock;
-  if (possible < least) return std::nullopt;
-  return SegmentShape::with(possible, bytes_a_record);
+  const uint64_t least = layout == RecordLayout::kInPlace && can_punch()
+                             ? wanted
+                             : std::max(needed, std::min(segment_bytes, kSegmentBytesMin));
+  const uint64_t available = available_bytes();
+  const auto shape = SegmentShape::with(std::clamp(available, least, wanted), bytes_a_record);
+  const bool is_whole = available >= least || !can_punch();
+  return {shape, is_whole ? shape.segment_bytes : shape.records_begin() + bytes};
 }
 
 void SegmentAllocator::report_full() {
@@ -56,41 +81,61 @@ void SegmentAllocator::report_full() {
 void SegmentAllocator::on_error(const Error& error) {
   if (error.code == ErrorCode::kLimit) {
     paused_until_ns_ = now_ns_ + kFullPauseNs;
+    credit_bytes_ = 0;
   } else {
     health_.on_failure(error);
   }
 }
 
-void SegmentAllocator::grow(const SegmentShape& shape) {
+void SegmentAllocator::grow(const Plan& plan) {
+  on_taken(plan.allocated_bytes);
   const SegmentNumber number = uint64_t{files_.options.owner} << 32 | next_number_++;
-  growth_.emplace(Growth{.segment = Segment(number, shape), .name = segment_name(number)});
+  growth_.emplace(Growth{.segment = Segment(number, plan.shape),
+                         .name = segment_name(number),
+                         .allocated_bytes = plan.allocated_bytes});
   DiskOrder order{.kind = DiskOrder::Kind::kCreate, .file = files_.directory};
   order.name = growth_->name.c_str();
   order.opened = &growth_->file;
   files_.work.post(order, *this, kCreated);
 }
 
+// The last block of a segment with a hole is allocated and punched first. That gives the file its
+// size, and proves that the file system has holes.
 void SegmentAllocator::on_work_done(uint64_t tag, const Result<void>& result) {
-  if (tag == kCreated) return on_created(result);
-  if (tag == kAllocated) return on_allocated(result);
   // If the unlink failed, recovery finds the file without a header and removes it.
-  fail(*growth_->error);
+  if (tag == kUnlinked) return fail(*growth_->error);
+  if (!result && tag == kPunched) on_punch_failed(result.error());
+  if (!result) return tag == kCreated ? fail(result.error()) : unlink(result.error());
+  if (tag == kAllocated) return on_allocated();
+  const uint64_t size = growth_->segment.shape().segment_bytes;
+  const SegmentRoom::Run last{size - kSpillBlock, kSpillBlock};
+  if (tag == kExtended) return post(DiskOrder::Kind::kPunch, last, kPunched);
+  if (tag == kCreated && growth_->allocated_bytes < size) {
+    return post(DiskOrder::Kind::kAllocate, last, kExtended);
+  }
+  post(DiskOrder::Kind::kAllocate, {0, growth_->allocated_bytes}, kAllocated);
 }
 
-void SegmentAllocator::on_created(const Result<void>& result) {
-  if (!result) return fail(result.error());
-  DiskOrder order{.kind = DiskOrder::Kind::kAllocate, .file = growth_->file};
-  order.size_bytes = growth_->segment.shape().segment_bytes;
-  files_.work.post(order, *this, kAllocated);
+void SegmentAllocator::post(DiskOrder::Kind kind, const SegmentRoom::Run& run, Tag tag) {
+  files_.work.post(
+      {.kind = kind, .file = growth_->file, .offset = run.offset, .size_bytes = run.size_bytes},
+      *this, tag);
 }
 
-void SegmentAllocator::on_allocated(const Result<void>& result) {
-  if (!result) {
-    files_.io.close_file(growth_->file);
-    growth_->error = result.error();
-    DiskOrder order{.kind = DiskOrder::Kind::kRemove, .file = files_.directory};
-    order.name = growth_->name.c_str();
-    return files_.work.post(order, *this, kUnlinked);
+void SegmentAllocator::unlink(const Error& error) {
+  files_.io.close_file(growth_->file);
+  growth_->error = error;
+  DiskOrder order{.kind = DiskOrder::Kind::kRemove, .file = files_.directory};
+  order.name = growth_->name.c_str();
+  files_.work.post(order, *this, kUnlinked);
+}
+
+void SegmentAllocator::on_allocated() {
+  const uint64_t front = growth_->allocated_bytes;
+  const SegmentRoom::Run hole{front, growth_->segment.shape().segment_bytes - front};
+  if (hole.size_bytes > 0) {
+    growth_->segment.begin_change(hole, false);
+    growth_->segment.end_change(hole, true);
   }
   const SegmentNumber number = growth_->segment.number();
   files_.open.emplace(number, growth_->file);
@@ -103,7 +148,7 @@ void SegmentAllocator::on_allocated(const Result<void>& result) {
 
 void SegmentAllocator::fail(Error error) {
   growth_.reset();
-  on_error(error);
+  if (error.system_errno != EOPNOTSUPP) on_error(error);
 }
 
 void SegmentQuarantine::on_write_failed(SegmentNumber segment) {

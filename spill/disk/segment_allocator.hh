@@ -27,15 +27,28 @@ class SegmentAllocator : public DiskTask {
                    uint32_t next_number)
       : files_(files), health_(health), committer_(committer), next_number_(next_number) {}
 
-  // How much the directory may still grow. Refilling `hole_bytes` takes space of the file system,
-  // but no capacity.
-  uint64_t available_bytes(uint64_t hole_bytes = 0) const;
-  // The shape of a new segment that holds `bytes` of records, or nothing if there is no space for
-  // one. `record_bytes`: the average size of the waiting records, for each of their index slots.
-  std::optional<SegmentShape> plan(RecordLayout layout, uint64_t bytes,
-                                   uint64_t record_bytes) const;
-  // REQUIRES: !has_io_in_flight(), shape.is_sound().
-  void grow(const SegmentShape& shape);
+  struct Plan {
+    SegmentShape shape;
+    uint64_t allocated_bytes = 0;  // at its front; the rest is a hole
+  };
+
+  // How much the directory may still allocate, for a segment or a hole.
+  uint64_t available_bytes() const;
+  // The same by the file system's guard alone.
+  uint64_t file_system_bytes() const;
+  // How much it must return to the file system before it may allocate `bytes`.
+  uint64_t lacking_bytes(uint64_t bytes) const;
+  // A new segment for `bytes` of records: a whole one if that is available, else the least that
+  // will do. `record_bytes`: the average size of the waiting records, for each of their slots.
+  Plan plan(RecordLayout layout, uint64_t bytes, uint64_t record_bytes) const;
+  // REQUIRES: !has_io_in_flight(), plan.shape.is_sound(), its bytes are available.
+  void grow(const Plan& plan);
+  // The directory may allocate again what it has returned for a write, although the file system
+  // reports free space late. Call it with 0 before such a return begins.
+  void on_returned(uint64_t bytes);
+  void on_taken(uint64_t bytes) { credit_bytes_ = bytes_above(credit_bytes_, bytes); }
+  bool can_punch() const { return now_ns_ >= punches_from_ns_; }
+  void on_punch_failed(const Error& error);
   // Logs that the directory is full, once until it has grown again.
   void report_full();
   // A write or an allocation failed. A full disk only pauses growth; DiskHealth gets other errors.
@@ -47,16 +60,18 @@ class SegmentAllocator : public DiskTask {
   void on_work_done(uint64_t tag, const Result<void>& result) override;
 
  private:
-  enum Tag : uint64_t { kCreated, kAllocated, kUnlinked };
+  enum Tag : uint64_t { kCreated, kExtended, kPunched, kAllocated, kUnlinked };
   struct Growth {
     Segment segment;
     std::string name;
+    uint64_t allocated_bytes = 0;
     DiskFile file = 0;
     std::optional<Error> error{};  // why the file is being unlinked
   };
 
-  void on_created(const Result<void>& result);
-  void on_allocated(const Result<void>& result);
+  void post(DiskOrder::Kind kind, const SegmentRoom::Run& run, Tag tag);
+  void on_allocated();
+  void unlink(const Error& error);
   void fail(Error error);
 
   SegmentFiles& files_;
@@ -65,6 +80,9 @@ class SegmentAllocator : public DiskTask {
   uint32_t next_number_;
   std::optional<Growth> growth_;
   uint64_t paused_until_ns_ = 0;
+  uint64_t punches_from_ns_ = 0;
+  uint64_t credit_bytes_ = 0;  // see on_returned()
+  uint64_t credit_until_ns_ = 0;
   bool has_reported_full_ = false;
   uint64_t now_ns_ = 0;
 };

@@ -54,6 +54,42 @@ void SegmentRoom::drop(uint64_t offset, uint64_t size_bytes) {
   }
 }
 
+std::vector<SegmentRoom::Run> SegmentRoom::parts(bool are_holes, uint64_t least_bytes) const {
+  std::vector<Run> found;
+  for (const auto& [first, count] : runs_) {
+    if (count * kSpillBlock < least_bytes) continue;
+    const uint64_t end = begin_ + (first + count) * kSpillBlock;
+    for (uint64_t at = begin_ + first * kSpillBlock; at < end;) {
+      const auto hole = holes_.lower_bound(at);
+      const uint64_t next_hole = hole == holes_.end() ? end : std::min(hole->first, end);
+      const Run part{at, next_hole == at ? hole->second : next_hole - at};
+      if ((next_hole == at) == are_holes) found.push_back(part);
+      at += part.size_bytes;
+    }
+  }
+  return found;
+}
+
+void SegmentRoom::add_hole(const Run& run) {
+  holes_.emplace(run.offset, run.size_bytes);
+  hole_bytes_ += run.size_bytes;
+}
+
+void SegmentRoom::fill_hole(const Run& run) {
+  const uint64_t rest = holes_.extract(run.offset).mapped() - run.size_bytes;
+  if (rest > 0) holes_.emplace(run.offset + run.size_bytes, rest);
+  hole_bytes_ -= run.size_bytes;
+}
+
+uint64_t SegmentRoom::hole_bytes_in(const Run& run) const {
+  const uint64_t end = run.offset + run.size_bytes;
+  uint64_t sum = 0;
+  for (auto at = holes_.lower_bound(run.offset); at != holes_.end() && at->first < end; ++at) {
+    sum += std::min(at->second, end - at->first);
+  }
+  return sum;
+}
+
 uint64_t SegmentRoom::largest_free_bytes() {
   largest_max_ = 0;
   for (const auto& [first, count] : runs_) largest_max_ = std::max(largest_max_, count);

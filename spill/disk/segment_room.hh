@@ -12,7 +12,8 @@
 namespace obj {
 
 // Counts who needs each block: records, which may share one, writes and reads in flight. A block
-// without users is free, and free neighbours are one run. Knows numbers only.
+// without users is free, and free neighbours are one run. Some free blocks are holes, for which the
+// file system has no space allocated. Knows numbers only.
 class SegmentRoom {
  public:
   struct Run {
@@ -32,6 +33,18 @@ class SegmentRoom {
   void hold(uint64_t offset, uint64_t size_bytes);
   void drop(uint64_t offset, uint64_t size_bytes);
 
+  // The holes, or else the other parts, of the free runs of `least_bytes` or more; ascending.
+  std::vector<Run> parts(bool are_holes, uint64_t least_bytes) const;
+  // REQUIRES: none of it is a hole yet.
+  void add_hole(const Run& run);
+  // REQUIRES: a hole of parts(), or the front of one.
+  void fill_hole(const Run& run);
+  // REQUIRES: `run` is a result of take().
+  uint64_t hole_bytes_in(const Run& run) const;
+  uint64_t hole_bytes() const { return hole_bytes_; }
+
+  uint16_t users_at(uint64_t offset) const { return users_[block_of(offset)]; }
+  // With the holes.
   uint64_t free_bytes() const { return free_blocks_ * kSpillBlock; }
   // No run is longer; there may be none as long.
   uint64_t largest_free_bytes_max() const { return largest_max_ * kSpillBlock; }
@@ -50,6 +63,8 @@ class SegmentRoom {
   std::vector<uint16_t> users_;  // of each block
   // Free runs, not adjacent: first block -> count. Blocks are numbered from begin_.
   std::map<uint64_t, uint64_t> runs_;
+  std::map<uint64_t, uint64_t> holes_;  // offset -> bytes; each lies within a free run
+  uint64_t hole_bytes_ = 0;
   uint64_t free_blocks_ = 0;
   uint64_t largest_max_ = 0;
 };

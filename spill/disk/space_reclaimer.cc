@@ -2,7 +2,7 @@
 #include "spill/disk/space_reclaimer.hh"
 
 #include <algorithm>
-#include <iterator>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -20,9 +20,18 @@ constexpr size_t kPassCallsMax = 1024;
 constexpr uint64_t kPassPunchBytesMax = uint64_t{1} << 30;
 // The Cleaner merges the gaps that smaller records leave.
 constexpr uint64_t kHoleBytesMin = kInPlaceMin;
-constexpr uint64_t kHoleBytesMax = uint64_t{64} << 20;
+// Writes wait for a pass that one of them has asked for, so it returns this share of a segment.
+constexpr uint64_t kAheadShare = 8;
 
-uint64_t bytes_above(uint64_t bytes, uint64_t limit) { return bytes - std::min(bytes, limit); }
+// No record, pending removal, read, write or quarantine holds a block of it.
+bool is_unused(const Segment& segment) {
+  return segment.shape().records_begin() + segment.room().free_bytes() ==
+         segment.shape().segment_bytes;
+}
+
+uint64_t spare_bytes(const Segment& segment) {
+  return segment.free_bytes() + (is_unused(segment) ? segment.shape().records_begin() : 0);
+}
 
 }  // namespace
 
@@ -32,7 +41,8 @@ bool SpaceReclaimer::may_begin_pass() const {
 }
 
 uint64_t SpaceReclaimer::next_deadline_ns() const {
-  return may_begin_pass() ? std::max(due_ns_, next_pass_ns_) : kForeverNs;
+  if (!may_begin_pass()) return kForeverNs;
+  return wanted_bytes_ > 0 ? 0 : std::max(due_ns_, next_pass_ns_);
 }
 
 void SpaceReclaimer::stop() {
@@ -42,6 +52,7 @@ void SpaceReclaimer::stop() {
 
 void SpaceReclaimer::step(uint64_t now_ns) {
   now_ns_ = now_ns;
+  if (wanted_bytes_ > 0 && may_begin_pass()) return pass_for_write();
   const bool is_time = is_stopped_ ? has_work() : now_ns >= next_pass_ns_;
   if (!is_time || !may_begin_pass()) return;
   next_pass_ns_ = now_ns + kPassIntervalNs;
@@ -54,16 +65,29 @@ void SpaceReclaimer::step(uint64_t now_ns) {
 
   const uint64_t wanted =
       std::max(aged_surplus(spare), bytes_above(guard_bytes, room->available_bytes));
-  if (wanted > 0) {
-    const uint64_t unlinked = unlink_segments(wanted);
-    const bool may_punch = can_punch_ && !is_stopped_ && in_flight_.size() < kPassUnlinksMax;
-    if (may_punch) punch_holes(bytes_above(wanted, unlinked), room->available_bytes >= guard_bytes);
-    if (!in_flight_.empty()) due_ns_ = 0;  // there may be more
-  } else if (!is_stopped_) {
-    // The margin to the guard keeps the next pass from punching the same extents again.
-    refill(0, std::min(bytes_above(files_.options.segment_bytes, spare),
-                       bytes_above(room->available_bytes, guard_bytes) / 2));
+  if (wanted == 0) return;
+  is_credited_ = false;
+  const uint64_t rest = bytes_above(wanted, unlink_segments(wanted));
+  if (rest > 0 && !is_stopped_ && in_flight_.size() < kPassUnlinksMax) {
+    const bool keeps_spare = room->available_bytes >= guard_bytes;
+    punch_holes(keeps_spare ? round_up(rest, kHoleBytesMin) : kPassPunchBytesMax, kHoleBytesMin);
   }
+  if (!in_flight_.empty()) due_ns_ = 0;  // there may be more
+}
+
+void SpaceReclaimer::give_back(uint64_t bytes, bool is_allocated) {
+  wanted_bytes_ = round_up(bytes, kSpillBlock);
+  is_credited_ = is_allocated;
+}
+
+// Short runs go last, and only as far as they must, because each is a call.
+void SpaceReclaimer::pass_for_write() {
+  if (is_credited_) allocator_.on_returned(0);
+  const uint64_t wanted = std::exchange(wanted_bytes_, 0);
+  const uint64_t ahead = round_up(files_.options.segment_bytes / kAheadShare, kSpillBlock);
+  uint64_t returned = unlink_segments(wanted);
+  returned += punch_holes(bytes_above(std::max(wanted, ahead), returned), kHoleBytesMin);
+  punch_holes(bytes_above(wanted, returned), kSpillBlock);
 }
 
 // The spare bytes beyond one segment, once there have been some for long enough.
@@ -75,90 +99,82 @@ uint64_t SpaceReclaimer::aged_surplus(uint64_t spare) {
   return 0;
 }
 
-// No record, pending removal, read, write or quarantine holds a block of it.
-bool SpaceReclaimer::is_empty(const Segment& segment) const {
-  const SpillLedger ledger = segment.ledger();
-  const auto holes = hole_bytes_of_.find(segment.number());
-  const uint64_t in_holes = holes == hole_bytes_of_.end() ? 0 : holes->second;
-  return ledger.overhead_bytes + ledger.free_bytes + in_holes == ledger.size_bytes;
+// Recovery may discard a segment whose header is not durable, so that one is not the newest yet.
+bool SpaceReclaimer::may_unlink(SegmentNumber number) const {
+  if (committer_.has_pending_header(number)) return false;
+  for (const auto& [other, segment] : files_.segments | std::views::reverse) {
+    if (!committer_.has_pending_header(other)) return other != number;
+  }
+  return false;
 }
 
-uint64_t SpaceReclaimer::spare_bytes(const Segment& segment) const {
-  return segment.free_bytes() + (is_empty(segment) ? segment.shape().records_begin() : 0);
+uint64_t SpaceReclaimer::returnable_bytes() const {
+  uint64_t sum = 0;
+  for (const auto& [number, segment] : files_.segments) {
+    if (is_unused(segment) && may_unlink(number)) {
+      sum += spare_bytes(segment);
+    } else if (allocator_.can_punch()) {
+      sum += segment.free_bytes();
+    }
+  }
+  return sum;
 }
 
 // Returns the spare bytes of the segments that it unlinks.
 uint64_t SpaceReclaimer::unlink_segments(uint64_t wanted_bytes) {
-  // Recovery may discard a segment whose header is not durable, so that one is not the newest yet.
-  std::vector<SegmentNumber> candidates;
-  for (const auto& [number, segment] : files_.segments) {
-    if (!committer_.has_pending_header(number)) candidates.push_back(number);
-  }
-  if (!candidates.empty()) candidates.pop_back();
-
   uint64_t freed = 0;
-  for (const SegmentNumber number : candidates) {
+  for (auto at = files_.segments.begin(); at != files_.segments.end();) {
     if (freed >= wanted_bytes || in_flight_.size() == kPassUnlinksMax) break;
-    const Segment& segment = *files_.segments.find(number);
-    if (!is_empty(segment)) continue;
-    freed += spare_bytes(segment);
+    const SegmentNumber number = at->first;
+    const Segment& segment = (at++)->second;
+    if (!is_unused(segment) || !may_unlink(number)) continue;
+    const uint64_t bytes = spare_bytes(segment);
+    freed += bytes;
     files_.segments.erase(number);
     files_.io.close_in_background(files_.open.extract(number).mapped());
-    if (const auto holes = hole_bytes_of_.extract(number)) hole_bytes_ -= holes.mapped();
-    post({.kind = DiskOrder::Kind::kRemove, .name = segment_name(number)});
+    post({.kind = DiskOrder::Kind::kRemove, .name = segment_name(number), .bytes = bytes});
   }
-  if (in_flight_.empty()) return 0;
-  std::erase_if(holes_,
-                [this](const auto& hole) { return !hole_bytes_of_.contains(hole.second.segment); });
-  committer_.renew_checkpoint();  // the last one may have been in one of these segments
+  // The last checkpoint may have been in one of these segments.
+  if (freed > 0) committer_.renew_checkpoint();
   return freed;
 }
 
-void SpaceReclaimer::punch_holes(uint64_t wanted_bytes, bool keeps_spare) {
-  const uint64_t goal = std::min(wanted_bytes, kPassPunchBytesMax);
-  for (uint64_t punched = 0; punched < goal && in_flight_.size() < kPassCallsMax;) {
-    const uint64_t rest = keeps_spare ? round_up(goal - punched, kHoleBytesMin) : kHoleBytesMax;
-    const auto extent = files_.segments.reserve(RecordLayout::kInPlace, kHoleBytesMin,
-                                                std::min(rest, kHoleBytesMax), 0);
-    if (!extent) return;
-    post({.kind = DiskOrder::Kind::kPunch, .extent = *extent});
-    punched += extent->run.size_bytes;
+// From the end, because writes take the first run that fits. Returns the bytes that it punches.
+uint64_t SpaceReclaimer::punch_holes(uint64_t wanted_bytes, uint64_t least_bytes) {
+  const uint64_t goal = allocator_.can_punch() ? std::min(wanted_bytes, kPassPunchBytesMax) : 0;
+  uint64_t punched = 0;
+  for (auto& [number, segment] : files_.segments | std::views::reverse) {
+    if (segment.free_bytes() == 0 || segment.largest_free_bytes_max() < least_bytes) continue;
+    const auto parts = segment.room().parts(false, least_bytes);
+    for (const SegmentRoom::Run& part : parts | std::views::reverse) {
+      if (punched == goal || in_flight_.size() == kPassCallsMax) return punched;
+      const uint64_t bytes = std::min(part.size_bytes, goal - punched);
+      const SegmentRoom::Run tail{part.offset + part.size_bytes - bytes, bytes};
+      segment.begin_change(tail, false);
+      post({.kind = DiskOrder::Kind::kPunch, .extent = {number, tail}, .bytes = bytes});
+      punched += bytes;
+    }
   }
+  return punched;
 }
 
-bool SpaceReclaimer::refill_for_write(uint64_t least_bytes) {
-  if (holes_.empty()) return false;
-  const auto room = files_.io.room(files_.directory);
-  if (!room) return false;
-  const uint64_t available = bytes_above(room->available_bytes, files_.guard_bytes(*room));
-  const uint64_t wanted = std::max(files_.options.segment_bytes, holes_.rbegin()->first);
-  if (!refill(least_bytes, std::min(available, wanted))) return false;
+void SpaceReclaimer::refill(SegmentNumber number, uint64_t least_bytes, uint64_t bytes) {
+  // After a start, other blocks may be holes too, and need the file system's space.
+  const uint64_t unsure = files_.segments.ledger().free_bytes + committer_.bytes_in_flight();
+  const uint64_t ahead = std::min({files_.options.segment_bytes, allocator_.available_bytes(),
+                                   bytes_above(allocator_.file_system_bytes(), unsure)});
+  uint64_t left = std::max(bytes, ahead / kSpillBlock * kSpillBlock);
+  Segment& segment = *files_.segments.find(number);
+  for (SegmentRoom::Run hole : segment.room().parts(true, least_bytes)) {
+    if (left == 0 || in_flight_.size() == kPassCallsMax) break;
+    hole.size_bytes = std::min(hole.size_bytes, left);
+    left -= hole.size_bytes;
+    allocator_.on_taken(hole.size_bytes);
+    segment.begin_change(hole, true);
+    post({.kind = DiskOrder::Kind::kAllocate, .extent = {number, hole}});
+  }
   surplus_since_ns_ = kForeverNs;
   due_ns_ = 0;  // the writer may leave a surplus
-  return true;
-}
-
-bool SpaceReclaimer::unlink_for_write(uint64_t bytes) {
-  if (files_.options.capacity_bytes == UINT64_MAX || bytes < files_.options.segment_bytes / 2)
-    return false;
-  return !may_begin_pass() || unlink_segments(bytes) > 0;
-}
-
-// The largest holes come first.
-bool SpaceReclaimer::refill(uint64_t least_bytes, uint64_t total_bytes_max) {
-  if (now_ns_ < refill_paused_until_ns_) return false;
-  uint64_t left = total_bytes_max;
-  while (refills_in_flight_ < kPassCallsMax) {
-    const auto too_large = holes_.upper_bound(left);
-    if (too_large == holes_.begin() || std::prev(too_large)->first < least_bytes) break;
-    const SpillExtent extent = holes_.extract(std::prev(too_large)).mapped();
-    left -= extent.run.size_bytes;
-    hole_bytes_ -= extent.run.size_bytes;
-    hole_bytes_of_.at(extent.segment) -= extent.run.size_bytes;
-    refills_in_flight_++;
-    post({.kind = DiskOrder::Kind::kAllocate, .extent = extent});
-  }
-  return left < total_bytes_max;
 }
 
 void SpaceReclaimer::post(Call call) {
@@ -180,9 +196,9 @@ void SpaceReclaimer::on_work_done(uint64_t tag, const Result<void>& result) {
   if (in_flight_.empty()) (void)files_.io.room(files_.directory);  // refreshes the cached answer
   const bool is_refill = call.kind == DiskOrder::Kind::kAllocate;
   const bool is_punch = call.kind == DiskOrder::Kind::kPunch;
-  if (is_refill) refills_in_flight_--;
-  if (!result && is_refill) refill_paused_until_ns_ = now_ns_ + kPassIntervalNs;
-  if (!result && is_punch && !is_of_medium(result.error())) can_punch_ = false;
+  if (result && is_credited_ && !is_refill) allocator_.on_returned(call.bytes);
+  if (!result && is_refill) allocator_.on_error(result.error());
+  if (!result && is_punch) allocator_.on_punch_failed(result.error());
   if (!result && !is_refill) {
     log::remind(log::Level::kWarn, "spill_room_not_given_back",
                 {{"directory", files_.options.path},
@@ -192,12 +208,8 @@ void SpaceReclaimer::on_work_done(uint64_t tag, const Result<void>& result) {
                 files_.options.path);
   }
   if (call.kind == DiskOrder::Kind::kRemove) return;
-  const SpillExtent& extent = call.extent;
   const bool is_hole = is_punch == result.has_value();
-  if (!is_hole) return files_.segments.find(extent.segment)->finish(extent.run, 0);
-  holes_.emplace(extent.run.size_bytes, extent);
-  hole_bytes_of_[extent.segment] += extent.run.size_bytes;
-  hole_bytes_ += extent.run.size_bytes;
+  files_.segments.find(call.extent.segment)->end_change(call.extent.run, is_hole);
 }
 
 }  // namespace obj

@@ -19,7 +19,7 @@ SpillDirectory::SpillDirectory(SegmentFiles files, Staging& staging, RecoveredDi
       committer_(files_, staging, health_, counts_, std::move(recovered.backlog),
                  std::bind_front(&SpillDirectory::on_commit, this)),
       allocator_(files_, health_, committer_, recovered.next_number),
-      reclaimer_(files_, health_, committer_),
+      reclaimer_(files_, health_, committer_, allocator_),
       quarantine_(files_.segments),
       foreign_(files_.io) {}
 
@@ -29,35 +29,82 @@ SpillDirectory::~SpillDirectory() { OBJ_CHECK(is_at_rest()); }
 
 std::optional<SpillExtent> SpillDirectory::reserve(RecordLayout layout, uint64_t least_bytes,
                                                    uint64_t most_bytes, uint32_t slots) {
-  if (!is_working()) return std::nullopt;
+  is_held_up_ = is_held_up_ && is_making_room();
+  if (!is_working() || is_held_up_) return std::nullopt;
+  may_write_ = may_write_ || find_holes(0);
+  if (!may_write_) return std::nullopt;
   auto extent = files_.segments.reserve(layout, least_bytes, most_bytes, slots);
   if (!extent && !quarantine_.is_empty() && allocator_.available_bytes() < least_bytes) {
     quarantine_.lift();
     extent = files_.segments.reserve(layout, least_bytes, most_bytes, slots);
   }
-  if (extent) committer_.begin_write(*extent);
-  return extent;
+  if (!extent) return std::nullopt;
+  Segment& segment = *files_.segments.find(extent->segment);
+  const uint64_t hole_bytes = segment.room().hole_bytes_in(extent->run);
+  if (hole_bytes == 0) {
+    committer_.begin_write(*extent);
+    return extent;
+  }
+  // The write waits for this run although a later one may be allocated. Otherwise new records would
+  // spread over ever more segments, and keep each from running empty.
+  segment.finish(extent->run, slots);
+  // The run's allocated part may be punched too, so the return must pay for all of the run.
+  if (!is_making_room() && pay_for(hole_bytes, extent->run.size_bytes)) {
+    reclaimer_.refill(extent->segment, least_bytes, hole_bytes);
+  }
+  is_held_up_ = is_making_room();
+  return std::nullopt;
+}
+
+// A start does not know which free blocks are holes, and counts all as allocated. If writes to them
+// and `more_bytes` could pass a limit, they are punched first. False: that is under way.
+bool SpillDirectory::find_holes(uint64_t more_bytes) {
+  if (are_holes_known_) return true;
+  if (is_making_room()) return false;
+  are_holes_known_ =
+      !allocator_.can_punch() || reclaimer_.returnable_bytes() + bytes_in_flight() == 0;
+  const uint64_t at_most = files_.segments.ledger().free_bytes + bytes_in_flight() + more_bytes;
+  const uint64_t excess =
+      std::max(allocator_.lacking_bytes(0), bytes_above(at_most, allocator_.file_system_bytes()));
+  if (are_holes_known_ || excess == 0) return true;
+  reclaimer_.give_back(excess, false);
+  return false;
 }
 
 SpillDirectory::Hope SpillDirectory::want_room(RecordLayout layout, uint64_t bytes,
                                                uint64_t record_bytes) {
   if (!is_working()) return Hope::kNever;
-  if (allocator_.has_io_in_flight() || reclaimer_.is_refilling()) return Hope::kSoon;
-  // If one flush did not free enough, a steady stream of removals may never do so.
-  if (committer_.flush_removals() && committer_.flushes_in_a_row() <= 1) return Hope::kSoon;
-  if (reclaimer_.refill_for_write(bytes)) return Hope::kSoon;
-  const auto shape = allocator_.plan(layout, bytes, record_bytes);
-  if (!shape) {
-    if (is_being_cleaned_ || reclaimer_.has_io_in_flight()) return Hope::kSoon;
-    if (reclaimer_.unlink_for_write(bytes)) return Hope::kSoon;
-    // Smaller holes may be adjacent, and large enough together.
-    if (reclaimer_.refill_for_write(0)) return Hope::kSoon;
-    allocator_.report_full();
-    return Hope::kNever;
+  if (!is_making_room()) {
+    // If one flush did not free enough, a steady stream of removals may never do so.
+    if (committer_.flush_removals() && committer_.flushes_in_a_row() <= 1) return Hope::kSoon;
+    const SegmentAllocator::Plan plan = allocator_.plan(layout, bytes, record_bytes);
+    if (!plan.shape.is_sound()) return Hope::kNever;
+    if (pay_for(plan.allocated_bytes, plan.allocated_bytes)) allocator_.grow(plan);
   }
-  if (!shape->is_sound()) return Hope::kNever;
-  allocator_.grow(*shape);
-  return Hope::kSoon;
+  is_writer_waiting_ = is_making_room();
+  if (is_writer_waiting_ || is_being_cleaned_) return Hope::kSoon;
+  allocator_.report_full();
+  return Hope::kNever;
+}
+
+// True: `bytes` may be allocated now. Otherwise it begins to return free space for `most_bytes`, if
+// there is enough, and holds other writes up so that they do not take it.
+bool SpillDirectory::pay_for(uint64_t bytes, uint64_t most_bytes) {
+  if (find_holes(bytes)) {
+    if (allocator_.lacking_bytes(bytes) == 0) return true;
+    const uint64_t lacking = allocator_.lacking_bytes(most_bytes);
+    if (lacking <= reclaimer_.returnable_bytes()) reclaimer_.give_back(lacking, true);
+  }
+  is_held_up_ = is_making_room();
+  return false;
+}
+
+uint64_t SpillDirectory::shortfall_bytes(const RecordShape& record) const {
+  const uint64_t bytes = round_up(record.size_bytes(), kSpillBlock);
+  const uint64_t needed = record.layout == RecordLayout::kPacked
+                              ? bytes
+                              : allocator_.plan(record.layout, bytes, bytes).allocated_bytes;
+  return bytes_above(allocator_.lacking_bytes(needed), reclaimer_.returnable_bytes());
 }
 
 void SpillDirectory::abandon(const CommitGroup& group, const Error& error) {
@@ -159,9 +206,9 @@ void SpillDirectory::close_files() {
 // ---- status
 
 uint64_t SpillDirectory::room_bytes() const {
-  return is_working()
-             ? files_.segments.usable_bytes() + allocator_.available_bytes(reclaimer_.hole_bytes())
-             : 0;
+  if (!is_working()) return 0;
+  const uint64_t excess = allocator_.can_punch() ? allocator_.lacking_bytes(0) : 0;
+  return bytes_above(files_.segments.usable_bytes(), excess) + allocator_.available_bytes();
 }
 
 SpillDirectoryStatus SpillDirectory::status() const {
@@ -179,9 +226,9 @@ SpillDirectoryStatus SpillDirectory::status() const {
   status.ledger = files_.segments.ledger();
   status.room_bytes = room_bytes();
   status.queued_bytes = bytes_in_flight();
-  status.punched_bytes = reclaimer_.hole_bytes();
-  status.ledger.size_bytes -= status.punched_bytes;
-  status.ledger.writing_bytes -= status.punched_bytes;
+  for (const auto& [number, segment] : files_.segments) {
+    status.punched_bytes += segment.room().hole_bytes();
+  }
   status.counts = counts_;
   status.counts.write_errors += files_.work.repeated_writes();
   return status;

@@ -53,11 +53,18 @@ class SpillDirectory {
   // Nothing was written. REQUIRES: the extent's slots were returned.
   void release(const SpillExtent& extent) { committer_.cancel_write(extent); }
   enum class Hope : uint8_t { kSoon, kNever };
-  // Makes space, by committing removals, refilling holes or growing. `record_bytes`: the average
-  // size of the waiting records, for each of their index slots.
+  // Makes space, by committing removals, returning free space and growing. `record_bytes`: the
+  // average size of the waiting records, for each of their index slots.
   Hope want_room(RecordLayout layout, uint64_t bytes, uint64_t record_bytes);
-  // See Committer::flush_removals().
-  bool hurry_removals() { return committer_.flush_removals(); }
+  // Whether reserve() may succeed soon without want_room(). It hurries the removals.
+  bool expect_room() { return committer_.flush_removals() || is_making_room(); }
+  // True if want_room() has waited for a new segment or for holes since the last call. The Cleaner
+  // leaves that space to the writer.
+  bool take_writer_waiting() { return std::exchange(is_writer_waiting_, false); }
+  // How many bytes removals must free, in any places, so that a new segment can take the record.
+  uint64_t shortfall_bytes(const RecordShape& record) const;
+  bool can_punch() const { return allocator_.can_punch(); }
+  bool may_unlink(SegmentNumber segment) const { return reclaimer_.may_unlink(segment); }
   // A full directory makes writers wait while the Cleaner works on it.
   void set_being_cleaned(bool is_being_cleaned) { is_being_cleaned_ = is_being_cleaned; }
   uint64_t open_sequence() { return committer_.open_sequence(); }
@@ -120,6 +127,9 @@ class SpillDirectory {
   void check_invariants() const { files_.segments.check_invariants(); }
 
  private:
+  bool is_making_room() const { return allocator_.has_io_in_flight() || reclaimer_.is_busy(); }
+  bool find_holes(uint64_t more_bytes);
+  bool pay_for(uint64_t bytes, uint64_t most_bytes);
   void on_commit(bool has_records, bool has_removals);
 
   SegmentFiles files_;
@@ -128,6 +138,11 @@ class SpillDirectory {
   const uint64_t unread_segments_;
   SpillCounts counts_;
   bool is_being_cleaned_ = false;
+  bool is_held_up_ = false;  // no write begins while is_making_room()
+  bool is_writer_waiting_ = false;
+  // See find_holes().
+  bool may_write_ = false;
+  bool are_holes_known_ = false;
 
   DiskHealth health_;
   Committer committer_;

@@ -79,8 +79,9 @@ bool SpillWriter::step() {
   for (bool goes_on = true; goes_on;) {
     goes_on = false;
     for (auto& [avoided, queue] : queues_) {
-      const bool has_packed = start_packed(queue);
-      goes_on |= start_in_place(queue) || has_packed;
+      // The large one first: small ones would cut into the run that was made for it.
+      const bool has_large = start_in_place(queue);
+      goes_on |= start_packed(queue) || has_large;
     }
     post_pieces();
     for (const auto& directory : directories_) {

@@ -66,6 +66,12 @@ def test_cache_objects_make_way_and_kept_ones_stay(tmp_path, has_storage):
         assert support.status(store)["memory"]["evicted_objects"] > 0
 
 
+def dead_share(store):
+    """The cleaner lowers it after deletes."""
+    folder = support.status(store)["storage"]["directories"][0]
+    return folder["dead_bytes"] / folder["live_bytes"]
+
+
 def test_kept_puts_are_refused_with_the_cause_and_survive_a_restart(tmp_path):
     with limited(128, **on_disk(tmp_path)) as store:
         stored, error = fill_with_kept(store)
@@ -74,8 +80,11 @@ def test_kept_puts_are_refused_with_the_cause_and_survive_a_restart(tmp_path):
     with limited(128, **on_disk(tmp_path)) as store:
         assert sum(1 for _ in store.iter()) == len(stored)
         assert bytes(store.get_buffer(name(0))) == b"x"
+        before = anonymous_and_shared_mib(store)
         store.delete_many(map(name, stored[::2]))
-        store.put("one more", 1)
+        support.wait_until(lambda: dead_share(store) < 0.5)
+        assert anonymous_and_shared_mib(store) <= before + 8
+        put_batch(store, 200_000, keep=True)
         assert anonymous_and_shared_mib(store) <= 112
 
 
@@ -204,7 +213,7 @@ def test_every_put_call_blames_a_full_table(timeout):
 
 
 def disk_mib(folder):
-    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file()) / MIB
+    return sum(path.stat().st_blocks * 512 for path in folder.rglob("*") if path.is_file()) / MIB
 
 
 def test_spill_capacity_evicts_cache_records_and_then_refuses_puts(tmp_path):
@@ -220,3 +229,19 @@ def test_spill_capacity_evicts_cache_records_and_then_refuses_puts(tmp_path):
                 store.put(f"kept/{number}", half, timeout=support.DEADLINE)
         assert number > 50 and disk_mib(tmp_path) < 32.1
         assert store.get("kept/0") == half
+
+
+def test_a_large_put_uses_the_space_between_small_records(tmp_path):
+    page = bytes(range(256)) * 256
+    with support.start("48M", spill_capacity="16M", **on_disk(tmp_path)) as store:
+        for number in range(14):
+            store.put(f"kept/{number}", page, durable=True, timeout=support.DEADLINE)
+            store.put_many({f"cache/{number}/{index}": page for index in range(15)}, cache=True)
+            support.objctl(store, "spill", "--all")
+        store.put("large", bytes(6 * MIB), durable=True, timeout=support.DEADLINE)
+        assert disk_mib(tmp_path) < 16.1
+        records = support.status(store)["storage"]["objects"]
+        assert records > 100
+        with pytest.raises(objd.UnavailableError, match="spill_capacity is 16"):
+            store.put("too large", bytes(10 * MIB), durable=True, timeout=support.DEADLINE)
+        assert support.status(store)["storage"]["objects"] == records

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "spill/disk/segment_recovery.hh"
 #include "tests/spill/fake_tier.hh"
 
 namespace obj::cleaner_test {
@@ -165,11 +166,48 @@ TEST(SegmentIndex, has_entries_for_as_many_small_records_as_fit) {
 
 TEST(SegmentIndex, bounds_the_room_that_is_told_of) {
   FullTier tier;
+  // Holes would pay for a segment with another index.
+  tier->disk().fault = [](const DiskOrder& order, const std::string&) {
+    return FakeDisk::Fate{order.kind == DiskOrder::Kind::kPunch ? EOPNOTSUPP : 0, {}};
+  };
   ASSERT_TRUE(tier.write_batch(4000));
   while (tier.write_batch(100)) {
   }
   EXPECT_GT(tier.ledger().free_bytes, kMiB);
   EXPECT_LT((*tier)->room_bytes(), kMiB / 4);
+}
+
+// Each move holds its names in memory, and each page of the index that was ever used takes 4 KiB.
+TEST(Cleaner, takes_little_memory_for_records_with_long_names) {
+  FakeStorage storage;
+  LocalSpillOptions options = FakeTier::options({"/spill"});
+  options.directories[0].segment_bytes = 32 * kMiB;
+  FakeTier tier(storage, options);
+  std::vector<WriteOrder> orders;
+  for (uint64_t i = 0; i < 3000; i++) orders.push_back(tier.probe().write_order(4 * i + 2, 1));
+  tier->write(orders);
+  tier.run();
+  const auto used_pages = [&] {
+    const auto& [name, file] = *storage.directories["/spill"]->files.begin();
+    uint32_t pages = 0;
+    const auto bytes = std::span(file->now).subspan(kSpillBlock);
+    while (is_index_page(*segment_number(name), pages, bytes.subspan(pages * kSpillBlock))) pages++;
+    return pages;
+  };
+  const uint32_t pages_before = used_pages();
+  ASSERT_GT(pages_before, 1000U);
+
+  std::map<uint64_t, uint64_t> moves_by_commit;
+  tier.probe().when_moved = [&](uint64_t, const SpillPlace&, const SpillPlace&) {
+    moves_by_commit[tier->status().directories[0].counts.commits]++;
+  };
+  for (size_t i = 0; i < orders.size(); i += 2) {
+    tier->remove(tier.probe().written(orders[i].cookie)->value());
+  }
+  tier.settle();
+  EXPECT_GT(tier.probe().moves, 1000U);
+  for (const auto& [commit, moves] : moves_by_commit) EXPECT_LT(moves * kNameBytesMax, kMiB / 2);
+  EXPECT_EQ(used_pages(), pages_before);
 }
 
 TEST(Cleaner, rests_when_nothing_is_removed) {

@@ -33,6 +33,7 @@ namespace obj {
 class FakeStorage {
  public:
   static constexpr uint64_t kSector = 512;
+  static constexpr uint64_t kBlock = 4096;
 
   struct Write {
     uint64_t offset = 0;
@@ -42,6 +43,7 @@ class FakeStorage {
     std::vector<std::byte> now;      // what reads see
     std::vector<std::byte> durable;  // what a power loss leaves for certain
     std::vector<Write> unsynced;     // since the last sync, in order
+    std::set<uint64_t> holes;        // blocks that take no space
     bool is_name_durable = false;
     bool is_linked = true;
   };
@@ -58,8 +60,13 @@ class FakeStorage {
 
   uint64_t used_bytes() const {
     uint64_t sum = 0;
-    for (const auto& [path, directory] : directories) {
-      for (const auto& [name, file] : directory->files) sum += file->now.size();
+    for (const auto& [path, directory] : directories) sum += used_bytes(path);
+    return sum;
+  }
+  uint64_t used_bytes(const std::string& path) const {
+    uint64_t sum = 0;
+    for (const auto& [name, file] : directories.at(path)->files) {
+      sum += file->now.size() - std::min(file->now.size(), file->holes.size() * kBlock);
     }
     return sum;
   }
@@ -316,6 +323,7 @@ class FakeDisk : public DiskIo {
   Result<uint64_t> write(const DiskOrder& order, uint64_t bytes) {
     FakeStorage::File& file = *open_[order.file].file;
     if (order.offset + bytes > file.now.size()) file.now.resize(order.offset + bytes);
+    fill_holes(file, order.offset, order.offset + bytes);
     std::memcpy(file.now.data() + order.offset, order.memory, bytes);
     file.unsynced.push_back({order.offset, {order.memory, order.memory + bytes}});
     return bytes;
@@ -337,12 +345,28 @@ class FakeDisk : public DiskIo {
   Result<uint64_t> allocate(const DiskOrder& order) {
     FakeStorage::File& file = *open_[order.file].file;
     const uint64_t end = order.offset + order.size_bytes;
-    const uint64_t more = end > file.now.size() ? end - file.now.size() : 0;
+    const uint64_t size = file.now.size();
+    const auto holes = std::distance(file.holes.lower_bound(order.offset / FakeStorage::kBlock),
+                                     file.holes.lower_bound(end / FakeStorage::kBlock));
+    const uint64_t more = end - std::clamp(size, order.offset, end) +
+                          static_cast<uint64_t>(holes) * FakeStorage::kBlock;
     if (storage_.used_bytes() + more > storage_.total_bytes) return failed(ENOSPC);
-    if (more > 0) file.now.resize(end);
+    add_holes(file, size, order.offset);
+    fill_holes(file, order.offset, end);
+    if (end > size) file.now.resize(end);
     return uint64_t{0};
   }
+  static void add_holes(FakeStorage::File& file, uint64_t begin, uint64_t end) {
+    for (uint64_t at = begin; at < end; at += FakeStorage::kBlock) {
+      file.holes.insert(at / FakeStorage::kBlock);
+    }
+  }
+  static void fill_holes(FakeStorage::File& file, uint64_t begin, uint64_t end) {
+    file.holes.erase(file.holes.lower_bound(begin / FakeStorage::kBlock),
+                     file.holes.lower_bound(end / FakeStorage::kBlock));
+  }
   Result<uint64_t> punch(const DiskOrder& order) {
+    add_holes(*open_[order.file].file, order.offset, order.offset + order.size_bytes);
     auto& now = open_[order.file].file->now;
     std::memset(now.data() + order.offset, 0, order.size_bytes);
     const auto at = now.begin() + static_cast<ptrdiff_t>(order.offset);

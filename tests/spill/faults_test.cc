@@ -474,6 +474,7 @@ TEST(SpillFaults, free_room_is_given_back_when_others_fill_the_disk_and_taken_ag
   const auto full = tier->status().directories[0];
   EXPECT_GE(full.punched_bytes, 5 * kMiB);
   EXPECT_LT(full.ledger.free_bytes, kMiB);
+  others->now.resize(55 * kMiB);
   EXPECT_EQ(tier.write(3, 2 * kMiB).error().code, ErrorCode::kLimit);
   EXPECT_TRUE(tier.restore(1, 5 * kMiB, *kept).has_value());
 
@@ -481,9 +482,9 @@ TEST(SpillFaults, free_room_is_given_back_when_others_fill_the_disk_and_taken_ag
   tier.let_pass(2'000'000'000);
   tier.step();
   tier.settle();
-  EXPECT_EQ(tier->status().directories[0].punched_bytes, 0U);
   EXPECT_EQ(tier->status().directories[0].ledger.writing_bytes, 0U);
   EXPECT_TRUE(tier.write(4, 2 * kMiB).has_value());
+  EXPECT_EQ(tier->status().directories[0].punched_bytes, 0U);
   tier->check_invariants();
 }
 

@@ -9,6 +9,7 @@ formats_env = {
 gtest_programs += {
   'folder': 'spill',
   'tests': [
+    'aging',
     'answer_watch',
     'cleaner',
     'compression',

@@ -40,10 +40,6 @@ void idle(FakeTier& tier) {
   }
 }
 
-uint64_t allocated(FakeStorage& storage, FakeTier& tier) {
-  return storage.used_bytes() - tier->status().directories[0].punched_bytes;
-}
-
 void expect_intact(FakeTier& tier, const Places& places) {
   for (const auto& [number, place] : places) {
     EXPECT_TRUE(tier.restore(number, kBytes, place).has_value()) << number;
@@ -72,7 +68,7 @@ TEST(SpaceReclaimer, punches_holes_around_live_records_and_reuses_them) {
   Places places = write_many(tier, 50);
   remove_but_every(5, tier, places);
   idle(tier);
-  EXPECT_LE(allocated(storage, tier), 10 * (kBytes + 4 * kSpillBlock) + kMiB);
+  EXPECT_LE(storage.used_bytes(), 10 * (kBytes + 4 * kSpillBlock) + kMiB);
   EXPECT_GE(tier->room_bytes(), 40 * kBytes);
   places.merge(write_many(tier, 40, 100));
   EXPECT_EQ(storage.used_bytes(), 10 * kMiB);
@@ -107,7 +103,7 @@ TEST(SpaceReclaimer, keeps_a_segment_while_it_is_read) {
     tier.step();
     tier.disk().progress(1);
   }
-  EXPECT_EQ(storage.used_bytes(), 2 * kMiB);
+  EXPECT_EQ(tier->status().directories[0].segments, 2U);
   tier.disk().is_held = nullptr;
   tier.run();
   EXPECT_TRUE(tier.probe().restored(order.cookie)->has_value());
@@ -151,7 +147,7 @@ TEST(SpaceReclaimer, loses_nothing_to_a_power_failure_and_resumes_after_it) {
     }
     idle(next);
     expect_intact(next, places);
-    EXPECT_LE(allocated(storage, next), 2 * (kBytes + 4 * kSpillBlock) + kMiB) << events;
+    EXPECT_LE(storage.used_bytes(), 2 * (kBytes + 4 * kSpillBlock) + kMiB) << events;
   }
 }
 
