@@ -612,6 +612,7 @@ void Node::announce_restart() {
 
 // The node says no goodbye, so the cluster waits for its objects as for those of a silent node.
 void Node::close_for_handover(ManifestFile& out) {
+  secret_check_.answer();
   table_.begin_handover();
   for (UniqueFd& socket : acceptor_.pause()) {
     out.add(manifest::Connection{out.pass_on(std::move(socket))});
@@ -787,6 +788,7 @@ void Node::end_range_reads() {
 // What follows may take minutes, and clients must not wait for it. Their sessions stay, and with
 // them their pins: they may read what they view for as long as they like, and get nothing more.
 void Node::end_connections() {
+  secret_check_.answer();
   table_.retire();
   acceptor_.close();
   lines_.clear();

@@ -23,12 +23,12 @@ class SecretCheck {
   // Reads the files on another thread, and calls `done`. A file system that hangs delays that only
   // for a moment, and outdated() then stays as it was. `done` may be called from inside this call.
   void run(std::function<void()> done);
+  // Calls each `done` now. A client whose query a restart dropped would wait for good.
+  void answer();
   // The keys of the settings whose files are gone, or hold something else.
   [[nodiscard]] const std::vector<std::string>& outdated() const { return outdated_; }
 
  private:
-  void answer();
-
   const NodeConfig& config_;
   std::vector<std::string> outdated_;
   std::vector<std::function<void()>> waiting_;

@@ -9,6 +9,7 @@ import signal
 
 import pytest
 
+from objd._core import read_report
 from support import DEADLINE, MIB, Cluster, content, exchange, load, wait_until
 
 KEYS = "secret_file", "accepted_secret_file"
@@ -70,7 +71,8 @@ def test_clients_that_stay_connected_go_on_through_all_rounds(cluster, files):
         start = number % 1000
         assert two.read_range("ranges", start, 50, DEADLINE) == content("ranges", 2000)[start:][:50]
 
-    with load(exchange(one, two, "there", MIB), exchange(two, one, "back", 100), read_a_range):
+    with load(exchange(one, two, "there", MIB), exchange(two, one, "back", 100), read_a_range,
+              lambda _: read_report(one, 0), lambda _: read_report(two, 0)):
         for secrets in ("old", "new"), ("new", "old"), ("new",):
             for daemon in nodes[0], directory, nodes[1]:
                 daemon.settings |= dict.fromkeys(KEYS) | files(*secrets)
