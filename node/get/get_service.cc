@@ -608,7 +608,9 @@ void GetService::on_deleted(const ObjectId& id, bool is_replaced) {
     const Call& call = *member.call;
     const bool is_single_get = call.kind == Call::Kind::kGet && call.members.size() == 1;
     const bool is_any_get = call.kind == Call::Kind::kGet || call.kind == Call::Kind::kLongGet;
-    if (is_single_get || (is_replaced && is_any_get) || call.is_background() ||
+    // The removed put may have lost a race, so only the directory can call the id absent.
+    const bool asks_cluster = member.hints.if_exists && parts_.cluster != nullptr;
+    if (is_single_get || ((is_replaced || asks_cluster) && is_any_get) || call.is_background() ||
         call.missing() + call.remote() > 0) {
       return loader_.look_again(member);
     }
