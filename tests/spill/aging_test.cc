@@ -337,6 +337,7 @@ void age(const Disks& disks, uint64_t seed) {
     if (random() % 16 == 0) storage.rest();
     if (random() % 16 == 0) storage.restart(static_cast<End>(random() % 3));
     if (round % 25 != 0 || !disks.has_holes) continue;
+    storage.tier().settle();  // the cleaner changes which blocks the kept records touch
     const uint64_t bytes = disks.paths.size() == 1 ? storage.obtainable_bytes() : kCapacity / 3;
     EXPECT_TRUE(storage.put(Kind::kKept, bytes)) << bytes << " bytes in round " << round;
     if (random() % 2 == 0) storage.restart(End::kKill);
