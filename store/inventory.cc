@@ -100,12 +100,12 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
 }
 
 [[gnu::always_inline]] inline void Inventory::enter_evictable(ObjectEntry& entry) {
-  if (is_unspilled_cache(entry)) unspilled_cache_++;
+  if (is_unspilled_cache(entry)) unspilled_cache_bytes_ += entry.size_bytes;
   recency_.add_warmest(entry);
 }
 
 [[gnu::always_inline]] inline void Inventory::leave_evictable(ObjectEntry& entry) {
-  if (is_unspilled_cache(entry)) unspilled_cache_--;
+  if (is_unspilled_cache(entry)) unspilled_cache_bytes_ -= entry.size_bytes;
   if (entry.is_unread) recency_.forget_reader(entry);
   if (Recency::contains(entry)) recency_.remove(entry);
 }
@@ -134,7 +134,7 @@ void Inventory::enter_with_its_age(ObjectEntry& entry, Place place) {
   if (place != Place::kEvictable) return enter(entry, place);
   entry.place = place;
   count(entry);
-  if (is_unspilled_cache(entry)) unspilled_cache_++;
+  if (is_unspilled_cache(entry)) unspilled_cache_bytes_ += entry.size_bytes;
   recency_.add_by_stamp(entry);
 }
 
@@ -329,7 +329,7 @@ void Inventory::keep_for_owner(uint32_t slot) {
     leave_kept(entry);
   } else {
     OBJ_CHECK(entry.place == Place::kEvictable);
-    if (is_unspilled_cache(entry)) unspilled_cache_--;
+    if (is_unspilled_cache(entry)) unspilled_cache_bytes_ -= entry.size_bytes;
     if (entry.is_unread) recency_.forget_reader(entry);
     recency_.remove(entry);
   }
@@ -448,7 +448,7 @@ void Inventory::remember_copy(uint32_t slot) {
 
 // REQUIRES: it is a secondary copy in the recency list.
 [[gnu::noinline]] void Inventory::end_special_rank(ObjectEntry& entry) {
-  if (is_unspilled_cache(entry)) unspilled_cache_--;
+  if (is_unspilled_cache(entry)) unspilled_cache_bytes_ -= entry.size_bytes;
   recency_.remove(entry);
   entry.safety = Safety::kOnlyCopy;
   recency_.add_by_stamp(entry);
@@ -644,7 +644,7 @@ void Inventory::check_lists() const {
     for (const ObjectEntry& entry : recency_.entries(static_cast<Tier>(tier))) {
       evictable_bytes += entry.size_bytes;
       unread_bytes += entry.is_unread ? entry.size_bytes : 0;
-      unspilled_cache += is_unspilled_cache(entry) ? 1U : 0U;
+      unspilled_cache += is_unspilled_cache(entry) ? entry.size_bytes : 0;
     }
   }
   OBJ_CHECK(unread_bytes == recency_.unread_bytes());
@@ -664,7 +664,7 @@ void Inventory::check_lists() const {
   uint64_t kept_bytes = 0;
   for (const auto& [scope, held] : lists_.kept_by_scope) kept_bytes += held.bytes;
   OBJ_CHECK(kept_bytes == ledger_.kept_in_place.bytes);
-  OBJ_CHECK(unspilled_cache == unspilled_cache_);
+  OBJ_CHECK(unspilled_cache == unspilled_cache_bytes_);
   Holding unsealed;
   for (const auto& [session, creator] : lists_.unsealed.creators()) {
     OBJ_CHECK(creator.entries.size() == creator.held.objects);

@@ -62,7 +62,8 @@ class Inventory {
   // Whether it has had a cache object that storage would not take.
   bool has_had_cache() const { return has_had_cache_; }
   // Whether an evictable cache object waits for storage.
-  bool has_unspilled_cache() const { return unspilled_cache_ > 0; }
+  bool has_unspilled_cache() const { return unspilled_cache_bytes_ > 0; }
+  uint64_t unspilled_cache_bytes() const { return unspilled_cache_bytes_; }
   // Sealed, or withheld: what is known of its bytes elsewhere. It keeps its age, with two
   // exceptions. If it was spilled because it was in the way, it becomes the coldest, so that it is
   // found to be gone first. If storage did not take it, the warmest, so that others are tried.
@@ -238,7 +239,7 @@ class Inventory {
   bool has_had_cache_ = false;       // a cache primary, without storage
   bool ranks_copies_ = false;        // that, or evicted_copies_ is in use
   EvictedCopies evicted_copies_;
-  uint64_t unspilled_cache_ = 0;
+  uint64_t unspilled_cache_bytes_ = 0;
   uint64_t allocated_bytes_ = 0;
   std::vector<Extent*> freed_;  // scratch of discard()
 };

@@ -65,14 +65,15 @@ void SpilledObjects::came_to_memory(const ObjectId& id, ObjectRef ref) {
   totals_.only_objects--;
 }
 
-void SpilledObjects::left_memory(const ObjectId& id) {
-  set_in_memory(id, false);
+void SpilledObjects::left_memory(const ObjectId& id, uint64_t used_ns) {
+  set_in_memory(id, false).used_ticks = SpilledObject::ticks_of(used_ns);
   totals_.only_objects++;
 }
 
-void SpilledObjects::touch(const ObjectId& id) {
+void SpilledObjects::touch(const ObjectId& id, uint64_t now_ns) {
   const uint32_t number = number_of(hash(id, seed_), id);
   if (number == 0) return;
+  records_[number].object.used_ticks = SpilledObject::ticks_of(now_ns);
   unlink_cache(number);
   link_cache(number, true);
 }

@@ -23,6 +23,11 @@ struct SpilledObject {
   // Of the copy in memory, now or last; its owner may still know the object by it.
   ObjectRef ref{};
   bool in_memory = false;
+  // Its last use, unless it is in memory. With ticks of 17 ms it fits into the padding.
+  uint32_t used_ticks = 0;
+
+  static uint32_t ticks_of(uint64_t time_ns) { return static_cast<uint32_t>(time_ns >> 24); }
+  uint64_t age_ns(uint64_t now_ns) const { return uint64_t{ticks_of(now_ns) - used_ticks} << 24; }
 };
 
 struct SpilledTotals {
@@ -49,7 +54,7 @@ class SpilledObjects : public TakenIds {
 
   // A copy came to memory, or went. REQUIRES: there is a record.
   void came_to_memory(const ObjectId& id, ObjectRef ref);
-  void left_memory(const ObjectId& id);
+  void left_memory(const ObjectId& id, uint64_t used_ns);
   void moved_in_memory(const ObjectId& id, ObjectRef ref) { at(id).ref = ref; }
 
   // The cache object that left memory longest ago; with `in_memory`, the one that has been there
@@ -63,7 +68,7 @@ class SpilledObjects : public TakenIds {
     return nullptr;
   }
   // Its record is being read: it counts as the warmest. Absent: no effect.
-  void touch(const ObjectId& id);
+  void touch(const ObjectId& id, uint64_t now_ns);
   // Of the records of cache objects.
   uint64_t cache_bytes(bool in_memory) const { return cache_of(in_memory).bytes; }
 

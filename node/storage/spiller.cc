@@ -13,6 +13,9 @@
 namespace obj {
 namespace {
 
+// A write waits so long for a slow disk to free the room of evicted records.
+constexpr uint64_t kEvictionNsMax = 10'000'000'000;
+
 uint64_t share(uint64_t bytes, double part) {
   return static_cast<uint64_t>(static_cast<double>(bytes) * part);
 }
@@ -227,6 +230,7 @@ Spiller::Write& Spiller::begin(const Placement& placement, bool is_for_create) {
   if (placement.ref.slot >= write_of_slot_.size()) write_of_slot_.resize(placement.ref.slot + 1);
   write_of_slot_[placement.ref.slot] = index;
   bytes_in_flight_ += write.bytes;
+  if (write.copy.attributes.is_cache()) cache_bytes_in_flight_ += write.bytes;
   if (is_for_create) for_creates_in_flight_++;
   return write;
 }
@@ -274,8 +278,13 @@ bool Spiller::wait_for_room(SpillCookie cookie, uint64_t now_ns) {
   const uint64_t bytes = write.payload.size();
   if (unclaimed_room_bytes_ <= bytes) {
     const uint64_t freed_bytes = events_.on_full(write.copy, bytes - unclaimed_room_bytes_);
-    if (freed_bytes == 0 && waiting_for_room_.empty()) return false;
-    if (freed_bytes > 0) tier_.sync_removals();
+    const bool is_evicting = evicting_bytes() > 0 && now_ns < evicted_ns_ + kEvictionNsMax;
+    if (freed_bytes == 0 && waiting_for_room_.empty() && !is_evicting) return false;
+    if (freed_bytes > 0) {
+      evicted_bytes_ = evicting_bytes() + freed_bytes;
+      evicted_ns_ = now_ns;
+      tier_.sync_removals();
+    }
     unclaimed_room_bytes_ += freed_bytes;
   }
   unclaimed_room_bytes_ -= std::min(unclaimed_room_bytes_, write.bytes);
@@ -399,6 +408,7 @@ void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, ui
 // It is not on its way to free memory any more.
 void Spiller::count_out(const Write& write) {
   bytes_in_flight_ -= write.bytes;
+  if (write.copy.attributes.is_cache()) cache_bytes_in_flight_ -= write.bytes;
   if (write.is_for_create) for_creates_in_flight_--;
 }
 
@@ -438,6 +448,7 @@ void Spiller::note_error(const Error& error, uint64_t now_ns) {
   counters_.failed_writes++;
   failed_up_to_ = last_number_;
   retry_at_ns_ = now_ns + options_.retry_ns;
+  is_full_ = error.code == ErrorCode::kLimit;
   last_error_ =
       error.code == ErrorCode::kLimit
           ? "the storage of spilled objects is full" + capacity_text(options_.capacity_bytes)

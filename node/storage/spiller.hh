@@ -127,6 +127,10 @@ class Spiller {
 
   // The last write that ended failed.
   bool is_failing() const { return failing_since_ns_ != kForeverNs; }
+  // It failed for another reason than a lack of room.
+  bool is_broken() const { return is_failing() && !is_full_; }
+  // Storage that is neither free nor in a cache record, and will soon be one of the two.
+  uint64_t passing_bytes() const { return cache_bytes_in_flight_ + evicting_bytes(); }
 
   // Both without those that are delayed.
   size_t writes_in_flight() const {
@@ -177,6 +181,7 @@ class Spiller {
   void begin_chosen(bool is_for_create);
   void post();
   bool wait_for_room(SpillCookie cookie, uint64_t now_ns);
+  uint64_t evicting_bytes() const { return tier_.are_removals_synced() ? 0 : evicted_bytes_; }
   void repeat_writes(uint64_t now_ns);
   void count_out(const Write& write);
   void look_again();
@@ -202,6 +207,7 @@ class Spiller {
   std::set<uint64_t> removed_writes_;    // the numbers of those with is_removed
   uint64_t last_number_ = 0;
   uint64_t bytes_in_flight_ = 0;
+  uint64_t cache_bytes_in_flight_ = 0;
   size_t for_creates_in_flight_ = 0;
   Holding delayed_;  // in none of these
 
@@ -217,6 +223,7 @@ class Spiller {
   uint64_t failing_since_ns_ = kForeverNs;  // kForeverNs: it is not
   uint64_t failed_up_to_ = 0;               // what began before the last failure proves nothing
   uint64_t retry_at_ns_ = 0;
+  bool is_full_ = false;  // the last error
   std::string last_error_;
   SpillCounters counters_;
 
@@ -224,6 +231,8 @@ class Spiller {
   std::vector<SpillCookie> waiting_for_room_;
   uint64_t unclaimed_room_bytes_ = 0;
   uint64_t repeat_at_ns_ = 0;  // at the latest
+  uint64_t evicted_bytes_ = 0;  // since all removals were last found synced
+  uint64_t evicted_ns_ = 0;
 
   std::vector<ObjectId> owed_;
   FileCopies copies_;

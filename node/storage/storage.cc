@@ -197,8 +197,8 @@ uint64_t Storage::evict_cache(const SpillCopy& waiting, uint64_t bytes) {
   }
   const uint64_t goal = std::min(cache_bytes / kShare, kShareBytesMax);
   while (freed < goal) {
-    const SpilledObject* record = spilled_.coldest_cache(false, is_wanted);
-    if (record == nullptr && may_take_resident) record = spilled_.coldest_cache(true, is_wanted);
+    const SpilledObject* record = coldest_cache(false);
+    if (record == nullptr && may_take_resident) record = coldest_cache(true);
     if (record == nullptr) break;
     freed += record->place.size;
     evict_record(*record);
@@ -206,14 +206,34 @@ uint64_t Storage::evict_cache(const SpillCopy& waiting, uint64_t bytes) {
   return freed;
 }
 
-uint64_t Storage::evict_cold_cache(uint64_t count_max) {
-  const auto is_wanted = [this](const SpilledObject& each) {
-    return restorer_.is_wanted(each.copy.id);
-  };
+uint64_t Storage::room_bytes() const {
+  if (spiller_.is_broken()) return 0;
+  const uint64_t cache_bytes =
+      spilled_.cache_bytes(false) + spilled_.cache_bytes(true) + spiller_.passing_bytes();
+  return std::min(tier_.room_bytes(), UINT64_MAX - cache_bytes) + cache_bytes;
+}
+
+const SpilledObject* Storage::coldest_cache(bool in_memory) const {
+  return spilled_.coldest_cache(
+      in_memory, [this](const SpilledObject& each) { return restorer_.is_wanted(each.copy.id); });
+}
+
+void Storage::note_left_memory(const Placement& placement) {
+  const Inventory& inventory = store_.inventory();
+  const uint64_t age_ns = inventory.recency().age_ns(inventory.entry(placement.ref.slot));
+  spilled_.left_memory(placement.id, now_ns_ - std::min(now_ns_, age_ns));
+}
+
+std::optional<uint64_t> Storage::cold_cache_age_ns() const {
+  const SpilledObject* const record = coldest_cache(false);
+  return record != nullptr ? std::optional(record->age_ns(now_ns_)) : std::nullopt;
+}
+
+uint64_t Storage::evict_cold_cache(uint64_t count_max, uint64_t age_ns_min) {
   uint64_t count = 0;
   for (; count < count_max; count++) {
-    const SpilledObject* const record = spilled_.coldest_cache(false, is_wanted);
-    if (record == nullptr) break;
+    const SpilledObject* const record = coldest_cache(false);
+    if (record == nullptr || record->age_ns(now_ns_) < age_ns_min) break;
     evict_record(*record);
   }
   return count;
@@ -294,7 +314,7 @@ void Storage::remove_older(const ObjectId& id) {
 bool Storage::outlives(const Placement& placement) {
   const SpilledObject* const object = spilled_.find(placement.id);
   if (object == nullptr || !object->in_memory || object->ref != placement.ref) return false;
-  spilled_.left_memory(placement.id);
+  note_left_memory(placement);
   return true;
 }
 
@@ -458,7 +478,7 @@ void Storage::on_gone(const Placement& placement, Departure why) {
   if (why == Departure::kRemoved) {
     forget(placement.id);
   } else {
-    spilled_.left_memory(placement.id);
+    note_left_memory(placement);
   }
 }
 

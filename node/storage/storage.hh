@@ -177,11 +177,13 @@ class Storage : public SpillCompletions, private ChangeListener {
   // All records that are not withheld.
   const SpilledObjects& spilled() const { return spilled_; }
   // Evicts the records of the coldest cache objects that are not in memory. Returns how many.
-  uint64_t evict_cold_cache(uint64_t count_max);
+  uint64_t evict_cold_cache(uint64_t count_max, uint64_t age_ns_min = 0);
+  // For how long the first of those has been unused. Nothing: there is none.
+  std::optional<uint64_t> cold_cache_age_ns() const;
 
   // Takes no memory of the arena.
   void read_range(RangeRead read) {
-    spilled_.touch(read.copy.id);
+    spilled_.touch(read.copy.id, now_ns_);
     ranges_.read(std::move(read));
   }
   // Whether read_range() takes a range that is cut at blocks, and verifies it.
@@ -229,8 +231,8 @@ class Storage : public SpillCompletions, private ChangeListener {
   void sync_removals(const DoneCallback& done) { removal_sync_.request(done); }
   // Other nodes keep the object, so its record goes, and waiting gets pull it from them.
   void drop_record(const ObjectId& id);
-  // What storage can still take; 0 while it fails.
-  uint64_t room_bytes() const { return spiller_.is_failing() ? 0 : tier_.room_bytes(); }
+  // What storage can take of kept objects, for which cache records make way. 0 while it is broken.
+  uint64_t room_bytes() const;
   // False: a spill directory or bucket is away, and its records are unknown.
   bool are_all_open() const { return !lacks_a_store_ && tier_.are_all_open(); }
 
@@ -314,6 +316,8 @@ class Storage : public SpillCompletions, private ChangeListener {
   void uncover(const ObjectId& id);
   void remove_older(const ObjectId& id);
   uint64_t evict_cache(const SpillCopy& waiting, uint64_t bytes);
+  const SpilledObject* coldest_cache(bool in_memory) const;
+  void note_left_memory(const Placement& placement);
   void evict_record(const SpilledObject& record);
   void on_range_failed(const SpillCopy& copy, const Error& error);
   void tell_failure(const ObjectId& id, const SpillPlace& place, const Error& error);

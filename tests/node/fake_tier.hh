@@ -41,6 +41,7 @@ struct FakeTierDisk {
   // Removed ones that return with the next FakeTier of their writer: see has_lazy_removals.
   std::map<uint64_t, Record> unsynced;
   bool has_lazy_removals = false;  // a removal is durable only after sync_removals() and complete()
+  bool frees_room_late = false;    // with that, only then its room is free
   bool is_away = false;            // a FakeTier finds no record until come_back()
   uint64_t next_offset = 0;
   uint64_t capacity_bytes = UINT64_MAX;
@@ -49,6 +50,8 @@ struct FakeTierDisk {
   uint64_t used_bytes() const {
     uint64_t bytes = 0;
     for (const auto& [offset, record] : records) bytes += record.payload.size();
+    for (const auto& [offset, record] : unsynced)
+      bytes += frees_room_late ? record.payload.size() : 0;
     return bytes;
   }
   // By whom, if several nodes share it.
