@@ -92,7 +92,8 @@ struct Terms {
   bool must_store = false;
   bool must_keep = false;
   std::optional<Fingerprint> fingerprint{};  // any put of the id that matches it counts
-  // Its node stops without a drain. One that is not kept takes only free memory.
+  // Its node stops without a drain, or it is a cache object. One that is not kept takes only free
+  // memory.
   std::optional<Guest> guest{};
 
   static auto fields(auto& m) {
@@ -109,15 +110,18 @@ struct NodeState {
   uint64_t capacity_bytes = 0;   // of the largest possible object
   uint64_t free_bytes = 0;       // of memory that is free or holds clean copies
   uint64_t droppable_bytes = 0;  // of only copies that a put would drop
-  uint64_t storage_bytes = 0;    // that storage can still take
+  uint64_t storage_bytes = 0;    // that storage can take, also in place of cache records
   uint64_t stamp_ns = 0;         // the node's monotonic clock
   bool has_storage = false;
   bool is_stopping = false;  // it drains too, and has a deadline
+  // Of memory on a node with storage: cache objects without a record, and all that is being
+  // written.
+  uint64_t unstored_bytes = 0;
 
   bool is_valid() const { return domain.size() <= kDomainBytesMax; }
   static auto fields(auto& m) {
     return std::tie(m.domain, m.is_draining, m.capacity_bytes, m.free_bytes, m.droppable_bytes,
-                    m.storage_bytes, m.stamp_ns, m.has_storage, m.is_stopping);
+                    m.storage_bytes, m.stamp_ns, m.has_storage, m.is_stopping, m.unstored_bytes);
   }
   friend bool operator==(const NodeState&, const NodeState&) = default;
 };
@@ -132,10 +136,12 @@ struct Request {
   uint8_t replicas = 1;    // of this put, in case another one stands in for it
   bool may_evict = false;  // a drain's heirs may drop objects that are not kept
   Terms terms{};
+  bool is_for_any_node = false;  // the guest may also go to a node that takes no others
 
   bool is_valid() const { return replicas <= kReplicasMax; }
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.purpose, m.is_withdrawn, m.replicas, m.may_evict, m.terms);
+    return std::tie(m.id, m.origin, m.purpose, m.is_withdrawn, m.replicas, m.may_evict, m.terms,
+                    m.is_for_any_node);
   }
 };
 
@@ -180,10 +186,11 @@ struct Order {
   Version unused = 0;  // a node of release 0.2 would hide the puts below it
   uint64_t bytes = 0;  // that the new copy takes
   std::optional<directory::PutSource> source{};  // kKeepForPut
+  bool is_urgent = false;                        // the object is kept, and its node stops
 
   static auto fields(auto& m) {
     return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms, m.unused,
-                    m.bytes, m.source);
+                    m.bytes, m.source, m.is_urgent);
   }
 };
 

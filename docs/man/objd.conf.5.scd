@@ -389,8 +389,8 @@ Lists
 	from other nodes; 0 means no limit. Default: 0.
 
 *pull_bandwidth_get*, *pull_bandwidth_wait*, *pull_bandwidth_prefetch* = _SIZE_
-	The same limit for one class of pulls: those for gets and byte ranges, those for *obj_wait*() and replicated puts, and
-	those for prefetches, pushes, repairs and drains. A pull that serves several requests has the most urgent of their classes. Default: 0.
+	The same limit for one class of pulls: those for gets and byte ranges, those for *obj_wait*(), replicated puts and the
+	kept objects of a node that stops, and those for prefetches, pushes, repairs and drains. A pull that serves several requests has the most urgent of their classes. Default: 0.
 
 *heartbeat_ms* = _MILLISECONDS_
 	The interval of this node's heartbeats. Peers consider it dead after four intervals of silence. The
@@ -542,7 +542,8 @@ Lists
 
 *spill_is_ephemeral* = true | false
 	Set it if the storage ends with the node, as a pod's _emptyDir_ does. A stop then hands on all objects, stored ones
-	included and whatever *pool* says, and logs the kept ones that stay as lost. Default: false.
+	included and whatever *pool* says, and logs the kept ones that stay as lost. Cache objects move only into free memory, and
+	the rest of them are erased. Default: false.
 
 *state_directory* = _PATH_
 	An existing folder for the journal, _objd.journal_. This small file holds the state that must outlive a

@@ -13,6 +13,7 @@
 #include "node/base/location_reporter.hh"
 #include "node/members/membership.hh"
 #include "node/replicas/replication.hh"
+#include "store/extent_allocator.hh"
 
 namespace obj {
 namespace {
@@ -119,7 +120,7 @@ void Drainer::on_answer(const replication::Answer& answer) {
   if (item.origin != answer.origin || item.purpose != answer.purpose) return;
   if (item.purpose == Purpose::kTakeBack || is_gone(item)) return close(item.id, true);
   if (!item.is_optional || answer.code == AnswerCode::kSecured) progress_ns_ = timer_.now_ns();
-  const bool may_stand_in = !item.is_hashed && !(item.is_optional && stop_.makes_guests);
+  const bool may_stand_in = !item.is_hashed && !(item.is_optional && is_guest(item));
   if (answer.code == AnswerCode::kSecured) {
     note_secured(item, answer);
   } else if (answer.code == AnswerCode::kOtherPut && may_stand_in && !is_winning(item)) {
@@ -145,7 +146,7 @@ void Drainer::note_secured(const Item& item, const replication::Answer& answer) 
   const auto known = listed_.find(item.id);
   if (known == listed_.end() || item.purpose != Purpose::kDrain) return;
   known.value().is_secured = true;
-  if (is_leaving()) secured_.push_back(item.id);
+  if (is_leaving()) erasable_.push_back(item.id);
 }
 
 // Another node has put the id too, which is enough if the bytes are equal.
@@ -204,9 +205,10 @@ void Drainer::check(uint64_t now_ns) {
   }
   if (link_.is_connected()) connected_ns_ = now_ns;
   if (is_leaving()) {
-    if (!stop_.makes_guests || open_.empty() || has_urgent()) return;
+    if (open_.empty() || !has_only_spare_guests()) return;
     const uint64_t transfer_ns = open_bytes_ / open_.size() * kOptionalNsEachByte;
-    if (now_ns >= progress_ns_ + kOptionalNs + transfer_ns) give_up();
+    if (now_ns >= std::min(progress_ns_ + kOptionalNs + transfer_ns, stop_.cache_until_ns))
+      give_up();
   } else if (now_ns - std::min(now_ns, connected_ns_) >= kDisconnectedDrainNs) {
     stop(Outcome::kUnavailable, "the drain needs a leader, but " + link_.why_no_leader());
   }
@@ -234,7 +236,8 @@ bool Drainer::list_some(uint32_t& cursor, size_t count_max, bool with_secondarie
   if (parts_.storage == nullptr || stop_.makes_guests) return true;
   for (const ObjectId& id : parts_.storage->list_cold()) {
     const SpillCopy& copy = parts_.find_record(id)->copy;
-    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes, false},
+    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes, false,
+         copy.attributes.is_cache()},
         copy.attributes.is_kept());
   }
   return true;
@@ -246,7 +249,8 @@ void Drainer::add(const ObjectInfo& object) {
   add({copy.id, shape_of(copy, parts_.self).origin,
        is_primary ? Purpose::kDrain : Purpose::kDrainSecondary,
        copy.data_bytes + copy.metadata_bytes,
-       is_primary && copy.attributes->retention == Retention::kDefault},
+       is_primary && copy.attributes->retention == Retention::kDefault,
+       copy.attributes.is_cache() && !object.is_kept},
       object.is_kept);
 }
 
@@ -261,11 +265,17 @@ void Drainer::add(Item item, bool is_kept) {
     const StopTerms::Need need = stop_.need_of(item.id, is_kept);
     if (need == StopTerms::Need::kNone) return;
     item.is_optional = need == StopTerms::Need::kOptional;
+    if (item.is_cache && is_primary && !stop_.makes_guests) erasable_.push_back(item.id);
   }
   listed_.insert_or_assign(item.id, item);
-  (item.is_optional ? optional_ : queue_).push_back(item);
+  enqueue(item);
   status_.total.objects++;
   status_.total.bytes += item.bytes;
+}
+
+void Drainer::enqueue(const Item& item) {
+  if (!item.is_optional) return queue_.push_back(item);
+  optional_.insert(is_guest(item) ? optional_.end() : optional_.begin(), item);
 }
 
 void Drainer::fill_window() {
@@ -294,16 +304,23 @@ replication::Request Drainer::request_for(const Item& item) const {
   replication::Request request{
       .id = item.id, .origin = item.origin, .purpose = item.purpose, .may_evict = may_evict_};
   const auto put = parts_.held_put(item.id);
-  if (item.purpose != Purpose::kDrain || !put) return request;
   const auto info = parts_.store.look_up(item.id);
+  if (is_guest(item) && (info || item.is_cache)) {
+    // An object that is only in storage is colder than all in memory.
+    request.terms.guest = info ? link_.giver().guest_of(info->placement)
+                               : replication::Guest{.bytes = Footprint::padded(item.bytes),
+                                                    .age_ns = replication::kPoolValueMax,
+                                                    .is_cache = true,
+                                                    .giver = parts_.self.node};
+    request.is_for_any_node = !stop_.makes_guests;
+  }
+  if (item.purpose != Purpose::kDrain || !put) return request;
   request.replicas = put->attributes->replicas;
-  request.terms.must_store = stop_.has_lasting_records && parts_.find_record(item.id) != nullptr;
+  request.terms.must_store = stop_.has_lasting_records && !request.is_for_any_node &&
+                             parts_.find_record(item.id) != nullptr;
   request.terms.must_keep = put->attributes.is_kept() || (info && info->is_kept);
   if (is_leaving() && !item.is_optional) request.may_evict = true;
-  if (stop_.makes_guests && info) {
-    request.terms.guest = link_.giver().guest_of(info->placement);
-    request.terms.guest->is_kept = request.terms.must_keep;
-  }
+  if (request.terms.guest) request.terms.guest->is_kept = request.terms.must_keep;
   return request;
 }
 
@@ -425,7 +442,7 @@ void Drainer::forget_objects() {
   open_bytes_ = 0;
   queue_.clear();
   optional_.clear();
-  secured_.clear();
+  erasable_.clear();
   listed_.clear();
   listed_.rehash(0);
 }
@@ -473,7 +490,7 @@ void Drainer::on_refused_stop(Item item, const replication::Answer& answer) {
     // A long queue is pause enough before a second try.
     is_paused_ = is_paused_ || !is_first || patience == kForeverNs;
     item.is_hashed = false;
-    return (item.is_optional ? optional_ : queue_).push_back(item);
+    return enqueue(item);
   }
   count_done(item);
   if (answer.code != AnswerCode::kTooFewNodes) return;
@@ -492,6 +509,12 @@ bool Drainer::has_urgent() const {
          std::ranges::any_of(open_, [](const auto& each) { return !each.second.is_optional; });
 }
 
+// All that may still leave takes only free memory.
+bool Drainer::has_only_spare_guests() const {
+  return !has_urgent() && (optional_.empty() || is_guest(optional_.front())) &&
+         std::ranges::all_of(open_, [this](const auto& each) { return is_guest(each.second); });
+}
+
 bool Drainer::is_busy() const {
   return (link_.is_connected() && !(open_.empty() && optional_.empty())) || has_urgent();
 }
@@ -501,11 +524,12 @@ bool Drainer::is_secured(const ObjectId& id) const {
   return known != listed_.end() && known->second.is_secured && !is_gone(known->second);
 }
 
-std::optional<ObjectId> Drainer::take_secured() {
-  while (!secured_.empty()) {
-    const ObjectId id = secured_.back();
-    secured_.pop_back();
-    if (is_secured(id)) return id;
+std::optional<ObjectId> Drainer::take_erasable() {
+  while (!erasable_.empty()) {
+    const auto known = listed_.find(erasable_.back());
+    erasable_.pop_back();
+    if (known == listed_.end() || is_gone(known->second)) continue;
+    if (known->second.is_secured || known->second.is_cache) return known->first;
   }
   return std::nullopt;
 }

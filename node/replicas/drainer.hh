@@ -46,8 +46,11 @@ struct StopTerms {
   };
 
   std::function<Need(const ObjectId& id, bool is_kept)> need_of{};
-  bool makes_guests = false;  // it follows the rules of the pool
+  // All objects follow the rules of the pool. Otherwise only cache objects are guests, and those
+  // that find no free memory before `cache_until_ns` end with the node.
+  bool makes_guests = false;
   bool has_lasting_records = true;
+  uint64_t cache_until_ns = kForeverNs;
 };
 
 // Lifetime: the constructor's arguments must outlive it. `timer` must call step().
@@ -77,8 +80,8 @@ class Drainer {
   // An object may still leave.
   bool is_busy() const;
   bool is_secured(const ObjectId& id) const;
-  // Returns each primary once that other nodes have confirmed.
-  std::optional<ObjectId> take_secured();
+  // Returns each primary that other nodes have confirmed, or that ends with the node.
+  std::optional<ObjectId> take_erasable();
   // Withdraws all requests, and makes no more.
   void end();
 
@@ -95,6 +98,7 @@ class Drainer {
     replication::Purpose purpose;
     uint64_t bytes;
     bool is_droppable;       // neither kept nor a cache object
+    bool is_cache = false;
     bool is_hashed = false;  // its digest was asked for
     bool is_optional = false;
     bool is_secured = false;  // in listed_
@@ -103,6 +107,11 @@ class Drainer {
 
   bool is_running() const { return status_.stage == DrainStatus::Stage::kRunning && !has_ended_; }
   bool is_leaving() const { return stop_.need_of != nullptr; }
+  bool is_guest(const Item& item) const {
+    return stop_.makes_guests || (is_leaving() && item.is_cache);
+  }
+  void enqueue(const Item& item);
+  bool has_only_spare_guests() const;
   void check(uint64_t now_ns);
   void list_objects(bool with_secondaries);
   bool list_some(uint32_t& cursor, size_t count_max, bool with_secondaries);
@@ -137,7 +146,7 @@ class Drainer {
   bool may_evict_ = false;
   FlatMap<ObjectId, Item, SeededIdHash> listed_;
   std::deque<Item> queue_;
-  std::deque<Item> optional_;      // behind that
+  std::deque<Item> optional_;      // behind that, with the cache objects last
   std::map<ObjectId, Item> open_;  // requests without an answer
   uint64_t open_bytes_ = 0;
   // Droppable objects that heirs have copied in this round and in the one before.
@@ -149,7 +158,7 @@ class Drainer {
   uint64_t check_at_ns_ = 0;
   uint64_t connected_ns_ = 0;            // when the directory was last reachable
   std::optional<uint32_t> list_cursor_;  // a stop lists a part in each turn, to keep its lease
-  std::vector<ObjectId> secured_;
+  std::vector<ObjectId> erasable_;
   uint64_t progress_ns_ = 0;
   bool has_had_session_ = false;
   uint64_t rejoining_until_ns_ = 0;  // other nodes may be on their way back to the leader

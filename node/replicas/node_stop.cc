@@ -37,7 +37,9 @@ NodeStop::NodeStop(NodeParts& parts, ClusterParts& objects, StoredAtStop stored,
   parts_.store.listeners().add(*this);
   drainer_.leave({.need_of = std::bind_front(&NodeStop::need_of, this),
                   .makes_guests = !is_drain_,
-                  .has_lasting_records = !stored.is_ephemeral});
+                  .has_lasting_records = !stored.is_ephemeral,
+                  // The rest of the time is for erasing their records.
+                  .cache_until_ns = is_drain_ ? deadline_ns_ - stall_ns_ : kForeverNs});
 }
 
 // ---- where each object goes ---------------------------------------------------------------------
@@ -124,21 +126,22 @@ bool NodeStop::waits() const {
 }
 
 // The copies stay until now, in case an heir dies first. Only the leader would say so. A record
-// that outlived the node's membership would be withheld after the next start.
+// that outlived the node's membership would be withheld after the next start. In a drain the cache
+// objects that no node has taken go too, or their records would keep the node a member.
 // True: none is left.
 bool NodeStop::erase_secured(size_t count_max) {
   if (!objects_.replication.has_session()) return true;
   bool needs_sync = false;
   for (; count_max > 0; count_max--) {
-    const std::optional<ObjectId> next = drainer_.take_secured();
+    const std::optional<ObjectId> next = drainer_.take_erasable();
     if (!next) break;
     const ObjectId& id = *next;
+    if (drainer_.is_secured(id)) erased_++;
     needs_sync = needs_sync || parts_.find_record(id) != nullptr;
     parts_.store.withdraw(id);
     if (parts_.find_record(id) != nullptr) parts_.storage->drop_record(id);
     objects_.deletes.on_evicted(id);
     parts_.admission.wake();
-    erased_++;
   }
   has_erased_record_ = has_erased_record_ || needs_sync;
   if (needs_sync) parts_.tombstones->secure({}, [](bool) {});  // it syncs

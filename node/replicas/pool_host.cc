@@ -23,9 +23,9 @@ uint64_t plain_bytes_of(const Placement& guest) {
 
 }  // namespace
 
-replication::Vacancy PoolHost::vacancy() const {
+replication::Vacancy PoolHost::spare_room() const {
   ObjectStore& store = parts_.store;
-  if (!takes_guests_ || !parts_.admission.budget().takes_objects()) return {};
+  if (!parts_.admission.budget().takes_objects()) return {};
   const Ledger& ledger = store.ledger();
   const SpareRoom spare = store.room().spare_room();
   const uint64_t own_bytes = ledger.capacity_bytes / kOwnClientsShare;

@@ -41,7 +41,13 @@ class PoolHost : private ChangeListener {
   }
   [[nodiscard]] bool is_closed() const { return is_closed_; }
 
-  [[nodiscard]] replication::Vacancy vacancy() const;
+  [[nodiscard]] replication::Vacancy vacancy() const {
+    return takes_guests_ ? spare_room() : replication::Vacancy{};
+  }
+  // Whether the guest fits beside so many further bytes and displaces nothing, in any pool mode.
+  [[nodiscard]] bool has_free_memory(const replication::Guest& guest, uint64_t beside_bytes) const {
+    return is_within_quota(guest, 1) && guest.bytes + beside_bytes <= spare_room().free_bytes;
+  }
   // Whether the node should pull the guest.
   [[nodiscard]] replication::Fit fit(const replication::Guest& guest) const;
   // Makes the sealed copy a primary of the guest's age. It returns nothing if the node cannot take
@@ -83,6 +89,7 @@ class PoolHost : private ChangeListener {
   void on_gone(const Placement& placement, Departure why) override;
   void on_withheld_removed(ObjectRef ref) override;
   void on_relocated(const Placement& from, const Placement& to) override;
+  [[nodiscard]] replication::Vacancy spare_room() const;
   [[nodiscard]] uint64_t bytes_in_file(const Placement& guest) const;
   [[nodiscard]] bool is_within_quota(const replication::Guest& guest, uint64_t bytes) const;
 

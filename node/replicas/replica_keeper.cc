@@ -111,24 +111,34 @@ void ReplicaKeeper::keep(const replication::Order& order) {
   }
   if (!parts_.admission.budget().takes_objects()) return reply(order, Reply::kNoRoom);
   if (order.terms.guest && !order.terms.guest->is_kept) {
-    if (host.fit(*order.terms.guest) != replication::Fit::kFree)
+    // The leader has checked a vacancy already, so far from the limit an estimate is enough.
+    const replication::Guest& guest = *order.terms.guest;
+    const bool is_far =
+        link_.has_vacancy() && host.has_free_memory(guest, pulls_.size() * guest.bytes);
+    if (!is_far && !host.has_free_memory(guest, unplaced_bytes()))
       return reply(order, Reply::kNoRoom);
   } else if (host.guests().objects > 0) {
-    uint64_t needed_bytes = order.bytes;
-    for (const auto& [id, fetch] : pulls_) {
-      if (!parts_.store.look_up(id)) needed_bytes += fetch.order.bytes;
-    }
-    host.give_way(needed_bytes);
+    host.give_way(order.bytes + unplaced_bytes());
   }
   start_pull({order, now_ns(), now_ns()});
+}
+
+// Of the pulls that have no memory yet.
+uint64_t ReplicaKeeper::unplaced_bytes() const {
+  uint64_t bytes = 0;
+  for (const auto& [id, fetch] : pulls_) {
+    if (!parts_.store.look_up(id)) bytes += fetch.order.bytes;
+  }
+  return bytes;
 }
 
 void ReplicaKeeper::start_pull(const Fetch& fetch) {
   const replication::Order& order = fetch.order;
   check_timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
   pulls_.emplace(order.id, fetch).first->second.is_pulled = true;
+  const bool is_awaited = order.action == Action::kKeepForPut || order.is_urgent;
   parts_.gets->fetch_replica(
-      order.id, order.action == Action::kKeepForPut ? PullClass::kWait : PullClass::kPrefetch,
+      order.id, is_awaited ? PullClass::kWait : PullClass::kPrefetch,
       order.may_drop ? Want::Purpose::kReplica : Want::Purpose::kSparingReplica);
   // The read begins at once, and the subscription travels beside it.
   if (order.source)
@@ -182,6 +192,8 @@ void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) 
     }
     if (is_promoted && order.terms.guest && link_.host().takes_guests()) {
       link_.host().welcome(copy, *order.terms.guest);
+    } else if (is_promoted && order.terms.guest) {
+      parts_.store.uses().set_age(copy.ref, order.terms.guest->age_ns);
     }
   }
   if ((is_fetched || is_promoted) && !order.terms.guest) count_copy(order.action);

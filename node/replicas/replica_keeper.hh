@@ -60,6 +60,7 @@ class ReplicaKeeper {
   };
 
   void keep(const replication::Order& order);
+  uint64_t unplaced_bytes() const;
   void start_pull(const Fetch& fetch);
   void take_guest(const Fetch& fetch);
   void check_put(const replication::Order& order, bool is_fetched);

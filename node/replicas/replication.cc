@@ -227,12 +227,18 @@ void Replication::end_listings() {
 
 // ---- what is sent -------------------------------------------------------------------------------
 
+// The room is at least what a kept put on this node could get. It does not dip while the node
+// evicts or spills, so an order comes at once and waits here for its memory.
 replication::NodeState Replication::state() const {
   const Ledger& ledger = parts_.store.ledger();
   const bool has_storage = parts_.storage != nullptr;
   const uint64_t fixed_bytes = ledger.secondary.bytes + ledger.owner_pinned.bytes +
                                ledger.kept_in_place.bytes + host_.plain_guest_bytes();
   const uint64_t droppable_bytes = ledger.sealed.bytes - std::min(ledger.sealed.bytes, fixed_bytes);
+  const Inventory& inventory = parts_.store.inventory();
+  const uint64_t unstored_bytes =
+      has_storage ? inventory.unspilled_cache_bytes() + parts_.storage->spiller().bytes_in_flight()
+                  : 0;
   replication::NodeState state{.domain = failure_domain_,
                                .is_draining = is_draining_,
                                .capacity_bytes = ledger.capacity_bytes,
@@ -241,9 +247,10 @@ replication::NodeState Replication::state() const {
                                .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
                                .stamp_ns = told_.stamp_ns,
                                .has_storage = has_storage,
-                               .is_stopping = is_closed()};
+                               .is_stopping = is_closed(),
+                               .unstored_bytes = unstored_bytes};
   if (!parts_.admission.budget().takes_objects()) {
-    state.free_bytes = state.droppable_bytes = state.storage_bytes = 0;
+    state.free_bytes = state.droppable_bytes = state.storage_bytes = state.unstored_bytes = 0;
   }
   return state;
 }

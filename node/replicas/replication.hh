@@ -70,6 +70,8 @@ class Replication : private directory::TopicListener {
   }
   // The node is connected, and all members know the messages of pooled memory.
   bool has_pool() const;
+  // The leader hears what the node offers to guests.
+  bool has_vacancy() const { return host_.takes_guests() && has_pool(); }
   // The node drains or shuts down.
   bool is_draining() const { return is_draining_; }
   // Whether this node has handed a put of the id to another node, and a leader can say what has
@@ -129,7 +131,6 @@ class Replication : private directory::TopicListener {
   replication::NodeState state() const;
   bool is_state_due();
   void send_state();
-  bool has_vacancy() const { return host_.takes_guests() && has_pool(); }
 
   NodeParts& parts_;
   directory::DirectoryClient& directory_;

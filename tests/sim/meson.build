@@ -34,6 +34,7 @@ gtest_programs += {
     'whole_replaced_reads',
     'whole_reports',
     'whole_returns',
+    'whole_room',
     'whole_scopes',
     'whole_deletes',
     'whole_losses',

@@ -52,6 +52,30 @@ class Site {
 
   void hang_pulls_from(uint32_t number) { node(number).freeze_reads(true); }
 
+  // Cache objects fill the node's memory and its disk, which takes so many.
+  void fill_with_cache(uint32_t number, FakeTierDisk& its_disk, uint32_t records) {
+    its_disk.capacity_bytes = records * kBytes;
+    its_disk.has_lazy_removals = its_disk.frees_room_late = true;
+    EXPECT_EQ(fill(number, 1000 * number, records + (2 * kRoom), kCache), records + (2 * kRoom));
+    cluster.run_ms(500);
+    EXPECT_GT(its_disk.records.size(), records * 3 / 4);
+  }
+  // The node's disk works only once in each period.
+  void slow_down_disk(uint32_t number, uint64_t period_ms) {
+    cluster.after_step = [this, number, period_ms] {
+      if (!cluster.has(number)) return;
+      const bool works = cluster.now_ns() / kMs % period_ms == 0;
+      node(number).disk_completions_max = works ? SIZE_MAX : 0;
+      node(number).tier->refuses_removals = !works;
+    };
+  }
+  uint32_t held(uint32_t number, uint32_t first, uint32_t count) {
+    uint32_t found = 0;
+    for (uint32_t id = first; id < first + count; id++)
+      found += node(number).holds(whole_id(id)) ? 1U : 0U;
+    return found;
+  }
+
   uint32_t begin_create(uint32_t number, uint32_t id, const Attributes& attributes,
                         size_t bytes = kBytes) {
     return node(number).ask(op::Create{whole_id(id), bytes, 0, timeout_ms,

@@ -406,7 +406,10 @@ class RecordedCluster {
   }
 
   static bool refuses_copies(WholeNode& node) {
-    return node.parts().is_draining() || node.store.ledger().free_bytes == 0;
+    const ObjectStore& store = node.store;
+    const bool can_spill = node.storage && node.storage->room_bytes() > 0 &&
+                           store.inventory().recency().size(Worth::kOnlyCopy) > 0;
+    return node.parts().is_draining() || (store.room().room_for_copies() == 0 && !can_spill);
   }
   void observe_stops() {
     NodeSet takers = 0;

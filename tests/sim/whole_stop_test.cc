@@ -285,6 +285,80 @@ TEST_F(Stop, prefers_a_node_that_takes_guests_to_a_jobs_node) {
   EXPECT_EQ(on_node(3, 8), 8U);
 }
 
+TEST_F(Stop, kept_objects_ignore_the_bandwidth_of_prefetches) {
+  start({pooled(), pooled(), with_disk(disk)});
+  ASSERT_EQ(fill(1, 0, 8, kKept) + fill(3, 8, 8, kKept), 16U);
+  for (const uint32_t heir : {2U, 3U}) {
+    node(heir).objects.driver.manager().set_pull_bandwidth(PullClass::kPrefetch, 512,
+                                                           cluster.now_ns());
+  }
+  EXPECT_LT(ms_to_stop(1), kAtOnceMs);
+  node(3).begin_stop(20'000, {.is_ephemeral = true});
+  EXPECT_LT(ms_to_stop(3), kAtOnceMs);
+  EXPECT_EQ(on_node(2, 16), 16U);
+}
+
+// ---- cache objects ------------------------------------------------------------------------------
+
+class CacheAtStop : public Stop, public testing::WithParamInterface<PoolMode> {
+ protected:
+  static constexpr uint32_t kHot = 16;
+
+  // Node 1 has 96 cache objects, most of them only in storage. Node 2 has newer ones.
+  void start_with_cache(FakeTierDisk* heirs_disk = nullptr) {
+    disk.has_lazy_removals = true;
+    WholeNodeOptions options = with_disk(disk);
+    options.pool = PoolMode::kOff;
+    start({options});
+    ASSERT_EQ(fill(1, 0, 96, kCache), 96U);
+    options = pooled(kRoom, GetParam());
+    options.disk = heirs_disk;
+    start({options});
+    ASSERT_EQ(fill(2, 200, kHot, kCache), kHot);
+  }
+  void expect_gone_without_harm() {
+    EXPECT_EQ(present(200, kHot), kHot);
+    EXPECT_TRUE(disk.records.empty() && disk.unsynced.empty());
+    EXPECT_FALSE(is_member(1));
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Heir, CacheAtStop, testing::Values(PoolMode::kOn, PoolMode::kOff));
+
+TEST_P(CacheAtStop, takes_only_free_memory_and_is_the_first_to_leave_it) {
+  start_with_cache();
+  node(1).begin_stop(20'000, {.others = true, .is_ephemeral = true});
+  EXPECT_LT(ms_to_stop(1), 500U);
+  expect_gone_without_harm();
+  EXPECT_EQ(present(0, 96), kRoom - 2 - kHot);
+  ASSERT_EQ(fill(2, 300, kRoom - kHot - 2, kCache), kRoom - kHot - 2);
+  EXPECT_EQ(present(200, kHot), kHot);
+}
+
+TEST_P(CacheAtStop, of_a_draining_node_fills_no_disk) {
+  start_with_cache(&other_disk_);
+  node(1).ask(op::Drain{session::DrainAction::kStart, 0});
+  cluster.stop_node(1);
+  expect_gone_without_harm();
+  EXPECT_TRUE(other_disk_.records.empty());
+}
+
+TEST_P(CacheAtStop, leaves_the_free_memory_to_other_objects) {
+  start_with_cache();
+  ASSERT_EQ(fill(1, 100, 6, kPlain) + fill(1, 106, 6, kKept), 12U);
+  node(1).begin_stop(20'000, {.is_ephemeral = true});
+  cluster.stop_node(1);
+  expect_gone_without_harm();
+  EXPECT_EQ(present(100, 12), 12U);
+}
+
+TEST_P(CacheAtStop, that_cannot_be_fetched_is_erased_before_the_deadline) {
+  start_with_cache();
+  hang_pulls_from(1);
+  node(1).begin_stop(1000, {.is_ephemeral = true});
+  EXPECT_LT(ms_to_stop(1), 1000U);
+  expect_gone_without_harm();
+}
+
 // ---- waiting ------------------------------------------------------------------------------------
 
 TEST_F(Stop, waits_for_a_leader_and_for_its_members_to_join) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/server/replicas/orders.hh"
 
+#include <algorithm>
 #include <utility>
 
 namespace obj::replication {
@@ -39,8 +40,13 @@ void Orders::send(const Job& job, SentOrder& order,
   order.done_ns = kForeverNs;
   Terms terms = job.terms;
   terms.must_store &= state_.has_storage(order.node);
-  state_.host.send(order.node, Order{job.id, job.origin, order.number, order.action, order.may_drop,
-                                     job.surplus_stamp_ns, terms, 0, order.promised_bytes, source});
+  const bool is_urgent =
+      terms.must_keep && std::ranges::any_of(job.waiters, [&](const Waiter& each) {
+        return each.number == job.served && state_.members.at(each.node).state.is_stopping;
+      });
+  state_.host.send(order.node,
+                   Order{job.id, job.origin, order.number, order.action, order.may_drop,
+                         job.surplus_stamp_ns, terms, 0, order.promised_bytes, source, is_urgent});
 }
 
 void Orders::end_promise(SentOrder& order) {

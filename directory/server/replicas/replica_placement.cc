@@ -15,20 +15,21 @@ int64_t capped(uint64_t bytes) { return static_cast<int64_t>(std::min(bytes, uin
 bool has_room(const Member& member, const Constraints& constraints, uint64_t promised_bytes,
               bool may_drop) {
   const NodeState& state = member.state;
-  if (constraints.guest != nullptr && !constraints.guest->is_kept) {
+  if (constraints.guest != nullptr && !constraints.guest->is_kept && member.vacancy) {
     return constraints.may_copy && capped(constraints.guest->bytes) + capped(promised_bytes) <=
-                                       capped(member.vacancy.value_or(Vacancy{}).free_bytes);
+                                       capped(member.vacancy->free_bytes);
   }
   int64_t room = capped(state.storage_bytes) - capped(promised_bytes);
   if (constraints.storing != Storing::kRequired) {
-    room += capped(state.free_bytes) + (may_drop ? capped(state.droppable_bytes) : 0);
+    room += capped(state.free_bytes) + capped(state.unstored_bytes) +
+            (may_drop ? capped(state.droppable_bytes) : 0);
   }
   return constraints.may_copy && constraints.put.bytes <= state.capacity_bytes &&
          capped(constraints.put.bytes) <= room;
 }
 
 bool is_candidate(NodeId node, const Member& member, const Constraints& constraints) {
-  if (constraints.guest != nullptr && !member.vacancy && !has(constraints.put.primaries, node) &&
+  if (constraints.needs_host && !member.vacancy && !has(constraints.put.primaries, node) &&
       !has(constraints.put.rivals, node)) {
     return false;
   }

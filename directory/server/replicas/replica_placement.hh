@@ -114,7 +114,8 @@ struct Constraints {
   bool may_drop = true;             // only copies that are not kept may make room
   bool takes_rivals = false;        // a rival's put counts as a primary copy
   bool prefers_hosts = false;       // a node that takes no guests may be a job's, and end soon
-  const Guest* guest = nullptr;     // not null: a new primary needs a node that takes guests
+  bool needs_host = false;          // a new primary needs a node that takes guests
+  const Guest* guest = nullptr;     // one that is not kept takes only free memory
 };
 
 struct Target {

@@ -115,6 +115,7 @@ void Requests::secure(Job& job, const PutView& put, const Waiter& waiter) {
   constraints.may_drop = waiter.is_put() || request.may_evict;
   constraints.prefers_hosts = is_stop;
   if (request.terms.guest && !put.is_managed()) constraints.guest = &*request.terms.guest;
+  constraints.needs_host = constraints.guest != nullptr && !request.is_for_any_node;
   // A copy of the shown put is of no use once that has turned out to differ.
   constraints.may_copy = request.origin == put.origin || refuser(job, Reply::kOtherPut) == kNoNode;
   if (takers >= wanted) orders_.place(job, constraints, wanted, action);
