@@ -77,8 +77,22 @@ struct RoomNotice {
   // one has been unused for so long.
   std::optional<uint64_t> cache_age_ns{};
   uint32_t allowance = 0;  // with that and kFull: the puts that a node without any may still take
+  // The objects that each node with cold ones should drop. 0: the directory takes no RoomAnswer.
+  uint32_t quota = 0;
+  uint64_t age_ns = 0;  // as cache_age_ns when that is not set, for all objects that may be dropped
 
-  static auto fields(auto& m) { return std::tie(m.pressure, m.cache_age_ns, m.allowance); }
+  static auto fields(auto& m) {
+    return std::tie(m.pressure, m.cache_age_ns, m.allowance, m.quota, m.age_ns);
+  }
+};
+
+// A node's answer to each notice: for how long the coldest objects that it may drop have been
+// unused.
+struct RoomAnswer {
+  uint64_t cache_age_ns = 0;
+  uint64_t age_ns = 0;
+
+  static auto fields(auto& m) { return std::tie(m.cache_age_ns, m.age_ns); }
 };
 
 }  // namespace obj::directory

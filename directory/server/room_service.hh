@@ -5,7 +5,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <set>
+#include <map>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -22,8 +23,8 @@ namespace obj::directory {
 // Only nodes can drop objects or refuse puts, so it tells them of the pressure. If the table still
 // grows to the ceiling, it takes no further objects.
 //
-// Only nodes know when their objects were used. So the notices name an age, which halves for as
-// long as the pressure lasts, and the nodes with the coldest cache objects are the first to obey.
+// Only nodes know when their objects were used. They answer each notice with the age of their
+// coldest ones, and the next notice asks only for objects that are nearly as old as the oldest.
 //
 // Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
 class RoomService : public DirectoryService, private ObjectObserver {
@@ -33,10 +34,18 @@ class RoomService : public DirectoryService, private ObjectObserver {
     state_.holdings().add_observer(*this);
   }
 
-  bool on_message(NodeId /*from*/, std::span<const std::byte> /*message*/) override {
-    return false;
+  bool on_message(NodeId from, std::span<const std::byte> message) override {
+    const auto answer = decode_record<RoomAnswer>(message);
+    const auto node = connected_.find(from);
+    if (answer && node != connected_.end()) node->second = Heard{*answer, state_.now_ns()};
+    return answer.has_value();
   }
-  void on_connected(const NodeRef& node) override { connected_.insert(node.node); }
+  // The first answer shows that the node gives any, however late a later one is.
+  void on_connected(const NodeRef& node) override {
+    connected_[node.node].reset();
+    if (state_.options().memory_limit == nullptr) return;
+    nodes_.send(node.node, Topic::kRoom, encode_record(RoomNotice{.quota = 1}).bytes());
+  }
   void on_disconnected(NodeId node) override { connected_.erase(node); }
   void step(uint64_t now_ns) override {
     const uint32_t objects = state_.objects();
@@ -49,12 +58,17 @@ class RoomService : public DirectoryService, private ObjectObserver {
     told_ = pressure;
     repeat_at_ns_ = pressure == Pressure::kNone ? kForeverNs : now_ns + kRepeatNs;
     if (pressure != Pressure::kNone && now_ns >= aged_ns_ + kRepeatNs) on_pressure(now_ns);
-    const ByteWriter notice = encode_record(notice_of(pressure));
-    for (const NodeId node : connected_) nodes_.send(node, Topic::kRoom, notice.bytes());
+    const ByteWriter notice = encode_record(notice_of(pressure, now_ns));
+    for (const auto& [node, heard] : connected_) nodes_.send(node, Topic::kRoom, notice.bytes());
   }
   [[nodiscard]] uint64_t next_deadline_ns() const override { return repeat_at_ns_; }
 
  private:
+  struct Heard {
+    RoomAnswer answer;
+    uint64_t at_ns;
+  };
+
   static constexpr uint64_t kRepeatNs = 100'000'000;
   // Fewer cache copies than this part of the objects may all be pinned, and would free little.
   static constexpr uint64_t kCacheShare = 64;
@@ -65,7 +79,8 @@ class RoomService : public DirectoryService, private ObjectObserver {
     if (change.kind == ChangeKind::kRemoved) cache_copies_--;
   }
 
-  // After a pause, the search starts a step above where it has ended.
+  // Older nodes give no answer, so their age is searched for by halving. After a
+  // pause, the search starts a step above where it has ended.
   void on_pressure(uint64_t now_ns) {
     const uint64_t pause_ns = now_ns - std::exchange(aged_ns_, now_ns);
     age_ns_ = pause_ns > 2 * kRepeatNs ? std::min(2 * age_ns_ + pause_ns, now_ns) : age_ns_ / 2;
@@ -77,18 +92,36 @@ class RoomService : public DirectoryService, private ObjectObserver {
          {"mend", "raise memory_limit of objdir, or of the node that runs the directory"}});
   }
 
+  // Three quarters of the greatest age that the node's objects can have by now. A node that is slow
+  // to answer thus keeps the others from dropping warmer objects in its place.
+  [[nodiscard]] uint64_t age_for(const std::optional<Heard>& heard, bool is_cache,
+                                 uint64_t now_ns) const {
+    if (!heard) return age_ns_;
+    const uint64_t age_ns = is_cache ? heard->answer.cache_age_ns : heard->answer.age_ns;
+    return (age_ns / 4 + (now_ns - std::min(now_ns, heard->at_ns)) / 4) * 3;
+  }
+
   // The allowances of all nodes add up to a part of the room between kFull and the ceiling.
-  [[nodiscard]] RoomNotice notice_of(Pressure pressure) const {
+  [[nodiscard]] RoomNotice notice_of(Pressure pressure, uint64_t now_ns) const {
     const uint64_t share = state_.objects() / kCacheShare;
-    if (pressure == Pressure::kNone || cache_copies_ <= share) return {pressure};
+    const bool is_cache = cache_copies_ > share;
+    uint64_t age_ns = 0;
+    for (const auto& [node, heard] : connected_)
+      age_ns = std::max(age_ns, age_for(heard, is_cache, now_ns));
+    uint64_t cold_nodes = 0;
+    for (const auto& [node, heard] : connected_) {
+      if (age_for(heard, is_cache, now_ns) >= age_ns / 4 * 3) cold_nodes++;
+    }
+    const auto quota = static_cast<uint32_t>(share / std::max<uint64_t>(cold_nodes, 1) + 1);
+    if (!is_cache) return {.pressure = pressure, .quota = quota, .age_ns = age_ns};
     const uint64_t allowance = headroom_.is_at_ceiling() ? 0 : share / (connected_.size() + 1);
-    return {pressure, age_ns_, static_cast<uint32_t>(allowance)};
+    return {pressure, age_ns, static_cast<uint32_t>(allowance), quota};
   }
 
   DirectoryState& state_;
   NodeChannel& nodes_;
   Headroom headroom_;
-  std::set<NodeId> connected_;
+  std::map<NodeId, std::optional<Heard>> connected_;
   Pressure told_ = Pressure::kNone;
   uint64_t repeat_at_ns_ = kForeverNs;
   uint64_t cache_copies_ = 0;

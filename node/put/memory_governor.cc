@@ -15,7 +15,7 @@ namespace {
 
 // One scan of the pins serves so many.
 constexpr uint32_t kGovernorBatch = 256;
-// Each notice of a directory costs a node this share of its objects.
+// Each notice of a directory costs a node with cold objects at least this share of its objects.
 constexpr uint64_t kNoticeShare = 64;
 constexpr uint64_t kNoticeLifeNs = 1'000'000'000;
 
@@ -114,6 +114,7 @@ bool MemoryGovernor::on_topic_message(size_t directory, std::span<const std::byt
   const auto notice = decode_record<directory::RoomNotice>(message);
   if (!notice) return false;
   on_notice(directory, *notice);
+  if (notice->quota > 0) answer(directory);
   if (notice->pressure == Pressure::kFull) return true;
   // Without new reports, no node would find the objects that the directory had no room for.
   directory::DirectoryClient& client = parts_.cluster->directory;
@@ -122,47 +123,81 @@ bool MemoryGovernor::on_topic_message(size_t directory, std::span<const std::byt
   return true;
 }
 
-// As evict(), but for a directory that has cache objects to lose, only those and pulled copies go.
-// A node with storage never drops others.
+void MemoryGovernor::answer(size_t directory) {
+  const auto age_ns = [this](bool is_cache_only) {
+    const Coldest coldest = find_coldest(is_cache_only, UINT64_MAX, 1);
+    return coldest.is_hidden ? 0 : coldest.age_ns.value_or(0);
+  };
+  const ByteWriter message = encode_record(directory::RoomAnswer{age_ns(true), age_ns(false)});
+  parts_.cluster->directory.send(directory, directory::Topic::kRoom, message.bytes());
+}
+
+// When its cold objects are gone, a node must only keep a full directory from growing. That costs a
+// node with few objects few of them.
 bool MemoryGovernor::make_way(uint64_t objects) {
-  if (!is_for_cache_only_ || objects >= headroom_.high_from() || parts_.storage != nullptr) {
-    return evict();
-  }
+  if (objects >= headroom_.high_from()) return evict();
   if (parts_.store.table().moving()) return true;  // it ends within a few steps
-  constexpr uint64_t kLooksMax = 16 * uint64_t{kGovernorBatch};
-  std::vector<ObjectRef> victims;
-  parts_.store.room().visit_coldest(Shelf::kEvictable, kLooksMax, [&](const ColdObject& cold) {
-    const Placement& each = cold.placement;
-    if (each.role == CopyRole::kPrimary && each.attributes->retention != Retention::kCache) {
-      return false;
-    }
-    if (!cold.is_pinned) victims.push_back(each.ref);
-    return victims.size() < kGovernorBatch;
-  });
-  if (victims.empty()) return false;
-  parts_.store.room().evict(victims);
-  parts_.admission.wake();
-  counters_.evicted_objects += victims.size();
+  const uint64_t excess = objects - std::min(objects, directory_allows_);
+  const uint64_t count = std::max(excess, objects / kGovernorBatch + 1);
+  if (evict_for_directory(std::min<uint64_t>(count, kGovernorBatch))) return true;
+  if (std::exchange(age_ns_min_, 0) == 0) return false;
+  directory_allows_ = is_directory_full_ ? objects + 1 : UINT64_MAX;
   return true;
 }
 
-// Nothing: the node has none. One that is only in storage counts as the coldest of all.
-std::optional<uint64_t> MemoryGovernor::coldest_cache_age_ns() {
+bool MemoryGovernor::evict_for_directory(uint64_t count_max) {
+  Storage* const storage = parts_.storage;
+  uint64_t evicted = storage != nullptr ? storage->evict_cold_cache(count_max, age_ns_min_) : 0;
+  if (evicted == 0) {
+    const Coldest coldest = find_coldest(is_for_cache_only_, age_ns_min_, count_max);
+    if (coldest.is_hidden) return coldest.age_ns >= age_ns_min_ && evict();
+    if (coldest.victims.empty()) return false;
+    parts_.store.room().evict(coldest.victims);
+    parts_.admission.wake();
+    evicted = coldest.victims.size();
+  }
+  counters_.evicted_objects += evicted;
+  return true;
+}
+
+// Pulled copies count as cache objects. A node with storage never drops others.
+MemoryGovernor::Coldest MemoryGovernor::find_coldest(bool is_cache_only, uint64_t age_ns_min,
+                                                     uint64_t count_max) {
+  constexpr uint64_t kLooksMax = 1 << 16;  // a few milliseconds
+  constexpr uint64_t kCandidatesMax = 16 * uint64_t{kGovernorBatch};
+  ObjectStore& store = parts_.store;
   const Storage* const storage = parts_.storage;
-  if (storage != nullptr && storage->spilled().cache_bytes(false) > 0) return UINT64_MAX;
-  ArenaRoom& room = parts_.store.room();
-  const bool has_recorded = storage != nullptr && storage->spilled().cache_bytes(true) > 0;
-  if (!has_recorded && !room.has_unrecorded_droppable()) return std::nullopt;
-  const SpareRoom spare = room.spare_room();
-  return std::max(spare.clean.age_ns, storage != nullptr ? spare.only_copies.age_ns : 0);
+  Coldest found{.age_ns = storage != nullptr ? storage->cold_cache_age_ns() : std::nullopt};
+  if (storage != nullptr && storage->spilled().cache_bytes(true) == 0 &&
+      !store.room().has_unrecorded_droppable()) {
+    return found;
+  }
+  uint64_t looks = 0;
+  uint64_t candidates = 0;
+  store.room().visit_coldest(Shelf::kEvictable, kLooksMax, [&](const ColdObject& cold) {
+    const Placement& each = cold.placement;
+    const uint64_t age_ns = store.uses().age_ns(each.ref).value_or(0);
+    if (++looks == kLooksMax && !found.age_ns) found = {.age_ns = age_ns, .is_hidden = true};
+    const bool is_cache = each.role == CopyRole::kSecondary || each.attributes.is_cache();
+    if (!is_cache && (is_cache_only || storage != nullptr)) return storage != nullptr;
+    if (cold.is_pinned) return true;
+    found.age_ns = std::max(found.age_ns.value_or(0), age_ns);
+    if (age_ns >= age_ns_min) found.victims.push_back(each.ref);
+    return found.victims.size() < count_max && ++candidates < kCandidatesMax;
+  });
+  return found;
 }
 
 // The number of objects that this node may have until the next notice.
 uint64_t MemoryGovernor::allowed_by(const directory::RoomNotice& notice) {
   const uint64_t count = objects();
-  if (!notice.cache_age_ns) return count - count / kNoticeShare;
-  const std::optional<uint64_t> age_ns = coldest_cache_age_ns();
-  if (age_ns >= notice.cache_age_ns) return count - (count + kNoticeShare - 1) / kNoticeShare;
+  is_for_cache_only_ = notice.cache_age_ns.has_value();
+  age_ns_min_ = notice.cache_age_ns.value_or(notice.age_ns);
+  const std::optional<uint64_t> age_ns = find_coldest(is_for_cache_only_, age_ns_min_, 1).age_ns;
+  if (age_ns >= age_ns_min_) {
+    return count - std::min(count, std::max<uint64_t>(count / kNoticeShare + 1, notice.quota));
+  }
+  age_ns_min_ = 0;
   if (notice.pressure != Pressure::kFull) return UINT64_MAX;
   return age_ns ? count : count + notice.allowance;
 }
@@ -173,7 +208,6 @@ void MemoryGovernor::on_notice(size_t directory, const directory::RoomNotice& no
   } else {
     notices_.insert_or_assign(directory, Notice{notice.pressure, parts_.now_ns + kNoticeLifeNs});
     directory_allows_ = allowed_by(notice);
-    is_for_cache_only_ = notice.cache_age_ns.has_value();
     timer_.wake();
   }
   review_notices();

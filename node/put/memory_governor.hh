@@ -9,6 +9,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "base/loop/timer_queue.hh"
 #include "base/memory_limit.hh"
@@ -63,8 +64,17 @@ class MemoryGovernor : private directory::TopicListener {
     uint64_t until_ns;
   };
 
-  [[nodiscard]] std::optional<uint64_t> coldest_cache_age_ns();
+  // What the node may drop for a directory.
+  struct Coldest {
+    std::optional<uint64_t> age_ns{};  // nothing: it has no such object
+    std::vector<ObjectRef> victims{};  // in memory, and old enough
+    bool is_hidden = false;  // behind too many stored objects, of which the age is that of the last
+  };
+
+  [[nodiscard]] Coldest find_coldest(bool is_cache_only, uint64_t age_ns_min, uint64_t count_max);
   [[nodiscard]] uint64_t allowed_by(const directory::RoomNotice& notice);
+  void answer(size_t directory);
+  bool evict_for_directory(uint64_t count_max);
   bool make_way(uint64_t objects);
 
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
@@ -79,6 +89,7 @@ class MemoryGovernor : private directory::TopicListener {
   MemoryLimit* limit_ = nullptr;
   Headroom headroom_{nullptr};
   bool is_for_cache_only_ = false;          // the last notice
+  uint64_t age_ns_min_ = 0;                 // of the objects that go for it
   std::map<size_t, Notice> notices_;        // by directory; none has Pressure::kNone
   uint64_t directory_allows_ = UINT64_MAX;  // objects on this node
   bool is_directory_full_ = false;

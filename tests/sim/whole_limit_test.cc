@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <span>
 #include <string>
 
 #include "base/fields.hh"
@@ -22,6 +23,7 @@ constexpr uint64_t kObjectBytes = 4096;
 // Objects below the mark, and below the limit.
 constexpr uint32_t kFitting = 6144;
 constexpr uint32_t kMost = 8192;
+constexpr uint32_t kHot = 600;
 
 class WholeLimit : public testing::Test {
  protected:
@@ -68,6 +70,33 @@ class WholeLimit : public testing::Test {
     uint32_t count = 0;
     for (uint32_t id = first; id < end; id++) count += node.holds(whole_id(id)) ? 1U : 0U;
     return count;
+  }
+  // Node 1 streams objects that nobody reads, while the 600 objects of `hot` are used between its
+  // bursts. The directory is under pressure for most of that time.
+  void expect_hot_objects_stay(WholeNode& hot, Retention retention, uint64_t pause_ms = 0) {
+    WholeNode& stream = cluster_.node(1);
+    cluster_.step_ns = 1'000'000;
+    ASSERT_EQ(fill(hot, 0, kHot, retention), kHot);
+    for (uint32_t id = 1000; id < 10'000; id += 200) {
+      ASSERT_EQ(fill(stream, id, id + 200, retention), id + 200) << last_.detail;
+      stream.freeze(pause_ms > 0);
+      cluster_.run_ms(pause_ms);
+      stream.freeze(false);
+      cluster_.run_ms(20);
+      for (uint32_t used = 0; used < kHot; used++) use(hot, used);
+    }
+    EXPECT_EQ(held(hot, 0, kHot), kHot);
+    EXPECT_LT(held(stream, 1000, 10'000), kMost - kHot);
+    EXPECT_EQ(held(stream, 7000, 10'000), 3000U);
+    EXPECT_EQ(stream.objects.directory.reports_refused(), 0U);
+  }
+  void use(WholeNode& node, uint32_t id) {
+    if (const auto object = node.store.look_up(whole_id(id))) {
+      node.store.uses().refresh(object->placement.ref);
+    } else if (node.holds(whole_id(id))) {
+      EXPECT_EQ(await(node, op::Get{whole_id(id), 1000, 0}).completion.outcome, Outcome::kOk);
+      node.release(0);
+    }
   }
   void expect_cache_makes_way(WholeNode& node) {
     limit(node);
@@ -156,6 +185,40 @@ TEST_F(WholeLimit, a_full_directory_costs_the_coldest_cache_objects_of_the_clust
   EXPECT_LT(held(cold, 1000, 5000), 3600U);
 }
 
+TEST_F(WholeLimit, lasting_pressure_costs_no_hot_plain_object) {
+  limit_directory();
+  start(1);
+  expect_hot_objects_stay(start(2), Retention::kDefault);
+}
+
+TEST_F(WholeLimit, no_hot_object_goes_for_a_node_that_is_slow_to_drop_its_cold_ones) {
+  limit_directory();
+  start(1);
+  expect_hot_objects_stay(start(2), Retention::kCache, 400);
+}
+
+TEST_F(WholeLimit, hot_cache_records_stay_beside_old_objects_that_are_stored) {
+  limit_directory();
+  start(1);
+  WholeNode& hot = cluster_.start_node(2, {.arena_bytes = 32 << 10, .slots = 1024, .disk = &disk_});
+  ASSERT_TRUE(cluster_.settle());
+  ASSERT_EQ(fill(hot, 20'000, 20'050, Retention::kDefault), 20'050U);
+  expect_hot_objects_stay(hot, Retention::kCache);
+  EXPECT_GT(hot.storage->spilled().cache_bytes(false), 0U);
+}
+
+TEST_F(WholeLimit, a_node_drops_its_few_cold_objects_and_none_of_its_hot_ones) {
+  limit_directory();
+  start(1);
+  WholeNode& hot = start(2);
+  ASSERT_EQ(fill(hot, 20'000, 20'010, Retention::kCache), 20'010U);
+  ASSERT_EQ(await(hot, op::Get{whole_id(20'000), 1000, 1}).completion.outcome, Outcome::kOk);
+  cluster_.step_ns = 100'000'000;
+  cluster_.run_ms(60'000);
+  expect_hot_objects_stay(hot, Retention::kCache);
+  EXPECT_EQ(held(hot, 20'000, 20'010), 1U) << "the one with a view";
+}
+
 TEST_F(WholeLimit, what_the_directory_refused_at_its_ceiling_is_reported_again) {
   limit_directory();
   WholeNode& node = start(1);
@@ -187,8 +250,12 @@ std::string bytes_of(const Record& record) {
 
 TEST(LimitMessages, golden) {
   using namespace std::string_literals;
-  EXPECT_EQ(bytes_of(directory::RoomNotice{Pressure::kFull, 3, 4}),
-            "\16\0\2\1\3\0\0\0\0\0\0\0\4\0\0\0"s);
+  EXPECT_EQ(bytes_of(directory::RoomNotice{Pressure::kFull, 3, 4, 5, 6}),
+            "\32\0\2\1\3\0\0\0\0\0\0\0\4\0\0\0\5\0\0\0\6\0\0\0\0\0\0\0"s);
+  const std::string older = "\16\0\2\1\3\0\0\0\0\0\0\0\4\0\0\0"s;
+  EXPECT_EQ(bytes_of(decode_record<directory::RoomNotice>(std::as_bytes(std::span(older))).value()),
+            bytes_of(directory::RoomNotice{Pressure::kFull, 3, 4}));
+  EXPECT_EQ(bytes_of(directory::RoomAnswer{1, 2}), "\20\0\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0"s);
   const std::string cursor = "\17\0"s + std::string(15, '\0');
   EXPECT_EQ(bytes_of(ListQuery{.delimiter = "/"}), "\32\0\0"s + cursor + "\1\0\0\0\0\1\0/"s);
 }
