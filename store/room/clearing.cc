@@ -173,7 +173,8 @@ void Clearing::add_to_long_stretch(Victims& victims) {
 }
 
 // A stretch grows until there is a place of the right alignment in it. What lies beside that place
-// may stay after all, even if it is what the stretch started at.
+// may stay after all. A clean seed goes anyway, or each later search would start there again, and
+// evict its neighbours however warm they are.
 void Clearing::spare_outside(uint64_t start, uint64_t size_bytes, Victims& victims) {
   const uint64_t end = start + ExtentAllocator::extent_bytes(size_bytes);
   if (!long_stretch_.is_empty()) {
@@ -184,8 +185,12 @@ void Clearing::spare_outside(uint64_t start, uint64_t size_bytes, Victims& victi
   const auto is_outside = [=](const ObjectEntry* entry) {
     return entry->end() <= start || entry->offset >= end;
   };
+  const auto may_stay = [&](const ObjectEntry* entry) {
+    return is_outside(entry) &&
+           (worth_ != Worth::kClean || inventory_.slot_of(*entry) != seed_slot_);
+  };
   // If all are, the place itself is being evicted already; the caller still counts on a victim.
-  if (!std::ranges::all_of(victims, is_outside)) std::erase_if(victims, is_outside);
+  if (!std::ranges::all_of(victims, is_outside)) std::erase_if(victims, may_stay);
 }
 
 }  // namespace obj

@@ -370,7 +370,22 @@ TEST(Eviction, spares_what_lies_beside_an_aligned_place) {
   for (const uint64_t number : {100u, 4u}) test.store.find_sealed(numbered_id(number));
   // Now 5 is the coldest, in the middle of a page.
   test.put(101, 4 * kKiB);
-  EXPECT_EQ(test.missing(), (Numbers{0, 1, 2, 3, 8, 9, 10, 11}));
+  EXPECT_EQ(test.missing(), (Numbers{0, 1, 2, 3, 5, 8, 9, 10, 11}));
+}
+
+TEST(Eviction, a_small_cold_object_does_not_cost_its_neighbours_again_and_again) {
+  constexpr uint64_t kLarge = 64 * kKiB;
+  TestStore test(64, 8 * kLarge);
+  for (uint64_t number = 0; number < 8; number++) {
+    test.put(number, kLarge - kKiB, CopyRole::kSecondary);
+  }
+  test.put(50, kKiB, CopyRole::kSecondary);  // in the rest of a page
+  for (uint64_t number = 0; number < 8; number++) test.store.find_sealed(numbered_id(number));
+  for (uint64_t number = 100; number < 108; number++) {
+    test.put(number, kLarge - kKiB, CopyRole::kSecondary);
+  }
+  EXPECT_FALSE(test.has(50));
+  for (uint64_t number = 100; number < 108; number++) EXPECT_TRUE(test.has(number)) << number;
 }
 
 TEST(Eviction, takes_neighbours_when_uses_follow_addresses) {
