@@ -84,6 +84,34 @@ TEST_F(DecisionFile, of_release_0_2_keeps_its_members_and_what_they_owe) {
             directory::Tombstone::of_put(object_id_from_name("held"), 1798578412671553538));
 }
 
+TEST_F(DecisionFile, of_release_0_4_keeps_its_lost_members_and_their_log) {
+  const char* const folder = std::getenv("RELEASE_0_4");
+  ASSERT_NE(folder, nullptr) << "RELEASE_0_4 names tests/directory/release_0_4";
+  fs::copy_file(fs::path(folder) / "objdir.decisions", a_ + "/objd.decisions");
+  restart({a_});
+  directory::Decisions decisions(*store_);
+  while (!decisions.advance(1)) {
+    ASSERT_EQ(store_->error(), "");
+    reactor_.run_before(store_->next_deadline_ns());
+  }
+  const auto members = decisions.load<directory::MemberRecord>(directory::DecisionTable::kMembers);
+  EXPECT_EQ(members.size(), 4U);
+  for (const auto& member : members) {
+    const directory::MemberRecord wanted{.node = member.node,
+                                         .is_absent = member.node > 2,
+                                         .is_lost = member.node > 2,
+                                         .is_written_off = member.node == 4,
+                                         .owes_log = member.node == 3,
+                                         .features = member.features,
+                                         .log_cursor = member.log_cursor};
+    EXPECT_EQ(member, wanted) << "node " << member.node;
+  }
+  directory::Removals removals(decisions, 1);
+  removals.on_epoch();
+  EXPECT_EQ(removals.owed_count(), 1U);
+  EXPECT_TRUE(removals.is_owed(object_id_from_name("second")));
+}
+
 TEST_F(DecisionFile, gives_no_lease_until_its_folder_is_back) {
   restart({a_});
   decide(1);

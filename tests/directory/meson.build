@@ -33,6 +33,9 @@ gtest_programs += {
   'dependencies': directory_host_dep,
   'options': {'suite': 'unit', 'timeout': 120},
   'options_of': {
-    'file_decision_store': with_threads + {'env': {'RELEASE_0_2': meson.current_source_dir() / 'release_0_2'}},
+    'file_decision_store': with_threads + {'env': {
+      'RELEASE_0_2': meson.current_source_dir() / 'release_0_2',
+      'RELEASE_0_4': meson.current_source_dir() / 'release_0_4',
+    }},
   },
 }
