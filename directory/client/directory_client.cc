@@ -374,16 +374,19 @@ void DirectoryClient::end_delete(const ObjectId& id) {
 // A pull that runs already goes on: it subscribes, so the leader's orders reach it.
 void DirectoryClient::set_absent(NodeId node, bool is_absent) {
   if (is_absent && absent_.insert(node).second) owner_.on_absent(node);
-  if (is_absent || absent_.erase(node) == 0) return;
-  subscriptions_.for_each([&](const ObjectId& id, const Located& located) {
-    const auto is_there = [node](const Location& each) { return each.node.node == node; };
-    if (std::ranges::any_of(located.copies, is_there) && !is_deleting(id))
-      tell_locations(id, located);
-  });
+  if (!is_absent && absent_.erase(node) > 0) tell_locations_on({node});
 }
 
 void DirectoryClient::forget_absences() {
-  while (!absent_.empty()) set_absent(*absent_.begin(), false);
+  if (!absent_.empty()) tell_locations_on(std::exchange(absent_, {}));
+}
+
+void DirectoryClient::tell_locations_on(const std::set<NodeId>& nodes) {
+  subscriptions_.for_each([&](const ObjectId& id, const Located& located) {
+    const auto is_there = [&](const Location& each) { return nodes.contains(each.node.node); };
+    if (std::ranges::any_of(located.copies, is_there) && !is_deleting(id))
+      tell_locations(id, located);
+  });
 }
 
 bool DirectoryClient::has_copies(const ObjectId& id) const {

@@ -297,6 +297,7 @@ class DirectoryClient : public MessageHandler {
   void time_new_put();
   bool has_copies(const ObjectId& id) const;
   void tell_locations(const ObjectId& id, const Located& located);
+  void tell_locations_on(const std::set<NodeId>& nodes);
   uint64_t subscriptions_due_ns() const {
     if (subscription_in_flight_ || (holds_leaving_ && !subscriptions_.can_join()))
       return kForeverNs;
