@@ -436,8 +436,9 @@ void ScopeCoordinator::announce_stored() {
     announced_++;
     announce(outbox_.front());
   }
-  if (!is_for_all || nodes_.size() <= kFreeNodes) return;
-  announce_at_ns_ = awake_ns_ + (10 * kCostNsEachNode * (nodes_.size() - kFreeNodes));
+  const size_t connected = with_mail_.size();
+  if (!is_for_all || connected <= kFreeNodes) return;
+  announce_at_ns_ = awake_ns_ + (10 * kCostNsEachNode * (connected - kFreeNodes));
 }
 
 void ScopeCoordinator::announce(const Announcement& announcement) {
