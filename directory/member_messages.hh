@@ -34,12 +34,13 @@ inline constexpr size_t kListMax = 1024;
 struct Hello {
   uint64_t store = 0;  // the decision store of which it last was a member; 0: none
   bool has_records = false;
-  bool has_standby = false;  // it can look objects up without the leader
-  StoreMark mark{};          // the last one that it has heard
-  bool has_puts = false;     // that no leader has confirmed
+  bool has_standby = false;   // it can look objects up without the leader
+  StoreMark mark{};           // the last one that it has heard
+  bool has_puts = false;      // that no leader has confirmed
+  bool was_admitted = false;  // this process, by any leader
 
   static auto fields(auto& m) {
-    return std::tie(m.store, m.has_records, m.has_standby, m.mark, m.has_puts);
+    return std::tie(m.store, m.has_records, m.has_standby, m.mark, m.has_puts, m.was_admitted);
   }
 };
 
@@ -125,9 +126,10 @@ using ToLeader = std::variant<Hello, Ready, Flushed, FlushWanted, Ping, Goodbye,
 
 // The node forgets which members were absent.
 struct Welcome {
-  Version clock = 0;  // the leader's, after the Hello had arrived
+  Version clock = 0;              // the leader's, after the Hello had arrived
+  bool answers_goodbyes = false;  // up to release 0.4, a leader answers only those that leave
 
-  static auto fields(auto& m) { return std::tie(m.clock); }
+  static auto fields(auto& m) { return std::tie(m.clock, m.answers_goodbyes); }
 };
 
 // An absent member may hold deleted objects, so no node reads from it.
@@ -155,7 +157,7 @@ struct Flush {
   static auto fields(auto& m) { return std::tie(m.round); }
 };
 
-// Answers a Goodbye that leaves.
+// Answers a Goodbye when the store has it.
 struct Left {
   static auto fields(auto& /*m*/) { return std::tie(); }
 };

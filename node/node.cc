@@ -768,9 +768,8 @@ void Node::say_goodbye(NodeStop& stop) {
   }
   const bool is_leaving = stop.say_goodbye();
   turn_cluster(0);
+  turn_cluster_until([&] { return !objects.membership.is_saying_goodbye(); });
   if (!is_leaving) return;
-  turn_cluster_until(
-      [&] { return objects.membership.has_left() || !objects.directory.has_leader(); });
   if (objects.membership.has_left()) return log::info("left_cluster");
   log::info("leave_unconfirmed",
             {{"note", "no leader has confirmed that this node has left"},

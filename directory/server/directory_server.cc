@@ -91,7 +91,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   auto& claims = add_service<ClaimService>(Topic::kClaims, losses_->missing(), members, *deletes_,
                                            *commits_, *rivals_);
   add_service<ProgressService>(Topic::kProgress);
-  if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom);
+  if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom, members);
   auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
   auto& staging = add_service<CommitService>(
       Topic::kCommits, CommitService::Parts{members, claims, replicas, *commits_, *rivals_});
@@ -541,8 +541,8 @@ bool DirectoryServer::take(Peer& peer, const wire::NodeList& message) {
   return true;
 }
 
-// A node that has left, or was forgotten, is no longer missed. Its entry stays for the nodes that
-// ask whether it is dead. Only the leader knows the members.
+// A node that has left, or is a former member, is no longer missed. Its entry stays for the nodes
+// that ask whether it is dead. Only the leader knows the members.
 bool DirectoryServer::is_listed(const NodeAnswer& node) const {
   return node.status != NodeStatus::kDead || !state_.is_leading() ||
          state_.members().is_member(node.info.node.node);

@@ -38,7 +38,7 @@ class DirectoryService {
   // An epoch has begun or ended, and all connections with it. The service drops what it has
   // decided, and loads its table if DirectoryState::decisions() has an epoch.
   virtual void on_epoch() {}
-  // The member has left or was forgotten, so it owes nothing any more.
+  // The member has left or has become a former one, so it owes nothing any more.
   virtual void on_member_removed(NodeId /*node*/) {}
   // The node subscribes to the locations of these objects, and hears of them after this call.
   virtual void on_subscribed(NodeId /*node*/, std::span<const ObjectId> /*ids*/) {}

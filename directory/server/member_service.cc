@@ -7,6 +7,7 @@
 #include "base/clock.hh"
 #include "base/fields.hh"
 #include "base/log.hh"
+#include "base/memory_limit.hh"
 
 namespace obj::directory {
 
@@ -17,6 +18,7 @@ void MemberService::on_epoch() {
   may_lack_cursors_ = true;
   queues_.clear();
   rounds_ = {};
+  absences_.on_epoch();
   links_.clear();
   pending_.clear();
   removed_.clear();
@@ -25,6 +27,10 @@ void MemberService::on_epoch() {
   needed_round_ = absence_change_ = inherited_until_ns_ = told_owed_ = 0;
   for (const MemberRecord& record :
        state_.decisions().load<MemberRecord>(DecisionTable::kMembers)) {
+    if (record.former_since != 0) {
+      members_.add_former(record);
+      continue;
+    }
     members_.change(record.node, [&](Members::Entry& entry) {
       entry.record = record;
       entry.absent_since_ns = state_.now_ns();
@@ -102,11 +108,18 @@ uint64_t MemberService::owe_unreported(const Tombstone& tombstone) {
 
 // Returns the store's change, or 0 if nobody was written off.
 uint64_t MemberService::limit_removals() {
+  uint64_t removals_max = state_.options().tombstones_max;
+  if (const MemoryLimit* const limit = state_.options().memory_limit) {
+    const uint64_t quarter_bytes = limit->limit_bytes() - limit->mark_bytes();
+    removals_max = std::min(removals_max, quarter_bytes / kRemovalBytes);
+  }
   uint64_t change = 0;
-  while (removals_.owed_count() > state_.options().tombstones_max) {
+  while (removals_.owed_count() > removals_max) {
     const NodeId debtor = removals_.greatest_debtor();
     if (debtor == kNoNode) break;
-    change = std::max(change, write_off(debtor, "it owes more removals than tombstones_max"));
+    change = std::max(
+        change,
+        write_off(debtor, "it owes more removals than tombstones_max, or than fit memory_limit"));
   }
   return change;
 }
@@ -125,6 +138,7 @@ uint64_t MemberService::write_off(NodeId node, const char* why) {
   const uint64_t change = update(node, [](Members::Entry& entry) {
     entry.record.is_written_off = true;
     entry.record.owes_log = false;
+    entry.record.retained_ms = 0;
   });
   absence_change_ = std::max(absence_change_, change);
   removals_.settle_all(node);
@@ -148,14 +162,16 @@ bool MemberService::on_message(NodeId from, std::span<const std::byte> message) 
 }
 
 void MemberService::take(NodeId from, const membership::Hello& hello) {
-  const bool is_new = !members_.is_member(from);
-  if (is_new && members_.all().size() >= kMembersMax) {
+  const bool is_new = !members_.is_member(from) && !members_.former().contains(from);
+  if (is_new && !make_room_for_member()) {
     return state_.expel(from, "too many members; remove dead ones with objctl forget");
   }
+  const bool may_start_cluster = !hello.was_admitted && !members_.hears_those_who_stay();
+  const uint64_t voided = may_start_cluster ? void_goodbyes() : 0;
   has_standby_ = has_standby_ || hello.has_standby;
   const bool is_of_this_store = hello.store == state_.decisions().epoch()->store;
   if (hello.store != 0 && !is_of_this_store) has_lost_store_ = true;
-  // It has left or was forgotten, so nobody knows which deletes it has missed.
+  // It has left, or its record is gone, so nobody knows which deletes it has missed.
   const bool was_removed = is_new && (is_of_this_store || (hello.store == hello.mark.store &&
                                                            state_.history().contains(hello.mark)));
   Link& link = links_[from];
@@ -169,7 +185,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   const bool has_missed = link.is_stranger && (!has_all_removals() || !removals_.recent().empty());
   const uint64_t change = update(from, [&](Members::Entry& entry) {
     entry.stage = MemberStage::kOwing;
-    entry.is_stopping = false;
+    entry.is_stopping = entry.record.has_stopped = false;
     entry.joined_at = state_.clock().now();
     entry.record.features = events_.features_of(from);
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
@@ -177,18 +193,41 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   });
   queues_.open(from);
   link.notices_told = notices_.size();
-  tell(from, membership::Welcome{members_.find(from)->joined_at});
+  tell(from, membership::Welcome{members_.find(from)->joined_at, true});
   tell(from, membership::Owed{told_owed_});
   for (const NodeId node : members_.absent()) tell(from, membership::Absence{node, true});
+  // One that is only cut off still serves what has been deleted since.
+  for (const auto& [node, record] : members_.former()) tell(from, membership::Absence{node, true});
   queue_missed_removals(from, link);
   link.incarnation = state_.node(from).info.node.incarnation;
   link.has_records = hello.has_records;
   link.orders = queues_.find(from)->end();
-  link.change = std::max(link.change, change);
+  link.change = std::max({link.change, change, voided});
   link.ping = link.applied = 0;
   link.moved_ns = state_.now_ns();
   pending_.insert(from);
   count_unaccounted();
+}
+
+// The oldest former member gives way. Returns false if there is none.
+bool MemberService::make_room_for_member() {
+  const auto& former = members_.former();
+  if (members_.all().size() + former.size() < state_.options().members_max) return true;
+  if (former.empty()) return false;
+  const auto since = [](const auto& each) { return each.second.former_since; };
+  remove(std::ranges::min_element(former, {}, since)->first);
+  return true;
+}
+
+// If the cluster has stopped as a whole, those who return first must not outvote the others.
+// Returns the store's change, or 0.
+uint64_t MemberService::void_goodbyes() {
+  uint64_t change = 0;
+  for (const auto& [node, entry] : members_.all()) {
+    if (!entry.record.has_stopped) continue;
+    change = update(node, [](Members::Entry& changed) { changed.record.has_stopped = false; });
+  }
+  return change;
 }
 
 // The recent removals also reach what the member put or pulled and could not report.
@@ -271,7 +310,7 @@ void MemberService::take(NodeId from, const membership::Ready& ready) {
   update(from, [&](Members::Entry& entry) {
     entry.stage = std::max(stage, MemberStage::kClearing);
     entry.are_copies_known = !ready.has_hidden_copies;
-    entry.held = decltype(entry.held)(0, entry.held.hash_function());
+    entry.free_held();
   });
   if (stage != MemberStage::kListing) return;
   links_.at(from).orders = queues_.find(from)->end();
@@ -319,6 +358,7 @@ void MemberService::admit(NodeId node, Link& link) {
   update(node, [](Members::Entry& entry) {
     entry.stage = MemberStage::kPresent;
     entry.record.is_absent = entry.record.is_lost = false;
+    entry.record.retained_ms = 0;
   });
   link.may_have_missed = false;
   link.heard_of = removals_.last_number();
@@ -332,7 +372,7 @@ void MemberService::take(NodeId from, const membership::Inherited& page) {
   }
   for (const membership::InheritedMember& member : page.members) {
     const Members::Entry* const known = members_.find(member.node);
-    if (known == nullptr ? members_.all().size() >= kMembersMax : known->is_linked()) continue;
+    if (known == nullptr ? !make_room_for_member() : known->is_linked()) continue;
     update(member.node, [&](Members::Entry& entry) {
       entry.record.is_written_off = entry.record.is_written_off || member.is_written_off;
     });
@@ -430,7 +470,9 @@ void MemberService::take(NodeId from, const membership::Goodbye& goodbye) {
   log::info(goodbye.is_leaving ? "member_left" : "member_stopped", {{"node", from}});
   members_.note_stopping(from);
   mark_absent(from);
-  if (goodbye.is_leaving) replies_.push_back({from, membership::Left{}, remove(from)});
+  const auto stop = [](Members::Entry& entry) { entry.record.has_stopped = !entry.record.is_lost; };
+  const uint64_t change = goodbye.is_leaving ? remove(from) : update(from, stop);
+  replies_.push_back({from, membership::Left{}, change});
 }
 
 void MemberService::take(NodeId from, const membership::Restarting& /*restarting*/) {
@@ -442,13 +484,15 @@ void MemberService::take(NodeId from, const membership::Restarting& /*restarting
 void MemberService::take(NodeId from, const membership::Forget& forget) {
   using enum membership::Forgotten::Outcome;
   membership::Forgotten answer{.cookie = forget.cookie};
+  const auto former = members_.former().find(forget.node);
+  const bool was_written_off = former != members_.former().end() && !former->second.is_forgotten;
   uint64_t change = 0;
   if (state_.is_alive(forget.node)) {
     answer.outcome = kAlive;
-  } else if (members_.is_member(forget.node)) {
+  } else if (members_.is_member(forget.node) || was_written_off) {
     log::warn("member_forgotten", {{"node", forget.node}, {"by", from}});
     mark_absent(forget.node);
-    change = remove(forget.node);
+    change = make_former(forget.node, true);
     state_.forget_node(forget.node);
   } else if (!state_.forget_node(forget.node)) {
     answer.outcome = kUnknown;
@@ -456,14 +500,35 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
   replies_.push_back({from, answer, change});
 }
 
-// The nodes go on refusing it as a source until it is admitted again, or they join anew.
-// REQUIRES: it is absent and away.
-uint64_t MemberService::remove(NodeId node) {
+// The record makes it doubt all its objects if it returns, also without its journal. A leader of
+// release 0.4 takes it for a member that is lost and written off.
+uint64_t MemberService::make_former(NodeId node, bool is_forgotten) {
+  return remove(node, MemberRecord{.node = node,
+                                   .is_absent = true,
+                                   .is_lost = true,
+                                   .is_written_off = true,
+                                   .features = members_.find(node)->record.features,
+                                   .former_since = state_.clock().stamp(),
+                                   .is_forgotten = is_forgotten});
+}
+
+// The nodes go on refusing it as a source until it is admitted again. Without a `former` record,
+// they also stop when they join anew, or when very many others have left.
+// REQUIRES: it is absent and away, or a former member.
+uint64_t MemberService::remove(NodeId node, const std::optional<MemberRecord>& former) {
   state_.set_known_absentee(node, false);
   members_.erase(node);
   links_.erase(node);
-  removed_.insert(node);
-  absence_change_ = state_.decisions().erase(DecisionTable::kMembers, decision_key(node));
+  if (former) {
+    members_.add_former(*former);
+    absence_change_ = state_.decisions().put(DecisionTable::kMembers, decision_key(node), *former);
+  } else {
+    if (removed_.size() >= state_.options().members_max) {
+      tell_all(membership::Absence{removed_.extract(removed_.begin()).value(), false});
+    }
+    removed_.insert(node);
+    absence_change_ = state_.decisions().erase(DecisionTable::kMembers, decision_key(node));
+  }
   removals_.settle_all(node);
   removals_.set_cursor(node, std::nullopt);
   count_unaccounted();
@@ -471,10 +536,25 @@ uint64_t MemberService::remove(NodeId node) {
   return absence_change_;
 }
 
+bool MemberService::forget_lost_copies() {
+  bool has_freed = false;
+  for (const NodeId node : std::set(members_.holding())) {
+    const Members::Entry& entry = *members_.find(node);
+    if (entry.is_linked() || (!entry.record.is_lost && !state_.is_lost(node))) continue;
+    update(node, [](Members::Entry& changed) {
+      changed.are_copies_known = false;
+      changed.free_held();
+    });
+    has_freed = true;
+  }
+  return has_freed;
+}
+
 // ---- steps --------------------------------------------------------------------------------------
 
 void MemberService::step(uint64_t now_ns) {
   if (!state_.is_leading()) return;
+  absences_.advance();
   if (now_ns >= maintain_ns_) maintain();
   std::erase_if(pending_, [this](NodeId node) { return advance(node, links_.at(node)); });
   std::erase_if(replies_, [this](Reply& reply) {
@@ -517,7 +597,12 @@ void MemberService::maintain() {
   const uint64_t now_ns = state_.now_ns();
   const uint64_t pause_ns = members_.all().size() * kPauseNsEach;
   maintain_ns_ = now_ns + std::max(kMaintainEveryNs, pause_ns);
-  for (const auto& [node, entry] : members_.all()) review(node, entry);
+  run_retention();
+  for (auto next = members_.all().begin(); next != members_.all().end();) {
+    const auto& [node, entry] = *next++;
+    review(node, entry);
+  }
+  if (members_.holding().size() > std::max(kHoldingMin, members_.linked())) forget_lost_copies();
   removals_.trim_log();
   // Long enough for a late report, and for a member whose silence has not been noticed yet.
   const uint64_t keep_ns = 4 * to_ns(state_.options().lease_ms);
@@ -533,6 +618,22 @@ void MemberService::maintain() {
   count_unaccounted();
 }
 
+// The retention does not run for a member that still counts and has missed nothing.
+void MemberService::run_retention() {
+  const uint64_t part_ms = absences_.take_part_ms();
+  if (part_ms == 0) return;
+  for (const auto& [node, entry] : members_.all()) {
+    const MemberRecord& record = entry.record;
+    const bool runs = record.is_lost || record.owes_log || removals_.owed().contains(node);
+    if (!runs || entry.is_linked() || !record.is_absent || record.is_written_off) continue;
+    update(node, [part_ms](Members::Entry& changed) { changed.record.retained_ms += part_ms; });
+    if (absences_.has_expired(record)) {
+      write_off(node, "it has been absent for tombstone_retention_s");
+    }
+  }
+}
+
+// It may remove the member.
 void MemberService::review(NodeId node, const Members::Entry& entry) {
   const uint64_t now_ns = state_.now_ns();
   const uint64_t away_ns = now_ns - entry.absent_since_ns;
@@ -545,12 +646,15 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
     if (may_come || now_ns < inherited_until_ns_) return;
     log::warn("member_absent", {{"node", node}, {"why", "it has not joined this leader"}});
     mark_absent(node);
-  } else if (!entry.record.is_lost && state_.is_lost(node) && members_.hears_majority()) {
-    update(node, [](Members::Entry& changed) { changed.record.is_lost = true; });
-  } else if (!entry.record.is_written_off &&
-             (entry.record.owes_log || removals_.owed().contains(node)) &&
-             away_ns / to_ns(1000) >= options.tombstone_retention_s) {
-    write_off(node, "it has been absent for tombstone_retention_s");
+  } else if (!entry.record.is_lost) {
+    const bool is_silent = state_.is_lost(node) && members_.hears_majority();
+    if (!is_silent && !absences_.is_outvoted(entry)) return;
+    update(node, [](Members::Entry& changed) {
+      changed.record.is_lost = true;
+      changed.record.has_stopped = false;
+    });
+  } else if (entry.record.is_written_off && !state_.is_alive(node)) {
+    make_former(node, false);
   }
 }
 
@@ -601,7 +705,7 @@ void MemberService::spread_notices() {
     link.notices_told = 0;
   }
   notices_.clear();
-  notices_ns_ = state_.now_ns() + links_.size() * kPauseNsEach;
+  notices_ns_ = state_.now_ns() + members_.linked() * kPauseNsEach;
 }
 
 void MemberService::send_mail() {

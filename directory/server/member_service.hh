@@ -8,6 +8,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <utility>
@@ -15,6 +16,7 @@
 
 #include "base/clock.hh"
 #include "directory/member_messages.hh"
+#include "directory/server/absence_clock.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/flush_rounds.hh"
 #include "directory/server/members.hh"
@@ -78,6 +80,10 @@ class MemberService : public DirectoryService {
   // The table lacks puts that the node counts as confirmed, so a repeated removal could hit them.
   void on_refused(NodeId node);
 
+  // Frees the lists of what lost members have held, whose copies are then unknown. Returns false
+  // if there was none.
+  bool forget_lost_copies();
+
   // DirectoryService.
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void on_connected(const NodeRef& node) override { on_disconnected(node.node); }
@@ -87,7 +93,10 @@ class MemberService : public DirectoryService {
   uint64_t next_deadline_ns() const override;
 
  private:
-  static constexpr size_t kMembersMax = size_t{1} << 16;
+  // A delete looks into the list of each silent member. A cluster of any size affords so many.
+  static constexpr size_t kHoldingMin = 64;
+  // What a stored removal takes in the leader and in its decision store's memory.
+  static constexpr uint64_t kRemovalBytes = 400;
   static constexpr uint64_t kMaintainEveryNs = 50'000'000;
   // Work for all members pauses this long for each, so that a large cluster does it in batches.
   static constexpr uint64_t kPauseNsEach = 20'000;
@@ -139,13 +148,17 @@ class MemberService : public DirectoryService {
   Tombstone spare_survivors(Tombstone tombstone, bool is_of_this_epoch);
   void mark_absent(NodeId node);
   void unlink(NodeId node);
-  uint64_t remove(NodeId node);
+  uint64_t remove(NodeId node, const std::optional<MemberRecord>& former = std::nullopt);
+  uint64_t make_former(NodeId node, bool is_forgotten);
+  bool make_room_for_member();
+  uint64_t void_goodbyes();
   uint64_t write_off(NodeId node, const char* why);
   uint64_t limit_removals();
   bool advance(NodeId node, Link& link);
   void admit(NodeId node, Link& link);
   void maintain();
   void review(NodeId node, const Members::Entry& entry);
+  void run_retention();
   void expel_if_stalled(NodeId node, Link& link);
   void count_unaccounted();
   void tell(NodeId node, const membership::ToNode& message);
@@ -161,6 +174,7 @@ class MemberService : public DirectoryService {
   const Events events_;
   OrderQueues queues_;
   FlushRounds rounds_;
+  AbsenceClock absences_{state_};
   std::map<NodeId, Link> links_;
   std::set<NodeId> pending_;  // whose links wait for something
   std::set<NodeId> removed_;  // in this epoch, so the nodes still take them for absent

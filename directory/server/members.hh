@@ -6,6 +6,8 @@
 //     ^-----------------'-------------------'-----------------'--------------------'
 //                             the connection ends: the member is absent
 //
+// A member that is lost and written off, or forgotten, is a former member until its next Hello.
+//
 // See docs/internals/leader.md.
 #pragma once
 
@@ -30,16 +32,20 @@ namespace obj::directory {
 struct MemberRecord {
   NodeId node = kNoNode;
   bool is_absent = false;       // deletes do not wait for it, and no node reads from it
-  bool is_lost = false;         // while more than half were heard, so it no longer counts
+  bool is_lost = false;         // it no longer counts in majorities
   bool is_written_off = false;  // no removals are stored for it
   bool owes_log = false;        // the removals in the shared log, from the number `log_cursor` on
   uint64_t features = 0;        // of kDirectoryProtocol, when it last joined
   uint64_t log_cursor = 0;
+  bool has_stopped = false;   // it has said goodbye, and those who stay may outvote it
+  uint64_t retained_ms = 0;   // how much of tombstone_retention_s has passed
+  Version former_since = 0;   // 0: it is no former member
+  bool is_forgotten = false;  // by the operator
 
   bool is_valid() const { return node != kNoNode; }
   static auto fields(auto& m) {
     return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_log, m.features,
-                    m.log_cursor);
+                    m.log_cursor, m.has_stopped, m.retained_ms, m.former_since, m.is_forgotten);
   }
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
@@ -67,8 +73,14 @@ class Members {
     // Deletes wait for it, and it has not listed its copies.
     bool is_joining() const { return is_awaited() && stage < MemberStage::kClearing; }
 
+    bool is_counted() const { return is_linked() || !record.is_lost; }
+    bool is_staying() const {
+      return is_linked() ? !is_stopping : !record.is_lost && !record.has_stopped;
+    }
+
     // The table does not show all that it holds, or it is not present.
     bool is_unsynced() const { return stage != MemberStage::kPresent || !are_copies_known; }
+    void free_held() { held = decltype(held)(0, held.hash_function()); }
 
     MemberRecord record;
     MemberStage stage = MemberStage::kAway;
@@ -84,6 +96,10 @@ class Members {
   const std::set<NodeId>& absent() const { return absent_; }
   // The members whose copies are not all known.
   const std::set<NodeId>& unreported() const { return unreported_; }
+  // The unsynced members that may have something in `held`.
+  const std::set<NodeId>& holding() const { return holding_; }
+  // No other call of this class knows them, and they are no members.
+  const std::map<NodeId, MemberRecord>& former() const { return former_; }
   bool is_any_unsynced() const {
     return !absent_.empty() || !unreported_.empty() || !linked_unsynced_.empty();
   }
@@ -108,6 +124,9 @@ class Members {
   // These two leave out the members that are lost. Both are true if no member is left.
   bool hears_majority() const { return counted_ == 0 || 2 * heard_ > counted_; }
   bool hears_half() const { return 2 * heard_ >= counted_; }
+  // More than half, and so at least one, of the members that neither stop nor have stopped.
+  bool hears_those_who_stay() const { return 2 * (heard_ - stopping_) > staying_; }
+  size_t linked() const { return heard_; }
   bool is_any_expected() const { return expected_ > 0; }
   bool is_any_joining() const { return joining_ > 0; }
   bool is_any_linked() const { return heard_ > 0; }
@@ -119,16 +138,22 @@ class Members {
     change(node, [](Entry& entry) { entry.is_stopping = true; });
   }
 
-  // Adds the member if it is new.
+  // Adds the member if it is new. A former member gets its record back.
   template <class Change>
   void change(NodeId node, Change&& apply) {
     const auto [place, is_new] = entries_.try_emplace(node);
     Entry& entry = place->second;
     if (!is_new) uncount(entry);
+    if (const auto former = former_.extract(node); !former.empty()) {
+      entry.record = former.mapped();
+      entry.record.former_since = 0;
+      entry.record.is_forgotten = false;
+    }
     entry.record.node = node;
     apply(entry);
     if (entry.is_linked()) heard_++;
-    if (entry.is_linked() || !entry.record.is_lost) counted_++;
+    if (entry.is_counted()) counted_++;
+    if (entry.is_staying()) staying_++;
     if (entry.is_expected()) expected_++;
     if (entry.is_joining()) joining_++;
     if (entry.is_linked() && entry.is_stopping) stopping_++;
@@ -140,7 +165,10 @@ class Members {
   void erase(NodeId node) {
     const auto entry = entries_.extract(node);
     if (!entry.empty()) uncount(entry.mapped());
+    former_.erase(node);
   }
+  // REQUIRES: the node is no member.
+  void add_former(const MemberRecord& record) { former_[record.node] = record; }
 
   void note_held(NodeId node, const ObjectId& id, Held put) {
     const auto found = entries_.find(node);
@@ -177,7 +205,8 @@ class Members {
  private:
   void uncount(const Entry& entry) {
     if (entry.is_linked()) heard_--;
-    if (entry.is_linked() || !entry.record.is_lost) counted_--;
+    if (entry.is_counted()) counted_--;
+    if (entry.is_staying()) staying_--;
     if (entry.is_expected()) expected_--;
     if (entry.is_joining()) joining_--;
     if (entry.is_linked() && entry.is_stopping) stopping_--;
@@ -187,12 +216,14 @@ class Members {
   }
 
   std::map<NodeId, Entry> entries_;
+  std::map<NodeId, MemberRecord> former_;
   std::set<NodeId> absent_;
   std::set<NodeId> unreported_;
   std::set<NodeId> linked_unsynced_;
-  std::set<NodeId> holding_;  // the unsynced ones that may have something in `held`
+  std::set<NodeId> holding_;
   size_t heard_ = 0;
   size_t counted_ = 0;
+  size_t staying_ = 0;
   size_t expected_ = 0;
   size_t joining_ = 0;
   size_t stopping_ = 0;

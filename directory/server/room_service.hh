@@ -14,6 +14,7 @@
 #include "base/log.hh"
 #include "base/memory_limit.hh"
 #include "directory/server/directory_service.hh"
+#include "directory/server/member_service.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/server/table/object_observer.hh"
 #include "directory/topic.hh"
@@ -29,8 +30,8 @@ namespace obj::directory {
 // Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
 class RoomService : public DirectoryService, private ObjectObserver {
  public:
-  RoomService(DirectoryState& state, NodeChannel& nodes)
-      : state_(state), nodes_(nodes), headroom_(state.options().memory_limit) {
+  RoomService(DirectoryState& state, NodeChannel& nodes, MemberService& members)
+      : state_(state), nodes_(nodes), members_(members), headroom_(state.options().memory_limit) {
     state_.holdings().add_observer(*this);
   }
 
@@ -50,6 +51,7 @@ class RoomService : public DirectoryService, private ObjectObserver {
   void step(uint64_t now_ns) override {
     const uint32_t objects = state_.objects();
     if (headroom_.is_due(objects, now_ns)) {
+      shed_lost_members();
       headroom_.measure(objects, now_ns);
       state_.set_takes_objects(!headroom_.is_at_ceiling());
     }
@@ -72,6 +74,13 @@ class RoomService : public DirectoryService, private ObjectObserver {
   static constexpr uint64_t kRepeatNs = 100'000'000;
   // Fewer cache copies than this part of the objects may all be pinned, and would free little.
   static constexpr uint64_t kCacheShare = 64;
+
+  // What the leader knows of lost members goes before any object of a living node.
+  void shed_lost_members() {
+    const MemoryLimit& limit = *state_.options().memory_limit;
+    if (state_.members().holding().empty() || limit.used_bytes() <= limit.mark_bytes()) return;
+    if (members_.forget_lost_copies()) limit.trim();
+  }
 
   void on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) override {
     if (change.shape.attributes->retention != Retention::kCache) return;
@@ -120,6 +129,7 @@ class RoomService : public DirectoryService, private ObjectObserver {
 
   DirectoryState& state_;
   NodeChannel& nodes_;
+  MemberService& members_;
   Headroom headroom_;
   std::map<NodeId, std::optional<Heard>> connected_;
   Pressure told_ = Pressure::kNone;

@@ -63,7 +63,7 @@ struct DirectoryFigures {
 struct Health {
   static constexpr size_t kNamedNodesMax = 32;
 
-  uint32_t nodes_absent = 0;           // members; a node that left or was forgotten is none
+  uint32_t nodes_absent = 0;           // members; a former one or one that left is none
   std::vector<NodeId> absent_nodes{};  // the first of them
   uint64_t missing_objects = 0;        // kept ones
   uint64_t lost_objects = 0;

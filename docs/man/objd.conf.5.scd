@@ -230,8 +230,9 @@ Lists
 	key may be in the first file. Default: empty, no certificate.
 
 *tombstone_retention_s* = _SECONDS_
-	For the directory that this objd runs: how long it keeps a delete that an absent node has missed. It keeps
-	at most a million. Only the time for which it runs counts. Default: 604800, which is 7 days.
+	For the directory that this objd runs: how long it keeps a lost node as a member, with the deletes that
+	the node misses. It keeps at most a million, and fewer if they would take more than a quarter of its memory.
+	Only the time for which a leader and a node run counts. Default: 604800, which is 7 days.
 
 *unconfirmed_objects* = withhold | serve | drop
 	What this node does with objects that may have been deleted while it was away. After a restart, a node of

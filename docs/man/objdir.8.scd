@@ -89,12 +89,13 @@ the file, and the file overrides the default.
 	As in *objd.conf*(5). objdir also waits this long after its start. Default 10.
 
 *--tombstone-retention-s* _SECONDS_
-	How long objdir keeps a delete that an absent node has missed. A node that returns later withholds the objects that
+	How long objdir keeps a lost node as a member, with the deletes that the node misses. A node that returns later withholds the objects that
 	no other node has; see *unconfirmed_objects* in *objd.conf*(5). Default 604800, which is 7 days.
 
 *--tombstones-max* _N_
 	The maximum number of such deletes. Beyond it, objdir gives up those of the node that has missed the most, with the
-	same result for that node. Default 1000000.
+	same result for that node. It keeps fewer if they would take more than a quarter of its memory, at 400 bytes each.
+	Default 1000000.
 
 *--nodes-max* _N_
 	The maximum number of live nodes. Default and maximum 16384. Each needs four of the limit of open files, and

@@ -103,7 +103,8 @@ void Membership::greet() {
                          .has_records = had_records_ && !was_admitted_,
                          .has_standby = directory_.replicas().size() > 1,
                          .mark = directory_.mark(),
-                         .has_puts = !puts_.empty() || puts_.has_new()});
+                         .has_puts = !puts_.empty() || puts_.has_new(),
+                         .was_admitted = was_admitted_});
 }
 
 void Membership::take(const membership::More& /*more*/) {
@@ -114,6 +115,7 @@ void Membership::take(const membership::Welcome& welcome) {
   if (stage_ != Stage::kGreeting) return;
   stage_ = Stage::kOwing;
   hello_clock_ = welcome.clock;
+  is_goodbye_answered_ = welcome.answers_goodbyes;
   // It runs on only from a time that was read after this message.
   leader_clock_ = VersionClock(0, parts_.store.clock().now_ns());
   leader_clock_.observe(welcome.clock);
@@ -267,6 +269,8 @@ void Membership::say_goodbye(bool is_leaving) {
   save_drain(Drain::kOff);
   is_stopping_ = true;
   save(record_.store, record_.unconfirmed_from);  // with the last mark
+  is_leaving_ = is_leaving;
+  awaits_left_ = is_leaving || (is_goodbye_answered_ && is_welcome());
   send(membership::Goodbye{is_leaving});
   stage_ = Stage::kAway;
   timer_.wake();
@@ -291,7 +295,7 @@ void Membership::prepare_handover() {
   save(record_.store, puts_.empty() ? 0 : puts_.first());
 }
 
-void Membership::take(const membership::Left& /*left*/) { has_left_ = true; }
+void Membership::take(const membership::Left& /*left*/) { awaits_left_ = false; }
 
 // ---- questions ----------------------------------------------------------------------------------
 

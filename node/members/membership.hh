@@ -79,13 +79,15 @@ class Membership : private directory::TopicListener {
 
   // Tells the leader that this node stops serving. With `is_leaving`, it also ends its membership.
   void say_goodbye(bool is_leaving);
+  // The process must not end yet: a leader drops what it has not handled of a closed connection.
+  bool is_saying_goodbye() const { return awaits_left_ && directory_.has_leader(); }
   // Makes other nodes wait for this node's objects. is_announcing() is true until the leader has
   // echoed the message.
   void announce_restart();
   bool is_announcing() const { return is_announcing_ && is_welcome(); }
   // A successor takes over the objects in memory, and must know which puts are unconfirmed.
   void prepare_handover();
-  bool has_left() const { return has_left_; }
+  bool has_left() const { return is_leaving_ && !awaits_left_; }
   // Asks the leader which of at most kListMax puts another member has.
   void confirm(bool is_stopping, std::vector<directory::PutName> puts,
                ReturnReview::Confirmed done);
@@ -182,7 +184,9 @@ class Membership : private directory::TopicListener {
   bool had_records_ = false;   // at the start, or objects of a predecessor
   bool is_stopping_ = false;
   bool is_announcing_ = false;
-  bool has_left_ = false;
+  bool is_leaving_ = false;
+  bool is_goodbye_answered_ = false;  // by this leader, also if the node does not leave
+  bool awaits_left_ = false;
   bool holds_inventory_ = false;
   uint64_t hold_until_ns_ = kForeverNs;
   uint64_t owed_removals_ = 0;

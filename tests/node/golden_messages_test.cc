@@ -112,8 +112,11 @@ TEST(GoldenMessages, deletes) {
 TEST(GoldenMessages, members_to_the_leader) {
   namespace members = directory::membership;
   Goldens<members::ToLeader> all;
-  all.expect(members::Hello{2, true, false, {3, 4, 5}, true},
-             "00250002000000000000000100180003000000000000000400000000000000050000000000000001");
+  all.expect(members::Hello{2, true, false, {3, 4, 5}, true, true},
+             "0026000200000000000000010018000300000000000000040000000000000005000000000000000101");
+  expect_older<members::ToLeader>(
+      members::Hello{2, true, false, {3, 4, 5}, true},
+      "00250002000000000000000100180003000000000000000400000000000000050000000000000001");
   all.expect(members::Ready{true}, "01010001");
   all.expect(members::Flushed{1}, "0208000100000000000000");
   all.expect(members::FlushWanted{}, "030000");
@@ -135,7 +138,8 @@ TEST(GoldenMessages, members_to_the_leader) {
 TEST(GoldenMessages, members_from_the_leader) {
   namespace members = directory::membership;
   Goldens<members::ToNode> all;
-  all.expect(members::Welcome{1}, "0008000100000000000000");
+  all.expect(members::Welcome{1, true}, "000900010000000000000001");
+  expect_older<members::ToNode>(members::Welcome{1}, "0008000100000000000000");
   all.expect(members::Absence{2, true}, "0105000200000001");
   all.expect(members::Proceed{directory::Doubt::kAll}, "02010002");
   all.expect(members::Admitted{}, "030000");

@@ -20,6 +20,7 @@ gtest_programs += {
     'whole_hints',
     'whole_kept',
     'whole_limit',
+    'whole_members',
     'whole_moves',
     'whole_names',
     'whole_newer',

@@ -285,11 +285,10 @@ class WholeNode {
       losses.emplace(core_.parts(), stop->is_after_drain(), stored_at_stop_.is_ephemeral);
       enter(StopStage::kFindingLosses);
     } else if (stop_stage_ == StopStage::kFindingLosses && (is_late || !losses->is_asking())) {
-      is_leaving_ = stop->say_goodbye();
+      stop->say_goodbye();
       enter(StopStage::kLeaving);
     } else if (stop_stage_ == StopStage::kLeaving &&
-               (is_late || !is_leaving_ || objects.membership.has_left() ||
-                !objects.directory.has_leader())) {
+               (is_late || !objects.membership.is_saying_goodbye())) {
       enter(StopStage::kStopped);
     }
   }
@@ -379,7 +378,6 @@ class WholeNode {
   StoredAtStop stored_at_stop_;
   StopStage stop_stage_ = StopStage::kHandingOn;
   uint64_t stop_stage_ns_ = 0;
-  bool is_leaving_ = false;
 };
 
 }  // namespace obj::sim

@@ -88,7 +88,7 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
        [&](const std::string& value) {
          return apply_retention(value, directory.tombstone_retention_s);
        }},
-      number("tombstones_max", "deletes kept for absent nodes; each takes about 150 bytes",
+      number("tombstones_max", "deletes kept for absent nodes; each takes about 400 bytes",
              "1000000", 1, 100'000'000, directory.tombstones_max),
       number("nodes_max", "nodes alive at once", "16384", 1, 16'384, directory.nodes_max),
       number("objects_max", "objects known at once; each takes 90 to 100 bytes of memory",

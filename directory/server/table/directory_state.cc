@@ -80,6 +80,7 @@ bool DirectoryState::advance(uint64_t now_ns) {
   nodes_.collect_expired(now_ns, expired_);
   for (NodeEntry* node : expired_) expire(*node);
   while (!restarting_.empty() && restart_ns_left(restarting_.back()) == 0) restarting_.pop_back();
+  if (now_ns >= forget_ns_) forget_long_dead();
   const bool is_new_epoch = decisions_.advance(now_ns);
   if (is_new_epoch) removals_.on_epoch();
   note_rebuilt();
@@ -394,6 +395,18 @@ void DirectoryState::disconnect(NodeEntry& node) {
   if (node.stage == NodeStage::kTakingStock) nodes_.note_failed_inventory(node);
   nodes_.disconnect(node);
   set_tenure_peer(node);
+}
+
+// A standby knows no members, and no directory would otherwise forget a node that has left.
+void DirectoryState::forget_long_dead() {
+  // Until then, other nodes may ask whether it is dead.
+  constexpr uint64_t kKeptNsMin = 60'000'000'000;
+  const uint64_t kept_ns = std::max(kKeptNsMin, options_.tombstone_retention_s * to_ns(1000));
+  forget_ns_ = now_ns_ + kKeptNsMin;
+  for (const NodeId id : std::set(nodes_.dead())) {
+    const bool is_old = now_ns_ > nodes_.find(id)->lease_until_ns + kept_ns;
+    if (is_old && !members_.is_member(id)) nodes_.forget(id);
+  }
 }
 
 void DirectoryState::note_rebuilt() {

@@ -42,6 +42,7 @@ struct DirectoryOptions {
   uint32_t tombstone_retention_s = 7 * 24 * 3600;
   uint32_t tombstones_max = 1'000'000;
   uint32_t nodes_max = 16'384;
+  uint32_t members_max = 1 << 16;  // former ones included
   uint32_t objects_max = ObjectMap::kRecordsMax;
   uint32_t missing_objects_max = 1 << 22;
   uint32_t subscriptions_per_peer_max = kSubscriptionsMax;
@@ -229,6 +230,7 @@ class DirectoryState {
   void set_tenure_peer(NodeEntry& node);
   void expel(NodeEntry& node, const char* why);
   void disconnect(NodeEntry& node);
+  void forget_long_dead();
   void note_rebuilt();
   NodeAnswer answer_of(const NodeEntry& node) const;
 
@@ -239,6 +241,7 @@ class DirectoryState {
 
   uint64_t now_ns_;
   uint64_t settled_ns_;
+  uint64_t forget_ns_ = 0;
   VersionClock clock_;
   VersionAges ages_;
   MemoryDecisionStore own_store_;

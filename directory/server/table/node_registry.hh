@@ -90,6 +90,7 @@ class NodeRegistry {
   uint32_t incomplete() const { return incomplete_; }
   // The known absentees among them.
   const std::set<NodeId>& returning() const { return returning_; }
+  const std::set<NodeId>& dead() const { return dead_; }
   uint32_t alive() const { return static_cast<uint32_t>(nodes_.size() - dead_.size()); }
 
   // Appends the nodes whose lease or inventory is past its time.
