@@ -27,6 +27,10 @@ class Dice {
   Value one_of(const std::array<Value, kCount>& values) {
     return values.at(below(kCount));
   }
+  uint32_t one_of(NodeSet set) {
+    const std::vector<uint32_t> nodes = nodes_in(set);
+    return nodes.at(below(nodes.size()));
+  }
 
  private:
   std::mt19937_64 random_;
@@ -39,8 +43,10 @@ struct Shape {
   bool is_elected = false;
   NodeSet with_storage = 0;
   bool is_pooled = false;
-  bool is_ephemeral = false;      // a stop ends its node's storage
-  bool has_small_chunks = false;  // an object takes several reads
+  bool is_ephemeral = false;        // a stop ends its node's storage
+  bool has_small_chunks = false;    // an object takes several reads
+  uint32_t spares = 0;              // so many of the last nodes start only when they arrive
+  bool is_short_of_memory = false;  // the leader has none for what lost members have held
 
   uint32_t hosts() const { return nodes + directories; }
   bool is_node(uint32_t host) const { return host <= nodes; }
@@ -60,6 +66,8 @@ struct Faults {
   NodeSet restarting = 0;  // as by `objctl restart`, once
   NodeSet draining = 0;
   NodeSet retiring = 0;  // of the draining ones: they are stopped when the drain has succeeded
+  NodeSet leaving = 0;   // for good, with their disks; those that are not dead are stopped
+  NodeSet arriving = 0;  // spares, which stay
   NodeSet with_stalled_storage = 0;
   NodeSet with_slow_reads = 0;
   NodeSet without_etcd = 0;
@@ -78,6 +86,8 @@ struct Faults {
     restarting |= other.restarting;
     draining |= other.draining;
     retiring |= other.retiring;
+    leaving |= other.leaving;
+    arriving |= other.arriving;
     with_stalled_storage |= other.with_stalled_storage;
     with_slow_reads |= other.with_slow_reads;
     without_etcd |= other.without_etcd;
@@ -104,10 +114,13 @@ class FaultPlan {
 
   // Most of them overlap. The lengths are below the heartbeat timeout, the lease, the loss timeout,
   // and beyond all.
-  std::vector<Episode> any_episodes(Time begin, std::optional<uint32_t> leader) {
+  std::vector<Episode> any_episodes(Time begin, std::optional<uint32_t> leader, NodeSet living,
+                                    NodeSet spares) {
+    const Time first = begin;
+    living_ = living;
     std::vector<Episode> episodes(1 + dice_.below(4));
     for (Episode& episode : episodes) {
-      const uint32_t node = 1 + dice_.below(shape_.nodes);
+      const uint32_t node = dice_.one_of(living);
       const uint32_t directory =
           leader && dice_.chance(70) ? *leader : shape_.nodes + 1 + dice_.below(shape_.directories);
       episode = dice_.chance(35) ? any_maintenance(node) : any_failure(node, directory);
@@ -116,6 +129,21 @@ class FaultPlan {
       episode.begin = begin;
       episode.end = begin + dice_.one_of(std::array<Time, 5>{50, 600, 1'500, 3'500, 9'000}) * kMs;
       episode.end += dice_.below(500) * kMs;
+    }
+    // Two of at least three, so the others and the new ones are more than half.
+    for (int left = 2; left > 0 && spares != 0 && dice_.chance(30); left--) {
+      const NodeSet old = only(dice_.one_of(living));
+      const NodeSet fresh = only(dice_.one_of(spares));
+      living &= ~old;
+      spares &= ~fresh;
+      const auto add = [&](const std::string& text, const Faults& faults) {
+        const Time at = first + dice_.below((begin - first) / kMs + 2'000) * kMs;
+        episodes.push_back({text, faults, at, at + 1'000 * kMs});
+      };
+      const bool is_killed = dice_.chance(50);
+      add((is_killed ? "kill for good" : "stop for good") + hosts_text(old),
+          {.dead = is_killed ? old : 0, .leaving = old});
+      add("add" + hosts_text(fresh), {.arriving = fresh});
     }
     return episodes;
   }
@@ -126,8 +154,8 @@ class FaultPlan {
     for (const uint32_t host : nodes_in(hosts)) text += " " + shape_.host_name(host);
     return text;
   }
-  NodeSet all_hosts() const { return only(shape_.hosts() + 1) - 2; }
-  NodeSet all_directories() const { return all_hosts() & ~(only(shape_.nodes + 1) - 1); }
+  NodeSet all_hosts() const { return living_ | all_directories(); }
+  NodeSet all_directories() const { return only(shape_.hosts() + 1) - only(shape_.nodes + 1); }
 
   // A daemon acts on a step at its next start, so the step prefers the hosts that start again.
   void add_clock_step(Episode& episode, NodeSet otherwise) {
@@ -146,7 +174,7 @@ class FaultPlan {
     const bool is_deaf = roll != 1;
     Episode episode{std::array{"deafen", "mute", "isolate", "isolate"}.at(roll) + hosts_text(side)};
     for (const uint32_t inside : nodes_in(side)) {
-      for (const uint32_t outside : nodes_in(all_hosts() & ~side)) {
+      for (const uint32_t outside : nodes_in((only(shape_.hosts() + 1) - 2) & ~side)) {
         if (is_mute) episode.faults.dropping.emplace(inside, outside);
         if (is_deaf) episode.faults.dropping.emplace(outside, inside);
       }
@@ -165,7 +193,7 @@ class FaultPlan {
     if (roll < 30) return {"restart" + hosts_text(node), {.restarting = node}};
     if (roll < 38) return {"restart all nodes", {.restarting = all}};
     if (roll < 58) return {"stop" + hosts_text(node), {.stopped = node}};
-    const NodeSet other = only(1 + dice_.below(shape_.hosts()));
+    const NodeSet other = only(dice_.one_of(all_hosts()));
     if (roll < 64)
       return {"stop" + hosts_text((node | other) & all), {.stopped = (node | other) & all}};
     if (roll < 70) {
@@ -195,7 +223,7 @@ class FaultPlan {
       return {"slow" + hosts_text(only(node)), {.with_slow_reads = only(node)}};
     if (roll < 60) return any_partition(host);
     if (roll < 68) return any_partition(only(node) | only(directory));
-    if (roll < 75) return any_partition(dice_.below(all_hosts()) & all_hosts());
+    if (roll < 75) return any_partition(dice_.below(only(shape_.hosts() + 1)) & all_hosts());
     if (roll < 80) return {"break connections and reads", {.is_flaky = true}};
     const std::string link = hosts_text(only(node) | only(directory));
     if (roll < 85) {
@@ -209,6 +237,7 @@ class FaultPlan {
 
   Dice& dice_;
   const Shape shape_;
+  NodeSet living_ = 0;
 };
 
 }  // namespace obj::sim::history

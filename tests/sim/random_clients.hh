@@ -58,7 +58,7 @@ class RandomClients {
     names_.push_back({habit});
     return names() - 1;
   }
-  uint32_t any_node() { return 1 + dice_.below(shape_.nodes); }
+  uint32_t any_node() { return dice_.one_of(site_.living()); }
   uint32_t any_name() {
     const size_t recent = dice_.chance(70) ? std::min<size_t>(names_.size(), 5) : names_.size();
     return names() - 1 - dice_.below(recent);

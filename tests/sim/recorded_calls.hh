@@ -96,7 +96,7 @@ class RecordedCalls {
   // A pin keeps a surplus record from being released.
   void unpin_all() {
     for (const Call& call : history_.calls) {
-      if (call.kind != Call::Kind::kPin) continue;
+      if (call.kind != Call::Kind::kPin || !cluster_.has(call.node)) continue;
       cluster_.node(call.node).ask(op::Unpin{whole_id(call.name), "owner"});
     }
   }

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/base/fake_gauge.hh"
 #include "tests/sim/fault_plan.hh"
 #include "tests/sim/history.hh"
 #include "tests/sim/hot_restart.hh"
@@ -28,6 +29,8 @@ class RecordedCluster {
   static constexpr Time kStep = 5 * kMs;
   static constexpr uint32_t kLossMs = 3'000;
   static constexpr uint32_t kGraceMs = 2'000;
+  // No node that is to return is lost for so long.
+  static constexpr uint32_t kRetentionS = 25;
 
   // `skew_ns` is asked at each start of a node.
   RecordedCluster(uint64_t seed, const Shape& shape, std::function<int64_t()> skew_ns)
@@ -41,8 +44,33 @@ class RecordedCluster {
     history.with_storage = shape.with_storage;
     for (uint32_t host = 1; host <= shape.hosts(); host++) {
       if (!shape.is_node(host)) cluster.kill_directory(directory_of(host));
+      if (shape.is_node(host) && host > shape.nodes - shape.spares) {
+        spares_ |= only(host);
+        continue;
+      }
+      if (shape.is_node(host)) living_ |= only(host);
       start(host);
     }
+  }
+
+  // The nodes that have arrived and not left for good, those that are yet to arrive, and the rest.
+  NodeSet living() const { return living_; }
+  NodeSet spares() const { return spares_; }
+  NodeSet gone() const { return (only(shape_.nodes + 1) - 2) & ~living_ & ~spares_; }
+  // REQUIRES: there is a leader.
+  directory::DirectoryState& leader_state() {
+    return cluster.directory_state(directory_of(leader().value()));
+  }
+  // A node that had left for good starts with its disk. It drops what no other node confirms.
+  void bring_back(uint32_t number, bool has_journal) {
+    note("node " + std::to_string(number) + " returns" + (has_journal ? "" : " with no journal"));
+    Node& node = nodes_.at(number);
+    node.disk = std::exchange(node.removed_disk, {});
+    if (!has_journal) node.journal = {};
+    node.is_leaving = node.is_retired = false;
+    living_ |= only(number);
+    start(number);
+    cluster.node(number).objects.membership.review().set_policy(UnconfirmedPolicy::kDrop);
   }
 
   std::optional<uint32_t> leader() {
@@ -55,7 +83,8 @@ class RecordedCluster {
   }
   bool have_all_joined() const {
     return std::ranges::all_of(nodes_, [this](const auto& each) {
-      return each.second.has_joined && takes_calls(each.first);
+      return (gone() & only(each.first)) != 0 ||
+             (each.second.has_joined && takes_calls(each.first));
     });
   }
   bool has_scopes_in_journal(uint32_t node) const {
@@ -110,13 +139,17 @@ class RecordedCluster {
     cluster.fabric.failures_per_1000 = faults.is_flaky ? 100 : 0;
     for (uint32_t host = 1; host <= shape_.hosts(); host++) {
       const auto has = [host](NodeSet set) { return (set & only(host)) != 0; };
+      for (uint32_t to = 1; to <= shape_.hosts(); to++) set_link(host, to);
+      living_ |= faults.arriving & spares_ & only(host);
+      spares_ &= ~living_;
+      if (shape_.is_node(host) && !has(living_)) continue;
+      if (has(faults.leaving)) nodes_[host].is_leaving = true;
       if (has(faults.stepping_forward & ~before.stepping_forward))
         cluster.step_wall_clock(shape_.host_name(host), kClockStepNs);
       if (has(faults.stepping_back & ~before.stepping_back))
         cluster.step_wall_clock(shape_.host_name(host), -kClockStepNs);
       if (has(faults.dead & ~before.dead)) kill(host);
       if (has(faults.wiped & ~before.wiped)) wipe(host);
-      for (uint32_t to = 1; to <= shape_.hosts(); to++) set_link(host, to);
       if (shape_.is_node(host)) {
         set_node_faults(host, before);
         continue;
@@ -141,6 +174,7 @@ class RecordedCluster {
   std::function<void(const Call&)> on_answer;
   int hot_restarts = 0;
   int stops = 0;
+  int lists_over_the_limit = 0;
   int stops_with_chance = 0;
   int guests_in_files = 0;  // summed over the recounts
 
@@ -154,6 +188,7 @@ class RecordedCluster {
 
   struct Node {
     FakeTierDisk disk;
+    FakeTierDisk removed_disk;  // while it is gone
     FakeJournalDisk journal;
     int64_t skew_ns = 0;
     std::optional<HotRestart> restart;
@@ -165,6 +200,8 @@ class RecordedCluster {
     FallbackFile guest_file = new_guest_file();
     bool has_stalled_in_stop = false;
     bool is_retired = false;
+    bool is_leaving = false;   // for good
+    Time stopped_at = kNever;  // with a goodbye, while other nodes have stayed
     bool has_joined = false;
     bool has_left = false;  // so the leader does not count it
     bool is_lost = false;   // the same
@@ -173,6 +210,10 @@ class RecordedCluster {
     Time disturbed_since = kNever;
     Time quiet_since = 0;  // it has joined, and nothing delays its messages
     Time silent_for = 0;   // while the leader heard more than half of the members
+  };
+  struct Memory {
+    FakeGauge gauge;
+    MemoryLimit limit{gauge, uint64_t{1} << 30, 0};
   };
   // Of a death, on its way through the leader to the other nodes.
   struct News {
@@ -214,7 +255,7 @@ class RecordedCluster {
     apply_node_faults(number);
     if (has(before.draining & ~faults_.draining)) calls.cancel_drain(number);
     if (node.restart || node.is_stopping) return;
-    if (has(faults_.stopped)) {
+    if (has(faults_.stopped) || node.is_leaving) {
       node.is_stopping = true;
     } else if (has(faults_.restarting & ~before.restarting)) {
       node.restart.emplace();
@@ -228,8 +269,33 @@ class RecordedCluster {
     node.disk_completions_max = (faults_.with_stalled_storage & only(number)) != 0 ? 0 : SIZE_MAX;
   }
   void start_if_due(uint32_t number) {
+    if (!cluster.has(number) && nodes_[number].is_leaving) return remove_host(number);
     const bool is_kept_down = ((faults_.dead | faults_.stopped) & only(number)) != 0;
     if (!cluster.has(number) && !is_kept_down && !nodes_[number].is_retired) start(number);
+  }
+
+  void remove_host(uint32_t number) {
+    if ((living_ & only(number)) == 0) return;
+    living_ &= ~only(number);
+    note("node " + std::to_string(number) + " is gone");
+    nodes_[number].removed_disk = std::exchange(nodes_[number].disk, {});
+    observe_copies(true);
+    history.deaths[last_] = {};
+  }
+  // The directory is full for as long as it knows what a lost member has held.
+  MemoryLimit* tight_limit(size_t index) {
+    Memory& memory = memories_.at(index);
+    memory.gauge.can_trim = true;
+    memory.gauge.live_bytes = [this, index, &memory] {
+      const directory::Members& members = cluster.directory_state(index).members();
+      const auto is_lost = [&](uint32_t node) {
+        return members.find(node)->record.is_lost && !members.find(node)->is_linked();
+      };
+      if (std::ranges::none_of(members.holding(), is_lost)) return uint64_t{0};
+      lists_over_the_limit++;
+      return memory.limit.limit_bytes();
+    };
+    return &memory.limit;
   }
 
   WholeNodeOptions options_of(uint32_t number) {
@@ -247,7 +313,11 @@ class RecordedCluster {
   }
   void start(uint32_t host) {
     if (!shape_.is_node(host)) {
-      return cluster.start_directory(directory_of(host), {.loss_timeout_ms = kLossMs});
+      return cluster.start_directory(
+          directory_of(host),
+          {.loss_timeout_ms = kLossMs,
+           .tombstone_retention_s = kRetentionS,
+           .memory_limit = shape_.is_short_of_memory ? tight_limit(directory_of(host)) : nullptr});
     }
     nodes_[host].disk.has_lazy_removals = true;
     nodes_[host].skew_ns = skew_ns_();
@@ -344,6 +414,7 @@ class RecordedCluster {
     note("node " + std::to_string(number) + " has stopped");
     observe();
     node.has_left = cluster.node(number).objects.membership.has_left();
+    node.stopped_at = now();
     node.disk.unsynced.clear();
     for (const directory::PutName& put : cluster.node(number).parts().puts.all_withheld()) {
       node.withheld_at_stop.insert(put.id);
@@ -584,14 +655,21 @@ class RecordedCluster {
   }
 
   // Exception 3: a job's nodes are all silent for the loss timeout and the grace period, while the
-  // leader hears more than half of the members. Those that it has lost in that way do not count.
+  // leader hears more than half of the members. Those that it has lost in that way do not count,
+  // nor do those that have stopped a loss timeout ago while others stayed.
   void observe_silence(Time elapsed) {
+    const auto stays = [this](const auto& each) {
+      return cluster.has(each.first) && !each.second.is_stopping;
+    };
+    if (std::ranges::any_of(nodes_, stays)) stayed_at_ = last_;
     const std::optional<uint32_t> leading = leader();
     uint32_t heard = 0;
     uint32_t counted = 0;
     for (auto& [number, node] : nodes_) {
       if (node.has_joined) node.silent_for = 0;
       if (node.has_joined) node.is_lost = false;
+      if (node.has_joined || last_ > stayed_at_ + kDetection) node.stopped_at = kNever;
+      node.is_lost = node.is_lost || node.stopped_at + kLossMs * kMs <= last_ + kDetection;
       const bool is_heard = node.has_joined || is_connected(number, leading);
       if (is_heard) heard++;
       if (is_heard || (!node.has_left && !node.is_lost)) counted++;
@@ -615,6 +693,7 @@ class RecordedCluster {
   }
 
   std::map<uint32_t, Node> nodes_;  // their disks outlive the cluster
+  std::array<Memory, 3> memories_;  // of the directories
 
  public:
   WholeCluster cluster;
@@ -628,6 +707,9 @@ class RecordedCluster {
   const Shape shape_;
   const std::function<int64_t()> skew_ns_;
   Faults faults_;
+  NodeSet living_ = 0;
+  NodeSet spares_ = 0;
+  Time stayed_at_ = 0;  // when a node last ran that was not stopping
   std::vector<News> news_;
   std::set<uint32_t> forgotten_;  // puts: see note_forgotten_removal()
   std::vector<uint32_t> held_;    // the puts that had a holder at the last look

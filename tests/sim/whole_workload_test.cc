@@ -23,6 +23,7 @@
 #include "base/log.hh"
 #include "tests/seed.hh"
 #include "tests/sim/fault_plan.hh"
+#include "tests/sim/gone_members.hh"
 #include "tests/sim/promises.hh"
 #include "tests/sim/random_clients.hh"
 #include "tests/sim/recorded_cluster.hh"
@@ -31,6 +32,7 @@ namespace obj::sim::history::whole_workload_test {
 namespace {
 
 constexpr int kRounds = 3;
+constexpr uint32_t kSpares = 6;
 constexpr int64_t kHourNs = 3'600'000'000'000;
 constexpr Time kPatience = 30'000 * kMs;
 
@@ -53,10 +55,11 @@ class RandomRun {
     for (size_t index = 0; index < shape_.directories; index++) {
       site_.cluster.decisions(index).commit_delay_ns = commit_delay;
     }
-    site_.note(std::to_string(shape_.nodes) + " nodes, storage on " +
+    site_.note(std::to_string(shape_.nodes - kSpares) + " nodes, storage on " +
                nodes_text(shape_.with_storage) + (shape_.is_ephemeral ? " until a stop" : "") +
                (shape_.is_pooled ? ", a pool, " : ", no pool, ") +
                (shape_.has_small_chunks ? "small chunks, " : "") +
+               (shape_.is_short_of_memory ? "little memory in " : "") +
                std::to_string(shape_.directories) + " directories" +
                (shape_.is_elected ? " with etcd" : "") + ", reads of up to " +
                time_text(fabric.steps_max * RecordedCluster::kStep) + " s, commits of " +
@@ -65,11 +68,15 @@ class RandomRun {
 
   std::vector<Violation> run() {
     bool is_serving = recover();
+    if (is_serving && dice_.chance(25)) is_serving = grow_old();
     for (int round = 0; round < kRounds && is_serving; round++) {
       if (round > 0 && dice_.chance(50)) clients_.shrink_job();
       expect(clients_.start_job(), "a scope could not be opened");
-      work_under(plan_.any_episodes(site_.now() + 1'000 * kMs, site_.leader()));
+      work_under(plan_.any_episodes(site_.now() + 1'000 * kMs, site_.leader(), site_.living(),
+                                    site_.spares()));
       is_serving = recover();
+      if (is_serving && dice_.chance(15)) is_serving = scale_in();
+      if (is_serving && dice_.chance(30)) is_serving = bring_one_back();
       if (is_serving) end_followers();
       if (is_serving) audit(round + 1 == kRounds);
     }
@@ -89,6 +96,9 @@ class RandomRun {
   void count(Tally& tally) const {
     tally["hot restarts"] += site_.hot_restarts;
     tally["followers at the last version"] += followers_at_last_;
+    for (const auto& [what, count] : events_) tally[what] += count;
+    tally["nodes that left for good"] += std::popcount(site_.gone());
+    tally["lists over the limit"] += site_.lists_over_the_limit;
     tally["stops"] += site_.stops;
     tally["stops that must hand on"] += site_.stops_with_chance;
     tally["guests in files"] += site_.guests_in_files;
@@ -116,13 +126,18 @@ class RandomRun {
 
  private:
   Shape any_shape() {
-    Shape shape{.nodes = 3 + dice_.below(3),
+    Shape shape{.nodes = 3 + dice_.below(3) + kSpares,
                 .directories = dice_.one_of(std::array{1U, 1U, 2U, 3U, 3U})};
     shape.is_elected = shape.directories > 1 && dice_.chance(75);
-    shape.with_storage = dice_.one_of(std::array<NodeSet, 3>{0, 0b111110, 2 * dice_.below(32)});
+    const NodeSet all = only(shape.nodes + 1) - 2;
+    shape.with_storage = dice_.one_of(std::array<NodeSet, 3>{0, all, all & dice_.below(all)});
+    // So durable replicas find as many disks after each change of members.
+    if (shape.with_storage != 0) shape.with_storage |= all & ~(only(shape.nodes - kSpares + 1) - 1);
     shape.is_pooled = dice_.chance(60);
     shape.is_ephemeral = dice_.chance(20);
     shape.has_small_chunks = dice_.chance(25);
+    shape.spares = kSpares;
+    shape.is_short_of_memory = dice_.chance(30);
     return shape;
   }
 
@@ -137,6 +152,82 @@ class RandomRun {
   const Call& await(const Call& call) {
     run_until([&] { return call.end != kNever; });
     return call;
+  }
+
+  // ---- members come and go
+
+  Episode kill_of_the_leader() {
+    const NodeSet leader = only(site_.leader().value());
+    return {"kill the leader", {.dead = leader}, site_.now(), site_.now() + 1'000 * kMs};
+  }
+  bool counts_only_the_living() {
+    return site_.leader() &&
+           std::ranges::all_of(site_.leader_state().members().all(), [](const auto& each) {
+             return each.second.is_linked() || each.second.record.is_lost;
+           });
+  }
+
+  // The second leader inherits many members that are lost, and perhaps former ones.
+  bool grow_old() {
+    constexpr uint32_t kFirst = 100;
+    constexpr uint32_t kCount = 50;
+    events_["old clusters"]++;
+    for (uint32_t first = kFirst; first < kFirst + 2 * kCount; first += kCount) {
+      site_.note("fifty members come and go");
+      come_and_go(site_.cluster, first, kCount);
+      if (!expect(run_until([&] { return counts_only_the_living(); }), "gone members count"))
+        return false;
+      if (first == kFirst) run_for(dice_.below(RecordedCluster::kRetentionS) * 1'000 * kMs);
+    }
+    site_.set_faults(kill_of_the_leader().faults);
+    site_.set_faults({});
+    return recover();
+  }
+
+  // All but two nodes stop for good. Service must return before new ones take their place.
+  bool scale_in() {
+    NodeSet leaving = site_.living();
+    for (int stays = 0; stays < 2; stays++) leaving &= ~only(dice_.one_of(leaving));
+    if (std::popcount(leaving) > std::popcount(site_.spares())) return true;
+    events_["scale-ins"]++;
+    if (!expect(run_until([&] { return counts_only_the_living(); }), "gone members count"))
+      return false;
+    const Time now = site_.now();
+    work_under({{"scale in " + nodes_text(leaving), {.leaving = leaving}, now, now + 500 * kMs}});
+    if (site_.gone() == (site_.gone() | leaving) && dice_.chance(50))
+      work_under({kill_of_the_leader()});
+    if (!recover()) return false;
+    if (!expect(run_until([&] { return counts_only_the_living(); }), "stopped members count"))
+      return false;
+    NodeSet arriving = 0;
+    while (std::popcount(arriving) < std::popcount(leaving))
+      arriving |= only(dice_.one_of(site_.spares()));
+    site_.note("scale out " + nodes_text(arriving));
+    site_.set_faults({.arriving = arriving});
+    site_.set_faults({});
+    return recover();
+  }
+
+  // A former member returns with what has been deleted since. Exception 5 covers a wiped directory.
+  bool bring_one_back() {
+    if (site_.gone() == 0 || !site_.history.wipes.empty()) return true;
+    const uint32_t node = dice_.one_of(site_.gone());
+    if (dice_.chance(50)) site_.cluster.node(clients_.any_node()).ask(op::Forget{node});
+    const auto is_out = [&] { return !site_.leader_state().members().is_member(node); };
+    if (!expect(run_until(is_out, 2 * kPatience), "a member is never written off")) return false;
+    events_["returns of former members"]++;
+    run_for(500 * kMs);
+    if (dice_.chance(50)) work_under({kill_of_the_leader()});
+    if (!recover()) return false;
+    site_.bring_back(node, dice_.chance(50));
+    const auto read_all = [&] {
+      for (uint32_t name = 0; name < clients_.names(); name++) clients_.read(node, name);
+    };
+    read_all();
+    if (!recover()) return false;
+    read_all();
+    site_.cluster.node(node).objects.membership.review().set_policy(UnconfirmedPolicy::kWithhold);
+    return recover();
   }
 
   // ---- under faults
@@ -177,7 +268,7 @@ class RandomRun {
     if (has_changed) site_.set_faults(all);
     // A node that returns is asked for all that it holds, before it has heard any news.
     for (const uint32_t host : nodes_in(returned)) {
-      if (!shape_.is_node(host)) continue;
+      if ((site_.living() & only(host)) == 0) continue;
       for (int reads = 0; reads < 4; reads++) clients_.read(host, clients_.any_name());
       for (size_t left = site_.history.calls.size(); left > 0; left--) {
         const Call& put = site_.history.calls[left - 1];
@@ -227,7 +318,8 @@ class RandomRun {
   // Exception 5: the directory that knew what became of a put has lost its disk, so a node keeps
   // that put and withholds it.
   bool is_doubted_after_a_wipe(uint32_t name) {
-    for (uint32_t node = 1; node <= shape_.nodes && !site_.history.wipes.empty(); node++) {
+    if (site_.history.wipes.empty()) return false;
+    for (const uint32_t node : nodes_in(site_.living())) {
       if (site_.cluster.node(node).service.parts().puts.withheld(whole_id(name))) return true;
     }
     return false;
@@ -255,7 +347,7 @@ class RandomRun {
     for (uint32_t name = 0; name < clients_.names(); name++) {
       const uint32_t chosen = clients_.any_node();
       const bool must_find = !is_doubted_after_a_wipe(name);
-      for (uint32_t node = 1; node <= shape_.nodes; node++) {
+      for (const uint32_t node : nodes_in(site_.living())) {
         if (!is_last && node != chosen) continue;
         site_.calls.get({.node = node, .name = name, .must_find = must_find}, 10'000, true);
       }
@@ -305,7 +397,7 @@ class RandomRun {
     for (size_t index = 0; index < site_.history.jobs.size(); index++) {
       Job& job = site_.history.jobs[index];
       job.may_end_at = std::min(job.may_end_at, site_.now() + RecordedCluster::kGraceMs * kMs);
-      for (uint32_t node = 1; node <= shape_.nodes; node++) {
+      for (const uint32_t node : nodes_in(site_.living())) {
         site_.cluster.node(node).service.end_session(RecordedCalls::session_of(index));
       }
     }
@@ -333,12 +425,14 @@ class RandomRun {
     const directory::FakeDecisionService& decisions = site_.cluster.decisions(0);
     expect(run_until([&] { return decisions.entries(directory::DecisionTable::kCommits) == 0; }),
            "commits are still stored");
-    if (run_until([&] { return decisions.entries(directory::DecisionTable::kRemovals) == 0; }))
-      return;
+    const auto owes_nothing = [&] {
+      return decisions.entries(directory::DecisionTable::kRemovals) == 0;
+    };
+    if (run_until(owes_nothing)) return;
     expect(false, "removals are still stored", first_owed_name());
   }
   void expect_empty_nodes() {
-    for (uint32_t number = 1; number <= shape_.nodes; number++) {
+    for (const uint32_t number : nodes_in(site_.living())) {
       WholeNode& node = site_.cluster.node(number);
       const auto is_empty = [&] {
         const Ledger& ledger = node.store.ledger();
@@ -361,7 +455,7 @@ class RandomRun {
     const bool knows_scopes = site_.history.wipes.empty();
     if (knows_scopes && site_.cluster.decisions(0).entries(directory::DecisionTable::kScopes) > 0)
       return "scopes are still stored";
-    for (uint32_t number = 1; number <= shape_.nodes; number++) {
+    for (const uint32_t number : nodes_in(site_.living())) {
       WholeNode& node = site_.cluster.node(number);
       const std::string who = "node " + std::to_string(number);
       if (node.objects.reads_in_flight() > 0) return who + " still reads";
@@ -376,8 +470,7 @@ class RandomRun {
     return std::nullopt;
   }
   std::optional<uint32_t> first_owed_name() {
-    const size_t index = site_.leader().value() - shape_.nodes - 1;
-    const auto& owed = site_.cluster.directory_state(index).removals().owed();
+    const auto& owed = site_.leader_state().removals().owed();
     if (owed.empty()) return std::nullopt;
     uint32_t name = 0;
     std::memcpy(&name, owed.begin()->second.begin()->second.tombstone.id.bytes.data(), sizeof name);
@@ -391,6 +484,7 @@ class RandomRun {
   RandomClients clients_{dice_, shape_, site_};
   FaultPlan plan_{dice_, shape_};
   std::vector<Violation> found_;
+  Tally events_;
   int followers_at_last_ = 0;
 };
 
@@ -432,19 +526,37 @@ TEST(Workload, keeps_the_promises) {
   for (const auto& [what, count] : tally) std::printf("%s: %d\n", what.c_str(), count);
   // Few runs may lack a kind of fault.
   if (failures > 0 || runs < kUsualRuns) return;
-  const Tally least_in_ten_runs{{"puts", 500},          {"failed puts", 300},
-                                {"replaces", 200},      {"steps", 100},
-                                {"conflicts", 50},      {"unknown replaces", 2},
-                                {"delete", 300},        {"get", 1000},
-                                {"range", 100},         {"lookup", 500},
-                                {"end of scope", 2},    {"drain", 1},
-                                {"moves", 15},          {"hot restarts", 3},
-                                {"stops", 3},           {"multi-get", 100},
-                                {"wait", 20},           {"prefetch", 20},
-                                {"push", 10},           {"pin", 20},
-                                {"restore", 10},        {"stops that must hand on", 1},
-                                {"guests in files", 1}, {"newer values", 50},
-                                {"newer versions", 50}, {"followers at the last version", 20}};
+  const Tally least_in_ten_runs{{"puts", 500},
+                                {"failed puts", 300},
+                                {"replaces", 200},
+                                {"steps", 100},
+                                {"conflicts", 50},
+                                {"unknown replaces", 2},
+                                {"delete", 300},
+                                {"get", 1000},
+                                {"range", 100},
+                                {"lookup", 500},
+                                {"end of scope", 2},
+                                {"drain", 1},
+                                {"moves", 15},
+                                {"hot restarts", 3},
+                                {"stops", 3},
+                                {"multi-get", 100},
+                                {"wait", 20},
+                                {"prefetch", 20},
+                                {"push", 10},
+                                {"pin", 20},
+                                {"restore", 10},
+                                {"stops that must hand on", 1},
+                                {"guests in files", 1},
+                                {"newer values", 50},
+                                {"newer versions", 50},
+                                {"followers at the last version", 20},
+                                {"old clusters", 1},
+                                {"scale-ins", 1},
+                                {"returns of former members", 1},
+                                {"nodes that left for good", 5},
+                                {"lists over the limit", 1}};
   for (const auto& [what, least] : least_in_ten_runs) {
     EXPECT_GE(10 * tally[what], least * runs) << "too few: " << what;
   }
