@@ -61,6 +61,24 @@ class RecordedCluster {
   directory::DirectoryState& leader_state() {
     return cluster.directory_state(directory_of(leader().value()));
   }
+  // The disk gets a capacity, and cache objects take all of it. They are no part of the history.
+  // Returns their ids. REQUIRES: the node has storage and takes calls.
+  std::vector<ObjectId> fill_disk_with_cache(uint32_t number) {
+    constexpr uint32_t kRecords = 24;
+    constexpr uint32_t kBytes = 1024;
+    FakeTierDisk& disk = nodes_.at(number).disk;
+    disk.capacity_bytes = disk.used_bytes() + uint64_t{kRecords} * kBytes;
+    disk.frees_room_late = true;
+    std::vector<ObjectId> ids;
+    WholeNode& node = cluster.node(number);
+    for (uint32_t id = number << 24; ids.size() < kRecords; id++) {
+      ids.push_back(whole_id(id));
+      EXPECT_TRUE(
+          node.put(ids.back(), whole_content(id, kBytes), {.retention = Retention::kCache}));
+      node.ask(op::Spill{ids.back()});
+    }
+    return ids;
+  }
   // A node that had left for good starts with its disk. It drops what no other node confirms.
   void bring_back(uint32_t number, bool has_journal) {
     note("node " + std::to_string(number) + " returns" + (has_journal ? "" : " with no journal"));
@@ -578,7 +596,7 @@ class RecordedCluster {
   template <class Visit>
   void visit_memory(WholeNode& node, Visit visit) {
     for (const Placement& each : node.store.withheld().list(node.store.withheld().size())) {
-      visit(node.bytes(each), each.version, true);
+      if (!each.attributes.is_cache()) visit(node.bytes(each), each.version, true);
     }
     for (const directory::PutName& put : node.service.parts().staged.all()) {
       const Placement& each = *node.service.parts().staged.find(put);
@@ -586,7 +604,7 @@ class RecordedCluster {
     }
     for (uint32_t slot = 0; slot < node.store.table().first_unused(); slot++) {
       const auto sight = node.store.look_at_slot(slot);
-      if (!sight || !sight->sealed) continue;
+      if (!sight || !sight->sealed || sight->placement.attributes.is_cache()) continue;
       const Placement& each = sight->placement;
       const bool is_primary = each.role == CopyRole::kPrimary;
       history.calls.at(RecordedCalls::put_of(node.bytes(each))).is_published |= is_primary;
@@ -607,6 +625,7 @@ class RecordedCluster {
     for (const auto& each : nodes_) {
       const NodeSet node = only(each.first);
       for (const auto& [offset, record] : each.second.disk.records) {
+        if (record.copy.attributes.is_cache()) continue;
         Holders& holders = holders_of(record.payload, record.copy.version);
         holders.nodes |= node;
         holders.stored |= node;

@@ -15,6 +15,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <functional>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <string>
@@ -167,7 +168,8 @@ class RandomRun {
            });
   }
 
-  // The second leader inherits many members that are lost, and perhaps former ones.
+  // The second leader inherits many members that are lost, and perhaps former ones. The disks are
+  // full of cache.
   bool grow_old() {
     constexpr uint32_t kFirst = 100;
     constexpr uint32_t kCount = 50;
@@ -178,6 +180,9 @@ class RandomRun {
       if (!expect(run_until([&] { return counts_only_the_living(); }), "gone members count"))
         return false;
       if (first == kFirst) run_for(dice_.below(RecordedCluster::kRetentionS) * 1'000 * kMs);
+    }
+    for (const uint32_t node : nodes_in(site_.living() & shape_.with_storage)) {
+      std::ranges::copy(site_.fill_disk_with_cache(node), std::back_inserter(cached_));
     }
     site_.set_faults(kill_of_the_leader().faults);
     site_.set_faults({});
@@ -409,6 +414,7 @@ class RandomRun {
   }
 
   void remove_everything() {
+    for (const ObjectId& id : cached_) site_.cluster.node(clients_.any_node()).ask(op::Delete{id});
     for (uint32_t name = 0; name < clients_.names(); name++)
       site_.calls.erase(clients_.any_node(), name);
     const auto kept = [&] {
@@ -485,6 +491,7 @@ class RandomRun {
   FaultPlan plan_{dice_, shape_};
   std::vector<Violation> found_;
   Tally events_;
+  std::vector<ObjectId> cached_;
   int followers_at_last_ = 0;
 };
 
