@@ -9,7 +9,7 @@
 
 namespace obj {
 
-// A daemon that is started again draws a larger incarnation, and is another source.
+// A daemon that is started again draws another incarnation, and is another source.
 struct SourceNode {
   uint32_t node = 0;  // 0: nobody
   uint64_t incarnation = 0;
