@@ -173,7 +173,13 @@ uint64_t Storage::evict_cache(const SpillCopy& waiting, uint64_t bytes) {
   const bool may_take_resident = !waiting.attributes.is_cache();
   const uint64_t cache_bytes =
       spilled_.cache_bytes(false) + (may_take_resident ? spilled_.cache_bytes(true) : 0);
-  if (cache_bytes == 0) return 0;
+  // Thousands of writes may fail in one step, and each would walk all the cache's records.
+  constexpr uint64_t kBlockBytes = 4096;
+  constexpr size_t kLongSearch = 4096;
+  constexpr uint64_t kVainNs = 1'000'000'000;
+  VainSearch& vain = vain_searches_.at(may_take_resident ? 1 : 0);
+  const uint64_t blocks = bytes / kBlockBytes;
+  if (cache_bytes == 0 || (now_ns_ < vain.until_ns && blocks >= vain.blocks)) return 0;
   const auto is_wanted = [this](const SpilledObject& each) {
     return restorer_.is_wanted(each.copy.id);
   };
@@ -187,6 +193,7 @@ uint64_t Storage::evict_cache(const SpillCopy& waiting, uint64_t bytes) {
     const bool is_enough = spilled_.coldest_cache(false, show) != nullptr;
     if (!is_enough && may_take_resident) spilled_.coldest_cache(true, show);
   });
+  if (victims.empty() && shown.size() > kLongSearch) vain = {blocks, now_ns_ + kVainNs};
   if (victims.empty()) return 0;
   uint64_t freed = 0;
   for (const size_t position : victims) {

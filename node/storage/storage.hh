@@ -5,6 +5,7 @@
 // clock of its own. See docs/internals/spill.md.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -336,6 +337,12 @@ class Storage : public SpillCompletions, private ChangeListener {
   ObjectId front_id_{};                   // the create that waits
   uint64_t front_since_ns_ = kForeverNs;  // kForeverNs: none does
   uint64_t now_ns_ = 0;                   // of the last step()
+  // The last long search for cache records to evict that found none.
+  struct VainSearch {
+    uint64_t blocks = 0;
+    uint64_t until_ns = 0;
+  };
+  std::array<VainSearch, 2> vain_searches_{};  // for a cache object, and for any other
   SpilledObjects spilled_;
   SpilledObjects withheld_;
   ExtraRecords extras_;

@@ -101,6 +101,9 @@ bool SpillDirectory::pay_for(uint64_t bytes, uint64_t most_bytes) {
 
 uint64_t SpillDirectory::shortfall_bytes(const RecordShape& record) const {
   const uint64_t bytes = round_up(record.size_bytes(), kSpillBlock);
+  // What is left of the capacity then cannot pay for a new segment's index, so it does not count.
+  if (record.layout == RecordLayout::kPacked && files_.segments.ledger().free_bytes == 0)
+    return bytes;
   const uint64_t needed = record.layout == RecordLayout::kPacked
                               ? bytes
                               : allocator_.plan(record.layout, bytes, bytes).allocated_bytes;

@@ -167,6 +167,12 @@ class FakeTier : public SpillTier {
     return disk_.capacity_bytes - std::min(disk_.capacity_bytes, disk_.used_bytes());
   }
 
+  std::vector<size_t> choose_victims(uint64_t payload_bytes, const Candidates& all) override {
+    searches++;
+    return SpillTier::choose_victims(payload_bytes, all);
+  }
+  uint32_t searches = 0;
+
   // Puts every record elsewhere. What is being read stays, or is not found where it was.
   void move_records(bool also_those_being_read = false) {
     for (const FoundRecord& was : found()) {

@@ -47,6 +47,27 @@ class CachedHeir : public testing::TestWithParam<uint64_t>, protected Site {
 };
 INSTANTIATE_TEST_SUITE_P(Disk, CachedHeir, testing::Values(1, 1500));
 
+TEST(FullDisk, is_searched_once_for_a_batch_of_writes_that_no_eviction_helps) {
+  constexpr uint32_t kSmall = 5000;
+  FakeTierDisk disk;
+  WholeCluster cluster;
+  WholeNode& node = cluster.start_node(1, {.arena_bytes = 4 << 20, .slots = 8192, .disk = &disk});
+  const auto put_and_spill = [&](uint32_t first, uint32_t count, size_t bytes, Attributes kind) {
+    for (uint32_t id = first; id < first + count; id++) {
+      ASSERT_TRUE(node.put(whole_id(id), whole_content(id, bytes), kind));
+    }
+    node.storage->spiller().request_all(Unsafe::kAll);
+    cluster.run_ms(100);
+  };
+  ASSERT_TRUE(cluster.settle());
+  put_and_spill(0, kSmall, 8, kCache);
+  ASSERT_EQ(disk.records.size(), kSmall);
+  disk.capacity_bytes = disk.used_bytes();
+  put_and_spill(kSmall, 20, 64 << 10, kKept);
+  EXPECT_EQ(node.tier->searches, 1U);
+  EXPECT_EQ(disk.records.size(), kSmall);
+}
+
 TEST_P(CachedHeir, takes_a_durable_replica) {
   start_second_holder();
   EXPECT_EQ(put(2, 0, kDurableTwice, 12 * kBytes).completion.outcome, Outcome::kOk);
