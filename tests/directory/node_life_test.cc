@@ -135,6 +135,19 @@ TEST(NodeLife, new_process_with_a_lower_incarnation_waits_only_while_the_last_ma
   EXPECT_FALSE(next.refusal(directory, 4));
 }
 
+TEST(NodeLife, predecessor_that_registers_late_locks_nobody_out_after_its_death) {
+  TestDirectory directory;
+  NodeProcess frozen{5};
+  NodeProcess successor{9};
+  ASSERT_FALSE(successor.refusal(directory, 1));
+  directory.wait_ms(1100);
+  ASSERT_FALSE(frozen.refusal(directory, 2));
+  directory.wait_ms(1100);
+  EXPECT_EQ(successor.refusal(directory, 3), ErrorCode::kStale);
+  directory.wait_ms(10'000);
+  EXPECT_FALSE(successor.refusal(directory, 4));
+}
+
 TEST(NodeLife, frozen_process_never_displaces_its_successor) {
   for (const uint64_t incarnation : {5U, 15U}) {
     TestDirectory directory;

@@ -25,10 +25,12 @@ std::string_view host_of(std::string_view address) { return address.substr(0, ad
 // clock's reading, so it orders lives only if a release has nothing better. See "Identity" in
 // docs/internals/leader.md.
 Result<void> check_succession(const NodeEntry& last, const NodeInfo& next,
-                              std::optional<Version> accepted) {
+                              std::optional<Version> accepted, bool is_last_lost) {
   const bool is_new = accepted == Version{0};
   const bool is_lower = next.node.incarnation < last.info.node.incarnation;
-  if (!is_new && (accepted && last.accepted ? *accepted < *last.accepted : is_lower)) {
+  const bool is_earlier = accepted && last.accepted ? *accepted < *last.accepted : is_lower;
+  // A predecessor that was frozen before it ever registered gets the later stamp.
+  if (!is_new && is_earlier && (is_lower || !is_last_lost)) {
     return std::unexpected(Error{ErrorCode::kStale, 0, "a later life has registered"});
   }
   // A node that starts again has no connection any more, or its address is the same. One that was
@@ -98,7 +100,8 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
   OBJ_TRY(NodeEntry* const node, nodes_.find_or_add(info.node.node));
   const bool is_new_life = info.node.incarnation != node->info.node.incarnation;
   if (is_new_life) {
-    if (const auto may = check_succession(*node, info, accepted); !may)
+    const bool is_last_lost = now_ns_ >= node->lease_until_ns + to_ns(options_.loss_timeout_ms);
+    if (const auto may = check_succession(*node, info, accepted, is_last_lost); !may)
       return std::unexpected(may.error());
   }
   is_listed_first_ = is_listed_first_ || is_first;
