@@ -166,7 +166,9 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   if (is_new && !make_room_for_member()) {
     return state_.expel(from, "too many members; remove dead ones with objctl forget");
   }
-  const bool may_start_cluster = !hello.was_admitted && !members_.hears_those_who_stay();
+  const Members::Entry* const known = members_.find(from);
+  const bool has_stayed = hello.was_admitted && known != nullptr && !known->record.is_lost;
+  const bool may_start_cluster = !has_stayed && !members_.hears_those_who_stay();
   const uint64_t voided = may_start_cluster ? void_goodbyes() : 0;
   has_standby_ = has_standby_ || hello.has_standby;
   const bool is_of_this_store = hello.store == state_.decisions().epoch()->store;
@@ -201,6 +203,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   queue_missed_removals(from, link);
   link.incarnation = state_.node(from).info.node.incarnation;
   link.has_records = hello.has_records;
+  link.is_goodbye_void = false;
   link.orders = queues_.find(from)->end();
   link.change = std::max({link.change, change, voided});
   link.ping = link.applied = 0;
@@ -224,6 +227,7 @@ bool MemberService::make_room_for_member() {
 uint64_t MemberService::void_goodbyes() {
   uint64_t change = 0;
   for (const auto& [node, entry] : members_.all()) {
+    if (entry.is_linked() && entry.is_stopping) links_.at(node).is_goodbye_void = true;
     if (!entry.record.has_stopped) continue;
     change = update(node, [](Members::Entry& changed) { changed.record.has_stopped = false; });
   }
@@ -470,7 +474,9 @@ void MemberService::take(NodeId from, const membership::Goodbye& goodbye) {
   log::info(goodbye.is_leaving ? "member_left" : "member_stopped", {{"node", from}});
   members_.note_stopping(from);
   mark_absent(from);
-  const auto stop = [](Members::Entry& entry) { entry.record.has_stopped = !entry.record.is_lost; };
+  const auto stop = [&](Members::Entry& entry) {
+    entry.record.has_stopped = !entry.record.is_lost && !links_.at(from).is_goodbye_void;
+  };
   const uint64_t change = goodbye.is_leaving ? remove(from) : update(from, stop);
   replies_.push_back({from, membership::Left{}, change});
 }

@@ -110,14 +110,15 @@ class MemberService : public DirectoryService {
     uint64_t incarnation = 0;
     bool has_records = false;
     // Until the first Proceed of a node that joins this store for the first time:
-    bool is_new = false;          // it may hold puts from before
-    bool is_stranger = false;     // it was a member of another store
-    bool may_have_missed = true;  // removals that the leader did not keep
-    uint64_t orders = 0;          // that it must have applied for its next stage
-    uint64_t change = 0;          // of the store that must be durable for its next stage
-    uint64_t heard_of = 0;        // the last of the recent removals that needs no repeating
-    Version ping = 0;             // that waits for its echo
-    size_t notices_told = 0;      // bytes of notices_
+    bool is_new = false;           // it may hold puts from before
+    bool is_stranger = false;      // it was a member of another store
+    bool may_have_missed = true;   // removals that the leader did not keep
+    bool is_goodbye_void = false;  // it was stopping when void_goodbyes() ran
+    uint64_t orders = 0;           // that it must have applied for its next stage
+    uint64_t change = 0;           // of the store that must be durable for its next stage
+    uint64_t heard_of = 0;         // the last of the recent removals that needs no repeating
+    Version ping = 0;              // that waits for its echo
+    size_t notices_told = 0;       // bytes of notices_
     // For noticing that it makes no progress.
     uint64_t applied = 0;
     uint64_t moved_ns = 0;

@@ -173,6 +173,31 @@ TEST_F(Turnover, it_does_so_if_no_leader_has_heard_the_last_goodbyes) {
   expect_no_decision(1);
 }
 
+TEST_F(Turnover, it_does_so_if_the_first_node_is_back_before_the_others_have_ended) {
+  begin();
+  for (const uint32_t number : {2U, 3U, 4U, 5U}) {
+    ASSERT_EQ(put(number, 10 * number, {.retention = Retention::kKeep}), Outcome::kOk);
+    node(number).disk_completions_max = 0;
+    node(number).begin_stop();
+  }
+  stop({1});
+  start({1});
+  ASSERT_TRUE(cluster_.run_until([&] { return leader().members().is_present(1); }));
+  ASSERT_EQ(leader().members().linked(), kNodes);
+  for (const uint32_t number : {2U, 3U, 4U, 5U}) node(number).disk_completions_max = SIZE_MAX;
+  stop({2, 3, 4, 5});
+  expect_no_decision(1);
+}
+
+TEST_F(Turnover, a_lost_member_that_wakes_does_not_outvote_those_who_have_stopped_since) {
+  begin();
+  node(1).freeze(true);
+  cluster_.run_ms(2 * uint64_t{kLossMs});
+  stop({2, 3, 4, 5});
+  node(1).freeze(false);
+  expect_no_decision(1);
+}
+
 // ---- the retention ------------------------------------------------------------------------------
 
 TEST_F(Turnover, the_retention_runs_on_under_new_leaders_although_nothing_is_owed) {
