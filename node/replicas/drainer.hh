@@ -97,7 +97,7 @@ class Drainer {
     uint32_t origin;
     replication::Purpose purpose;
     uint64_t bytes;
-    bool is_droppable;       // neither kept nor a cache object
+    bool is_droppable;  // neither kept nor a cache object
     bool is_cache = false;
     bool is_hashed = false;  // its digest was asked for
     bool is_optional = false;

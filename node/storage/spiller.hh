@@ -230,7 +230,7 @@ class Spiller {
   // Writes that found storage full, until the removal of evicted records has made room.
   std::vector<SpillCookie> waiting_for_room_;
   uint64_t unclaimed_room_bytes_ = 0;
-  uint64_t repeat_at_ns_ = 0;  // at the latest
+  uint64_t repeat_at_ns_ = 0;   // at the latest
   uint64_t evicted_bytes_ = 0;  // since all removals were last found synced
   uint64_t evicted_ns_ = 0;
 
