@@ -67,6 +67,15 @@ Result<ListeningPort> listen_within(const PortRules& rules, const ucx::SocketAdd
   return opened;
 }
 
+UniqueFd hold_port(const std::string& address) {
+  const auto own = ucx::parse_numeric_address(address);
+  if (!own) return UniqueFd(-1);
+  UniqueFd socket(::socket(own->storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const bool is_held = set_option(socket.get(), SOL_SOCKET, SO_REUSEADDR, 1) &&
+                       ::bind(socket.get(), own->get(), own->size_bytes) == 0;
+  return is_held ? std::move(socket) : UniqueFd(-1);
+}
+
 std::string why_rules_fail(const PortRules& rules, const std::string& address, uint32_t ports) {
   if (std::string why = why_networks_fail(rules, address); !why.empty()) return why;
   if (!rules.has_range()) return "";

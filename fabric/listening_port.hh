@@ -27,6 +27,10 @@ Result<ListeningPort> listen_within(const PortRules& rules, const ucx::SocketAdd
 // rules with `ports` more listening ports. Otherwise it is empty. Looks names up.
 std::string why_rules_fail(const PortRules& rules, const std::string& address, uint32_t ports);
 
+// While the socket is open, the kernel gives the port of `address` to no connection and to no
+// bind() without SO_REUSEADDR, but a listener of objd can take it. Invalid: the port is in use.
+UniqueFd hold_port(const std::string& address);
+
 // The functions below are for sockets that a library opens.
 
 // Calls `listen` with one free port of the range after the other, for as long as it fails with

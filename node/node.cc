@@ -622,11 +622,12 @@ void Node::close_for_handover(ManifestFile& out) {
   });
   loss_sockets_.reset();
   handover().freeze_sessions(out);
+  manifest::Addresses bound;
   if (cluster_) {
     announce_restart();  // it turns the reactor, so no session may be served any more
     const bool has_only_directory = config_.cluster.directories.empty();
-    out.add(manifest::Addresses{cluster_->address(),
-                                has_only_directory ? cluster_->directory_address() : ""});
+    bound = {cluster_->address(), has_only_directory ? cluster_->directory_address() : ""};
+    out.add(bound);
     cluster_->objects().replication.stop();
     drain_cluster();
     while (!cluster_->data_plane().close_cards()) turn_cluster(1);
@@ -640,6 +641,10 @@ void Node::close_for_handover(ManifestFile& out) {
   if (cluster_) save_guests(cluster_->objects().replication.host(), core_.store(), out);
   buffers_.set_cards(nullptr);
   cluster_.reset();
+  // Any connection of this host could otherwise get one of the ports during the pause.
+  for (const std::string& address : {bound.node, bound.directory}) {
+    if (UniqueFd held = hold_port(address); held.get() >= 0) out.pass_on(std::move(held));
+  }
   storage_.reset();
 }
 

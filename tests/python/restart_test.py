@@ -224,6 +224,26 @@ def test_a_failure_after_the_check_goes_back_to_the_old_program(start, fault):
         check_clean_start(store, view)
 
 
+def test_no_other_program_gets_a_port_during_the_pause(start):
+    daemon = start(listen="127.0.0.1:0", net_devices="lo")
+    addresses = [daemon.cluster()[key] for key in ("address", "directory")]
+    paused, resumed = daemon.folder / "paused", daemon.folder / "resumed"
+    install(daemon, f'[ -z "$fd" ] || until touch {paused}; [ -e {resumed} ]; do sleep 0.01; done')
+    with objd.connect(daemon.socket) as store:
+        store.put("a", 1)
+        restart = Background(daemon.restart)
+        try:
+            wait_until(paused.exists)
+            for address in addresses:
+                with socket.socket() as other, pytest.raises(OSError, match="in use"):
+                    other.bind(("127.0.0.1", int(address.rpartition(":")[2])))
+        finally:
+            resumed.touch()
+        assert not isinstance(restart.result(), Exception)
+        assert store.get("a", DEADLINE) == 1
+    assert [daemon.cluster()[key] for key in ("address", "directory")] == addresses
+
+
 def check_clean_start(store, view):
     """What storage had is back, and the view of the lost arena is unchanged."""
     assert store.get("stored", DEADLINE) == content("stored")
@@ -273,7 +293,7 @@ def test_a_kill_during_the_handover_ends_in_a_clean_start(start, step):
                 assert time.monotonic() < deadline
             time.sleep(0.002 * (3 ** step - 1) / 2)
             daemon.kill()
-        restart.result()
+        assert not isinstance(restart.result(), Exception)
         daemon.process.wait(DEADLINE)
         with pytest.raises(objd.DisconnectedError):
             store.get("viewed")
