@@ -55,8 +55,8 @@ TEST(PoolMessages, golden_bytes_of_each) {
   expect_golden<ToDirectory>(vacancy, "04" + vacancy_hex);
   expect_golden<ToDirectory>(Offer{{}, 9, guest}, "053e00" + id_hex + "09000000" + guest_hex);
   expect_golden<ToNode>(GuestOrder{{{}, 9, 8, Action::kKeepForRepair, true}, guest},
-                        "0569003d00" + id_hex + "0900000008000000000000000101" +
-                            "0000000000000000040000000000" + std::string(34, '0') + guest_hex);
+                        "056a003e00" + id_hex + "0900000008000000000000000101" +
+                            "0000000000000000040000000000" + std::string(36, '0') + guest_hex);
   expect_golden<ToNode>(Declined{{}, 9, vacancy, true},
                         "065300" + id_hex + "09000000" + vacancy_hex + "01");
 }

@@ -43,6 +43,9 @@ class WholeTickets : public testing::Test {
   // Leaves the object in the node's storage only.
   void put_cold(uint32_t at, uint32_t id) {
     put(at, id);
+    make_cold(at, id);
+  }
+  void make_cold(uint32_t at, uint32_t id) {
     ASSERT_EQ(ask(at, op::Spill{whole_id(id)}), Outcome::kOk);
     for (uint32_t filler = 1000 * id; node(at).store.look_up(whole_id(id)); filler++) {
       ASSERT_TRUE(node(at).put(whole_id(filler), whole_content(filler, 8192)));
@@ -193,9 +196,7 @@ TEST_F(WholeTickets, a_lookup_names_the_nearest_of_several_copies) {
   put(2, 1);
   ASSERT_TRUE(cluster.settle());
   ASSERT_TRUE(reads(3, 1, {}));
-  ASSERT_EQ(ask(2, op::Spill{whole_id(1)}), Outcome::kOk);
-  put_cold(2, 2);
-  ASSERT_FALSE(node(2).store.look_up(whole_id(1)));
+  make_cold(2, 1);
   cluster.run_ms(100);
   EXPECT_EQ(places(1, {1}), std::vector{Place::kRemoteMemory});
 }
