@@ -143,8 +143,8 @@ Under torchrun the store lasts until the agents of all hosts have ended, in any 
 objects, and so does a worker's second objrun. A shell may lie between torchrun and objrun, but both must run in one
 container.
 
-A daemon that has died starts again with the next attempt, and has the objects that were in its storage. Put with *--durable*
-what must survive that.
+A daemon that has died starts again with the next attempt, and has the objects that were in its storage. An object that must
+survive that needs a durable put.
 
 The job may restart with fewer, more or other hosts. A lost host takes its copies along, so put what must survive with
 replicas. If that host ran the directory, another one takes over at the restart; *--join* programs on other hosts must then join

@@ -35,6 +35,7 @@ def settings(config: Any) -> str:
     model = json.loads(config.model_config.hf_config.to_json_string(use_diff=False))
     model.pop("_name_or_path", None)
     media = config.model_config.multimodal_config
+    # With [None, None], a model without media keeps the keys of release 0.4.
     return digest(
         vllm.__version__, model,
         [None, None] if media is None else sorted(
