@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <ranges>
 #include <tuple>
 #include <vector>
 
@@ -18,19 +19,18 @@ class VersionAges {
  public:
   // `version` is what the version clock shows at `now_ns`. Call it before each age_ns().
   void read(Version version, uint64_t now_ns) {
-    const Version expected = version_ + (now_ns - std::min(now_ns, now_ns_));
-    if (is_started() && version > expected + kJumpNsMin) {
-      add({expected, version});
-    } else if (!jumps_.empty() && version < std::min(expected, jumps_.back().to + kJumpNsMin)) {
-      // The clock stands still for two turns after a jump, and an idle daemon's turns are long.
-      jumps_.back().from = std::min(jumps_.back().to, jumps_.back().from + (expected - version));
-    }
+    if (!is_started()) return resume(version, now_ns);
+    const Version expected = version_ - lead_ns_ + (now_ns - std::min(now_ns, now_ns_));
     resume(version, std::max(now_ns_, now_ns));
+    if (version < expected) return take_back(expected - version);
+    if (version > expected + kJumpNsMin) return add({expected, version});
+    lead_ns_ = version - expected;
   }
   // As read(), but all versions since the last call count as time.
   void resume(Version version, uint64_t now_ns) {
     version_ = version;
     now_ns_ = now_ns;
+    lead_ns_ = 0;
   }
 
   [[nodiscard]] bool is_started() const { return version_ != 0; }
@@ -59,25 +59,38 @@ class VersionAges {
     Version from = 0;
     Version to = 0;
 
+    [[nodiscard]] uint64_t length() const { return to - from; }
     [[nodiscard]] bool is_valid() const { return from <= to; }
     static auto fields(auto& m) { return std::tie(m.from, m.to); }
   };
 
-  // The two closest jumps become one, which costs the least real time.
+  // A busy daemon sees a later version before it reads the time again. That looks like a jump,
+  // until the version clock lets the same time pass.
+  void take_back(uint64_t passed_ns) {
+    while (!jumps_.empty() && passed_ns >= jumps_.back().length()) {
+      passed_ns -= jumps_.back().length();
+      jumps_.pop_back();
+    }
+    if (!jumps_.empty()) jumps_.back().from += passed_ns;
+  }
+
+  // To make room, one jump moves up to the next. The versions between the two then seem younger by
+  // its length, so it is the one for which that is the smallest share of their age.
   void add(const Jump& jump) {
     jumps_.push_back(jump);
     if (jumps_.size() <= kJumpsMax) return;
-    size_t closest = 1;
-    const auto gap = [this](size_t i) { return jumps_[i].from - jumps_[i - 1].to; };
-    for (size_t i = 2; i < jumps_.size(); i++) {
-      if (gap(i) < gap(closest)) closest = i;
-    }
-    jumps_[closest - 1].to = jumps_[closest].to;
-    jumps_.erase(jumps_.begin() + static_cast<ptrdiff_t>(closest));
+    const auto error = [this](size_t i) {
+      return static_cast<double>(jumps_[i].length()) /
+             static_cast<double>(age_ns(jumps_[i + 1].to) + 1);
+    };
+    const size_t moved = std::ranges::min(std::views::iota(size_t{0}, kJumpsMax), {}, error);
+    jumps_[moved + 1].from -= jumps_[moved].length();
+    jumps_.erase(jumps_.begin() + static_cast<ptrdiff_t>(moved));
   }
 
   Version version_ = 0;
   uint64_t now_ns_ = 0;
+  uint64_t lead_ns_ = 0;     // the small steps since the last jump
   std::vector<Jump> jumps_;  // ascending
 };
 

@@ -30,6 +30,7 @@ gtest_programs += {
     'streaming_copy',
     'timer_queue',
     'unique_fd',
+    'version_ages',
     'version_clock',
     'worker_pool',
   ],
