@@ -34,7 +34,7 @@ void SubscriptionSet::add(const ObjectId& id) {
   entry.located.shape = {};
   entry.located.copies_known = 0;
   entry.located.copies.clear();
-  entry.in_snapshot = entry.told = entry.answered = false;
+  entry.in_snapshot = entry.told = entry.answered = entry.outdated = false;
   move_before(entry, kJoining, entry.counted ? *heads_[kJoining].next : heads_[kJoining]);
 }
 
@@ -81,6 +81,7 @@ bool SubscriptionSet::is_nowhere(const ObjectId& id) const {
 // snapshot that comes before the question was sent answers an earlier one, and may be old.
 inline void SubscriptionSet::note_snapshot(Entry& entry, const LocationChange& last) {
   entry.told = true;
+  entry.outdated = false;
   entry.answered |= last.location.copy.use == SourceUse::kAny && entry.stage == kAsked;
 }
 
@@ -159,6 +160,7 @@ void SubscriptionSet::tell_nothing() {
   while (sizes_[kAsked] > 0) move_before(first(kAsked), kJoining, behind_asked);
   for (Entry* entry = joining.next; entry != &joining; entry = entry->next) {
     entry->in_snapshot = entry->counted = entry->answered = false;
+    entry->outdated = true;
   }
 }
 

@@ -45,6 +45,11 @@ class SubscriptionSet {
   }
   // The directory has said over this connection that nobody holds it.
   bool is_nowhere(const ObjectId& id) const;
+  // What is known of it comes from a connection that has ended, and may have been deleted since.
+  bool is_outdated(const ObjectId& id) const {
+    const Entry* const entry = find(id);
+    return entry != nullptr && entry->outdated;
+  }
   // Calls visit(id, located) for each subscription.
   template <class Visit>
   void for_each(Visit&& visit) const {
@@ -91,6 +96,7 @@ class SubscriptionSet {
     bool told = false;      // the owner knows `located`
     bool counted = false;   // the directory counts it as ours, over this connection
     bool answered = false;  // and has said all that it knows
+    bool outdated = false;
   };
 
   // Null: not subscribed.

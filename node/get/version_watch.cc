@@ -8,6 +8,11 @@
 #include "node/get/get_service.hh"
 
 namespace obj {
+namespace {
+
+constexpr uint64_t kConfirmEveryNs = 20'000'000;
+
+}  // namespace
 
 // A poll asks only this node.
 void VersionWatch::add(RequestId request, const op::GetNewer& get) {
@@ -89,13 +94,26 @@ void VersionWatch::step(uint64_t now_ns) {
   for (const ObjectId& id : std::exchange(changed_, {})) {
     const auto put = shown_put(id);
     for (const Key& key : parked_for(id)) {
-      if (put && put->version > gets_.at(key).after) serve(take(key), *put);
+      const Get& get = gets_.at(key);
+      if (!put || put->version <= get.after) continue;
+      if (get.pin_cell || !is_hearsay(id)) {
+        serve(take(key), *put);
+      } else {
+        // A snapshot that confirms the put is no change, so nothing else would wake the get.
+        changed_.insert(id);
+        timer_.fire_by(now_ns + kConfirmEveryNs);
+      }
     }
   }
   while (!by_deadline_.empty() && by_deadline_.begin()->first <= now_ns) {
     time_out(take(by_deadline_.begin()->second));
   }
   if (!by_deadline_.empty()) timer_.fire_by(by_deadline_.begin()->first);
+}
+
+// A fetch finds out that such a put is deleted, but a bare version would be believed.
+bool VersionWatch::is_hearsay(const ObjectId& id) const {
+  return !parts_.held_put(id) && parts_.cluster->directory.subscriptions().is_outdated(id);
 }
 
 // A get returns this node's copy for as long as there is one. A replace removes that copy.

@@ -163,6 +163,26 @@ TEST_P(Newer, outlasts_the_directory) {
   EXPECT_TRUE(gives_last(tag));
 }
 
+TEST_P(Newer, does_not_believe_what_an_earlier_connection_has_shown) {
+  replace();
+  park();
+  cluster.network.set_partition(address_of(kReader) + "/directory", "directory:1", true);
+  cluster.run_ms(2000);
+  ASSERT_EQ(ask(op::Delete{id}, kWriter), Outcome::kOk);
+  EXPECT_EQ(ask(newer(0, 500)), Outcome::kTimeout);
+}
+
+TEST_P(Newer, goes_on_when_a_new_connection_shows_the_same) {
+  replace();
+  park();
+  cluster.network.set_partition(address_of(kReader) + "/directory", "directory:1", true);
+  cluster.run_ms(2000);
+  const uint32_t tag = node().ask(newer(0));
+  cluster.run_ms(100);
+  cluster.network.set_partition(address_of(kReader) + "/directory", "directory:1", false);
+  EXPECT_TRUE(gives_last(tag));
+}
+
 TEST_P(Newer, leaves_an_old_value_in_storage) {
   replace();
   evict(kWriter);
