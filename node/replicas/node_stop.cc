@@ -113,10 +113,8 @@ bool NodeStop::is_handing_on(uint64_t now_ns) {
 }
 
 bool NodeStop::waits() const {
-  // A commit may count on a staged copy.
-  if (parts_.puts.staged_count() > 0 && (hands_on_ || objects_.membership.is_admitted())) {
-    return true;
-  }
+  // A commit may count on a staged copy, also on one that the predecessor has confirmed.
+  if (parts_.puts.staged_count() > 0 && (hands_on_ || objects_.directory.has_leader())) return true;
   if (!hands_on_) return false;
   // The records of a node that has just started are withheld until it has joined.
   const bool has_unlisted =
