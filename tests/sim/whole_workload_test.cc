@@ -640,6 +640,27 @@ TEST(FirstWrite, that_a_delete_has_hit_is_not_told_that_the_object_exists) {
   EXPECT_EQ(put.outcome, session::Outcome::kUnavailable);
 }
 
+TEST(Successor, that_is_stopped_at_once_stores_the_copy_on_which_a_commit_counts) {
+  int successes = 0;
+  for (int steps_before = 0; steps_before < 40; steps_before += 2) {
+    SCOPED_TRACE(steps_before);
+    RecordedCluster site(1, {.nodes = 2, .with_storage = only(2)}, [] { return 0; });
+    site.cluster.run_ms(5'000);
+    site.cluster.decisions(0).commit_delay_ns = 150 * kMs;
+    Call wanted{.node = 1, .name = 1, .attributes = {.replicas = 2}};
+    wanted.attributes.is_replacing = true;
+    const Call& put = site.calls.put(wanted, 2'000);
+    for (int steps = 0; steps < steps_before; steps++) site.step();
+    site.set_faults({.restarting = only(2)});
+    site.set_faults({.stopped = only(2)});
+    while (!put.outcome || site.cluster.has(2)) site.step();
+    if (!put.is_ok()) continue;
+    successes++;
+    EXPECT_EQ(put.holders.back().stored, only(2));
+  }
+  EXPECT_GT(successes, 0);
+}
+
 TEST(Standbys, decide_nothing_while_the_first_directory_is_dead) {
   RecordedCluster site(1, {.directories = 3}, [] { return 0; });
   site.set_faults({.dead = only(4)});
