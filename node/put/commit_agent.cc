@@ -16,6 +16,7 @@
 #include "node/members/membership.hh"
 #include "node/put/put_service.hh"
 #include "node/replicas/replication.hh"
+#include "node/scope/lifetimes.hh"
 
 namespace obj {
 
@@ -172,6 +173,9 @@ void CommitAgent::confirm(const PutName& put, uint64_t number) {
 // A restart may have served the put from its record. A get may have pulled it from a holder that
 // has published sooner, but that copy is no replica. A repaired put takes the place of no other.
 bool CommitAgent::is_needless(const commits::Publish& publish) const {
+  // The scope may have ended while the leader stored the repair's commit.
+  const Placement* const copy = publish.is_repair ? parts_.staged.find(publish.put) : nullptr;
+  if (copy != nullptr && parts_.lifetimes->covers(*copy, CopyArrival::kInMemory)) return true;
   const std::optional<LocalPut> current = parts_.puts.current(publish.put.id);
   if (!current) return false;
   if (publish.is_repair || current->version == publish.put.version) return current->is_primary;
