@@ -93,8 +93,13 @@ uint64_t ScopeCoordinator::next_deadline_ns() const {
 void ScopeCoordinator::on_connected(const NodeRef& node_ref) {
   advance();
   const NodeId id = node_ref.node;
+  const bool is_stranger = !nodes_.contains(id);
   Node& node = nodes_[id];
   node.is_connected = true;
+  // A former member may have a put that the list of an absent member still confirms.
+  for (auto each = ends_.begin(); is_stranger && each != ends_.end(); ++each) {
+    if (each->second.is_announced) owe(node, each->second);
+  }
   node.is_new |= std::exchange(node.incarnation, node_ref.incarnation) != node_ref.incarnation;
   node.unconfirmed = node.used;
   node.mail = {};
