@@ -71,6 +71,7 @@ UniqueFd hold_port(const std::string& address) {
   const auto own = ucx::parse_numeric_address(address);
   if (!own) return UniqueFd(-1);
   UniqueFd socket(::socket(own->storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (socket.get() < 0) return socket;
   const bool is_held = set_option(socket.get(), SOL_SOCKET, SO_REUSEADDR, 1) &&
                        ::bind(socket.get(), own->get(), own->size_bytes) == 0;
   return is_held ? std::move(socket) : UniqueFd(-1);
