@@ -293,7 +293,7 @@ def test_a_kill_during_the_handover_ends_in_a_clean_start(start, step):
                 assert time.monotonic() < deadline
             time.sleep(0.002 * (3 ** step - 1) / 2)
             daemon.kill()
-        assert not isinstance(restart.result(), Exception)
+        restart.result()
         daemon.process.wait(DEADLINE)
         with pytest.raises(objd.DisconnectedError):
             store.get("viewed")
