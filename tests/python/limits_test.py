@@ -3,6 +3,7 @@
 import itertools
 import json
 import re
+import signal
 import subprocess
 
 import pytest
@@ -100,23 +101,32 @@ def test_a_node_refuses_puts_that_the_directory_of_another_has_no_room_for():
             assert anonymous_and_shared_mib(host) <= 112
 
 
-def test_objdir_keeps_its_limit_and_its_nodes_say_so(tmp_path):
+@pytest.mark.parametrize("is_slow", [False, True])
+def test_objdir_keeps_its_limit_and_its_nodes_say_so(tmp_path, is_slow):
+    """A node runs ahead of a slow directory, which then fills up to its ceiling."""
     log = tmp_path / "log"
     log.touch()
     command = ["objdir", "--config", "/dev/null", "--listen", "127.0.0.1:0", "--log-file", log]
     refused = subprocess.run([*command, "--memory-limit", "8M"], capture_output=True, text=True,
                              timeout=support.DEADLINE)
     assert refused.returncode == 1 and "memory_limit is 8" in refused.stderr
-    with subprocess.Popen([*command, "--memory-limit", "64M"]) as objdir:
+    with subprocess.Popen([*command, "--memory-limit", "60M"]) as objdir:
         try:
             support.wait_until(lambda: "listen=" in log.read_text())
             address = re.search(r"listen=(\S+)", log.read_text())[1]
             with objd.start("16M", objects_max=250_000, huge_pages="off", listen="127.0.0.1:0",
                             directory=address) as writer:
                 writer.put("joined", 1, visible=True)
+                if is_slow:
+                    objdir.send_signal(signal.SIGSTOP)
+                    for first in range(200_000, 240_000, BATCH):
+                        put_batch(writer, first, keep=True)
+                    objdir.send_signal(signal.SIGCONT)
+                    support.wait_until(lambda: "memory_limit_reached" in log.read_text())
                 stored, error = fill_with_kept(writer)
-                assert "directory is at its memory_limit" in str(error) and len(stored) > 5000
-                assert resident_mib(objdir.pid) <= 48
+                assert "directory is at its memory_limit" in str(error)
+                assert is_slow or len(stored) > 5000
+                assert resident_mib(objdir.pid) < 44  # the limit counts 16 MiB of code
         finally:
             objdir.kill()
 
