@@ -96,7 +96,7 @@ void VersionWatch::step(uint64_t now_ns) {
     for (const Key& key : parked_for(id)) {
       const Get& get = gets_.at(key);
       if (!put || put->version <= get.after) continue;
-      if (get.pin_cell || !is_hearsay(id)) {
+      if (get.pin_cell || !is_unconfirmed(id)) {
         serve(take(key), *put);
       } else {
         // A snapshot that confirms the put is no change, so nothing else would wake the get.
@@ -112,7 +112,7 @@ void VersionWatch::step(uint64_t now_ns) {
 }
 
 // A fetch finds out that such a put is deleted, but a bare version would be believed.
-bool VersionWatch::is_hearsay(const ObjectId& id) const {
+bool VersionWatch::is_unconfirmed(const ObjectId& id) const {
   return !parts_.held_put(id) && parts_.cluster->directory.subscriptions().is_outdated(id);
 }
 

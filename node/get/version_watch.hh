@@ -63,7 +63,7 @@ class VersionWatch : private StoreListener {
   void note_change(const ObjectId& id);
   void step(uint64_t now_ns);
   [[nodiscard]] std::optional<directory::ObjectShape> shown_put(const ObjectId& id) const;
-  [[nodiscard]] bool is_hearsay(const ObjectId& id) const;
+  [[nodiscard]] bool is_unconfirmed(const ObjectId& id) const;
   [[nodiscard]] std::vector<Key> parked_for(const ObjectId& id) const;
   Get take(Key key);
   void serve(const Get& get, const directory::ObjectShape& put);

@@ -79,8 +79,10 @@ class Turnover : public testing::Test {
     return node(at).clients.answers.at({1, tag}).completion;
   }
   Outcome ask(uint32_t at, const Operation& operation) { return await(at, operation).outcome; }
-  Outcome put(uint32_t at, uint32_t id, const Attributes& attributes) {
-    const auto created = await(at, op::Create{whole_id(id), 8, 0, 500, AttributesRef(attributes)});
+  Outcome put(uint32_t at, uint32_t id, const Attributes& attributes,
+              const std::string& scope = {}) {
+    const auto created =
+        await(at, op::Create{whole_id(id), 8, 0, 500, AttributesRef(attributes), scope});
     if (created.outcome != Outcome::kOk) return created.outcome;
     return ask(at, op::Seal{{created.slot, created.generation}, 500});
   }
@@ -299,6 +301,26 @@ TEST_F(Turnover, a_former_member_without_its_journal_serves_nothing_that_was_del
     EXPECT_FALSE(reads(number, number)) << number;
     EXPECT_FALSE(reads(1, number)) << number;
   }
+}
+
+// The list of the absent holder still confirms the put.
+TEST_F(Turnover, a_former_member_without_its_journal_hears_of_the_end_of_a_scope) {
+  begin();
+  ASSERT_EQ(ask(1, op::OpenScope{.name = "job", .is_lasting = true}), Outcome::kOk);
+  const Attributes everywhere{.retention = Retention::kKeep,
+                              .replicas = kNodes,
+                              .scope = scope_id_of("job"),
+                              .is_durable = true};
+  ASSERT_EQ(put(4, 20, everywhere, "job"), Outcome::kOk);
+  cluster_.kill_node(4);
+  ASSERT_TRUE(becomes_former(4));
+  cluster_.kill_node(5);
+  cluster_.run_ms(kLossMs);
+  ASSERT_EQ(ask(1, op::EndScope{everywhere.scope}), Outcome::kOk);
+  journals_[4] = {};
+  start({4});
+  cluster_.run_ms(2 * uint64_t{kLossMs});
+  EXPECT_FALSE(reads(4, 20));
 }
 
 TEST_F(Turnover, a_new_node_does_not_read_from_a_former_member_that_is_only_cut_off) {

@@ -488,6 +488,24 @@ TEST(WholeScopes, a_copy_from_a_holder_that_missed_the_end_is_refused_and_rarely
   EXPECT_EQ(answer.data_bytes, 2 * kBytes);
 }
 
+TEST(WholeScopes, a_repair_that_commits_after_the_end_shows_its_copy_to_no_get) {
+  World world;
+  ASSERT_EQ(world.call({1}, op::OpenScope{"job"}), Outcome::kOk);
+  const Attributes twice{.retention = Retention::kKeep, .replicas = 2, .scope = scope_id_of("job")};
+  const op::Create create{whole_id(1), kBytes, 0, 0, AttributesRef(twice), "job"};
+  const session::Completion created = world.await({1}, world.ask({1}, create)).completion;
+  ASSERT_EQ(world.call({1}, op::Seal{{created.slot, created.generation}, 5'000}), Outcome::kOk);
+  const uint32_t spare = world.holds(2, 1) ? 3 : 2;
+  world.cluster.kill_node(5 - spare);
+  world.cluster.run_ms(kLossMs - 500);
+  world.cluster.decisions(0).commit_delay_ns = 1'500'000'000;
+  world.ask({1}, op::EndScope{twice.scope});
+  ASSERT_TRUE(world.cluster.run_until([&] { return !world.holds(1, 1); }));
+  ASSERT_EQ(world.node(spare).parts().staged.size(), 1U);
+  EXPECT_EQ(world.call({spare}, op::Get{whole_id(1), 5'000, 0}), Outcome::kTimeout);
+  EXPECT_TRUE(world.is_empty(spare));
+}
+
 TEST(WholeScopes, a_record_of_an_ended_scope_is_never_served_after_a_restart) {
   for (const bool is_disk_late : {false, true}) {
     World world(2);
