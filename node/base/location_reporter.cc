@@ -172,8 +172,9 @@ size_t LocationReporter::next_in_storage(uint64_t& cursor, std::span<directory::
 
 // ---- orders -------------------------------------------------------------------------------------
 
-// If the copy is gone by now, its withdrawal is the answer.
+// If the copy is gone by now, its withdrawal is the answer. So is the end of a stopping node.
 void LocationReporter::on_promote_order(const directory::PromoteOrder& order) {
+  if (!takes_promotions_) return;
   if (const auto placement = parts_.store.promote({order.slot, order.generation})) {
     report_sealed(*placement);
     if (placement->attributes.is_durable() && parts_.storage != nullptr) {

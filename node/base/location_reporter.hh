@@ -43,6 +43,8 @@ class LocationReporter : private StoreListener, private RecordListener {
   // These two are described in DirectoryClientOwner.
   size_t next_of_inventory(uint64_t& cursor, std::span<directory::CopyReport> chunk);
   void on_promote_order(const directory::PromoteOrder& order);
+  // For a stopping node that could no longer store or hand on a new primary copy.
+  void refuse_promotions() { takes_promotions_ = false; }
 
  private:
   struct StoredEntry {
@@ -82,6 +84,7 @@ class LocationReporter : private StoreListener, private RecordListener {
   UnconfirmedPuts& puts_;
   DeleteAgent& deletes_;
   LeftRecords orphans_;
+  bool takes_promotions_ = true;
   std::vector<StoredEntry> stored_;  // of the resync that is running
   std::vector<Placement> sealed_;    // scratch
 };

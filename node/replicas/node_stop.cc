@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "node/base/location_reporter.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/replicas/replication.hh"
 
@@ -154,6 +155,7 @@ void NodeStop::end_handing_on() {
   erase_secured(SIZE_MAX);
   drainer_.end();
   objects_.replication.stop();
+  objects_.reporter.refuse_promotions();
   if (erased_ > 0) log::info("objects_handed_on", {{"objects", erased_}});
 }
 

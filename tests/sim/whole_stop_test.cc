@@ -257,6 +257,22 @@ TEST_F(Stop, objects_move_whose_writes_hang) {
   EXPECT_EQ(present(0, 8), 8U);
 }
 
+TEST_F(Stop, a_node_that_has_begun_its_last_writes_keeps_no_further_object) {
+  WholeNodeOptions alone = with_disk(disk);
+  alone.pool = PoolMode::kOff;
+  start({alone, pooled(kRoom, PoolMode::kOff)});
+  ASSERT_EQ(fill(1, 0, 1, kKept) + fill(2, 1, 1, kKept), 2U);
+  ASSERT_TRUE(reads(1, 1));
+  cluster.run_ms(100);
+  node(1).disk_completions_max = 0;
+  node(1).begin_stop();
+  cluster.run_ms(100);
+  cluster.kill_node(2);
+  cluster.run_ms(2'000);
+  ASSERT_TRUE(node(1).has_ended_connections() && !node(1).has_stopped());
+  EXPECT_FALSE(node(1).store.look_up(whole_id(1))->is_kept);
+}
+
 TEST_F(Stop, records_on_ephemeral_storage_move_also_to_a_node_without_storage) {
   start({with_disk(disk), pooled(128, PoolMode::kOff)});
   ASSERT_EQ(fill(1, 0, 4, {.retention = Retention::kKeep, .is_durable = true}), 4U);
