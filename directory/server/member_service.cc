@@ -10,6 +10,12 @@
 #include "base/memory_limit.hh"
 
 namespace obj::directory {
+namespace {
+
+constexpr const char* kCannotRecord =
+    "the directory cannot store a new member; check its state_directory";
+
+}  // namespace
 
 void MemberService::on_epoch() {
   for (const NodeId node : members_.absent()) state_.set_known_absentee(node, false);
@@ -37,6 +43,7 @@ void MemberService::on_epoch() {
     });
     if (record.owes_log) removals_.set_cursor(record.node, record.log_cursor);
   }
+  had_members_ = !members_.all().empty() || !members_.former().empty();
   count_unaccounted();
 }
 
@@ -163,6 +170,7 @@ bool MemberService::on_message(NodeId from, std::span<const std::byte> message) 
 
 void MemberService::take(NodeId from, const membership::Hello& hello) {
   const bool is_new = !members_.is_member(from) && !members_.former().contains(from);
+  if (is_new && cannot_record()) return state_.expel(from, kCannotRecord);
   if (is_new && !make_room_for_member()) {
     return state_.expel(from, "too many members; remove dead ones with objctl forget");
   }
@@ -204,6 +212,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   link.incarnation = state_.node(from).info.node.incarnation;
   link.has_records = hello.has_records;
   link.is_goodbye_void = false;
+  link.needs_record = link.needs_record || is_new || members_.find(from)->record.is_written_off;
   link.orders = queues_.find(from)->end();
   link.change = std::max({link.change, change, voided});
   link.ping = link.applied = 0;
@@ -322,6 +331,19 @@ void MemberService::take(NodeId from, const membership::Ready& ready) {
   count_unaccounted();
 }
 
+// Without a stored record, the next leader would make a node withhold all that it holds. A store
+// that was never written gets a new identity instead, which nobody can have left.
+bool MemberService::cannot_record() const {
+  const Decisions& decisions = state_.decisions();
+  return decisions.is_failing() && (had_members_ || decisions.is_stored(1));
+}
+
+bool MemberService::awaits_store(const Link& link) const {
+  const Decisions& decisions = state_.decisions();
+  if (link.needs_record && cannot_record()) return !decisions.is_stored(link.change);
+  return !decisions.is_stored_or_failing(link.change);
+}
+
 // True: the link waits for nothing more.
 bool MemberService::advance(NodeId node, Link& link) {
   const Members::Entry& entry = *members_.find(node);
@@ -330,7 +352,7 @@ bool MemberService::advance(NodeId node, Link& link) {
   if (entry.record.owes_log) {
     link.change = update(node, [](Members::Entry& changed) { changed.record.owes_log = false; });
   }
-  if (!state_.decisions().is_stored_or_failing(link.change)) return false;
+  if (awaits_store(link)) return false;
   if (entry.stage == MemberStage::kOwing) {
     if (link.has_records && members_.is_any_expected() && inherited_until_ns_ != 0) return false;
     Doubt doubt = link.may_have_missed ? Doubt::kPulledCopies : Doubt::kNone;
@@ -346,7 +368,7 @@ bool MemberService::advance(NodeId node, Link& link) {
   if (entry.stage == MemberStage::kClearing && entry.record.is_written_off) {
     link.change =
         update(node, [](Members::Entry& changed) { changed.record.is_written_off = false; });
-    if (!state_.decisions().is_stored_or_failing(link.change)) return false;
+    if (awaits_store(link)) return false;
   }
   if (entry.stage == MemberStage::kClearing) admit(node, link);
   if (entry.stage != MemberStage::kPresent || link.ping == 0) return true;
@@ -364,7 +386,7 @@ void MemberService::admit(NodeId node, Link& link) {
     entry.record.is_absent = entry.record.is_lost = false;
     entry.record.retained_ms = 0;
   });
-  link.may_have_missed = false;
+  link.may_have_missed = link.needs_record = false;
   link.heard_of = removals_.last_number();
   tell(node, membership::Admitted{});
 }
@@ -644,7 +666,13 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
   const uint64_t now_ns = state_.now_ns();
   const uint64_t away_ns = now_ns - entry.absent_since_ns;
   const DirectoryOptions& options = state_.options();
-  if (entry.is_linked()) {
+  if (entry.is_joining() && links_.at(node).needs_record && !entry.record.is_written_off &&
+      cannot_record() && awaits_store(links_.at(node))) {
+    // Deletes would wait for it until the store recovers.
+    mark_absent(node);
+    remove(node);
+    state_.expel(node, kCannotRecord);
+  } else if (entry.is_linked()) {
     expel_if_stalled(node, links_.at(node));
   } else if (entry.is_expected()) {
     const bool may_come = state_.is_alive(node) ? away_ns < to_ns(options.loss_timeout_ms)

@@ -114,6 +114,7 @@ class MemberService : public DirectoryService {
     bool is_stranger = false;      // it was a member of another store
     bool may_have_missed = true;   // removals that the leader did not keep
     bool is_goodbye_void = false;  // it was stopping when void_goodbyes() ran
+    bool needs_record = false;     // the next leader would doubt it by what the store has so far
     uint64_t orders = 0;           // that it must have applied for its next stage
     uint64_t change = 0;           // of the store that must be durable for its next stage
     uint64_t heard_of = 0;         // the last of the recent removals that needs no repeating
@@ -155,6 +156,8 @@ class MemberService : public DirectoryService {
   uint64_t void_goodbyes();
   uint64_t write_off(NodeId node, const char* why);
   uint64_t limit_removals();
+  [[nodiscard]] bool cannot_record() const;
+  [[nodiscard]] bool awaits_store(const Link& link) const;
   bool advance(NodeId node, Link& link);
   void admit(NodeId node, Link& link);
   void maintain();
@@ -189,6 +192,7 @@ class MemberService : public DirectoryService {
   uint64_t needed_round_ = 0;  // by the next delete
   uint64_t absence_change_ = 0;
   bool has_standby_ = false;
+  bool had_members_ = false;         // the store, when this epoch began
   bool has_lost_store_ = false;      // a node was a member of another store
   uint64_t inherited_until_ns_ = 0;  // further journals of release 0.1 are waited for
   uint64_t clock_lead_ns_ = 0;       // of the version clock over the monotonic one

@@ -773,6 +773,21 @@ TEST_F(Deletes, fail_if_the_directory_cannot_record_them_for_an_absent_node) {
   EXPECT_TRUE(erase(1, 2));
 }
 
+// The next leader would take it for one that has left, and it would withhold all that it holds.
+TEST_F(Deletes, a_new_node_joins_only_when_the_directory_can_record_that) {
+  start_and_settle({1});
+  cluster.decisions().write_failure = "the disk is full";
+  start(2);
+  cluster.run_ms(1'000);
+  ASSERT_TRUE(put(2, 1, 11));
+  EXPECT_TRUE(erase(1, 3));
+  cluster.kill_directory();
+  cluster.decisions().write_failure.clear();
+  cluster.start_directory(0, directory_options);
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_EQ(read(1, 1, 5000), 11U);
+}
+
 TEST_F(Deletes, are_stored_by_the_leader_for_a_node_whose_disks_have_all_failed) {
   start_and_settle({1, 2});
   put_and_spill(2, 1, 11);
