@@ -145,9 +145,11 @@ class Promises : private Exceptions {
         std::ranges::any_of(puts_of(put.name), is_rival)) {
       return;
     }
-    // An heir may have been killed after it had confirmed its copy.
+    // An heir may have been killed after it had confirmed its copy. The order to release a surplus
+    // copy may have been on its way when the stop began.
+    constexpr Time kFlight = 5 * kMs;
     const auto killed = std::ranges::count_if(put.holders, [&](const Holders& each) {
-      return each.is_by_kill && !each.stop && stop.begin < each.since && each.since < at;
+      return each.is_by_kill && !each.stop && stop.begin <= each.since + kFlight && each.since < at;
     });
     const bool is_durable = put.attributes.is_durable;
     const int possible =

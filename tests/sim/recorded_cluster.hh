@@ -550,10 +550,13 @@ class RecordedCluster {
     return to &&
            cluster.network.is_connected(address_of(node) + "/directory", shape_.host_name(*to));
   }
-  // The leader's end of a connection goes some steps before the node's.
-  bool is_linked(uint32_t node, std::optional<uint32_t> to) {
-    return is_connected(node, to) && (faults_.dead & only(*to)) == 0 &&
+  // The leader's end of a connection goes some steps before the node's, or across a cut link later.
+  bool has_end_at(uint32_t node, std::optional<uint32_t> to) {
+    return to && (faults_.dead & only(*to)) == 0 &&
            cluster.directory_state(directory_of(*to)).peer_of(node);
+  }
+  bool is_linked(uint32_t node, std::optional<uint32_t> to) {
+    return is_connected(node, to) && has_end_at(node, to);
   }
   bool is_disturbed(uint32_t node, std::optional<uint32_t> to) const {
     return !takes_calls(node) || is_link_disturbed(node, to);
@@ -689,7 +692,8 @@ class RecordedCluster {
       if (node.has_joined) node.is_lost = false;
       if (node.has_joined || last_ > stayed_at_ + kDetection) node.stopped_at = kNever;
       node.is_lost = node.is_lost || node.stopped_at + kLossMs * kMs <= last_ + kDetection;
-      const bool is_heard = node.has_joined || is_connected(number, leading);
+      const bool is_heard =
+          node.has_joined || is_connected(number, leading) || has_end_at(number, leading);
       if (is_heard) heard++;
       if (is_heard || (!node.has_left && !node.is_lost)) counted++;
     }
