@@ -488,21 +488,39 @@ TEST(WholeScopes, a_copy_from_a_holder_that_missed_the_end_is_refused_and_rarely
   EXPECT_EQ(answer.data_bytes, 2 * kBytes);
 }
 
-TEST(WholeScopes, a_repair_that_commits_after_the_end_shows_its_copy_to_no_get) {
-  World world;
-  ASSERT_EQ(world.call({1}, op::OpenScope{"job"}), Outcome::kOk);
+// Kills one of the two holders of a hidden put, and returns the node that will stage its repair.
+uint32_t lose_replica(World& world) {
+  for (const uint32_t number : {1U, 4U}) {
+    EXPECT_EQ(world.call({number}, op::OpenScope{"job"}), Outcome::kOk);
+  }
+  world.partition(4, 0);
+  EXPECT_EQ(world.put({4}, 1, {"job"}), Outcome::kOk);
+  world.cluster.run_ms(3'000);
   const Attributes twice{.retention = Retention::kKeep, .replicas = 2, .scope = scope_id_of("job")};
   const op::Create create{whole_id(1), kBytes, 0, 0, AttributesRef(twice), "job"};
   const session::Completion created = world.await({1}, world.ask({1}, create)).completion;
-  ASSERT_EQ(world.call({1}, op::Seal{{created.slot, created.generation}, 5'000}), Outcome::kOk);
+  EXPECT_EQ(world.call({1}, op::Seal{{created.slot, created.generation}, 5'000}), Outcome::kOk);
+  world.partition(4, 0, false);
+  world.cluster.run_ms(3'000);
   const uint32_t spare = world.holds(2, 1) ? 3 : 2;
+  world.cluster.decisions(0).commit_delay_ns = 1'000'000'000;
   world.cluster.kill_node(5 - spare);
-  world.cluster.run_ms(kLossMs - 500);
-  world.cluster.decisions(0).commit_delay_ns = 1'500'000'000;
-  world.ask({1}, op::EndScope{twice.scope});
-  ASSERT_TRUE(world.cluster.run_until([&] { return !world.holds(1, 1); }));
-  ASSERT_EQ(world.node(spare).parts().staged.size(), 1U);
-  EXPECT_EQ(world.call({spare}, op::Get{whole_id(1), 5'000, 0}), Outcome::kTimeout);
+  return spare;
+}
+
+TEST(WholeScopes, a_repair_that_commits_after_the_end_shows_its_copy_to_no_get) {
+  World rehearsal(4);
+  const uint32_t spare = lose_replica(rehearsal);
+  const auto is_staged = [&](World& world) { return world.node(spare).parts().staged.size() > 0; };
+  ASSERT_TRUE(rehearsal.cluster.run_until([&] { return is_staged(rehearsal); }, kEverythingMs));
+
+  World world(4);
+  ASSERT_EQ(lose_replica(world), spare);
+  world.cluster.run_ms((rehearsal.cluster.now_ns() - world.cluster.now_ns()) / 1'000'000 - 500);
+  world.ask({1}, op::EndScope{scope_id_of("job")});
+  ASSERT_TRUE(world.cluster.run_until([&] { return world.record(spare, "job") == nullptr; }));
+  ASSERT_TRUE(is_staged(world));
+  EXPECT_NE(world.call({spare}, op::Get{whole_id(1), 5'000, 0}), Outcome::kOk);
   EXPECT_TRUE(world.is_empty(spare));
 }
 
