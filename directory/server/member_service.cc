@@ -131,9 +131,13 @@ uint64_t MemberService::limit_removals() {
   return change;
 }
 
+// A member that joins again serves a staged record as soon as it owes no removal of it.
 void MemberService::settle(NodeId node, const Tombstone& tombstone) {
   const uint64_t change = removals_.settle(node, tombstone);
-  if (change != 0) links_.at(node).change = change;
+  const auto link = links_.find(node);
+  if (change == 0 || link == links_.end()) return;
+  link->second.change = change;
+  link->second.needs_record = link->second.needs_record || tombstone.is_staged;
 }
 
 // The record comes first, so that no epoch finds the member without both.

@@ -1131,6 +1131,24 @@ TEST_F(Replace, no_put_takes_an_id_that_a_delete_has_freed_only_in_the_leaders_m
   EXPECT_EQ(put(2, 2, exclusive()), Outcome::kOk) << why;
 }
 
+// If the commit failed, the next leader would remove the old value for the record, and then that.
+TEST_F(Replace, a_holder_that_restarts_serves_its_staged_record_only_once_the_commit_is_stored) {
+  start_and_settle({1, 2});
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  Attributes durable = replacing();
+  durable.replicas = 2;
+  durable.is_durable = true;
+  cluster.decisions(0).commit_delay_ns = 1'500'000'000;
+  start_put(node(1), 1, 2, durable, {}, 60'000);
+  ASSERT_TRUE(cluster.run_until([&] { return has_staged(2, LocalPut::Place::kStorage); }));
+  cluster.run_ms(100);
+  start(2);
+  EXPECT_FALSE(cluster.run_until([&] { return node(2).holds(whole_id(1)); }, 1'200));
+  cluster.decisions(0).commit_delay_ns = 0;
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_EQ(read(2), 2U);
+}
+
 TEST_F(Replace, a_step_that_another_has_superseded_before_its_answer_does_not_succeed) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(2, 1), Outcome::kOk);

@@ -10,10 +10,9 @@ namespace obj::directory {
 // The holders of a durable put have owed its removal so far. The decision comes first in the store,
 // so an epoch that finds both ends those debts itself.
 void CommitLog::add(const Record& record, NodeId writer) {
-  uint64_t change = state_.decisions().put(DecisionTable::kCommits, staged_key(record.put), record);
-  for (const NodeId node : record.holders) {
-    change = std::max(change, state_.removals().settle(node, Tombstone::of_staged(record.put)));
-  }
+  state_.decisions().put(DecisionTable::kCommits, staged_key(record.put), record);
+  for (const NodeId node : record.holders) members_.settle(node, Tombstone::of_staged(record.put));
+  const uint64_t change = state_.decisions().last_change();
   entries_[record.put] = {record, writer, change, false, record.is_repair};
   unstored_.push_back(record.put);
   last_change_ = change;
