@@ -11,8 +11,6 @@ namespace {
 // The margin is a quarter of the room. It must take the index of a new spill segment.
 constexpr uint64_t kMarginBytesMin = uint64_t{8} << 20;
 constexpr uint64_t kMarginBytesMax = uint64_t{1} << 30;
-// Tables grow by huge pages, and several may take one between two measurements.
-constexpr uint64_t kGrowthStepBytes = uint64_t{6} << 20;
 // So few objects are not what fills the memory.
 constexpr uint64_t kFittedMin = 4096;
 // So many more may come above the mark, so that nobody is refused while others drop what they can.
@@ -36,9 +34,7 @@ MemoryLimit::MemoryLimit(MemoryGauge& gauge, uint64_t limit_bytes, uint64_t fixe
   OBJ_CHECK(limit_bytes >= fixed_bytes + kRoomBytesMin);
 }
 
-uint64_t MemoryLimit::ceiling_bytes() const {
-  return limit_bytes_ - std::clamp(kGrowthStepBytes, margin_bytes_ / 4, margin_bytes_ / 2);
-}
+uint64_t MemoryLimit::ceiling_bytes() const { return limit_bytes_ - margin_bytes_ / 4; }
 
 uint64_t MemoryLimit::used_bytes() const {
   return fixed_bytes_ + gauge_.private_bytes() + reserved_bytes_.load(std::memory_order_relaxed);

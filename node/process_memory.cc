@@ -103,7 +103,11 @@ std::expected<std::unique_ptr<ProcessMemory>, std::string> ProcessMemory::open_f
     uint64_t limit_bytes) {
   constexpr uint64_t kLeastBytes = kProgramBytes + MemoryLimit::kRoomBytesMin;
   const uint64_t bytes = limit_bytes > 0 ? limit_bytes : usable_memory_bytes();
-  if (bytes >= kLeastBytes) return open_gauge(bytes, kProgramBytes);
+  // Its tables grow by huge pages, and two may take one each at the ceiling.
+  constexpr uint64_t kGrowthBytes = uint64_t{4} << 20;
+  if (bytes >= kLeastBytes) {
+    return open_gauge(bytes, kProgramBytes + std::min(kGrowthBytes, bytes - kLeastBytes));
+  }
   return std::unexpected(limit_text(bytes, limit_bytes > 0) + ", but objdir needs at least " +
                          size_text(kLeastBytes) + ": raise the limit");
 }
