@@ -387,9 +387,11 @@ class RandomRun {
     for (const Call& put : site_.history.calls) {
       if (put.attributes.replicas == 1 || kept[put.name] != 1) continue;
       if (is_doubted_after_a_wipe(put.name)) continue;
-      const auto is_whole = [&] {
-        return std::popcount(put.holders_at(kNever).nodes) == put.attributes.replicas;
-      };
+      // A scale-in may have left too few nodes with storage.
+      const NodeSet able = put.attributes.is_durable ? site_.history.with_storage : ~NodeSet{0};
+      const int possible =
+          std::min<int>(put.attributes.replicas, std::popcount(site_.living() & able));
+      const auto is_whole = [&] { return std::popcount(put.holders_at(kNever).nodes) == possible; };
       if (put.holders_at(kNever).nodes == 0 || is_whole() || !must_exist(site_.history, put))
         continue;
       if (!expect(run_until(is_whole) || !must_exist(site_.history, put),
