@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """objrun and the examples under Open MPI's mpirun, on hosts that are namespaces of this test."""
 import os
-import shutil
 import signal
 
 import jobs
@@ -55,7 +54,8 @@ class OpenMpi(jobs.SeveralHosts, jobs.JobTest):
         return self.start(f"{launch} objrun {SMALL} --join heat python3 -m mpi4py {program}")
 
     def test_the_guide_to_streams_works_on_two_hosts(self):
-        self.add_command("mpirun", f"{shutil.which('mpirun')} --host host1:2,host2:2")
+        (self.folder / "bin/mpirun").rename(self.folder / "bin/plain-mpirun")
+        self.add_command("mpirun", "plain-mpirun --host host1:2,host2:2")
         self.add_command("objrun", f"{jobs.BUILD}/tools/objrun/objrun {SMALL} "
                                    "--set log_file=$HOME/$(hostname).log")
         self.run_streams_guide()

@@ -118,6 +118,9 @@ class JobTest(unittest.TestCase):
             # The launcher of Open MPI 5 has settings of its own.
             PRTE_MCA_rmaps_default_mapping_policy="slot:oversubscribe")
         self.addCleanup(self.kill, None)
+        if mpirun := shutil.which("mpirun"):
+            # Of two mpiruns that start together, one can remove the other's session folder.
+            self.add_command("mpirun", f'env OMPI_MCA_orte_tmpdir_base="$(mktemp -d)" {mpirun}')
 
     def script(self, text):
         self.scripts += 1
@@ -215,7 +218,9 @@ class JobTest(unittest.TestCase):
     def add_command(self, name, command):
         """From now on, the jobs' program `name` runs `command` with its arguments."""
         (self.folder / "bin").mkdir(exist_ok=True)
-        self.script(f'exec {command} "$@"').rename(self.folder / "bin" / name)
+        path = self.folder / "bin" / name
+        path.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
+        path.chmod(0o755)
         self.env["PATH"] = f"{self.folder}/bin:{self.env['PATH']}"
 
     def prepare_python(self):

@@ -48,8 +48,8 @@ class OneHost(jobs.JobTest):
 
     def test_two_jobs_do_not_meet(self):
         script = self.script('put r$rank "$1"; touch "$1$rank"; await a0; await b0; get r0; get r1')
-        started = {name: self.start(f"mpirun --mca orte_tmpdir_base {self.folder}/{name} -n 2 "
-                                    f"objrun {SMALL} {script} {name}") for name in "ab"}
+        started = {name: self.start(f"mpirun -n 2 objrun {SMALL} {script} {name}")
+                   for name in "ab"}
         for name, job in started.items():
             self.assertEqual(self.finish(job).split(), [name] * 4)
         self.expect_clean_now()
