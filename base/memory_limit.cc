@@ -34,8 +34,6 @@ MemoryLimit::MemoryLimit(MemoryGauge& gauge, uint64_t limit_bytes, uint64_t fixe
   OBJ_CHECK(limit_bytes >= fixed_bytes + kRoomBytesMin);
 }
 
-uint64_t MemoryLimit::ceiling_bytes() const { return limit_bytes_ - margin_bytes_ / 4; }
-
 uint64_t MemoryLimit::used_bytes() const {
   return fixed_bytes_ + gauge_.private_bytes() + reserved_bytes_.load(std::memory_order_relaxed);
 }

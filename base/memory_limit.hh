@@ -40,7 +40,7 @@ class MemoryLimit {
   // Above the mark the number of objects must fall, to none at the ceiling. The rest is for what is
   // allocated between two measurements.
   [[nodiscard]] uint64_t mark_bytes() const { return limit_bytes_ - margin_bytes_; }
-  [[nodiscard]] uint64_t ceiling_bytes() const;
+  [[nodiscard]] uint64_t ceiling_bytes() const { return limit_bytes_ - margin_bytes_ / 4; }
 
   // Reads the gauge. The result includes the reserved bytes.
   [[nodiscard]] uint64_t used_bytes() const;
