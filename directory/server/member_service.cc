@@ -131,13 +131,17 @@ uint64_t MemberService::limit_removals() {
   return change;
 }
 
-// A member that joins again serves a staged record as soon as it owes no removal of it.
 void MemberService::settle(NodeId node, const Tombstone& tombstone) {
   const uint64_t change = removals_.settle(node, tombstone);
-  const auto link = links_.find(node);
-  if (change == 0 || link == links_.end()) return;
-  link->second.change = change;
-  link->second.needs_record = link->second.needs_record || tombstone.is_staged;
+  if (change != 0) links_.at(node).change = change;
+}
+
+// A holder that joins again serves every staged record whose removal it does not owe. So it must
+// not join before the commit is stored.
+void MemberService::settle_committed(NodeId holder, const Tombstone& staged) {
+  const uint64_t change = removals_.settle(holder, staged);
+  const auto link = links_.find(holder);
+  if (change != 0 && link != links_.end()) link->second.commit_change = change;
 }
 
 // The record comes first, so that no epoch finds the member without both.
@@ -348,6 +352,13 @@ bool MemberService::awaits_store(const Link& link) const {
   return !decisions.is_stored_or_failing(link.change);
 }
 
+// The store failed after this new node's Hello. Deletes would wait for it until the store recovers.
+bool MemberService::is_unrecorded_newcomer(NodeId node, const Members::Entry& entry) const {
+  if (!entry.is_joining() || entry.record.is_written_off || !cannot_record()) return false;
+  const Link& link = links_.at(node);
+  return link.needs_record && !state_.decisions().is_stored(link.change);
+}
+
 // True: the link waits for nothing more.
 bool MemberService::advance(NodeId node, Link& link) {
   const Members::Entry& entry = *members_.find(node);
@@ -358,6 +369,7 @@ bool MemberService::advance(NodeId node, Link& link) {
   }
   if (awaits_store(link)) return false;
   if (entry.stage == MemberStage::kOwing) {
+    if (!state_.decisions().is_stored(link.commit_change)) return false;
     if (link.has_records && members_.is_any_expected() && inherited_until_ns_ != 0) return false;
     Doubt doubt = link.may_have_missed ? Doubt::kPulledCopies : Doubt::kNone;
     update(node, [&link](Members::Entry& changed) {
@@ -670,9 +682,7 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
   const uint64_t now_ns = state_.now_ns();
   const uint64_t away_ns = now_ns - entry.absent_since_ns;
   const DirectoryOptions& options = state_.options();
-  if (entry.is_joining() && links_.at(node).needs_record && !entry.record.is_written_off &&
-      cannot_record() && awaits_store(links_.at(node))) {
-    // Deletes would wait for it until the store recovers.
+  if (is_unrecorded_newcomer(node, entry)) {
     mark_absent(node);
     remove(node);
     state_.expel(node, kCannotRecord);

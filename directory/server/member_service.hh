@@ -76,6 +76,8 @@ class MemberService : public DirectoryService {
   }
   // The member has durably applied the removal, and no longer owes it.
   void settle(NodeId node, const Tombstone& tombstone);
+  // The staged put is committed, so its holder no longer owes its removal.
+  void settle_committed(NodeId holder, const Tombstone& staged);
 
   // The table lacks puts that the node counts as confirmed, so a repeated removal could hit them.
   void on_refused(NodeId node);
@@ -114,9 +116,10 @@ class MemberService : public DirectoryService {
     bool is_stranger = false;      // it was a member of another store
     bool may_have_missed = true;   // removals that the leader did not keep
     bool is_goodbye_void = false;  // it was stopping when void_goodbyes() ran
-    bool needs_record = false;     // the next leader would doubt it by what the store has so far
+    bool needs_record = false;     // it is new or written off, and the store still says so
     uint64_t orders = 0;           // that it must have applied for its next stage
     uint64_t change = 0;           // of the store that must be durable for its next stage
+    uint64_t commit_change = 0;    // the last one that settle_committed() has made
     uint64_t heard_of = 0;         // the last of the recent removals that needs no repeating
     Version ping = 0;              // that waits for its echo
     size_t notices_told = 0;       // bytes of notices_
@@ -158,6 +161,7 @@ class MemberService : public DirectoryService {
   uint64_t limit_removals();
   [[nodiscard]] bool cannot_record() const;
   [[nodiscard]] bool awaits_store(const Link& link) const;
+  [[nodiscard]] bool is_unrecorded_newcomer(NodeId node, const Members::Entry& entry) const;
   bool advance(NodeId node, Link& link);
   void admit(NodeId node, Link& link);
   void maintain();
@@ -192,7 +196,7 @@ class MemberService : public DirectoryService {
   uint64_t needed_round_ = 0;  // by the next delete
   uint64_t absence_change_ = 0;
   bool has_standby_ = false;
-  bool had_members_ = false;         // the store, when this epoch began
+  bool had_members_ = false;         // this epoch found member records in the store
   bool has_lost_store_ = false;      // a node was a member of another store
   uint64_t inherited_until_ns_ = 0;  // further journals of release 0.1 are waited for
   uint64_t clock_lead_ns_ = 0;       // of the version clock over the monotonic one

@@ -1149,6 +1149,24 @@ TEST_F(Replace, a_holder_that_restarts_serves_its_staged_record_only_once_the_co
   EXPECT_EQ(read(2), 2U);
 }
 
+TEST_F(Replace, a_holder_whose_commit_a_failed_disk_cannot_store_holds_up_no_delete) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  cluster.decisions(0).commit_delay_ns = 1'500'000'000;
+  start_put(node(1), 1, 2, replacing(3, true), {}, 60'000);
+  ASSERT_TRUE(cluster.run_until([&] { return has_staged(2, LocalPut::Place::kStorage); }));
+  cluster.run_ms(100);
+  cluster.decisions(0).write_failure = "the disk is full";
+  start(2);
+  EXPECT_FALSE(cluster.run_until([&] { return node(2).holds(whole_id(1)); }, 5'000));
+  EXPECT_TRUE(cluster.directory_state().members().is_member(2));
+  EXPECT_FALSE(cluster.directory_state().members().is_any_joining());
+  cluster.decisions(0).write_failure.clear();
+  cluster.decisions(0).commit_delay_ns = 0;
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_EQ(read(2), read(1));
+}
+
 TEST_F(Replace, a_step_that_another_has_superseded_before_its_answer_does_not_succeed) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(2, 1), Outcome::kOk);

@@ -11,7 +11,8 @@ namespace obj::directory {
 // so an epoch that finds both ends those debts itself.
 void CommitLog::add(const Record& record, NodeId writer) {
   state_.decisions().put(DecisionTable::kCommits, staged_key(record.put), record);
-  for (const NodeId node : record.holders) members_.settle(node, Tombstone::of_staged(record.put));
+  const Tombstone staged = Tombstone::of_staged(record.put);
+  for (const NodeId node : record.holders) members_.settle_committed(node, staged);
   const uint64_t change = state_.decisions().last_change();
   entries_[record.put] = {record, writer, change, false, record.is_repair};
   unstored_.push_back(record.put);
