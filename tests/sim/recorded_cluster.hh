@@ -105,6 +105,14 @@ class RecordedCluster {
              (each.second.has_joined && takes_calls(each.first));
     });
   }
+  // A node has ended between the announcement of its restart and its next contact with the leader.
+  // The leader shows its copies until DirectoryState::kRestartNsMax has passed.
+  bool awaits_restart_of_gone() {
+    const std::optional<uint32_t> leading = leader();
+    return leading && std::ranges::any_of(nodes_in(gone()), [&](uint32_t node) {
+             return cluster.directory_state(directory_of(*leading)).restart_ns_left(node) > 0;
+           });
+  }
   bool has_scopes_in_journal(uint32_t node) const {
     return !nodes_.at(node).journal.at(static_cast<size_t>(JournalTable::kScopes)).empty();
   }
@@ -550,7 +558,7 @@ class RecordedCluster {
     return to &&
            cluster.network.is_connected(address_of(node) + "/directory", shape_.host_name(*to));
   }
-  // The leader's end of a connection goes some steps before the node's, or across a cut link later.
+  // Whether that directory still has the node's connection. The two ends close at different times.
   bool has_end_at(uint32_t node, std::optional<uint32_t> to) {
     return to && (faults_.dead & only(*to)) == 0 &&
            cluster.directory_state(directory_of(*to)).peer_of(node);

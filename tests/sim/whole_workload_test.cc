@@ -293,6 +293,8 @@ class RandomRun {
   bool recover() {
     if (!expect(run_until([&] { return site_.have_all_joined(); }), "a node has not joined"))
       return false;
+    if (!expect(run_until([&] { return !site_.awaits_restart_of_gone(); }), "a restart never ends"))
+      return false;
     if (!run_until([&] { return site_.calls.open_calls() == 0; })) {
       const Call& open = *std::ranges::find_if(site_.history.calls, [](const Call& call) {
         return call.end == kNever && !call.is_follower;
@@ -387,10 +389,10 @@ class RandomRun {
     for (const Call& put : site_.history.calls) {
       if (put.attributes.replicas == 1 || kept[put.name] != 1) continue;
       if (is_doubted_after_a_wipe(put.name)) continue;
-      // A scale-in may have left too few nodes with storage.
-      const NodeSet able = put.attributes.is_durable ? site_.history.with_storage : ~NodeSet{0};
-      const int possible =
-          std::min<int>(put.attributes.replicas, std::popcount(site_.living() & able));
+      int possible = put.attributes.replicas;
+      if (put.attributes.is_durable) {  // a scale-in may have left too few nodes with storage
+        possible = std::min(possible, std::popcount(site_.living() & site_.history.with_storage));
+      }
       const auto is_whole = [&] { return std::popcount(put.holders_at(kNever).nodes) == possible; };
       if (put.holders_at(kNever).nodes == 0 || is_whole() || !must_exist(site_.history, put))
         continue;
