@@ -123,6 +123,8 @@ class RecordedCluster {
     cluster.step();
     if (faults_.is_flaky) observe_nodes();  // an absence may last only a few steps
     observe_news();
+    const auto is_watched = [](const auto& each) { return each.second.stop_watch.has_value(); };
+    if (std::ranges::any_of(nodes_, is_watched)) observe_stops();  // so may a lack of room
     if (++steps_ % kStepsPerRecount == 0) recount();
     for (const auto& [number, node] : nodes_) {
       if (node.is_stopping && cluster.node(number).has_ended_connections())
