@@ -85,8 +85,8 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       [&scopes](ScopeId scope, Version put) { return scopes.has_freed(scope, put); },
       [this] { return figures(); });
   deletes_->set_missing(losses_->missing());
-  commits_ =
-      std::make_unique<CommitLog>(state_, static_cast<NodeChannel&>(*this), members, *deletes_);
+  commits_ = std::make_unique<CommitLog>(state_, static_cast<NodeChannel&>(*this), members,
+                                         *deletes_, losses_->missing());
   rivals_ = std::make_unique<RivalPuts>(state_, *deletes_);
   auto& claims = add_service<ClaimService>(Topic::kClaims, losses_->missing(), members, *deletes_,
                                            *commits_, *rivals_);

@@ -74,6 +74,7 @@ void LossService::on_connected(const NodeRef& node) {
 }
 
 void LossService::on_subscribed(NodeId node, std::span<const ObjectId> ids) {
+  missing_.uncover(ids);
   if (missing_.empty() && !state_.has_retired_copies()) return;
   for (const ObjectId& id : ids) {
     const wire::ObjectState object = state_in_table(id);

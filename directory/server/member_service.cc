@@ -202,6 +202,8 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   // The store has kept no removals for it. advance() lifts this if memory had them all.
   const bool has_missed = link.is_stranger && (!has_all_removals() || !removals_.recent().empty());
   const uint64_t change = update(from, [&](Members::Entry& entry) {
+    const uint64_t lost_ns = entry.absent_since_ns + to_ns(state_.options().loss_timeout_ms);
+    entry.was_lost = entry.record.is_lost || (entry.record.is_absent && state_.now_ns() >= lost_ns);
     entry.stage = MemberStage::kOwing;
     entry.is_stopping = entry.record.has_stopped = false;
     entry.joined_at = state_.clock().now();

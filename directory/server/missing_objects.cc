@@ -91,10 +91,14 @@ bool MissingObjects::holds_back(const ObjectId& id, const ObjectShape& put) {
   return true;
 }
 
+void MissingObjects::note_unpublished(const ObjectId& id, Version put, NodeId holder) {
+  if (!is_heard(holder) && find(id) == nullptr) record(id, {.version = put}, holder);
+}
+
 void MissingObjects::record(const ObjectId& id, const ObjectShape& put, NodeId node) {
   if (is_freed(put)) return;
   LastHolder& holder = holders_[node];
-  if (!holder.is_silent && !state_.has_reported(node)) {
+  if (!holder.is_silent && !is_heard(node)) {
     holder.is_silent = true;
     holder.is_overdue = false;
     holder.since_ns = state_.now_ns();
@@ -135,6 +139,13 @@ const MissingObjects::Entry* MissingObjects::find(const ObjectId& id) {
   if (!is_freed(found->second)) return &found->second;
   erase(id);
   return nullptr;
+}
+
+void MissingObjects::uncover(std::span<const ObjectId> ids) {
+  if (entries_.empty() && released_.empty()) return;
+  for (const ObjectId& id : ids) {
+    if (find(id) == nullptr && !released_.empty()) state_.holdings().choose_put(id);
+  }
 }
 
 // ---- time passes --------------------------------------------------------------------------------
@@ -204,9 +215,14 @@ void MissingObjects::check_holders() {
   forget_freed();
 }
 
+// The table keeps a node's copies for a lease after its connection has ended.
+bool MissingObjects::is_heard(NodeId node) const {
+  return state_.has_reported(node) && state_.peer_of(node).has_value();
+}
+
 // A standby knows no members. It must stop waiting too, or it would hide new puts for good.
 bool MissingObjects::is_still_silent(NodeId node, const LastHolder& holder) const {
-  if (state_.has_reported(node)) return false;
+  if (is_heard(node)) return false;
   const bool is_overdue = state_.now_ns() >= holder.since_ns + loss_delay_ns();
   if (!state_.is_leading()) return !is_overdue || 2 * state_.nodes_alive() < usual_nodes_;
   if (!state_.is_alive(node)) return state_.members().is_member(node) && !state_.is_lost(node);

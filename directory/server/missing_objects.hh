@@ -15,6 +15,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <span>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -59,6 +60,10 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
 
   // Returns null if the object is not missing. The entry is valid until the next call.
   const Entry* find(const ObjectId& id);
+  // Makes the table show the puts that were held back by missing ones that have ended by now.
+  void uncover(std::span<const ObjectId> ids);
+  // That member has a committed put, of which the table shows no copy.
+  void note_unpublished(const ObjectId& id, Version put, NodeId holder);
   // A silent node with more objects than there was room for, so that any id may be one of them.
   NodeId unrecorded_holder() const { return unrecorded_holder_; }
   bool empty() const { return entries_.empty(); }
@@ -102,6 +107,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   uint64_t loss_delay_ns() const;
   void examine(const ObjectId& id);
   void check_holders();
+  bool is_heard(NodeId node) const;
   bool is_still_silent(NodeId node, const LastHolder& holder) const;
   bool has_silent_rival(const ObjectId& id, const ObjectShape& put) const;
   void end_waits(NodeId node, LastHolder& holder, size_t& work);

@@ -1198,6 +1198,52 @@ TEST_F(Replace, an_exclusive_put_supersedes_what_lost_nodes_have_read_from_each_
   expect_everywhere(2);
 }
 
+TEST_F(Replace, an_exclusive_put_supersedes_either_lost_holder_that_returns_meanwhile) {
+  for (const uint32_t returning : {3U, 4U}) {
+    Site site;
+    site.start_and_settle({3, 4});
+    Attributes attributes = exclusive();
+    attributes.replicas = 2;
+    ASSERT_EQ(site.put(3, 1, attributes), Outcome::kOk);
+    site.start_and_settle({1, 2});
+    for (const uint32_t at : {3U, 4U}) site.cut_off(at, true);
+    site.cluster.run_ms(25'000);
+    attributes.is_durable = true;
+    site.node(1).disk_completions_max = 0;
+    const uint32_t tag = start_put(site.node(1), 1, 2, attributes, {}, 30'000);
+    ASSERT_TRUE(site.cluster.run_until([&] { return site.node(1).holds(whole_id(1)); }));
+    site.cut_off(returning, false);
+    site.cluster.run_ms(3'000);
+    ASSERT_EQ(site.node(1).answer(tag), nullptr);
+    site.node(1).disk_completions_max = SIZE_MAX;
+    ASSERT_EQ(site.await(1, tag), Outcome::kOk) << site.why;
+    site.cluster.run_ms(1'000);
+    EXPECT_EQ(site.read(returning), 2U) << "node " << returning;
+  }
+}
+
+TEST_F(Replace, the_id_is_not_absent_while_only_a_silent_holder_has_the_committed_put) {
+  for (const uint32_t at : {1U, 2U, 3U, 4U}) options[at].disk = nullptr;
+  start_and_settle({1, 3});
+  ASSERT_EQ(put(3, 1), Outcome::kOk);
+  start_put(node(3), 1, 2, replacing(2), {}, 30'000);
+  cluster.decisions(0).commit_delay_ns = 100'000'000;
+  ASSERT_TRUE(cluster.run_until([&] { return has_staged(1); }));
+  cluster.run_ms(50);
+  node(3).freeze(true);
+  start(2);
+  ASSERT_TRUE(cluster.run_until([&] { return node(1).holds(whole_id(1)); }));
+  cluster.run_ms(20);
+  node(1).objects.membership.say_goodbye(true);
+  ASSERT_TRUE(cluster.run_until([&] { return node(1).objects.membership.has_left(); }));
+  start(1);
+  cluster.run_ms(2'000);
+  EXPECT_EQ(await(2, node(2).ask(get_if_exists(1))), Outcome::kTimeout) << why;
+  node(3).freeze(false);
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_EQ(read(2), 2U) << why;
+}
+
 TEST_F(Replace, a_delete_is_stored_for_a_replica_that_was_never_reported) {
   start_and_settle({1, 2, 3, 4});
   Attributes replicated = exclusive();

@@ -613,6 +613,21 @@ TEST(WholeScopes, a_get_finds_the_put_that_a_dead_copy_of_an_ended_scope_has_hid
   EXPECT_EQ(world.await({3}, tag).completion.outcome, Outcome::kOk);
 }
 
+TEST(WholeScopes, a_get_finds_the_put_that_a_missing_one_of_an_ended_scope_has_hidden) {
+  World world;
+  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
+  world.cluster.run_ms(100);
+  ASSERT_EQ(world.put({1}, 1, {}), Outcome::kOk);
+  world.cluster.run_ms(100);
+  world.cluster.kill_node(2);
+  world.cluster.run_ms(1'500);
+  ASSERT_EQ(world.end({3}, "job"), Outcome::kOk);
+  const uint32_t tag = world.ask(
+      {3},
+      op::Get{.id = whole_id(1), .timeout_ms = 5'000, .pin_cell = 0, .hints = {.if_exists = true}});
+  EXPECT_EQ(world.await({3}, tag).completion.outcome, Outcome::kOk);
+}
+
 TEST(WholeScopes, a_new_store_learns_of_a_lasting_scope_that_has_no_objects) {
   World world(1);
   ASSERT_EQ(world.call({1}, op::OpenScope{.name = "models", .is_lasting = true}), Outcome::kOk);

@@ -89,6 +89,7 @@ void ClaimService::answer(NodeId node, const ClaimMessage& request, ClaimMessage
 
 ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   using enum ClaimMessage::Kind;
+  missing_.uncover({&id, 1});
   const Located located = state_.describe(id);
   if (const NodeId joining = withdrawing_holder(state_, id, located))
     return {.kind = kRetry, .node = joining};
@@ -126,8 +127,11 @@ ClaimMessage ClaimService::confirm(NodeId claimant, const PutName& winner, NodeI
     return {.kind = kRetry, .version = winner.version};
   }
   state_.holdings().for_each_put(winner.id, [&](NodeId holder, Version put, const Copy& copy) {
-    const bool has_returned = holder == lost && copy.role == CopyRole::kPrimary;
-    if (has_returned && put <= state_.members().superseded_up_to(lost, winner.version))
+    // The grant names only one of the lost holders, and a new leader knows no other.
+    const Members::Entry* const member = state_.members().find(holder);
+    const bool was_lost = holder == lost || (member != nullptr && member->was_lost);
+    const bool has_returned = was_lost && copy.role == CopyRole::kPrimary;
+    if (has_returned && put <= state_.members().superseded_up_to(holder, winner.version))
       deletes_.remove_put({winner.id, put});
   });
   return {.kind = deletes_.supersede(winner) ? kGranted : kRetry, .version = winner.version};
@@ -212,6 +216,7 @@ NodeId ClaimService::rival_of(const Queued& queued) {
 // kGranted: the object has that version.
 ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
   using enum ClaimMessage::Kind;
+  missing_.uncover({&id, 1});
   const Located located = state_.describe(id);
   const ObjectShape& shown = located.shape;
   if (const NodeId joining = withdrawing_holder(state_, id, located))

@@ -75,6 +75,9 @@ void CommitLog::on_removal(const Tombstone& tombstone) {
     release_writer(entry);
     advance(put);
     for (const NodeId node : holders) members_.owe_and_order(node, tombstone);
+    // Those that have published may have stopped since.
+    if (is_removed || !state_.describe(put.id).copies.empty()) continue;
+    for (const NodeId node : holders) missing_.note_unpublished(put.id, put.version, node);
   }
 }
 

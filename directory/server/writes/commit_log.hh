@@ -16,6 +16,7 @@
 #include "directory/commit_messages.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/member_service.hh"
+#include "directory/server/missing_objects.hh"
 #include "directory/server/writes/delete_coordinator.hh"
 
 namespace obj::directory {
@@ -33,8 +34,8 @@ class CommitLog {
   };
 
   CommitLog(DirectoryState& state, NodeChannel& channel, MemberService& members,
-            DeleteCoordinator& deletes)
-      : state_(state), channel_(channel), members_(members), deletes_(deletes) {}
+            DeleteCoordinator& deletes, MissingObjects& missing)
+      : state_(state), channel_(channel), members_(members), deletes_(deletes), missing_(missing) {}
 
   // `listener` hears, perhaps twice, when a put needs its writer's claim no longer.
   void set_on_released(std::function<void(const PutName&)> listener) {
@@ -83,6 +84,7 @@ class CommitLog {
   NodeChannel& channel_;
   MemberService& members_;
   DeleteCoordinator& deletes_;
+  MissingObjects& missing_;
   std::function<void(const PutName&)> on_released_;
   Entries entries_;
   std::deque<PutName> unstored_;
