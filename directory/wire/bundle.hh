@@ -26,7 +26,7 @@ inline bool add_to_bundle(MessageWriter& bundle, std::span<const std::byte> mess
 inline std::vector<std::span<const std::byte>> unbundle(std::span<const std::byte> bytes) {
   ByteReader in(bytes);
   const auto header = in.fixed<Header>();
-  if (static_cast<Type>(header.type) != Type::kBundle || header.magic != kMagic ||
+  if (header.type != static_cast<uint16_t>(Type::kBundle) || header.magic != kMagic ||
       header.version != kVersion || header.message_bytes != bytes.size()) {
     return {};
   }
