@@ -116,7 +116,7 @@ class MemberService : public DirectoryService {
     bool is_stranger = false;      // it was a member of another store
     bool may_have_missed = true;   // removals that the leader did not keep
     bool is_goodbye_void = false;  // it was stopping when void_goodbyes() ran
-    bool needs_record = false;     // it is new or written off, and the store still says so
+    bool needs_record = false;     // it is new or written off, so it awaits its stored record
     uint64_t orders = 0;           // that it must have applied for its next stage
     uint64_t change = 0;           // of the store that must be durable for its next stage
     uint64_t commit_change = 0;    // the last one that settle_committed() has made

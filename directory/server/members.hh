@@ -86,7 +86,7 @@ class Members {
     MemberStage stage = MemberStage::kAway;
     bool are_copies_known = false;  // it has reported all that it holds, in this epoch
     bool is_stopping = false;       // or it has stopped, if it is not linked
-    bool was_lost = false;          // or absent for the loss timeout, when it last joined
+    bool was_lost = false;          // before its last join: lost, or absent for the loss timeout
     uint64_t absent_since_ns = 0;   // or since when this directory leads
     Version joined_at = 0;          // the clock of its Welcome, which its later puts exceed
     // Its copies that left the table with its lease.

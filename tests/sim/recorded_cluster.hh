@@ -108,9 +108,8 @@ class RecordedCluster {
   // A node has ended between the announcement of its restart and its next contact with the leader.
   // The leader shows its copies until DirectoryState::kRestartNsMax has passed.
   bool awaits_restart_of_gone() {
-    const std::optional<uint32_t> leading = leader();
-    return leading && std::ranges::any_of(nodes_in(gone()), [&](uint32_t node) {
-             return cluster.directory_state(directory_of(*leading)).restart_ns_left(node) > 0;
+    return leader() && std::ranges::any_of(nodes_in(gone()), [&](uint32_t node) {
+             return leader_state().restart_ns_left(node) > 0;
            });
   }
   bool has_scopes_in_journal(uint32_t node) const {
@@ -124,7 +123,8 @@ class RecordedCluster {
     if (faults_.is_flaky) observe_nodes();  // an absence may last only a few steps
     observe_news();
     const auto is_watched = [](const auto& each) { return each.second.stop_watch.has_value(); };
-    if (std::ranges::any_of(nodes_, is_watched)) observe_stops();  // so may a lack of room
+    // A node that takes a stopping node's objects may be full for only a few steps.
+    if (std::ranges::any_of(nodes_, is_watched)) observe_stops();
     if (++steps_ % kStepsPerRecount == 0) recount();
     for (const auto& [number, node] : nodes_) {
       if (node.is_stopping && cluster.node(number).has_ended_connections())

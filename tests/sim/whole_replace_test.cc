@@ -1152,6 +1152,7 @@ TEST_F(Replace, a_holder_that_restarts_serves_its_staged_record_only_once_the_co
 TEST_F(Replace, a_holder_whose_commit_a_failed_disk_cannot_store_holds_up_no_delete) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(1, 1), Outcome::kOk);
+  ASSERT_EQ(await(3, start_put(node(3), 2, 7, {})), Outcome::kOk);
   cluster.decisions(0).commit_delay_ns = 1'500'000'000;
   start_put(node(1), 1, 2, replacing(3, true), {}, 60'000);
   ASSERT_TRUE(cluster.run_until([&] { return has_staged(2, LocalPut::Place::kStorage); }));
@@ -1161,10 +1162,12 @@ TEST_F(Replace, a_holder_whose_commit_a_failed_disk_cannot_store_holds_up_no_del
   EXPECT_FALSE(cluster.run_until([&] { return node(2).holds(whole_id(1)); }, 5'000));
   EXPECT_TRUE(cluster.directory_state().members().is_member(2));
   EXPECT_FALSE(cluster.directory_state().members().is_any_joining());
+  EXPECT_EQ(await(1, node(1).ask(op::Delete{whole_id(2)})), Outcome::kOk);
+  EXPECT_FALSE(node(3).holds(whole_id(2)));
   cluster.decisions(0).write_failure.clear();
   cluster.decisions(0).commit_delay_ns = 0;
   ASSERT_TRUE(cluster.settle());
-  EXPECT_EQ(read(2), read(1));
+  expect_everywhere(2);
 }
 
 TEST_F(Replace, a_step_that_another_has_superseded_before_its_answer_does_not_succeed) {
