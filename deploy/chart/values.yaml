@@ -41,6 +41,10 @@ node:
   rdma:
     # What the cluster's device plugin offers, such as {rdma/hca_shared_devices_a: 1}.
     resources: {}
+    # Cards by dynamic resource allocation, such as [{name: cards, resourceClaimTemplateName: rdma}].
+    resourceClaims: []
+  # Further annotations of the pods, such as Multus's {k8s.v1.cni.cncf.io/networks: roce}.
+  podAnnotations: {}
   spill:
     # A volume for objects that leave memory, such as {hostPath: {path: /mnt/nvme/objd}}.
     volume: {}

@@ -173,6 +173,18 @@ class Values(unittest.TestCase):
         spec = self.rendered()["StatefulSet"]["spec"]["template"]["spec"]
         self.assertGreater(spec["terminationGracePeriodSeconds"], 20 + 10)
 
+    def test_annotations_and_claims_attach_cards(self):
+        networks = {"k8s.v1.cni.cncf.io/networks": '[{"name": "roce"}]'}
+        claims = [{"name": "cards", "resourceClaimTemplateName": "rdma"}]
+        pod = self.rendered(node={"podAnnotations": networks, "rdma": {"resourceClaims": claims}})[
+            "DaemonSet"]["spec"]["template"]
+        self.assertLess(networks.items(), pod["metadata"]["annotations"].items())
+        self.assertEqual(pod["spec"]["resourceClaims"], claims)
+        objd = pod["spec"]["containers"][0]
+        self.assertEqual(objd["resources"]["claims"], [{"name": "cards"}])
+        self.assertIn("IPC_LOCK", objd["securityContext"]["capabilities"]["add"])
+        self.assertNotIn("resourceClaims", self.node_spec())
+
     def test_huge_pages_are_a_limit_beside_the_others(self):
         for size, added in (None, {}), ("", {}), ("3Gi", {"hugepages-2Mi": "3Gi"}):
             spec = self.node_spec(hugePages2Mi=size, rdma={"resources": {"rdma/hca": 1}})

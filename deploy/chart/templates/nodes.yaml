@@ -23,8 +23,14 @@ spec:
         # The autoscaler otherwise removes a host that has only pods of DaemonSets without stopping
         # them, and the pool moves objects to just such idle hosts.
         cluster-autoscaler.kubernetes.io/enable-ds-eviction: "true"
+        {{- range $key, $value := $node.podAnnotations }}
+        {{ quote $key }}: {{ quote $value }}
+        {{- end }}
     spec:
       {{- include "objd.pod" (list . $node) | nindent 6 }}
+      {{- with $node.rdma.resourceClaims }}
+      resourceClaims: {{ toJson . }}
+      {{- end }}
       # A stop hands objects on, writes the rest to the spill volume, and leaves the cluster.
       terminationGracePeriodSeconds: {{ add $node.stopTimeoutSeconds (empty $node.spill.volume | ternary 0 $node.spill.writeSeconds) 20 }}
       initContainers:
@@ -48,7 +54,7 @@ spec:
       containers:
         - name: objd
           {{- include "objd.image" . | nindent 10 }}
-          {{- if $node.rdma.resources }}
+          {{- if or $node.rdma.resources $node.rdma.resourceClaims }}
           {{- include "objd.daemon" (list "objd" "IPC_LOCK" "SYS_NICE") | nindent 10 }}
           {{- else }}
           {{- include "objd.daemon" (list "objd") | nindent 10 }}
@@ -60,6 +66,12 @@ spec:
             {{- $limits := dict "memory" $node.memory }}
             {{- with $node.hugePages2Mi }}{{ $_ := set $limits "hugepages-2Mi" . }}{{ end }}
             limits: {{ merge $limits $node.rdma.resources | toJson }}
+            {{- with $node.rdma.resourceClaims }}
+            claims:
+              {{- range . }}
+              - name: {{ quote .name }}
+              {{- end }}
+            {{- end }}
           # A large arena takes minutes to fill. A kill loses it, so a silent objd gets minutes too.
           startupProbe:
             exec: {command: [objctl, status]}
