@@ -106,7 +106,7 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 
 An inner launcher passes on the variables of an outer one. objrun finds the innermost by the environments of its
 ancestors, and else takes the first of this list. It fails if that launcher has one rank, and another has several
-and is not known to be outside.
+and is not known to be outside. A job that a rank of another launcher has submitted to Slurm has the ranks of Slurm.
 
 torchrun
 	RANK, WORLD_SIZE and LOCAL_WORLD_SIZE. TORCHELASTIC_RUN_ID, MASTER_ADDR and MASTER_PORT name the job, so

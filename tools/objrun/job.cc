@@ -321,6 +321,19 @@ Environment launcher_marks(const Environment& environment) {
   return marks;
 }
 
+Environment without_outer_launchers(Environment environment) {
+  const auto is_slurms = [](std::string_view name) { return name.starts_with("SLURM_"); };
+  // srun sets PMI's variables itself, and on Cray systems some of those of PALS.
+  for (const auto& [kind, mark] : kLauncherMarks) {
+    if (!is_slurms(mark) && kind != LauncherKind::kPals) environment.erase(mark);
+  }
+  for (const auto& [rank, size] : kKnownLaunchers) {
+    if (!is_slurms(rank)) environment.erase(rank);
+  }
+  environment.erase("PALS_LOCAL_SIZE");
+  return environment;
+}
+
 Outcome<Job> identify_job(const Environment& environment, const std::string& host_name,
                           const std::vector<std::string>& launcher_command,
                           const JobOptions& options, const Environment& outer) {

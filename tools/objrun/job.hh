@@ -55,6 +55,9 @@ LauncherKind launcher_kind(const Environment& environment, const Environment& ou
 // ranks, and does not have it itself.
 Environment launcher_marks(const Environment& environment);
 
+// For a task of Slurm whose job was submitted by a rank of another launcher.
+Environment without_outer_launchers(Environment environment);
+
 // `launcher_command`: the arguments of the launcher's process on this host. Only they identify a
 // job of MPICH. Fails rather than take a rank of another launcher for a job of its own.
 Outcome<Job> identify_job(const Environment& environment, const std::string& host_name,

@@ -4,11 +4,13 @@
 #include <obj/obj.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 
 #include "base/os/default_socket.hh"
 #include "base/os/unique_fd.hh"
+#include "base/parse.hh"
 #include "tools/objrun/job_scope.hh"
 #include "tools/objrun/launch.hh"
 #include "tools/objrun/meeting_key.hh"
@@ -34,10 +36,28 @@ void prepare_start() {
   obj::save_start_state(all);
 }
 
+// sbatch passes on all variables of the process that submits a job, which may be the worker of
+// another launcher. Slurm's task then has those variables from its start, but a task that runs a
+// launcher does not.
+bool is_in_submitted_job(const Environment& environment) {
+  const auto task = environment.find("SLURM_TASK_PID");
+  if (task == environment.end() || launcher_kind(environment) == LauncherKind::kSlurm) return false;
+  const auto pid = obj::parse_count(task->second);
+  if (!pid || *pid > INT32_MAX) return false;
+  const Environment of_task = LauncherProcess::find(launcher_marks(environment))
+                                  .environment_below(static_cast<pid_t>(*pid));
+  // A torchrun inside the task may have the same run id as the outer one, but not the same files.
+  const auto own = environment.find("TORCHELASTIC_ERROR_FILE");
+  return !of_task.empty() && (own == environment.end() || std::ranges::count(of_task, *own) > 0);
+}
+
 // The shell of "srun -n 4 --pty bash" is task 0 of 4, but no other task runs what is typed there.
 // A task itself has no terminal or, with --pty, leads the terminal's session.
-Environment job_environment() {
+Environment job_environment(const JobOptions& options) {
   Environment environment = current_environment();
+  if (options.rank.empty() && is_in_submitted_job(environment)) {
+    environment = without_outer_launchers(environment);
+  }
   if (launcher_kind(environment) == LauncherKind::kSlurm && ::getpgrp() != ::getsid(0) &&
       obj::UniqueFd(::open("/dev/tty", O_RDONLY | O_CLOEXEC)).get() >= 0) {
     for (const char* name :
@@ -92,7 +112,7 @@ std::string name_agent(const Job& job, const LauncherProcess& launcher, Environm
 }
 
 Outcome<Launch> describe_launch(const Options& options) {
-  const Environment environment = job_environment();
+  const Environment environment = job_environment(options.job);
   const auto launcher = LauncherProcess::find(launcher_marks(environment));
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
@@ -156,7 +176,7 @@ std::string run_attached(const Options& options) {
   obj_close(client);
   ::setenv("OBJD_SOCKET", socket.c_str(), 1);
   // The machine's daemon works under any launcher, also one that objrun does not know.
-  if (const auto job = identify_job(job_environment(), host, {})) export_rank(*job);
+  if (const auto job = identify_job(job_environment({}), host, {})) export_rank(*job);
   export_attached_scope(options, is_own ? nullptr : socket.c_str());
   execute(options.command);
 }

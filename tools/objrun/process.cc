@@ -81,6 +81,15 @@ LauncherProcess LauncherProcess::find(const Environment& marks) {
   return launcher;
 }
 
+Environment LauncherProcess::environment_below(pid_t pid) const {
+  for (pid_t each = ::getpid(); each > 0 && each != pid_;) {
+    if (each == pid) return environment_of(pid);
+    const auto fields = stat_fields(each);
+    each = fields.empty() ? 0 : number_in(fields[kParentField]);
+  }
+  return {};
+}
+
 std::string LauncherProcess::identity() const {
   return std::to_string(pid_) + "," + start_time_ + "," + link_target("/proc/self/ns/pid");
 }

@@ -28,6 +28,10 @@ class LauncherProcess {
   // Unknown if that process is in another PID namespace.
   static LauncherProcess with_identity(const std::string& identity);
 
+  // The environment of `pid` if that is this process, or an ancestor below the launcher. Else
+  // empty.
+  Environment environment_below(pid_t pid) const;
+
   pid_t pid() const { return pid_; }  // 0: unknown
   bool has_ended() const;             // false if it is unknown
   std::vector<std::string> command() const;

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objrun/supervisor.cc -- the process that owns a job's daemon on one host.
 #include <fcntl.h>
+#include <linux/mempolicy.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include <algorithm>
@@ -450,6 +452,9 @@ void detach(const Launch& launch, int listener) {
   if (launcher != 0 && ::sched_getaffinity(launcher, sizeof cpus, &cpus) == 0) {
     ::sched_setaffinity(0, sizeof cpus, &cpus);
   }
+  // It may also have bound the rank to the memory of one NUMA node, but the daemon serves all
+  // ranks.
+  if (launcher != 0) ::syscall(SYS_set_mempolicy, long{MPOL_DEFAULT}, nullptr, 0L);
   // The coordinator has a connection to each host.
   if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
     files.rlim_cur = files.rlim_max;

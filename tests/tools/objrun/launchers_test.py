@@ -25,6 +25,14 @@ for text in hello, b"OBJGATE1" + bytes(48) + hello, bytes(64), b"GET / HTTP/1.1\
             assert b"welcome" not in answer
 crowd = [socket.create_connection(("host1", 7700)) for _ in range(300)]
 subprocess.run(sys.argv[1:], check=True)"""
+ONLY_TASK = ("SLURM_JOB_ID=1 SLURM_STEP_ID=0 SLURM_STEP_NUM_TASKS=1 SLURM_PROCID=0 SLURM_NODEID=0 "
+             "SLURM_GTIDS=0 SLURM_STEP_NODELIST=login")
+# As `srun --mem-bind=local` starts a task. A container may forbid the call.
+BOUND_TO_NODE_0 = """import ctypes, os, sys
+nodes = ctypes.byref(ctypes.c_ulong(1))
+if ctypes.CDLL("libnuma.so.1").set_mempolicy(2, nodes, ctypes.c_ulong(64)) != 0:
+    sys.exit(print("no NUMA"))
+os.execvp(sys.argv[1], sys.argv[1:])"""
 
 
 def torchrun(rank, local):
@@ -76,6 +84,31 @@ class Launchers(jobs.JobTest):
             with self.subTest(launcher.__name__):
                 # A host that miscounts its ranks would wait for longer than the test does.
                 self.expect_exchange(self.start_ranks(launcher, f"--timeout 300 {script}"))
+
+    def test_a_job_that_a_rank_has_submitted_has_the_ranks_of_slurm(self):
+        task = self.script('SLURM_TASK_PID=$$ exec "$@"')
+        script = self.script(EXCHANGE)
+        for outer in torchrun(0, 1), intel_mpi(0, 1), "OMPI_COMM_WORLD_RANK=0":
+            with self.subTest(outer):
+                self.expect_exchange(
+                    self.start_ranks(heterogeneous_step, script, f"{outer} {task}"))
+
+    def test_a_launcher_inside_a_task_of_slurm_is_the_innermost(self):
+        task = self.script('export SLURM_TASK_PID=$$; "$@"; exit')
+        script = self.script(EXCHANGE)
+        self.expect_exchange([
+            self.start(f"on {host} env {heterogeneous_step(0, 0)} {task} env "
+                       f"{torchrun(rank, HOSTS.count(host))} objrun {SMALL} {script}")
+            for rank, host in enumerate(HOSTS)])
+
+    def test_the_daemon_lacks_the_memory_binding_of_its_rank(self):
+        policies = self.script("cut -d ' ' -f 2 /proc/$$/numa_maps "
+                               "/proc/$(pgrep -x objd)/numa_maps | uniq")
+        output = self.run_job(f"env {ONLY_TASK} python3 -c {shlex.quote(BOUND_TO_NODE_0)} "
+                              f"objrun {SMALL} --set numa_node=off {policies}")
+        if "no NUMA" not in output:
+            self.assertEqual(output.split(), ["bind:0", "default"])
+        self.await_clean()
 
     def test_hosts_meet_at_a_coordinator_and_can_do_so_again_at_once(self):
         objrun = (f"objrun {SMALL} --rank JOB_COMPLETION_INDEX --ranks 3 --coordinator host2:7700 "
