@@ -999,7 +999,8 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
       [[fallthrough]];  // to its refusal
     case StatusTopic::kDirectConnection:
       return lines_.at(session)->answer_with(
-          cluster_ ? cluster_->direct_grants().request(session::argument_of<uint64_t>(query))
+          cluster_ ? cluster_->direct_grants().request(
+                         session::argument_of<std::array<uint32_t, 3>>(query))
                    : std::unexpected(Error{ErrorCode::kNotFound, ENOTSUP, "cluster"}));
     case StatusTopic::kWhere:
       return report_locations(cluster_.get(), object_of(query), now_ns, answer);

@@ -69,7 +69,7 @@ DirectCall::DirectCall(Client& client, const HintTable& table, std::span<obj_ran
   find_holders({&group, 1});
   if (group.node == 0) return;
   Read read = read_of(*range, group.is_by_ticket, use ? &*use : nullptr);
-  Transfer transfer{direct_.connections.borrow(group.node, now_ns_), {&read, 1}};
+  Transfer transfer{direct_.connections.borrow(group.node, transfers_.clock()), {&read, 1}};
   transfers_.start(transfer);
   transfers_.run({&transfer, 1}, deadline_ns_);
   finish(transfer, {&group, 1});
@@ -80,10 +80,17 @@ void DirectCall::read(std::span<obj_range* const> misses, std::span<const Buffer
     return uses.empty() || uses[index_of(range)].number == 0 ? nullptr : &uses[index_of(range)];
   };
   uint64_t registered_bytes = 0;
-  for (const obj_range* const range : uses.empty() ? misses.first(0) : misses) {
-    if (use_of(range) != nullptr) registered_bytes += range->size_bytes;
+  uint64_t object_bytes = 0;  // those of the current id
+  for (size_t i = 0; i < misses.size() && !uses.empty(); i++) {
+    if (i > 0 && id_of(misses[i]->id) != id_of(misses[i - 1]->id)) object_bytes = 0;
+    const uint64_t size_bytes = use_of(misses[i]) != nullptr ? misses[i]->size_bytes : 0;
+    registered_bytes += size_bytes;
+    object_bytes += size_bytes;
+    if (object_bytes > kRegisteredBytesMax) return;
   }
-  if (registered_bytes > kRegisteredBytesMax) return;
+  const bool is_large = registered_bytes > kRegisteredBytesMax;
+  if (is_large && !direct_.connections.may_use_cards()) return;
+
   std::vector<Group> groups;
   groups.reserve(misses.size());
   for (auto rest = misses; !rest.empty(); rest = rest.subspan(groups.back().ranges.size())) {
@@ -103,7 +110,8 @@ void DirectCall::read(std::span<obj_range* const> misses, std::span<const Buffer
   for (auto begin = groups.begin(), end = begin; begin != groups.end(); begin = end) {
     end = std::ranges::upper_bound(groups, begin->node, {}, &Group::node);
     if (begin->node == 0) continue;
-    DirectConnections::Loan loan = direct_.connections.borrow(begin->node, now_ns_);
+    DirectConnections::Loan loan = direct_.connections.borrow(begin->node, transfers_.clock());
+    if (loan && is_large && loan.grant().is_for_verbs == 0) loan.keep();
     if (!loan) continue;
     const size_t first = reads.size();
     for (const Group& group : std::span(begin, end)) {

@@ -35,8 +35,8 @@ class DirectCall {
   std::vector<DirectAttempt> take_attempts() { return std::move(attempts_); }
 
  private:
-  // Calls above this size into registered buffers stay with objd, which has several connections
-  // and rails.
+  // An object of which more goes into registered buffers stays with objd, which has several
+  // connections and rails. Over TCP, so does a call above this size.
   static constexpr uint64_t kRegisteredBytesMax = 16 << 20;
   // For less, the round trips of a lookup and a direct read take as long as objd does.
   static constexpr uint64_t kLookupBytesMin = 1 << 20;

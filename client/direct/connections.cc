@@ -56,7 +56,7 @@ inline bool DirectConnections::is_revoked(const Connection& connection, uint32_t
          header.incarnation != connection.grant.incarnation;
 }
 
-DirectConnections::Loan DirectConnections::borrow(uint32_t node, uint64_t now_ns) {
+DirectConnections::Loan DirectConnections::borrow(uint32_t node, direct::CallClock& clock) {
   for (uint32_t i = 0; i < kCountMax; i++) {
     const uint32_t place = (last_borrowed + i) % kCountMax;
     Connection& connection = connections_[place];
@@ -65,30 +65,62 @@ DirectConnections::Loan DirectConnections::borrow(uint32_t node, uint64_t now_ns
       Loan(*this, connection).keep();
       continue;
     }
-    if (!connection.is_ready && !set_up(connection, now_ns)) continue;
+    if (!connection.is_ready && !set_up(connection, clock)) continue;
     if (is_revoked(connection, node)) {
       close(connection, 0);
       continue;
     }
-    connection.used_ns.store(now_ns, std::memory_order_relaxed);
+    connection.used_ns.store(clock.now_ns, std::memory_order_relaxed);
     last_borrowed = place;
     return {*this, connection};
   }
   return {};
 }
 
-[[gnu::noinline]] bool DirectConnections::set_up(Connection& connection, uint64_t now_ns) {
+[[gnu::noinline]] bool DirectConnections::set_up(Connection& connection, direct::CallClock& clock) {
   using enum direct::Channel::State;
-  if (connection.channel == nullptr && !take_grant(connection)) return false;
-  const auto state = connection.channel != nullptr ? connection.channel->connect() : kBusy;
+  if (connection.request.get() >= 0 && !take_grant(connection)) return false;
+  auto state = kBusy;
+  if (connection.request.get() < 0) {
+    state = connection.grant.is_for_verbs != 0 ? set_up_queue_pair(connection, clock)
+                                               : connection.channel->connect();
+  }
   connection.is_ready = state == kReady;
-  if (connection.is_ready) return true;
-  if (state == kFailed || now_ns > connection.used_ns.load(std::memory_order_relaxed) + kSetUpNs) {
-    close(connection, state == kFailed ? kPauseNs : 0);
+  if (connection.is_ready) {
+    demand_of(node_of(connection)).failed_set_ups = 0;
+  } else if (state == kFailed) {
+    close(connection, pause_after_failure(connection));
+  } else if (clock.now_ns > connection.used_ns.load(std::memory_order_relaxed) + kSetUpNs) {
+    close(connection, 0);
   } else {
     Loan(*this, connection).keep();
+    return false;
   }
-  return false;
+  return state == kReady;
+}
+
+direct::Channel::State DirectConnections::set_up_queue_pair(Connection& connection,
+                                                            direct::CallClock& clock) {
+  using enum direct::Channel::State;
+  if (!clock.may_prepare()) return kBusy;
+  const uint64_t began_ns = monotonic_ns();
+  const session::DirectGrant& grant = connection.grant;
+  if (direct::Cards* const found = connection.channel == nullptr ? cards() : nullptr) {
+    connection.channel = found->open(std::move(connection.socket), grant.path,
+                                     (grant.is_for_verbs & session::kGrantsRelaxedOrdering) != 0);
+    if (connection.channel != nullptr) sweep_ns_ = 0;
+  }
+  const auto state = connection.channel != nullptr ? connection.channel->connect() : kFailed;
+  clock.preparing_ns += monotonic_ns() - began_ns;
+  return state;
+}
+
+// Each attempt at a queue pair delays a read, so the pause doubles.
+uint64_t DirectConnections::pause_after_failure(const Connection& connection) {
+  constexpr uint32_t kDoublingsMax = 6;
+  if (connection.grant.is_for_verbs == 0) return kPauseNs;
+  if (sweep_ns_ == kForeverNs) return kWithoutCardsNs;
+  return kPauseNs << std::min(demand_of(node_of(connection)).failed_set_ups++, kDoublingsMax);
 }
 
 // True also if the grant has not come yet.
@@ -105,19 +137,12 @@ bool DirectConnections::take_grant(Connection& connection) {
     close(connection, 0);
     return false;
   }
-  UniqueFd& socket = packet->fds.front();
-  const session::DirectGrant& grant = connection.grant;
+  connection.socket = std::move(packet->fds.front());
   connection.spin = AdaptiveSpin(spin_ns_);
-  if (grant.is_for_verbs == 0) {
-    connection.channel = std::make_unique<TcpChannel>(std::move(socket));
-  } else if (direct::Cards* const found = cards()) {
-    connection.channel = found->open(std::move(socket), grant.path,
-                                     (grant.is_for_verbs & session::kGrantsRelaxedOrdering) != 0);
-    if (connection.channel != nullptr) sweep_ns_ = 0;
-  }
-  if (connection.channel != nullptr) return true;
-  close(connection, sweep_ns_ == kForeverNs ? kWithoutCardsNs : kPauseNs);
-  return false;
+  const bool is_for_tcp = connection.grant.is_for_verbs == 0;
+  was_granted_tcp_.store(is_for_tcp, std::memory_order_relaxed);
+  if (is_for_tcp) connection.channel = std::make_unique<TcpChannel>(std::move(connection.socket));
+  return true;
 }
 
 [[gnu::noinline]] void DirectConnections::sweep(uint64_t now_ns) {
@@ -158,9 +183,10 @@ void DirectConnections::on_read_by_daemon(uint32_t node, bool is_heavy, uint64_t
   node_of(*connection).store(node, std::memory_order_relaxed);
   connection->used_ns.store(now_ns, std::memory_order_relaxed);
   Loan loan(*this, *connection);
-  auto request = daemon_.subscribe(session::query_with(session::StatusTopic::kDirectConnection,
-                                                       std::array{node, numa_node_plus_1()}),
-                                   kAskNs);
+  auto request = daemon_.subscribe(
+      session::query_with(session::StatusTopic::kDirectConnection,
+                          std::array{node, numa_node_plus_1(), demand.failed_set_ups.load()}),
+      kAskNs);
   if (!request) return;
   connection->request = std::move(*request);
   loan.keep();
@@ -204,6 +230,7 @@ bool DirectConnections::change_process_count(int change) const {
   if (const uint32_t node = node_of(connection).exchange(0, std::memory_order_relaxed); node != 0) {
     connection.channel.reset();
     connection.request = UniqueFd(-1);
+    connection.socket = UniqueFd(-1);
     connection.is_ready = false;
     if (pause_ns > 0) demand_of(node).paused_until_ns.store(monotonic_ns() + pause_ns);
     count_.fetch_sub(1, std::memory_order_relaxed);
@@ -223,6 +250,7 @@ void DirectConnections::leave_in_child() {
   for (Connection& connection : connections_) {
     if (!take(connection)) continue;
     connection.request = UniqueFd(-1);
+    connection.socket = UniqueFd(-1);
     if (connection.channel != nullptr) connection.channel->leave_in_child();
   }
 }

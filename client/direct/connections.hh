@@ -75,8 +75,13 @@ class DirectConnections {
   }
   [[nodiscard]] bool empty() const { return count_.load(std::memory_order_relaxed) == 0; }
 
+  // False if it has no connection, or objd has last granted one for TCP.
+  [[nodiscard]] bool may_use_cards() const {
+    return !empty() && !was_granted_tcp_.load(std::memory_order_relaxed);
+  }
   // A connection to that node that is ready, and that objd has not revoked. It may be empty.
-  Loan borrow(uint32_t node, uint64_t now_ns);
+  // The set-up of a queue pair goes on only while the clock allows it.
+  Loan borrow(uint32_t node, direct::CallClock& clock);
   // objd has just read from that node. At the second such call within a second, or if `is_heavy`,
   // this asks for a connection, and does not wait for it.
   void on_read_by_daemon(uint32_t node, bool is_heavy, uint64_t now_ns);
@@ -105,6 +110,7 @@ class DirectConnections {
     std::atomic<bool> is_taken = false;
     std::atomic<uint64_t> used_ns = 0;
     UniqueFd request{-1};  // until the grant has come
+    UniqueFd socket{-1};   // of the grant, until the channel has it
     session::DirectGrant grant{};
     std::unique_ptr<direct::Channel> channel;
     bool is_ready = false;
@@ -114,6 +120,7 @@ class DirectConnections {
   struct Demand {
     std::atomic<uint64_t> read_ns = 0;
     std::atomic<uint64_t> paused_until_ns = 0;
+    std::atomic<uint32_t> failed_set_ups = 0;  // of queue pairs, in a row
   };
 
   static bool take(Connection& connection) {
@@ -125,8 +132,10 @@ class DirectConnections {
   [[nodiscard]] bool is_revoked(const Connection& connection, uint32_t node) const;
   void sweep(uint64_t now_ns);
   // These two return false if they have closed the connection or given it back.
-  bool set_up(Connection& connection, uint64_t now_ns);
+  bool set_up(Connection& connection, direct::CallClock& clock);
   bool take_grant(Connection& connection);
+  direct::Channel::State set_up_queue_pair(Connection& connection, direct::CallClock& clock);
+  uint64_t pause_after_failure(const Connection& connection);
   direct::Cards* cards();
   Connection* find_place(uint64_t now_ns);
   bool change_process_count(int change) const;
@@ -141,6 +150,7 @@ class DirectConnections {
   bool has_looked_for_cards_ = false;     // guarded by mutex_
   std::unique_ptr<direct::Cards> cards_;  // likewise, and then constant
   std::atomic<uint32_t> count_ = 0;
+  std::atomic<bool> was_granted_tcp_ = false;
   std::atomic<uint64_t> sweep_ns_ = kForeverNs;  // until a card has been opened
   // Of each connection; 0: its place is free. Apart, so that a search reads no line that the calls
   // of other threads write.

@@ -10,14 +10,28 @@ namespace obj::client {
 
 using direct::Channel;
 
+namespace {
+
+// Over verbs the limit is for each object: objd's one core stripes a large object over all cards,
+// but cannot drive them with the small objects of all its clients.
+bool is_too_large(std::span<const direct::Read> reads, const session::DirectGrant& grant) {
+  uint64_t left_bytes = grant.call_bytes_max;
+  for (size_t i = 0; i < reads.size(); i++) {
+    const bool is_next_object = i > 0 && reads[i].ask.id != reads[i - 1].ask.id;
+    if (is_next_object && grant.is_for_verbs != 0) left_bytes = grant.call_bytes_max;
+    if (reads[i].ask.size_bytes > left_bytes) return true;
+    left_bytes -= reads[i].ask.size_bytes;
+  }
+  return false;
+}
+
+}  // namespace
+
 void Transfers::start(Transfer& transfer) {
   if (!transfer.loan) return;
   const session::DirectGrant& grant = transfer.loan.grant();
-  if (uint64_t left_bytes = grant.call_bytes_max; left_bytes != UINT64_MAX) {
-    for (const direct::Read& read : transfer.reads) {
-      if (read.ask.size_bytes > left_bytes) return transfer.loan.keep();
-      left_bytes -= read.ask.size_bytes;
-    }
+  if (grant.call_bytes_max != UINT64_MAX && is_too_large(transfer.reads, grant)) {
+    return transfer.loan.keep();
   }
   Channel& channel = transfer.loan.channel();
   transfer.holder_incarnation = grant.holder_incarnation;
@@ -72,7 +86,7 @@ void Transfers::run(std::span<Transfer> all, uint64_t until_ns) {
   uint64_t wait_ns = std::min(until_ns - now_ns, Channel::kBlockNs);
   for (Transfer& each : all) {
     if (!each.loan) continue;
-    if (const uint64_t its_ns = each.pace.wait_ns(now_ns - clock_.registering_ns)) {
+    if (const uint64_t its_ns = each.pace.wait_ns(now_ns - clock_.preparing_ns)) {
       wait_ns = std::min(wait_ns, its_ns);
     } else {
       each.loan.close();

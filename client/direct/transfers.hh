@@ -67,6 +67,7 @@ class Transfers {
         context_(context) {}
 
   void set_time(uint64_t now_ns) { clock_.now_ns = now_ns; }
+  direct::CallClock& clock() { return clock_; }
   // Sends the first asks. It ends the loan if that fails, or if objd reads so much faster.
   void start(Transfer& transfer);
   // Returns when all have ended, at `until_ns`, or at a cancel. One that still has its loan may

@@ -607,11 +607,13 @@ add new ones.
 	node had the object, and wrong those whose node did not deliver it. read_ahead_blocks counts the blocks of ids
 	that objd has read ahead from holders, and read_ahead_ids the ids in them. An older objd lacks this section.
 
-*cluster.direct*: reads, tcp_bytes, verbs_bytes, granted, granted_verbs, refused, served_connections, trouble
+*cluster.direct*: reads, tcp_bytes, verbs_bytes, granted, granted_verbs, refused, failed_set_ups, set_ups_failing, served_connections, trouble
 	The ranges that this node's clients have read straight from other nodes, and their bytes, which also
 	count in pulled_bytes and traffic. granted and refused count their requests for a connection, and
 	granted_verbs those for RDMA. served_connections is the number that other nodes and their clients have
 	to this one. trouble is the reason why clients get none, or why the last one was refused, or null.
+	failed_set_ups counts the queue pairs that clients could not connect. set_ups_failing says that a client has
+	failed at that repeatedly in the last two minutes.
 
 *cluster.payload*: core_bytes, worker_bytes
 	The object bytes that the core's thread and the workers have moved: sent and received over TCP in reads

@@ -335,8 +335,9 @@ Lists
 	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, up to 16 with commas, or *all*. objd registers its
 	memory with each, and pairs ports of the same name on two nodes. It uses a port that is down at the
 	start, or whose device is absent, as soon as it is up. *all* means the cards that are there at the start,
-	or else the first that comes. Empty: the fastest port; among equals InfiniBand, then the port with the
-	address of *listen*, then the lowest PCI address. Default: empty.
+	or else the first that comes; those slower than the fastest are spares. Empty: all of the fastest ports, as
+	far as the limit of locked memory allows, and the port of *listen* as a spare. InfiniBand goes before RoCE of
+	the same speed. The port with the address of *listen* is the first, and then the lowest PCI address. Default: empty.
 
 *rdma_address* = _SUBNET_
 	objd uses only RoCE addresses in this subnet, such as _10.1.0.0/16_, and prefers a port that has one.
@@ -352,14 +353,14 @@ Lists
 *rdma_traffic_class* = _NUMBER_
 	The traffic class of RoCEv2 packets, 0 to 255: the DSCP times four. On a network with priority flow
 	control it must name the lossless class. *auto* takes the class that is set for the port in
-	sysfs, or else 0. Default: auto.
+	sysfs, or else NCCL_IB_TC or UCX_IB_TRAFFIC_CLASS of objd's environment, or else 0. Default: auto.
 
 *rdma_relaxed_ordering* = _BOOL_
 	Lets the card reorder its PCIe accesses to the arena, which is faster on many hosts. Default: true.
 
 *rdma_lanes* = _COUNT_
-	How many queue pairs this node opens to each node that it reads from, 1 to 16. Each port gets at least
-	one. The node opens one more for small reads. Default: 2.
+	How many queue pairs this node opens on each port to each node that it reads from, 1 to 16. The node opens
+	one on each spare port, one more for small reads, and at most 31 in all. Default: 2.
 
 *rdma_mtu* = _BYTES_
 	The largest RDMA packet: 256, 512, 1024, 2048 or 4096. With *auto*, each queue pair starts at the MTU of

@@ -19,7 +19,15 @@ namespace obj::direct {
 struct CallClock {
   uint64_t now_ns;
   uint64_t deadline_ns;
-  uint64_t registering_ns = 0;  // spent on registering memory, which counts against no holder
+  // Spent on registering memory and on making queue pairs, which counts against no holder.
+  uint64_t preparing_ns = 0;
+
+  // A card takes up to 20 ms for either, so a call does little of them, and none near its deadline.
+  [[nodiscard]] bool may_prepare() const {
+    constexpr uint64_t kPreparingNsMax = 2'000'000;
+    constexpr uint64_t kMarginNs = 20'000'000;
+    return preparing_ns < kPreparingNsMax && now_ns + kMarginNs < deadline_ns;
+  }
 };
 
 // A channel that has failed, or whose reads are given up, is only destroyed. It writes to no

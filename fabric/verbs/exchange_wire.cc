@@ -10,9 +10,9 @@
 namespace obj::verbs {
 namespace {
 
-// The longest message is an answer. No struct in it has more than 64 bytes beside the keys, and a
-// NodeMemory has 128 beside those of its arena and table.
-static_assert(64 * (2 + kLanesMax) + kMemoriesMax * (128 + 2 * kPiecesMax * sizeof(uint32_t)) <=
+// The longest message is an answer. Its head has at most 128 bytes, a lane 48, and a NodeMemory 128
+// beside the keys of its arena and table.
+static_assert(128 + 48 * kLanesMax + kMemoriesMax * (128 + 2 * kPiecesMax * sizeof(uint32_t)) <=
               MessageTransport::kMessageBytesMax);
 
 bool is_printable(char letter) { return letter >= ' ' && letter <= '~'; }

@@ -25,7 +25,9 @@
 namespace obj::verbs {
 
 inline constexpr Protocol kExchangeProtocol{.oldest = 4, .newest = 4, .features = 0};
-inline constexpr uint8_t kLanesMax = 17;     // queue pairs from one reader to one owner
+inline constexpr uint8_t kLanesMax = 31;  // queue pairs from one reader to one owner
+// An owner before release 0.5 takes an offer of any further lane for malformed.
+inline constexpr uint8_t kLanesOfEveryOwner = 17;
 inline constexpr uint8_t kMemoriesMax = 16;  // ports of one node
 inline constexpr size_t kReasonBytesMax = 512;
 inline constexpr size_t kLoansMax = 512;  // of one reader at one owner; they fit one message
@@ -74,8 +76,11 @@ struct Answer {
   TableShape table;
   std::vector<AnsweredLane> lanes;
   std::vector<NodeMemory> memories;
+  uint8_t lanes_max = kLanesOfEveryOwner;  // that the owner takes from one reader
 
-  static auto fields(auto& m) { return std::tie(m.number, m.table, m.lanes, m.memories); }
+  static auto fields(auto& m) {
+    return std::tie(m.number, m.table, m.lanes, m.memories, m.lanes_max);
+  }
   bool is_valid() const;
   friend bool operator==(const Answer&, const Answer&) = default;
 };

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "base/check.hh"
 #include "fabric/verbs/destinations.hh"
@@ -47,10 +48,10 @@ Lane& LaneChoice::for_small(const Link& link) const {
   if (best != nullptr && best->window->bytes() < kSmallLaneFullBytes) return *best;
   for (const auto& lane : link.lanes) {
     if (!lane->state.is_up()) continue;
-    // Spares come last, and count only if no other lane is up.
-    const bool is_spare = rails_[lane->rail].is_spare;
-    if (is_spare && best != nullptr && !rails_[best->rail].is_spare) break;
-    if (best == nullptr || lane->window->bytes() < best->window->bytes()) best = lane.get();
+    const auto load = [this](const Lane& each) {
+      return std::pair(rails_[each.rail].is_spare, each.window->bytes());
+    };
+    if (best == nullptr || load(*lane) < load(*best)) best = lane.get();
   }
   OBJ_CHECK(best != nullptr);
   return *best;
@@ -58,17 +59,21 @@ Lane& LaneChoice::for_small(const Link& link) const {
 
 Lane& LaneChoice::for_large(const Link& link, const Operation& operation, uint64_t now_ns) const {
   std::array<LaneLoad, kLanesMax> loads;
-  bool has_regular = false;
+  const auto rank_of = [&](const Lane& lane) {
+    return rails_[lane.rail].is_spare ? 2 : &lane == link.small_lane ? 1 : 0;
+  };
+  int best_rank = 2;
+  for (const auto& lane : link.lanes) {
+    if (lane->state.is_up()) best_rank = std::min(best_rank, rank_of(*lane));
+  }
   for (size_t i = 0; i < link.lanes.size(); i++) {
     const Lane& lane = *link.lanes[i];
     const Rail& rail = rails_[lane.rail];
-    const bool is_reserve = rail.is_spare || &lane == link.small_lane;
-    loads[i] = {.is_up = lane.state.is_up() && !(is_reserve && has_regular),
+    loads[i] = {.is_up = lane.state.is_up() && rank_of(lane) == best_rank,
                 .lane_bytes = lane.window ? lane.window->bytes() : 0,
                 .rail_bytes = rail.bytes,
                 .rail_bytes_per_s = rail.meter.bytes_per_s(now_ns),
                 .far_ends = lane.state.is_up() ? far_ends(lane, operation) : 0};
-    has_regular |= lane.state.is_up() && !rail.is_spare;
   }
   const auto best = choose_lane(std::span(loads).first(link.lanes.size()), operation.size_bytes());
   OBJ_CHECK(best.has_value());

@@ -75,20 +75,31 @@ Links::Links(MessageTransport& messages, const Rails& rails, const SharedTable& 
       options_(options),
       reader_(reader),
       jitter_(seed) {
-  const auto spares = static_cast<size_t>(std::ranges::count(rails, true, &Rail::is_spare));
-  OBJ_CHECK(spares <= 1 && spares < rails.size() && rails.size() <= kMemoriesMax &&
-            options.lanes > 0);
-  const size_t regular = rails.size() - spares;
+  std::vector<uint8_t> regular;
+  std::vector<uint8_t> spare_lanes;
+  for (size_t i = 0; i < rails.size(); i++) {
+    (rails[i].is_spare ? spare_lanes : regular).push_back(static_cast<uint8_t>(i));
+  }
+  OBJ_CHECK(!regular.empty() && rails.size() <= kMemoriesMax && options.lanes > 0);
+  const auto open =
+      std::ranges::find_if(regular, [&](uint8_t rail) { return rails[rail].is_open(); });
   // A spare needs one lane, unless it carries all reads for now.
-  const size_t spare_lanes =
-      spares * (rails.front().is_open() ? 1 : std::min<size_t>(options.lanes, kLanesMax / 2));
-  const size_t lanes = std::clamp<size_t>(options.lanes, regular, kLanesMax - 1 - spare_lanes);
-  for (size_t i = 0; i < lanes; i++) rail_of_lane_.push_back(static_cast<uint8_t>(i % regular));
-  size_t small_rail = 0;
-  while (small_rail < regular && !rails[small_rail].is_open()) small_rail++;
+  if (open == regular.end() && !spare_lanes.empty()) {
+    const size_t more = std::min<size_t>(options.lanes - 1, (kMemoriesMax - rails.size()) / 2);
+    spare_lanes.insert(spare_lanes.end(), more, uint8_t{spare_lanes.front()});
+  }
+  size_t lanes = 0;
+  const auto add_regular_until = [&](size_t size) {
+    for (; lanes < options.lanes * regular.size() && rail_of_lane_.size() < size; lanes++) {
+      rail_of_lane_.push_back(regular[lanes % regular.size()]);
+    }
+  };
+  // The lanes that every owner takes cover all rails.
+  add_regular_until(kLanesOfEveryOwner - 1 - spare_lanes.size());
   small_lane_ = lanes;
-  rail_of_lane_.push_back(static_cast<uint8_t>(small_rail % regular));
-  rail_of_lane_.insert(rail_of_lane_.end(), spare_lanes, static_cast<uint8_t>(regular));
+  rail_of_lane_.push_back(open != regular.end() ? *open : regular.front());
+  rail_of_lane_.insert(rail_of_lane_.end(), spare_lanes.begin(), spare_lanes.end());
+  add_regular_until(kLanesMax);
 }
 
 // ---- who is read from ---------------------------------------------------------------------------
@@ -187,6 +198,7 @@ void Links::on_peer_up(PeerId peer) {
   link->state = Link::State::kUp;
   link->deadline_ns = kForeverNs;
   link->used_ns = now_ns_;
+  link->lanes_max = kLanesOfEveryOwner;
   for (const auto& lane : link->lanes) lane->state.start_over();
   settle(*link);
 }
@@ -256,6 +268,7 @@ void Links::create_queue(Lane& lane) {
     lane.tried = why;
     lane.state.on_failed(now_ns_, jitter_);
   };
+  if (lane.index >= lane.link.lanes_max) return fail("");
   if (!rail.is_usable()) return fail(rail.name + ": " + rail.obstacle());
   const AdapterFacts& facts = rail.adapter->facts();
   const GidEntry& gid = facts.gids[lane.state.candidate()];
@@ -312,6 +325,10 @@ void Links::on_answer(PeerId peer, const Answer& answer) {
         lane.state.state() == LaneState::State::kOffered && lane.offer_number == answer.number;
     if (is_awaited) connect_lane(lane, answered, answer);
   }
+  for (const auto& lane : link->lanes) {
+    if (lane->index >= link->lanes_max && lane->index < answer.lanes_max) lane->state.start_over();
+  }
+  link->lanes_max = std::max(link->lanes_max, answer.lanes_max);
   settle(*link);
 }
 
@@ -479,6 +496,8 @@ void Links::tell_failed(Link& link) {
   if (link.state == Link::State::kUp) {
     link.trouble.clear();
     for (const auto& lane : link.lanes) {
+      // The lanes of a rail mostly fail alike.
+      if (link.trouble.contains(lane->tried)) continue;
       if (!link.trouble.empty()) link.trouble += " | ";
       link.trouble += lane->tried;
     }

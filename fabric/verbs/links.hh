@@ -26,7 +26,7 @@ constexpr uint64_t cancel_timeout_ns_for(uint8_t timeout_exponent) {
 }
 
 struct ReaderOptions {
-  // To each owner, but at least one on each rail. The lane for small reads comes on top.
+  // To each owner on each rail, within kLanesMax. The lane for small reads comes on top.
   uint32_t lanes = 2;
   WindowLimits window{};
   LaneTimes lane{};

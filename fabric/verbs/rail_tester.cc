@@ -80,7 +80,8 @@ bool RailTester::advance_rail(Run& run, Link* link, uint64_t now_ns) {
   if (lane != nullptr && is_pending && now_ns < run.deadline_ns) return false;
   if (lane == nullptr || is_pending || (run.batch != nullptr && run.batch->has_failed)) {
     result = {.port = rails_[rail].name,
-              .is_optional = rails_[rail].is_spare || !rails_[rail].is_usable(),
+              .is_optional =
+                  rails_[rail].is_spare || rails_[rail].is_further || !rails_[rail].is_usable(),
               .failure = why_down(link, rail)};
     return true;
   }

@@ -18,7 +18,7 @@ struct RailTest {
   std::string port{};       // "mlx5_0:1 RoCEv2 IPv4 10.1.0.1"
   std::string peer_port{};  // the GID that answered; empty if none did
   bool is_up = false;
-  bool is_optional = false;  // it failed, but is a spare or has no usable port
+  bool is_optional = false;  // it failed, but is a spare, a further port, or not usable
   std::string failure{};     // the cause, and the settings to look at
   uint64_t latency_ns = 0;   // of a 64-byte read, including a turn of the reactor
   uint64_t bytes_per_s = 0;  // of one lane

@@ -17,6 +17,7 @@ struct Rail {
   std::string name{};
   std::string why_closed{};            // empty while the adapter is open
   bool is_spare = false;               // carries reads only to owners that no other rail reaches
+  bool is_further = false;             // as in ChosenPort
   std::unique_ptr<Adapter> adapter{};  // null until the port was first opened
   // Of all lanes on it.
   uint64_t bytes = 0;  // posted or waiting to be
@@ -40,7 +41,6 @@ struct Rail {
   }
 };
 
-using Rails = std::vector<Rail>;  // fixed after construction; at most kMemoriesMax, of which the
-                                  // last may be a spare
+using Rails = std::vector<Rail>;  // fixed after construction; at most kMemoriesMax
 
 }  // namespace obj::verbs

@@ -48,24 +48,32 @@ void RecordLender::end(Borrower& borrower, uint64_t number) {
   has_work_ = true;
   if (loan.reply) std::erase(borrower.replied, number);
   if (loan.ticket) records_.release(*loan.ticket);
+  std::erase_if(borrower.answer.loans,
+                [number](const auto& each) { return each.number == number; });
   if (loan.unit == 0) return;
+  borrower.units -= taken_.at(loan.unit);
+  if (loan.is_copying) return;
   std::memset(&window_[uint64_t{loan.unit} * kSlotBytes], 0, kSlotBytes);
   store_barrier();
-  borrower.units -= taken_.extract(loan.unit).mapped();
+  taken_.erase(loan.unit);
 }
 
 // A turn copies at most one reader's share. Nobody passes a reader that waits for room, or small
 // loans could starve a large one.
 uint32_t RecordLender::work(uint64_t now_ns) {
   if (!std::exchange(has_work_, false)) return 0;
+  bool may_lend = true;  // the copies that have ended are answered in any case
+  PeerId place = turn_;
   for (size_t left = borrowers_.size(); left > 0; left--) {
-    const auto next = borrowers_.lower_bound(turn_);
+    const auto next = borrowers_.lower_bound(place);
     auto& [peer, borrower] = next != borrowers_.end() ? *next : *borrowers_.begin();
-    Lent answer;
-    const bool has_room = serve(borrower, answer, now_ns);
-    turn_ = peer;
-    if (!has_room && answer.loans.empty()) break;
-    turn_++;
+    const size_t waiting = borrower.replied.size();
+    may_lend = may_lend && serve(peer, borrower, now_ns);
+    const bool has_begun = borrower.replied.size() < waiting;
+    Lent answer = std::exchange(borrower.answer, {});
+    place = peer + 1;
+    if (may_lend || has_begun) turn_ = place;
+    has_work_ |= has_begun;
     if (answer.loans.empty()) continue;
     if (!messages_.send(peer, encode(std::move(answer)))) messages_.hang_up(peer);
     has_work_ = true;
@@ -75,10 +83,10 @@ uint32_t RecordLender::work(uint64_t now_ns) {
 }
 
 // False: the window has no room for its next loan.
-bool RecordLender::serve(Borrower& borrower, Lent& answer, uint64_t now_ns) {
+bool RecordLender::serve(PeerId peer, Borrower& borrower, uint64_t now_ns) {
   for (; !borrower.replied.empty(); borrower.replied.pop_front()) {
-    Lent::Entry entry{.number = borrower.replied.front()};
-    Loan& loan = borrower.loans.at(entry.number);
+    const uint64_t number = borrower.replied.front();
+    Loan& loan = borrower.loans.at(number);
     if (const Result<RecordReply>& reply = loan.reply.value()) {
       const auto units = static_cast<uint32_t>((reply->bytes.size() + kUnitBytes - 1) / kUnitBytes);
       if (borrower.units + units > kShareBytes / kUnitBytes) break;
@@ -88,13 +96,12 @@ bool RecordLender::serve(Borrower& borrower, Lent& answer, uint64_t now_ns) {
       if (borrower.units == 0) borrower.ends_ns = now_ns + kLoanNs;
       borrower.units += units;
       loan.unit = *unit;
-      entry.place = fill(*unit, loan.id, reply->bytes);
+      copy(peer, number, loan, reply->bytes);
     } else {
-      entry.fault = record_fault_of(reply.error());
+      borrower.answer.loans.push_back({.number = number, .fault = record_fault_of(reply.error())});
+      records_.release(std::exchange(loan.ticket, std::nullopt).value());
     }
-    answer.loans.push_back(entry);
     loan.reply.reset();
-    records_.release(std::exchange(loan.ticket, std::nullopt).value());
   }
   return true;
 }
@@ -108,18 +115,44 @@ std::optional<uint32_t> RecordLender::find_room(uint32_t units) const {
   return kUnits - free >= units ? std::optional(free) : std::nullopt;
 }
 
+void RecordLender::copy(PeerId peer, uint64_t number, Loan& loan,
+                        std::span<const std::byte> bytes) {
+  loan.is_copying = true;
+  const auto work = [bytes, to = &window_[loan.unit * kUnitBytes]] {
+    std::memcpy(to, bytes.data(), bytes.size());
+    store_barrier();
+  };
+  const auto done = [this, peer, number, unit = loan.unit, size_bytes = bytes.size(),
+                     ticket = std::exchange(loan.ticket, std::nullopt).value()] {
+    records_.release(ticket);
+    on_copied(peer, number, unit, size_bytes);
+  };
+  if (copies_ != nullptr && bytes.size() >= kJobBytesMin) return copies_->post(work, done);
+  work();
+  done();
+}
+
 // Nobody knows the generation before the answer, so the order of these stores does not matter.
-Lent::Place RecordLender::fill(uint32_t unit, const ObjectId& id,
-                               std::span<const std::byte> bytes) {
+void RecordLender::on_copied(PeerId peer, uint64_t number, uint32_t unit, size_t size_bytes) {
+  has_work_ = true;
+  const auto borrower = borrowers_.find(peer);
+  // The loan may have ended meanwhile, and another have taken its number.
+  if (borrower == borrowers_.end() || !borrower->second.loans.contains(number) ||
+      borrower->second.loans.at(number).unit != unit) {
+    taken_.erase(unit);
+    return;
+  }
+  Loan& loan = borrower->second.loans.at(number);
+  loan.is_copying = false;
   SlotLine line{};
   line.control = make_control(SlotState::kSealed, ++generation_);
-  line.id = id;
+  line.id = loan.id;
   line.offset = unit * kUnitBytes;
-  line.data_bytes = line.ready_bytes = bytes.size();
-  std::memcpy(&window_[line.offset], bytes.data(), bytes.size());
+  line.data_bytes = line.ready_bytes = size_bytes;
   std::memcpy(&window_[uint64_t{unit} * kSlotBytes], &line, sizeof line);
   store_barrier();
-  return {.slot = unit, .generation = generation_, .offset = line.offset};
+  borrower->second.answer.loans.push_back(
+      {.number = number, .place = Lent::Place{unit, generation_, line.offset}});
 }
 
 void RecordLender::step(uint64_t now_ns) {

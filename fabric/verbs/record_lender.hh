@@ -7,9 +7,11 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 
+#include "base/loop/workers.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/record_source.hh"
 #include "fabric/verbs/exchange_wire.hh"
@@ -29,8 +31,12 @@ class RecordLender {
   static constexpr uint64_t kLoanNs = 10'000'000'000;
 
   // REQUIRES: `window` has kWindowBytes of zeros.
-  RecordLender(MessageTransport& messages, RecordSource& records, std::span<std::byte> window)
-      : messages_(messages), records_(records), window_(window) {}
+  RecordLender(MessageTransport& messages, RecordSource& records, std::span<std::byte> window,
+               Workers& workers)
+      : messages_(messages),
+        records_(records),
+        window_(window),
+        copies_(workers.count() > 0 ? workers.open(JobKind::kBytes, workers.count()) : nullptr) {}
 
   // False: the reader has broken the protocol.
   [[nodiscard]] bool on_borrow(PeerId peer, const Borrow& borrow, uint64_t now_ns);
@@ -44,6 +50,8 @@ class RecordLender {
 
  private:
   static constexpr uint64_t kUnitBytes = 16 << 10;
+  // The core copies less than this in the time that it takes to hand a job over.
+  static constexpr uint64_t kJobBytesMin = 64 << 10;
   static constexpr uint32_t kUnits = kWindowBytes / kUnitBytes;
 
   struct Loan {
@@ -51,17 +59,20 @@ class RecordLender {
     std::optional<RecordSource::Ticket> ticket{};  // until it is answered
     std::optional<Result<RecordReply>> reply{};    // likewise
     uint32_t unit = 0;                             // its first; 0: it has none
+    bool is_copying = false;                       // a job has its ticket and its units
   };
   struct Borrower {
     std::map<uint64_t, Loan> loans;  // by the reader's number
     std::deque<uint64_t> replied;    // of those, in their order
+    Lent answer{};                   // not sent yet
     uint32_t units = 0;
     uint64_t ends_ns = 0;  // of its loans, if it has units
   };
 
-  bool serve(Borrower& borrower, Lent& answer, uint64_t now_ns);
+  bool serve(PeerId peer, Borrower& borrower, uint64_t now_ns);
   [[nodiscard]] std::optional<uint32_t> find_room(uint32_t units) const;
-  Lent::Place fill(uint32_t unit, const ObjectId& id, std::span<const std::byte> bytes);
+  void copy(PeerId peer, uint64_t number, Loan& loan, std::span<const std::byte> bytes);
+  void on_copied(PeerId peer, uint64_t number, uint32_t unit, size_t size_bytes);
   void end(Borrower& borrower, uint64_t number);
 
   MessageTransport& messages_;
@@ -73,6 +84,7 @@ class RecordLender {
   uint64_t generation_ = 0;  // of the last loan
   PeerId turn_ = 0;          // the first borrower from this one on is served next
   bool has_work_ = false;
+  const std::unique_ptr<JobQueue> copies_;  // null: there are no workers
 };
 
 }  // namespace obj::verbs

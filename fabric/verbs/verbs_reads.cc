@@ -2,7 +2,6 @@
 #include "fabric/verbs/verbs_reads.hh"
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "base/log.hh"
@@ -14,10 +13,7 @@
 namespace obj {
 namespace {
 
-using verbs::Adapter;
 using verbs::AdapterEvents;
-
-constexpr const char* kBeingOpened = "it is being opened";
 
 verbs::PortWishes wishes_of(const VerbsReadsOptions& options,
                             std::span<const verbs::DeviceInfo> devices) {
@@ -42,16 +38,41 @@ std::optional<std::string> shortage(const verbs::SharedTable& table,
   return verbs::locked_memory_shortage(verbs::LockedMemory::read(), bytes, ports);
 }
 
+// Each port counts the arena against the limit of locked memory. Ports that nobody has asked for
+// leave as much again for queue pairs and the clients' buffers.
+void fit_into_locked_memory(std::vector<verbs::ChosenPort>& ports, const verbs::SharedTable& table,
+                            const VerbsReadsOptions& options) {
+  std::string why;
+  for (size_t i = ports.size(); i-- > 0;) {
+    if (!ports[i].is_further) continue;
+    const auto too_little = shortage(table, options, ports.size() + 1);
+    if (!too_little) break;
+    if (why.empty() && ports[i].obstacle.empty()) why = *too_little;
+    ports.erase(ports.begin() + static_cast<ptrdiff_t>(i));
+  }
+  if (why.empty()) return;
+  log::warn("verbs_ports_left_out", {{"ports_used", ports.size()}, {"why", why}});
+  ports.front().why += "; locked memory allows no further port";
+}
+
 }  // namespace
 
-VerbsReads::VerbsReads(MessageTransport& messages, verbs::Cells cells, OpenRail open,
-                       Workers& workers, uint64_t seed)
-    : messages_(messages), cells_(std::move(cells)), open_(std::move(open)) {
-  for (uint8_t i = 0; i < verbs::kPortsMax; i++) {
-    events_.push_back(std::make_unique<RailEvents>(*this, i));
-    reopenings_.emplace_back(workers, seed + i);
-  }
-}
+VerbsReads::VerbsReads(MessageTransport& messages, verbs::Cells cells, verbs::Rails rails,
+                       OpenRail open, Workers& workers, uint64_t seed)
+    : messages_(messages),
+      workers_(workers),
+      cells_(std::move(cells)),
+      ports_(
+          std::move(rails),
+          [this, own = std::move(open)](uint8_t rail, AdapterEvents& events) {
+            return own(rail, cells_.memory(), events);
+          },
+          {.on_work_done = [this](
+                               uint64_t tag,
+                               const Result<void>& result) { reader_->on_work_done(tag, result); },
+           .on_down = std::bind_front(&VerbsReads::on_rail_down, this),
+           .on_up = std::bind_front(&VerbsReads::on_rail_up, this)},
+          workers, seed) {}
 
 std::vector<std::string> VerbsReads::chosen_devices(const VerbsReadsOptions& options) {
   const std::vector<verbs::DeviceInfo> devices = verbs::list_devices();
@@ -74,16 +95,20 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
     const verbs::SharedTable& table, ReadCompletions& completions, Workers& workers) {
   const std::vector<verbs::DeviceInfo> devices = verbs::list_devices();
   const verbs::PortWishes wishes = wishes_of(options, devices);
-  const auto ports = verbs::choose_ports(devices, wishes);
+  auto ports = verbs::choose_ports(devices, wishes);
   if (!ports) return std::unexpected(ports.error());
   if (const auto warning = verbs::faster_port_unused(devices, *ports)) {
     log::warn("verbs_faster_port", {{"why", *warning}});
   }
+  verbs::raise_locked_memory_limit();
+  fit_into_locked_memory(*ports, table, options);
   verbs::Rails rails;
   for (const verbs::ChosenPort& port : *ports) {
-    rails.push_back({.name = port.name(), .why_closed = port.obstacle, .is_spare = port.is_spare});
+    rails.push_back({.name = port.name(),
+                     .why_closed = port.obstacle,
+                     .is_spare = port.is_spare,
+                     .is_further = port.is_further});
   }
-  verbs::raise_locked_memory_limit();
   const auto usable = static_cast<size_t>(std::ranges::count_if(rails, &verbs::Rail::is_open));
   const std::string too_little = shortage(table, options, usable).value_or("");
   // Only records need the window, so it gives way to the arena.
@@ -111,33 +136,18 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create_over(
     Workers& workers) {
   auto cells = verbs::Cells::create(options.checks_max);
   if (!cells) return std::unexpected("memory for checks: " + log::Field("", cells.error()).value);
-  std::unique_ptr<VerbsReads> reads(
-      new VerbsReads(messages, std::move(*cells), std::move(open), workers, options.seed));
+  std::unique_ptr<VerbsReads> reads(new VerbsReads(messages, std::move(*cells), std::move(rails),
+                                                   std::move(open), workers, options.seed));
   reads->window_ = table.window();
-  reads->rails_ = std::move(rails);
-  std::string failure;
-  for (uint8_t i = 0; i < reads->rails_.size(); i++) {
-    verbs::Rail& rail = reads->rails_[i];
-    if (rail.is_open() && options.opens_in_background) rail.why_closed = kBeingOpened;
-    if (rail.is_open()) {
-      auto adapter = reads->open_(i, reads->cells_.memory(), *reads->events_[i]);
-      if (adapter) {
-        rail.adapter = std::move(*adapter);
-        rail.name = rail.adapter->facts().name;
-        continue;
-      }
-      rail.why_closed = adapter.error();
-      if (failure.empty()) failure = adapter.error();
-    }
-    reads->reopenings_[i].on_not_ready();
-  }
-  if (!failure.empty() && !reads->has_port()) return std::unexpected(failure);
-  reads->owner_ = std::make_unique<verbs::ReadOwner>(messages, reads->rails_, table, options.owner);
-  const verbs::ReaderParts parts{messages, reads->rails_, table, reads->cells_, completions};
+  verbs::Rails& own = reads->ports_.rails();
+  reads->owner_ = std::make_unique<verbs::ReadOwner>(messages, own, table, options.owner);
+  const verbs::ReaderParts parts{messages, own, table, reads->cells_, completions};
   reads->reader_ =
       std::make_unique<verbs::Reader>(parts, std::move(identity), options.reader, options.seed);
-  reads->tester_ = std::make_unique<verbs::RailTester>(*reads->reader_, reads->rails_);
-  if (options.opens_in_background) reads->look_for_rails();
+  reads->tester_ = std::make_unique<verbs::RailTester>(*reads->reader_, own);
+  reads->ports_.start();
+  const std::string failure = options.opens_in_background ? "" : reads->ports_.await();
+  if (!failure.empty() && !reads->has_port()) return std::unexpected(failure);
   return reads;
 }
 
@@ -146,21 +156,17 @@ VerbsReads::~VerbsReads() = default;
 void VerbsReads::attach(ReadSource& source) {
   source_ = &source;
   if (source.records() != nullptr && !window_.empty())
-    lender_.emplace(messages_, *source.records(), window_);
+    lender_.emplace(messages_, *source.records(), window_, workers_);
 }
 
 Result<void> VerbsReads::add_to(Reactor& reactor) {
-  for (const verbs::Rail& rail : rails_) {
-    const auto woken = rail.is_open() ? rail.adapter->wake(reactor) : Result<void>();
-    if (!woken) return woken;
-  }
-  reactor_ = &reactor;
-  return reactor.add(*this);
+  const auto woken = ports_.wake(reactor);
+  return woken ? reactor.add(*this) : woken;
 }
 
 uint32_t VerbsReads::progress(uint32_t events_max) {
   uint32_t handled = 0;
-  for (const verbs::Rail& rail : rails_) {
+  for (const verbs::Rail& rail : ports_.rails()) {
     if (rail.is_open()) handled += rail.adapter->progress(events_max);
   }
   if (clients_) handled += clients_->work();
@@ -170,13 +176,19 @@ uint32_t VerbsReads::progress(uint32_t events_max) {
 
 bool VerbsReads::arm() {
   bool may_sleep = !reader_->has_work() && !owner_->has_work() && !(lender_ && lender_->has_work());
-  for (const verbs::Rail& rail : rails_) may_sleep &= !rail.is_open() || rail.adapter->arm();
+  for (const verbs::Rail& rail : ports_.rails())
+    may_sleep &= !rail.is_open() || rail.adapter->arm();
   return may_sleep;
 }
 
 void VerbsReads::step(uint64_t now_ns) {
   now_ns_ = now_ns;
-  if (now_ns >= look_at_ns_) look_for_rails();
+  if (now_ns >= look_at_ns_) {
+    look_at_ns_ = now_ns + kLookNs;
+    owner_->step(now_ns);
+    if (lender_) lender_->step(now_ns);
+    ports_.look(now_ns);
+  }
   reader_->step(now_ns);
   tester_->step(now_ns);
 }
@@ -185,68 +197,9 @@ uint64_t VerbsReads::next_step_ns() const {
   return std::min({reader_->next_step_ns(), tester_->next_step_ns(), look_at_ns_});
 }
 
-void VerbsReads::look_for_rails() {
-  look_at_ns_ = now_ns_ + kLookNs;
-  owner_->step(now_ns_);
-  if (lender_) lender_->step(now_ns_);
-  for (uint8_t i = 0; i < rails_.size(); i++) {
-    if (!rails_[i].is_open()) {
-      reopen_rail(i);
-    } else if (!rails_[i].adapter->is_present()) {
-      lose_rail(i, {ErrorCode::kDisconnected, ENODEV, "verbs: the device was removed"});
-    }
-  }
-}
-
-void VerbsReads::reopen_rail(uint8_t index) {
-  verbs::Reopening& reopening = reopenings_[index];
-  if (keeps_ports_closed_ && !reopening.is_opening()) return;
-  const auto open = [this, index] { return open_(index, cells_.memory(), *events_[index]); };
-  if (auto adapter = reopening.step(now_ns_, open)) regain_rail(index, std::move(adapter));
-  if (reopening.last_error().empty()) return;
-  has_failed_ |= std::exchange(rails_[index].why_closed, reopening.last_error()) == kBeingOpened;
-}
-
-void VerbsReads::await_ports() {
-  for (const verbs::Reopening& each : reopenings_) each.wait();
-  look_for_rails();
-}
-
-bool VerbsReads::close_ports() {
-  keeps_ports_closed_ = true;
-  bool are_closed = true;
-  for (uint8_t i = 0; i < rails_.size(); i++) {
-    if (!rails_[i].is_open()) reopen_rail(i);  // it only ends an attempt that is under way
-    if (rails_[i].is_open()) lose_rail(i, {ErrorCode::kCancelled, 0, "verbs: objd restarts"});
-    are_closed &= !reopenings_[i].is_opening() && !reopenings_[i].is_closing();
-  }
-  has_failed_ = false;
-  return are_closed;
-}
-
-void VerbsReads::reopen_ports() {
-  if (!std::exchange(keeps_ports_closed_, false)) return;
-  for (verbs::Reopening& each : reopenings_) each.on_not_ready();
-  look_at_ns_ = 0;
-}
-
 std::string VerbsReads::ports_text() const {
-  std::string text;
-  for (const verbs::Rail& rail : rails_) {
-    if (!text.empty()) text += ", ";
-    if (!rail.is_usable()) {
-      text += rail.name + " [" + rail.obstacle() + "]";
-      continue;
-    }
-    const verbs::AdapterFacts& facts = rail.adapter->facts();
-    const verbs::GidEntry& gid = facts.gids.front();
-    text += rail.name + " " + verbs::to_string(gid.kind) + " " + verbs::to_text(gid.gid) + " [" +
-            (rail.is_spare ? "spare, " : "") + facts.settings + "]";
-  }
-  return why_ports_.empty() ? text : text + " (" + why_ports_ + ")";
+  return why_ports_.empty() ? ports_.text() : ports_.text() + " (" + why_ports_ + ")";
 }
-
-bool VerbsReads::has_port() const { return std::ranges::any_of(rails_, &verbs::Rail::is_usable); }
 
 // ---- messages -----------------------------------------------------------------------------------
 
@@ -317,42 +270,16 @@ void VerbsReads::on_garbage(PeerId peer) {
   messages_.hang_up(peer);
 }
 
-// A port that is down keeps its registrations, so it carries reads again as soon as it is up.
-void VerbsReads::on_port_changed(uint8_t rail) {
-  if (rails_[rail].is_usable()) {
-    owner_->on_rail_back(rail);
-    return reader_->links().on_rail_back(rail);
-  }
-  has_failed_ = true;
-  owner_->on_rail_lost(rail);
-  if (clients_) clients_->on_rail_lost(rail);
-  reader_->links().on_rail_lost(rail, {ErrorCode::kDisconnected, 0, "verbs: the port went down"});
-}
-
-void VerbsReads::lose_rail(uint8_t rail, const Error& why) {
-  has_failed_ = true;
-  rails_[rail].why_closed = log::Field("", why).value;
-  log::write(keeps_ports_closed_ ? log::Level::kInfo : log::Level::kWarn, "verbs_port_lost",
-             {{"port", rails_[rail].name}, {"error", why}});
+void VerbsReads::on_rail_down(uint8_t rail, const Error& why) {
   owner_->on_rail_lost(rail);
   if (clients_) clients_->on_rail_lost(rail);
   reader_->links().on_rail_lost(rail, why);
-  Adapter& adapter = *rails_[rail].adapter;
-  adapter.leave();
-  reopenings_[rail].on_lost(now_ns_, [&adapter] { adapter.close(); });
 }
 
-void VerbsReads::regain_rail(uint8_t index, std::unique_ptr<Adapter> adapter) {
-  verbs::Rail& rail = rails_[index];
-  rail.adapter = std::move(adapter);
-  rail.name = rail.adapter->facts().name;
-  const auto woken = reactor_ == nullptr ? Result<void>() : rail.adapter->wake(*reactor_);
-  if (!woken) return lose_rail(index, woken.error());
-  rail.why_closed.clear();
-  log::info("verbs_port_back", {{"port", rail.name}});
-  owner_->on_rail_back(index);
-  reader_->destinations().on_rail_back(index);
-  reader_->links().on_rail_back(index);
+void VerbsReads::on_rail_up(uint8_t rail, bool is_new) {
+  owner_->on_rail_back(rail);
+  if (is_new) reader_->destinations().on_rail_back(rail);
+  reader_->links().on_rail_back(rail);
 }
 
 void VerbsRefusal::on_message(PeerId peer, std::span<const std::byte> message) {

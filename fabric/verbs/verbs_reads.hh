@@ -22,12 +22,12 @@
 #include "fabric/verbs/client_queues.hh"
 #include "fabric/verbs/client_routes.hh"
 #include "fabric/verbs/device/ibv_adapter.hh"
+#include "fabric/verbs/ports.hh"
 #include "fabric/verbs/rail_tester.hh"
 #include "fabric/verbs/rails.hh"
 #include "fabric/verbs/read_owner.hh"
 #include "fabric/verbs/reader.hh"
 #include "fabric/verbs/record_lender.hh"
-#include "fabric/verbs/reopening.hh"
 #include "fabric/verbs/memory_layout.hh"
 
 namespace obj {
@@ -42,7 +42,7 @@ struct VerbsReadsOptions {
   verbs::OwnerLimits owner{};
   uint32_t checks_max = 16'384;  // posted at a time; more wait
   uint64_t seed = 1;             // of the redials' jitter
-  // create() returns while blocking jobs open all ports at once.
+  // create() does not wait for the ports to open.
   bool opens_in_background = false;
 };
 
@@ -55,8 +55,7 @@ struct VerbsReadsOptions {
 //           memory of reads in flight is its poster's again; they are not completed.
 class VerbsReads final : public EventSource, public MessageHandler {
  public:
-  // Opens a port, at the start and when it was lost: then in a blocking job. Where tests put
-  // their own adapters.
+  // Opens a port, in a blocking job. Where tests put their own adapters.
   using OpenRail = std::function<verbs::OpenedAdapter(uint8_t rail, std::span<std::byte> scratch,
                                                       verbs::AdapterEvents& events)>;
 
@@ -84,11 +83,11 @@ class VerbsReads final : public EventSource, public MessageHandler {
   // Lets the clients of other nodes read this one. Once; all three arguments outlive it.
   verbs::ClientQueues& open_client_queues(Reactor& reactor, const verbs::SharedTable& table,
                                           ReadSource& source) {
-    return clients_.emplace(reactor, rails_, table, source);
+    return clients_.emplace(reactor, ports_.rails(), table, source);
   }
   // For a client of this node; see verbs::best_routes().
   std::vector<verbs::ClientRoute> client_routes(SourceNode holder, int numa_node) {
-    return verbs::best_routes(reader_->links().find(holder), rails_, numa_node);
+    return verbs::best_routes(reader_->links().find(holder), ports_.rails(), numa_node);
   }
 
   ReadTransport& transport() { return *reader_; }
@@ -97,10 +96,10 @@ class VerbsReads final : public EventSource, public MessageHandler {
   const verbs::ReadOwner& owner() const { return *owner_; }
   // The ports, each with its address and settings, or with why it is not usable.
   std::string ports_text() const;
-  bool has_port() const;  // at least one of them is usable
+  bool has_port() const { return ports_.has_usable(); }
   // A port has failed, or has not opened after a restart, and no other is usable. Ports that are
   // only closed for a restart do not count.
-  bool has_lost_ports() const { return has_failed_ && !has_port(); }
+  bool has_lost_ports() const { return ports_.has_failed() && !has_port(); }
   // Connects to the node if need be, and reads from it over each rail. Calls `done` once, from a
   // later step(), within 5 s plus 3 s for each rail.
   void test_rails(const SourceNode& node, const std::string& address, RailTestsDone done) {
@@ -108,12 +107,14 @@ class VerbsReads final : public EventSource, public MessageHandler {
   }
 
   // Blocks until the ports that are being opened are open, or have failed.
-  void await_ports();
+  void await_ports() { ports_.await(); }
   // Gives all ports back in blocking jobs, at once, and keeps them closed until reopen_ports().
   // Reads meanwhile fail as after the loss of a card. Call it until it returns true: all are
   // closed.
-  [[nodiscard]] bool close_ports();
-  void reopen_ports();
+  [[nodiscard]] bool close_ports() { return ports_.close(); }
+  void reopen_ports() {
+    if (ports_.reopen()) look_at_ns_ = 0;
+  }
 
   // Sends what was posted, as the next progress() would. Reads that cannot be sent complete.
   void flush() { reader_->work(); }
@@ -131,54 +132,33 @@ class VerbsReads final : public EventSource, public MessageHandler {
   void on_peer_down(PeerId peer, const Error& why) override;
 
  private:
-  class RailEvents final : public verbs::AdapterEvents {
-   public:
-    RailEvents(VerbsReads& reads, uint8_t rail) : reads_(reads), rail_(rail) {}
-    void on_work_done(uint64_t tag, const Result<void>& result) override {
-      reads_.reader_->on_work_done(tag, result);
-    }
-    void on_port_changed() override { reads_.on_port_changed(rail_); }
-    void on_lost(const Error& why) override { reads_.lose_rail(rail_, why); }
+  VerbsReads(MessageTransport& messages, verbs::Cells cells, verbs::Rails rails, OpenRail open,
+             Workers& workers, uint64_t seed);
 
-   private:
-    VerbsReads& reads_;
-    uint8_t rail_;
-  };
-
-  VerbsReads(MessageTransport& messages, verbs::Cells cells, OpenRail open, Workers& workers,
-             uint64_t seed);
   void on_exchange(PeerId peer, const verbs::ExchangeMessage& message);
   void on_reading(const verbs::Reading& reading);
   void on_other_version(PeerId peer);
   void on_garbage(PeerId peer);
-  void on_port_changed(uint8_t rail);
-  void lose_rail(uint8_t rail, const Error& why);
-  void regain_rail(uint8_t index, std::unique_ptr<verbs::Adapter> adapter);
-  void look_for_rails();
-  void reopen_rail(uint8_t index);
+  void on_rail_down(uint8_t rail, const Error& why);
+  void on_rail_up(uint8_t rail, bool is_new);
 
   // How often it is looked whether the devices are there still, or again.
   static constexpr uint64_t kLookNs = 1'000'000'000;
 
   MessageTransport& messages_;
+  Workers& workers_;
   ReadSource* source_ = nullptr;
   std::span<std::byte> window_;
   std::optional<verbs::RecordLender> lender_;
   std::string why_ports_;  // these ports
   uint64_t now_ns_ = 0;
   uint64_t look_at_ns_ = 0;
-  bool keeps_ports_closed_ = false;
-  bool has_failed_ = false;     // a port, since close_ports()
-  Reactor* reactor_ = nullptr;  // once added
   verbs::Cells cells_;
-  OpenRail open_;
-  std::vector<std::unique_ptr<RailEvents>> events_;
-  verbs::Rails rails_;
+  verbs::Ports ports_;
   std::unique_ptr<verbs::ReadOwner> owner_;  // these two have queues of the rails' adapters
   std::unique_ptr<verbs::Reader> reader_;
   std::optional<verbs::ClientQueues> clients_;  // and so has this
   std::unique_ptr<verbs::RailTester> tester_;
-  std::vector<verbs::Reopening> reopenings_;  // one a rail; last, for it waits for its jobs
 };
 
 // Tells other nodes why this one cannot be read over verbs.

@@ -24,6 +24,7 @@ VerbsReadsOptions verbs_options(const ClusterConfig& config, const std::string& 
   options.within = config.rdma_address;
   options.pkey = config.rdma_pkey;
   options.adapter.traffic_class = config.rdma_traffic_class;
+  options.adapter.site_traffic_class = verbs::site_traffic_class();
   options.adapter.service_level = static_cast<uint8_t>(config.rdma_service_level);
   options.adapter.has_relaxed_ordering = config.rdma_relaxed_ordering;
   options.adapter.timeout_exponent = static_cast<uint8_t>(config.rdma_timeout);

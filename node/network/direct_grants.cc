@@ -28,10 +28,13 @@ DirectGrants::DirectGrants(DirectReadsMode mode, NodeParts& parts, ClusterParts&
       verbs_check_(parts.timers, std::bind_front(&DirectGrants::revoke_worse_routes, this)),
       closings_(parts.workers.open(JobKind::kMayHang, 8)) {}
 
-Result<UniqueFd> DirectGrants::request(uint64_t argument) {
-  const auto node = static_cast<uint32_t>(argument);
+Result<UniqueFd> DirectGrants::request(const std::array<uint32_t, 3>& argument) {
+  const auto [node, numa_node_plus_1, failed_set_ups] = argument;
+  if (failed_set_ups > 0) failed_set_ups_++;
+  // A single failure may be that of a holder which has stopped.
+  if (failed_set_ups > 1) failing_until_ns_ = monotonic_ns() + kFailingNs;
   // Linux has at most 1,024, and the bound keeps a client from filling routes_.
-  const int numa_node = argument >> 32 <= 1024 ? static_cast<int>(argument >> 32) - 1 : -1;
+  const int numa_node = numa_node_plus_1 <= 1024 ? static_cast<int>(numa_node_plus_1) - 1 : -1;
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends.data()) != 0) {
     return std::unexpected(Error{ErrorCode::kSystem, errno, "socketpair"});

@@ -3,6 +3,7 @@
 // over. See "Set-up" in docs/internals/direct.md.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -38,12 +39,18 @@ class DirectGrants {
                std::function<bool(SourceNode)> is_neighbour);
 
   // Returns the client's end of a socket that brings a session::DirectGrant, or ends. kSystem.
-  // `argument`: that of StatusTopic::kDirectConnection.
-  Result<UniqueFd> request(uint64_t argument);
+  // `argument`: that of StatusTopic::kDirectConnection. Since release 0.5, its third number counts
+  // the queue pairs to that node that the client has just failed to connect.
+  Result<UniqueFd> request(const std::array<uint32_t, 3>& argument);
 
   [[nodiscard]] uint64_t granted() const { return granted_; }
   [[nodiscard]] uint64_t granted_verbs() const { return granted_verbs_; }  // of those
   [[nodiscard]] uint64_t refused() const { return refused_; }
+  // Queue pairs that clients could not connect, and whether one has said so in the last minutes.
+  [[nodiscard]] uint64_t failed_set_ups() const { return failed_set_ups_; }
+  [[nodiscard]] bool are_set_ups_failing(uint64_t now_ns) const {
+    return now_ns < failing_until_ns_;
+  }
   // Why the last request was refused, as a sentence. Empty: it was granted, or there was none.
   [[nodiscard]] const std::string& last_refusal() const { return last_refusal_; }
 
@@ -52,8 +59,10 @@ class DirectGrants {
   static constexpr long kOpenMax = 64;
   // Above this, the two copies through a neighbour's memory are faster than TCP.
   static constexpr uint64_t kNeighbourBytesMax = 256 << 10;
-  // Above this, several rails save more than the way through objd costs.
+  // For a larger object, several rails save more than the way through objd costs.
   static constexpr uint64_t kOneRailBytesMax = 8 << 20;
+  // Longer than the longest pause of a client that fails.
+  static constexpr uint64_t kFailingNs = 120'000'000'000;
   static constexpr uint64_t kVerbsCheckNs = 1'000'000'000;
 
   struct Request {
@@ -79,6 +88,8 @@ class DirectGrants {
   uint64_t granted_ = 0;
   uint64_t granted_verbs_ = 0;
   uint64_t refused_ = 0;
+  uint64_t failed_set_ups_ = 0;
+  uint64_t failing_until_ns_ = 0;
   std::string last_refusal_;
   std::set<SourceNode> downgraded_;  // holders that clients read over TCP while verbs is down
   // Those that were granted, by holder and the client's NUMA node.

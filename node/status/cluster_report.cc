@@ -252,7 +252,7 @@ Json hints_json(const ClusterParts& cluster, const DirectTotals& direct) {
           {"read_ahead_ids", cluster.hint_fetcher.ids()}};
 }
 
-Json direct_json(Cluster& cluster, const DirectTotals& direct) {
+Json direct_json(Cluster& cluster, const DirectTotals& direct, uint64_t now_ns) {
   const DirectGrants& grants = cluster.direct_grants();
   const char* const obstacle = cluster.objects().direct_rules.obstacle();
   return {{"reads", direct.reads},
@@ -261,6 +261,8 @@ Json direct_json(Cluster& cluster, const DirectTotals& direct) {
           {"granted", grants.granted()},
           {"granted_verbs", grants.granted_verbs()},
           {"refused", grants.refused()},
+          {"failed_set_ups", grants.failed_set_ups()},
+          {"set_ups_failing", grants.are_set_ups_failing(now_ns)},
           {"served_connections", cluster.direct_plane().served_connections()},
           {"trouble", text_or_null(obstacle != nullptr ? obstacle : grants.last_refusal())}};
 }
@@ -378,7 +380,7 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"reads_in_flight", objects.reads_in_flight()},
        {"pulled_bytes", objects.pulled_bytes() + direct.tcp_bytes + direct.verbs_bytes},
        {"traffic", traffic_json(cluster, direct)},
-       {"direct", direct_json(cluster, direct)},
+       {"direct", direct_json(cluster, direct, now_ns)},
        {"hints", hints_json(objects, direct)},
        {"payload", {{"core_bytes", payload.core_bytes}, {"worker_bytes", payload.worker_bytes}}},
        {"same_host",

@@ -18,6 +18,7 @@ static const char *const counter_names[COUNTERS] = {
 
 static const char *const condition_names[CONDITIONS] = {
 	"delay_us", "us_per_mib", "register_us_per_mib", "limits_memory", "silent", "down", "removed",
+	"pair_us", "foreign_gids",
 };
 
 static int index_of(const char *name, const char *const *names, int size)

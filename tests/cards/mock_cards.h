@@ -43,8 +43,11 @@ int64_t mock_cards_bytes(pid_t pid, int card);
  *   delay_us              before each READ by or from the process completes
  *   us_per_mib            further time of such READs, one after another on a queue pair
  *   register_us_per_mib   the time that a registration takes
+ *   pair_us               the time that making a queue pair takes
+ *   foreign_gids          1: the GIDs are another network namespace's, so no queue pair connects
  *   limits_memory         1: registrations obey RLIMIT_MEMLOCK, also those of root; otherwise
- *                         getrlimit() shows no such limit, and only prlimit() does
+ *                         getrlimit() shows no such limit, and only prlimit() does;
+ *                         above 1: that is the limit in bytes
  *   silent                a bit for each card that loses all packets
  *   down                  a bit for each card whose port is down; a change causes an event
  *   removed               a bit for each card that is gone, only with pid 0; its users get

@@ -18,7 +18,8 @@ enum counter {
 };
 
 enum condition {
-	DELAY_US, US_PER_MIB, REGISTER_US_PER_MIB, LIMITS_MEMORY, SILENT, DOWN, REMOVED, CONDITIONS
+	DELAY_US, US_PER_MIB, REGISTER_US_PER_MIB, LIMITS_MEMORY, SILENT, DOWN, REMOVED, PAIR_US,
+	FOREIGN_GIDS, CONDITIONS
 };
 
 /* A process between two execs. It lives as long as its memory has `token` at `token_address`. */

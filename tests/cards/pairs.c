@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /* tests/cards/pairs.c -- the states of a queue pair. */
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "tests/cards/queues.h"
 
@@ -41,6 +42,8 @@ struct ibv_qp *ibv_create_qp(struct ibv_pd *pd, struct ibv_qp_init_attr *init)
 		misuse(EINVAL, "a queue pair has a wrong type, depth or completion queue");
 		return NULL;
 	}
+	if (condition_of(own_process(), PAIR_US))
+		usleep(condition_of(own_process(), PAIR_US));
 	pair = allocate(sizeof(*pair) + depth * sizeof(*pair->works));
 	pair->shared = new_shared_pair(pd);
 	pair->depth = depth;
@@ -65,6 +68,8 @@ static int start_receiving(struct pair *pair, const struct ibv_qp_attr *to)
 		return misuse(EINVAL, "a queue pair lacks a global route, or takes too many READs");
 	if (ibv_query_gid_ex(pair->qp.context, 1, to->ah_attr.grh.sgid_index, &own, 0))
 		return ENODATA;
+	if (condition_of(own_process(), FOREIGN_GIDS))
+		return ENODEV;
 	pair->partner_gid = to->ah_attr.grh.dgid;
 	pair->shared->gid = own.gid;
 	pair->shared->partner = to->dest_qp_num;

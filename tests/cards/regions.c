@@ -58,6 +58,8 @@ int getrlimit64(__rlimit_resource_t resource, struct rlimit64 *limit)
 
 	if (resource == RLIMIT_MEMLOCK && !condition_of(own_process(), LIMITS_MEMORY))
 		limit->rlim_cur = RLIM64_INFINITY;
+	if (resource == RLIMIT_MEMLOCK && condition_of(own_process(), LIMITS_MEMORY) > 1)
+		limit->rlim_cur = limit->rlim_max = condition_of(own_process(), LIMITS_MEMORY);
 	return result;
 }
 

@@ -256,7 +256,7 @@ TEST(ClientCards, hand_a_replaced_put_to_objd_when_they_give_up) {
   EXPECT_EQ(site.set.direct_reads(), before);
 }
 
-TEST(ClientCards, use_the_spare_only_while_the_fast_port_is_down) {
+TEST(ClientCards, use_the_spare_only_while_the_fast_ports_are_down) {
   Site site;
   site.set.add(site.nodes[1], "x", kPage);
   ASSERT_TRUE(wait_until([&] { return cards_of(site.set) == 1; }));
@@ -266,6 +266,8 @@ TEST(ClientCards, use_the_spare_only_while_the_fast_port_is_down) {
     EXPECT_EQ(cards_of(site.set) & 4, 0);
   }
   mock_cards_set(0, "down", 1);
+  EXPECT_TRUE(wait_until([&] { return cards_of(site.set) == 2; }, 60'000));
+  mock_cards_set(0, "down", 3);
   EXPECT_TRUE(wait_until([&] { return cards_of(site.set) == 4; }, 60'000));
   mock_cards_set(0, "down", 0);
   EXPECT_TRUE(wait_until([&] { return cards_of(site.set) == 1; }, 60'000));
@@ -283,6 +285,50 @@ TEST(ClientCards, avoid_a_far_card_and_leave_large_reads_to_all_rails) {
   RangeSet large(site.client);
   large.add(site.nodes[1], "large", 12 * kMiB);
   for (int i = 0; i < 2; i++) EXPECT_EQ(cards_of(large), 0);
+}
+
+TEST(ClientCards, read_many_objects_themselves_however_large_the_call_is) {
+  Site site;
+  char* const buffer = site.allocate(24 * kMiB);
+  for (size_t i = 0; i < 24; i++) site.set.add(site.nodes[1], std::to_string(i), kMiB);
+  ASSERT_TRUE(site.set.becomes_direct());
+  for (size_t i = 0; i < 24; i++) site.set.ranges[i].buffer = buffer + i * kMiB;
+  EXPECT_TRUE(site.set.becomes_direct());
+}
+
+TEST(ClientCards, make_one_slow_queue_pair_in_a_call) {
+  Site site(4, {"--object-store-memory", "4M", "--objects-max", "1024", "--rdma-device", "mock2"});
+  for (size_t node = 1; node <= 4; node++)
+    site.set.add(site.nodes[node], std::to_string(node), kPage);
+  mock_cards_set(::getpid(), "pair_us", 20'000);
+  int64_t most = 0;
+  EXPECT_TRUE(wait_until(
+      [&] {
+        std::this_thread::sleep_for(200ms);  // so that all grants are there together
+        bool is_direct = false;
+        most =
+            std::max(most, counted("pairs_made", [&] { is_direct = site.set.reads_directly(); }));
+        return is_direct;
+      },
+      60'000));
+  mock_cards_set(::getpid(), "pair_us", 0);
+  EXPECT_EQ(most, 1);
+}
+
+TEST(ClientCards, that_cannot_connect_pause_ever_longer_and_tell_objd) {
+  Site site;
+  site.set.add(site.nodes[1], "x", kPage);
+  mock_cards_set(::getpid(), "foreign_gids", 1);
+  const int64_t before = count("pairs_made");
+  const auto began = std::chrono::steady_clock::now();
+  EXPECT_TRUE(wait_until([&] { return site.set.read() == 1 && count("pairs_made") >= before + 4; },
+                         60'000));
+  EXPECT_GE(std::chrono::steady_clock::now() - began, 1s + 2s + 4s);
+  mock_cards_set(::getpid(), "foreign_gids", 0);
+  const auto direct = site.nodes[0].cluster().at("direct");
+  EXPECT_GE(direct.at("failed_set_ups"), 3);
+  EXPECT_EQ(direct.at("set_ups_failing"), true);
+  EXPECT_TRUE(site.set.becomes_direct());
 }
 
 TEST(ClientCards, register_a_buffer_in_pieces_and_with_the_ordering_of_objd) {

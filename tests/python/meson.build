@@ -64,6 +64,10 @@ test('verbs/each_transfer', package_python, args: each_transfer, suite: ['rxe', 
 test('verbs/messages', package_python, args: files('../verbs/messages_test.py'), suite: 'rxe', kwargs: over_rdma)
 test('verbs/chaos', package_python, args: rdma_chaos, suite: 'rxe_wire', kwargs: over_rdma)
 
+test('cards/eight_cards', on_cards,
+  args: ['--cards', '400,400,400,400,400,400,400,400,25', package_python.full_path(),
+         '-m', 'pytest', '-q', '-p', 'no:cacheprovider', files('eight_cards_test.py')],
+  suite: 'python', kwargs: over_rdma)
 test('cards/tcp_warning', on_cards,
   args: [package_python.full_path(), '-m', 'pytest', '-q', '-p', 'no:cacheprovider', files('tcp_warning_test.py')],
   env: python_test_env, depends: [python_package, objd, objctl, objrun, mock_cards], suite: 'python', timeout: 400)

@@ -404,8 +404,8 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
                              cluster.direct_reads);
        }},
       {"rdma_device",
-       "ports for verbs: mlx5_0, mlx5_0:1, several with commas, all; empty: one, chosen by objd",
-       "", [&](const std::string& value) { return apply_names(value, cluster.rdma_device); }},
+       "ports for verbs: mlx5_0, mlx5_0:1, several with commas, all; empty: the fastest ones", "",
+       [&](const std::string& value) { return apply_names(value, cluster.rdma_device); }},
       {"rdma_address", "subnet of the RoCE addresses to use, as 10.1.0.0/16; empty: any", "",
        [&](const std::string& value) { return apply_rdma_address(value, cluster.rdma_address); }},
       {"rdma_pkey", "InfiniBand partition key, as 0x8001; auto: the first with full membership",
@@ -415,13 +415,13 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
          return apply_number(value, 0, 15, cluster.rdma_service_level);
        }},
       {"rdma_traffic_class",
-       "traffic class of RoCEv2 packets (DSCP << 2); auto: the port's, else 0", "auto",
+       "traffic class of RoCEv2 packets (DSCP << 2); auto: the port's, NCCL's or UCX's", "auto",
        [&](const std::string& value) {
          return apply_traffic_class(value, cluster.rdma_traffic_class);
        }},
       {"rdma_relaxed_ordering", "let the card reorder its PCIe accesses to the arena", "true",
        [&](const std::string& value) { return apply_bool(value, cluster.rdma_relaxed_ordering); }},
-      {"rdma_lanes", "queue pairs to each node that is read from; at least one for each port", "2",
+      {"rdma_lanes", "queue pairs on each port to each node that is read from", "2",
        [&](const std::string& value) { return apply_number(value, 1, 16, cluster.rdma_lanes); }},
       {"rdma_timeout", "a queue pair resends after 4.096 us times 2 to this power", "16",
        [&](const std::string& value) { return apply_number(value, 8, 22, cluster.rdma_timeout); }},

@@ -4,10 +4,8 @@
 
 #include <cstdint>
 #include <filesystem>
-#include <map>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "base/result.hh"
@@ -39,13 +37,5 @@ Result<ContextHandle> open_device(const std::string& name);
 // Nothing: the address is on no such port, is not in digits, or there is no /dev/infiniband/rdma_cm
 // to ask.
 std::optional<PortName> port_of_address(const std::string& address);
-
-// The GIDs that belong to the interfaces of this network namespace, each with the index of its
-// interface. A port's GID table lists the addresses of all namespaces, and an interface index alone
-// is not unique across them. Includes the link-local GID that the kernel derives from each MAC
-// address. The value is the length of the address's prefix, as in GidPrefix. Empty if the kernel
-// cannot be asked.
-using OwnAddresses = std::map<std::pair<uint32_t, Gid>, uint32_t>;
-OwnAddresses own_addresses();
 
 }  // namespace obj::verbs

@@ -87,6 +87,20 @@ std::optional<GidPrefix> parse_prefix(const std::string& text) {
   return GidPrefix{*gid, implied + static_cast<uint32_t>(*bits)};
 }
 
+std::optional<GidEntry> own_gid_for(std::span<const GidEntry> gids, uint32_t index,
+                                    const Gid& partner) {
+  const auto given = std::ranges::find(gids, index, &GidEntry::index);
+  if (given == gids.end()) return std::nullopt;
+  GidEntry best = *given;
+  for (const GidEntry& each : gids) {
+    if (!given->is_foreign || each.is_foreign || each.kind != given->kind) continue;
+    if (best.is_foreign || common_bits(each.gid, partner) > common_bits(best.gid, partner)) {
+      best = each;
+    }
+  }
+  return best;
+}
+
 std::vector<GidEntry> ranked(std::span<const GidEntry> gids, const std::optional<Gid>& preferred,
                              const std::optional<GidPrefix>& within) {
   std::vector<GidEntry> all(gids.begin(), gids.end());

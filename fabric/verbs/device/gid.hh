@@ -78,6 +78,12 @@ uint32_t common_bits(const Gid& left, const Gid& right);
 std::vector<GidEntry> ranked(std::span<const GidEntry> gids, const std::optional<Gid>& preferred,
                              const std::optional<GidPrefix>& within = std::nullopt);
 
+// The GID that a process should use in place of the one at `index`, which another network namespace
+// may own: that one, or else its own of that kind that is nearest to `partner`. Nothing: the table
+// has no such index.
+std::optional<GidEntry> own_gid_for(std::span<const GidEntry> gids, uint32_t index,
+                                    const Gid& partner);
+
 // The two parts of an InfiniBand partition key.
 // 0: the key is not valid, as in an unused entry of a port's table.
 constexpr int partition_of(uint16_t pkey) { return pkey & 0x7fff; }

@@ -9,6 +9,7 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <cstring>
 #include <tuple>
 #include <utility>
@@ -16,6 +17,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "base/parse.hh"
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/device/device_info.hh"
 #include "fabric/verbs/device/locked_memory.hh"
@@ -48,6 +50,20 @@ std::optional<Result<void>> take_outcome(QueuePairs::Outcome& outcome) {
 }
 
 }  // namespace
+
+uint8_t site_traffic_class() {
+  for (const char* const name : {"NCCL_IB_TC", "UCX_IB_TRAFFIC_CLASS"}) {
+    const char* const text = std::getenv(name);
+    if (text == nullptr) continue;
+    // NCCL also takes hexadecimal numbers and -1, and UCX takes "auto".
+    char* end = nullptr;
+    const long number = std::strtol(text, &end, 0);
+    if (end != text && trimmed(end).empty() && number >= 0 && number <= UINT8_MAX) {
+      return static_cast<uint8_t>(number);
+    }
+  }
+  return 0;
+}
 
 // ---- queues -------------------------------------------------------------------------------------
 
@@ -250,7 +266,8 @@ void IbvAdapter::look_at_port() {
   facts_.gids = ranked(port.gids, wishes.address, wishes.within);
   facts_.subnets = port.subnets;
   facts_.read_bytes_max = std::min(port.message_bytes_max, uint32_t{1} << 30);
-  traffic_class_ = options_.traffic_class.value_or(port.traffic_class.value_or(0));
+  traffic_class_ = options_.traffic_class.value_or(
+      port.traffic_class.value_or(port.is_ethernet ? options_.site_traffic_class : 0));
   const auto index = pkey_index(port.pkeys, wishes.pkey);
   pkey_index_ = index.value_or(0);
   facts_.settings = (index ? "partition " + pkey_text(port.pkeys[*index])

@@ -34,12 +34,16 @@ struct AdapterOptions {
   uint8_t timeout_exponent = 16;
   uint8_t retries = 6;
   uint32_t mtu_bytes_max = 4096;
-  // Of RoCEv2: DSCP << 2 | ECN. Empty: the one that is set for the port, else 0.
+  // Of RoCEv2: DSCP << 2 | ECN. Empty: the one that is set for the port, else the site's.
   std::optional<uint8_t> traffic_class{};
+  uint8_t site_traffic_class = 0;
   uint8_t service_level = 0;              // on RoCE, the Ethernet priority
   bool has_relaxed_ordering = true;       // for the arena
   uint64_t piece_bytes_max = UINT64_MAX;  // smaller in tests; else max_mr_size decides
 };
+
+// The class that the environment gives NCCL, or else UCX; otherwise 0.
+uint8_t site_traffic_class();
 
 // Memory of this process that the device may reach. All start on a page and outlive the adapter.
 struct AdapterMemory {

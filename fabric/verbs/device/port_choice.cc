@@ -118,6 +118,7 @@ ChosenPort absent_port(const std::string& name, std::span<const DeviceInfo> devi
                        const PortWishes& wishes) {
   return {.device = name,
           .obstacle = "no usable port of that name; " + all_of(devices, wishes),
+          .is_replaceable = wishes.devices.empty(),
           .wishes = wishes};
 }
 
@@ -139,6 +140,40 @@ const Candidate* spare_for_best(std::span<const Candidate> ports, const PortWish
   return first_other([&](auto& each) { return is_usable(each, wishes); });
 }
 
+uint64_t fastest_ready(std::span<const Candidate> ports, const PortWishes& wishes) {
+  uint64_t fastest = 0;
+  for (const Candidate& each : ports) {
+    if (is_ready(each, wishes)) fastest = std::max(fastest, link_speed(each));
+  }
+  return fastest;
+}
+
+// At boot, the ports of a host get their links one after the other.
+bool is_further(const Candidate& candidate, const Candidate& best, const PortWishes& wishes) {
+  const uint64_t speed = link_speed(candidate);
+  const bool is_excluded =
+      candidate.port->is_active && (wishes.within || wishes.pkey) && !is_usable(candidate, wishes);
+  return candidate.port->is_ethernet == best.port->is_ethernet && !is_excluded &&
+         (speed == 0 || speed == link_speed(best));
+}
+
+// Why a further port stays closed; empty: it may open. A slow rail would get its share of the
+// clients, and one without an address may reach nobody.
+std::string further_obstacle(const Candidate& candidate, const ChosenPort& port) {
+  std::string why = obstacle(*candidate.device, *candidate.port, port.wishes);
+  if (!why.empty()) return why;
+  if (!is_ready(candidate, port.wishes)) return "its interface has no IP address";
+  return link_speed(candidate) < port.bits_per_s ? "it is slower than the other ports" : "";
+}
+
+ChosenPort further(const Candidate& candidate, const ChosenPort& first) {
+  ChosenPort port = chosen(candidate, first.wishes);
+  port.is_further = true;
+  port.bits_per_s = first.bits_per_s;
+  port.obstacle = further_obstacle(candidate, port);
+  return port;
+}
+
 std::vector<ChosenPort> default_ports(std::span<const Candidate> ports, const PortWishes& wishes) {
   const Candidate* best = &ports.front();
   const Candidate* spare = spare_for_best(ports, wishes);
@@ -149,19 +184,35 @@ std::vector<ChosenPort> default_ports(std::span<const Candidate> ports, const Po
                                  !wishes.within && is_ready(*best, wishes) &&
                                  has_address(*best, wishes);
   if (awaits_infiniband) spare = std::exchange(best, &*infiniband);
-  std::vector<ChosenPort> result{chosen(*best, wishes)};
-  if (spare == nullptr) {
-    // The setting says which port is meant, whatever its speed will be.
-    if (!is_usable(*best, wishes) && (wishes.within || wishes.pkey)) result[0].bits_per_s = 0;
-    return result;
-  }
-  result.push_back(chosen(*spare, wishes));
-  if (awaits_infiniband) result[0].bits_per_s = result[1].bits_per_s + 1;
+  ChosenPort first = chosen(*best, wishes);
   // An equally fast port serves as well as one that is not usable.
-  if (!is_usable(*best, wishes) && result[1].bits_per_s >= result[0].bits_per_s) return {result[1]};
-  result[1].is_spare = true;
-  result[0].spare = result[1].name();
+  if (spare != nullptr && !awaits_infiniband && !is_usable(*best, wishes) &&
+      link_speed(*spare) >= first.bits_per_s) {
+    best = std::exchange(spare, nullptr);
+    first = chosen(*best, wishes);
+  }
+  if (awaits_infiniband) first.bits_per_s = link_speed(*spare) + 1;
+  // The setting says which port is meant, whatever its speed will be.
+  const bool is_awaited = !is_usable(*best, wishes) && (wishes.within || wishes.pkey);
+  if (spare == nullptr && is_awaited) first.bits_per_s = 0;
+  std::vector<ChosenPort> result{first};
+  for (const Candidate& each : ports) {
+    if (&each == best || &each == spare || is_awaited || result.size() + 1 == kPortsMax) continue;
+    if (is_further(each, *best, wishes)) result.push_back(further(each, first));
+  }
+  result[0].is_replaceable = result.size() == 1;
+  if (spare == nullptr) return result;
+  result.push_back(chosen(*spare, wishes));
+  result.back().is_spare = true;
+  result[0].spare = result.back().name();
   return result;
+}
+
+// A port without a link may get a fast one.
+void make_slower_ports_spares(std::span<const Candidate> ports, const PortWishes& wishes,
+                              std::vector<ChosenPort>& result) {
+  const uint64_t fastest = fastest_ready(ports, wishes);
+  for (ChosenPort& port : result) port.is_spare = port.has_link && port.bits_per_s < fastest;
 }
 
 std::string gbit_text(uint64_t bits_per_s) {
@@ -250,6 +301,7 @@ std::expected<std::vector<ChosenPort>, std::string> choose_ports(
                              all_of(devices, wishes));
     }
   }
+  if (wishes.devices == kAnyCard) make_slower_ports_spares(ports, wishes, result);
   // Usable ports first. Those that must be waited for take the places that are left.
   const auto waiting =
       std::ranges::stable_partition(result, [](auto& port) { return port.obstacle.empty(); });
@@ -264,15 +316,15 @@ std::expected<std::vector<ChosenPort>, std::string> choose_ports(
 std::expected<ChosenPort, std::string> choose_again(std::span<const DeviceInfo> devices,
                                                     const ChosenPort& port) {
   const PortWishes& wishes = port.wishes;
-  const bool is_replaceable = wishes.devices.empty() && !port.is_spare;
   std::optional<ChosenPort> other;
   std::string why = port.is_absent() ? all_of(devices, wishes) : "the device is gone";
   for (const Candidate& candidate : ranked_ports(devices, wishes)) {
     ChosenPort now = chosen(candidate, wishes);
     if (is_called(candidate, port.name())) {
+      if (port.is_further) now.obstacle = further_obstacle(candidate, port);
       if (now.obstacle.empty()) return now;
       why = now.obstacle;
-    } else if (is_replaceable && !other && now.obstacle.empty() &&
+    } else if (port.is_replaceable && !other && now.obstacle.empty() &&
                now.bits_per_s >= port.bits_per_s && now.name() != port.spare) {
       other = std::move(now);
     }

@@ -20,9 +20,9 @@ struct PortName {
 };
 
 struct PortWishes {
-  // "mlx5_0", "mlx5_0:1", several with commas, "all"; empty: one port, chosen here.
+  // "mlx5_0", "mlx5_0:1", several with commas, "all"; empty: the fastest ports.
   std::string devices;
-  // The address of `listen`. Among equal ports the one that has it is chosen.
+  // The address of `listen`. Among equal ports the one that has it comes first.
   std::optional<Gid> address;
   // The port that the kernel says it is on: for addresses that are no GID, as those of IPoIB.
   std::optional<PortName> has_address{};
@@ -39,7 +39,10 @@ struct ChosenPort {
   std::string obstacle{};  // why it cannot be used yet; empty: it can
   // Stands in for a faster port, and carries reads only where that one cannot.
   bool is_spare = false;
-  std::string spare{};  // the name of its spare, if it has one
+  // Nobody has named it: it was added to the first port as one of the same kind and speed.
+  bool is_further = false;
+  bool is_replaceable = false;  // by any port that is at least as fast, except for its spare
+  std::string spare{};          // the name of its spare, if it has one
   bool has_link = false;
   uint64_t bits_per_s = 0;  // its own; without a link, the least that a replacement must have
   PortWishes wishes{};      // that it was chosen by
@@ -52,15 +55,18 @@ struct ChosenPort {
 inline constexpr size_t kPortsMax = 16;
 
 // The ports to use, including those that may become usable later: ports that are down, lack an
-// address or the partition, or whose device is absent. Without named devices: the fastest port,
-// InfiniBand before RoCE and then the one with the address; and a spare: the port with the address,
-// which all nodes are likely to reach, or else a port that is ready while the fastest is not. On
-// failure: a sentence that names each candidate with what is wrong with it.
+// address or the partition, or whose device is absent. Without named devices, these are:
+//  - the fastest port, InfiniBand before RoCE, and then the one with the address;
+//  - the further ports of its link layer that are as fast, or have no link yet;
+//  - a spare: the port with the address, which all nodes are likely to reach, or else a port that
+//    is ready while the fastest is not.
+// With "all", ports that are slower than the fastest ready one are spares. On failure: a sentence
+// that names each candidate with what is wrong with it.
 std::expected<std::vector<ChosenPort>, std::string> choose_ports(
     std::span<const DeviceInfo> devices, const PortWishes& wishes);
 
 // The port to open for `port` now; an error while there is none. That is the same port, except that
-// any port that is at least as fast may replace one that nobody named.
+// another may stand in for a replaceable one.
 std::expected<ChosenPort, std::string> choose_again(std::span<const DeviceInfo> devices,
                                                     const ChosenPort& port);
 

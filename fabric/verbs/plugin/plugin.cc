@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/verbs/plugin/plugin.cc -- the entry of libobj-verbs.so, which libobj loads when objd first
 // grants it a connection over verbs.
+#include <algorithm>
 #include <cstring>
 #include <map>
 #include <memory>
@@ -10,11 +11,32 @@
 
 #include "base/clock.hh"
 #include "fabric/direct/channel.hh"
+#include "fabric/verbs/device/own_addresses.hh"
 #include "fabric/verbs/plugin/card.hh"
 #include "fabric/verbs/plugin/verbs_channel.hh"
 
 namespace obj::verbs {
 namespace {
+
+// objd may have the host's network and this process a pod's. NVIDIA's driver refuses a GID of
+// another network namespace.
+void use_own_address(ibv_context& context, ClientPath& path) {
+  if (path.address.kind == GidKind::kInfiniband) return;
+  const OwnAddresses own = own_addresses();
+  const auto is_granted = [&](const auto& each) { return each.first.second == path.address.gid; };
+  ibv_port_attr attributes{};
+  if (std::ranges::any_of(own, is_granted) ||
+      query_port(context, path.settings.port, attributes) != 0) {
+    return;
+  }
+  PortInfo port;
+  port.number = path.settings.port;
+  add_gids(context, attributes.gid_tbl_len, own, port);
+  if (const auto gid = own_gid_for(port.gids, path.settings.gid_index, path.holder_gid)) {
+    path.settings.gid_index = static_cast<uint8_t>(gid->index);
+    path.address.gid = gid->gid;
+  }
+}
 
 class OpenedCards final : public direct::Cards {
  public:
@@ -24,7 +46,9 @@ class OpenedCards final : public direct::Cards {
     std::memcpy(&path, bytes.data(), sizeof path);
     path.device.back() = '\0';
     std::shared_ptr<Card> card = find(path.device.data(), is_relaxed);
-    return card != nullptr ? VerbsChannel::open(std::move(card), std::move(socket), path) : nullptr;
+    if (card == nullptr) return nullptr;
+    use_own_address(card->context(), path);
+    return VerbsChannel::open(std::move(card), std::move(socket), path);
   }
 
   void forget(const void* buffer) override {

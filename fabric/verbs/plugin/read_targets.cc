@@ -11,9 +11,6 @@ namespace {
 
 // A piece that gets less than this is not worth its registration.
 constexpr uint64_t kWorthRegisteringBytes = 256 << 10;
-// A call starts no registration after it has spent so long on them, or so close to its deadline.
-constexpr uint64_t kRegisteringNsMax = 2'000'000;
-constexpr uint64_t kRegisteringMarginNs = 20'000'000;
 
 }  // namespace
 
@@ -44,13 +41,11 @@ ReadTarget ReadTargets::in_buffer(const direct::Read& read, std::span<std::byte>
   const size_t inside = offset % Card::kPieceBytes;
   Card::Piece& piece = pieces[offset / Card::kPieceBytes];
   if (!piece.is_tried) piece.bounced_bytes += wanted.size();
-  if (!piece.is_tried && piece.bounced_bytes >= kWorthRegisteringBytes &&
-      clock.registering_ns < kRegisteringNsMax &&
-      clock.now_ns + kRegisteringMarginNs < clock.deadline_ns) {
+  if (!piece.is_tried && piece.bounced_bytes >= kWorthRegisteringBytes && clock.may_prepare()) {
     const uint64_t began_ns = monotonic_ns();
     const std::span rest = read.buffer.subspan(offset - inside);
     card_.register_piece(piece, rest.first(std::min(rest.size(), Card::kPieceBytes)));
-    clock.registering_ns += monotonic_ns() - began_ns;
+    clock.preparing_ns += monotonic_ns() - began_ns;
   }
   if (!piece.is_tried || piece.region == nullptr) return {};
   return {wanted.first(std::min(wanted.size(), Card::kPieceBytes - inside)), piece.region->lkey};

@@ -41,6 +41,19 @@ class OnceCompletions : public ReadCompletions {
   uint32_t record_reports = 0;
 };
 
+// Ports open on real threads, since the node waits for them. The test runs the other jobs.
+class MixedWorkers final : public Workers {
+ public:
+  explicit MixedWorkers(FakeWorkers& fake) : fake_(fake) {}
+  std::unique_ptr<JobQueue> open(JobKind kind, uint32_t parallel_max) override {
+    return (kind == JobKind::kBytes ? fake_ : shared_workers()).open(kind, parallel_max);
+  }
+  [[nodiscard]] uint32_t count() const override { return fake_.count(); }
+
+ private:
+  Workers& fake_;
+};
+
 struct FakeNode {
   FakeNode(FakeWire& wire, SourceNode self, const ReaderOptions& options = {},
            uint32_t checks_max = 1024, uint64_t arena_bytes = 1 << 20, uint64_t window_bytes = 0)
@@ -55,7 +68,7 @@ struct FakeNode {
     auto made = VerbsReads::create_over(
         {.devices = {}, .address = {}, .reader = options, .checks_max = checks_max}, Rails(1), open,
         messages, [this](PeerId peer) { return messages.identity(peer); }, table, completions,
-        shared_workers());
+        mixed_workers);
     reads = std::move(*made);
     destinations().start(workers);
     reads->attach(leases);
@@ -85,6 +98,7 @@ struct FakeNode {
 
   bool is_card_stuck = false;  // its READs neither complete nor fail
   FakeWorkers workers;
+  MixedWorkers mixed_workers{workers};
   TestTable table;
   OnceCompletions completions;
   ToldLeases leases;

@@ -20,6 +20,19 @@ const Gid kGlobal = gid({0x20, 1, 0xd, 0xb8}, {1});
 const Gid kIpv4 = *gid_of_address("10.99.0.1");
 const Gid kOtherIpv4 = *gid_of_address("192.168.7.1");
 
+TEST(Gid, of_another_namespace_gives_way_to_the_nearest_own_one_of_its_kind) {
+  const Gid partner = *gid_of_address("192.168.7.9");
+  std::vector<GidEntry> gids{{*gid_of_address("192.168.7.8"), GidKind::kRoceV2Ipv4, 3, true},
+                             {partner, GidKind::kRoceV1, 4}};
+  const auto index_for = [&](uint32_t index) { return own_gid_for(gids, index, partner)->index; };
+  EXPECT_EQ(index_for(3), 3U) << "a container without an address of its own may use the host's";
+  gids.push_back({kIpv4, GidKind::kRoceV2Ipv4, 5});
+  gids.push_back({kOtherIpv4, GidKind::kRoceV2Ipv4, 7});
+  EXPECT_EQ(index_for(3), 7U);
+  EXPECT_EQ(index_for(5), 5U);
+  EXPECT_FALSE(own_gid_for(gids, 6, partner));
+}
+
 TEST(Gid, says_of_which_kind_an_entry_is) {
   EXPECT_EQ(kind_of(Gid{}, GidTable::kRoceV2), std::nullopt);
   EXPECT_EQ(kind_of(kIpv4, GidTable::kRoceV2), GidKind::kRoceV2Ipv4);

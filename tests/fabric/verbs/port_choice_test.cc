@@ -39,15 +39,46 @@ std::vector<std::string> names(const std::vector<ChosenPort>& ports) {
   return result;
 }
 
-TEST(PortChoice, takes_the_fastest_port_and_among_equals_that_with_the_address) {
+TEST(PortChoice, takes_the_fastest_ports_and_first_that_with_the_address) {
   const DeviceInfo devices[] = {device("slow", {active(1, "10.0.0.1", 25)}),
                                 device("fast", {active(1, "10.1.0.1", 400)}),
                                 device("storage", {active(1, "10.2.0.1", 400)})};
   const auto chosen = [&](const char* address) {
     return names(*choose_ports(devices, {.devices = "", .address = gid_of_address(address)}));
   };
-  EXPECT_EQ(chosen("10.2.0.1"), std::vector<std::string>{"storage:1"});
-  EXPECT_EQ(chosen("10.0.0.1"), (std::vector<std::string>{"fast:1", "slow:1"}));
+  EXPECT_EQ(chosen("10.2.0.1"), (std::vector<std::string>{"storage:1", "fast:1"}));
+  EXPECT_EQ(chosen("10.0.0.1"), (std::vector<std::string>{"fast:1", "storage:1", "slow:1"}));
+}
+
+TEST(PortChoice, opens_a_further_port_only_when_it_is_as_fast_and_has_an_address) {
+  std::vector devices{device("a", {active(1, "10.1.0.1", 400)}),
+                      device("b", {active(1, "10.2.0.1", 25)})};
+  PortInfo& late = devices[1].ports[0];
+  late.is_active = false;
+  const std::vector<ChosenPort> ports = choose_ports(devices, {}).value();
+  ASSERT_EQ(names(ports), (std::vector<std::string>{"a:1", "b:1"}));
+  late.is_active = true;
+  EXPECT_THAT(choose_again(devices, ports[1]).error(), HasSubstr("slower"));
+  late.bits_per_s = ports[0].bits_per_s;
+  late.gids[0].kind = GidKind::kRoceV2LinkLocal;
+  EXPECT_THAT(choose_again(devices, ports[1]).error(), HasSubstr("no IP address"));
+  late.gids[0].kind = GidKind::kRoceV2Ipv4;
+  EXPECT_EQ(choose_again(devices, ports[1])->name(), "b:1");
+  devices[0].ports[0].is_active = false;
+  EXPECT_FALSE(choose_again(devices, ports[0])) << "two rails would share one port";
+}
+
+TEST(PortChoice, makes_slower_ports_spares_under_all_but_not_those_that_are_named) {
+  const DeviceInfo devices[] = {device("a", {active(1, "10.1.0.1", 25)}),
+                                device("b", {active(1, "10.2.0.1", 400)}),
+                                device("c", {active(1, "10.3.0.1", 100)})};
+  const auto spares = [&](const char* wish) {
+    std::vector<ChosenPort> ports = choose_ports(devices, {wish, {}}).value();
+    std::erase_if(ports, [](const ChosenPort& port) { return !port.is_spare; });
+    return names(ports);
+  };
+  EXPECT_THAT(spares("all"), testing::ElementsAre("c:1", "a:1"));
+  EXPECT_THAT(spares("a,b,c"), testing::IsEmpty());
 }
 
 TEST(PortChoice, warns_of_a_faster_port_that_is_not_named) {
@@ -75,7 +106,7 @@ TEST(PortChoice, takes_the_port_that_the_kernel_has_the_address_on) {
   const auto chosen = choose_ports(
       devices,
       {.devices = "", .address = gid_of_address("10.2.0.1"), .has_address = PortName{"mlx5_0", 2}});
-  EXPECT_EQ(names(*chosen), std::vector<std::string>{"mlx5_0:2"});
+  EXPECT_EQ(names(*chosen), (std::vector<std::string>{"mlx5_0:2", "mlx5_0:1"}));
   EXPECT_THAT(chosen->front().why, HasSubstr("has the address"));
   // It is a guess, and a name is an order.
   EXPECT_EQ(names(*choose_ports(

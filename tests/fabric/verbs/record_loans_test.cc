@@ -146,6 +146,36 @@ TEST_F(RecordLoans, end_at_a_cancel_or_a_lost_connection_while_storage_is_silent
   }
 }
 
+TEST_F(RecordLoans, are_copied_by_workers_unless_they_are_small) {
+  FakeNode& reader = add_reader(holder_);
+  holder_.workers.is_stalled = true;
+  read(reader, 0, kMiB);
+  read(reader, 1, 10'000);
+  EXPECT_EQ(outcome(reader, 1), "read");
+  EXPECT_FALSE(reader.completions.reads.contains(0));
+  holder_.workers.is_stalled = false;
+  EXPECT_EQ(outcome(reader, 0), "read");
+}
+
+TEST_F(RecordLoans, that_end_during_their_copy_keep_record_and_place_until_it_is_done) {
+  holder_.workers.is_stalled = true;
+  for (uint32_t i = 0; i < 7; i++) {  // they fill the window
+    FakeNode& leaving = add_reader(holder_);
+    read(leaving, i, kMiB);
+    ASSERT_TRUE(run_until([&] { return holder_.workers.posted() == i + 1; }));
+    i % 2 == 0 ? leaving.transport().hurry(i)
+               : leaving.messages.cut(leaving.messages.peers().front());
+  }
+  FakeNode& reader = add_reader(holder_);
+  read(reader, 100, kMiB);
+  run_for(100);
+  EXPECT_EQ(holder_.workers.posted(), 7U);
+  EXPECT_EQ(records_.open.size(), 8U);
+  holder_.workers.is_stalled = false;
+  EXPECT_EQ(outcome(reader, 100), "read");
+  EXPECT_TRUE(run_until([&] { return records_.open.empty(); }));
+}
+
 TEST_F(RecordLoans, of_frozen_readers_take_only_their_shares_and_expire) {
   FakeNode& reader = add_reader(holder_);
   for (int i = 0; i < 3; i++) add_frozen_reader();

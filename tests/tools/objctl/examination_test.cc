@@ -446,6 +446,9 @@ TEST(Examination, each_trouble_of_the_cluster_is_one_finding) {
   expect("warning  direct", "node 7", [](ClusterFact& cluster) {
     cluster.direct = {.refused = 1, .trouble = "no connection to node 7"};
   });
+  expect("warning  direct", "network namespace", [](ClusterFact& cluster) {
+    cluster.direct = {.has_unused_queue_pairs = true, .are_set_ups_failing = true};
+  });
   expect("warning  direct", "libobj-verbs.so",
          [](ClusterFact& cluster) { cluster.direct.has_unused_queue_pairs = true; });
 }

@@ -66,6 +66,14 @@ void add_direct_finding(const DirectFact& direct, std::vector<Finding>& findings
   } else if (!direct.trouble.empty()) {
     findings.push_back({"direct", Verdict::kWarning, "objd reads for a client: " + direct.trouble,
                         "objctl doctor --peer HOST:PORT   # with the address of that node"});
+  } else if (direct.are_set_ups_failing) {
+    findings.push_back(
+        {"direct", Verdict::kWarning,
+         "a client opens the RDMA device, but cannot connect its queue pairs, so objd "
+         "reads for it; on RoCE it needs an address on that port in its own network "
+         "namespace",
+         "ip -brief address   # in the client's pod; attach the RoCE network, or "
+         "use the host's"});
   } else if (direct.has_unused_queue_pairs) {
     findings.push_back({"direct", Verdict::kWarning,
                         "no client has read directly by RDMA, although objd has let some; each "

@@ -199,7 +199,8 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
                  .refused = count(field(cluster, "direct", "refused")),
                  .has_unused_queue_pairs = count(field(cluster, "direct", "granted_verbs")) > 0 &&
                                            count(field(cluster, "direct", "verbs_bytes")) == 0,
-                 .trouble = text(field(cluster, "direct", "trouble"))}};
+                 .trouble = text(field(cluster, "direct", "trouble")),
+                 .are_set_ups_failing = field(cluster, "direct", "set_ups_failing") == true}};
 }
 
 void gather_daemon(const Json& status, MachineFacts& facts) {

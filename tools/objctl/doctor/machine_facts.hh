@@ -79,6 +79,7 @@ struct DirectFact {
   uint64_t refused = 0;
   bool has_unused_queue_pairs = false;  // objd has granted some, and no byte has come over one
   std::string trouble{};
+  bool are_set_ups_failing = false;
 };
 
 // What objd has heard of the whole cluster.

@@ -282,7 +282,7 @@ constexpr std::array<FieldMetric, 2> kPayloadMetrics = {{
      "What workers have sent, received or copied for reads between nodes."},
 }};
 
-constexpr std::array<FieldMetric, 7> kDirectMetrics = {{
+constexpr std::array<FieldMetric, 9> kDirectMetrics = {{
     {"reads", "objd_cluster_direct_reads_total",
      "Ranges that clients have read straight from other nodes."},
     {"tcp_bytes", "objd_cluster_direct_tcp_bytes_total", "Their bytes over TCP."},
@@ -292,6 +292,10 @@ constexpr std::array<FieldMetric, 7> kDirectMetrics = {{
     {"refused", "objd_cluster_direct_refused_total", "Direct connections that were refused."},
     {"served_connections", "objd_cluster_direct_served_connections",
      "Direct connections that other nodes and their clients have to this one."},
+    {"failed_set_ups", "objd_cluster_direct_failed_set_ups_total",
+     "Queue pairs that clients could not connect."},
+    {"set_ups_failing", "objd_cluster_direct_set_ups_failing",
+     "1 if a client has failed at that repeatedly in the last two minutes, else 0."},
 }};
 
 constexpr std::array<FieldMetric, 5> kHintMetrics = {{
