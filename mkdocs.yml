@@ -86,6 +86,7 @@ nav:
       - Transports:
           - Verbs: docs/internals/verbs.md
           - Verbs without hardware: docs/internals/rxe.md
+          - Messages over RDMA: docs/internals/lanes.md
           - UCX: docs/internals/ucx.md
           - The gate: docs/internals/gate.md
           - Daemons on one host: docs/internals/same_host.md

@@ -87,8 +87,8 @@ MAY_INCLUDE = {
                                              "store/host/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
     "tools/daemon": ["base", "node", "directory/etcd/etcd_options.hh", "fabric/port_rules.hh",
-                     "fabric/subnet.hh", "tools/program_start.hh"],
-    "tools/objd": ["base", "node", "fabric/listen_address.hh", "fabric/verbs/device/gid.hh",
+                     "fabric/subnet.hh", "fabric/verbs/port_settings.hh", "tools/program_start.hh"],
+    "tools/objd": ["base", "node", "fabric/listen_address.hh",
                    "tools/daemon", "tools/program_start.hh", "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "directory/host", "tools/daemon",
                      "tools/program_start.hh", "tools/standard_descriptors.hh"],

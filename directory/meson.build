@@ -52,7 +52,7 @@ etcd_lib = static_library('etcd',
   dependencies: etcd_parts)
 etcd_dep = declare_dependency(link_with: etcd_lib, dependencies: etcd_parts)
 
-host_parts = [directory_dep, listen_address_dep, ucx_dep, journal_dep, etcd_dep]
+host_parts = [directory_dep, listen_address_dep, lanes_dep, journal_dep, etcd_dep]
 directory_host_lib = static_library('directory_host',
   'host/directory_host.cc',
   'host/file_decision_store.cc',

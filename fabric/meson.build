@@ -3,6 +3,7 @@ subdir('pull')
 subdir('ucx')
 subdir('direct')
 subdir('verbs')
+subdir('lanes')
 subdir('shm')
 
 read_router_lib = static_library('read_router', 'read_router.cc', cpp_args: hot_args,

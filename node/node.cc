@@ -23,6 +23,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/parse.hh"
+#include "fabric/lanes/message_lanes.hh"
 #include "fabric/listening_port.hh"
 #include "node/journal/node_journal.hh"
 #include "node/members/node_id_files.hh"
@@ -545,6 +546,7 @@ void Node::begin_restart(SessionId session) {
 std::string Node::prepare_handover() {
   constexpr int kEvictionRoundsMax = 1024;     // clients may put objects as fast as they go
   if (core_.parts().is_draining()) return {};  // settle() refuses
+  if (cluster_) cluster_->lanes().pause();
   // Cards take seconds to give up a large arena. Reads go over TCP meanwhile.
   if (cluster_ && config_.cluster.transport == Transport::kAuto) {
     while (!cluster_->data_plane().close_cards() && !stop_bell_.is_stopped()) {
@@ -565,7 +567,10 @@ void Node::hand_over() {
   if (out.has_failed()) obstacle = "objd has no memory or no descriptor left for a manifest";
   if (!obstacle.empty()) {
     pump_.set_paused(false);
-    if (cluster_) cluster_->data_plane().reopen_cards();
+    if (cluster_) {
+      cluster_->data_plane().reopen_cards();
+      cluster_->lanes().resume();
+    }
     return restart_.cancel(obstacle);
   }
   const manifest::File reply = out.pass_on(restart_.commit());

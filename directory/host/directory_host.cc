@@ -39,6 +39,14 @@ directory::DirectoryOptions with_work_clock(directory::DirectoryOptions options)
   return options;
 }
 
+LaneOptions lane_options(const DirectoryHostOptions& options) {
+  LaneOptions lanes = options.lanes;
+  lanes.lanes_max = 1024;
+  lanes.memory_limit = options.directory.memory_limit;
+  lanes.seed = secret_seed();
+  return lanes;
+}
+
 std::string sentence(const std::string& what, const Error& error) {
   std::string text = what + ": " + to_string(error.code) + " (" + error.where;
   if (error.system_errno != 0) text += std::string(": ") + std::strerror(error.system_errno);
@@ -115,7 +123,8 @@ std::expected<std::unique_ptr<DirectoryHost>, std::string> DirectoryHost::start(
   OBJ_TRY(auto store, open_decision_store(options, (*fabric)->listen_address(), *loop, **workers));
   std::unique_ptr<DirectoryHost> host(new DirectoryHost(
       options, std::move(loop), std::move(*workers), std::move(*fabric), std::move(store)));
-  const auto added = host->reactor_->add(*host->fabric_);
+  auto added = host->reactor_->add(*host->fabric_);
+  if (added) added = host->lanes_.add_to(*host->reactor_);
   if (!added) return std::unexpected(sentence("reactor", added.error()));
   const auto watched = host->stop_bell_.start();
   if (!watched) return std::unexpected(sentence("reactor", watched.error()));
@@ -128,13 +137,14 @@ DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, std::unique_pt
     : fabric_(std::move(fabric)),
       reactor_(std::move(reactor)),
       workers_(std::move(workers)),
+      lanes_(*fabric_, lane_options(options), timers_, *workers_),
       store_(std::move(store)),
-      server_(fabric_->transport(Service::kDirectory), with_work_clock(options.directory),
+      server_(lanes_.transport(Service::kDirectory), with_work_clock(options.directory),
               secret_seed(), epoch_now(), monotonic_ns(), store_.get()),
       stop_bell_(*reactor_),
       closure_(fabric_->gate(), options.fabric.ports.old_peers, options.closure_path, *workers_) {
   if (fabric_->gate().works()) server_.offer_gate([this] { closure_.close(); });
-  fabric_->attach(Service::kDirectory, server_);
+  lanes_.attach(Service::kDirectory, server_);
 }
 
 void DirectoryHost::run() {
@@ -144,11 +154,12 @@ void DirectoryHost::run() {
 void DirectoryHost::step_before(uint64_t deadline_ns) {
   constexpr uint64_t kAskedNs = 2'000'000;
   fabric_->step(reactor_->run_before(
-      std::min({server_.next_step_ns(), fabric_->next_step_ns(), deadline_ns})));
+      std::min({server_.next_step_ns(), fabric_->next_step_ns(), timers_.next_ns(), deadline_ns})));
   // The lease is checked against a time after the last message came, even if this process was
   // paused in between.
   const uint64_t now_ns = monotonic_ns();
   server_.step(now_ns);
+  timers_.run(now_ns);
   // Reports come in batches that nobody waits for. Polling for them would take a client's CPU.
   if (server_.take_asked()) asked_ns_ = now_ns;
   if (now_ns - asked_ns_ > kAskedNs) reactor_->skip_polling();

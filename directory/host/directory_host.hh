@@ -18,6 +18,7 @@
 #include "directory/etcd/etcd_options.hh"
 #include "directory/server/decision_store.hh"
 #include "directory/server/directory_server.hh"
+#include "fabric/lanes/message_lanes.hh"
 #include "fabric/ucx/gate/port_closure.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "spill/why_away.hh"
@@ -26,6 +27,7 @@ namespace obj {
 
 struct DirectoryHostOptions {
   UcxFabricOptions fabric;  // listen must be given
+  LaneOptions lanes;        // the host sets their bounds
   directory::DirectoryOptions directory;
   uint32_t poll_us = kPollUsDefault;
   // The decisions are in etcd; without that, in a file at one of the paths; or else in memory.
@@ -42,6 +44,8 @@ class DirectoryHost {
   // and mend.
   static std::expected<std::unique_ptr<DirectoryHost>, std::string> start(
       const DirectoryHostOptions& options);
+
+  ~DirectoryHost() { lanes_.pause(); }
 
   // Serves until stop() or request_stop().
   void run();
@@ -69,7 +73,9 @@ class DirectoryHost {
   // In the order of construction: the reactor polls the fabric, and the store wakes the reactor.
   std::unique_ptr<UcxFabric> fabric_;
   std::unique_ptr<Reactor> reactor_;
-  std::unique_ptr<WorkerPool> workers_;  // for the journal
+  std::unique_ptr<WorkerPool> workers_;  // for the journal and the lanes
+  TimerQueue timers_;                    // of the lanes
+  MessageLanes lanes_;
   std::unique_ptr<directory::DecisionStore> store_;
   directory::DirectoryServer server_;
   StopBell stop_bell_;

@@ -345,6 +345,10 @@ test did not get that far:
 *rails*: port, peer_port, up, optional, failure, latency_ns, bytes_per_s
 	One entry for each RDMA rail. The list is empty if this node does not use verbs.
 
+*message_lane*: port, latency_ns, failure
+	The fastest round trip of a message by RDMA, or why there was none. It is null if this node sends no
+	messages by RDMA.
+
 *same_host*
 	Whether objd reads this node's objects straight from its memory.
 

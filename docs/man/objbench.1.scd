@@ -501,7 +501,7 @@ Start it under *objrun*(1) on two or more hosts, with the same options on all. E
 512M for objects of full size. The lowest rank of each host takes part, and its other ranks exit at once. The hosts form a
 ring in which each reads from the one before it, all at the same time. Each host takes these steps:
 
-. *objctl doctor*, and *objctl doctor --peer*, which tests each rail. A *PROBLEM* fails the test.
+. *objctl doctor*, and *objctl doctor --peer*, which times each rail, and messages over TCP and by RDMA. A *PROBLEM* fails the test.
 . The reuse test. The host reads objects of 4 MiB, as gets and as ranges into a registered buffer, while their owner
   deletes them and writes others into the same memory. Each read must bring exactly the right bytes or find no object.
 . The rates of a get and of a range read of 64 MiB and of a multi-get of 4 KiB objects, and the latency of a get of 4 KiB
@@ -513,10 +513,8 @@ ring in which each reads from the one before it, all at the same time. Each host
 . A check that at least 99% of the bytes came by RDMA.
 . Each kind of transfer: reads of a spilled object, a broadcast, reads from all hosts at once, a put with two replicas, and
   its replace. All bytes are compared, and all must come by RDMA.
-. The same with messages over RDMA (*ucx_transports* = rc). A failure, crash or hang here does not fail the test. The
-  summary advises that setting if all transfers passed, and if lookups left TCP and became faster.
 
-For each of the last two steps, each host starts a second daemon with the job's network settings. Its arena has 32 MiB,
+For the last step, each host starts a second daemon with the job's network settings. Its arena has 32 MiB,
 and 0.5 MiB more for each host, and it spills below TMPDIR.
 
 Rank 0 prints a summary. It writes the report after each step, so a killed job leaves a part of it.
@@ -531,11 +529,11 @@ Rank 0 prints a summary. It writes the report after each step, so a killed job l
 	Rounds of the reuse test, and reads of each latency test and of *ib_read_bw*: 16 to 10000. Default: 1000.
 
 *--timeout* _SECONDS_
-	How long a rank waits for another at each step before it counts that one as dead. In the last two steps it
+	How long a rank waits for another at each step before it counts that one as dead. In the last step it
 	waits 90 s longer, and each call has a quarter of this time. Default: 120.
 
 The report is one JSON object with version, verdict ("passed", "failed" or "unfinished"), failures, hosts and
-messages_over_rdma, which has the advice in turn_on and why. It holds
+messages_over_rdma. In that, turn_on is always false, and why says that objd needs no *ucx_transports* = rc. It holds
 host names, addresses and paths. It does not hold the cluster's secret, the environment, or a password in a URL. Each host
 has those of these members that it reached:
 
@@ -560,7 +558,7 @@ rates, perftest, verbs_share
 	The results of steps 3 to 6. objd uses all rails together, and perftest one at a time.
 
 transfers, transfers_with_rc
-	The results of steps 7 and 8. received_bytes has the bytes of each kind of transfer by transport. The last host has
+	The result of step 7; transfers_with_rc has only a failure that says that it was not tried. received_bytes has the bytes of each kind of transfer by transport. The last host has
 	lookup, with p50_us and the tcp_packets that the host sent for each. A step that ended early has failure and log.
 
 # EXIT STATUS

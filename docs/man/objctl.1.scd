@@ -350,7 +350,7 @@ These options may come before or after the command.
 	transports, the connections to objd and its directory, a tunnel that RDMA bypasses, and whether the
 	secret in use is still that of its file. Of the cluster it checks the leader and
 	etcd's members, size and alarms, and
-	reports absent nodes, lost objects, missing replicas, what this node withholds, and why its clients do not read
+	reports absent nodes, lost objects, missing replicas, what this node withholds, where its messages travel, and why its clients do not read
 	directly. Each finding is *ok*,
 	*warning* or *PROBLEM*, and states the consequence and the fix. The exit status is 1 if there is a problem.
 
@@ -360,7 +360,7 @@ These options may come before or after the command.
 
 *doctor* *--peer* _NODE_
 	Have the running objd test its path to another node: the connection, round trips of messages, a short read over
-	TCP, and each RDMA rail. The findings show transport, port, rate and latency, the path that gets take, and whether
+	TCP, messages by RDMA, and each RDMA rail. The findings show transport, port, rate and latency, the path that gets take, and whether
 	the node has joined this cluster. A step that fails is a *PROBLEM* that names the setting to change, and the exit
 	status is 1. Each step has a timeout of a few seconds. The test stores and evicts nothing on either node.
 
@@ -418,7 +418,7 @@ The text output is for people and may change. With *--json* each line of standar
 :  the report; one line an object or a frame
 |  doctor
 :  check, verdict ("ok", "warning", "problem"), says, mend (the fix, or null); one
-   line a finding. With *--peer*, the checks messages, read and rail also have transport, port,
+   line a finding. With *--peer*, the checks messages, lane, read and rail also have transport, port,
    latency_ns and bytes_per_s (null if not measured)
 |  spill-status
 :  the storage part of the status report; unless *--delay* is 0, each of directories also has
@@ -544,7 +544,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, gate_works, bypassed_tunnel, outdated_secrets, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
+*cluster*: node, address, address_guarded, gate_works, bypassed_tunnel, outdated_secrets, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, messages, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether UCX's ports admit only peers that prove the secret; see *old_peers* in *objd.conf*(5).
 	gate_works is false if this UCX bypasses that check. bypassed_tunnel names the interface of *listen* if it is a tunnel
@@ -600,6 +600,15 @@ add new ones.
 	describe the outstanding reads, and pulled_bytes is the total since start. same_host has neighbours
 	(daemons on this machine whose memory this one reads), readers (those that read its memory) and
 	read_bytes.
+
+*cluster.messages*: sent, why_off, lanes, directory_lanes, in_use, fallen_back, fallbacks, trouble
+	The messages to other nodes and to directories. sent counts them as verbs and as ucx. why_off says why
+	this node sends none by RDMA, or is null. lanes is the number of queue pairs for messages, of which
+	directory_lanes lead to directories. in_use counts the connections whose messages leave by RDMA now, and
+	fallen_back those that use TCP after trouble in the last two minutes. fallbacks counts that trouble since
+	start, as error, stall, probe, set_up, no_port, limit and restart. trouble describes the last, or is null.
+	The metrics objd_cluster_messages_sent_total and objd_cluster_messages_fallbacks_total have the labels
+	transport and reason. An older objd lacks this section.
 
 *cluster.hints*: capacity, right, wrong, read_ahead_blocks, read_ahead_ids
 	A location hint names the node that probably has an object, so that a read need not ask the directory.

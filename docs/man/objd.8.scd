@@ -56,7 +56,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--port-range*, *--allowed-networks*, *--old-peers*, *--secret-file*, *--accepted-secret-file*,
 *--node-id*, *--net-devices*, *--same-host*,
 *--ucx-transports*, *--warm-connections*, *--hints-max*, *--failure-domain*, *--pool*, *--transport*,
-*--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
+*--rdma-messages*, *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
 *--rdma-relaxed-ordering*, *--rdma-lanes*, *--rdma-timeout*, *--rdma-retries*, *--rdma-mtu*,
 *--direct-reads*, *--object-chunk-size*, *--max-bytes-in-flight*,
 *--pull-timeout-ms*, *--pull-bandwidth*, *--pull-bandwidth-get*, *--pull-bandwidth-wait*,

@@ -278,7 +278,8 @@ Lists
 	The transports that UCX may use, with commas and named as in UCX_TLS, such as _rc_ or _shm_. They carry
 	the messages between nodes and to the directory, and reads that do not use verbs. TCP is always
 	included. Either all nodes and directories name more than TCP, or none does; otherwise they refuse each
-	other. Default: empty, TCP alone.
+	other. More than TCP turns *rdma_messages* off, and with _rc_ a failing card aborts the daemon. Default: empty,
+	TCP alone.
 
 *transport* = auto | verbs | ucx
 	The transport for reads from other nodes. *verbs* uses only one-sided RDMA: a read fails where that does
@@ -330,6 +331,11 @@ Lists
 	its storage will not keep: kept ones first, and then others while free memory lasts. For kept ones it waits
 	for an absent leader or a silent node, but not for room. 0 hands nothing on, and *objrun* sets that. A drained node uses this
 	time, and at least 3 s, to erase what other nodes confirm. A reload applies a change. Default: 20.
+
+*rdma_messages* = auto | off
+	With *auto*, a busy connection to a node or a directory sends its messages by RDMA if both ends can, and
+	returns to TCP at any fault. It may differ between nodes. *transport* = ucx implies off, and so does a
+	*listen* address on a tunnel. Default: auto.
 
 *rdma_device* = _PORTS_
 	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, up to 16 with commas, or *all*. objd registers its

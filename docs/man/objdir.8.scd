@@ -76,6 +76,15 @@ the file, and the file overrides the default.
 	The devices and transports that UCX may use, as in *objd.conf*(5). objdir treats UCX's variables as
 	*objd*(8) does.
 
+*--rdma-messages* auto | off
+	Whether busy connections send their messages by RDMA, as in *objd.conf*(5). Default auto.
+
+*--rdma-device* _PORTS_, *--rdma-address* _SUBNET_, *--rdma-pkey* _KEY_, *--rdma-service-level* _NUMBER_, *--rdma-traffic-class* _NUMBER_
+	The ports for those messages, and the site's settings, as in *objd.conf*(5).
+
+*--rdma-timeout* _EXPONENT_, *--rdma-retries* _COUNT_, *--rdma-mtu* _BYTES_
+	Their queue pairs' resends and largest packet, as in *objd.conf*(5).
+
 *--lease-ms* _MS_
 	A node that is silent for this long is declared dead, and its copies are dropped. Default 1000.
 

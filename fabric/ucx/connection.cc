@@ -118,6 +118,14 @@ Result<void> Connection::send(std::span<const std::byte> message) {
   return {};
 }
 
+void Connection::send_beyond_limit(FrameKind kind, std::span<const std::byte> payload) {
+  if (is_doomed()) return;
+  if (queued_bytes() / 3 > limits_.queue_bytes_max) {
+    return doom({ErrorCode::kLimit, 0, "send: the peer does not keep up"});
+  }
+  send_frame(kind, payload);
+}
+
 void Connection::send_frame(FrameKind kind, std::span<const std::byte> payload) {
   liveness_.on_sent();
   if (kind != FrameKind::kHeartbeat) idle_ticks_ = 0;
@@ -155,6 +163,9 @@ void Connection::on_frame(const ArrivedFrame& frame) {
     case FrameKind::kBulk:
       if (!is_up()) return doom(kTooEarly);
       return fabric_.on_bulk(*this, header->sequence, frame);
+    case FrameKind::kLane:
+      if (!is_up() || (features() & kFeatureLanes) == 0) return doom(kGarbage);
+      return fabric_.on_lane_frame(*this, frame.payload);
     case FrameKind::kHeartbeat:
       if (!is_up()) return doom(kTooEarly);
       return on_heartbeat(frame.payload);

@@ -112,6 +112,9 @@ class Connection {
   const Error& why() const { return *why_; }
 
   Result<void> send(std::span<const std::byte> message);
+  // For frames that cannot wait. A peer that is far beyond the limit of the queue is given up.
+  // REQUIRES: is up.
+  void send_beyond_limit(FrameKind kind, std::span<const std::byte> payload);
   // Of messages that the network has not taken. REQUIRES: not doomed.
   size_t queued_bytes() const;
   // REQUIRES: is up, not doomed.

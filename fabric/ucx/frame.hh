@@ -23,6 +23,7 @@ enum class FrameKind : uint8_t {
   kHeartbeat,
   kMessage,
   kBulk,
+  kLane,  // needs kFeatureLanes
 };
 
 struct FrameHeader {
@@ -39,7 +40,7 @@ inline std::optional<FrameHeader> decode_frame_header(std::span<const std::byte>
   FrameHeader header;
   if (bytes.size() != sizeof(header)) return {};
   const auto kind = std::to_integer<uint8_t>(bytes[offsetof(FrameHeader, kind)]);
-  if (kind < uint8_t{1} || kind > static_cast<uint8_t>(FrameKind::kBulk)) return {};
+  if (kind < uint8_t{1} || kind > static_cast<uint8_t>(FrameKind::kLane)) return {};
   std::memcpy(&header, bytes.data(), sizeof(header));
   if (header.reserved[0] != 0 || header.reserved[1] != 0 || header.reserved[2] != 0) return {};
   return header;

@@ -26,6 +26,8 @@ inline constexpr uint32_t kHandshakeMagic = 0x42464a4f;  // "OJFB"
 // A holder names its port for direct connections. Without it, that offer is of a stream of 0.2.
 inline constexpr uint64_t kFeatureDirectPort = 1;
 inline constexpr uint64_t kFeatureBegunReads = 2;  // OrderRecord::has_begun
+// Not in kFabricProtocol: only a daemon that can have message lanes names it.
+inline constexpr uint64_t kFeatureLanes = 4;
 // Of frames, reads and the messages between nodes. Release 0.1 has version 5.
 inline constexpr Protocol kFabricProtocol{
     .oldest = 6, .newest = 6, .features = kFeatureDirectPort | kFeatureBegunReads};

@@ -153,6 +153,7 @@ Result<void> UcxFabric::check_gate(const ucx::SocketAddress& listen) {
 UcxFabric::~UcxFabric() {
   handlers_.fill(nullptr);
   bulk_handler_ = nullptr;
+  on_lane_frame_ = nullptr;
   if (worker_ != nullptr) {
     close_all();
     shut_gate();
@@ -269,9 +270,10 @@ Result<PeerId> UcxFabric::dial(Service service, const std::string& address) {
   ucx::Connection& connection = add_connection();
   if (service == Service::kDirectory) dials_[connection.id()] = address;
   gate_->select();
-  connection.dial(*worker_, where,
-                  ucx::DialHandshake(options_.self, service, options_.secret, ucx::random_nonce()),
-                  service);
+  connection.dial(
+      *worker_, where,
+      ucx::DialHandshake(options_.self, service, options_.secret, ucx::random_nonce(), protocol_),
+      service);
   if (connection.endpoint() != nullptr) {
     by_endpoint_[connection.endpoint()->get()] = &connection;
   }
@@ -287,7 +289,23 @@ Result<void> UcxFabric::send(PeerId peer, std::span<const std::byte> message) {
     return std::unexpected(Error{ErrorCode::kDisconnected, 0, "send: the peer is down"});
   }
   expect_answer(peer);
+  sent_messages_[static_cast<size_t>(connection->service())]++;
   return connection->send(message);
+}
+
+void UcxFabric::offer_lanes(OnLaneFrame on_frame) {
+  on_lane_frame_ = std::move(on_frame);
+  protocol_.features |= ucx::kFeatureLanes;
+}
+
+void UcxFabric::send_for_lane(PeerId peer, ucx::FrameKind kind,
+                              std::span<const std::byte> payload) {
+  ucx::Connection* const connection = find(peer);
+  if (connection == nullptr) return;
+  if (kind == ucx::FrameKind::kMessage)
+    sent_messages_[static_cast<size_t>(connection->service())]++;
+  if (polls_after_sends_) worker_->wake();
+  connection->send_beyond_limit(kind, payload);
 }
 
 void UcxFabric::expect_answer(PeerId from) {
@@ -357,6 +375,10 @@ void UcxFabric::on_message(ucx::Connection& connection, std::span<const std::byt
   if (MessageHandler* const known = handler(connection)) {
     known->on_message(connection.id(), message);
   }
+}
+
+void UcxFabric::on_lane_frame(ucx::Connection& connection, std::span<const std::byte> frame) {
+  if (on_lane_frame_) on_lane_frame_(connection.id(), frame);
 }
 
 void UcxFabric::on_bulk(ucx::Connection& connection, uint32_t number,
@@ -456,9 +478,9 @@ uint32_t UcxFabric::accept_requests() {
     std::array<bool, kServices> offered;
     std::ranges::transform(handlers_, offered.begin(), [](auto* h) { return h != nullptr; });
     ucx::Connection& connection = add_connection();
-    connection.accept(
-        *worker_, request,
-        ucx::ListenHandshake(options_.self, offered, options_.secret, ucx::random_nonce()));
+    connection.accept(*worker_, request,
+                      ucx::ListenHandshake(options_.self, offered, options_.secret,
+                                           ucx::random_nonce(), protocol_));
     if (connection.endpoint() != nullptr) {
       by_endpoint_[connection.endpoint()->get()] = &connection;
     }

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -111,6 +112,16 @@ class UcxFabric final : public EventSource {
   // Ends the connection for a reason of the caller's; on_peer_down() says it. May be gone already.
   void break_off(PeerId peer, const Error& why);
 
+  // For fabric/lanes/ alone. From now on, handshakes name kFeatureLanes.
+  using OnLaneFrame = std::function<void(PeerId, std::span<const std::byte>)>;
+  void offer_lanes(OnLaneFrame on_frame);
+  // As Connection::send_beyond_limit(). The peer may be gone.
+  void send_for_lane(PeerId peer, ucx::FrameKind kind, std::span<const std::byte> payload);
+  size_t queue_bytes_max() const { return options_.queue_bytes_max; }
+  uint64_t sent_messages(Service service) const {
+    return sent_messages_[static_cast<size_t>(service)];
+  }
+
  private:
   friend class ucx::Connection;  // calls on_up() and those after it
 
@@ -150,6 +161,7 @@ class UcxFabric final : public EventSource {
   // The connection has a reason to end, and must be closed soon. It is called once.
   void on_doomed(ucx::Connection& connection);
   void on_message(ucx::Connection& connection, std::span<const std::byte> message);
+  void on_lane_frame(ucx::Connection& connection, std::span<const std::byte> frame);
   void on_bulk(ucx::Connection& connection, uint32_t number, const ucx::ArrivedFrame& frame);
   void on_bulk_sent(ucx::Connection& connection, uint64_t token);
   void on_bulk_received(ucx::Connection& connection, uint32_t number, bool is_filled);
@@ -199,6 +211,9 @@ class UcxFabric final : public EventSource {
   std::unordered_map<ucp_ep_h, ucx::Connection*> by_endpoint_;  // those of connections_
   std::array<MessageHandler*, kServices> handlers_{};
   ucx::BulkHandler* bulk_handler_ = nullptr;
+  OnLaneFrame on_lane_frame_;
+  Protocol protocol_ = ucx::kFabricProtocol;
+  std::array<uint64_t, kServices> sent_messages_{};
   std::vector<PeerId> doomed_;
   std::vector<BulkEvent> bulk_events_;
   ucx::NameLookup names_;

@@ -15,8 +15,23 @@ constexpr const char* kBeingOpened = "it is being opened";
 
 }  // namespace
 
-Ports::Ports(Rails rails, Open open, Events events, Workers& workers, uint64_t seed)
-    : open_(std::move(open)), events_(std::move(events)), rails_(std::move(rails)) {
+Rails rails_of(std::span<const ChosenPort> ports) {
+  Rails rails;
+  for (const ChosenPort& port : ports) {
+    rails.push_back({.name = port.name(),
+                     .why_closed = port.obstacle,
+                     .is_spare = port.is_spare,
+                     .is_further = port.is_further});
+  }
+  return rails;
+}
+
+Ports::Ports(Rails rails, Open open, Events events, Workers& workers, uint64_t seed,
+             std::string user)
+    : open_(std::move(open)),
+      events_(std::move(events)),
+      user_(std::move(user)),
+      rails_(std::move(rails)) {
   for (uint8_t i = 0; i < count(); i++) {
     rail_events_.push_back(std::make_unique<RailEvents>(*this, i));
     reopenings_.emplace_back(workers, seed + i);
@@ -68,7 +83,9 @@ void Ports::try_to_open(uint8_t rail) {
   if (stay_closed_ && !reopening.is_opening()) return;
   const auto open = [this, rail] { return open_(rail, *rail_events_[rail]); };
   if (auto adapter = reopening.step(now_ns_, open)) regain(rail, std::move(adapter));
-  if (reopening.last_error().empty()) return;
+  if (reopening.last_error().empty() || reopening.last_error() == rails_[rail].why_closed) return;
+  // Each new cause once: it may be one that an administrator has to remove.
+  log::warn(user_ + "_port_not_ready", {{"why", reopening.last_error()}});
   has_failed_ |= std::exchange(rails_[rail].why_closed, reopening.last_error()) == kBeingOpened;
 }
 
@@ -91,6 +108,8 @@ bool Ports::reopen() {
 }
 
 bool Ports::has_usable() const { return std::ranges::any_of(rails_, &Rail::is_usable); }
+
+bool Ports::is_opening() const { return std::ranges::any_of(reopenings_, &Reopening::is_opening); }
 
 std::string Ports::text() const {
   std::string text;
@@ -118,7 +137,7 @@ void Ports::on_changed(uint8_t rail) {
 void Ports::lose(uint8_t rail, const Error& why) {
   has_failed_ = true;
   rails_[rail].why_closed = log::Field("", why).value;
-  log::write(stay_closed_ ? log::Level::kInfo : log::Level::kWarn, "verbs_port_lost",
+  log::write(stay_closed_ ? log::Level::kInfo : log::Level::kWarn, user_ + "_port_lost",
              {{"port", rails_[rail].name}, {"error", why}});
   events_.on_down(rail, why);
   Adapter& adapter = *rails_[rail].adapter;
@@ -134,7 +153,7 @@ void Ports::regain(uint8_t index, std::unique_ptr<Adapter> adapter) {
   if (!woken) return lose(index, woken.error());
   rail.why_closed.clear();
   // Before that, the line that says that the daemon is ready names the ports.
-  if (reactor_ != nullptr) log::info("verbs_port_back", {{"port", rail.name}});
+  if (reactor_ != nullptr) log::info(user_ + "_port_back", {{"port", rail.name}});
   events_.on_up(index, true);
 }
 

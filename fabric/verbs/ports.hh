@@ -5,15 +5,20 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "base/loop/reactor.hh"
 #include "base/loop/workers.hh"
+#include "fabric/verbs/device/port_choice.hh"
 #include "fabric/verbs/rails.hh"
 #include "fabric/verbs/reopening.hh"
 
 namespace obj::verbs {
+
+// With no adapters yet.
+Rails rails_of(std::span<const ChosenPort> ports);
 
 // Each port opens in a blocking job of its own, so all cards register their memory side by side.
 //
@@ -31,8 +36,9 @@ class Ports {
     std::function<void(uint8_t rail, bool is_new)> on_up;
   };
 
-  // Opens nothing yet. A rail whose `why_closed` is set is not expected to open soon.
-  Ports(Rails rails, Open open, Events events, Workers& workers, uint64_t seed);
+  // Opens nothing yet. A rail whose `why_closed` is set is not expected to open soon. The names
+  // of its events in the log begin with `user`.
+  Ports(Rails rails, Open open, Events events, Workers& workers, uint64_t seed, std::string user);
 
   // Begins to open all ports. Once.
   void start();
@@ -53,6 +59,7 @@ class Ports {
 
   Rails& rails() { return rails_; }
   [[nodiscard]] bool has_usable() const;
+  [[nodiscard]] bool is_opening() const;
   // A port has failed or has not opened, since close().
   [[nodiscard]] bool has_failed() const { return has_failed_; }
   // Each port with its address and settings, or with why it is not usable.
@@ -81,6 +88,7 @@ class Ports {
 
   const Open open_;
   const Events events_;
+  const std::string user_;
   uint64_t now_ns_ = 0;
   bool stay_closed_ = false;
   bool has_failed_ = false;

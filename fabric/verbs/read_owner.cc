@@ -161,9 +161,9 @@ void ReadOwner::send(PeerId peer, const std::vector<std::byte>& message) {
   if (!messages_.send(peer, message)) messages_.hang_up(peer);
 }
 
-std::vector<OwnerPort> ReadOwner::ports() const {
+std::vector<OwnerPort> owner_ports(const Rails& rails) {
   std::vector<OwnerPort> all;
-  for (const Rail& rail : rails_) {
+  for (const Rail& rail : rails) {
     all.push_back({rail.adapter == nullptr ? nullptr : &rail.adapter->facts(), rail.is_usable()});
   }
   return all;
@@ -179,7 +179,8 @@ AnsweredLane ReadOwner::connect(Reader& reader, const OfferedLane& lane,
   } else {
     place = reader.offered.insert(place, lane);
   }
-  const auto matched = match_port(ports(), lane, std::span(reader.offered.begin(), place));
+  const auto matched =
+      match_port(owner_ports(rails_), lane, std::span(reader.offered.begin(), place));
   AnsweredLane answer{.index = lane.index, .verdict = LaneVerdict::kNoSuchKind, .owner = {}};
   if (!matched) return answer;
   auto queue = rails_[matched->port].adapter->make_serving(matched->gid, lane.reader);
@@ -217,7 +218,7 @@ void ReadOwner::on_rail_lost(uint8_t rail) {
 }
 
 void ReadOwner::on_rail_back(uint8_t rail) {
-  const std::vector<OwnerPort> all = ports();
+  const std::vector<OwnerPort> all = owner_ports(rails_);
   for (const auto& [peer, reader] : readers_) {
     Recall recall;
     for (size_t i = 0; i < reader.offered.size(); i++) {

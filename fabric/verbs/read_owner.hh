@@ -33,6 +33,8 @@ struct OwnerPort {
   bool is_usable = false;
 };
 
+std::vector<OwnerPort> owner_ports(const Rails& rails);
+
 // Ranks the owner's GIDs of the reader's kind: those whose subnet has the reader's address first,
 // then the port with the name of the reader's, as rail-optimized fabrics need it. Equal ports take
 // turns among the lanes that they are best for; `earlier` has the reader's lanes of lower index, as
@@ -115,7 +117,6 @@ class ReadOwner {
   static bool decide(Reader& reader, AnsweredLane& lane);
   void end_offer(PeerId peer);
   void send(PeerId peer, const std::vector<std::byte>& message);
-  std::vector<OwnerPort> ports() const;
   AnsweredLane connect(Reader& reader, const OfferedLane& lane,
                        std::span<const std::optional<uint8_t>> memory_of_rail);
 

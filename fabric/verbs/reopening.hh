@@ -68,10 +68,7 @@ class Reopening {
       last_error_.clear();
       return std::move(*opened);
     }
-    // Each new cause once: it may be one that an administrator has to remove.
-    if (std::exchange(last_error_, opened.error()) != opened.error()) {
-      log::warn("verbs_port_not_ready", {{"why", last_error_}});
-    }
+    last_error_ = opened.error();
     put_off(now_ns, {"why", opened.error()});
     return nullptr;
   }

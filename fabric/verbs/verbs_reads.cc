@@ -17,15 +17,9 @@ using verbs::AdapterEvents;
 
 verbs::PortWishes wishes_of(const VerbsReadsOptions& options,
                             std::span<const verbs::DeviceInfo> devices) {
-  const std::string host = options.address.substr(0, options.address.rfind(':'));
-  verbs::PortWishes wishes{.devices = options.devices,
-                           .address = verbs::gid_of_address(host),
-                           .within = options.within,
-                           .pkey = options.pkey};
-  // Only if no GID says it: librdmacm keeps the device open for as long as the process lives, and
-  // soft-RoCE could not be removed.
-  if (!verbs::has_gid(devices, wishes.address)) wishes.has_address = verbs::port_of_address(host);
-  return wishes;
+  return verbs::with_address(
+      {.devices = options.devices, .address = {}, .within = options.within, .pkey = options.pkey},
+      options.address, devices);
 }
 
 // The numbers behind an ENOMEM of the kernel.
@@ -72,7 +66,7 @@ VerbsReads::VerbsReads(MessageTransport& messages, verbs::Cells cells, verbs::Ra
                                const Result<void>& result) { reader_->on_work_done(tag, result); },
            .on_down = std::bind_front(&VerbsReads::on_rail_down, this),
            .on_up = std::bind_front(&VerbsReads::on_rail_up, this)},
-          workers, seed) {}
+          workers, seed, "verbs") {}
 
 std::vector<std::string> VerbsReads::chosen_devices(const VerbsReadsOptions& options) {
   const std::vector<verbs::DeviceInfo> devices = verbs::list_devices();
@@ -102,13 +96,7 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
   }
   verbs::raise_locked_memory_limit();
   fit_into_locked_memory(*ports, table, options);
-  verbs::Rails rails;
-  for (const verbs::ChosenPort& port : *ports) {
-    rails.push_back({.name = port.name(),
-                     .why_closed = port.obstacle,
-                     .is_spare = port.is_spare,
-                     .is_further = port.is_further});
-  }
+  verbs::Rails rails = verbs::rails_of(*ports);
   const auto usable = static_cast<size_t>(std::ranges::count_if(rails, &verbs::Rail::is_open));
   const std::string too_little = shortage(table, options, usable).value_or("");
   // Only records need the window, so it gives way to the arena.

@@ -17,7 +17,7 @@
 #include "fabric/port_rules.hh"
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_options.hh"
-#include "fabric/verbs/device/gid.hh"
+#include "fabric/verbs/port_settings.hh"
 #include "node/base/numa_plan.hh"
 #include "spill/segment_format.hh"
 #include "store/host/arena.hh"
@@ -70,16 +70,9 @@ struct ClusterConfig {
   std::string ucx_transports;  // UCX_TLS; empty: TCP
   Transport transport = Transport::kAuto;
   DirectReadsMode direct_reads = DirectReadsMode::kAll;
-  std::string rdma_device;  // ports for verbs, e.g. "mlx5_0:1"; empty: one, chosen
-  std::optional<verbs::GidPrefix> rdma_address;  // the RoCE addresses to use; empty: any
-  std::optional<uint16_t> rdma_pkey;             // empty: the first with full membership
-  std::optional<uint8_t> rdma_traffic_class;     // of RoCEv2 packets; empty: the port's
-  uint32_t rdma_service_level = 0;
+  verbs::PortSettings rdma;
   bool rdma_relaxed_ordering = true;
   uint32_t rdma_lanes = 2;
-  uint32_t rdma_timeout = 16;  // 4.096 us times two to this power
-  uint32_t rdma_retries = 6;
-  uint32_t rdma_mtu = 4096;
   PullOptions pull;
   static constexpr size_t kDomainBytesMax = replication::kDomainBytesMax;
   std::string failure_domain;  // empty: the node is a domain of its own

@@ -19,25 +19,16 @@ namespace {
 VerbsReadsOptions verbs_options(const ClusterConfig& config, const std::string& address,
                                 uint64_t seed) {
   VerbsReadsOptions options;
-  options.devices = config.rdma_device;
+  options.devices = config.rdma.devices;
   options.address = address;
-  options.within = config.rdma_address;
-  options.pkey = config.rdma_pkey;
-  options.adapter.traffic_class = config.rdma_traffic_class;
-  options.adapter.site_traffic_class = verbs::site_traffic_class();
-  options.adapter.service_level = static_cast<uint8_t>(config.rdma_service_level);
+  options.within = config.rdma.within;
+  options.pkey = config.rdma.pkey;
+  options.adapter = verbs::adapter_options(config.rdma);
   options.adapter.has_relaxed_ordering = config.rdma_relaxed_ordering;
-  options.adapter.timeout_exponent = static_cast<uint8_t>(config.rdma_timeout);
-  options.adapter.retries = static_cast<uint8_t>(config.rdma_retries);
-  options.adapter.mtu_bytes_max = config.rdma_mtu;
   options.reader.lanes = config.rdma_lanes;
   options.reader.cancel_timeout_ns = verbs::cancel_timeout_ns_for(options.adapter.timeout_exponent);
   options.seed = seed;
   return options;
-}
-
-bool expects_devices(const ClusterConfig& config) {
-  return !config.rdma_device.empty() || verbs::may_get_device() || !verbs::list_devices().empty();
 }
 
 }  // namespace
@@ -57,7 +48,7 @@ class DataPlane::Impl {
                                                const DataPlaneParts& parts, uint64_t seed) {
     const bool may_fall_back = transport_ == Transport::kAuto;
     UcxFabric& fabric = parts.fabric;
-    if (!expects_devices(config)) {
+    if (!verbs::expects_devices(config.rdma.devices)) {
       return std::unexpected("no usable RDMA port; this machine has no RDMA device");
     }
     VerbsReadsOptions options = verbs_options(config, fabric.listen_address(), seed);
@@ -157,7 +148,8 @@ std::expected<std::unique_ptr<DataPlane>, std::string> DataPlane::create(
     impl->why_not_.clear();
   } else if (const auto started = impl->start_verbs(config, parts, seed); !started) {
     const std::string& why = started.error();
-    const auto level = without_verbs(config.transport, expects_devices(config), why);
+    const auto level =
+        without_verbs(config.transport, verbs::expects_devices(config.rdma.devices), why);
     if (!level) return std::unexpected(level.error());
     if (*level == log::Level::kWarn) {
       impl->note_downgrade(why);

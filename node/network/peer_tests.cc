@@ -55,13 +55,17 @@ bool PeerTests::advance(const std::shared_ptr<Test>& test) {
   if (!test->connected) {
     test->connected = node;
     if (!routes_.is_connected(node)) same_host_.connect(node, test->address);
+    if (lanes_.is_on()) {
+      lanes_.test(test->address, [test](const LaneTest& lane) { test->result.lane = lane; });
+    }
     data_plane_.test_rails(node, test->address, [test](std::vector<RailTest> rails) {
       test->result.rails = std::move(rails);
       test->has_rails = true;
     });
   }
   test->result.is_same_host = same_host_.reaches(node);
-  return test->has_rails && !same_host_.is_connecting(node);
+  return test->has_rails && (test->result.lane || !lanes_.is_on()) &&
+         !same_host_.is_connecting(node);
 }
 
 void PeerTests::disconnect(SourceNode node) {

@@ -12,6 +12,7 @@
 
 #include "base/loop/timer_queue.hh"
 #include "base/result.hh"
+#include "fabric/lanes/message_lanes.hh"
 #include "fabric/read_router.hh"
 #include "fabric/shm/same_host_reads.hh"
 #include "fabric/ucx/read_probe.hh"
@@ -22,12 +23,14 @@ namespace obj {
 
 struct PeerTestResult {
   ucx::ProbeResult tcp;
-  std::vector<RailTest> rails;  // empty: this node does not use verbs, or TCP failed
-  bool is_same_host = false;    // reads copy from the peer's memory
+  std::vector<RailTest> rails;   // empty: this node does not use verbs, or TCP failed
+  std::optional<LaneTest> lane;  // empty: this node has no message lanes, or TCP failed
+  bool is_same_host = false;     // reads copy from the peer's memory
 };
 
-// A test probes the TCP path, then each RDMA rail and the same-host path. The peer need not be a
-// member of the cluster. Afterwards only those connections remain that pulls have asked for.
+// A test probes the TCP path, then a message lane, each RDMA rail and the same-host path. The peer
+// need not be a member of the cluster. Afterwards only those connections remain that pulls have
+// asked for.
 //
 // Threads:  the reactor thread.
 // Lifetime: everything passed to the constructor outlives it.
@@ -37,10 +40,11 @@ class PeerTests {
   using Done = std::function<void(const PeerTestResult&)>;
   static constexpr size_t kRunningMax = 16;
 
-  PeerTests(SourceNode self, DataPlane& data_plane, SameHostReads& same_host,
+  PeerTests(SourceNode self, DataPlane& data_plane, MessageLanes& lanes, SameHostReads& same_host,
             const ReadRouter& routes, TimerQueue& timers)
       : self_(self),
         data_plane_(data_plane),
+        lanes_(lanes),
         same_host_(same_host),
         routes_(routes),
         timer_(timers, [this](uint64_t now_ns) { on_due(now_ns); }) {}
@@ -65,6 +69,7 @@ class PeerTests {
 
   SourceNode self_;
   DataPlane& data_plane_;
+  MessageLanes& lanes_;
   SameHostReads& same_host_;
   const ReadRouter& routes_;
   std::vector<std::shared_ptr<Test>> running_;

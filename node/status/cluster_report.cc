@@ -244,6 +244,20 @@ Json traffic_json(Cluster& cluster, const DirectTotals& direct) {
           {"verbs", traffic_json(received, ReadVia::kVerbs, Json(), direct.verbs_bytes)}};
 }
 
+Json json_of(const LaneReport& report) {
+  Json fallbacks = Json::object();
+  for (size_t i = 0; i < report.fallbacks.size(); i++)
+    fallbacks[lanes::kReasonNames.at(i)] = report.fallbacks.at(i);
+  return {{"sent", {{"verbs", report.sent_by_rdma}, {"ucx", report.sent_by_ucx}}},
+          {"why_off", text_or_null(report.why_off)},
+          {"lanes", report.lanes},
+          {"directory_lanes", report.directory_lanes},
+          {"in_use", report.in_use},
+          {"fallen_back", report.fallen_back},
+          {"fallbacks", fallbacks},
+          {"trouble", text_or_null(report.trouble)}};
+}
+
 Json hints_json(const ClusterParts& cluster, const DirectTotals& direct) {
   return {{"capacity", cluster.hints.capacity()},
           {"right", cluster.hints.right() + direct.hints_right},
@@ -381,6 +395,7 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"pulled_bytes", objects.pulled_bytes() + direct.tcp_bytes + direct.verbs_bytes},
        {"traffic", traffic_json(cluster, direct)},
        {"direct", direct_json(cluster, direct, now_ns)},
+       {"messages", json_of(cluster.lanes().report())},
        {"hints", hints_json(objects, direct)},
        {"payload", {{"core_bytes", payload.core_bytes}, {"worker_bytes", payload.worker_bytes}}},
        {"same_host",
@@ -427,6 +442,13 @@ PeerJson rail_json(const RailTest& rail) {
           {"bytes_per_s", null_if_zero(rail.bytes_per_s)}};
 }
 
+PeerJson lane_json(const std::optional<LaneTest>& lane) {
+  if (!lane) return {};
+  return {{"port", lane->port},
+          {"latency_ns", null_if_zero(lane->latency_ns)},
+          {"failure", text_or_null(lane->failure)}};
+}
+
 PeerJson result_json(const std::string& address, const PeerTestResult& result) {
   const ucx::ProbeResult& tcp = result.tcp;
   PeerJson rails = PeerJson::array();
@@ -441,6 +463,7 @@ PeerJson result_json(const std::string& address, const PeerTestResult& result) {
       {"stream_up", tcp.is_stream_up},
       {"bytes_per_s", null_if_zero(tcp.bytes_per_s)},
       {"rails", rails},
+      {"message_lane", lane_json(result.lane)},
       {"same_host", result.is_same_host}};
 }
 

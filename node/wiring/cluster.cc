@@ -12,6 +12,7 @@
 #include "base/log.hh"
 #include "base/parse.hh"
 #include "directory/host/directory_host.hh"
+#include "fabric/lanes/message_lanes.hh"
 #include "fabric/listen_address.hh"
 #include "fabric/read_router.hh"
 #include "fabric/shm/same_host_reads.hh"
@@ -47,16 +48,24 @@ UcxFabricOptions fabric_options(const ClusterConfig& config, const NetworkParts&
   return options;
 }
 
+LaneOptions lane_options(const ClusterConfig& config, const NetworkParts& network) {
+  return {.ports = config.rdma,
+          .why_off = config.transport == Transport::kUcx ? "transport = ucx" : "",
+          .memory_limit = network.memory_limit,
+          .seed = random_number()};
+}
+
 }  // namespace
 
 class Cluster::Impl {
  public:
   Impl(std::unique_ptr<DirectoryThread> directory_thread, std::unique_ptr<UcxFabric> fabric,
-       NodeParts& parts, const OwnMemory& memory, const RemoteOptions& options, bool same_host,
-       Reactor& reactor)
+       NodeParts& parts, const OwnMemory& memory, const RemoteOptions& options,
+       const LaneOptions& lanes, bool same_host, Reactor& reactor)
       : parts_(parts),
         directory_thread_(std::move(directory_thread)),
-        objects_(parts, fabric->transport(Service::kDirectory), fabric->transport(Service::kNode),
+        lanes_(*fabric, lanes, parts.timers, parts.workers),
+        objects_(parts, lanes_.transport(Service::kDirectory), lanes_.transport(Service::kNode),
                  options, monotonic_ns()),
         same_host_({.messages = fabric->transport(Service::kSameHost),
                     .identity = [from = fabric.get()](PeerId peer) { return from->identity(peer); },
@@ -70,19 +79,22 @@ class Cluster::Impl {
         fabric_(std::move(fabric)),
         self_(options.directory.node.node),
         directory_address_(join_list(options.directory.addresses)) {
-    fabric_->attach(Service::kDirectory, objects_.directory_handler());
-    fabric_->attach(Service::kNode, objects_.node_handler());
+    lanes_.attach(Service::kDirectory, objects_.directory_handler());
+    lanes_.attach(Service::kNode, objects_.node_handler());
     fabric_->attach(Service::kSameHost, same_host_);
     router_.add({.transport = &same_host_,
                  .reaches = [this](SourceNode node) { return same_host_.reaches(node); }});
   }
 
-  ~Impl() { parts_.serving_threads = nullptr; }
+  ~Impl() {
+    lanes_.pause();
+    parts_.serving_threads = nullptr;
+  }
 
   void set_reads(std::unique_ptr<DataPlane> between_hosts, DirectReadsMode direct_reads) {
     between_hosts_ = std::move(between_hosts);
     objects_.attach(router_);
-    peer_tests_.emplace(self_, *between_hosts_, same_host_, router_, parts_.timers);
+    peer_tests_.emplace(self_, *between_hosts_, lanes_, same_host_, router_, parts_.timers);
     parts_.serving_threads = &between_hosts_->direct();
     direct_reads_ = direct_reads;
     grants_.emplace(direct_reads, parts_, objects_, *between_hosts_,
@@ -104,6 +116,7 @@ class Cluster::Impl {
   NodeParts& parts_;
   DirectReadsMode direct_reads_ = DirectReadsMode::kOff;
   std::unique_ptr<DirectoryThread> directory_thread_;
+  MessageLanes lanes_;
   RemoteObjects objects_;
   std::unique_ptr<DataPlane> between_hosts_;  // set by start()
   SameHostReads same_host_;
@@ -126,6 +139,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   if (config.runs_directory()) {
     DirectoryHostOptions host;
     host.fabric = common;
+    host.lanes = lane_options(config, network);
     host.fabric.listen = own_directory_address(config);
     host.directory.loss_timeout_ms = config.loss_timeout_ms;
     host.directory.tombstone_retention_s = config.tombstone_retention_s;
@@ -177,8 +191,9 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
       .node = self, .address = (*fabric)->listen_address(), .arena_bytes = parts.arena.size()};
   // Who names a transport wants that one.
   const bool same_host = config.same_host && config.transport == Transport::kAuto;
-  auto impl = std::make_unique<Impl>(std::move(directory_thread), std::move(*fabric), parts,
-                                     network.memory, options, same_host, reactor);
+  auto impl =
+      std::make_unique<Impl>(std::move(directory_thread), std::move(*fabric), parts, network.memory,
+                             options, lane_options(config, network), same_host, reactor);
   auto between_hosts = DataPlane::create(config,
                                          {.fabric = *impl->fabric_,
                                           .source = impl->objects_.held,
@@ -195,6 +210,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   if (!between_hosts) return std::unexpected(between_hosts.error());
   impl->set_reads(std::move(*between_hosts), config.direct_reads);
   auto added = reactor.add(*impl->fabric_);
+  if (added) added = impl->lanes_.add_to(reactor);
   if (added) added = impl->between_hosts_->add_to(reactor);
   if (added) added = reactor.add(impl->same_host_);
   if (!added) return std::unexpected(sentence("reactor", added.error()));
@@ -222,6 +238,8 @@ Cluster::~Cluster() = default;
 
 RemoteObjects& Cluster::objects() { return impl_->objects_; }
 PeerTests& Cluster::peer_tests() { return *impl_->peer_tests_; }
+MessageLanes& Cluster::lanes() { return impl_->lanes_; }
+
 DataPlane& Cluster::data_plane() { return *impl_->between_hosts_; }
 DirectGrants& Cluster::direct_grants() { return *impl_->grants_; }
 DirectPlane& Cluster::direct_plane() { return impl_->between_hosts_->direct(); }

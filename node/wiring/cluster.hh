@@ -24,6 +24,7 @@
 namespace obj {
 
 class DirectGrants;
+class MessageLanes;
 class PeerTests;
 
 // What the transports need besides NodeParts.
@@ -53,6 +54,7 @@ class Cluster : public IoDriver {
 
   RemoteObjects& objects();
   PeerTests& peer_tests();
+  MessageLanes& lanes();
   DataPlane& data_plane();
   DirectGrants& direct_grants();
   DirectPlane& direct_plane();

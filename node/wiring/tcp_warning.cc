@@ -31,7 +31,7 @@ void TcpWarning::check_start(const ClusterConfig& config) {
   std::error_code error;
   if (cluster_.data_plane().verbs() == nullptr) {
     warn("other nodes", downgrades.last->why);
-  } else if (!config.rdma_device.empty() || !verbs::list_devices().empty()) {
+  } else if (!config.rdma.devices.empty() || !verbs::list_devices().empty()) {
     warn_of_ports();
   } else if (!std::filesystem::is_empty("/sys/class/infiniband", error) && !error) {
     warn("other nodes",

@@ -194,7 +194,7 @@ void add_completion(struct queue *queue, struct completion completion)
 
 void advance_queue(struct queue *queue)
 {
-	if (!queue->busy)
+	if (!queue->busy && !queue->receivers)
 		return;
 	for (struct pair **link = &queue->busy; *link;) {
 		struct pair *pair = *link;
@@ -206,6 +206,8 @@ void advance_queue(struct queue *queue)
 		else
 			*link = pair->next_busy;
 	}
+	for (struct pair *pair = queue->receivers; pair; pair = pair->next_of_queue)
+		take_arrivals(pair);
 	schedule_event(queue->cq.channel);
 }
 
@@ -224,7 +226,7 @@ static int poll_queue(struct ibv_cq *cq, int room, struct ibv_wc *out)
 		if (next->pair)
 			release_works(next->pair, next->position + 1);
 		out[taken++] = (struct ibv_wc){ .wr_id = next->id, .status = next->status,
-						.opcode = IBV_WC_RDMA_READ, .qp_num = next->pair_number };
+						.opcode = next->opcode, .qp_num = next->pair_number };
 	}
 	if (queue->has_overrun)
 		taken = -1;
@@ -238,6 +240,8 @@ static int arm_queue(struct ibv_cq *cq, int solicited_only)
 	struct queue *queue = (struct queue *)cq;
 
 	pthread_mutex_lock(queue->lock);
+	for (struct pair *pair = queue->receivers; pair; pair = pair->next_of_queue)
+		pair->inbox->wants_bell = true;
 	advance_queue(queue);
 	queue->is_armed = !solicited_only;
 	schedule_event(cq->channel);
@@ -249,4 +253,5 @@ const struct ibv_context_ops queue_operations = {
 	.poll_cq = poll_queue,
 	.req_notify_cq = arm_queue,
 	.post_send = post_reads,
+	.post_recv = post_receives,
 };

@@ -13,12 +13,12 @@
 static const char *const counter_names[COUNTERS] = {
 	"bytes", "reads", "doorbells", "failed_reads", "open_reads", "open_reads_max", "waits",
 	"registered_bytes", "relaxed_bytes", "registrations", "pinned_bytes", "devices", "pairs",
-	"pairs_made",
+	"pairs_made", "sends",
 };
 
 static const char *const condition_names[CONDITIONS] = {
 	"delay_us", "us_per_mib", "register_us_per_mib", "limits_memory", "silent", "down", "removed",
-	"pair_us", "foreign_gids",
+	"pair_us", "foreign_gids", "broken_sends",
 };
 
 static int index_of(const char *name, const char *const *names, int size)

@@ -2,7 +2,7 @@
 # Every program of a test loads this library, shells and conda's Python too. It therefore needs
 # neither the C++ library nor that of a sanitizer.
 mock_cards = shared_library('mock_cards',
-  'completions.c', 'controls.c', 'devices.c', 'network.c', 'pairs.c', 'reads.c', 'regions.c',
+  'completions.c', 'controls.c', 'devices.c', 'network.c', 'pairs.c', 'reads.c', 'regions.c', 'sends.c',
   include_directories: project_root,
   c_args: ['-O2', '-fno-sanitize=all'], link_args: '-fno-sanitize=all',
   override_options: ['b_sanitize=none'],

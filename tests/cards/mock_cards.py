@@ -10,7 +10,7 @@ import sys
 import tempfile
 
 SOURCES = pathlib.Path(__file__).resolve().parent
-NETWORK_BYTES = 32 << 20  # room for struct network
+NETWORK_BYTES = 128 << 20  # room for struct network
 ALL = 0  # in place of a process id
 
 

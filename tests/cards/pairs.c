@@ -55,6 +55,8 @@ struct ibv_qp *ibv_create_qp(struct ibv_pd *pd, struct ibv_qp_init_attr *init)
 	pthread_mutex_lock(queue_of(pair)->lock);
 	queue_of(pair)->users++;
 	pthread_mutex_unlock(queue_of(pair)->lock);
+	if (init->cap.max_recv_wr > 1)
+		open_inbox(pair);
 	count(PAIRS, 1);
 	count(PAIRS_MADE, 1);
 	return &pair->qp;
@@ -127,6 +129,8 @@ int ibv_destroy_qp(struct ibv_qp *qp)
 
 	if (check_owner(qp->context))
 		return errno;
+	if (pair->inbox)
+		close_inbox(pair);
 	pthread_mutex_lock(queue->lock);
 	run_due_works(pair);
 	pair->done = pair->posted;

@@ -17,7 +17,12 @@ struct work {
 	uint64_t id;
 	struct ibv_sge local, remote;
 	int64_t due_ns, turn; /* `turn`: its place in the chain that the counter `waits` measures */
-	bool is_signalled;
+	bool is_signalled, is_send;
+};
+
+struct receive {
+	uint64_t id;
+	struct ibv_sge local;
 };
 
 struct pair {
@@ -28,16 +33,21 @@ struct pair {
 	uint32_t packet_number, reads_max, retries_max, retries, depth;
 	int64_t timeout_ns, idle_ns;
 	bool signals_all, is_busy;
+	struct inbox *inbox; /* null: it takes no SENDs */
+	struct pair *next_of_queue, *next_of_process; /* that have an inbox */
+	struct receive receives[RECEIVES_MAX];
+	uint32_t received;
 	/* A work keeps its place in the ring until its completion, or a later one, is polled. */
 	uint64_t posted, done, polled;
 	struct work works[];
 };
 
 struct completion {
-	struct pair *pair; /* null: destroyed */
+	struct pair *pair; /* null: destroyed, or this is a receive */
 	uint64_t id, position;
 	uint32_t pair_number;
 	enum ibv_wc_status status;
+	enum ibv_wc_opcode opcode;
 };
 
 struct queue {
@@ -45,6 +55,7 @@ struct queue {
 	pthread_mutex_t *lock;
 	struct queue *next; /* of its channel */
 	struct pair *busy;  /* those with works that are not done */
+	struct pair *receivers;
 	uint32_t users, events, unacknowledged;
 	bool is_armed, has_overrun;
 	uint64_t added, polled;
@@ -61,7 +72,14 @@ static inline struct queue *queue_of(const struct pair *pair)
 int64_t now_ns(void);
 int post_reads(struct ibv_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **bad_wr);
 
+int post_receives(struct ibv_qp *qp, struct ibv_recv_wr *wr, struct ibv_recv_wr **bad_wr);
+void open_inbox(struct pair *pair);
+void close_inbox(struct pair *pair);
+
 /* All below require the lock. */
+enum ibv_wc_status deliver_send(const struct pair *pair, const struct shared_pair *partner,
+				const struct work *work);
+void take_arrivals(struct pair *pair);
 void run_due_works(struct pair *pair);
 void release_works(struct pair *pair, uint64_t end);
 void add_completion(struct queue *queue, struct completion completion);

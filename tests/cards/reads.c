@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* tests/cards/reads.c -- an RDMA READ, from its post to its completion. */
+/* tests/cards/reads.c -- the send queue, and an RDMA READ from its post to its completion. */
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -68,6 +68,8 @@ static enum ibv_wc_status try_read(const struct pair *pair, const struct work *w
 
 	if (!is_answered(pair))
 		return IBV_WC_RETRY_EXC_ERR;
+	if (work->is_send)
+		return deliver_send(pair, partner, work);
 	if (!(partner->access & IBV_ACCESS_REMOTE_READ) || pair->reads_max > partner->reads_max)
 		return IBV_WC_REM_INV_REQ_ERR;
 	if (!from)
@@ -112,14 +114,15 @@ void run_due_works(struct pair *pair)
 			}
 			pair->retries = 0;
 			if (status != IBV_WC_SUCCESS) {
-				count(FAILED_READS, 1);
+				count(FAILED_READS, !work->is_send);
 				pair->qp.state = IBV_QPS_ERR;
 				pair->shared->is_receiving = false;
 			}
 		}
 		if (work->is_signalled || status != IBV_WC_SUCCESS)
 			add_completion(queue_of(pair), (struct completion){ pair, work->id, pair->done,
-									    pair->qp.qp_num, status });
+									    pair->qp.qp_num, status,
+				work->is_send ? IBV_WC_SEND : IBV_WC_RDMA_READ });
 	}
 }
 
@@ -128,7 +131,7 @@ void release_works(struct pair *pair, uint64_t end)
 	for (uint64_t i = pair->polled; i < end && !is_instant; i++) {
 		const struct work *work = &pair->works[i % pair->depth];
 
-		if (work->is_signalled) {
+		if (work->is_signalled && !work->is_send) {
 			count(OPEN_READS, -1);
 			raise_count(WAITS, work->turn);
 		}
@@ -160,12 +163,14 @@ static int64_t reserve_link(struct pair *pair, uint32_t size_bytes)
 
 static int post_read(struct pair *pair, const struct ibv_send_wr *wr)
 {
+	bool is_send = wr->opcode == IBV_WR_SEND;
 	struct work *work;
 
 	if (pair->qp.state < IBV_QPS_RTS)
 		return misuse(EINVAL, "a READ is posted before its queue pair is ready");
-	if (wr->opcode != IBV_WR_RDMA_READ || wr->num_sge != 1 || wr->sg_list->length > READ_BYTES_MAX)
-		return misuse(EINVAL, "a work request is not a READ of one piece, of at most 1 GiB");
+	if ((!is_send && wr->opcode != IBV_WR_RDMA_READ) || wr->num_sge != 1 ||
+	    wr->sg_list->length > (is_send ? (uint32_t)SEND_BYTES_MAX : (uint32_t)READ_BYTES_MAX))
+		return misuse(EINVAL, "a work request is no READ or SEND of one piece, or is too long");
 	if (pair->posted - pair->polled == pair->depth)
 		return misuse(ENOMEM, "a send queue overflows");
 	work = &pair->works[pair->posted++ % pair->depth];
@@ -174,8 +179,9 @@ static int post_read(struct pair *pair, const struct ibv_send_wr *wr)
 		.local = *wr->sg_list,
 		.remote = { wr->wr.rdma.remote_addr, wr->sg_list->length, wr->wr.rdma.rkey },
 		.is_signalled = pair->signals_all || wr->send_flags & IBV_SEND_SIGNALED,
+		.is_send = is_send,
 	};
-	if (is_instant)
+	if (is_instant || is_send)
 		return 0;
 	if (!find_range(pair->shared->domain, work->local, IBV_ACCESS_LOCAL_WRITE))
 		misuse(EFAULT, "the local key of a READ does not cover its destination");
@@ -195,13 +201,15 @@ int post_reads(struct ibv_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **b
 	*bad_wr = wr;
 	if (error)
 		return error;
-	if (!is_instant)
+	if (!is_instant && !pair->inbox)
 		count(DOORBELLS, 1);
 	pthread_mutex_lock(queue->lock);
 	for (; wr && !error; wr = wr->next) {
 		*bad_wr = wr;
 		error = post_read(pair, wr);
 	}
+	if (pair->inbox)
+		run_due_works(pair);
 	if (!pair->is_busy && pair->done < pair->posted) {
 		pair->is_busy = true;
 		pair->next_busy = queue->busy;

@@ -4,6 +4,7 @@ import collections
 import json
 import os
 import subprocess
+import time
 
 from chaos_site import Site
 from support import free_address
@@ -24,9 +25,11 @@ class SoftRoceLink:
         subprocess.run(self.faults[kind][not is_on], shell=True, check=True)
 
     @staticmethod
-    def resources(_):
+    def resources(_, lanes, directory_lanes):
         devices = json.loads(subprocess.check_output(["rdma", "--json", "resource"]))
-        return {kind: sum(each[kind] for each in devices) for kind in ("qp", "mr", "cq", "ctx")}
+        of_lanes = dict.fromkeys(["qp", "mr"], lanes + directory_lanes)  # with objdir's ends
+        return {kind: sum(each[kind] for each in devices) - of_lanes.get(kind, 0)
+                for kind in ("qp", "mr", "cq", "ctx")}
 
 
 class MockLink:
@@ -42,13 +45,13 @@ class MockLink:
         name, value = self.faults[kind]
         self.cards.set_conditions(**{name: value * is_on})
 
-    def resources(self, pids):
-        return {kind: sum(self.cards.count(kind, pid) for pid in pids)
-                for kind in ("pairs", "pinned_bytes", "devices")}
+    def resources(self, pids, lanes, _):
+        return {kind: sum(self.cards.count(kind, pid) for pid in pids) - lanes * of_a_lane
+                for kind, of_a_lane in [("pairs", 1), ("pinned_bytes", 128 << 10), ("devices", 0)]}
 
 
 class RdmaSite(Site):
-    """Three small nodes with storage and transport auto. Messages use the loopback."""
+    """Three small nodes with storage and transport auto. TCP uses the loopback."""
 
     def __init__(self, link):
         super().__init__(nodes=3, directories=1, has_etcd=False, has_storage=True)
@@ -93,6 +96,15 @@ class RdmaSite(Site):
             direct=cluster["direct"]["verbs_bytes"])
 
     def resources(self):
-        """Of the nodes and of this process."""
+        """Of the nodes and of this process, without the message lanes that the nodes report."""
         pids = [os.getpid(), *(self.processes[node].pid for node in self.nodes)]
-        return collections.Counter(self.link.resources(pids))
+
+        def lanes():
+            reports = [self.report(node)["messages"] for node in self.nodes]
+            return [sum(each[key] for each in reports) for key in ("lanes", "directory_lanes")]
+        # A lane counts from before its queue pair is made, so the counts must hold still.
+        samples = []
+        while len(samples) < 3 or samples[-3:] != samples[-1:] * 3:
+            samples.append(self.link.resources(pids, *lanes()))
+            time.sleep(0.05)
+        return collections.Counter(samples[-1])

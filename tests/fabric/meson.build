@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach folder : ['direct', 'pull', 'ucx', 'verbs']
+foreach folder : ['direct', 'lanes', 'pull', 'ucx', 'verbs']
   subdir(folder)
 endforeach

@@ -14,6 +14,7 @@ fuzzers = {
   'extents': store_dep,
   'gate': handshake_dep,
   'journal': node_dep,
+  'lanes': lanes_dep,
   'listing': base_dep,
   'manifest': node_dep,
   'objrun': declare_dependency(link_with: objrun_lib, dependencies: objrun_deps),

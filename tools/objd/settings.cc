@@ -25,11 +25,11 @@
 #include "tools/daemon/etcd_settings.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/port_settings.hh"
+#include "tools/daemon/rdma_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
 #include "tools/daemon/start_wait.hh"
 #include "tools/daemon/ucx_settings.hh"
-#include "tools/objd/rdma_values.hh"
 
 namespace obj {
 namespace {
@@ -403,38 +403,10 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
          return apply_choice(value, {{"all", kAll}, {"tcp", kTcp}, {"off", kOff}},
                              cluster.direct_reads);
        }},
-      {"rdma_device",
-       "ports for verbs: mlx5_0, mlx5_0:1, several with commas, all; empty: the fastest ones", "",
-       [&](const std::string& value) { return apply_names(value, cluster.rdma_device); }},
-      {"rdma_address", "subnet of the RoCE addresses to use, as 10.1.0.0/16; empty: any", "",
-       [&](const std::string& value) { return apply_rdma_address(value, cluster.rdma_address); }},
-      {"rdma_pkey", "InfiniBand partition key, as 0x8001; auto: the first with full membership",
-       "auto", [&](const std::string& value) { return apply_pkey(value, cluster.rdma_pkey); }},
-      {"rdma_service_level", "InfiniBand service level; on RoCE, the Ethernet priority", "0",
-       [&](const std::string& value) {
-         return apply_number(value, 0, 15, cluster.rdma_service_level);
-       }},
-      {"rdma_traffic_class",
-       "traffic class of RoCEv2 packets (DSCP << 2); auto: the port's, NCCL's or UCX's", "auto",
-       [&](const std::string& value) {
-         return apply_traffic_class(value, cluster.rdma_traffic_class);
-       }},
       {"rdma_relaxed_ordering", "let the card reorder its PCIe accesses to the arena", "true",
        [&](const std::string& value) { return apply_bool(value, cluster.rdma_relaxed_ordering); }},
       {"rdma_lanes", "queue pairs on each port to each node that is read from", "2",
        [&](const std::string& value) { return apply_number(value, 1, 16, cluster.rdma_lanes); }},
-      {"rdma_timeout", "a queue pair resends after 4.096 us times 2 to this power", "16",
-       [&](const std::string& value) { return apply_number(value, 8, 22, cluster.rdma_timeout); }},
-      {"rdma_retries", "how often a queue pair resends before it fails", "6",
-       [&](const std::string& value) { return apply_number(value, 0, 7, cluster.rdma_retries); }},
-      {"rdma_mtu", "the largest packet: 256, 512, 1024, 2048 or 4096; auto: what the path carries",
-       "auto",
-       [&](const std::string& value) {
-         static const std::map<std::string, uint32_t> kMtus{{"auto", 4096}, {"256", 256},
-                                                            {"512", 512},   {"1024", 1024},
-                                                            {"2048", 2048}, {"4096", 4096}};
-         return apply_choice(value, kMtus, cluster.rdma_mtu);
-       }},
       {"object_chunk_size", "how much of an object one read brings", "1M",
        [&](const std::string& value) { return apply_chunk_size(value, cluster.pull); }},
       {"max_bytes_in_flight", "bytes that reads of other nodes may have under way", "256M",
@@ -668,6 +640,7 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
        }},
   };
   std::ranges::move(cluster_settings_of(node.cluster), std::back_inserter(all));
+  std::ranges::move(rdma_settings_of(node.cluster.rdma), std::back_inserter(all));
   std::ranges::move(etcd_settings_of(node.cluster.etcd), std::back_inserter(all));
   std::ranges::move(spill_settings_of(node.spill), std::back_inserter(all));
   std::ranges::move(fallback_settings_of(node.fallback), std::back_inserter(all));

@@ -10,6 +10,7 @@
 #include "tools/daemon/etcd_settings.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/port_settings.hh"
+#include "tools/daemon/rdma_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
 #include "tools/daemon/start_wait.hh"
@@ -100,6 +101,7 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
       memory_limit_setting(command.memory_limit_bytes),
       state_directory_setting(command.host),
   };
+  std::ranges::move(rdma_settings_of(command.host.lanes.ports), std::back_inserter(all));
   std::ranges::move(etcd_settings_of(command.host.etcd), std::back_inserter(all));
   all.push_back(start_wait_setting(command.start_wait_s));
   all.push_back(log_level_setting(command.log_level));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/verbs/device/adapter.hh -- seam: one port of one RDMA device, as far as reads need it.
+// fabric/verbs/device/adapter.hh -- seam: one port of one RDMA device, as far as objd needs it.
 //
 // IbvAdapter is the real one. Tests have one that copies memory and fails when it is told to.
 #pragma once
@@ -21,6 +21,7 @@
 #include "base/loop/reactor.hh"
 #include "base/result.hh"
 #include "fabric/verbs/device/gid.hh"
+#include "fabric/verbs/device/sending_queue.hh"
 #include "fabric/verbs/memory_layout.hh"
 
 namespace obj::verbs {
@@ -176,6 +177,12 @@ class Adapter {
   // Begins to connect it to `partner`.
   virtual Result<std::unique_ptr<ServingQueue>> make_serving(const GidEntry& gid,
                                                              const QueueAddress& partner) = 0;
+
+  // `tag` is even. Adapters that only read keep this default.
+  virtual Result<std::unique_ptr<SendingQueue>> make_sending(const GidEntry& /*gid*/,
+                                                             uint64_t /*tag*/) {
+    return std::unexpected(Error{ErrorCode::kLimit, 0, "verbs: this adapter cannot send"});
+  }
 
   // The kernel has the device still. Drivers that can take a device from its users say so by
   // on_lost(); others (soft-RoCE) wait for the users to let go, and whoever removes it waits too.

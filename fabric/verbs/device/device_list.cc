@@ -220,6 +220,20 @@ bool may_get_device(const std::filesystem::path& sysfs) {
   return false;
 }
 
+bool expects_devices(const std::string& named) {
+  return !named.empty() || may_get_device() || !list_devices().empty();
+}
+
+PortWishes with_address(PortWishes wishes, const std::string& listen,
+                        std::span<const DeviceInfo> devices) {
+  const std::string host = listen.substr(0, listen.rfind(':'));
+  wishes.address = gid_of_address(host);
+  // Only if no GID says it: librdmacm keeps the device open for as long as the process lives, and
+  // soft-RoCE could not be removed.
+  if (!has_gid(devices, wishes.address)) wishes.has_address = port_of_address(host);
+  return wishes;
+}
+
 PortInfo describe_port(ibv_context& context, uint8_t number) {
   return port_of(context, number, own_addresses());
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,13 @@ std::vector<DeviceInfo> list_devices();
 // Whether a machine without devices has an RDMA card or the kernel's part of verbs, so that a
 // device may yet come.
 bool may_get_device(const std::filesystem::path& sysfs = "/sys");
+
+// Whether the machine has a device, may yet get one, or `named` has the name of one.
+bool expects_devices(const std::string& named);
+
+// `wishes` with the address of `listen`, which is HOST:PORT.
+PortWishes with_address(PortWishes wishes, const std::string& listen,
+                        std::span<const DeviceInfo> devices);
 
 // One port of an open device, as it is now.
 PortInfo describe_port(ibv_context& context, uint8_t number);

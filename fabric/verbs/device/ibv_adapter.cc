@@ -51,6 +51,15 @@ std::optional<Result<void>> take_outcome(QueuePairs::Outcome& outcome) {
 
 }  // namespace
 
+AdapterOptions adapter_options(const PortSettings& settings) {
+  return {.timeout_exponent = static_cast<uint8_t>(settings.timeout_exponent),
+          .retries = static_cast<uint8_t>(settings.retries),
+          .mtu_bytes_max = settings.mtu_bytes_max,
+          .traffic_class = settings.traffic_class,
+          .site_traffic_class = site_traffic_class(),
+          .service_level = static_cast<uint8_t>(settings.service_level)};
+}
+
 uint8_t site_traffic_class() {
   for (const char* const name : {"NCCL_IB_TC", "UCX_IB_TRAFFIC_CLASS"}) {
     const char* const text = std::getenv(name);
@@ -129,6 +138,52 @@ class IbvAdapter::Serving final : public ServingQueue {
   std::shared_ptr<QueuePairs::Pair> pair_;
   QueuePairs::Outcome outcome_;
 };
+
+class IbvAdapter::Sending final : public SendingQueue {
+ public:
+  Sending(QueuePairs& pairs, std::shared_ptr<QueuePairs::Pair> pair, uint64_t tag)
+      : pairs_(pairs),
+        pair_(std::move(pair)),
+        tag_(tag),
+        outcome_(pairs.make_sending(pair_, tag + 1)) {}
+
+  std::optional<Result<void>> created() override { return take_outcome(outcome_); }
+  [[nodiscard]] QueueAddress address() const override { return pair_->address; }
+  void connect(const QueueAddress& partner) override {
+    outcome_ = pairs_.connect_reading(pair_, partner);
+  }
+  std::optional<Result<void>> connected() override { return take_outcome(outcome_); }
+
+  [[nodiscard]] const std::byte* incoming(uint32_t slot) const override {
+    return pair_->slot(slot);
+  }
+  [[nodiscard]] std::byte* outgoing(uint32_t slot) override { return pair_->slot(kSlots + slot); }
+  bool send(uint32_t slot, uint32_t size_bytes, bool is_signalled) override {
+    ibv_sge piece{reinterpret_cast<uintptr_t>(outgoing(slot)), size_bytes, pair_->region->lkey};
+    ibv_send_wr request{};
+    request.wr_id = tag_;
+    request.sg_list = &piece;
+    request.num_sge = 1;
+    request.opcode = IBV_WR_SEND;
+    request.send_flags = is_signalled ? unsigned{IBV_SEND_SIGNALED} : 0U;
+    ibv_send_wr* failed = nullptr;
+    return ::ibv_post_send(pair_->handle, &request, &failed) == 0;
+  }
+  bool receive(uint32_t slot) override { return pair_->post_receive(slot, tag_ + 1) == 0; }
+
+ private:
+  QueuePairs& pairs_;
+  std::shared_ptr<QueuePairs::Pair> pair_;
+  const uint64_t tag_;
+  QueuePairs::Outcome outcome_;
+};
+
+Result<std::unique_ptr<SendingQueue>> IbvAdapter::make_sending(const GidEntry& gid, uint64_t tag) {
+  constexpr uint32_t kWorks = 2 * SendingQueue::kSlots;
+  if (is_lost_ || facts_.works_max < kWorks) return std::unexpected(kDeviceLost);
+  OBJ_TRY(CompletionQueues::Queue* const completions, completions_->reserve(kWorks));
+  return std::make_unique<Sending>(pairs_.value(), new_pair(gid, 1, *completions, kWorks), tag);
+}
 
 Result<std::unique_ptr<ReadingQueue>> IbvAdapter::make_reading(const GidEntry& gid) {
   if (is_lost_) return std::unexpected(kDeviceLost);
@@ -314,7 +369,8 @@ Result<void> IbvAdapter::start(const AdapterMemory& memory, Workers& workers) {
   };
   reads_out_max_ = reads(device.max_qp_init_rd_atom);
   reads_in_max_ = reads(device.max_qp_rd_atom);
-  const auto completions_max = static_cast<uint32_t>(std::max(device.max_cqe, 1));
+  const auto completions_max =
+      std::min(static_cast<uint32_t>(std::max(device.max_cqe, 1)), options_.completions_max);
   facts_.works_max = std::min(
       {static_cast<uint32_t>(std::max(device.max_qp_wr, 1)), options_.works_max, completions_max});
 
@@ -333,6 +389,7 @@ Result<void> IbvAdapter::start(const AdapterMemory& memory, Workers& workers) {
 }
 
 Result<void> IbvAdapter::register_all(const AdapterMemory& memory, uint64_t piece_bytes_max) {
+  if (memory.arena.empty()) return {};
   // The table and the checks keep strict ordering: see "The check" in docs/internals/verbs.md.
   const int access = IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_READ |
                      (options_.has_relaxed_ordering ? IBV_ACCESS_RELAXED_ORDERING : 0);
@@ -372,8 +429,8 @@ void IbvAdapter::close() {
   const bool are_regions_safe = regions_ == nullptr || regions_->close();
   if (pairs_ && pairs_->has_undestroyed()) {
     // Without a registration the device cannot write, whatever its queue pairs still want to do.
-    const bool is_arena_safe = arena_->deregister();
-    const bool is_scratch_safe = scratch_->deregister();
+    const bool is_arena_safe = !arena_ || arena_->deregister();
+    const bool is_scratch_safe = !scratch_ || scratch_->deregister();
     if ((is_arena_safe && is_scratch_safe && are_regions_safe) || is_removed()) {
       pairs_->release_undestroyed();
     } else {

@@ -21,6 +21,7 @@
 #include "fabric/verbs/device/port_choice.hh"
 #include "fabric/verbs/device/queue_pairs.hh"
 #include "fabric/verbs/device/registration.hh"
+#include "fabric/verbs/port_settings.hh"
 
 namespace obj::verbs {
 
@@ -40,12 +41,16 @@ struct AdapterOptions {
   uint8_t service_level = 0;              // on RoCE, the Ethernet priority
   bool has_relaxed_ordering = true;       // for the arena
   uint64_t piece_bytes_max = UINT64_MAX;  // smaller in tests; else max_mr_size decides
+  uint32_t completions_max = CompletionQueues::kEntriesMax;  // of one completion queue
 };
+
+AdapterOptions adapter_options(const PortSettings& settings);
 
 // The class that the environment gives NCCL, or else UCX; otherwise 0.
 uint8_t site_traffic_class();
 
 // Memory of this process that the device may reach. All start on a page and outlive the adapter.
+// An adapter without any only sends.
 struct AdapterMemory {
   std::span<std::byte> arena;        // others may read it, our reads write it
   std::span<const std::byte> table;  // others may read it
@@ -75,6 +80,7 @@ class IbvAdapter final : public Adapter, FdHandler {
   Result<std::unique_ptr<ReadingQueue>> make_reading(const GidEntry& gid) override;
   Result<std::unique_ptr<ServingQueue>> make_serving(const GidEntry& gid,
                                                      const QueueAddress& partner) override;
+  Result<std::unique_ptr<SendingQueue>> make_sending(const GidEntry& gid, uint64_t tag) override;
   bool is_present() const override;
   uint32_t progress(uint32_t events_max) override;
   [[nodiscard]] bool arm() override;
@@ -85,6 +91,7 @@ class IbvAdapter final : public Adapter, FdHandler {
  private:
   class Reading;
   class Serving;
+  class Sending;
 
   IbvAdapter(ChosenPort chosen, const AdapterOptions& options, AdapterEvents& events)
       : chosen_(std::move(chosen)), options_(options), events_(events) {}

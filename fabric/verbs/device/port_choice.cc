@@ -159,18 +159,23 @@ bool is_further(const Candidate& candidate, const Candidate& best, const PortWis
 
 // Why a further port stays closed; empty: it may open. A slow rail would get its share of the
 // clients, and one without an address may reach nobody.
-std::string further_obstacle(const Candidate& candidate, const ChosenPort& port) {
+std::string further_obstacle(const Candidate& candidate, const ChosenPort& port,
+                             std::span<const Candidate> ports) {
   std::string why = obstacle(*candidate.device, *candidate.port, port.wishes);
   if (!why.empty()) return why;
-  if (!is_ready(candidate, port.wishes)) return "its interface has no IP address";
+  // A container without an address on any fast port uses the host's.
+  const bool takes_foreign = fastest_ready(ports, port.wishes) < link_speed(candidate) &&
+                             std::ranges::any_of(candidate.port->gids, is_routed, &GidEntry::kind);
+  if (!is_ready(candidate, port.wishes) && !takes_foreign) return "its interface has no IP address";
   return link_speed(candidate) < port.bits_per_s ? "it is slower than the other ports" : "";
 }
 
-ChosenPort further(const Candidate& candidate, const ChosenPort& first) {
+ChosenPort further(const Candidate& candidate, const ChosenPort& first,
+                   std::span<const Candidate> ports) {
   ChosenPort port = chosen(candidate, first.wishes);
   port.is_further = true;
   port.bits_per_s = first.bits_per_s;
-  port.obstacle = further_obstacle(candidate, port);
+  port.obstacle = further_obstacle(candidate, port, ports);
   return port;
 }
 
@@ -198,7 +203,7 @@ std::vector<ChosenPort> default_ports(std::span<const Candidate> ports, const Po
   std::vector<ChosenPort> result{first};
   for (const Candidate& each : ports) {
     if (&each == best || &each == spare || is_awaited || result.size() + 1 == kPortsMax) continue;
-    if (is_further(each, *best, wishes)) result.push_back(further(each, first));
+    if (is_further(each, *best, wishes)) result.push_back(further(each, first, ports));
   }
   result[0].is_replaceable = result.size() == 1;
   if (spare == nullptr) return result;
@@ -318,10 +323,11 @@ std::expected<ChosenPort, std::string> choose_again(std::span<const DeviceInfo> 
   const PortWishes& wishes = port.wishes;
   std::optional<ChosenPort> other;
   std::string why = port.is_absent() ? all_of(devices, wishes) : "the device is gone";
-  for (const Candidate& candidate : ranked_ports(devices, wishes)) {
+  const std::vector<Candidate> ports = ranked_ports(devices, wishes);
+  for (const Candidate& candidate : ports) {
     ChosenPort now = chosen(candidate, wishes);
     if (is_called(candidate, port.name())) {
-      if (port.is_further) now.obstacle = further_obstacle(candidate, port);
+      if (port.is_further) now.obstacle = further_obstacle(candidate, port, ports);
       if (now.obstacle.empty()) return now;
       why = now.obstacle;
     } else if (port.is_replaceable && !other && now.obstacle.empty() &&

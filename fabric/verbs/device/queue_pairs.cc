@@ -2,11 +2,15 @@
 #include "fabric/verbs/device/queue_pairs.hh"
 
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <utility>
 
 #include "fabric/verbs/device/queue_states.hh"
+#include "fabric/verbs/device/register_region.hh"
+#include "fabric/verbs/device/status.hh"
 
 namespace obj::verbs {
 namespace {
@@ -18,13 +22,40 @@ constexpr uint32_t kConnectsAtOnce = 512;  // these only wait
 thread_local bool is_in_pair_job = false;
 
 Result<void> make_pair_handle(ibv_pd& domain, QueuePairs::Pair& pair, unsigned access) {
-  const Result<void> made = make_queue_pair(domain, *pair.completions->handle, pair.works_max,
-                                            access, pair.path, pair.handle);
+  const Result<void> made =
+      make_queue_pair(domain, *pair.completions->handle, pair.works_max, access, pair.path,
+                      pair.handle, pair.slots != nullptr ? SendingQueue::kSlots : 1);
   if (made) pair.address.queue_number = pair.handle->qp_num;
   return made;
 }
 
+Result<void> make_sending_handle(ibv_pd& domain, QueuePairs::Pair& pair, uint64_t receive_tag) {
+  void* const memory = ::mmap(nullptr, SendingQueue::kBytes, PROT_READ | PROT_WRITE,
+                              MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (memory == MAP_FAILED) return std::unexpected(Error{ErrorCode::kLimit, errno, "mmap"});
+  pair.slots = static_cast<std::byte*>(memory);
+  pair.region = register_region(domain, {pair.slots, SendingQueue::kBytes}, IBV_ACCESS_LOCAL_WRITE);
+  if (pair.region == nullptr) {
+    return std::unexpected(Error{ErrorCode::kLimit, errno,
+                                 "ibv_reg_mr: a lane takes 128 KiB of locked memory (ulimit -l)"});
+  }
+  const Result<void> made = make_pair_handle(domain, pair, 0);
+  for (uint32_t slot = 0; made && slot < SendingQueue::kSlots; slot++) {
+    if (const int error = pair.post_receive(slot, receive_tag)) {
+      return std::unexpected(verbs_error(error, "ibv_post_recv"));
+    }
+  }
+  return made;
+}
+
 }  // namespace
+
+int QueuePairs::Pair::post_receive(uint32_t index, uint64_t tag) const {
+  ibv_sge piece{reinterpret_cast<uintptr_t>(slot(index)), SendingQueue::kSlotBytes, region->lkey};
+  ibv_recv_wr request{.wr_id = tag, .next = nullptr, .sg_list = &piece, .num_sge = 1};
+  ibv_recv_wr* failed = nullptr;
+  return ::ibv_post_recv(handle, &request, &failed);
+}
 
 QueuePairs::QueuePairs(ibv_pd& domain, Workers& workers)
     : domain_(domain),
@@ -56,6 +87,13 @@ QueuePairs::Outcome QueuePairs::connect_reading(const std::shared_ptr<Pair>& pai
   return start(pair, nullptr, [partner](Pair& own) {
     return connect_for_reading(*own.handle, own.path, own.address, partner);
   });
+}
+
+QueuePairs::Outcome QueuePairs::make_sending(const std::shared_ptr<Pair>& pair,
+                                             uint64_t receive_tag) {
+  return start(
+      pair, [=, this](Pair& own) { return make_sending_handle(domain_, own, receive_tag); },
+      nullptr);
 }
 
 // It gets no send side, so it can answer READs and do nothing else.
@@ -101,7 +139,11 @@ void QueuePairs::run(const std::weak_ptr<Pair>& pair, const Step& make, const St
 void QueuePairs::destroy(const Pair& pair) {
   const int error =
       pair.handle != nullptr ? destroy_queue_pair(*pair.handle, pair.works_max > 0) : 0;
-  if (error == 0) {
+  // A card that keeps the registration may still write the slots.
+  const bool is_deregistered = pair.region == nullptr || ibv().dereg_mr(pair.region) == 0;
+  if (pair.slots != nullptr && (error == 0 || is_deregistered))
+    ::munmap(pair.slots, SendingQueue::kBytes);
+  if (error == 0 && is_deregistered) {
     // Release; pair with the acquires in CompletionQueues::poll() and Reader::end_released().
     pair.completions->retired.fetch_add(pair.works_max, std::memory_order_release);
     pair.is_released->store(true, std::memory_order_release);

@@ -37,6 +37,15 @@ class QueuePairs final : public FdHandler {
     uint32_t works_max = 0;  // reserved there; 0: it only serves reads
     ibv_qp* handle = nullptr;
     std::shared_ptr<std::atomic<bool>> is_released = std::make_shared<std::atomic<bool>>(false);
+    // Of a pair that sends: its incoming slots, and then its outgoing ones.
+    std::byte* slots = nullptr;
+    ibv_mr* region = nullptr;
+
+    [[nodiscard]] std::byte* slot(uint32_t index) const {
+      return slots + size_t{index} * SendingQueue::kSlotBytes;
+    }
+    // Returns 0 or an errno.
+    [[nodiscard]] int post_receive(uint32_t index, uint64_t tag) const;
   };
   // Until it is ready, another thread uses the pair. It may be dropped at any time.
   using Outcome = std::future<Result<void>>;
@@ -48,6 +57,8 @@ class QueuePairs final : public FdHandler {
   std::shared_ptr<Pair> adopt(Pair pair);
   Outcome make_reading(const std::shared_ptr<Pair>& pair);
   Outcome connect_reading(const std::shared_ptr<Pair>& pair, const QueueAddress& partner);
+  // With its slots, and a receive for each incoming one. connect_reading() connects it too.
+  Outcome make_sending(const std::shared_ptr<Pair>& pair, uint64_t receive_tag);
   // Makes and connects it.
   Outcome make_serving(const std::shared_ptr<Pair>& pair, const QueueAddress& partner);
 

@@ -15,7 +15,7 @@ namespace obj::verbs {
 namespace {
 
 constexpr uint8_t kHopsMax = 64;
-constexpr uint8_t kReceiverNotReadyTimer = 12;  // 0.64 ms; only SENDs would need it
+constexpr uint8_t kReceiverNotReadyTimer = 12;  // 0.64 ms; nothing waits for it
 
 ibv_mtu mtu_code(uint32_t bytes) {
   switch (bytes) {
@@ -40,7 +40,7 @@ Result<void> ready_to_send(ibv_qp& pair, const PathSettings& path, uint32_t pack
   attributes.qp_state = IBV_QPS_RTS;
   attributes.timeout = path.timeout_exponent;
   attributes.retry_cnt = path.retries;
-  attributes.rnr_retry = path.retries;
+  attributes.rnr_retry = 0;  // credits ensure that each SEND finds a receive
   attributes.sq_psn = packet_number;
   attributes.max_rd_atomic = reads_max;
   return modify(&pair, attributes,
@@ -58,12 +58,13 @@ uint32_t random_packet_number() {
 }
 
 Result<void> make_queue_pair(ibv_pd& domain, ibv_cq& completions, uint32_t works_max,
-                             unsigned access, const PathSettings& path, ibv_qp*& pair) {
+                             unsigned access, const PathSettings& path, ibv_qp*& pair,
+                             uint32_t receives_max) {
   ibv_qp_init_attr init{};
   init.send_cq = init.recv_cq = &completions;
   init.qp_type = IBV_QPT_RC;
   init.cap = {.max_send_wr = std::max(works_max, 1u),
-              .max_recv_wr = 1,
+              .max_recv_wr = receives_max,
               .max_send_sge = 1,
               .max_recv_sge = 1,
               .max_inline_data = 0};

@@ -17,7 +17,8 @@ uint32_t random_packet_number();
 // `access`: the IBV_ACCESS_ flags that its partner gets. If `pair` is not null after a failure,
 // the caller must still destroy it. kLimit: the device has no more.
 Result<void> make_queue_pair(ibv_pd& domain, ibv_cq& completions, uint32_t works_max,
-                             unsigned access, const PathSettings& path, ibv_qp*& pair);
+                             unsigned access, const PathSettings& path, ibv_qp*& pair,
+                             uint32_t receives_max = 1);
 // Afterwards it answers the partner's READs.
 Result<void> ready_to_receive(ibv_qp& pair, const PathSettings& path, const QueueAddress& partner,
                               const PairTerms& terms);

@@ -84,11 +84,6 @@ class Job(unittest.TestCase):
             used = [] if (kind, host["rank"]) == ("broadcast", 0) else [transport]
             self.assertEqual([name for name, count in counts.items() if count], used, kinds)
 
-    def expect_no_messages_over_rdma(self, pattern):
-        advice = self.report("passed")["messages_over_rdma"]
-        self.assertFalse(advice["turn_on"])
-        self.assertRegex(advice["why"], pattern)
-
 
 class OverTcp(Job):
     objrun_options = ["--interface", "lo", "--set", "transport=ucx",
@@ -136,14 +131,13 @@ class OverTcp(Job):
             self.run_job("ab", ["--allow-tcp"], [1, 1], {0: f"FLIP_AT_PUT={number}"})
             self.expect_failure(f"on rank 1: {kind}: a WRONG BYTE at offset 123456 of rank 0")
 
-    def test_a_crash_with_messages_over_rdma_only_decides_the_advice(self):
-        outputs = self.run_job("ab", ["--allow-tcp"], [0, 0], {0: "KILL_AT_PUT=7"})
-        self.assertIn("Do not turn on messages over RDMA", outputs[0])
-        self.expect_no_messages_over_rdma("on rank 0: broadcast: .*killed by signal 9")
+    def test_a_crash_of_the_second_daemon_fails_it(self):
+        self.run_job("ab", ["--allow-tcp"], [1, 1], {0: "KILL_AT_PUT=2"})
+        self.expect_failure("on rank 0: broadcast: .*killed by signal 9")
 
     def test_so_does_a_hang(self):
-        self.run_job("ab", ["--allow-tcp", "--timeout", "20"], [0, 0], {1: "STOP_AT_PUT=6"})
-        self.expect_no_messages_over_rdma("on rank 1: all_hosts: ")
+        self.run_job("ab", ["--allow-tcp", "--timeout", "20"], [1, 1], {1: "STOP_AT_PUT=2"})
+        self.expect_failure("on rank 1: all_hosts: ")
         self.assertEqual(list(self.folder.glob("objbench*")), [])
 
     def test_a_dead_rail_fails_it(self):
@@ -179,13 +173,16 @@ class OverTcp(Job):
 class OnCards(Job):
     objrun_options = ["--interface", "lo"]
 
-    def test_each_kind_of_transfer_uses_rdma_and_messages_that_cannot_are_noticed(self):
+    def test_each_kind_of_transfer_uses_rdma_and_messages_are_timed_both_ways(self):
         output = self.run_job("abc", [], [0, 0, 0])[0]
         self.assertRegex(output, r"spilled_reads +5.00 MB by RDMA, 0.00 over TCP")
         for host in self.report("passed")["hosts"]:
             self.expect_measured(host)
             self.expect_transfers(host, "verbs")
-        self.expect_no_messages_over_rdma("UCX did not use RDMA")
+            self.assertIn("failure", host["transfers_with_rc"])
+        self.assertFalse(self.report("passed")["messages_over_rdma"]["turn_on"])
+        for row in "messages over TCP", "messages by RDMA", r"rail mock0:1 +[\d.]+ GB/s":
+            self.assertRegex(output, row + r" +[\d.]+ us")
 
 
 class OverVerbs(Job):

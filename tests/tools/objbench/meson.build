@@ -9,7 +9,6 @@ gtest_programs += {
     'figure_output',
     'ib_perftest_output',
     'latency_histogram',
-    'message_advice',
     'percentiles',
     'perftest_output',
     'rdma_device',

@@ -11,7 +11,6 @@
 
 #include "base/clock.hh"
 #include "base/parse.hh"
-#include "tools/objbench/accept/message_advice.hh"
 #include "tools/objbench/accept/ring.hh"
 #include "tools/objbench/accept/steps.hh"
 #include "tools/objbench/commands.hh"
@@ -22,6 +21,9 @@ namespace {
 
 constexpr const char* kHowToStart =
     "start it on two or more hosts, as in `mpirun --host a,b objrun objbench accept`";
+// For the members of the report that programs for release 0.4 read.
+constexpr const char* kNoTrialOfRc =
+    "ucx_transports = rc is not tried, because objd sends messages by RDMA without it";
 constexpr uint64_t kAcceptObjectBytesMin = 2 << 20;
 // The first notes may travel before the queue pairs are connected.
 constexpr double kVerbsShareMin = 0.99;
@@ -61,6 +63,17 @@ void print_summary(const nlohmann::json& part) {
                       "reads of 4 KiB, threads: " + json_text(rate["threads"]),
                       figure_text(rate, "/reads_per_second", 1e6), figure_text(rate, "/p50_us", 1),
                       figure_text(rate, "/direct_share", 0.01)));
+  }
+  for (const auto& [way, pointer] :
+       {std::pair("messages over TCP", "/path/latency_ns"),
+        std::pair("messages by RDMA", "/path/message_lane/latency_ns")}) {
+    print(fmt::format("  {:<28} {:>24} us\n", way, figure_text(part, pointer, 1e3)));
+  }
+  for (const nlohmann::json& rail : part["path"]["rails"]) {
+    const std::string port = rail.value("port", "");
+    print(fmt::format(kRow, "rail " + port.substr(0, port.find(' ')),
+                      figure_text(rail, "/bytes_per_s", 1e9),
+                      figure_text(rail, "/latency_ns", 1e3)));
   }
   for (const nlohmann::json& rail : part["perftest"]) {
     print(fmt::format(kRow, "perftest on " + rail.value("port", ""),
@@ -137,13 +150,13 @@ class Acceptance {
     OBJ_DO(keep("rates", measure_rates(ring_, options_.rounds)));
     OBJ_DO(keep("perftest", measure_perftest(ring_, part_["path"], options_.rounds)));
     OBJ_DO(check_transport());
-    OBJ_DO(keep("transfers", run_trial(ring_, "")));
-    if (!check_transfers(part_["transfers"])) return {};
-    return keep("transfers_with_rc", run_trial(ring_, "rc"));
+    OBJ_DO(keep("transfers", run_trial(ring_)));
+    check_transfers(part_["transfers"]);
+    part_["transfers_with_rc"] = {{"failure", kNoTrialOfRc}};
+    return {};
   }
 
-  // False on all members if the trial has ended early.
-  bool check_transfers(const nlohmann::json& trial) {
+  void check_transfers(const nlohmann::json& trial) {
     const auto kinds = trial.value("received_bytes", nlohmann::json::object());
     for (const auto& [kind, bytes] : kinds.items()) {
       const double others = bytes.value("ucx", 0.0) + bytes.value("shm", 0.0);
@@ -152,17 +165,6 @@ class Acceptance {
                               others, trial.value("transport", "")));
     }
     if (trial.contains("failure")) add_failure(trial.value("failure", ""));
-    return !trial.contains("failure");
-  }
-
-  // Empty unless the last member has ended both trials.
-  [[nodiscard]] std::optional<MessageAdvice> advice() const {
-    for (const nlohmann::json& part : other_parts_) {
-      if (part["rank"] != ring_.members().back().rank || !part.contains("transfers_with_rc"))
-        continue;
-      return advise_on_messages(part["transfers"], part["transfers_with_rc"]);
-    }
-    return std::nullopt;
   }
 
   Outcome<void> keep(const char* step, const Outcome<nlohmann::json>& result) {
@@ -256,14 +258,6 @@ class Acceptance {
     if (const auto saved = save(verdict); !saved) return fail(kFailed, saved.error());
     print_summary(part_);
     for (const nlohmann::json& part : other_parts_) print_summary(part);
-    if (const auto given = advice()) {
-      print(fmt::format("{} messages over RDMA (ucx_transports = rc): {}.\n",
-                        given->turn_on ? "Turn on" : "Do not turn on", given->why));
-      if (given->turn_on) {
-        print(
-            "Stop all nodes and directories first: those with and without it refuse each other.\n");
-      }
-    }
     for (const std::string& failure : failures_) print(fmt::format("FAILED {}\n", failure));
     print(fmt::format("The test {}. The report is {}.\n", verdict, options_.report));
     return failures_.empty() ? 0 : kFailed;
@@ -277,9 +271,7 @@ class Acceptance {
                           {"verdict", verdict},
                           {"failures", failures_},
                           {"hosts", hosts}};
-    if (const auto given = advice()) {
-      report["messages_over_rdma"] = {{"turn_on", given->turn_on}, {"why", given->why}};
-    }
+    report["messages_over_rdma"] = {{"turn_on", false}, {"why", kNoTrialOfRc}};
     std::ofstream file(options_.report);
     file << without_passwords(json_text(report, 1)) << '\n';
     file.close();

@@ -26,9 +26,9 @@ Outcome<nlohmann::json> measure_perftest(Ring& ring, const nlohmann::json& path,
 // next one. A read must bring the right bytes or find no object. Returns the counts of the report.
 Outcome<nlohmann::json> test_reuse(Ring& ring, uint32_t rounds);
 
-// Each kind of transfer, in a second cluster whose daemons have these `ucx_transports`. If that
+// Each kind of transfer, in a second cluster whose daemons have storage. If that
 // fails on any member, the result of each has "failure". An error means that the ring is broken.
-Outcome<nlohmann::json> run_trial(Ring& ring, const std::string& ucx_transports);
+Outcome<nlohmann::json> run_trial(Ring& ring);
 
 // The first and last lines of a daemon's log, which objrun and objbench keep beside its socket.
 [[nodiscard]] std::vector<std::string> log_beside(const std::filesystem::path& socket);

@@ -43,8 +43,8 @@ class Trial {
     if (node_) node_->daemon.kill();  // it has nothing to save, and may hang
   }
 
-  Outcome<void> run(const std::string& ucx_transports) {
-    TrialNode::Plan plan{Transfers::arena_bytes(ring_), ucx_transports, ""};
+  Outcome<void> run() {
+    TrialNode::Plan plan{Transfers::arena_bytes(ring_), ""};
     const bool is_first = ring_.rank() == 0;
     OBJ_DO(agree("start", is_first ? start(plan) : Outcome<void>()));
     OBJ_TRY(const nlohmann::json directories, ring_.gather(plan.directory));
@@ -145,9 +145,9 @@ class Trial {
 
 }  // namespace
 
-Outcome<nlohmann::json> run_trial(Ring& ring, const std::string& ucx_transports) {
+Outcome<nlohmann::json> run_trial(Ring& ring) {
   auto result = nlohmann::json::object();
-  const auto done = Trial(ring, result).run(ucx_transports);
+  const auto done = Trial(ring, result).run();
   if (!done && !result.contains("failure")) return std::unexpected(done.error());
   return result;
 }

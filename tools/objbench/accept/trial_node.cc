@@ -17,7 +17,7 @@ bool is_network_setting(std::string_view key) {
   constexpr std::array kOthers{
       "allowed_networks",  "direct_reads", "heartbeat_ms", "max_bytes_in_flight", "net_devices",
       "object_chunk_size", "poll_us",      "port_range",   "pull_timeout_ms",     "same_host",
-      "secret_file",       "transport",    "old_peers"};
+      "secret_file",       "transport",    "old_peers",    "ucx_transports"};
   return key.starts_with("rdma_") || std::ranges::count(kOthers, key) > 0;
 }
 
@@ -27,7 +27,7 @@ std::vector<std::string> trial_arguments(const nlohmann::json& job, const TrialN
   const std::string any_port = address.substr(0, address.rfind(':')) + ":0";
   std::map<std::string, std::string> settings{{"listen", any_port},
                                               {"node_id", json_text(job.at("cluster").at("node"))},
-                                              {"ucx_transports", plan.ucx_transports},
+
                                               {"spill_directory", storage},
                                               {"local_fs_capacity_threshold", "1"},
                                               {"pool", "off"},

@@ -17,7 +17,6 @@ namespace objbench {
 struct TrialNode {
   struct Plan {
     uint64_t arena_bytes = 0;
-    std::string ucx_transports;
     std::string directory;  // HOST:PORT; empty: this node runs it
   };
 

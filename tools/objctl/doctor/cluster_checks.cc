@@ -86,6 +86,31 @@ void add_direct_finding(const DirectFact& direct, std::vector<Finding>& findings
   }
 }
 
+Finding messages_finding(const MessageFact& messages) {
+  if (messages.why_off.starts_with("ucx_transports")) {
+    return {
+        "messages", Verdict::kWarning,
+        messages.why_off +
+            ", so UCX may send messages by RDMA, and it aborts objd when a card fails",
+        "ucx_transports =   # on all stopped nodes and directories; objd's own lanes survive that"};
+  }
+  if (!messages.why_off.empty()) {
+    return {"messages", Verdict::kOk, "messages use TCP: " + messages.why_off, ""};
+  }
+  const std::string sent =
+      fmt::format("{} messages went by RDMA and {} over TCP", grouped(messages.sent_by_rdma),
+                  grouped(messages.sent_by_ucx));
+  if (messages.fallen_back == 0) {
+    return {"messages", Verdict::kOk,
+            sent + "; a connection gets a lane while it is busy, if both ends have RDMA", ""};
+  }
+  return {"messages", Verdict::kWarning,
+          fmt::format("{}; {} fallen back to TCP, last because: {}", sent,
+                      counted(messages.fallen_back, "connection has", "connections have"),
+                      messages.trouble),
+          "objctl doctor --peer HOST:PORT   # or rdma_messages = off, if TCP is meant"};
+}
+
 }  // namespace
 
 std::vector<Finding> check_cluster(const MachineFacts& facts) {
@@ -97,6 +122,9 @@ std::vector<Finding> check_cluster(const MachineFacts& facts) {
     add_etcd_findings(cluster.etcd, findings);
   }
   if (!cluster.leader.empty()) add_direct_finding(cluster.direct, findings);
+  // Without a card there is nothing to say.
+  if (cluster.messages.is_known && !facts.rdma_ports.empty())
+    findings.push_back(messages_finding(cluster.messages));
   if (cluster.nodes_absent > 0) findings.push_back(absence_finding(cluster));
   if (cluster.lost_objects > 0) {
     findings.push_back(

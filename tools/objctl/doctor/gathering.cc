@@ -200,7 +200,13 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
                  .has_unused_queue_pairs = count(field(cluster, "direct", "granted_verbs")) > 0 &&
                                            count(field(cluster, "direct", "verbs_bytes")) == 0,
                  .trouble = text(field(cluster, "direct", "trouble")),
-                 .are_set_ups_failing = field(cluster, "direct", "set_ups_failing") == true}};
+                 .are_set_ups_failing = field(cluster, "direct", "set_ups_failing") == true},
+      .messages = {.is_known = field(cluster, "messages").is_object(),
+                   .why_off = text(field(cluster, "messages", "why_off")),
+                   .sent_by_rdma = count(field(field(cluster, "messages"), "sent", "verbs")),
+                   .sent_by_ucx = count(field(field(cluster, "messages"), "sent", "ucx")),
+                   .fallen_back = count(field(cluster, "messages", "fallen_back")),
+                   .trouble = text(field(cluster, "messages", "trouble"))}};
 }
 
 void gather_daemon(const Json& status, MachineFacts& facts) {

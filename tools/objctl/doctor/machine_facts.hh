@@ -82,6 +82,16 @@ struct DirectFact {
   bool are_set_ups_failing = false;
 };
 
+// Where the messages to nodes and directories travel.
+struct MessageFact {
+  bool is_known = false;  // objd has release 0.5 or later
+  std::string why_off{};
+  uint64_t sent_by_rdma = 0;
+  uint64_t sent_by_ucx = 0;
+  uint64_t fallen_back = 0;  // connections
+  std::string trouble{};
+};
+
 // What objd has heard of the whole cluster.
 struct ClusterFact {
   std::string leader;        // its address; empty: objd reaches none
@@ -98,6 +108,7 @@ struct ClusterFact {
   uint64_t withheld_objects = 0;  // on this node
   EtcdFact etcd{};
   DirectFact direct{};
+  MessageFact messages{};
 };
 
 // Nothing, in an optional, means: this could not be found out.

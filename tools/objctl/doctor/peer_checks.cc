@@ -124,6 +124,20 @@ Finding check_messages(const Json& report) {
           path};
 }
 
+// Messages use TCP without a lane, so its failure is only a warning.
+Finding check_message_lane(const Json& lane) {
+  const PathFigures path{"verbs", as_text(field(lane, "port")),
+                         as_count(field(lane, "latency_ns"))};
+  if (!path.latency_ns) {
+    return {"lane", Verdict::kWarning, "messages stay on TCP: " + as_text(field(lane, "failure")),
+            "objctl doctor   # on both nodes; compare their rdma_* settings", path};
+  }
+  return {"lane", Verdict::kOk,
+          fmt::format("messages by RDMA over {}: latency {} (round trip)", path.port,
+                      latency_text(*path.latency_ns)),
+          "", path};
+}
+
 Finding check_tcp_read(const Json& report) {
   const std::string address = as_text(field(report, "address"));
   const Json& stream_port = field(report, "stream_port");
@@ -222,6 +236,8 @@ std::vector<Finding> check_peer(const Json& report, const Json& status, const Js
   findings.push_back(check_tcp_read(report));
   // objd tests no other path to a node with its own id.
   if (field(report, "node") == field(status, "cluster", "node")) return findings;
+  if (const Json& lane = field(report, "message_lane"); lane.is_object())
+    findings.push_back(check_message_lane(lane));
   for (const Json& rail : field(report, "rails")) findings.push_back(check_rail(rail, report));
   findings.push_back(check_peer_transport(report, status));
   if (!nodes.is_null()) findings.push_back(check_membership(report, status, nodes));

@@ -219,6 +219,15 @@ std::string direct_line(const Json& direct) {
                      size_cell(field(direct, "verbs_bytes")));
 }
 
+std::string messages_line(const Json& messages) {
+  if (!messages.is_object() || !field(messages, "why_off").is_null()) return "";
+  const bool has_trouble = as_count(field(messages, "fallen_back")).value_or(0) > 0;
+  return fmt::format("          messages: {} by RDMA, {} over TCP{}\n",
+                     count_cell(field(messages, "sent", "verbs")),
+                     count_cell(field(messages, "sent", "ucx")),
+                     has_trouble ? "; last fallback: " + as_text(field(messages, "trouble")) : "");
+}
+
 std::string hints_line(const Json& hints) {
   const Json& right = field(hints, "right");
   const Json used = as_count(right).value_or(0) + as_count(field(hints, "wrong")).value_or(0);
@@ -261,8 +270,9 @@ std::string cluster_lines(const Json& status) {
       directory_text(cluster), leader_line(cluster), count_cell(field(cluster, "pulls")),
       count_cell(field(cluster, "wanted_objects")), size_cell(field(cluster, "in_flight_bytes")),
       count_cell(field(cluster, "reads_in_flight")),
-      direct_line(field(cluster, "direct")) + hints_line(field(cluster, "hints")) +
-          loss_lines(cluster) + replica_lines(cluster) + withheld_lines(cluster));
+      messages_line(field(cluster, "messages")) + direct_line(field(cluster, "direct")) +
+          hints_line(field(cluster, "hints")) + loss_lines(cluster) + replica_lines(cluster) +
+          withheld_lines(cluster));
 }
 
 std::string nodes_page(const Json& report) {

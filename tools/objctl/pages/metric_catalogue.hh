@@ -298,6 +298,19 @@ constexpr std::array<FieldMetric, 9> kDirectMetrics = {{
      "1 if a client has failed at that repeatedly in the last two minutes, else 0."},
 }};
 
+constexpr std::array<FieldMetric, 4> kMessageMetrics = {{
+    {"lanes", "objd_cluster_messages_lanes", "Queue pairs for messages."},
+    {"directory_lanes", "objd_cluster_messages_directory_lanes", "Those that lead to directories."},
+    {"in_use", "objd_cluster_messages_in_use", "Connections whose messages leave by RDMA."},
+    {"fallen_back", "objd_cluster_messages_fallen_back",
+     "Connections that use TCP after trouble in the last two minutes."},
+}};
+constexpr FieldMetric kSentMessagesMetric = {"sent", "objd_cluster_messages_sent_total",
+                                             "Messages to nodes and directories, by transport."};
+constexpr FieldMetric kMessageFallbacksMetric = {
+    "fallbacks", "objd_cluster_messages_fallbacks_total",
+    "Times that messages have left a lane or got none, by reason."};
+
 constexpr std::array<FieldMetric, 5> kHintMetrics = {{
     {"capacity", "objd_cluster_hints_capacity", "Location hints that this node can hold."},
     {"right", "objd_cluster_hints_right_total", "Hints whose node had the object."},

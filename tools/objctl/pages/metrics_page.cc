@@ -131,6 +131,17 @@ void add_traffic(Exposition& page, const Json& traffic, bool omits_holders) {
   }
 }
 
+void add_messages(Exposition& page, const Json& messages) {
+  if (!messages.is_object()) return;
+  add_fields(page, messages, kMessageMetrics);
+  for (const auto& [metric, label] : {std::pair(kSentMessagesMetric, "transport"),
+                                      std::pair(kMessageFallbacksMetric, "reason")}) {
+    page.begin(metric.name, metric.help);
+    for (const auto& each : field(messages, metric.key).items())
+      page.sample({{label, each.key()}}, each.value());
+  }
+}
+
 void add_cluster(Exposition& page, const Json& cluster, bool omits_holders) {
   if (!cluster.is_object()) return;
   add_one(page, "objd_cluster_info", "This node's number, and where others reach it.", 1,
@@ -152,6 +163,7 @@ void add_cluster(Exposition& page, const Json& cluster, bool omits_holders) {
   add_fields(page, field(cluster, "downgrades"), kDowngradeMetrics);
   add_fields(page, field(cluster, "payload"), kPayloadMetrics);
   add_fields(page, field(cluster, "direct"), kDirectMetrics);
+  add_messages(page, field(cluster, "messages"));
   add_fields(page, field(cluster, "hints"), kHintMetrics);
   add_fields(page, field(cluster, "same_host"), kSameHostMetrics);
   add_traffic(page, field(cluster, "traffic"), omits_holders);
