@@ -155,8 +155,8 @@ class DirectConnections {
   // Of each connection; 0: its place is free. Apart, so that a search reads no line that the calls
   // of other threads write.
   std::array<std::atomic<uint32_t>, kCountMax> nodes_{};
-  std::array<Connection, kCountMax> connections_;
   std::array<Demand, 251> demands_;
+  std::array<Connection, kCountMax> connections_;
 };
 
 }  // namespace obj::client

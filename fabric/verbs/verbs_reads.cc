@@ -36,6 +36,8 @@ std::optional<std::string> shortage(const verbs::SharedTable& table,
 // leave as much again for queue pairs and the clients' buffers.
 void fit_into_locked_memory(std::vector<verbs::ChosenPort>& ports, const verbs::SharedTable& table,
                             const VerbsReadsOptions& options) {
+  // If the arena exceeds the limit, either no port opens, or the driver does not enforce it.
+  if (verbs::locked_memory_shortage(verbs::LockedMemory::read(), table.arena().size(), 1)) return;
   std::string why;
   for (size_t i = ports.size(); i-- > 0;) {
     if (!ports[i].is_further) continue;

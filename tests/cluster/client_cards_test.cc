@@ -43,6 +43,9 @@ int cards_of(RangeSet& set) {
          (bytes(2) > before[2] ? 4 : 0);
 }
 
+// With several rails, objd reads a large object itself.
+Flags one_rail() { return {"--rdma-device", "mock0"}; }
+
 // Node 0 reads, and the others hold.
 struct Site {
   explicit Site(uint32_t holders = 1, const Flags& flags = {})
@@ -104,7 +107,7 @@ TEST(ClientCards, wait_for_all_holders_together) {
 }
 
 TEST(ClientCards, keep_a_window_of_a_large_read_in_flight) {
-  Site site;
+  Site site(1, one_rail());
   site.set.add(site.nodes[1], "x", 32 * kMiB);
   EXPECT_LE(waits_of(site.set), 16);
 }
@@ -217,7 +220,7 @@ TEST(ClientSockets, finish_a_replaced_put_themselves_or_through_objd) {
 // The read lasts longer than one lease and the time for which a replaced copy is kept.
 TEST(ClientCards, finish_a_long_read_however_often_it_is_replaced) {
   for (const size_t parts : {1U, 2048U}) {
-    Site site;
+    Site site(1, one_rail());
     site.set.add(site.nodes[1], "x", 16 * kMiB, parts);
     ASSERT_TRUE(site.set.becomes_direct());
     mock_cards_set(0, "us_per_mib", 350'000);
@@ -237,7 +240,7 @@ TEST(ClientCards, finish_a_long_read_however_often_it_is_replaced) {
 }
 
 TEST(ClientCards, hand_a_replaced_put_to_objd_when_they_give_up) {
-  Site site;
+  Site site(1, one_rail());
   site.set.add(site.nodes[1], "x", 16 * kMiB);
   ASSERT_TRUE(site.set.becomes_direct());
   mock_cards_set(::getpid(), "us_per_mib", 100'000);

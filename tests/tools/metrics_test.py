@@ -86,6 +86,9 @@ def metric_of(path, labels):
         return f"objd_ledger_{ledger[2]}", frozenset({("account", ledger[1])})
     if reads := re.fullmatch(r"reads\.(\w+)\.(\w+)", path):
         return f"objd_{reads[1]}", frozenset({("place", reads[2])})
+    if messages := re.fullmatch(r"cluster\.messages\.(sent|fallbacks)\.(\w+)", path):
+        label = "transport" if messages[1] == "sent" else "reason"
+        return f"objd_cluster_messages_{messages[1]}", frozenset({(label, messages[2])})
     name = OTHER_NAMES.get(path, path.removeprefix("counters.").replace(".", "_"))
     name = name.replace("leader_figures", "directory")
     return "objd_" + re.sub(r"_s$", "_seconds", name), labels
