@@ -247,7 +247,7 @@ TEST(Frame, headers_are_checked) {
   EXPECT_FALSE(decode({0, 0, 0, 0, 7, 0, 0}));
   EXPECT_FALSE(decode({0, 0, 0, 0, 7, 0, 0, 0, 0}));
   EXPECT_FALSE(decode({0, 0, 0, 0, 0, 0, 0, 0}));
-  EXPECT_FALSE(decode({0, 0, 0, 0, 9, 0, 0, 0}));
+  EXPECT_FALSE(decode({0, 0, 0, 0, 10, 0, 0, 0}));
   EXPECT_FALSE(decode({0, 0, 0, 0, 7, 0, 0, 1}));
 }
 
