@@ -102,7 +102,10 @@ DirectConnections::Loan DirectConnections::borrow(uint32_t node, direct::CallClo
 direct::Channel::State DirectConnections::set_up_queue_pair(Connection& connection,
                                                             direct::CallClock& clock) {
   using enum direct::Channel::State;
-  if (!clock.may_prepare()) return kBusy;
+  if (!clock.may_prepare()) {
+    if (clock.preparing_ns == 0) put_off_node_ = node_of(connection).load();
+    return kBusy;
+  }
   const uint64_t began_ns = monotonic_ns();
   const session::DirectGrant& grant = connection.grant;
   if (direct::Cards* const found = connection.channel == nullptr ? cards() : nullptr) {
@@ -168,6 +171,11 @@ void DirectConnections::forget_buffer(const void* buffer) {
 }
 
 void DirectConnections::on_read_by_daemon(uint32_t node, bool is_heavy, uint64_t now_ns) {
+  // A client whose calls all have short timeouts would otherwise never get a queue pair.
+  if (put_off_node_.load(std::memory_order_relaxed) == node && put_off_node_.exchange(0) == node) {
+    direct::CallClock clock{now_ns, kForeverNs};
+    if (Loan loan = borrow(node, clock)) loan.keep();
+  }
   Demand& demand = demand_of(node);
   const uint64_t read_ns = demand.read_ns.exchange(now_ns, std::memory_order_relaxed);
   if (!is_heavy && (read_ns == 0 || now_ns > read_ns + kPauseNs)) return;

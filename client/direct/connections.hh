@@ -83,7 +83,8 @@ class DirectConnections {
   // The set-up of a queue pair goes on only while the clock allows it.
   Loan borrow(uint32_t node, direct::CallClock& clock);
   // objd has just read from that node. At the second such call within a second, or if `is_heavy`,
-  // this asks for a connection, and does not wait for it.
+  // this asks for a connection, and does not wait for it. It also takes the step of a set-up for
+  // which the call's timeout was too short.
   void on_read_by_daemon(uint32_t node, bool is_heavy, uint64_t now_ns);
 
   // Closes the idle connections that are revoked or have lost their device, so that the device can
@@ -150,6 +151,7 @@ class DirectConnections {
   bool has_looked_for_cards_ = false;     // guarded by mutex_
   std::unique_ptr<direct::Cards> cards_;  // likewise, and then constant
   std::atomic<uint32_t> count_ = 0;
+  std::atomic<uint32_t> put_off_node_ = 0;  // the last whose set-up a call's timeout has prevented
   std::atomic<bool> was_granted_tcp_ = false;
   std::atomic<uint64_t> sweep_ns_ = kForeverNs;  // until a card has been opened
   // Of each connection; 0: its place is free. Apart, so that a search reads no line that the calls

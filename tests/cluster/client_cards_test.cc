@@ -160,8 +160,9 @@ TEST(ClientCards, count_every_object_of_a_call_as_used) {
   }
 }
 
+// The client and then objd read the slow holder over one queue pair, which brings 24 MiB in 6 s.
 TEST(ClientCards, keep_what_has_arrived_and_leave_objd_time_beside_a_slow_holder) {
-  Site site(2);
+  Site site(2, {"--rdma-device", "mock0", "--rdma-lanes", "1"});
   site.set.add(site.nodes.add({"--direct-reads", "off"}), "by objd", kPage);
   for (int i = 0; i < 32; i++) site.set.add(site.nodes[1], std::to_string(i), kMiB);
   site.set.add(site.nodes[2], "direct", kPage);
@@ -316,6 +317,18 @@ TEST(ClientCards, make_one_slow_queue_pair_in_a_call) {
       60'000));
   mock_cards_set(::getpid(), "pair_us", 0);
   EXPECT_EQ(most, 1);
+}
+
+TEST(ClientCards, get_a_queue_pair_although_all_their_timeouts_are_short) {
+  Site site;
+  site.set.add(site.nodes[1], "x", kPage);
+  const int64_t before = count("reads");
+  EXPECT_TRUE(wait_until(
+      [&] {
+        site.set.read(20);
+        return count("reads") > before;
+      },
+      60'000));
 }
 
 TEST(ClientCards, that_cannot_connect_pause_ever_longer_and_tell_objd) {
