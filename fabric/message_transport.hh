@@ -51,6 +51,9 @@ class MessageTransport {
 
   // Hangs up; on_peer_down() follows with kCancelled. A peer that is down already: no effect.
   virtual void hang_up(PeerId peer) = 0;
+
+  // Whether a message to that peer would leave by RDMA now.
+  virtual bool sends_by_rdma(PeerId) const { return false; }
 };
 
 }  // namespace obj

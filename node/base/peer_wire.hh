@@ -48,9 +48,10 @@ struct HolderQuery {
   directory::NodeId reader = directory::kNoNode;
   std::vector<ObjectId> ids{};
   bool wants_bytes = false;
-  bool is_for_ranges = false;  // the reader makes no copy, and reports its uses
+  bool is_for_ranges = false;        // the reader makes no copy, and reports its uses
+  bool wants_bytes_by_rdma = false;  // only if the answer travels on a message lane
   static auto fields(auto& m) {
-    return std::tie(m.tag, m.reader, m.ids, m.wants_bytes, m.is_for_ranges);
+    return std::tie(m.tag, m.reader, m.ids, m.wants_bytes, m.is_for_ranges, m.wants_bytes_by_rdma);
   }
   bool is_valid() const { return ids.size() <= kQueryIdsMax; }
 };
@@ -87,9 +88,11 @@ struct HolderAnswer {
   Version clock = 0;
   std::vector<Entry> entries{};
   bool has_counted = false;  // its only entry as a use
+  bool is_by_rdma = false;   // its bytes stand for one-sided reads, whose uses the reader reports
 
   static auto fields(auto& m) {
-    return std::tie(m.tag, m.holder.node, m.holder.incarnation, m.clock, m.entries, m.has_counted);
+    return std::tie(m.tag, m.holder.node, m.holder.incarnation, m.clock, m.entries, m.has_counted,
+                    m.is_by_rdma);
   }
 };
 

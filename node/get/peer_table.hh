@@ -124,10 +124,12 @@ class PeerTable final : public ReadCompletions {
   // The reader tells how its reads and checks of a node have ended. A check has no bytes.
   void on_delivered(SourceNode node, ReadVia via, uint64_t size_bytes);
   void on_failed(SourceNode node, const Error& error, uint64_t now_ns);
-  // Whether all bytes from that node have come in messages, and some have.
-  bool sends_in_messages(uint32_t node) const {
-    const auto has = [&](ReadVia via) { return received_bytes_.by_holder(via).contains(node); };
-    return has(ReadVia::kUcx) && !has(ReadVia::kVerbs) && !has(ReadVia::kSharedMemory);
+  // The fastest way by which bytes from that node have come.
+  std::optional<ReadVia> best_via(uint32_t node) const {
+    for (const ReadVia via : {ReadVia::kSharedMemory, ReadVia::kVerbs, ReadVia::kUcx}) {
+      if (received_bytes_.by_holder(via).contains(node)) return via;
+    }
+    return std::nullopt;
   }
   // Only small deliveries from other hosts count.
   uint32_t guess() const { return guess_.node(); }

@@ -557,12 +557,12 @@ void PullDriver::handle(const pull_action::PostRead& action) {
 }
 
 [[gnu::noinline]] bool PullDriver::take_offer(const ReadOrder& order) {
-  for (const auto& [copy, bytes] : offers_) {
+  for (const auto& [copy, bytes, via] : offers_) {
     const bool is_same = copy.id == order.copy.id && copy.node == order.copy.node &&
                          copy.slot == order.copy.slot && copy.generation == order.copy.generation;
     if (!is_same || order.is_part || bytes.size() != order.size_bytes) continue;
     std::memcpy(order.destination, bytes.data(), bytes.size());
-    on_read_arrived(order.cookie, ReadProof::kSameGeneration, ReadVia::kUcx);
+    on_read_arrived(order.cookie, ReadProof::kSameGeneration, via);
     return true;
   }
   return false;

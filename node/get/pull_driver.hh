@@ -15,6 +15,7 @@
 #include <span>
 #include <string>
 #include <unordered_set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -79,8 +80,8 @@ class PullDriver : public directory::LocationListener,
   void locate(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
   // A holder has sent all bytes of a copy with its location. They replace a read of that copy if
   // its pull gets room at once, and are dropped otherwise.
-  void offer(const RemoteCopy& copy, std::string bytes) {
-    offers_.emplace_back(copy, std::move(bytes));
+  void offer(const RemoteCopy& copy, std::string bytes, ReadVia via) {
+    offers_.emplace_back(copy, std::move(bytes), via);
     wake();
   }
   // A delete has come, and may have found no copy yet. Only a real read would notice it.
@@ -212,9 +213,10 @@ class PullDriver : public directory::LocationListener,
   uint64_t timeline_count_ = 0;
   std::vector<Result<SlotSighting>> details_;
   std::vector<Completion> completions_;  // told to the manager at the next work()
-  std::vector<std::pair<RemoteCopy, std::string>> offers_;  // until the end of that work()
-  ObjectRecord record_;                                     // scratch
-  std::vector<PullAction> actions_;                         // scratch
+  std::vector<std::tuple<RemoteCopy, std::string, ReadVia>>
+      offers_;                       // until the end of that work()
+  ObjectRecord record_;              // scratch
+  std::vector<PullAction> actions_;  // scratch
 };
 
 }  // namespace obj

@@ -33,6 +33,7 @@ class HolderLinks {
 
   void send(uint32_t node, const peer_wire::Message& question);
   void reply(PeerId peer, const peer_wire::Message& answer);
+  [[nodiscard]] bool replies_by_rdma(PeerId peer) const { return transport_.sends_by_rdma(peer); }
   // Hangs up unless an answer in the name of that node may come from this peer.
   bool check_sender(PeerId peer, uint32_t node);
   void on_peer_down(PeerId peer);

@@ -158,14 +158,16 @@ void HolderQueries::subscribe_all() {
 
 void HolderQueries::send_queries() {
   for (const auto& [node, ids] : std::exchange(unsent_, {})) {
-    const bool wants_bytes =
-        cluster_.direct_rules.is_allowed() && cluster_.driver.peers().sends_in_messages(node);
+    const std::optional<ReadVia> via =
+        cluster_.direct_rules.is_allowed() ? cluster_.driver.peers().best_via(node) : std::nullopt;
     for (std::span rest(ids); !rest.empty();) {
       const auto some = rest.first(std::min(rest.size(), peer_wire::kQueryIdsMax));
       rest = rest.subspan(some.size());
-      links_.send(node,
-                  peer_wire::HolderQuery{
-                      last_number_, parts_.self.node, {some.begin(), some.end()}, wants_bytes});
+      links_.send(node, peer_wire::HolderQuery{.tag = last_number_,
+                                               .reader = parts_.self.node,
+                                               .ids = {some.begin(), some.end()},
+                                               .wants_bytes = via == ReadVia::kUcx,
+                                               .wants_bytes_by_rdma = via == ReadVia::kVerbs});
     }
   }
 }
@@ -198,7 +200,9 @@ void HolderQueries::on_lost(const HolderLinks::Nodes& nodes) {
 
 void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
   peer_wire::HolderAnswer answer{query.tag, parts_.self, parts_.store.clock().now()};
-  const bool may_carry = query.wants_bytes && query.ids.size() <= peer_wire::kCarryingIdsMax;
+  answer.is_by_rdma = query.wants_bytes_by_rdma && links_.replies_by_rdma(peer);
+  const bool may_carry =
+      (query.wants_bytes || answer.is_by_rdma) && query.ids.size() <= peer_wire::kCarryingIdsMax;
   size_t room_bytes = may_carry ? peer_wire::kCarriedBytesMax : 0;
   // The leader may not know what this node has pulled, and may not have called it absent yet.
   const bool has_unknown_pulls = directory_.connected() && !cluster_.membership.is_admitted();
@@ -215,7 +219,9 @@ void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
     add_bytes(entry, room_bytes);
     // A use notice would cost a single get by RDMA as many packets as its query.
     answer.has_counted = query.ids.size() == 1 && !query.is_for_ranges;
-    if (answer.has_counted || !entry.bytes.empty()) {
+    const bool is_sent_by_ucx = !entry.bytes.empty() && !answer.is_by_rdma;
+    if (is_sent_by_ucx) cluster_.held.on_sent(entry.bytes.size());
+    if (answer.has_counted || is_sent_by_ucx) {
       cluster_.held.on_used(held->copy.slot, held->copy.generation);
     }
   }
@@ -228,7 +234,6 @@ void HolderQueries::add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& roo
   if (size_bytes == 0 || size_bytes > room_bytes || copy.offset >= parts_.arena.size()) return;
   room_bytes -= size_bytes;
   entry.bytes.assign(reinterpret_cast<const char*>(&parts_.arena[copy.offset]), size_bytes);
-  cluster_.held.on_sent(size_bytes);
 }
 
 void HolderQueries::take(PeerId peer, const peer_wire::HolderAnswer& answer) {
@@ -282,7 +287,7 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
     const directory::Copy& copy = entry.held->copy;
     cluster_.driver.offer(
         {.node = answer.holder, .id = id, .slot = copy.slot, .generation = copy.generation},
-        entry.bytes);
+        entry.bytes, answer.is_by_rdma ? ReadVia::kVerbs : ReadVia::kUcx);
   }
   events_.on_held(id, {entry.held->shape, 1, {{answer.holder, entry.held->copy}}});
 }

@@ -37,18 +37,18 @@ TEST(PeerWire, golden_bytes_of_each_message) {
                 "041500010011000100000000000000000000000000000001");
   expect_golden(Pushed{7, true}, "010900070000000000000001");
   expect_golden(HolderQuery{7, 3, {id_number(1)}, true},
-                "0220000700000000000000030000000100010000000000000000000000000000"
-                "000100");
+                "0221000700000000000000030000000100010000000000000000000000000000"
+                "00010000");
   expect_golden(AheadQuery{id_number(1)}, "05100001000000000000000000000000000000");
   expect_golden(AheadAnswer{2, std::string(16, 'a')},
                 "06160002000000100061616161616161616161616161616161");
   expect_golden(
       HolderAnswer{
           7, {2, 20}, 99, {{id_number(1), sealed_copy(), true, "a"}, {id_number(2)}}, true},
-      "037d000700000000000000020000001400000000000000630000000000000002"
+      "037e000700000000000000020000001400000000000000630000000000000002"
       "00460001000000000000000000000000000000012f0000100000000000000800"
       "0000050000006200000000000000000040000000000000000300000000000000"
-      "0600000001010100611400020000000000000000000000000000000000000001");
+      "060000000101010061140002000000000000000000000000000000000000000100");
 }
 
 TEST(PeerWire, release_0_2_wants_no_bytes_and_shows_no_put) {
@@ -58,14 +58,14 @@ TEST(PeerWire, release_0_2_wants_no_bytes_and_shows_no_put) {
   const auto query = std::get<HolderQuery>(
       decoded("021e00070000000000000003000000010001000000000000000000000000000000"));
   EXPECT_EQ(query.ids, std::vector{id_number(1)});
-  EXPECT_FALSE(query.wants_bytes || query.is_for_ranges);
+  EXPECT_FALSE(query.wants_bytes || query.is_for_ranges || query.wants_bytes_by_rdma);
   const auto answer = std::get<HolderAnswer>(
       decoded("0375000700000000000000020000001400000000000000630000000000000002"
               "00420001000000000000000000000000000000012f0000100000000000000800"
               "0000050000006200000000000000000040000000000000000300000000000000"
               "060000000111000200000000000000000000000000000000"));
   EXPECT_EQ(answer.entries.at(0).held->copy.slot, 6U);
-  EXPECT_FALSE(answer.entries.at(0).is_shown);
+  EXPECT_FALSE(answer.entries.at(0).is_shown || answer.is_by_rdma);
 }
 
 TEST(PeerWire, the_answer_to_the_longest_query_fits_into_a_message) {
