@@ -601,9 +601,10 @@ add new ones.
 	(daemons on this machine whose memory this one reads), readers (those that read its memory) and
 	read_bytes.
 
-*cluster.messages*: sent, why_off, lanes, directory_lanes, in_use, fallen_back, fallbacks, trouble
+*cluster.messages*: sent, why_off, ucx_may_use_rdma, lanes, directory_lanes, in_use, fallen_back, fallbacks, trouble
 	The messages to other nodes and to directories. sent counts them as verbs and as ucx. why_off says why
-	this node sends none by RDMA, or is null. lanes is the number of queue pairs for messages, of which
+	this node sends none by RDMA, or is null. ucx_may_use_rdma says that ucx_transports names such a transport.
+	lanes is the number of queue pairs for messages, of which
 	directory_lanes lead to directories. in_use counts the connections whose messages leave by RDMA now, and
 	fallen_back those that use TCP after trouble in the last two minutes. fallbacks counts that trouble since
 	start, as error, stall, probe, set_up, no_port, limit and restart. trouble describes the last, or is null.
@@ -621,7 +622,7 @@ add new ones.
 	count in pulled_bytes and traffic. granted and refused count their requests for a connection, and
 	granted_verbs those for RDMA. served_connections is the number that other nodes and their clients have
 	to this one. trouble is the reason why clients get none, or why the last one was refused, or null.
-	failed_set_ups counts the queue pairs that clients could not connect. set_ups_failing says that a client has
+	failed_set_ups counts the requests that follow a queue pair that did not connect. set_ups_failing says that a client has
 	failed at that repeatedly in the last two minutes.
 
 *cluster.payload*: core_bytes, worker_bytes

@@ -36,7 +36,8 @@ struct NewQueue {
   uint8_t choice = 0;
 };
 
-// What a channel needs of the world. Only deliver() may call the channel, and only send() or end().
+// What a channel needs of the world. Only deliver() and on_echo() may call back into the channel,
+// and only its send(), ping() and end().
 class ChannelHost {
  public:
   virtual ~ChannelHost() = default;

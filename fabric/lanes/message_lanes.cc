@@ -79,7 +79,8 @@ class MessageLanes::Peer final : public lanes::ChannelHost {
   void on_echo() override {
     if (!is_test() || test_->pings == 0) return;
     test_->best_ns = std::min(test_->best_ns, std::max<uint64_t>(now_ns() - test_->sent_ns, 1));
-    test_->pings < kPings&& channel.is_on_lane() ? ping() : end_test("");
+    if (test_->pings == kPings || !channel.is_on_lane()) return end_test("");
+    ping();
   }
   std::expected<lanes::NewQueue, Trouble> make_queue(uint32_t attempt) override {
     if (auto why = lanes_.why_no_further_lane()) return std::unexpected(std::move(*why));
@@ -177,6 +178,10 @@ class MessageLanes::ServiceLanes final : public MessageTransport, public Message
     if (Peer* const peer = lanes_.find(id)) peer->channel.end();
     tcp_.hang_up(id);
   }
+  [[nodiscard]] bool sends_by_rdma(PeerId id) const override {
+    const Peer* const peer = lanes_.find(id);
+    return peer != nullptr && peer->channel.is_on_lane();
+  }
 
   void on_peer_up(PeerId id, bool is_ours) override {
     Peer& peer = is_ours ? *lanes_.peers_.at(id) : lanes_.add_peer(id, service_, false);
@@ -214,6 +219,7 @@ class MessageLanes::ServiceLanes final : public MessageTransport, public Message
 MessageLanes::MessageLanes(UcxFabric& fabric, const LaneOptions& options, TimerQueue& timers,
                            Workers& workers)
     : fabric_(fabric), options_(options), timers_(timers) {
+  past_.ucx_may_use_rdma = fabric.may_use_rdma();
   past_.why_off = why_no_lanes(fabric, options);
   if (!past_.why_off.empty()) return;
   auto ports =
@@ -297,7 +303,8 @@ void MessageLanes::pause() {
   for (const PeerId id : std::set(with_lane_)) peers_.at(id)->channel.drop({Reason::kRestart, ""});
 }
 
-// The outcomes come first: a peer sends as soon as it hears that this end is ready.
+// Finished jobs of set-ups come before completions, so that a connected lane takes the peer's first
+// SEND.
 uint32_t MessageLanes::progress(uint32_t events_max) {
   uint32_t handled = 0;
   std::erase_if(setting_up_, [&](PeerId id) {

@@ -110,6 +110,15 @@ Variables default_variables(const HostFacts& host, bool is_tcp_alone) {
 
 bool SettingsPlan::is_tcp_alone() const { return names_tcp_alone(transports); }
 
+bool SettingsPlan::may_use_rdma() const {
+  return transports.starts_with('^') ||
+         std::ranges::any_of(split_list(transports), [](std::string_view name) {
+           if (name.starts_with('\\')) name.remove_prefix(1);
+           return name == "all" || name == "ib" || name.starts_with("rc") ||
+                  name.starts_with("dc") || name.starts_with("ud");
+         });
+}
+
 SettingsPlan plan_settings(const TransportChoice& choice, const HostFacts& host,
                            const Variables& inherited) {
   SettingsPlan plan;

@@ -36,6 +36,7 @@ struct SettingsPlan {
   Variables ignored;   // the reason for each inherited variable that must not take effect
 
   bool is_tcp_alone() const;
+  [[nodiscard]] bool may_use_rdma() const;
 };
 
 // "Settings" in docs/internals/ucx.md has the rules and their reasons.

@@ -117,6 +117,7 @@ Result<void> UcxFabric::start() {
   const ucx::SettingsPlan plan =
       ucx::prepare_settings(options_.transport, where, routes.further_interfaces());
   is_tcp_alone_ = plan.is_tcp_alone();
+  may_use_rdma_ = plan.may_use_rdma();
   options_.peers_max = peers_that_fit(options_.peers_max);
   gate_ = std::make_unique<ucx::Gate>(ucx::Gate::Terms{options_.secret, options_.ports, routes,
                                                        options_.connect_timeout_ms / 3 * 2,

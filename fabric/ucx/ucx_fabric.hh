@@ -75,6 +75,7 @@ class UcxFabric final : public EventSource {
   // That of the options, or what the limit of open files allows.
   uint32_t peers_max() const { return options_.peers_max; }
   bool is_tcp_alone() const { return is_tcp_alone_; }
+  [[nodiscard]] bool may_use_rdma() const { return may_use_rdma_; }
   // Where the peer was dialled. REQUIRES: we dialled it, and it is not down.
   const ucx::SocketAddress& dialled_address(PeerId peer) const;
   // Who the peer proved to be. Nothing: not up.
@@ -231,6 +232,7 @@ class UcxFabric final : public EventSource {
   PeerId awaited_ = 0;        // to whom the last message went
   uint32_t eager_polls_ = 0;  // how many more may find nothing before the worker is armed
   bool is_tcp_alone_ = true;
+  bool may_use_rdma_ = false;
 };
 
 }  // namespace obj

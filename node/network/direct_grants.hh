@@ -46,7 +46,7 @@ class DirectGrants {
   [[nodiscard]] uint64_t granted() const { return granted_; }
   [[nodiscard]] uint64_t granted_verbs() const { return granted_verbs_; }  // of those
   [[nodiscard]] uint64_t refused() const { return refused_; }
-  // Queue pairs that clients could not connect, and whether one has said so in the last minutes.
+  // Requests of clients whose last queue pair did not connect, and whether that has gone on lately.
   [[nodiscard]] uint64_t failed_set_ups() const { return failed_set_ups_; }
   [[nodiscard]] bool are_set_ups_failing(uint64_t now_ns) const {
     return now_ns < failing_until_ns_;

@@ -20,6 +20,15 @@ bool is_ignored(const std::string& name, const std::string& value,
   return ucx::plan_settings({}, facts, {{name, value}}).ignored.contains(name);
 }
 
+TEST(SettingsPlan, tells_transports_that_use_a_card_from_others) {
+  for (const char* const names : {"rc", "shm,dc_x", "ud_verbs", "all", "^shm"}) {
+    EXPECT_TRUE(ucx::plan_settings({.transports = names}, host(), {}).may_use_rdma()) << names;
+  }
+  for (const char* const names : {"", "shm", "tcp,self,cma"}) {
+    EXPECT_FALSE(ucx::plan_settings({.transports = names}, host(), {}).may_use_rdma()) << names;
+  }
+}
+
 TEST(SettingsPlan, keeps_each_connection_on_its_own_interface_by_default) {
   const auto plan = ucx::plan_settings({}, host(), {});
   EXPECT_EQ(plan.transports, "tcp");
