@@ -39,9 +39,10 @@ std::expected<std::unique_ptr<LanePorts>, std::string> LanePorts::open(
   verbs::AdapterOptions options = verbs::adapter_options(settings);
   options.completions_max = kCompletionsMax;
   options.mtu_bytes_max = std::min(options.mtu_bytes_max, kMtuBytesMax);
-  const auto open_port = [ports = *chosen, options, &workers](
-                             uint8_t rail, verbs::AdapterEvents& its) -> verbs::OpenedAdapter {
-    const auto port = verbs::choose_again(verbs::list_devices(), ports[rail]);
+  const auto open_port = [ports = verbs::PortFinder(*chosen), options, &workers](
+                             uint8_t rail,
+                             verbs::AdapterEvents& its) mutable -> verbs::OpenedAdapter {
+    const auto port = ports.find(rail);
     if (!port) return std::unexpected(port.error());
     return verbs::IbvAdapter::open(*port, {}, options, its, workers);
   };

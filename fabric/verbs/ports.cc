@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "fabric/verbs/device/device_list.hh"
 
 namespace obj::verbs {
 
@@ -24,6 +25,11 @@ Rails rails_of(std::span<const ChosenPort> ports) {
                      .is_further = port.is_further});
   }
   return rails;
+}
+
+std::expected<ChosenPort, std::string> PortFinder::find(uint8_t rail) {
+  if (std::exchange(was_tried_[rail], 1) == 0 && ports_[rail].obstacle.empty()) return ports_[rail];
+  return choose_again(list_devices(), ports_[rail]);
 }
 
 Ports::Ports(Rails rails, Open open, Events events, Workers& workers, uint64_t seed,

@@ -3,10 +3,12 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/loop/reactor.hh"
@@ -19,6 +21,21 @@ namespace obj::verbs {
 
 // With no adapters yet.
 Rails rails_of(std::span<const ChosenPort> ports);
+
+// Finds the chosen port of a rail for each attempt to open it. Only a later attempt lists the
+// devices again, because that opens every card of the host.
+//
+// Threads: any, but one at a time for each rail.
+class PortFinder {
+ public:
+  explicit PortFinder(std::vector<ChosenPort> ports)
+      : ports_(std::move(ports)), was_tried_(ports_.size()) {}
+  std::expected<ChosenPort, std::string> find(uint8_t rail);
+
+ private:
+  std::vector<ChosenPort> ports_;
+  std::vector<uint8_t> was_tried_;
+};
 
 // Each port opens in a blocking job of its own, so all cards register their memory side by side.
 //

@@ -103,10 +103,11 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
   const std::string too_little = shortage(table, options, usable).value_or("");
   // Only records need the window, so it gives way to the arena.
   const std::span<std::byte> window = too_little.empty() ? table.window() : std::span<std::byte>();
-  const auto open = [&table, &workers, too_little, window, ports = *ports,
-                     adapter = options.adapter](uint8_t rail, std::span<std::byte> scratch,
-                                                AdapterEvents& events) -> verbs::OpenedAdapter {
-    const auto port = verbs::choose_again(verbs::list_devices(), ports[rail]);
+  const auto open = [&table, &workers, too_little, window, ports = verbs::PortFinder(*ports),
+                     adapter = options.adapter](
+                        uint8_t rail, std::span<std::byte> scratch,
+                        AdapterEvents& events) mutable -> verbs::OpenedAdapter {
+    const auto port = ports.find(rail);
     if (!port) return std::unexpected(port.error());
     return verbs::IbvAdapter::open(
         *port, {table.arena(), table.table(), scratch, too_little, table.marks(), window}, adapter,
