@@ -63,6 +63,11 @@ directory:
   replicas: 1  # up to 7; more than one need etcd
   memory: 1Gi  # about 250 bytes and the name for each named object of the cluster
   cpu: 1
+  # As those of the nodes. Without a card, the messages to a directory use TCP.
+  rdma:
+    resources: {}
+    resourceClaims: []
+  podAnnotations: {}
   etcd:
     urls: []
     tlsSecret: ""  # a Secret with ca.crt, tls.crt and tls.key, for https

@@ -176,13 +176,16 @@ class Values(unittest.TestCase):
     def test_annotations_and_claims_attach_cards(self):
         networks = {"k8s.v1.cni.cncf.io/networks": '[{"name": "roce"}]'}
         claims = [{"name": "cards", "resourceClaimTemplateName": "rdma"}]
-        pod = self.rendered(node={"podAnnotations": networks, "rdma": {"resourceClaims": claims}})[
-            "DaemonSet"]["spec"]["template"]
-        self.assertLess(networks.items(), pod["metadata"]["annotations"].items())
-        self.assertEqual(pod["spec"]["resourceClaims"], claims)
-        objd = pod["spec"]["containers"][0]
-        self.assertEqual(objd["resources"]["claims"], [{"name": "cards"}])
-        self.assertIn("IPC_LOCK", objd["securityContext"]["capabilities"]["add"])
+        values = {"podAnnotations": networks,
+                  "rdma": {"resourceClaims": claims, "resources": {"rdma/hca": 1}}}
+        for owner, kind in ("node", "DaemonSet"), ("directory", "StatefulSet"):
+            pod = self.rendered(**{owner: values})[kind]["spec"]["template"]
+            self.assertLessEqual(networks.items(), pod["metadata"]["annotations"].items())
+            self.assertEqual(pod["spec"]["resourceClaims"], claims)
+            daemon = pod["spec"]["containers"][0]
+            self.assertEqual(daemon["resources"]["claims"], [{"name": "cards"}])
+            self.assertEqual(daemon["resources"]["limits"]["rdma/hca"], 1)
+            self.assertIn("IPC_LOCK", daemon["securityContext"]["capabilities"]["add"])
         self.assertNotIn("resourceClaims", self.node_spec())
 
     def test_huge_pages_are_a_limit_beside_the_others(self):

@@ -31,6 +31,9 @@ imagePullSecrets:
   - name: {{ quote . }}
   {{- end }}
 {{- end }}
+{{- with dig "rdma" "resourceClaims" list $own }}
+resourceClaims: {{ toJson . }}
+{{- end }}
 nodeSelector: {{ toJson $own.nodeSelector }}
 tolerations: {{ toJson $own.tolerations }}
 priorityClassName: {{ quote $own.priorityClassName }}
@@ -61,6 +64,16 @@ command: [objd-setpriv, "--inh-caps={{ $raised }}", "--ambient-caps={{ $raised }
 {{- else }}
 command: [{{ first . }}]
 {{- end }}
+{{- end -}}
+
+{{/* The part of a container's resources that uses its pod's claims. It takes the pod's values. */}}
+{{- define "objd.claims" -}}
+{{- with dig "rdma" "resourceClaims" list . -}}
+claims:
+  {{- range . }}
+  - name: {{ quote .name }}
+  {{- end }}
+{{- end -}}
 {{- end -}}
 
 {{- define "objd.volumes" -}}

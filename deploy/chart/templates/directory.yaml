@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 {{- $directory := .Values.directory }}
+{{- /* The values that an upgrade reuses from an earlier chart lack `rdma`. */}}
+{{- $cards := dig "rdma" "resources" dict $directory }}
 {{- $name := printf "%s-directory" (include "objd.name" .) }}
 # It is headless, because UCX does not work through the address translation of a cluster IP.
 apiVersion: v1
@@ -33,6 +35,9 @@ spec:
     metadata:
       labels: {{- include "objd.labels" . | nindent 8 }}
         app.kubernetes.io/component: directory
+      {{- with $directory.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       {{- include "objd.pod" (list . $directory) | nindent 6 }}
       # A stopping leader serves the nodes that stop with it for up to 20 s.
@@ -49,12 +54,17 @@ spec:
       containers:
         - name: objdir
           {{- include "objd.image" . | nindent 10 }}
+          {{- if or $cards (dig "rdma" "resourceClaims" list $directory) }}
+          {{- include "objd.daemon" (list "objdir" "IPC_LOCK") | nindent 10 }}
+          {{- else }}
           {{- include "objd.daemon" (list "objdir") | nindent 10 }}
+          {{- end }}
           {{- include "objd.args" (list . "$(POD_IP):7462") | nindent 10 }}
           ports: [{name: objdir, containerPort: 7462}]
           resources:
             requests: {cpu: {{ quote $directory.cpu }}, memory: {{ $directory.memory }}}
-            limits: {memory: {{ $directory.memory }}}
+            limits: {{ merge (dict "memory" $directory.memory) $cards | toJson }}
+            {{- include "objd.claims" $directory | nindent 12 }}
           # The probe connects from inside the pod, because allowedNetworks may lack the kubelet.
           readinessProbe:
             exec: {command: [bash, -c, ": < /dev/tcp/$POD_IP/7462"]}

@@ -28,9 +28,6 @@ spec:
         {{- end }}
     spec:
       {{- include "objd.pod" (list . $node) | nindent 6 }}
-      {{- with $node.rdma.resourceClaims }}
-      resourceClaims: {{ toJson . }}
-      {{- end }}
       # A stop hands objects on, writes the rest to the spill volume, and leaves the cluster.
       terminationGracePeriodSeconds: {{ add $node.stopTimeoutSeconds (empty $node.spill.volume | ternary 0 $node.spill.writeSeconds) 20 }}
       initContainers:
@@ -66,12 +63,7 @@ spec:
             {{- $limits := dict "memory" $node.memory }}
             {{- with $node.hugePages2Mi }}{{ $_ := set $limits "hugepages-2Mi" . }}{{ end }}
             limits: {{ merge $limits $node.rdma.resources | toJson }}
-            {{- with $node.rdma.resourceClaims }}
-            claims:
-              {{- range . }}
-              - name: {{ quote .name }}
-              {{- end }}
-            {{- end }}
+            {{- include "objd.claims" $node | nindent 12 }}
           # A large arena takes minutes to fill. A kill loses it, so a silent objd gets minutes too.
           startupProbe:
             exec: {command: [objctl, status]}
