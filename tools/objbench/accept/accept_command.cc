@@ -70,8 +70,7 @@ void print_summary(const nlohmann::json& part) {
     print(fmt::format("  {:<28} {:>24} us\n", way, figure_text(part, pointer, 1e3)));
   }
   for (const nlohmann::json& rail : part["path"]["rails"]) {
-    const std::string port = rail.value("port", "");
-    print(fmt::format(kRow, "rail " + port.substr(0, port.find(' ')),
+    print(fmt::format(kRow, "rail " + port_name(rail.value("port", "")),
                       figure_text(rail, "/bytes_per_s", 1e9),
                       figure_text(rail, "/latency_ns", 1e3)));
   }

@@ -148,11 +148,6 @@ Outcome<nlohmann::json> direct_rates(Ring& ring, size_t count) {
   return rates;
 }
 
-// A rail describes its port as in "rxe0:1 RoCEv2 IPv4 10.0.0.1".
-std::string port_name(const std::string& description) {
-  return description.substr(0, description.find(' '));
-}
-
 Outcome<PairedProgram> perftest_on(const std::string& rdma_port, IbTest test, uint32_t rounds,
                                    const std::string& host, uint16_t tcp_port) {
   OBJ_TRY(const RdmaDevice device, find_rdma_device(rdma_port));

@@ -30,6 +30,11 @@ Outcome<nlohmann::json> test_reuse(Ring& ring, uint32_t rounds);
 // fails on any member, the result of each has "failure". An error means that the ring is broken.
 Outcome<nlohmann::json> run_trial(Ring& ring);
 
+// A rail describes its port as in "rxe0:1 RoCEv2 IPv4 10.0.0.1".
+[[nodiscard]] inline std::string port_name(const std::string& description) {
+  return description.substr(0, description.find(' '));
+}
+
 // The first and last lines of a daemon's log, which objrun and objbench keep beside its socket.
 [[nodiscard]] std::vector<std::string> log_beside(const std::filesystem::path& socket);
 

@@ -27,7 +27,6 @@ std::vector<std::string> trial_arguments(const nlohmann::json& job, const TrialN
   const std::string any_port = address.substr(0, address.rfind(':')) + ":0";
   std::map<std::string, std::string> settings{{"listen", any_port},
                                               {"node_id", json_text(job.at("cluster").at("node"))},
-
                                               {"spill_directory", storage},
                                               {"local_fs_capacity_threshold", "1"},
                                               {"pool", "off"},
