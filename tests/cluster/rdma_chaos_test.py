@@ -22,13 +22,15 @@ import objd
 from chaos_promises import BYTES, Violation
 from chaos_run import HEAD, PATIENCE_S, SERVICE, Client
 from etcd_members import SKIPPED
-from rdma_site import MockLink, RdmaSite, SoftRoceLink
+from rdma_links import MockLink, SoftRoceLink
+from rdma_site import RdmaSite
 from support import WaitedInVain, wait_until
 
 NO_LATE_BYTES = "nothing writes to a buffer after its call"
 BACK_ON_VERBS = "reads return to verbs"
 NO_LEAK = "no queue pair, region or device leaks"
-FAULTS = ["down", "restart", "silent", "kill", "poor", "pause", "client"]
+FAULTS = ["down", "restart", "silent", "kill", "poor", "pause", "client", "flap", "broken",
+          "removed"]
 LARGE = [f"large{number}" for number in range(40)]  # with their replicas, more than the arenas
 LARGE_BYTES_MAX = 1_300_000
 NOISE = random.Random(1).randbytes(2 * LARGE_BYTES_MAX)
@@ -53,6 +55,7 @@ class RdmaRun(chaos_run.Run):
         super().__init__(site, seed)
         self.checked = collections.Counter()
         self.buffers = {}  # by client
+        self.lanes_at_faults = 0
 
     def write_large(self, client, name):
         store = client.connected()
@@ -101,8 +104,19 @@ class RdmaRun(chaos_run.Run):
             self.checked["failed"] += 1
 
     def inject(self, kind, leader):
+        self.lanes_at_faults += sum(self.site.report(node)["messages"]["in_use"]
+                                    for node in self.site.nodes)
+        if kind == "removed":
+            for auditor in self.auditors:
+                auditor.close()  # a client that makes no call would keep the device
         if kind in self.site.link.faults:
             self.site.break_link(kind)
+        elif kind == "flap":
+            for _ in range(5):
+                self.site.break_link("down")
+                time.sleep(self.random.random() / 2)
+                self.site.mend_link()
+                time.sleep(self.random.random() / 2)
         elif kind == "client":
             socket = self.site.socket(self.random.choice(self.site.nodes))
             with subprocess.Popen([sys.executable, "-c", DOOMED_READER, socket, *LARGE[:8]],
@@ -237,7 +251,9 @@ def main():
         with RdmaRun(site, chaos_run.chosen_seed()) as run:
             run.run_faults(sys.argv[1:] or FAULTS)
             calls = chaos_run.judge(run)
-    print(dict(run.checked))
+    print(dict(run.checked), f"{run.lanes_at_faults} lanes were in use when faults began")
+    if not run.lanes_at_faults:
+        sys.exit("no fault has met a message lane")
     if not all(run.checked[way] for way in WAYS if way != "hasty") or not calls["replace"]:
         sys.exit("the clients made too few calls to show anything")
 

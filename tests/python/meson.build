@@ -61,9 +61,11 @@ test('cards/chaos', on_cards, args: ['--cards', '400,400', package_python.full_p
 test('cluster/tunnel', on_cards, args: [package_python.full_path(), files('../cluster/tunnel_test.py')],
   suite: 'cluster', kwargs: over_rdma)
 test('verbs/each_transfer', package_python, args: each_transfer, suite: ['rxe', 'rxe_cross'], kwargs: over_rdma)
-test('cards/messages', on_cards, args: [package_python.full_path(), files('../verbs/messages_test.py')],
+test('cards/messages', on_cards,
+  args: ['--cards', '400,400', package_python.full_path(), files('../verbs/messages_test.py')],
   suite: 'cluster', kwargs: over_rdma)
-test('verbs/messages', package_python, args: files('../verbs/messages_test.py'), suite: 'rxe', kwargs: over_rdma)
+test('verbs/messages', package_python, args: files('../verbs/messages_test.py'), suite: ['rxe', 'rxe_wire'],
+  kwargs: over_rdma)
 test('verbs/chaos', package_python, args: rdma_chaos, suite: 'rxe_wire', kwargs: over_rdma)
 
 test('cards/eight_cards', on_cards,

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Busy connections send their messages by RDMA, and no fault of a card harms them.
 
-It runs on mock cards and in a guest of ci/rxe/run. Only mock cards have the faults.
+It runs on two mock cards, and in the guests of ci/rxe/run with one and with two devices.
 """
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -15,6 +16,7 @@ import unittest
 
 import objd
 import support
+from rdma_links import MockLink, SoftRoceLink
 from support import status, wait_until
 
 PATIENCE_S = 120
@@ -52,7 +54,7 @@ def two_nodes(of_first=None, of_second=None):
         yield first, second
 
 
-class Messages(unittest.TestCase):
+class Case(unittest.TestCase):
     def work(self, writer, reader):
         key = f"key{next(numbers)}"
         for value in b"old", key.encode():
@@ -74,23 +76,19 @@ class Messages(unittest.TestCase):
                        for now, then in zip(after, before))
         self.work_until(*stores, are_on_lanes)
 
+
+class AnyCards(Case):
+    def expect_lanes_without_reads(self):
+        with two_nodes() as stores:
+            self.assertTrue(status(stores[1])["cluster"]["transport"].startswith("ucx"))
+            self.work_until_on_lanes(*stores)
+
     def test_leave_tcp_while_they_are_many(self):
         with two_nodes() as stores:
             self.work_until_on_lanes(*stores)
             found = findings(stores[1], "--peer", status(stores[0])["cluster"]["address"])
             self.assertGreater(found["lane"]["latency_ns"], 0, found)
             self.assertRegex(findings(stores[1])["messages"]["says"], r"^[1-9].* went by RDMA")
-
-    @unittest.skipIf(HAS_MOCK_CARDS, "other tests share this host's count")
-    def test_take_hardly_any_tcp_segments(self):
-        quiet = {"heartbeat_ms": 5000}
-        with two_nodes(quiet, quiet) as stores:
-            def segments_of_a_round():
-                before = tcp_segments()
-                for _ in range(CALLS // 6):
-                    self.work(*stores)
-                return tcp_segments() - before
-            wait_until(lambda: segments_of_a_round() <= 0.3 * CALLS, PATIENCE_S)
 
     def test_stay_on_tcp_with_a_node_that_has_turned_lanes_off(self):
         for key, value in ("rdma_messages", "off"), ("transport", "ucx"):
@@ -110,37 +108,92 @@ class Messages(unittest.TestCase):
             self.work_until_on_lanes(*stores)
             self.assertEqual(status(stores[0])["cluster"]["losses"], 0)
 
-    @unittest.skipUnless(HAS_MOCK_CARDS, "verbs/chaos has the faults of soft-RoCE")
-    def test_survive_each_fault_of_a_card_and_return_to_it(self):
-        for fault, reasons in [("silent", ["stall"]), ("broken_sends", ["error"]),
-                               ("down", ["no_port"]), ("removed", ["no_port", "error"])]:
-            with self.subTest(fault), two_nodes() as stores:
-                self.work_until_on_lanes(*stores)
-                self.addCleanup(mock_cards.set_conditions, **{fault: 0})
-                before = messages(stores[1])["fallbacks"]
-                mock_cards.set_conditions(**{fault: 1})
-                end = time.monotonic() + 2  # two leases
-                while time.monotonic() < end:
-                    self.work(*stores)
-                    self.assertEqual(status(stores[0])["cluster"]["nodes_absent"], 0)
-                after = messages(stores[1])["fallbacks"]
-                self.assertTrue(any(after[each] > before[each] for each in reasons), after)
-                self.assertEqual(findings(stores[1]).get("messages", {"verdict": "warning"})[
-                    "verdict"], "warning")
-                mock_cards.set_conditions(**{fault: 0})
-                self.work_until_on_lanes(*stores)
 
-    @unittest.skipUnless(HAS_MOCK_CARDS, "it sets the cards' limit")
+class OnMockCards(AnyCards):
+    def test_carry_small_objects_so_that_a_get_needs_no_read(self):
+        with two_nodes() as (holder, reader):
+            def reads_of_gets():
+                values = {f"small{next(numbers)}": os.urandom(4096) for _ in range(20)}
+                holder.put_many(values, visible=True)
+                before = status(reader)["cluster"]["traffic"]
+                reads = mock_cards.count("reads", status(reader)["pid"])
+                for key, value in values.items():
+                    self.assertEqual(reader.get(holder.ticket(key), PATIENCE_S), value)
+                after = status(reader)["cluster"]["traffic"]
+                holder.delete_prefix("small")
+                ways = [way for way in ("verbs", "ucx")
+                        if after[way]["received_bytes"] > before[way]["received_bytes"]]
+                return mock_cards.count("reads", status(reader)["pid"]) - reads, ways
+            wait_until(lambda: reads_of_gets() == (0, ["verbs"]), PATIENCE_S)
+            self.assertEqual(status(holder)["cluster"]["traffic"]["ucx"]["sent_bytes"],
+                             status(reader)["cluster"]["traffic"]["ucx"]["received_bytes"])
+
+    def test_doctor_warns_of_ucx_on_rdma_alone(self):
+        for transports, verdict in ("rc", "warning"), ("shm", "ok"):
+            with self.subTest(transports), objd.start(
+                    "8M", ucx_transports=transports, rdma_messages="off", **NODE) as store:
+                self.assertEqual(findings(store)["messages"]["verdict"], verdict)
+
     def test_use_rdma_where_locked_memory_is_too_small_for_the_arena(self):
         self.addCleanup(mock_cards.set_conditions, limits_memory=0)
         mock_cards.set_conditions(limits_memory=8 << 20)
-        with two_nodes() as stores:
-            self.assertTrue(status(stores[1])["cluster"]["transport"].startswith("ucx"))
-            self.work_until_on_lanes(*stores)
+        self.expect_lanes_without_reads()
+
+
+class OnOneDevice(AnyCards):
+    def test_take_hardly_any_tcp_segments(self):
+        quiet = {"heartbeat_ms": 5000}
+        for settings in quiet, {**quiet, "net_devices": "lo,rxe0:1", "ucx_transports": "rc"}:
+            with self.subTest(settings), two_nodes(settings, settings) as stores:
+                wait_until(lambda: self.segments_of_a_call(*stores) <= 0.3, PATIENCE_S)
+        with two_nodes(*[{"rdma_messages": "off"}] * 2) as stores:
+            self.assertGreater(self.segments_of_a_call(*stores), 1)
+
+    def segments_of_a_call(self, *stores):
+        before = tcp_segments()
+        for _ in range(CALLS // 6):
+            self.work(*stores)
+        return (tcp_segments() - before) / CALLS
+
+    def test_use_rdma_with_8_mib_of_lockable_memory(self):
+        subprocess.run(["prlimit", f"--memlock={8 << 20}", "setpriv", "--bounding-set=-ipc_lock",
+                        sys.executable, __file__, "OnOneDevice.expect_lanes_without_reads"],
+                       check=True)
+
+
+class OnALink(Case):
+    def test_survive_each_fault_of_a_card_and_return_to_it(self):
+        link = MockLink() if HAS_MOCK_CARDS else SoftRoceLink()
+        ends = [{"rdma_device": each, "net_devices": "lo"} for each in link.devices]
+        for fault, reasons in [("silent", ["stall"]), ("broken", ["error"]),
+                               ("down", ["no_port"]), ("removed", ["no_port", "error"])]:
+            with self.subTest(fault), two_nodes(*ends) as stores:
+                def fallbacks():
+                    return sum(messages(store)["fallbacks"][reason]
+                               for store in stores for reason in reasons)
+                self.work_until_on_lanes(*stores)
+                before = fallbacks()
+                with concurrent.futures.ThreadPoolExecutor() as pool:
+                    begun = pool.submit(link.set_fault, fault, True)
+                    try:
+                        end = time.monotonic() + 2  # two leases
+                        while not (begun.done() and time.monotonic() > end):
+                            self.work(*stores)
+                            self.assertEqual(status(stores[0])["cluster"]["nodes_absent"], 0)
+                        self.work_until(*stores, lambda: fallbacks() > before)
+                        self.assertEqual(findings(stores[1])["messages"]["verdict"], "warning")
+                    finally:
+                        begun.result()
+                        link.set_fault(fault, False)
+                self.work_until_on_lanes(*stores)
+                self.assertEqual(status(stores[0])["cluster"]["losses"], 0)
 
 
 if __name__ == "__main__":
-    if not HAS_MOCK_CARDS and os.environ.get("OBJ_RXE_DEVICES") != "one-device":
+    cases = ["OnMockCards", "OnALink"] if HAS_MOCK_CARDS else {
+        "one-device": ["OnOneDevice"], "two-devices": ["OnALink"]}.get(
+            os.environ.get("OBJ_RXE_DEVICES"))
+    if not cases:
         print("needs mock cards, or a guest of ci/rxe/run")
         sys.exit(77)
-    unittest.main()
+    unittest.main(defaultTest=cases)

@@ -106,9 +106,10 @@ class Launchers(jobs.JobTest):
                                "/proc/$(pgrep -x objd)/numa_maps | uniq")
         output = self.run_job(f"env {ONLY_TASK} python3 -c {shlex.quote(BOUND_TO_NODE_0)} "
                               f"objrun {SMALL} --set numa_node=off {policies}")
-        if "no NUMA" not in output:
-            self.assertEqual(output.split(), ["bind:0", "default"])
         self.await_clean()
+        if "no NUMA" in output:
+            self.skipTest("set_mempolicy is forbidden here")
+        self.assertEqual(output.split(), ["bind:0", "default"])
 
     def test_hosts_meet_at_a_coordinator_and_can_do_so_again_at_once(self):
         objrun = (f"objrun {SMALL} --rank JOB_COMPLETION_INDEX --ranks 3 --coordinator host2:7700 "
