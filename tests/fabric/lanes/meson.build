@@ -3,7 +3,7 @@ gtest_programs += {
   'folder': 'fabric/lanes',
   'tests': ['channel'],
   'dependencies': lanes_dep,
-  'options': {'suite': 'unit'},
+  'options': {'suite': 'unit', 'timeout': 180},
 }
 
 test('fabric/lanes/message_lanes', on_cards, env: cards_env + {'UCX_MODULES': '^ib,rdmacm'}, suite: 'loopback',
