@@ -158,8 +158,11 @@ void HolderQueries::subscribe_all() {
 
 void HolderQueries::send_queries() {
   for (const auto& [node, ids] : std::exchange(unsent_, {})) {
-    const std::optional<ReadVia> via =
-        cluster_.direct_rules.is_allowed() ? cluster_.driver.peers().best_via(node) : std::nullopt;
+    // Shared memory needs no carried bytes.
+    const ReadVia via =
+        cluster_.direct_rules.is_allowed()
+            ? cluster_.driver.peers().best_via(node).value_or(ReadVia::kSharedMemory)
+            : ReadVia::kSharedMemory;
     for (std::span rest(ids); !rest.empty();) {
       const auto some = rest.first(std::min(rest.size(), peer_wire::kQueryIdsMax));
       rest = rest.subspan(some.size());
