@@ -59,8 +59,16 @@ struct Flushed {
 };
 
 // The node has given up a copy that others read by ticket, or whose record may return after a
-// crash. A delete would not involve it.
+// crash. A delete would not involve it. Without kFeatureClosing, it names no reader.
 struct FlushWanted {
+  NodeId reader = kNoNode;
+  bool is_repeat = false;  // the next round asks the reader once more, and no delete waits for that
+
+  static auto fields(auto& m) { return std::tie(m.reader, m.is_repeat); }
+};
+
+// A closed node has a put to answer.
+struct Open {
   static auto fields(auto& /*m*/) { return std::tie(); }
 };
 
@@ -120,7 +128,7 @@ struct Inherited {
 };
 
 using ToLeader = std::variant<Hello, Ready, Flushed, FlushWanted, Ping, Goodbye, Forget, Confirm,
-                              Inherited, Restarting>;
+                              Inherited, Restarting, Open>;
 
 // ---- from the leader ----------------------------------------------------------------------------
 
@@ -153,8 +161,13 @@ struct Admitted {
 
 struct Flush {
   uint64_t round = 0;
+  bool closes = false;  // later rounds leave the node out, until it sends Open
 
-  static auto fields(auto& m) { return std::tie(m.round); }
+  static auto fields(auto& m) { return std::tie(m.round, m.closes); }
+};
+
+struct Opened {
+  static auto fields(auto& /*m*/) { return std::tie(); }
 };
 
 // Answers a Goodbye when the store has it.
@@ -197,7 +210,7 @@ struct Stored {
 };
 
 using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Flush, Ping, Left, Forgotten,
-                            Confirmed, More, Owed, Restarting, Stored>;
+                            Confirmed, More, Owed, Restarting, Stored, Opened>;
 
 }  // namespace membership
 }  // namespace obj::directory

@@ -238,6 +238,11 @@ class DirectoryClient : public MessageHandler {
   void send_after_reports(Topic topic, std::span<const std::byte> message);
   // All that goes to the leader until the end of the next flush() travels as one message.
   void bundle_until_flush();
+  // Ends the leader's connection, and dials again. REQUIRES: has_leader().
+  void hang_up_on_leader(const Error& why) {
+    asked_->link().fail(why);
+    wake();
+  }
   // With a listener for Topic::kMembers, a new leader gets no reports before this call.
   void report_to_leader() {
     holds_reports_ = false;

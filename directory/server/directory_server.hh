@@ -61,6 +61,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
 
   const DirectoryState& state() const { return state_; }
   DirectoryState& state() { return state_; }
+  const MemberService& members() const { return *members_; }
   VersionClock& clock() { return state_.clock(); }
   DirectoryFigures figures() const;
 

@@ -8,6 +8,7 @@
 #include "base/fields.hh"
 #include "base/log.hh"
 #include "base/memory_limit.hh"
+#include "directory/wire/layout.hh"
 
 namespace obj::directory {
 namespace {
@@ -62,6 +63,7 @@ uint64_t MemberService::update(NodeId node, Change&& change) {
     if (entry.record.is_absent == before.is_absent) return;
     tell_all(membership::Absence{node, entry.record.is_absent});
     if (!entry.record.is_absent) return;
+    rounds_.include_all();
     needed_round_ = rounds_.want();
     absence_change_ = stored;
   });
@@ -88,6 +90,11 @@ void MemberService::note_delete() {
 }
 
 uint64_t MemberService::flush() { return members_.is_any_joining() ? 0 : rounds_.want(); }
+
+uint64_t MemberService::flush(const ObjectId& id) {
+  for (const NodeId node : state_.subscribers_of(id)) rounds_.include(node);
+  return flush();
+}
 
 uint64_t MemberService::owe(NodeId node, const Tombstone& tombstone) {
   const Members::Entry* const entry = members_.find(node);
@@ -212,6 +219,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     if (has_missed) entry.record.is_written_off = true;
   });
   queues_.open(from);
+  rounds_.open(from, state_.now_ns());
   link.notices_told = notices_.size();
   tell(from, membership::Welcome{members_.find(from)->joined_at, true});
   tell(from, membership::Owed{told_owed_});
@@ -448,8 +456,17 @@ void MemberService::take(NodeId from, const membership::Flushed& flushed) {
   links_.at(from).moved_ns = state_.now_ns();
 }
 
-void MemberService::take(NodeId /*from*/, const membership::FlushWanted& /*wanted*/) {
+void MemberService::take(NodeId from, const membership::FlushWanted& wanted) {
+  if (members_.is_member(wanted.reader)) rounds_.include(wanted.reader);
+  if (wanted.is_repeat) return;
   owes_round_ = true;
+  rounds_.include(from);
+  if ((members_.find(from)->record.features & wire::kFeatureClosing) == 0) rounds_.include_all();
+}
+
+void MemberService::take(NodeId from, const membership::Open& /*open*/) {
+  rounds_.open(from, state_.now_ns());
+  tell(from, membership::Opened{});
 }
 
 void MemberService::take(NodeId from, const membership::Ping& ping) {
@@ -505,7 +522,7 @@ void MemberService::mark_absent(NodeId node) {
 }
 
 void MemberService::unlink(NodeId node) {
-  rounds_.stop_awaiting(node);
+  rounds_.on_unlinked(node);
   pending_.erase(node);
   events_.on_unlinked(node, queues_.close(node));
 }
@@ -615,15 +632,18 @@ void MemberService::step(uint64_t now_ns) {
   const uint64_t lead_ns = state_.clock().now() - now_ns;
   if (static_cast<int64_t>(lead_ns - clock_lead_ns_) > int64_t{kClockToleranceNs}) {
     clock_lead_ns_ = lead_ns;
+    rounds_.include_all();
     rounds_.want();
   }
   if (notices_.size() > 0 && now_ns >= notices_ns_) spread_notices();
+  was_round_empty_ = false;
   if (now_ns >= rounds_.next_deadline_ns()) {
     const uint64_t began_ns = state_.options().work_clock_ns();
-    rounds_.begin(members_, [&](NodeId node, uint64_t round) {
+    rounds_.begin(members_, now_ns, [&](NodeId node, const membership::Flush& flush) {
       links_.at(node).moved_ns = now_ns;
-      tell(node, membership::Flush{round});
+      tell(node, flush);
     });
+    was_round_empty_ = rounds_.awaited().empty();
     send_mail();
     rounds_.pace(now_ns, state_.options().work_clock_ns() - began_ns);
   }
@@ -633,7 +653,7 @@ void MemberService::step(uint64_t now_ns) {
 
 uint64_t MemberService::next_deadline_ns() const {
   if (!state_.is_leading()) return kForeverNs;
-  if (!mail_.empty() || queues_.has_work()) return 0;
+  if (!mail_.empty() || queues_.has_work() || was_round_empty_) return 0;
   const bool waits = members_.is_any_unsynced() || !pending_.empty();
   return std::min({rounds_.next_deadline_ns(), waits ? maintain_ns_ : kForeverNs,
                    notices_.size() > 0 ? notices_ns_ : kForeverNs});

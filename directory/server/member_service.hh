@@ -55,6 +55,9 @@ class MemberService : public DirectoryService {
   // Requests a flush round, after which the table has every put that has returned by now. Returns
   // the number of the round, or 0 while a member is joining.
   uint64_t flush();
+  // The same, and the table then also has the copies that the id's subscribers have pulled.
+  uint64_t flush(const ObjectId& id);
+  const FlushRounds& rounds() const { return rounds_; }
   bool is_flushed(uint64_t round) const { return rounds_.has_passed(round); }
   // Nodes that do not reach this directory may be serving each other.
   bool is_minority() const { return has_standby_ && !members_.hears_half(); }
@@ -139,6 +142,7 @@ class MemberService : public DirectoryService {
   void take(NodeId from, const membership::Ready& ready);
   void take(NodeId from, const membership::Flushed& flushed);
   void take(NodeId from, const membership::FlushWanted& wanted);
+  void take(NodeId from, const membership::Open& open);
   void take(NodeId from, const membership::Ping& ping);
   void take(NodeId from, const membership::Goodbye& goodbye);
   void take(NodeId from, const membership::Restarting& restarting);
@@ -192,8 +196,9 @@ class MemberService : public DirectoryService {
   std::vector<Reply> replies_;
   bool may_lack_cursors_ = false;  // a member has changed since the last owe_unreported()
 
-  bool owes_round_ = false;    // before the next delete, and no earlier
-  uint64_t needed_round_ = 0;  // by the next delete
+  bool owes_round_ = false;       // before the next delete, and no earlier
+  uint64_t needed_round_ = 0;     // by the next delete
+  bool was_round_empty_ = false;  // so no answer wakes those who wait for it
   uint64_t absence_change_ = 0;
   bool has_standby_ = false;
   bool had_members_ = false;         // this epoch found member records in the store

@@ -33,12 +33,14 @@ inline constexpr uint64_t kFeatureBundles = 0x1000000;   // a directory takes Ty
 // A daemon adds it if its gate works. See "Closing" in docs/internals/gate.md.
 inline constexpr uint64_t kFeatureGate = 0x200000;
 inline constexpr uint64_t kFeatureBriefLookups = 0x800000;  // Type::kBriefLookup
+// A flush can close the node. See "Flushes" in docs/internals/leader.md.
+inline constexpr uint64_t kFeatureClosing = 0x2000000;
 inline constexpr Protocol kDirectoryProtocol{
     .oldest = kVersion,
     .newest = kVersion,
     .features = kFeatureReplace | kFeatureUses | kFeatureCommits | kFeatureHiddenPuts |
                 kFeatureOwners | kFeaturePool | kFeatureRestarts | kFeatureReadAhead |
-                kFeatureBundles | kFeatureBriefLookups};
+                kFeatureBundles | kFeatureBriefLookups | kFeatureClosing};
 
 // In Header::type: a receiver that does not know the type or topic must end the connection.
 inline constexpr uint16_t kRequiredType = 0x8000;

@@ -119,7 +119,7 @@ std::vector<directory::Tombstone> LocalTombstones::all() const {
 
 void LocalTombstones::on_forgotten(const SpilledObject& object) {
   note_removal(object.copy.id);
-  if (!is_deleting_ && on_dropped_) on_dropped_();
+  if (!is_deleting_ && on_dropped_) on_dropped_(object.copy.id);
 }
 
 void LocalTombstones::note_removal(const ObjectId& id) {

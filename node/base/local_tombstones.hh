@@ -55,7 +55,9 @@ class LocalTombstones : private RecordListener {
   }
   // `listener` hears of each record that goes for another reason, such as an eviction. Such a
   // record can return after a crash too, and a later delete must wait for it.
-  void on_dropped(std::function<void()> listener) { on_dropped_ = std::move(listener); }
+  void on_dropped(std::function<void(const ObjectId&)> listener) {
+    on_dropped_ = std::move(listener);
+  }
   bool has_pending_removals() const { return last_removal_ > synced_removal_; }
   // Storage is removing a record, or a write, of this id.
   void note_removal(const ObjectId& id);
@@ -107,7 +109,7 @@ class LocalTombstones : private RecordListener {
   Timer timer_;
   Journal* journal_ = nullptr;
   Storage* storage_ = nullptr;
-  std::function<void()> on_dropped_;
+  std::function<void(const ObjectId&)> on_dropped_;
   bool is_deleting_ = false;
   std::map<ObjectId, Kept> kept_;
   std::vector<ObjectId> released_;

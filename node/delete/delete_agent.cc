@@ -24,6 +24,10 @@ DeleteAgent::DeleteAgent(NodeParts& parts, directory::DirectoryClient& directory
       membership_(membership),
       open_(parts.timers, std::bind_front(&DeleteAgent::on_due, this)) {
   directory_.listen(directory::Topic::kDeletes, *this);
+  parts_.tombstones->on_dropped([this](const ObjectId& id) {
+    membership_.want_flush();
+    on_evicted(id);
+  });
 }
 
 // ---- requests -----------------------------------------------------------------------------------

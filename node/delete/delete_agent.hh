@@ -66,6 +66,7 @@ class TicketReaders {
 class DeleteAgent : private directory::TopicListener {
  public:
   DeleteAgent(NodeParts& parts, directory::DirectoryClient& directory, Membership& membership);
+  ~DeleteAgent() override { parts_.tombstones->on_dropped(nullptr); }
 
   // Has every other holder delete the object, except this node's puts after `called`. `own` is what
   // this node has deleted. On kLimit, `done` is not called. `done` may get refusal_for().
@@ -89,7 +90,8 @@ class DeleteAgent : private directory::TopicListener {
   // It changes whenever a delete may have passed this node.
   uint64_t removals() const { return removals_ + connection_; }
   void on_evicted(const ObjectId& id) {
-    if (!readers_.empty()) readers_.for_each(id, [this](uint32_t) { membership_.want_flush(); });
+    if (readers_.empty()) return;
+    readers_.for_each(id, [this](uint32_t reader) { membership_.want_flush(reader); });
   }
 
   bool has_open() const { return !open_.empty(); }

@@ -25,7 +25,6 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
       had_records_(has_hidden_copies() || parts.store.table().first_unused() > 0),
       holds_inventory_(review_.is_starting()) {
   review_.set_policy(policy);
-  parts.tombstones->on_dropped([this] { want_flush(); });
   directory_.listen(directory::Topic::kMembers, *this);
   directory_.set_put_observer([this](Version put) { on_acknowledged(put); });
   directory_.hold_inventory(holds_inventory_);
@@ -46,6 +45,7 @@ void Membership::step(uint64_t now_ns) {
   parts_.saved_clock.save(parts_.store.clock());
   review_.step(now_ns);
   if (!directory_.has_leader()) stage_ = Stage::kAway;
+  if (is_opening()) check_opening(now_ns);
   if (holds_inventory_ && directory_.connected()) {
     hold_until_ns_ = std::min(hold_until_ns_, now_ns + kHoldInventoryNs);
   }
@@ -65,8 +65,8 @@ void Membership::step(uint64_t now_ns) {
   if (stage_ == Stage::kAdmitted) puts_.confirm(reported_put_);
   if (now_ns >= save_ns()) save(record_.store, puts_.first());
   if (now_ns >= save_mark_ns()) save(record_.store, record_.unconfirmed_from);
-  timer_.fire_by(
-      std::min({holds_inventory_ ? hold_until_ns_ : kForeverNs, save_ns(), save_mark_ns()}));
+  timer_.fire_by(std::min({holds_inventory_ ? hold_until_ns_ : kForeverNs, save_ns(),
+                           save_mark_ns(), opening_until_ns_}));
 }
 
 void Membership::send(const membership::ToLeader& message) {
@@ -89,7 +89,9 @@ void Membership::on_directory_queried(size_t /*directory*/) {
   stage_ = Stage::kAway;
   connection_++;
   timer_.wake();
-  wants_flush_ = false;
+  is_closed_ = false;
+  named_readers_.clear();
+  repeated_readers_.clear();
   if (!directory_.has_leader() || is_stopping_) return;
   stage_ = Stage::kGreeting;
   pages_sent_ = 0;
@@ -172,9 +174,14 @@ void Membership::take(const membership::Admitted& /*admitted*/) {
   events_.on_admitted();
 }
 
+void Membership::take(const membership::Owed& owed) { owed_removals_ = owed.removals; }
+
+// ---- flushes ------------------------------------------------------------------------------------
+
 // The leader does not count on the reports of a node that is still listing them.
 void Membership::take(const membership::Flush& flush) {
-  wants_flush_ = false;
+  is_closed_ = is_closed_ || flush.closes;
+  repeat_readers();
   if (stage_ < Stage::kListing || (stage_ == Stage::kListing && directory_.is_listing())) {
     return send(membership::Flushed{flush.round});
   }
@@ -192,11 +199,45 @@ void Membership::send_flushed(uint64_t round) {
   directory_.send_after_reports(directory::Topic::kMembers, encode_message(flushed).bytes());
 }
 
-void Membership::want_flush() {
-  if (is_welcome() && !std::exchange(wants_flush_, true)) send(membership::FlushWanted{});
+void Membership::want_flush(directory::NodeId reader) {
+  if (!is_welcome()) return;
+  if (directory_.leader_lacks(directory::wire::kFeatureClosing)) reader = directory::kNoNode;
+  if (named_readers_.insert(reader).second) return send(membership::FlushWanted{reader});
+  if (reader != directory::kNoNode) repeated_readers_.insert(reader);
 }
 
-void Membership::take(const membership::Owed& owed) { owed_removals_ = owed.removals; }
+// Such a reader may have answered this round before it read the copy that has gone.
+void Membership::repeat_readers() {
+  named_readers_.clear();
+  for (const directory::NodeId reader : std::exchange(repeated_readers_, {})) {
+    directory_.bundle_until_flush();
+    send(membership::FlushWanted{.reader = reader, .is_repeat = true});
+  }
+}
+
+void Membership::open() {
+  if (is_opening()) return;
+  opening_until_ns_ = parts_.store.clock().now_ns() + kAnswerNs;
+  timer_.fire_by(opening_until_ns_);
+  directory_.bundle_until_flush();  // with the put's report
+  send(membership::Open{});
+}
+
+// At once, since the next message may close this node again.
+void Membership::take(const membership::Opened& /*opened*/) {
+  is_closed_ = false;
+  if (is_opening()) check_opening(timer_.now_ns());
+}
+
+// A put has no deadline, so the node gives the leader up instead.
+void Membership::check_opening(uint64_t now_ns) {
+  if (is_closed() && now_ns >= opening_until_ns_) {
+    directory_.hang_up_on_leader({ErrorCode::kTimeout, 0, "directory: no answer for a put"});
+  }
+  if (is_closed()) return;
+  opening_until_ns_ = kForeverNs;
+  events_.on_opened();
+}
 
 // ---- puts that the leader has not confirmed -----------------------------------------------------
 

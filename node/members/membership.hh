@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <span>
 #include <tuple>
 #include <vector>
@@ -36,6 +37,8 @@ class Membership : private directory::TopicListener {
     std::function<void()> on_admitted;
     // Pulls that go by a holder's answer must subscribe now.
     std::function<void()> on_flush;
+    // The wait that open() began has ended.
+    std::function<void()> on_opened;
     // Another node has announced a restart, or is present again.
     std::function<void(directory::NodeId, bool is_restarting)> on_restarting;
   };
@@ -45,7 +48,6 @@ class Membership : private directory::TopicListener {
 
   Membership(NodeParts& parts, directory::DirectoryClient& directory, UnconfirmedPolicy policy,
              Events events);
-  ~Membership() override { parts_.tombstones->on_dropped(nullptr); }
 
   // Call it in each step, with a time that was read after the clients' requests.
   void note_puts(uint64_t now_ns) {
@@ -70,7 +72,12 @@ class Membership : private directory::TopicListener {
   // confirmed after a crash too. Never from inside this call.
   void when_confirmed(std::function<void()> done);
   // See membership::FlushWanted.
-  void want_flush();
+  void want_flush(directory::NodeId reader = directory::kNoNode);
+  // Flushes leave this node out, so it must not answer a put whose report the leader may lack.
+  bool is_closed() const { return is_closed_ && is_admitted(); }
+  // Events::on_opened follows when the leader has answered, or is lost. REQUIRES: is_closed().
+  void open();
+  bool is_opening() const { return opening_until_ns_ != kForeverNs; }
 
   // A drain outlasts a crash, and ends with say_goodbye().
   Drain drain() const { return record_.drain; }
@@ -135,6 +142,7 @@ class Membership : private directory::TopicListener {
   void take(const directory::membership::Proceed& proceed);
   void take(const directory::membership::Admitted& admitted);
   void take(const directory::membership::Flush& flush);
+  void take(const directory::membership::Opened& opened);
   static void take(const directory::membership::Ping& /*echo*/) {}
   void take(const directory::membership::Stored& stored) { directory_.set_mark(stored.mark); }
   void take(const directory::membership::Left& left);
@@ -147,6 +155,8 @@ class Membership : private directory::TopicListener {
   void greet();
   void send_ready();
   void send_flushed(uint64_t round);
+  void repeat_readers();
+  void check_opening(uint64_t now_ns);
   bool has_hidden_copies() const;
   void ask(const directory::membership::ToLeader& message, uint64_t now_ns,
            std::function<void(const directory::membership::ToNode*)> done);
@@ -178,7 +188,11 @@ class Membership : private directory::TopicListener {
   uint64_t saved_ns_ = 0;
   uint64_t saving_drain_until_ns_ = 0;
   bool told_hidden_ = false;
-  bool wants_flush_ = false;
+  // Since the last Flush: the readers that a FlushWanted has named, and those of later evictions.
+  std::set<directory::NodeId> named_readers_;
+  std::set<directory::NodeId> repeated_readers_;
+  bool is_closed_ = false;
+  uint64_t opening_until_ns_ = kForeverNs;
 
   bool was_admitted_ = false;  // since the start
   bool had_records_ = false;   // at the start, or objects of a predecessor

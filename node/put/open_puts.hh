@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/put/open_puts.hh -- the one record of each put that is filled and has not ended.
 //
-//   plain, exclusive   [claim] --> seal --> copies --> report --> [supersede] --> answer
+//   plain, exclusive   [claim] --> seal --> copies --> report or opening --> [supersede] --> answer
 //                                             '-- failure --> removal of the put --> answer
 //   replacing          line --> claim --> [copies --> commit] --> publish --> removal of the older
 //                                 ^-----------'---------'  refused                  puts --> answer
@@ -51,6 +51,7 @@ struct OpenPut {
     kClaiming,
     kCopying,
     kCommitting,   // only the leader knows whether it has taken effect
+    kOpening,      // until the leader's flushes ask this node again
     kReporting,    // until other nodes find it
     kSuperseding,  // until the leader has made a lost put give way
     kRemoving,     // the older puts, or else the put itself, which has failed

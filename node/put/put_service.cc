@@ -37,6 +37,16 @@ void PutService::on_admitted() {
   });
 }
 
+void PutService::on_opened() {
+  puts_.for_each([this](OpenPut& put) {
+    if (put.stage == Stage::kOpening) succeed(put);
+  });
+}
+
+inline bool PutService::is_closed() const {
+  return parts_.cluster != nullptr && parts_.cluster->membership.is_closed();
+}
+
 // ---- up to the seal -----------------------------------------------------------------------------
 
 void PutService::add(const FilledPut& filled) {
@@ -113,6 +123,8 @@ Version PutService::seal(const FilledPut& filled, uint32_t lost) {
   parts_.gets->on_sealed(*sealed);
   if (must_wait(sealed->attributes, filled.terms)) {
     make_copies(puts_.add(filled, *sealed, Stage::kCopying), lost);
+  } else if (is_closed()) {
+    await_opening(puts_.add(filled, *sealed, Stage::kOpening));
   } else {
     parts_.answer(filled.request, *sealed);
   }
@@ -179,9 +191,16 @@ void PutService::on_copied(OpenPut& put, const PutFailure& end) {
   const bool must_confirm = attributes.replicas > 1
                                 ? attributes.is_durable
                                 : put.filled.terms.is_visible() || attributes.is_exclusive;
+  if (!must_confirm && attributes.replicas == 1 && is_closed()) return await_opening(put);
   if (!must_confirm || parts_.cluster == nullptr) return succeed(put);
   put.stage = Stage::kReporting;
   confirm(put);
+}
+
+// The put has succeeded, so no deadline, cancel or delete changes its answer.
+[[gnu::noinline]] void PutService::await_opening(OpenPut& put) {
+  put.stage = Stage::kOpening;
+  parts_.cluster->membership.open();
 }
 
 void PutService::confirm(OpenPut& put) {

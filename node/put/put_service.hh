@@ -29,6 +29,8 @@ class PutService {
   void on_news(const ObjectId& id, uint32_t origin, const PutNews& news);
   // The leader has admitted this node. It forgets a node's requests with its connection.
   void on_admitted();
+  // See Membership::open().
+  void on_opened();
 
   // An object with these attributes has been created.
   void expect(const AttributesRef& attributes) {
@@ -60,6 +62,8 @@ class PutService {
   void make_copies(OpenPut& put, uint32_t lost);
   [[nodiscard]] bool is_here(const OpenPut& put) const;
   void on_copied(OpenPut& put, const PutFailure& end);
+  [[nodiscard]] bool is_closed() const;
+  void await_opening(OpenPut& put);
   void confirm(OpenPut& put);
   void look_up(OpenPut& put);
   void check(OpenPut& put);

@@ -92,6 +92,7 @@ void NodeStop::on_sealed(const Placement& object) {
 // ---- the end ------------------------------------------------------------------------------------
 
 bool NodeStop::is_handing_on(uint64_t now_ns) {
+  if (objects_.membership.is_opening()) return true;  // a put that has succeeded awaits its answer
   if (now_ns >= deadline_ns_) return false;
   for (const ObjectId& id : std::exchange(changed_, {})) drainer_.consider(id);
   watch_storage(now_ns);

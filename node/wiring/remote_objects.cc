@@ -42,6 +42,7 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                        },
                    .on_admitted = [this] { replication_.on_admitted(); },
                    .on_flush = [this] { locator_.holders().subscribe_all(); },
+                   .on_opened = [this] { parts_.put_service->on_opened(); },
                    .on_restarting =
                        [this](directory::NodeId node, bool is_restarting) {
                          FailedPaths& paths = driver_.peers().failed_paths();

@@ -119,7 +119,8 @@ TEST(GoldenMessages, members_to_the_leader) {
       "00250002000000000000000100180003000000000000000400000000000000050000000000000001");
   all.expect(members::Ready{true}, "01010001");
   all.expect(members::Flushed{1}, "0208000100000000000000");
-  all.expect(members::FlushWanted{}, "030000");
+  all.expect(members::FlushWanted{2, true}, "0305000200000001");
+  expect_older<members::ToLeader>(members::FlushWanted{}, "030000");
   all.expect(members::Ping{1}, "0408000100000000000000");
   all.expect(members::Goodbye{true}, "05010001");
   all.expect(members::Forget{1, 2}, "060c00010000000000000002000000");
@@ -132,6 +133,7 @@ TEST(GoldenMessages, members_to_the_leader) {
              "083a0001000500020000000101002d00a1a200000000000000000000000000000300000000000000"
              "000000000000000003000000000000000000000000");
   all.expect(members::Restarting{1}, "09040001000000");
+  all.expect(members::Open{}, "0a0000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
@@ -143,7 +145,9 @@ TEST(GoldenMessages, members_from_the_leader) {
   all.expect(members::Absence{2, true}, "0105000200000001");
   all.expect(members::Proceed{directory::Doubt::kAll}, "02010002");
   all.expect(members::Admitted{}, "030000");
-  all.expect(members::Flush{1}, "0408000100000000000000");
+  all.expect(members::Flush{1, true}, "040900010000000000000001");
+  expect_older<members::ToNode>(members::Flush{1}, "0408000100000000000000");
+  all.expect(members::Opened{}, "0d0000");
   all.expect(members::Ping{1}, "0508000100000000000000");
   all.expect(members::Left{}, "060000");
   all.expect(members::Forgotten{1, members::Forgotten::Outcome::kNotStored},

@@ -16,6 +16,7 @@ gtest_programs += {
     'whole_clock',
     'whole_cluster',
     'whole_counts',
+    'whole_flushes',
     'whole_gates',
     'whole_hints',
     'whole_kept',

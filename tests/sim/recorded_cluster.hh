@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "tests/base/fake_gauge.hh"
+#include "tests/sim/closed_nodes.hh"
 #include "tests/sim/fault_plan.hh"
 #include "tests/sim/history.hh"
 #include "tests/sim/hot_restart.hh"
@@ -134,6 +135,7 @@ class RecordedCluster {
     if (!answered.empty() || now() >= observed_at_ + kObservationInterval) observe();
     for (Call* call : answered) call->end = now();
     for (Call* call : answered) finish(*call);
+    closed_nodes.check(cluster);
     for (auto& [number, node] : nodes_) {
       if (node.restart && runs(number)) advance_restart(number, node);
       if (node.is_stopping && runs(number)) advance_stop(number, node);
@@ -199,6 +201,7 @@ class RecordedCluster {
   }
 
   History history;
+  ClosedNodes closed_nodes;
   std::function<void(const Call&)> on_answer;
   int hot_restarts = 0;
   int stops = 0;
@@ -269,6 +272,8 @@ class RecordedCluster {
       nodes_[call.node].is_retired = true;
       nodes_[call.node].is_stopping = true;
     }
+    if (call.kind == Call::Kind::kPut && call.is_ok())
+      closed_nodes.on_returned(cluster.node(call.node), whole_id(call.name), call.sealed_version);
     if (on_answer) on_answer(call);
   }
 

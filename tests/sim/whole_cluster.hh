@@ -14,6 +14,7 @@
 #include <deque>
 
 #include "directory/server/directory_server.hh"
+#include "directory/server/member_service.hh"
 #include "tests/directory/fake_decision_store.hh"
 #include "tests/sim/whole_node.hh"
 
@@ -116,6 +117,13 @@ class WholeCluster {
   // REQUIRES: it runs.
   directory::DirectoryState& directory_state(size_t index = 0) {
     return directories_[index].server->state();
+  }
+
+  uint64_t next_directory_step_ns() const { return directories_[0].server->next_step_ns(); }
+  // Null: that directory does not run.
+  const directory::FlushRounds* flush_rounds(size_t index = 0) const {
+    const auto& server = directories_[index].server;
+    return server ? &server->members().rounds() : nullptr;
   }
 
   // The test may have changed a node or its fakes, so by default that counts as an event.

@@ -224,6 +224,7 @@ class WholeNode {
     std::ranges::copy(data, arena_.begin() + static_cast<ptrdiff_t>(created->offset));
     const auto sealed = store.seal(created->ref, 1);
     service.gets().on_sealed(*sealed);
+    if (objects.membership.is_closed()) objects.membership.open();
     return true;
   }
   // Sealed in memory, or in storage.

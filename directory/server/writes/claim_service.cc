@@ -194,7 +194,7 @@ bool ClaimService::is_reported(const PutName& put) {
 // As for a delete, a flush finds a put that has returned and whose report is still on its node.
 bool ClaimService::has_all_reports(Queued& queued) {
   if (state_.has_reported_put(queued.request.id)) return true;
-  if (queued.round == 0) queued.round = members_.flush();
+  if (queued.round == 0) queued.round = members_.flush(queued.request.id);
   return queued.round != 0 && members_.is_flushed(queued.round);
 }
 

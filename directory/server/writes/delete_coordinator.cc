@@ -222,7 +222,7 @@ void DeleteCoordinator::step(uint64_t /*now_ns*/) {
     for (; !flushing_.empty() && count < kSlice; count++, flushing_.pop_front()) {
       Delete* const open = find(flushing_.front());
       if (open == nullptr) continue;
-      if (open->round == 0) open->round = members_.flush();
+      if (open->round == 0) open->round = members_.flush(open->request.id);
       if (open->round == 0 || !members_.is_flushed(open->round)) break;
       decide(*open);
     }
@@ -246,7 +246,7 @@ void DeleteCoordinator::leave_freed(Delete& open) {
 
 void DeleteCoordinator::start(Delete& open) {
   if (is_known(open)) return decide(open);
-  open.round = members_.flush();
+  open.round = members_.flush(open.request.id);
   flushing_.push_back(open.number);
 }
 

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/server/flush_rounds.hh"
+
+#include <algorithm>
+#include <utility>
+
+#include "directory/wire/layout.hh"
+
+namespace obj::directory {
+namespace {
+
+// So many cost about as much as the other messages of the call that wants the round.
+constexpr uint64_t kFreeMembers = 8;
+// Bounds on the cost of one member. A longer time means that the thread was preempted.
+constexpr uint64_t kCostNsMin = 2'000;
+constexpr uint64_t kCostNsMax = 50'000;
+// So a node that keeps putting pays for one round trip in this time at most.
+constexpr uint64_t kOpenNsMin = 1'000'000'000;
+
+}  // namespace
+
+void FlushRounds::begin(const Members& members, uint64_t now_ns, const Send& send) {
+  begun_++;
+  for (const auto& [node, since_ns] : opened_ns_) include(node);
+  if (std::exchange(asks_all_, false)) {
+    for (const auto& [node, entry] : members.all()) include(node);
+  }
+  for (const NodeId node : std::exchange(included_, {})) {
+    const Members::Entry* const entry = members.find(node);
+    if (entry == nullptr || !entry->is_awaited()) continue;
+    awaited_.insert(node);
+    send(node, membership::Flush{begun_, close(node, *entry, now_ns)});
+  }
+}
+
+// The mark goes with the Flush, and not with its answer, which the node's next Open may overtake.
+bool FlushRounds::close(NodeId node, const Members::Entry& entry, uint64_t now_ns) {
+  const auto opened = opened_ns_.find(node);
+  if (opened == opened_ns_.end() || now_ns < opened->second + kOpenNsMin) return false;
+  if (entry.stage != MemberStage::kPresent) return false;
+  if ((entry.record.features & wire::kFeatureClosing) == 0) return false;
+  opened_ns_.erase(opened);
+  return true;
+}
+
+void FlushRounds::pace(uint64_t now_ns, uint64_t sending_ns) {
+  const uint64_t members = awaited_.size();
+  if (members <= kFreeMembers) return;
+  // An answer costs about two messages, since it needs a poll and a step of its own.
+  const uint64_t cost_ns = std::clamp(3 * sending_ns / members, kCostNsMin, kCostNsMax);
+  cost_ns_ = (3 * std::max(cost_ns_, kCostNsMin) + cost_ns) / 4;
+  next_ns_ = now_ns + 10 * cost_ns_ * (members - kFreeMembers);
+}
+
+void FlushRounds::on_flushed(NodeId node, uint64_t round) {
+  if (round == begun_) awaited_.erase(node);
+}
+
+void FlushRounds::on_unlinked(NodeId node) {
+  awaited_.erase(node);
+  included_.erase(node);
+  opened_ns_.erase(node);
+}
+
+}  // namespace obj::directory
