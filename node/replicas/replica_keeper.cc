@@ -106,6 +106,8 @@ void ReplicaKeeper::keep(const replication::Order& order) {
   PoolHost& host = link_.host();
   if (order.terms.must_store && parts_.storage == nullptr)
     return reply(order, Reply::kFailed, "it has no storage");
+  if (order.action == Action::kKeepForRepair && link_.commits().is_repairing(order.id))
+    return reply(order, Reply::kNotNow);
   if (order.action == Action::kConfirm || parts_.held_origin(order.id)) {
     return check_put(order, false);
   }

@@ -38,6 +38,7 @@ class ReplicaKeeper {
   void on_order(const replication::Order& order);
   void on_order(const replication::GuestOrder& order);
   bool is_fetching() const { return !pulls_.empty(); }
+  bool is_fetching(const ObjectId& id) const { return pulls_.contains(id); }
   // GetService calls this when a fetch_replica() has ended. With kOk, the object is on this node.
   void on_fetched(const ObjectId& id, session::Outcome outcome, const std::string& why);
   // A draining node ends its pulls and refuses to keep anything.
