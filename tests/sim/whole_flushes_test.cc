@@ -115,8 +115,13 @@ TEST_F(Flushes, do_not_wait_for_a_closed_node_that_is_paused) {
   EXPECT_LT(cluster.now_ns() - began_ns, 100 * kMs);
 }
 
+// It begins by a timer, in the pause after a large round, so no message causes a further step.
 TEST_F(Flushes, that_ask_nobody_wake_the_leader) {
-  start_closed();
+  for (uint32_t number = 1; number <= 40; number++) cluster.start_node(number);
+  ASSERT_TRUE(cluster.settle());
+  cluster.run_ms(1'100);
+  cluster.step_ns = 10'000;
+  erase_unknown();
   node(1).ask(op::Delete{whole_id(1)});
   const directory::FlushRounds& rounds = *cluster.flush_rounds();
   uint64_t round = 1;

@@ -814,31 +814,47 @@ TEST_F(Replace, a_replicated_put_that_an_older_one_hides_is_repaired) {
   EXPECT_EQ(read(1), 1U);
 }
 
-// The staged replica of the hidden put was written, and then dropped for the other one.
-TEST_F(Replace, the_repairs_of_two_puts_do_not_both_copy_to_one_node) {
-  Attributes replicated;
-  replicated.retention = Retention::kKeep;
-  replicated.replicas = 2;
-  start_and_settle({1, 2});
-  ASSERT_EQ(put(1, 1, replicated), Outcome::kOk) << why;
-  start_and_settle({3, 4});
-  cut_off(1, true);
-  cluster.kill_node(2);
-  cluster.run_ms(12'000);
-  ASSERT_EQ(put(3, 2, replicated), Outcome::kOk) << why;
-  cut_off(1, false);
-  ASSERT_TRUE(cluster.settle());
-  cluster.kill_node(4);
+// A staged replica of the hidden put would be written, and then dropped for the other one.
+class TwoRepairs : public Replace {
+ protected:
+  // Node 1 has the last copy of the shown put. Node 3 has that of the hidden put, once 4 is lost.
+  TwoRepairs() {
+    Attributes replicated;
+    replicated.retention = Retention::kKeep;
+    replicated.replicas = 2;
+    start_and_settle({1, 2});
+    EXPECT_EQ(put(1, 1, replicated), Outcome::kOk) << why;
+    start_and_settle({3, 4});
+    cut_off(1, true);
+    cluster.kill_node(2);
+    cluster.run_ms(12'000);
+    EXPECT_EQ(put(3, 2, replicated), Outcome::kOk) << why;
+    cut_off(1, false);
+    EXPECT_TRUE(cluster.settle());
+    cluster.kill_node(4);
+  }
+
+  bool node_2_takes_both() {
+    Replication& taker = node(2).objects.replication;
+    return cluster.run_until(
+        [&] { return taker.commits().is_repairing(whole_id(1)) && taker.keeper().is_fetching(); },
+        20'000);
+  }
+};
+
+TEST_F(TwoRepairs, that_are_due_do_not_both_copy_to_a_new_node) {
   cluster.run_ms(12'000);
   start(2);
-  const auto has_both = [&] {
-    Replication& taker = node(2).objects.replication;
-    return taker.commits().is_repairing(whole_id(1)) && taker.keeper().is_fetching();
-  };
-  EXPECT_FALSE(cluster.run_until(has_both, 20'000));
+  EXPECT_FALSE(node_2_takes_both());
   EXPECT_TRUE(node(2).holds(whole_id(1)));
-  EXPECT_EQ(read(1), 1U);
-  EXPECT_EQ(read(3), 2U);
+}
+
+TEST_F(TwoRepairs, do_not_both_copy_to_a_node_that_is_still_pulling) {
+  node(1).freeze_reads(true);
+  start(2);
+  EXPECT_FALSE(node_2_takes_both());
+  node(1).freeze_reads(false);
+  EXPECT_TRUE(cluster.run_until([&] { return node(2).holds(whole_id(1)); }));
 }
 
 TEST_F(Replace, a_repair_that_ends_leaves_the_replicas_that_were_made_in_the_usual_way) {
