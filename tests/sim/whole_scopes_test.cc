@@ -993,7 +993,8 @@ TEST(LargeCluster, scopes_and_flushes_are_followed_by_a_pause_that_grows_with_th
     return (world.cluster.now_ns() - began_ns) / 1000 / kCalls;
   };
   EXPECT_GE(us_for([](uint32_t number) { return op::EndScope{number + 1}; }), 200 * (kNodes - 9));
-  // Flushes ask the nodes that make plain puts.
+  // The first flush closes the nodes, and a put opens each for a second.
+  ASSERT_EQ(world.call({1}, op::Delete{whole_id(0)}), Outcome::kOk);
   for (uint32_t node = 1; node <= kNodes; node++)
     ASSERT_EQ(world.put({node}, 100 + node, {}), Outcome::kOk);
   EXPECT_GE(us_for([](uint32_t number) { return op::Delete{whole_id(number)}; }),
