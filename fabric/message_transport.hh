@@ -14,6 +14,12 @@ namespace obj {
 // One connection, from its dial or its arrival to its end; never used twice in a process's life.
 using PeerId = uint32_t;
 
+// Why a connection ends that had no work, when another one needs its place. Its path has not
+// failed, and nothing was under way: whoever needs the peer dials again.
+inline constexpr char kGaveWayText[] = "idle; its place is needed";
+inline constexpr Error kGaveWay{ErrorCode::kCancelled, 0, kGaveWayText};
+inline bool has_given_way(const Error& why) { return why.where == kGaveWayText; }
+
 // Called by the transport from its progress(), on the reactor thread, never from inside send().
 class MessageHandler {
  public:
@@ -29,6 +35,10 @@ class MessageHandler {
   // The peer is gone: hung up, silent for too long (heartbeats), refused, or never reached. Exactly
   // once per PeerId, and the last thing heard of it. What was sent may or may not have arrived.
   virtual void on_peer_down(PeerId peer, const Error& why) = 0;
+
+  // Whether the service waits for this peer, or has used it since the last call, in a way that no
+  // message shows. The transport then watches the peer closely, and keeps the connection.
+  virtual bool has_work(PeerId /*peer*/) { return false; }
 };
 
 // Threads: the reactor thread.

@@ -402,7 +402,8 @@ Lists
 
 *heartbeat_ms* = _MILLISECONDS_
 	The interval of this node's heartbeats. Peers consider it dead after four intervals of silence. The
-	interval grows by this value for each 1000 connections. Nodes may have different values. Default: 200.
+	interval grows by this value for each 1000 connections. It is 30 s between two nodes that have had no
+	work with each other for 5 s, until there is some again. Nodes may have different values. Default: 200.
 
 *spill_directory* = _PATH_[?shared=_BOOL_][,_PATH_...]
 	Existing folders for objects that leave memory. objd writes an object there before it evicts it, restores

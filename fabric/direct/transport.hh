@@ -56,6 +56,11 @@ class Transport final : public ReadTransport {
   void remove_holder(SourceNode node);
   // Whether its reads can be posted now.
   bool reaches(SourceNode node);
+  // Reads of it are under way.
+  [[nodiscard]] bool awaits(SourceNode node) const {
+    const auto holder = holders_.find(node);
+    return holder != holders_.end() && holder->second.bytes > 0;
+  }
   // Sends what was posted, as its timer would.
   void flush() {
     if (!sendable_.empty()) send_all();

@@ -14,6 +14,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/loop/backoff.hh"
@@ -96,6 +97,12 @@ class Channel {
   // REQUIRES: is_on_lane().
   void ping() { write(Kind::kProbe, lane_number_); }
 
+  // As MessageHandler::has_work().
+  bool has_work() {
+    const uint64_t messages = sent_ + delivered_;
+    return std::exchange(seen_messages_, messages) != messages || !held_.empty();
+  }
+
   [[nodiscard]] bool has_lane() const { return lane_ != Lane::kNone; }
   [[nodiscard]] bool is_setting_up() const { return has_lane() && lane_ != Lane::kReady; }
   [[nodiscard]] bool is_on_lane() const { return way_ == Way::kLane; }
@@ -176,6 +183,7 @@ class Channel {
   uint64_t confirm_by_ns_ = 0;
 
   // Both directions count.
+  uint64_t seen_messages_ = 0;  // by has_work()
   uint32_t messages_ = 0;
   uint64_t first_counted_ns_ = 0;
   std::optional<uint64_t> busy_ns_;

@@ -207,6 +207,10 @@ class MessageLanes::ServiceLanes final : public MessageTransport, public Message
     }
     handler->on_peer_down(id, why);
   }
+  bool has_work(PeerId id) override {
+    Peer* const peer = lanes_.find(id);
+    return (peer != nullptr && peer->channel.has_work()) || handler->has_work(id);
+  }
 
   MessageHandler* handler = nullptr;
 

@@ -20,6 +20,8 @@ constexpr size_t kBulkBytesPerTick = 256 << 10;
 constexpr uint64_t kBulkMovedBytesMin = 2048;
 // Other processes of the peer's host add to those counts, so they excuse a bulk only for so long.
 constexpr uint64_t kBulkMsMax = 120'000;
+// Of a connection for reads whose peer never rests. 2 s with the usual heartbeats.
+constexpr uint32_t kIdleTicksMin = 20;
 
 constexpr Error kGarbage{ErrorCode::kInvalid, 0,
                          "connection: the peer sent what is no frame of this protocol"};
@@ -128,13 +130,13 @@ void Connection::send_beyond_limit(FrameKind kind, std::span<const std::byte> pa
 
 void Connection::send_frame(FrameKind kind, std::span<const std::byte> payload) {
   liveness_.on_sent();
-  if (kind != FrameKind::kHeartbeat) idle_ticks_ = 0;
+  if (kind != FrameKind::kHeartbeat) liveness_.on_work();
   endpoint_->send({send_sequence_++, kind, {}}, payload);
 }
 
 void Connection::send_bulk(uint32_t number, std::span<const std::byte> data, uint64_t token) {
   OBJ_CHECK(is_up() && !is_doomed());
-  idle_ticks_ = 0;
+  liveness_.on_work();
   bulks_leaving_++;
   endpoint_->send_bulk({number, FrameKind::kBulk, {}}, data, token);
 }
@@ -150,7 +152,7 @@ void Connection::on_frame(const ArrivedFrame& frame) {
   const auto header = decode_frame_header(frame.header);
   if (!header) return doom(kGarbage);
   liveness_.on_heard();
-  if (header->kind != FrameKind::kHeartbeat) idle_ticks_ = 0;
+  if (header->kind != FrameKind::kHeartbeat) liveness_.on_work();
   const bool is_bulk = header->kind == FrameKind::kBulk;
   if (is_bulk != (frame.rendezvous != nullptr)) return doom(kGarbage);
   if (!is_bulk && header->sequence != receive_sequence_++) return doom(kOutOfOrder);
@@ -198,25 +200,55 @@ void Connection::greet(FrameKind kind, std::span<const std::byte> payload) {
 void Connection::go_up() {
   state_ = State::kUp;
   if (!is_ours()) service_ = std::get<ListenHandshake>(handshake_).service();
-  beat(Liveness::kPeriodTicks);  // the peer's period may be shorter
+  if ((features() & kFeatureRest) != 0 && service_ != Service::kDirectory)
+    liveness_.allow_rest(limits_.rest_after_ticks, limits_.rest_ticks);
+  beat();  // the peer's period may be shorter
   for (const auto& message : waiting_) send_frame(FrameKind::kMessage, message);
   waiting_.clear();
   waiting_bytes_ = 0;
   fabric_.on_up(*this);
 }
 
-void Connection::beat(uint32_t beat_ticks) {
-  const uint32_t silent_ms_max = beat_ticks * limits_.tick_ms;
-  send_frame(FrameKind::kHeartbeat, std::as_bytes(std::span(&silent_ms_max, 1)));
-  liveness_.on_own_promise(beat_ticks);
+void Connection::beat() {
+  const Liveness::Beat said = liveness_.beat(beat_ticks_);
+  const HeartbeatFrame frame{said.ticks * limits_.tick_ms, said.rests, said.is_long, is_leaving_,
+                             0};
+  send_frame(FrameKind::kHeartbeat, std::as_bytes(std::span(&frame, 1)));
 }
 
 void Connection::on_heartbeat(std::span<const std::byte> payload) {
-  uint32_t silent_ms_max = 0;
-  if (payload.size() < sizeof(silent_ms_max)) return doom(kGarbage);
-  std::memcpy(&silent_ms_max, payload.data(), sizeof(silent_ms_max));
-  const bool is_cut = silent_ms_max % limits_.tick_ms != 0;
-  liveness_.on_peer_promise(silent_ms_max / limits_.tick_ms + (is_cut ? 1 : 0));
+  HeartbeatFrame frame{};
+  if (!((features() & kFeatureRest) != 0 ? load_frame(payload, frame)
+                                         : load_frame(payload, frame.silent_ms_max)))
+    return doom(kGarbage);
+  const bool is_cut = frame.silent_ms_max % limits_.tick_ms != 0;
+  const uint32_t ticks = frame.silent_ms_max / limits_.tick_ms + (is_cut ? 1 : 0);
+  is_leaving_ = false;
+  if (frame.asks_to_leave != 0 && is_ours()) return fabric_.on_asked_to_leave(*this);
+  if (liveness_.on_peer_beat({ticks, frame.rests != 0, frame.is_long != 0})) beat();
+}
+
+void Connection::note_unseen_work() {
+  MessageHandler* const service = fabric_.handler(*this);
+  if (bulks_arriving_ + bulks_leaving_ > 0 || (service != nullptr && service->has_work(id_)))
+    liveness_.on_work();
+}
+
+// A peer that never rests may have work that no frame shows, except on a connection for reads.
+bool Connection::may_give_way() {
+  if (!is_up() || is_doomed() || service_ == Service::kDirectory) return false;
+  note_unseen_work();
+  if ((features() & kFeatureRest) != 0) return liveness_.is_silent();
+  return service_ == Service::kReads && idle_ticks() >= kIdleTicksMin;
+}
+
+// Only the dialler begins work, so nothing is lost if it is the one that hangs up. The request
+// counts as work: a dialler that is dead loses the connection after the short deadline.
+void Connection::give_way() {
+  if (is_ours() || (features() & kFeatureRest) == 0) return doom(kGaveWay);
+  is_leaving_ = true;
+  liveness_.on_work();
+  beat();
 }
 
 // UCX makes two connections before the first frame, and only the gate sees them advance.
@@ -234,21 +266,22 @@ bool Connection::is_greeting_late() {
 
 void Connection::tick(uint32_t beat_ticks) {
   if (is_doomed()) return;
-  idle_ticks_++;
   if (!is_up()) {
     if (is_greeting_late()) doom(why_not_up(kNoAnswer));
     return;
   }
   // A node renews its lease four times a second. Under a longer promise, those messages suffice.
   if (is_ours() && service_ == Service::kDirectory) beat_ticks *= 2;
+  beat_ticks_ = beat_ticks;
   watch_bulks(beat_ticks);
+  if (service_ != Service::kDirectory) note_unseen_work();
   const auto patience_ticks = static_cast<uint32_t>(largest_bulk_bytes_ / kBulkBytesPerTick);
   switch (liveness_.tick(beat_ticks, patience_ticks)) {
     case Liveness::Verdict::kFine: return;
     case Liveness::Verdict::kDead: return doom(kSilent);
     case Liveness::Verdict::kBeat:
       // Behind what is queued already it would tell the peer nothing more.
-      if (endpoint_->queued_bytes() == 0) beat(beat_ticks);
+      if (endpoint_->queued_bytes() == 0) beat();
   }
 }
 
@@ -293,14 +326,16 @@ Error Connection::why_not_up(const Error& otherwise) const {
 }
 
 void Connection::on_bulk_sent(uint64_t token) {
-  idle_ticks_ = bulk_ticks_ = 0;
+  liveness_.on_work();
+  bulk_ticks_ = 0;
   bulks_leaving_--;
   fabric_.on_bulk_sent(*this, token);
 }
 
 void Connection::on_bulk_received(uint64_t number, bool is_filled) {
   if (is_filled) liveness_.on_heard();
-  idle_ticks_ = bulk_ticks_ = 0;
+  liveness_.on_work();
+  bulk_ticks_ = 0;
   if (--bulks_arriving_ == 0) largest_bulk_bytes_ = 0;
   fabric_.on_bulk_received(*this, static_cast<uint32_t>(number), is_filled);
 }

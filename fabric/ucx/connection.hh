@@ -22,55 +22,13 @@
 #include "fabric/ucx/endpoint.hh"
 #include "fabric/ucx/handshake.hh"
 #include "fabric/ucx/handshake_wire.hh"
+#include "fabric/ucx/liveness.hh"
 
 namespace obj {
 class UcxFabric;
 }  // namespace obj
 
 namespace obj::ucx {
-
-// Decides when to send a heartbeat, and when to give up a silent peer. Pure.
-// Ticks come twice each heartbeat period. Each side promises how long it will be silent at most,
-// and sends a heartbeat when it has nothing else to say for that long. Who has many peers promises
-// less.
-//
-// Silence is counted in ticks, not in time: a process that was stopped itself counts one tick when
-// it runs again, reads what came meanwhile, and does not take all its peers for dead.
-class Liveness {
- public:
-  enum class Verdict : uint8_t { kFine, kBeat, kDead };
-
-  static constexpr uint32_t kPeriodTicks = 2;  // what holds until something else is promised
-
-  // `misses_max` promises broken in a row are too many. REQUIRES: misses_max > 0.
-  explicit Liveness(uint32_t misses_max) : misses_max_(misses_max) {}
-
-  void on_heard() { heard_ = true; }
-  void on_sent() { sent_ = true; }
-  // A heartbeat that came promised the next word within as many ticks of ours; one that we sent
-  // did.
-  void on_peer_promise(uint32_t ticks) { peer_ticks_ = std::max(ticks, kPeriodTicks); }
-  void on_own_promise(uint32_t ticks) { own_ticks_ = ticks; }
-
-  // `beat_ticks`: what we would promise now. `patience_ticks`: how much longer than usual the peer
-  // may be silent, for something large is on its way, and whatever else it says waits behind that.
-  Verdict tick(uint32_t beat_ticks = kPeriodTicks, uint32_t patience_ticks = 0) {
-    silent_ticks_ = heard_ ? 0 : silent_ticks_ + 1;
-    quiet_ticks_ = sent_ ? 0 : quiet_ticks_ + 1;
-    heard_ = sent_ = false;
-    if (silent_ticks_ > uint64_t{misses_max_} * peer_ticks_ + patience_ticks) return Verdict::kDead;
-    return quiet_ticks_ + 1 >= std::min(beat_ticks, own_ticks_) ? Verdict::kBeat : Verdict::kFine;
-  }
-
- private:
-  uint32_t misses_max_;
-  uint32_t peer_ticks_ = kPeriodTicks;
-  uint32_t own_ticks_ = kPeriodTicks;
-  uint32_t silent_ticks_ = 0;
-  uint32_t quiet_ticks_ = 0;
-  bool heard_ = true;
-  bool sent_ = true;
-};
 
 // A handshake takes about twelve round trips, and ends after this long even if it still advances.
 inline constexpr uint32_t kHandshakeMsMax = 10'000;
@@ -82,6 +40,8 @@ struct ConnectionLimits {
   uint32_t greeting_ticks = 0;      // of silence
   uint32_t greeting_ticks_max = 0;  // in all
   uint32_t refusal_ticks = 0;
+  uint32_t rest_after_ticks = 0;  // without work
+  uint32_t rest_ticks = 0;        // of silence then
   size_t queue_bytes_max = 0;
 };
 
@@ -123,11 +83,19 @@ class Connection {
   void on_frame(const ArrivedFrame& frame);
   // Half a heartbeat period has passed. `beat_ticks`: the peer need not hear of us any oftener.
   void tick(uint32_t beat_ticks);
-  // Since anything but heartbeats went either way.
-  uint32_t idle_ticks() const { return idle_ticks_; }
+  // Since its last work, which is anything but heartbeats.
+  uint32_t idle_ticks() const { return liveness_.idle_ticks(); }
+  // Since it was dialled or accepted. REQUIRES: not up.
+  uint32_t greeted_ticks() const { return greeted_ticks_; }
+  // Neither end has work on it.
+  bool may_give_way();
+  // Dooms it, or asks the dialler to hang up. REQUIRES: may_give_way().
+  void give_way();
+  // The dialler was asked to hang up, and has not answered.
+  bool is_leaving() const { return is_leaving_; }
   // The peer's data came, or ours went, beside this connection.
   void note_traffic(bool is_received) {
-    idle_ticks_ = 0;
+    liveness_.on_work();
     if (is_received) liveness_.on_heard();
   }
   // No effect on one that is doomed already.
@@ -150,7 +118,8 @@ class Connection {
   void go_up();
   Error why_not_up(const Error& otherwise) const;
   void watch_bulks(uint32_t look_ticks);
-  void beat(uint32_t beat_ticks);
+  void note_unseen_work();
+  void beat();
   void on_heartbeat(std::span<const std::byte> payload);
   void send_frame(FrameKind kind, std::span<const std::byte> payload);
 
@@ -166,7 +135,8 @@ class Connection {
   std::unique_ptr<Endpoint> endpoint_;
   std::optional<Error> why_;  // doomed
   Liveness liveness_;
-  uint32_t idle_ticks_ = 0;
+  uint32_t beat_ticks_ = Liveness::kPeriodTicks;  // as of the last tick
+  bool is_leaving_ = false;
   uint32_t bulks_arriving_ = 0;
   uint32_t bulks_leaving_ = 0;
   uint32_t bulk_ticks_ = 0;        // since a bulk has ended, or there was none

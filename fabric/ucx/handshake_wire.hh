@@ -28,9 +28,10 @@ inline constexpr uint64_t kFeatureDirectPort = 1;
 inline constexpr uint64_t kFeatureBegunReads = 2;  // OrderRecord::has_begun
 // Not in kFabricProtocol: only a daemon that can have message lanes names it.
 inline constexpr uint64_t kFeatureLanes = 4;
+inline constexpr uint64_t kFeatureRest = 8;  // all of HeartbeatFrame
 // Of frames, reads and the messages between nodes. Release 0.1 has version 5.
 inline constexpr Protocol kFabricProtocol{
-    .oldest = 6, .newest = 6, .features = kFeatureDirectPort | kFeatureBegunReads};
+    .oldest = 6, .newest = 6, .features = kFeatureDirectPort | kFeatureBegunReads | kFeatureRest};
 
 using Nonce = std::array<std::byte, 16>;
 using Proof = std::array<std::byte, 32>;  // HMAC-SHA256
@@ -72,6 +73,16 @@ struct RefusalFrame {
   uint8_t reserved;
 };
 static_assert(sizeof(RefusalFrame) == 8);
+
+// Without kFeatureRest, only the first field counts.
+struct HeartbeatFrame {
+  uint32_t silent_ms_max;
+  uint8_t rests;  // these two as in Liveness::Beat
+  uint8_t is_long;
+  uint8_t asks_to_leave;  // the listener needs the connection's place
+  uint8_t reserved;
+};
+static_assert(sizeof(HeartbeatFrame) == 8);
 
 // False: the bytes are too few. Those that follow are of a later release.
 template <class Frame>

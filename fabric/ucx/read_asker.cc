@@ -233,7 +233,7 @@ void ReadAsker::on_peer_down(PeerId peer, const Error& why) {
 
 void ReadAsker::go_down(Link& link, const Error& why) {
   link.state = Link::State::kDown;
-  link.retry_at_ns = monotonic_ns() + link.backoff.next(jitter_);
+  link.retry_at_ns = has_given_way(why) ? 0 : monotonic_ns() + link.backoff.next(jitter_);
   link.unsent.clear();
   link.asked = 0;
   link.hurried.clear();

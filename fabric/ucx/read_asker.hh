@@ -154,6 +154,10 @@ class ReadAsker final : public ReadTransport {
   bool is_idle() const { return !has_backlog_; }
   // We dialled it, and it is not down.
   bool knows(PeerId peer) const { return links_by_peer_.contains(peer); }
+  bool awaits(PeerId peer) {
+    const Link* const link = link_of(peer);
+    return link != nullptr && !link->pending.empty();
+  }
   // Since the last work(). Unlike has_work() it does not look at each node.
   bool has_fresh_posts() const { return has_fresh_posts_; }
   // Redials, and what was hurried in vain.

@@ -17,7 +17,6 @@ namespace obj {
 namespace {
 
 constexpr uint32_t kRefusalMs = 1000;              // a refused dialler has this long to hear it
-constexpr uint32_t kIdleTicksMin = 20;             // 2 s with the usual heartbeats
 constexpr uint64_t kDestroyNsMax = 2'000'000'000;  // until UCX has let go of everything
 constexpr uint64_t kLonelyTickNs = 1'000'000'000;  // without a peer
 constexpr size_t kTicksATurn = 256;                // each may send a heartbeat, for 3 us
@@ -46,6 +45,8 @@ ucx::ConnectionLimits limits_of(const UcxFabricOptions& options) {
           .greeting_ticks_max =
               std::max(options.connect_timeout_ms, ucx::kHandshakeMsMax) / tick_ms + 1,
           .refusal_ticks = kRefusalMs / tick_ms + 1,
+          .rest_after_ticks = options.rest_after_ms / tick_ms,
+          .rest_ticks = std::max(options.rest_ms / tick_ms, 1U),
           .queue_bytes_max = options.queue_bytes_max};
 }
 
@@ -228,32 +229,33 @@ ucx::Connection& UcxFabric::add_connection() {
     if (timer_) timer_->wake();
   }
   const PeerId id = ++last_peer_;
-  auto connection = std::make_unique<ucx::Connection>(id, limits_, *this);
-  return *connections_.emplace(id, std::move(connection)).first->second;
+  auto& connection = connections_[id] = std::make_unique<ucx::Connection>(id, limits_, *this);
+  needs_room_ = excess() > 0;
+  return *connection;
 }
 
-// Who reads again dials again, so a connection for reads that nobody uses gives way when places run
-// short; those of the other services are there to be idle. One for each new one, a little early,
-// since it is closed only later.
+// The connections that have been idle longest give way.
 void UcxFabric::make_room() {
-  const size_t few = options_.peers_max / 16;
-  if (connections_.size() + closing_.size() + few < options_.peers_max) return;
-  ucx::Connection* longest = nullptr;
+  size_t wanted = excess();
+  std::vector<std::pair<uint32_t, PeerId>> idle;
   for (const auto& [id, connection] : connections_) {
-    const bool may_go = connection->is_up() && !connection->is_doomed() &&
-                        connection->service() == Service::kReads &&
-                        connection->idle_ticks() >= kIdleTicksMin;
-    if (!may_go) continue;
-    if (longest == nullptr || connection->idle_ticks() > longest->idle_ticks()) {
-      longest = connection.get();
-    }
+    if (connection->is_leaving() && wanted > 0) wanted--;
+    if (connection->may_give_way()) idle.emplace_back(connection->idle_ticks(), id);
   }
-  if (longest != nullptr) longest->doom({ErrorCode::kCancelled, 0, "idle; its place is needed"});
+  std::ranges::sort(idle, std::greater());
+  for (const auto& [ticks, id] : std::span(idle).first(std::min(wanted, idle.size()))) leave(id);
+}
+
+// The service hears of the end before it can begin new work.
+void UcxFabric::leave(PeerId peer) {
+  ucx::Connection* const connection = find(peer);
+  if (connection == nullptr || !connection->may_give_way()) return;
+  connection->give_way();
+  close_doomed();
 }
 
 Result<PeerId> UcxFabric::dial(Service service, const std::string& address) {
   OBJ_CHECK(handlers_[static_cast<size_t>(service)] != nullptr);
-  make_room();
   // A node has one connection to the directory and finds nothing new without it. UCX has room for
   // it beyond peers_max.
   const bool is_limited = service != Service::kDirectory;
@@ -425,6 +427,8 @@ uint32_t UcxFabric::progress(uint32_t events_max) {
     events += accept_requests();
     events += deliver_bulk_events();
     events += close_doomed();
+    for (const PeerId peer : std::exchange(asked_to_leave_, {})) leave(peer);
+    if (std::exchange(needs_room_, false)) make_room();
     worker_->wake();
   }
   if (!closing_.empty()) drop_drained();
@@ -465,7 +469,6 @@ uint32_t UcxFabric::accept_requests() {
       listener_->reject(request);
       continue;
     }
-    make_room();
     if (connections_.size() + closing_.size() >= options_.peers_max) {
       log::remind(
           log::Level::kWarn, "peer_rejected",
@@ -539,6 +542,7 @@ uint32_t UcxFabric::deliver_bulk_events() {
     next_tick_ns_ = now_ns + (is_busy ? tick_ns_ : kLonelyTickNs);
     for (const auto& [id, connection] : connections_) ticking_.push_back(id);
     follow_names();
+    needs_room_ = excess() > 0;
     bytes_by_host_.reset();
   }
   const size_t periods = 1 + connections_.size() / kPeersAPeriod;
@@ -555,7 +559,7 @@ void UcxFabric::follow_names() {
     ucx::Connection* const connection = find(dial.first);
     if (connection == nullptr || connection->is_up()) return true;
     const ucx::SocketAddress& dialled = connection->dialled_address();
-    if (connection->idle_ticks() > 1 && names_.has_moved(dial.second, dialled) &&
+    if (connection->greeted_ticks() > 1 && names_.has_moved(dial.second, dialled) &&
         !gate_->has_heard_from(dialled)) {
       connection->doom({ErrorCode::kStale, 0, "connect: the name has got another address"});
     }

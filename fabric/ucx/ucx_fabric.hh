@@ -39,6 +39,8 @@ struct UcxFabricOptions {
   SourceNode self{};
   uint32_t heartbeat_period_ms = 200;
   uint32_t heartbeat_misses = 4;  // periods of silence until a peer is down
+  uint32_t rest_after_ms = 5000;  // without work on a connection
+  uint32_t rest_ms = 30'000;      // the heartbeat period while both ends rest
   uint32_t connect_timeout_ms = 3000;
   size_t queue_bytes_max = 16 << 20;  // per peer, not yet taken by the network
   // Less if descriptors would not do: UCX takes two a connection, and may have half of what the
@@ -161,6 +163,9 @@ class UcxFabric final : public EventSource {
   void on_refused(ucx::Connection& connection, const Error& why);
   // The connection has a reason to end, and must be closed soon. It is called once.
   void on_doomed(ucx::Connection& connection);
+  void on_asked_to_leave(ucx::Connection& connection) {
+    asked_to_leave_.push_back(connection.id());
+  }
   void on_message(ucx::Connection& connection, std::span<const std::byte> message);
   void on_lane_frame(ucx::Connection& connection, std::span<const std::byte> frame);
   void on_bulk(ucx::Connection& connection, uint32_t number, const ucx::ArrivedFrame& frame);
@@ -175,7 +180,7 @@ class UcxFabric final : public EventSource {
 
   // What was noted inside UCX's loop, done outside of it. Each returns how much there was.
   bool has_notes() const {
-    return !doomed_.empty() || !bulk_events_.empty() ||
+    return !doomed_.empty() || !bulk_events_.empty() || !asked_to_leave_.empty() || needs_room_ ||
            (listener_ != nullptr && listener_->has_requests());
   }
   uint32_t accept_requests();
@@ -186,7 +191,13 @@ class UcxFabric final : public EventSource {
   void close_all();
   void shut_gate();
   void follow_names();
+  // A quarter of the places is kept free for bursts.
+  size_t excess() const {
+    const size_t most = options_.peers_max - options_.peers_max / 4;
+    return connections_.size() - std::min(most, connections_.size());
+  }
   void make_room();
+  void leave(PeerId peer);
   bool has_connections() const { return !connections_.empty() || !closing_.empty(); }
 
   ucx::Connection& add_connection();
@@ -216,6 +227,8 @@ class UcxFabric final : public EventSource {
   Protocol protocol_ = ucx::kFabricProtocol;
   std::array<uint64_t, kServices> sent_messages_{};
   std::vector<PeerId> doomed_;
+  std::vector<PeerId> asked_to_leave_;
+  bool needs_room_ = false;
   std::vector<BulkEvent> bulk_events_;
   ucx::NameLookup names_;
   std::map<PeerId, std::string> dials_;  // what was dialled, until it is up

@@ -104,6 +104,12 @@ void UcxReads::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
   asker_.on_bulk_received(peer, number, is_filled ? Result<void>{} : std::unexpected(kHalfArrived));
 }
 
+bool UcxReads::has_work(PeerId peer) {
+  if (!asker_.knows(peer)) return probe_of(peer) != nullptr;
+  const std::optional<SourceNode> holder = fabric_.identity(peer);
+  return asker_.awaits(peer) || (holder && direct_.awaits && direct_.awaits(*holder));
+}
+
 void UcxReads::on_peer_down(PeerId peer, const Error& why) {
   if (ucx::ReadProbe* const probe = probe_of(peer)) {
     probe->on_peer_down(why);

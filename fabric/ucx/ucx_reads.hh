@@ -31,6 +31,7 @@ struct DirectPorts {
   // A holder has named its port. `peer`: its connection, or 0 for an answer to find_direct_port().
   std::function<void(SourceNode holder, PeerId peer, const ucx::SocketAddress&)> on_port{};
   std::function<void(PeerId)> on_peer_down{};
+  std::function<bool(SourceNode)> awaits{};  // reads from that holder are under way
   ucx::MeasureDirect measure{};
 };
 
@@ -87,6 +88,7 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler {
   void on_peer_up(PeerId peer, bool is_ours) override;
   void on_message(PeerId peer, std::span<const std::byte> message) override;
   void on_peer_down(PeerId peer, const Error& why) override;
+  bool has_work(PeerId peer) override;
   std::span<std::byte> on_bulk_offered(PeerId peer, uint32_t number, size_t size_bytes) override;
   void on_bulk_received(PeerId peer, uint32_t number, bool is_filled) override;
   void on_bulk_sent(PeerId peer, uint64_t token) override { answerer_.on_bulk_sent(peer, token); }

@@ -83,9 +83,10 @@ struct Link {
   uint64_t deadline_ns = 0;  // down: the next attempt; dialling: the end of this one
   Backoff backoff;
   bool is_forgotten = false;
-  bool is_for_test = false;  // only a rail test wants it
-  bool is_idle = false;      // closed for lack of use; the next read dials again
-  uint64_t used_ns = 0;      // when it came up, or a read was last posted
+  bool is_for_test = false;   // only a rail test wants it
+  bool is_idle = false;       // closed for lack of use; the next read dials again
+  uint64_t used_ns = 0;       // when it came up, or a read was last posted
+  uint64_t seen_used_ns = 0;  // by Links::has_work()
 
   uint32_t offer_number = 0;  // of the last one
   uint8_t lanes_max = 0;      // that the owner is known to take

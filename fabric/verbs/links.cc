@@ -165,10 +165,25 @@ void Links::close_idle() {
   for (size_t i = options_.idle_links_max; i < open.size(); i++) {
     Link& link = *open[i];
     if (link.operations > 0 || now_ns_ - link.used_ns < options_.idle_ns) continue;
-    hang_up(link, kIdle, "");
-    link.is_idle = true;
-    link.deadline_ns = kForeverNs;
+    links_by_peer_.erase(link.peer);
+    messages_.hang_up(link.peer);
+    go_idle(link);
   }
+}
+
+// A link that had no lane up keeps its trouble, so that reads still go another way.
+void Links::go_idle(Link& link) {
+  const bool has_worked = link.has_lane_up();
+  go_down(link, kIdle, has_worked ? "" : link.trouble);
+  if (!has_worked) return;
+  link.is_idle = true;
+  link.deadline_ns = kForeverNs;
+}
+
+bool Links::has_work(PeerId peer) {
+  Link* const link = link_of(peer);
+  if (link == nullptr) return false;
+  return std::exchange(link->seen_used_ns, link->used_ns) != link->used_ns || link->operations > 0;
 }
 
 // ---- messages -----------------------------------------------------------------------------------
@@ -207,7 +222,7 @@ void Links::on_peer_down(PeerId peer, const Error& why) {
   Link* const link = link_of(peer);
   if (link == nullptr) return;
   links_by_peer_.erase(peer);
-  go_down(*link, why);
+  has_given_way(why) ? go_idle(*link) : go_down(*link, why);
 }
 
 // on_peer_down() of it will not find the link any more: the cause is ours.

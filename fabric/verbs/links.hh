@@ -89,6 +89,7 @@ class Links {
   void on_recall(PeerId peer, const Recall& recall);
   void on_garbage(PeerId peer, const Error& what);
   void on_peer_down(PeerId peer, const Error& why);
+  bool has_work(PeerId peer);
   bool knows(PeerId peer) const { return links_by_peer_.contains(peer); }
   // The rail is no longer usable.
   void on_rail_lost(uint8_t rail, const Error& why);
@@ -127,6 +128,7 @@ class Links {
   void tell_failed(Link& link);
   void drop_forgotten();
   void close_idle();
+  void go_idle(Link& link);
   uint32_t connecting() const;
 
   MessageTransport& messages_;

@@ -41,6 +41,10 @@ class RecordLender {
   // False: the reader has broken the protocol.
   [[nodiscard]] bool on_borrow(PeerId peer, const Borrow& borrow, uint64_t now_ns);
   void on_peer_down(PeerId peer);
+  [[nodiscard]] bool has_loans(PeerId peer) const {
+    const auto borrower = borrowers_.find(peer);
+    return borrower != borrowers_.end() && !borrower->second.loans.empty();
+  }
 
   // Lends some of what storage has delivered. Returns how many readers it has answered.
   uint32_t work(uint64_t now_ns);

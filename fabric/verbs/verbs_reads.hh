@@ -130,6 +130,9 @@ class VerbsReads final : public EventSource, public MessageHandler {
   void on_peer_up(PeerId peer, bool is_ours) override;
   void on_message(PeerId peer, std::span<const std::byte> message) override;
   void on_peer_down(PeerId peer, const Error& why) override;
+  bool has_work(PeerId peer) override {
+    return reader_->links().has_work(peer) || (lender_ && lender_->has_loans(peer));
+  }
 
  private:
   VerbsReads(MessageTransport& messages, verbs::Cells cells, verbs::Rails rails, OpenRail open,

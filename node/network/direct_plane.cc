@@ -78,7 +78,8 @@ void DirectPlane::listen(verbs::ClientQueues* queues) {
   if (!port) log::warn("streams_off", {{"why", port.error()}});
   DirectPorts ports{.own = port.value_or(0),
                     .on_port = std::bind_front(&DirectPlane::on_port, this),
-                    .on_peer_down = std::bind_front(&DirectPlane::on_peer_down, this)};
+                    .on_peer_down = std::bind_front(&DirectPlane::on_peer_down, this),
+                    .awaits = std::bind_front(&direct::Transport::awaits, &transport_)};
   if (carries_reads_) ports.measure = std::bind_front(&DirectPlane::measure, this);
   ucx_.set_direct_ports(std::move(ports));
 }

@@ -15,6 +15,7 @@ gtest_programs += {
     'gate_handshake',
     'handshake',
     'hostile_reads',
+    'idle_peers',
     'liveness',
     'many_peers',
     'name_lookup',
@@ -33,6 +34,7 @@ gtest_programs += {
   'options_of': {
     'gate': with_ucx_peer,
     'hostile_reads': with_ucx_peer,
+    'idle_peers': with_ucx_peer,
     'many_peers': with_ucx_peer,
     'name_lookup': {'suite': 'loopback'},
     'peer_death': with_ucx_peer,

@@ -9,6 +9,7 @@
 #include <initializer_list>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -47,7 +48,9 @@ class RecordingHandler : public MessageHandler {
     EXPECT_FALSE(down.contains(peer)) << "told twice";
     down[peer] = {why.code, why.where};
   }
+  bool has_work(PeerId peer) override { return busy.contains(peer); }
 
+  std::set<PeerId> busy;
   std::map<PeerId, bool> up;  // is_ours
   std::map<PeerId, Down> down;
   std::map<PeerId, std::vector<std::string>> messages;

@@ -297,8 +297,9 @@ TEST(UcxReads, forget_lets_what_is_in_flight_complete) {
 }
 
 TEST(UcxReads, idle_readers_give_way_to_new_ones_and_come_back) {
-  ReadPeer owner(kOwner, 4096,
-                 {.heartbeat_period_ms = 10, .heartbeat_misses = 1000, .peers_max = 8});
+  UcxFabricOptions options{.heartbeat_period_ms = 20, .heartbeat_misses = 10, .rest_after_ms = 100};
+  options.peers_max = 8;
+  ReadPeer owner(kOwner, 4096, options);
   std::vector<std::unique_ptr<ReadPeer>> readers;
   std::byte got{};
   // Until it has read once, however often it was turned away.
@@ -314,7 +315,7 @@ TEST(UcxReads, idle_readers_give_way_to_new_ones_and_come_back) {
     });
   };
   for (uint32_t i = 0; i < 12; i++) {
-    readers.push_back(std::make_unique<ReadPeer>(SourceNode{100 + i, 1}, 4096));
+    readers.push_back(std::make_unique<ReadPeer>(SourceNode{100 + i, 1}, 4096, options));
     readers.back()->connect(owner);
     ASSERT_TRUE(can_read(*readers.back())) << i;
   }

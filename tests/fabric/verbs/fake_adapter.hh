@@ -319,6 +319,11 @@ class FakeMessages final : public MessageTransport {
   }
   void hang_up(PeerId peer) override { cut(peer, ErrorCode::kCancelled); }
 
+  void give_way(PeerId peer) {
+    cut(peer);
+    later_.back() = [this, peer] { handler_->on_peer_down(peer, kGaveWay); };
+  }
+
   // The connection breaks, for both.
   void cut(PeerId peer, ErrorCode code = ErrorCode::kDisconnected) {
     const auto found = peers_.extract(peer);

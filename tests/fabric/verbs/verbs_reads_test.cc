@@ -282,6 +282,35 @@ TEST_F(VerbsReadsOnFakes, idle_links_beyond_the_limit_are_closed_and_opened_agai
   EXPECT_TRUE(thrifty.completions.reads.at(1).has_value());
 }
 
+TEST_F(VerbsReadsOnFakes, a_link_that_gives_way_has_not_failed_and_is_opened_again_by_a_read) {
+  ASSERT_TRUE(run_until([&] { return reader.path() == PathState::kUp; }));
+  reader.messages.give_way(reader.messages.peers().front());
+  for (int i = 0; i < 5000; i++) {
+    turn();
+    ASSERT_NE(reader.path(), PathState::kDown);
+  }
+  EXPECT_TRUE(reader.messages.peers().empty());
+  reader.read(1, 0, reader.landing().first(100));
+  ASSERT_TRUE(run_until([&] { return reader.completions.done() == 1; }));
+  EXPECT_TRUE(reader.completions.reads.at(1).has_value());
+}
+
+TEST_F(VerbsReadsOnFakes, a_read_is_work_until_it_has_ended_and_was_noted) {
+  ASSERT_TRUE(run_until([&] { return reader.path() == PathState::kUp; }));
+  const auto has_work = [&] { return reader.reads->has_work(reader.messages.peers().front()); };
+  for (const ReadCookie cookie : {1U, 2U}) {
+    for (int i = 0; i < 3000; i++) turn();
+    has_work();
+    EXPECT_FALSE(has_work());
+    reader.read(cookie, 0, reader.landing().first(100));
+    if (cookie == 1) {
+      EXPECT_TRUE(has_work() && has_work());
+    }
+    ASSERT_TRUE(run_until([&] { return reader.completions.done() == cookie; }));
+    EXPECT_EQ(has_work(), cookie == 2);
+  }
+}
+
 TEST_F(VerbsReadsOnFakes, a_node_that_is_forgotten_is_hung_up_on_and_its_reads_fail) {
   ASSERT_TRUE(run_until([&] { return reader.path() == PathState::kUp; }));
   reader.transport().forget(kOwner);
