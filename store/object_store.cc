@@ -149,6 +149,15 @@ bool ObjectStore::is_exclusive(ObjectRef ref, SessionId session) const {
          inventory_.entry(ref.slot).is_indexed;
 }
 
+bool ObjectStore::is_creating_cache(SessionId session) const {
+  const auto& creators = inventory_.lists().unsealed.creators();
+  const auto creator = creators.find(session);
+  return creator != creators.end() &&
+         std::ranges::any_of(creator->second.entries, [this](const ObjectEntry& entry) {
+           return inventory_.puts()[inventory_.slot_of(entry)].attributes.is_cache();
+         });
+}
+
 Result<void> ObjectStore::show_ready(ObjectRef ref, SessionId session, uint64_t ready_bytes) {
   const auto allowed = check_creator(ref, session);
   if (!allowed) return allowed;

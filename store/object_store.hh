@@ -132,6 +132,8 @@ class ObjectStore {
 
   // Whether seal() would succeed, and the object is an exclusive put.
   bool is_exclusive(ObjectRef ref, SessionId session) const;
+  // Whether the session has an unsealed cache object.
+  bool is_creating_cache(SessionId session) const;
 
   // Gives a Creating object's memory back. Errors as seal().
   Result<void> abort(ObjectRef ref, SessionId session);

@@ -300,16 +300,32 @@ void DirectoryClient::report(const ObjectId& id, const ObjectShape& shape, const
   put_report(held(id, shape, copy));
   if (copy.state != CopyState::kSealed) {
     hurry_reports();
-  } else if (copy.role == CopyRole::kPrimary) {
-    has_new_put_ = true;
+  } else if (copy.role != CopyRole::kPrimary) {
+    add_get(report_timer_, shape);
+  } else if (shape.attributes.is_cache()) {
+    report_timer_.add(kCacheDelay, now_ns_);
+    has_riders_ = true;
   } else {
-    report_timer_.add_get(shape, now_ns_);
+    has_new_put_ = true;
   }
 }
 
-void DirectoryClient::withdraw(const ObjectId& id, uint32_t slot, uint64_t generation) {
+inline void DirectoryClient::add_get(SendTimer& timer, const ObjectShape& shape) {
+  if (!shape.attributes.is_cache()) return timer.add_get(shape, now_ns_);
+  timer.add(kRiderDelay, now_ns_);
+  has_riders_ = true;
+}
+
+bool DirectoryClient::is_about_to_send() const {
+  return has_new_put_ || now_ns_ >= std::min(report_timer_.due_ns(), subscriptions_due_ns()) ||
+         batches_.can_send();
+}
+
+void DirectoryClient::withdraw(const ObjectId& id, uint32_t slot, uint64_t generation,
+                               bool is_cache_eviction) {
   put_report(removed(id, slot, generation));
-  report_timer_.add(kShortDelay, now_ns_);
+  report_timer_.add(is_cache_eviction ? kCacheDelay : kShortDelay, now_ns_);
+  has_riders_ |= is_cache_eviction;
 }
 
 void DirectoryClient::report_stored(const ObjectId& id, const ObjectShape& shape,
@@ -327,7 +343,7 @@ void DirectoryClient::unsubscribe(const ObjectId& id) {
   if (gate_ != nullptr) gate_->on_unsubscribed(id);
   const Located* const last = subscriptions_.remove(id);
   if (last == nullptr) return;
-  leaving_timer_.add_get(last->shape, now_ns_);
+  add_get(leaving_timer_, last->shape);
   if (subscriptions_.leaving() >= wire::kIdsMax) leaving_timer_.expire();
 }
 
@@ -351,6 +367,9 @@ void DirectoryClient::hurry_reports() {
   has_new_put_ = false;
   for (const auto& replica : replicas_) replica->hurry();
   wake();
+  if (!std::exchange(has_riders_, false)) return;
+  bundle_until_flush();
+  if (subscriptions_.leaving() > 0) leaving_timer_.expire();
 }
 
 Result<void> DirectoryClient::lookup(const ObjectId& id, uint64_t deadline_ns,
@@ -486,7 +505,7 @@ void DirectoryClient::send_due() {
   if (has_new_put_) time_new_put();
   // A node that begins to wait has ended its stream of puts, and its partner may wait for them.
   const bool ends_stream = holds_put() && subscriptions_.has_urgent();
-  if (ends_stream || now_ns_ >= report_timer_.due_ns()) hurry_reports();
+  if (ends_stream || now_ns_ >= report_timer_.due_ns() || riders_leave()) hurry_reports();
   if (now_ns_ >= review_ns_) {
     review();
   } else {

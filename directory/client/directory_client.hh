@@ -141,7 +141,10 @@ class DirectoryClient : public MessageHandler {
   // REQUIRES: in the order in which it happened: before the report of the next copy of `id`, also
   // if readers keep the deleted one in memory for a while. Call it before the copy's memory is
   // reused. The directory may still name it for a moment; its readers find out by the generation.
-  void withdraw(const ObjectId& id, uint32_t slot, uint64_t generation);
+  void withdraw(const ObjectId& id, uint32_t slot, uint64_t generation,
+                bool is_cache_eviction = false);
+  // The report of a cache object's put waits for this call, or for kCacheDelay.
+  void end_cache_puts() { has_new_put_ = true; }
   // The same for a record on shared storage; `writer`: this node, or a dead one for which it
   // speaks.
   void report_stored(const ObjectId& id, const ObjectShape& shape, const Copy& record,
@@ -156,6 +159,10 @@ class DirectoryClient : public MessageHandler {
     for (const auto& replica : replicas_) replica->list_again();
     wake();
   }
+  // News of cache objects waits, for half a second at most. It joins the next message.
+  bool has_riders() const { return has_riders_; }
+  // The next flush() sends that message.
+  bool riders_leave() const { return has_riders_ && is_about_to_send(); }
   // The reports that wait go with the next flush().
   void hurry_reports();
   // Calls `done` when a leader has applied all reports so far, and never from inside this call.
@@ -300,6 +307,8 @@ class DirectoryClient : public MessageHandler {
 
   void put_report(const CopyReport& report);
   void time_new_put();
+  void add_get(SendTimer& timer, const ObjectShape& shape);
+  bool is_about_to_send() const;
   bool has_copies(const ObjectId& id) const;
   void tell_locations(const ObjectId& id, const Located& located);
   void tell_locations_on(const std::set<NodeId>& nodes);
@@ -411,6 +420,7 @@ class DirectoryClient : public MessageHandler {
   bool has_new_put_ = false;      // it is queued, and flush() is yet to set the timer
   uint64_t stream_until_ns_ = 0;  // a put before this time is part of a stream
 
+  bool has_riders_ = false;
   DirectoryLink* bundling_ = nullptr;  // flush() is yet to end its bundle
 
   // Questions.

@@ -26,6 +26,10 @@ inline constexpr SendDelay kLongDelay{5'000'000, 50'000'000};
 // The same in a stream of small gets, where a short pause should not cost messages either.
 inline constexpr SendDelay kStreamDelay{50'000'000, 500'000'000};
 inline constexpr uint32_t kStreamGets = 16;
+// The puts of a batch of cache objects, and the evictions that make room for them.
+inline constexpr SendDelay kCacheDelay{20'000'000, 20'000'000};
+// What is left to say after the get of a cache object, unless another message takes it along.
+inline constexpr SendDelay kRiderDelay{450'000'000, 450'000'000};
 
 // The item with the shortest delay decides for the whole batch.
 class SendTimer {

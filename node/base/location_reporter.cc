@@ -103,7 +103,8 @@ void LocationReporter::on_gone(const Placement& placement, Departure why) {
   }
   if (why == Departure::kEvicted) deletes_.on_evicted(placement.id);
   const directory::Copy copy = sealed_copy(placement);
-  directory_.withdraw(placement.id, copy.slot, copy.generation);
+  directory_.withdraw(placement.id, copy.slot, copy.generation,
+                      why == Departure::kEvicted && placement.attributes.is_cache());
 }
 
 void LocationReporter::on_recorded(const SpilledObject& object) {

@@ -121,6 +121,9 @@ Version PutService::seal(const FilledPut& filled, uint32_t lost) {
     return 0;
   }
   parts_.gets->on_sealed(*sealed);
+  if (sealed->attributes.is_cache() && parts_.cluster != nullptr &&
+      !parts_.store.is_creating_cache(filled.request.session))
+    parts_.cluster->directory.end_cache_puts();
   if (must_wait(sealed->attributes, filled.terms)) {
     make_copies(puts_.add(filled, *sealed, Stage::kCopying), lost);
   } else if (is_closed()) {

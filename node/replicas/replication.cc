@@ -277,7 +277,16 @@ void Replication::flush() {
     outbox_.clear();  // start_session() repeats what is open
     return;
   }
-  if (std::exchange(must_tell_, false) || !outbox_.empty() || is_state_due()) send_state();
+  const bool may_wait =
+      directory_.has_riders() && timer_.now_ns() < told_.stamp_ns + directory::kRiderDelay.most_ns;
+  if (std::exchange(must_tell_, false) || !outbox_.empty() || (!may_wait && is_state_due()))
+    send_state();
+}
+
+void Replication::add_state_to_bundle() {
+  if (is_new_session_ || !outbox_.empty() || !is_state_due()) return;
+  directory_.bundle_until_flush();
+  send_state();
 }
 
 [[gnu::noinline]] void Replication::send_state() {

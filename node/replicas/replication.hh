@@ -44,6 +44,8 @@ class Replication : private directory::TopicListener {
   void on_admitted() { timer_.wake(); }
   // Call it at the end of each turn.
   void flush();
+  // A change of this node's state waits for the message that takes the news of cache objects.
+  void add_state_to_bundle();
 
   // Call it right before the seal of a put. `is_pending`: it waits for other nodes or for storage.
   void set_version_apart(bool is_pending);

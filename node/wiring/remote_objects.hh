@@ -113,6 +113,7 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   // their answers.
   void flush() {
     deletes_.flush();
+    if (directory_.riders_leave()) replication_.add_state_to_bundle();
     directory_.flush();
     replication_.flush();
   }

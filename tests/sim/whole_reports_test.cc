@@ -3,7 +3,10 @@
 // reports wait.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <cstdint>
+#include <map>
+#include <string>
 
 #include "directory/client/send_timer.hh"
 #include "tests/sim/whole_cluster.hh"
@@ -11,6 +14,7 @@
 namespace obj::sim::whole_reports_test {
 namespace {
 
+using directory::kCacheDelay;
 using directory::kLongDelay;
 using directory::kPutDelay;
 
@@ -119,6 +123,91 @@ TEST_F(WholeReportsTest, a_pulled_copy_is_reported_at_once_when_its_source_goes)
   cluster_.node(kWriter).store.withdraw(whole_id(1));
   ns_until_seen(kWriter, 1, 0);
   EXPECT_LE(ns_until_seen(kWriter, 1, 1), kTravelNs);
+}
+
+class CacheReports : public WholeReportsTest {
+ protected:
+  CacheReports() {
+    cluster_.network.on_send = [this](const std::string& from, std::span<const std::byte> bytes) {
+      const auto message = directory::wire::decode(bytes);
+      const bool is_beat = message && std::holds_alternative<directory::wire::Heartbeat>(*message);
+      if (!is_beat) said_[from]++;
+    };
+  }
+  ~CacheReports() override { cluster_.network.on_send = nullptr; }
+
+  // Its messages to the directory, without lone heartbeats.
+  uint64_t said(uint32_t node) { return said_[address_of(node) + "/directory"]; }
+  ObjectRef create(uint32_t id, uint64_t bytes = 8, SessionId session = 1) {
+    WholeNode& writer = cluster_.node(kWriter);
+    const AttributesRef cache({.retention = Retention::kCache});
+    const uint32_t tag = writer.ask(op::Create{whole_id(id), bytes, 0, 1000, cache}, session);
+    EXPECT_TRUE(cluster_.run_until([&] { return writer.answer(tag, session) != nullptr; }, 100));
+    const session::Completion& made = writer.answer(tag, session)->completion;
+    EXPECT_EQ(made.outcome, session::Outcome::kOk);
+    return {made.slot, made.generation};
+  }
+  void seal(ObjectRef ref) { cluster_.node(kWriter).ask(op::Seal{ref}); }
+
+ private:
+  std::map<std::string, uint64_t> said_;
+};
+
+TEST_F(CacheReports, of_a_batch_of_puts_share_one_message_that_leaves_with_its_last) {
+  create(9, 8, 2);  // another client's
+  watch(kReader, 0);
+  const std::array refs{create(0), create(1), create(2)};
+  const uint64_t before = said(kWriter);
+  for (const ObjectRef ref : refs) {
+    cluster_.run_ms(3);
+    seal(ref);
+  }
+  EXPECT_LE(ns_until_seen(kReader, 0, 1), kTravelNs);
+  cluster_.run_ms(30);
+  EXPECT_EQ(said(kWriter), before + 1);
+}
+
+TEST_F(CacheReports, of_a_put_wait_for_an_unsealed_one_only_so_long) {
+  watch(kReader, 0);
+  create(1);
+  seal(create(0));
+  EXPECT_LE(ns_until_seen(kReader, 0, 1), kCacheDelay.most_ns + kTravelNs);
+}
+
+TEST_F(CacheReports, of_an_eviction_share_the_message_of_the_put_that_it_made_room_for) {
+  seal(create(0, 3 << 20));
+  cluster_.run_ms(5);
+  const uint64_t before = said(kWriter);
+  const ObjectRef next = create(1, 3 << 20);
+  ASSERT_FALSE(cluster_.node(kWriter).holds(whole_id(0)));
+  cluster_.run_ms(5);
+  seal(next);
+  cluster_.run_ms(30);
+  EXPECT_EQ(said(kWriter), before + 1);
+}
+
+TEST_F(CacheReports, of_a_copy_join_the_next_message_with_its_unsubscription) {
+  seal(create(1, 1 << 20));
+  watch(kWriter, 1);
+  get(1);
+  const uint64_t before = said(kReader);
+  cluster_.run_ms(60);
+  EXPECT_EQ(said(kReader), before);
+  cluster_.node(kReader).ask(op::Lookup{{whole_id(2)}, 1000});
+  EXPECT_LE(ns_until_seen(kWriter, 1, 2), kTravelNs);
+  cluster_.run_ms(1);
+  EXPECT_EQ(said(kReader), before + 1);
+  EXPECT_EQ(client(kReader).subscriptions().leaving(), 0U);
+}
+
+TEST_F(CacheReports, of_a_copy_leave_within_half_a_second) {
+  seal(create(1));
+  watch(kWriter, 1);
+  get(1);
+  cluster_.step_ns = 100'000;
+  cluster_.run_ms(500);
+  EXPECT_EQ(copies_seen(kWriter, 1), 2U);
+  EXPECT_EQ(client(kReader).subscriptions().leaving(), 0U);
 }
 
 }  // namespace
