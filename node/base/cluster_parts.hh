@@ -34,12 +34,12 @@ struct ClusterParts {
   Membership& membership;
   DirectRules& direct_rules;
   DeleteAgent& deletes;
+  HolderLinks& links;
   Pushes& pushes;
   UseNotices& uses;
   LocationReporter& reporter;
   ExclusivePuts& exclusive_puts;
   LossWatch& losses;
-  HolderLinks& links;
   Hints& hints;
   HintFetcher& hint_fetcher;
   AwaitedPuts& awaited;

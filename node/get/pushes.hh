@@ -5,9 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <string>
-#include <unordered_map>
 #include <utility>
 
 #include "base/done_callback.hh"
@@ -17,11 +15,12 @@
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "node/base/peer_wire.hh"
+#include "node/lookup/holder_links.hh"
 
 namespace obj {
 
-// Connections to other nodes stay once they were dialled. A push that is not answered in time, or
-// whose connection ends first, fails; the target may prefetch nevertheless.
+// A push that is not answered in time, or whose connection ends first, fails. The target may
+// prefetch nevertheless.
 //
 // Lifetime: the constructor's arguments must outlive it.
 // Threads:  the reactor thread.
@@ -33,9 +32,9 @@ class Pushes {
   // Another node asks. False: it cannot be done now.
   using OnAsked = std::function<bool(const ObjectId& id)>;
 
-  Pushes(MessageTransport& transport, directory::DirectoryClient& directory, TimerQueue& timers,
+  Pushes(HolderLinks& links, directory::DirectoryClient& directory, TimerQueue& timers,
          const uint64_t& now_ns, OnAsked on_asked)
-      : transport_(transport),
+      : links_(links),
         directory_(directory),
         now_ns_(now_ns),
         on_asked_(std::move(on_asked)),
@@ -46,29 +45,24 @@ class Pushes {
 
   void take(PeerId peer, const peer_wire::Push& push);
   void take(PeerId peer, const peer_wire::Pushed& answer);
-  void on_peer_down(PeerId peer, const Error& why);
+  void on_lost(const HolderLinks::Nodes& nodes);
 
  private:
   struct Pending {
     DoneCallback done;
-    std::optional<PeerId> peer;  // that may answer; nothing: the push has ended
+    uint32_t node;  // that may answer; 0: the push has ended
     Result<void> result = std::unexpected(Error{ErrorCode::kTimeout, 0, "push"});
     std::string why = "the node did not answer in time";
   };
 
-  // The node's address is known. kLimit.
-  Result<void> push_to(const ObjectId& id, const std::string& address, const DoneCallback& done,
-                       uint64_t deadline_ns);
-  std::optional<PeerId> peer_at(const std::string& address);
   void end(uint64_t tag, const Result<void>& result, std::string why);
   void tell(uint64_t tag);
 
-  MessageTransport& transport_;
+  HolderLinks& links_;
   directory::DirectoryClient& directory_;
   const uint64_t& now_ns_;
   OnAsked on_asked_;
   OpenRequests<Pending> pending_;
-  std::unordered_map<std::string, PeerId> peers_;
 };
 
 }  // namespace obj

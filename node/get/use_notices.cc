@@ -32,40 +32,17 @@ void UseNotices::flush() {
 void UseNotices::send_all(uint64_t now_ns) {
   for (const uint32_t node : std::exchange(sendable_, {})) {
     Holder& holder = holders_[node];
-    if (!holder.peer && now_ns >= holder.next_dial_ns) connect(node, holder, now_ns);
-    if (!holder.is_being_found) send(holder);
+    if (!links_.has_link(node)) {
+      if (now_ns < holder.next_dial_ns) holder.unsent.clear();
+      if (!holder.unsent.empty()) holder.next_dial_ns = now_ns + kDialPauseNs;
+    }
+    for (std::span rest(holder.unsent); !rest.empty();) {
+      const auto some = rest.first(std::min(rest.size(), peer_wire::kNoticeUsesMax));
+      rest = rest.subspan(some.size());
+      links_.send(node, peer_wire::UseNotice{.uses = {some.begin(), some.end()}});
+    }
+    holder.unsent.clear();
   }
-}
-
-void UseNotices::send(Holder& holder) {
-  for (std::span rest(holder.unsent); !rest.empty() && holder.peer;) {
-    const auto some = rest.first(std::min(rest.size(), peer_wire::kNoticeUsesMax));
-    rest = rest.subspan(some.size());
-    peer_wire::UseNotice notice{.uses = {some.begin(), some.end()}};
-    if (!transport_.send(*holder.peer, peer_wire::encode(std::move(notice)).bytes())) break;
-  }
-  holder.unsent.clear();
-}
-
-// A node whose connection has ended may have restarted at another address.
-void UseNotices::connect(uint32_t node, Holder& holder, uint64_t now_ns) {
-  if (holder.is_being_found) return;
-  const bool is_first = std::exchange(holder.next_dial_ns, now_ns + kDialPauseNs) == 0;
-  if (is_first && directory_.addresses().find(node) != nullptr) return dial(node, holder);
-  const auto on_found = [this, node](const Result<directory::NodeAnswer>& /*answer*/) {
-    Holder& found = holders_[node];
-    found.is_being_found = false;
-    dial(node, found);
-    send(found);
-  };
-  holder.is_being_found =
-      directory_.find_node(node, now_ns + directory::kQueryTimeoutNs, on_found).has_value();
-}
-
-void UseNotices::dial(uint32_t node, Holder& holder) {
-  const auto* const address = directory_.addresses().find(node);
-  if (address == nullptr) return;
-  if (const auto dialled = transport_.dial(address->text)) holder.peer = *dialled;
 }
 
 void UseNotices::take(PeerId peer, const peer_wire::UseNotice& notice) {
@@ -73,13 +50,6 @@ void UseNotices::take(PeerId peer, const peer_wire::UseNotice& notice) {
   for (const peer_wire::UseNotice::Use& use : notice.uses) {
     stamp = use.follows && stamp != 0 ? stamp - 1 : store_.uses().begin_batch();
     store_.uses().refresh(use.id, stamp);
-  }
-}
-
-void UseNotices::on_peer_down(PeerId peer) {
-  stamps_.erase(peer);
-  for (auto& [node, holder] : holders_) {
-    if (holder.peer == peer) holder.peer.reset();
   }
 }
 

@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <vector>
 
 #include "base/loop/timer_queue.hh"
@@ -15,6 +14,7 @@
 #include "fabric/message_transport.hh"
 #include "node/base/node_parts.hh"
 #include "node/base/peer_wire.hh"
+#include "node/lookup/holder_links.hh"
 
 namespace obj {
 
@@ -34,9 +34,9 @@ class UseNotices {
   // A use waits this long for others that can share its message.
   static constexpr uint64_t kDelayNs = 1'000'000;
 
-  UseNotices(NodeParts& parts, MessageTransport& transport, directory::DirectoryClient& directory)
+  UseNotices(NodeParts& parts, HolderLinks& links, directory::DirectoryClient& directory)
       : store_(parts.store),
-        transport_(transport),
+        links_(links),
         directory_(directory),
         timer_(parts.timers, [this](uint64_t now_ns) { send_all(now_ns); }) {}
 
@@ -50,7 +50,7 @@ class UseNotices {
   void flush();
 
   void take(PeerId peer, const peer_wire::UseNotice& notice);
-  void on_peer_down(PeerId peer);
+  void on_peer_down(PeerId peer) { stamps_.erase(peer); }
 
  private:
   static constexpr size_t kUnsentMax = 65536;
@@ -63,20 +63,15 @@ class UseNotices {
     uint64_t until_ns = 0;
   };
   struct Holder {
-    std::optional<PeerId> peer;
-    uint64_t next_dial_ns = 0;  // 0: it was never dialled
-    bool is_being_found = false;
+    uint64_t next_dial_ns = 0;
     uint64_t batch = 0;  // of the last use
     std::vector<peer_wire::UseNotice::Use> unsent;
   };
 
   void send_all(uint64_t now_ns);
-  void send(Holder& holder);
-  void connect(uint32_t node, Holder& holder, uint64_t now_ns);
-  void dial(uint32_t node, Holder& holder);
 
   ObjectStore& store_;
-  MessageTransport& transport_;
+  HolderLinks& links_;
   directory::DirectoryClient& directory_;
   Timer timer_;
   Counted counted_;

@@ -25,8 +25,21 @@ void HolderLinks::dial(uint32_t node) {
   if (address == nullptr) return give_up(node);
   const auto peer = transport_.dial(address->text);
   if (!peer) return give_up(node);
-  links_[node].peer = *peer;
-  flush(node, *peer, links_[node].unsent);
+  Link& link = links_[node];
+  link.peer = *peer;
+  link.address = address->text;
+  flush(node, *peer, link.unsent);
+}
+
+void HolderLinks::renew(uint32_t node) {
+  const auto link = links_.find(node);
+  const auto* const address = directory_.addresses().find(node);
+  const std::optional<PeerId> peer = link != links_.end() ? link->second.peer : std::nullopt;
+  if (peer && address != nullptr && address->text != link->second.address) {
+    transport_.hang_up(*peer);
+    give_up(node);
+  }
+  if (lost_.contains(node)) on_lost_(std::exchange(lost_, {}));
 }
 
 void HolderLinks::flush(uint32_t node, PeerId peer, std::vector<ByteWriter>& unsent) {
@@ -56,10 +69,11 @@ bool HolderLinks::check_sender(PeerId peer, uint32_t node) {
   return false;
 }
 
-void HolderLinks::on_peer_down(PeerId peer) {
+void HolderLinks::on_peer_down(PeerId peer, const Error& why) {
   const auto link =
       std::ranges::find_if(links_, [peer](const auto& each) { return each.second.peer == peer; });
   if (link == links_.end()) return;
+  if (has_given_way(why)) return void(links_.erase(link));
   const uint32_t node = link->first;
   give_up(node);
   // It may have died, or restarted at another address. DirectoryClient notes the answer.

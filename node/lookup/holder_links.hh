@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/lookup/holder_links.hh -- the connections over which this node asks holders, by their
-// numbers. The addresses come from the directory.
+// node/lookup/holder_links.hh -- the connections over which this node sends its queries, notices
+// and pushes to other nodes, by their numbers. The addresses come from the directory.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -23,24 +24,29 @@ class HolderLinks {
  public:
   using Nodes = std::set<uint32_t>;
 
-  // `on_lost`: what was sent to those nodes gets no answer. It is called from a timer.
+  // `on_lost`: what was sent to those nodes gets no answer. It is called from a timer, and by
+  // renew().
   HolderLinks(MessageTransport& transport, directory::DirectoryClient& directory,
               TimerQueue& timers, std::function<void(const Nodes&)> on_lost)
       : transport_(transport),
         directory_(directory),
-        timer_(timers,
-               [this, tell = std::move(on_lost)](uint64_t) { tell(std::exchange(lost_, {})); }) {}
+        on_lost_(std::move(on_lost)),
+        timer_(timers, [this](uint64_t) { on_lost_(std::exchange(lost_, {})); }) {}
 
   void send(uint32_t node, const peer_wire::Message& question);
+  // The next message goes to the address that the directory has just named.
+  void renew(uint32_t node);
+  [[nodiscard]] bool has_link(uint32_t node) const { return links_.contains(node); }
   void reply(PeerId peer, const peer_wire::Message& answer);
   [[nodiscard]] bool replies_by_rdma(PeerId peer) const { return transport_.sends_by_rdma(peer); }
   // Hangs up unless an answer in the name of that node may come from this peer.
   bool check_sender(PeerId peer, uint32_t node);
-  void on_peer_down(PeerId peer);
+  void on_peer_down(PeerId peer, const Error& why);
 
  private:
   struct Link {
     std::optional<PeerId> peer;  // nothing: the directory is being asked for the address
+    std::string address;         // that was dialled
     std::vector<ByteWriter> unsent;
   };
 
@@ -50,6 +56,7 @@ class HolderLinks {
 
   MessageTransport& transport_;
   directory::DirectoryClient& directory_;
+  std::function<void(const Nodes&)> on_lost_;
   std::map<uint32_t, Link> links_;
   Nodes lost_;
   Timer timer_;

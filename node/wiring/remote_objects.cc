@@ -26,9 +26,9 @@ directory::DirectoryClientOptions with_clock(directory::DirectoryClientOptions o
 RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                              MessageTransport& to_nodes, const RemoteOptions& options,
                              uint64_t now_ns)
-    : ClusterParts{directory_, listing_,  membership_,   direct_rules_,   deletes_,
-                   pushes_,    uses_,     reporter_,     exclusive_puts_, losses_,
-                   links_,     hints_,    hint_fetcher_, awaited_,        driver_,
+    : ClusterParts{directory_, listing_,  membership_,   direct_rules_, deletes_,
+                   links_,     pushes_,   uses_,         reporter_,     exclusive_puts_,
+                   losses_,    hints_,    hint_fetcher_, awaited_,      driver_,
                    locator_,   replaced_, held_,         replication_},
       parts_(parts),
       now_ns_(now_ns),
@@ -49,19 +49,20 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                          is_restarting ? paths.expect_return(node, now_ns_)
                                        : paths.end_expecting(node);
                        }}),
-      pushes_(to_nodes, directory_, parts.timers, now_ns_,
+      links_(to_nodes, directory_, parts.timers,
+             [this](const HolderLinks::Nodes& nodes) {
+               locator_.holders().on_lost(nodes);
+               hint_fetcher_.on_lost(nodes);
+               pushes_.on_lost(nodes);
+             }),
+      pushes_(links_, directory_, parts.timers, now_ns_,
               [this](const ObjectId& id) { return parts_.prefetcher->on_push(id, now_ns_); }),
-      uses_(parts, to_nodes, directory_),
+      uses_(parts, links_, directory_),
       restores_(parts, directory_, now_ns_,
                 [this](const ObjectId& id, const directory::Located& located) {
                   driver_.locate(id, located, now_ns_);
                 }),
       reporter_(parts, directory_, membership_.puts(), deletes_),
-      links_(to_nodes, directory_, parts.timers,
-             [this](const HolderLinks::Nodes& nodes) {
-               locator_.holders().on_lost(nodes);
-               hint_fetcher_.on_lost(nodes);
-             }),
       driver_(parts, directory_, restores_, losses_, uses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),

@@ -70,8 +70,7 @@ class PeerRouter : public MessageHandler {
     for (const peer_wire::Message& message : *messages) std::visit(pass_on, message);
   }
   void on_peer_down(PeerId peer, const Error& why) override {
-    parts_.pushes.on_peer_down(peer, why);
-    parts_.links.on_peer_down(peer);
+    parts_.links.on_peer_down(peer, why);
     parts_.uses.on_peer_down(peer);
   }
 
@@ -159,6 +158,7 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   Membership membership_;  // before all that look at the records, which it may withhold
   DirectRules direct_rules_{parts_, directory_, membership_};
   DeleteAgent deletes_{parts_, directory_, membership_};
+  HolderLinks links_;
   Pushes pushes_;
   UseNotices uses_;
   RemoteRestores restores_;
@@ -166,7 +166,6 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   ExclusivePuts exclusive_puts_{directory_, parts_.store.floors(), parts_.timers};
   ProgressResponder progress_{parts_.store, directory_};
   LossWatch losses_{directory_, parts_.timers, loss_events()};
-  HolderLinks links_;
   Hints hints_{parts_, direct_rules_};
   HintFetcher hint_fetcher_{parts_, *this};
   AwaitedPuts awaited_{directory_, losses_, parts_.timers, [this](const ObjectId& id) {

@@ -73,6 +73,9 @@ class FakeNetwork {
   // The heartbeat timeout: a side gives up a peer that is frozen or behind a dropping link for so
   // many of its own steps, and a dial after three times as many. 0: never.
   uint32_t silent_steps_max = 0;
+  // A connection to a "node:" that has been idle for so many steps gives way. 0: never.
+  uint32_t idle_steps_max = 0;
+  uint64_t given_way = 0;
   // As DNS does: where names lead that are not, or not any more, those of their endpoints.
   std::map<std::string, std::string> moved_names;
 
@@ -122,6 +125,7 @@ class FakeNetwork {
       for (const Side& side : connection.sides) {
         if (side.owner != nullptr && side.owner->is_cut_off) cut(connection);
       }
+      if (idle_steps_max > 0) give_way_if_idle(connection);
       const size_t first = random_() % 2;
       progress(connection, first);
       progress(connection, 1 - first);
@@ -151,6 +155,7 @@ class FakeNetwork {
   struct Connection {
     Side sides[2];  // who dialled, and whom
     bool cut = false;
+    uint32_t idle_steps = 0;
     std::pair<std::string, std::string> route;
   };
 
@@ -221,6 +226,21 @@ class FakeNetwork {
     side.inbox.clear();
     side.owner->handler().on_peer_down(side.id, {ErrorCode::kTimeout, 0, "fake network"});
     return true;
+  }
+
+  void give_way_if_idle(Connection& connection) {
+    const bool is_idle =
+        !connection.cut && std::ranges::all_of(connection.sides, [](const Side& s) {
+          return s.up_told && s.inbox.empty() && !s.owner->frozen;
+        });
+    connection.idle_steps = is_idle ? connection.idle_steps + 1 : 0;
+    if (connection.idle_steps < idle_steps_max || !connection.route.second.starts_with("node:"))
+      return;
+    given_way++;
+    cut(connection);
+    Side& dialler = connection.sides[0];
+    dialler.down_told = true;
+    dialler.owner->handler().on_peer_down(dialler.id, kGaveWay);
   }
 
   // Some of what is under way still arrives, or none.

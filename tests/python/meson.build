@@ -20,7 +20,7 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
 endforeach
 
 foreach name : ['early_library', 'copy_threads', 'clock',
-                'limits', 'listing', 'update', 'direct_returns', 'spread', 'newer', 'streams',
+                'idle', 'limits', 'listing', 'update', 'direct_returns', 'spread', 'newer', 'streams',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
                 'garbage', 'kv_paged', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']

@@ -166,6 +166,7 @@ class RecordedCluster {
     observe();
     const Faults before = std::exchange(faults_, faults);
     cluster.network.cuts_per_1000 = faults.is_flaky ? 5 : 0;
+    cluster.network.idle_steps_max = faults.is_flaky ? 10 : 0;
     cluster.fabric.failures_per_1000 = faults.is_flaky ? 100 : 0;
     for (uint32_t host = 1; host <= shape_.hosts(); host++) {
       const auto has = [host](NodeSet set) { return (set & only(host)) != 0; };

@@ -534,6 +534,35 @@ TEST_F(WholeClusterTest, a_push_brings_the_object_to_the_target_once) {
   EXPECT_EQ(cluster_.node(2).objects.pulled_bytes(), transfer_bytes(500, 0));
 }
 
+TEST_F(WholeClusterTest, a_push_fails_with_its_connection_and_the_next_one_dials_again) {
+  start(2);
+  put(1, 7, 500);
+  for (const bool is_cut : {true, false}) {
+    cluster_.network.set_partition(address_of(1), address_of(2), is_cut);
+    const uint64_t began_ns = cluster_.now_ns();
+    EXPECT_EQ(outcome(1, cluster_.node(1).ask(op::Push{whole_id(7), 2})),
+              is_cut ? Outcome::kUnavailable : Outcome::kOk);
+    EXPECT_LT(cluster_.now_ns() - began_ns, directory::kQueryTimeoutNs / 2);
+  }
+}
+
+TEST_F(WholeClusterTest, a_connection_that_gives_way_costs_the_leader_nothing) {
+  start(2);
+  put(1, 7, 500);
+  ASSERT_EQ(outcome(1, cluster_.node(1).ask(op::Push{whole_id(7), 2})), Outcome::kOk);
+  cluster_.run_ms(600);
+  uint32_t node_queries = 0;
+  cluster_.network.on_send = [&](const std::string& /*from*/, std::span<const std::byte> bytes) {
+    const auto message = directory::wire::decode(bytes);
+    if (message && std::holds_alternative<directory::wire::NodeQuery>(*message)) node_queries++;
+  };
+  cluster_.network.idle_steps_max = 10;
+  cluster_.run_ms(20);
+  cluster_.network.on_send = nullptr;
+  EXPECT_GT(cluster_.network.given_way, 0U);
+  EXPECT_EQ(node_queries, 0U);
+}
+
 TEST_F(WholeClusterTest, a_push_to_a_node_that_is_not_there_fails_with_its_number) {
   start(1);
   put(1, 7, 500);
