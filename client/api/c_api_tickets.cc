@@ -57,7 +57,7 @@ struct LookupArguments {
 };
 
 OrStatus<std::unique_ptr<Batch>> make_lookup(Client& session, const LookupArguments& call) {
-  if ((call.flags & ~OBJ_LOOKUP_MISS_FAST) != 0) {
+  if ((call.flags & ~(OBJ_LOOKUP_MISS_FAST | OBJ_LOOKUP_NO_USE)) != 0) {
     return std::unexpected(fail(OBJ_EINVAL, "%s: unknown flags %#x", call.name, call.flags));
   }
   if (call.versions != nullptr) {

@@ -32,6 +32,7 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
     : Batch(deadline_of_call(timeout_ms)),
       client_(client),
       misses_fast_((flags & OBJ_LOOKUP_MISS_FAST) != 0),
+      is_use_((flags & OBJ_LOOKUP_NO_USE) == 0),
       found_(found),
       versions_(versions),
       holders_(holders) {
@@ -45,7 +46,7 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
     const auto seen = client.table().find_sealed(id_of(ids[i]));
     if (seen && is_served && versions.empty()) {
       found[i] = {OBJ_OK, OBJ_PLACE_LOCAL_MEMORY, seen->data_bytes, seen->metadata_bytes};
-      client.reader().touches().note_refresh(seen->slot);
+      if (is_use_) client.reader().touches().note_refresh(seen->slot);
     } else {
       misses_.push_back(i);
       ids_.push_back(ids[i]);
@@ -68,6 +69,7 @@ std::optional<size_t> LookupBatch::next(const Room&, Order& order) {
   order.batch = number_;
   order.misses_fast = misses_fast_;
   order.is_for_read = !holders_.empty();
+  order.is_no_use = !is_use_ && client_.has(session::kFeatureNoUse);
   order.with_versions = !versions_.empty();
   order.lookups = static_cast<uint32_t>(
       std::min<size_t>(ids_.size() - started_, order.with_versions ? session::kVersionedLookupIdsMax
@@ -106,7 +108,7 @@ void LookupBatch::note_holders(size_t entry, const Order& order) {
 
 // For the local objects that objd was asked about. It has counted them in the opposite order.
 void LookupBatch::note_local_hits() {
-  if (ids_.size() < 2 || !client_.liveness().is_own()) return;
+  if (!is_use_ || ids_.size() < 2 || !client_.liveness().is_own()) return;
   for (size_t i = ids_.size(); i-- > 0;) {
     if (found_[misses_[i]].place != OBJ_PLACE_LOCAL_MEMORY) continue;
     const auto seen = client_.table().find_sealed(id_of(ids_[i]));

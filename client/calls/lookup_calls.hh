@@ -45,6 +45,7 @@ class LookupBatch final : public Batch {
 
   Client& client_;
   const bool misses_fast_;
+  const bool is_use_;
   const std::span<obj_presence> found_;
   const std::span<uint64_t> versions_;
   const std::span<Holder> holders_;

@@ -187,7 +187,8 @@ Request Operation::request(uint64_t now_ns) const {
                         order_.batch,
                         order_.with_versions ? 1U : 0U,
                         order_.misses_fast ? 1U : 0U,
-                        order_.is_for_read ? 1U : 0U};
+                        order_.is_for_read ? 1U : 0U,
+                        order_.is_no_use ? 1U : 0U};
       break;
     case RequestOp::kReadRanges:
       request.ranges = {remaining_ms(order_.deadline_ns, now_ns),

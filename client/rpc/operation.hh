@@ -112,6 +112,7 @@ struct Order {
   uint32_t batch = 0;        // kLookup, kReadRanges: the number of a call with several objects
   bool misses_fast = false;  // kLookup, kReadRanges
   bool is_for_read = false;  // kLookup
+  bool is_no_use = false;    // kLookup
   bool fills_buffer =
       false;  // kReadRanges: objd writes the user's memory, so it is never abandoned
   session::DrainAction drain{};                  // kDrain

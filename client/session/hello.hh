@@ -39,8 +39,9 @@ inline constexpr uint16_t kFeatureReplace = 0x200;     // also PutTerms and Vers
 inline constexpr uint16_t kFeatureDelimiter = 0x4000;  // ListQuery::delimiter
 inline constexpr uint16_t kFeatureUses = 0x400;        // touches are in the LongTouchRings
 inline constexpr uint16_t kFeatureReplacedRanges = 0x2000;  // RangeVerdict::kReplaced
+inline constexpr uint16_t kFeatureNoUse = 0x800;            // Request::Lookup::is_no_use
 inline constexpr uint16_t kFeatures =
-    kFeatureReplacedRanges | kFeatureReplace | kFeatureUses | kFeatureDelimiter |
+    kFeatureNoUse | kFeatureReplacedRanges | kFeatureReplace | kFeatureUses | kFeatureDelimiter |
     kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain | kFeatureSilentRanges |
     kFeatureBuffers | kFeatureJudgedRanges | kFeatureResume | kFeatureHandover;
 inline constexpr uint32_t kNameBytes = 32;

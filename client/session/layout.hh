@@ -171,6 +171,7 @@ struct Request {
     uint32_t with_versions;  // 36: 1: a VersionedPresence replaces each id
     uint32_t misses_fast;    // 40: 1: OBJ_LOOKUP_MISS_FAST; an earlier objd ignores it
     uint32_t is_for_read;    // 44: 1: a direct read follows, so objd may read ahead
+    uint32_t is_no_use;      // 48: 1: OBJ_LOOKUP_NO_USE; needs kFeatureNoUse
   };
   struct Pin {
     char owner[kOwnerBytesMax + 1];  // 24: NUL-terminated, 1..31 bytes

@@ -216,7 +216,8 @@ as OBJ_ENOMEM.
 
 An object that *obj_lookup*() finds counts as used, so it is not the next to be evicted. The list may have any length
 and may repeat ids. Up to 2,048 ids take one round trip to the directory, or a few if their names have more than about
-400 bytes.
+400 bytes. With OBJ_LOOKUP_NO_USE, *obj_lookup_with*() counts no use, and so connects to none of the holders. An objd before
+release 0.5 ignores that flag.
 
 Each entry of _found_ has the sizes, the _place_ of the nearest copy, and a _status_:
 

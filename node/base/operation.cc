@@ -107,7 +107,8 @@ Result<Operation> decode_lookup(const Request& request, std::span<const std::byt
                     request.lookup.batch,
                     with_versions,
                     request.lookup.misses_fast != 0,
-                    request.lookup.is_for_read != 0};
+                    request.lookup.is_for_read != 0,
+                    request.lookup.is_no_use != 0};
   std::memcpy(static_cast<void*>(lookup.ids.data()), blocks.data() + start,
               count * sizeof(ObjectId));
   return lookup;

@@ -110,6 +110,7 @@ struct Lookup {
   bool with_versions = false;
   bool misses_fast = false;
   bool is_for_read = false;
+  bool is_no_use = false;
 };
 struct Cancel {
   uint32_t target_tag;

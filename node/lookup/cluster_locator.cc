@@ -95,8 +95,8 @@ void ClusterLocator::tell_nowhere(const ObjectId& id, uint64_t last_get) {
 // ---- lookups ------------------------------------------------------------------------------------
 
 uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, bool is_for_read,
-                                 Found found) {
-  auto on_answers = [this, batch, is_for_read, asked = std::vector(ids.begin(), ids.end()),
+                                 bool is_use, Found found) {
+  auto on_answers = [this, batch, is_for_read, is_use, asked = std::vector(ids.begin(), ids.end()),
                      found = std::move(found)](directory::wire::Answers answers) {
     found_.clear();
     if (is_for_read) fetcher_.on_lookup(batch);
@@ -111,7 +111,7 @@ uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, 
       if (is_for_read) fetcher_.on_new_hint(id, new_hint);
       const bool is_remote = presence.place == session::Place::kRemoteMemory;
       found_.push_back({{presence, exists ? answer.shape.version : 0},
-                        is_remote ? note_use(id, answer, batch) : 0,
+                        is_remote && is_use ? note_use(id, answer, batch) : 0,
                         is_replacing,
                         answer.status == directory::LookupStatus::kMissing,
                         exists && is_cut_off(answer),

@@ -57,7 +57,8 @@ class ClusterLocator {
   // Asks the directory about 1 to kIdsMax ids in one message, and returns a number above 0 for
   // cancel_lookup(). It has no deadline. `found` is called at most once, and must not call this
   // class. The holders count the objects as used, in the `batch` of batch_of().
-  uint64_t look_up(std::span<const ObjectId> ids, uint64_t batch, bool is_for_read, Found found);
+  uint64_t look_up(std::span<const ObjectId> ids, uint64_t batch, bool is_for_read, bool is_use,
+                   Found found);
   void cancel_lookup(uint64_t number) { directory_.cancel_batch(number); }
 
  private:

@@ -36,11 +36,11 @@ LookupService::Batch& LookupService::batch_for(SessionId session, const op::Look
   if (!batches_.empty()) {
     Batch& last = batches_.back();
     const bool is_alike = last.session == session && last.deadline_ns == deadline_ns &&
-                          last.misses_fast == lookup.misses_fast;
+                          last.misses_fast == lookup.misses_fast && last.is_use != lookup.is_no_use;
     const bool has_room = last.ids.size() + lookup.ids.size() <= ClusterLocator::kIdsMax;
     if (is_alike && has_room && last.ask_ns == 0) return last;
   }
-  batches_.push_back({session, deadline_ns, lookup.misses_fast});
+  batches_.push_back({session, deadline_ns, lookup.misses_fast, !lookup.is_no_use});
   return batches_.back();
 }
 
@@ -90,7 +90,7 @@ void LookupService::ask(Batches::iterator batch) {
     Whereabouts& found = batch->found[i];
     if (!is_place_unknown(found)) continue;
     if (is_alone) found.presence.place = session::Place::kNowhere;
-    found = find_here(batch->ids[i], found);
+    found = find_here(batch->ids[i], found, batch->is_use);
     if (is_place_unknown(found)) unknown_.push_back(batch->ids[i]);
   }
   batch->ask_ns = parts_.now_ns + kAskAgainNs;
@@ -98,7 +98,7 @@ void LookupService::ask(Batches::iterator batch) {
   batch->ask_ns = kForeverNs;
   if (batch->misses_fast) parts_.cluster->driver.peers().probe_paths();
   batch->lookup = parts_.cluster->locator.look_up(
-      unknown_, batch_of(batch->session, batch->call), batch->is_for_read,
+      unknown_, batch_of(batch->session, batch->call), batch->is_for_read, batch->is_use,
       [this, batch](std::span<const Whereabouts> found) { on_found(batch, found); });
 }
 
@@ -111,7 +111,8 @@ void LookupService::on_found(Batches::iterator batch, std::span<const Whereabout
     // The directory may not know yet what this node has got meanwhile.
     const Whereabouts& told = batch->misses_fast && next->is_cut_off ? kFoundNowhere : *next;
     const bool is_nowhere = told.presence.place == session::Place::kNowhere;
-    batch->found[i] = is_nowhere || prefers_own ? find_here(batch->ids[i], told) : told;
+    batch->found[i] =
+        is_nowhere || prefers_own ? find_here(batch->ids[i], told, batch->is_use) : told;
     ++next;
   }
   batch->lookup = 0;
@@ -137,11 +138,11 @@ void LookupService::miss_the_unreachable(Batch& batch) const {
 }
 
 // `elsewhere`: what is known of the other nodes.
-Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere) const {
+Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere, bool is_use) const {
   using session::Place;
   const auto local = parts_.store.look_up(id);
   if (local && local->sealed) {
-    parts_.store.uses().refresh(local->placement.ref);
+    if (is_use) parts_.store.uses().refresh(local->placement.ref);
     const Placement& here = local->placement;
     parts_.note_shown(id, here.version, here.attributes);
     return {{{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version},

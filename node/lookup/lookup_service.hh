@@ -44,6 +44,7 @@ class LookupService {
     SessionId session;
     uint64_t deadline_ns;
     bool misses_fast;
+    bool is_use;
     std::vector<Request> requests{};
     std::vector<ObjectId> ids{};
     std::vector<Whereabouts> found{};  // for each id
@@ -59,7 +60,7 @@ class LookupService {
   void ask(Batches::iterator batch);
   void on_found(Batches::iterator batch, std::span<const Whereabouts> found);
   void miss_the_unreachable(Batch& batch) const;
-  Whereabouts find_here(const ObjectId& id, Whereabouts elsewhere) const;
+  Whereabouts find_here(const ObjectId& id, Whereabouts elsewhere, bool is_use) const;
   void answer(const Batch& batch);
   Batches::iterator discard(Batches::iterator batch);
 

@@ -34,7 +34,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_RANGE_CLIP
         OBJ_RANGE_TELL_LOSS
         OBJ_RANGE_MISS_FAST, OBJ_RANGE_METADATA
-        OBJ_LOOKUP_MISS_FAST
+        OBJ_LOOKUP_MISS_FAST, OBJ_LOOKUP_NO_USE
         OBJ_OK
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT

@@ -85,7 +85,7 @@ cdef tuple PLACES = ("unknown", "nowhere", "creating", "local memory", "local st
 
 
 def look_up(Client client not None, tuple keys not None, timeout, type presence not None,
-            bint miss_fast):
+            bint miss_fast, bint is_use=True):
     """Returns a `presence` for each key, and whether any may be unknown.
 
     It does not run signal handlers. An objd that knows no versions gives 0 for each.
@@ -100,7 +100,8 @@ def look_up(Client client not None, tuple keys not None, timeout, type presence 
     cdef uint64_t* versions = <uint64_t*><char*>numbers
     cdef int status
     cdef Session session = client.session()
-    cdef uint32_t flags = OBJ_LOOKUP_MISS_FAST if miss_fast else 0
+    cdef uint32_t flags = ((OBJ_LOOKUP_MISS_FAST if miss_fast else 0)
+                           | (0 if is_use else OBJ_LOOKUP_NO_USE))
     with nogil:
         status = obj_lookup_with(session.client, ids, count, timeout_ms, flags, found, versions)
         if status == OBJ_EREFUSED:

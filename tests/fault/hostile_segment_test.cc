@@ -199,6 +199,7 @@ Request plausible_request(std::mt19937_64& random) {
                         0,
                         static_cast<uint32_t>(pick({0, 1})),
                         static_cast<uint32_t>(pick({0, 1})),
+                        static_cast<uint32_t>(pick({0, 1})),
                         static_cast<uint32_t>(pick({0, 1}))};
       break;
     case kPush: request.push.node = static_cast<uint32_t>(pick({0, 1, 7, UINT32_MAX})); break;

@@ -67,7 +67,8 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
                         input.below(3),
                         input.below(2),
                         input.below(2),
-                        input.below(2)};
+                        input.below(2),
+                        0};
       break;
     case kPin:
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;

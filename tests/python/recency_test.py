@@ -7,6 +7,7 @@ import pytest
 
 import objd
 import support
+from objd._reads import _lookup
 from support import DEADLINE
 
 BLOCK = 4096
@@ -67,6 +68,13 @@ def test_a_long_batch_outlives_older_objects_and_loses_its_tail_first(node, way)
     use(way, node, HOT)
     put_cold(node, ROOM - len(HOT) // 2)
     assert_head_is_left(node)
+
+
+def test_a_lookup_that_is_no_use_keeps_nothing(node):
+    fill(node)
+    assert all(_lookup.lookup(node, tuple(HOT), DEADLINE, is_use=False))
+    put_cold(node, ROOM // 2 + 128)
+    assert not any(key in node for key in HOT)
 
 
 def test_a_long_run_of_single_gets_counts(node):

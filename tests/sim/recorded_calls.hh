@@ -103,8 +103,9 @@ class RecordedCalls {
   // A fast miss promises nothing, so it is recorded as a timeout.
   const Call& look_up(Call call, int32_t timeout_ms, bool misses_fast = false) {
     call.kind = Call::Kind::kLookup;
-    return begin(call,
-                 {.request = op::Lookup{{whole_id(call.name)}, timeout_ms, 0, true, misses_fast}});
+    op::Lookup lookup{{whole_id(call.name)}, timeout_ms, 0, true, misses_fast};
+    lookup.is_no_use = call.is_step;
+    return begin(call, {.request = lookup});
   }
   // One round of obj_read_ranges(). It does nothing while the node's only lane is in use.
   void read_range(uint32_t node, uint32_t name, int32_t timeout_ms, bool misses_fast = false,

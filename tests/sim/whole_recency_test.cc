@@ -40,7 +40,7 @@ class Nodes final : public objbench::BlockCache {
   objbench::Outcome<std::vector<bool>> look_up(uint32_t node, Blocks blocks) override {
     std::vector<bool> found;
     in_parts(blocks, [&](Blocks part, uint32_t batch) {
-      op::Lookup lookup{.ids = {}, .timeout_ms = 1000, .batch = batch};
+      op::Lookup lookup{.ids = {}, .timeout_ms = 1000, .batch = batch, .is_no_use = is_no_use};
       for (const uint64_t block : part) lookup.ids.push_back(id_of(block));
       const uint32_t tag = at(node).ask(lookup);
       await(node, tag);
@@ -97,6 +97,7 @@ class Nodes final : public objbench::BlockCache {
   WholeNode& at(uint32_t node) { return cluster.node(node + 1); }
 
   WholeCluster cluster;
+  bool is_no_use = false;  // of lookups
 
  private:
   template <class Ask>
@@ -171,6 +172,15 @@ TEST_P(RemoteUse, is_told_again_after_the_holder_has_restarted) {
   EXPECT_EQ(left_after(kRoom - 1), blocks_from(4, 1));
 }
 
+TEST_P(RemoteUse, is_told_again_after_the_connection_has_given_way) {
+  use(blocks_from(3, 1));
+  nodes.cluster.network.idle_steps_max = 50;
+  nodes.cluster.run_ms(1100);
+  ASSERT_GT(nodes.cluster.network.given_way, 0U);
+  use(blocks_from(2, 1));
+  EXPECT_EQ(left_after(kRoom - 1), blocks_from(2, 1));
+}
+
 INSTANTIATE_TEST_SUITE_P(Ways, RemoteUse, testing::Values(Way::kLookup, Way::kRanges, Way::kGet));
 
 TEST(RemoteUses, share_their_messages) {
@@ -182,6 +192,30 @@ TEST(RemoteUses, share_their_messages) {
   nodes.cluster.run_ms(2);
   EXPECT_GT(nodes.at(1).messages_to_nodes(), before);
   EXPECT_LT(nodes.at(1).messages_to_nodes() - before, kRoom / 4);
+}
+
+TEST(RemoteUses, leave_out_a_lookup_that_is_no_use_on_either_node) {
+  Nodes nodes(2);
+  ASSERT_TRUE(nodes.put(0, blocks_from(0, kRoom)));
+  nodes.is_no_use = true;
+  for (const uint32_t node : {0U, 1U})
+    EXPECT_TRUE(nodes.look_up(node, blocks_from(0, 1)).value()[0]);
+  nodes.cluster.run_ms(10);
+  EXPECT_FALSE(nodes.cluster.network.is_connected(address_of(2), address_of(1)));
+  ASSERT_TRUE(nodes.put(0, blocks_from(1000, 1)));
+  EXPECT_FALSE(nodes.at(0).holds(id_of(0)));
+}
+
+TEST(RemoteUses, dial_a_holder_that_they_cannot_reach_once_a_second) {
+  Nodes nodes(2);
+  ASSERT_TRUE(nodes.put(0, blocks_from(0, kRoom)));
+  nodes.cluster.network.set_partition(address_of(2), address_of(1), true);
+  const uint64_t before = nodes.at(1).messages_to_nodes();
+  for (uint64_t block = 0; block < 50; block++) {
+    ASSERT_TRUE(nodes.look_up(1, {&block, 1}));
+    nodes.cluster.run_ms(30);
+  }
+  EXPECT_EQ(nodes.at(1).messages_to_nodes() - before, 2U);
 }
 
 // The hits of four nodes over those of one LRU cache of their size.

@@ -603,8 +603,10 @@ int obj_lookup_versions(struct obj_client *client, const struct obj_id *ids, siz
 
 /* For caches: an object is OBJ_ENOTFOUND at once, where OBJ_RANGE_MISS_FAST would say so. */
 #define OBJ_LOOKUP_MISS_FAST 1u
+/* For checks: it puts off no eviction, and contacts no holder. An objd before 0.5 ignores it. */
+#define OBJ_LOOKUP_NO_USE 2u
 
-/* obj_lookup() with flags: OBJ_LOOKUP_MISS_FAST, or 0. With `versions`, obj_lookup_versions(). */
+/* obj_lookup() with OBJ_LOOKUP_ flags, or 0. With `versions`, obj_lookup_versions(). */
 int obj_lookup_with(struct obj_client *client, const struct obj_id *ids, size_t count,
 		    int32_t timeout_ms, uint32_t flags, struct obj_presence *found,
 		    uint64_t *versions);

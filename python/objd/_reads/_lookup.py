@@ -42,12 +42,12 @@ class Presence:
 
 
 def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
-           timeout: float | None, miss_fast: bool = False) -> list[Presence]:
+           timeout: float | None, miss_fast: bool = False, is_use: bool = True) -> list[Presence]:
     client._check_open()
     deadline = Deadline(timeout)
     found: list[Presence] = []
     for start in range(0, len(keys), _BATCH):
-        found += _look_up_batch(client, keys[start:start + _BATCH], deadline, miss_fast)
+        found += _look_up_batch(client, keys[start:start + _BATCH], deadline, miss_fast, is_use)
     return found
 
 
@@ -65,16 +65,17 @@ def search(client: Client, key: str | Id) -> bool:
 
 
 def _look_up_batch(client: Client, keys: tuple[str | Id | Ticket, ...],
-                   deadline: Deadline, miss_fast: bool) -> list[Presence]:
+                   deadline: Deadline, miss_fast: bool, is_use: bool) -> list[Presence]:
     seconds = _FIRST_ATTEMPT_SECONDS
-    found, has_unknown = look_up(client, keys, min(seconds, deadline.left()), Presence, miss_fast)
+    found, has_unknown = look_up(client, keys, min(seconds, deadline.left()), Presence, miss_fast,
+                                 is_use)
     while has_unknown:
         seconds = min(2 * seconds, _LONGEST_ATTEMPT_SECONDS, deadline.left())
         if seconds == 0:
             break
         unknown = [index for index, each in enumerate(found) if each.exists is None]
         again, has_unknown = look_up(client, tuple(keys[index] for index in unknown), seconds,
-                                     Presence, miss_fast)
+                                     Presence, miss_fast, is_use)
         for index, each in zip(unknown, again):
             found[index] = each
     return found

@@ -175,7 +175,7 @@ class CheckpointReader(dcp.StorageReader):
         self._end_load()
         member = copy.copy(self._saves.store)
         try:
-            self._save = self._agreed or self._hold(member)
+            self._save = self._agreed or self._hold(member, checks_shards=False)
             metadata = self._saves.metadata(self._save)
         except Exception as error:
             member.close()
@@ -200,6 +200,8 @@ class CheckpointReader(dcp.StorageReader):
         if len({plan.storage_data[0] for plan in plans}) > 1:
             raise Error("the ranks found different checkpoints, since a save has just ended: load "
                         "again, or use load_newer()", self._saves.name)
+        if self._agreed is None:  # load_newer() has checked its own
+            self._saves.check(self._save)
         demands: dict[object, collections.Counter[str]] = collections.defaultdict(
             collections.Counter)
         for _, node, demand in (plan.storage_data for plan in plans):
@@ -225,8 +227,9 @@ class CheckpointReader(dcp.StorageReader):
             del newest_first[0]
         return newest_first[self._back] if self._back < len(newest_first) else None
 
-    def _hold(self, member: Store) -> Save:
-        if (save := self._saves.find(self._choose, member)) is not None:
+    def _hold(self, member: Store, checks_shards: bool = True) -> Save:
+        save = self._saves.find(self._choose, member, checks_shards=checks_shards)
+        if save is not None:
             return save
         steps = [each.step for each in self.checkpoints()]
         detail = "" if self._step is None else f", of the steps {steps}"

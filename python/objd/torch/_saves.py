@@ -32,6 +32,7 @@ from objd._calls import _updates
 from objd._errors import (
     DamagedError, Error, ExistsError, LostError, NotFoundError, StoreFullError, TimedOutError,
     UnavailableError)
+from objd._reads import _lookup
 from objd._reads._listing import Entry
 from objd._store import Store
 from objd.torch import _commits
@@ -40,7 +41,7 @@ _FORMAT = 1
 _SCOPE = "checkpoint-[0-9a-f]{32}"
 _UNKNOWN_SCOPE = "checkpoint-" + "0" * 32
 _PROCESS = uuid.uuid4().hex
-# Each rank checks a checkpoint before it loads, so a larger one is checked by samples.
+# A load checks its checkpoint first. A larger one is checked by samples.
 _CHECKED_KEYS_MAX = 4096
 _LOOKUP_SECONDS = 1.0  # a lookup of a silent node's object takes its whole timeout
 _SECOND_COPY_SECONDS = 2.0  # a record's second copy must not hold a save up for long
@@ -168,7 +169,7 @@ class Saves:
         for each in view.unfinished:
             with copy.copy(self.store) as member:
                 member.scope(each.scope)
-                if all(found.exists for found in member.lookup(self._keys(each), _LOOKUP_SECONDS)):
+                if all(found.exists for found in _look_up(member, self._keys(each))):
                     self._enter(each, member, is_own=False)
         number = view.next_number() if save.number == UNNUMBERED else save.number
         above = [each.number + 1 for each in view.saves if each.scope not in view.recorded]
@@ -215,10 +216,12 @@ class Saves:
             self.store._end_scope(scope)
         self.store.delete(self.record_key())
 
-    def find(self, choose: Choice, member: Store | None = None) -> Save | None:
+    def find(self, choose: Choice, member: Store | None = None, *,
+             checks_shards: bool = True) -> Save | None:
         """Returns the chosen checkpoint, or raises if that is lost or out of reach.
 
         `member` joins its scope, and so keeps it from being freed until that store is closed.
+        Without `checks_shards`, one rank of the load calls check().
         """
         view = self._view()
         while (save := choose(view.saves)) is not None:
@@ -226,7 +229,7 @@ class Saves:
                 with contextlib.suppress(Error):  # a read-only store loads without that promise
                     member.scope(save.scope)
             try:
-                self._check(self._sampled_keys(save))
+                self._check(self._sampled_keys(save) if checks_shards else [self._commit_key(save)])
                 # A save that is still in the record was not retired before `member` joined.
                 if self._version() == view.version or save in (view := self._view()).saves:
                     return save
@@ -236,6 +239,11 @@ class Saves:
             if member is not None:
                 member._close_scope(save.scope)
         return None
+
+    def check(self, save: Save) -> None:
+        """Raises if the checkpoint is lost or out of reach."""
+        with self.reading(save):
+            self._check(self._sampled_keys(save))
 
     def record(self) -> _View:
         text, version = self.store.get_versioned(self.record_key(), self.timeout, if_exists=True,
@@ -293,14 +301,14 @@ class Saves:
 
     def _check(self, keys: list[str]) -> None:
         """Raises unless all objects exist. A read waits for a silent holder, and names it."""
-        found = self.store.lookup(keys, _LOOKUP_SECONDS)
+        found = _look_up(self.store, keys)
         if doubtful := [(key, 0, 0) for key, each in zip(keys, found) if not each.exists]:
             self.store.read_ranges(doubtful, self.timeout, if_exists=True)
 
     def _presence(self, saves: list[Save]) -> _Presence:
         keys = {key: save.scope for save in saves for key in self._sampled_keys(save)}
         answers: _Presence = {save.scope: set() for save in saves}
-        for scope, found in zip(keys.values(), self.store.lookup(keys, _LOOKUP_SECONDS)):
+        for scope, found in zip(keys.values(), _look_up(self.store, keys)):
             answers[scope].add(found.exists)
         return answers
 
@@ -322,7 +330,7 @@ class Saves:
         return LostError(f"{which}{step} is lost; {way}. {error}", self.name)
 
     def _version(self) -> int:
-        return self.store.lookup([self.record_key()], _LOOKUP_SECONDS)[0].version
+        return _look_up(self.store, [self.record_key()])[0].version
 
     def _view(self, own: Save | None = None, is_ending: bool = False) -> _View:
         """`own` has a commit, which need not be read."""
@@ -467,6 +475,11 @@ class Saves:
                     member.scope(save.scope, lasting=False, grace=0)
                 else:
                     member._end_scope(save.scope)
+
+
+def _look_up(store: Store, keys: Iterable[str]) -> list[_lookup.Presence]:
+    """A lookup that counted as a use would connect this node to all holders."""
+    return _lookup.lookup(store, tuple(keys), _LOOKUP_SECONDS, is_use=False)
 
 
 def _highest_step(saves: list[Save], before: int | None) -> int | None:

@@ -46,6 +46,32 @@ def test_the_last_checkpoints_stay_and_a_failed_save_leaves_nothing(node):
     assert node.list("run/", cluster=True) == [] and not CheckpointReader(node, "run").exists()
 
 
+def test_a_load_checks_all_shards_once_and_contacts_only_the_nodes_that_it_reads():
+    def sockets(store):
+        folder = f"/proc/{support.status(store)['pid']}/fd"
+        return sum(entry.is_symlink() and "socket:" in os.path.realpath(entry)
+                   for entry in os.scandir(folder))
+
+    with private_nodes(*[{"warm_connections": 0}] * 10) as stores:
+        writers = [CheckpointWriter(store, "run") for store in stores]
+        planners = [dcp.DefaultSavePlanner() for _ in stores]
+        for rank, planner in enumerate(planners):
+            planner.set_up_planner({f"w{rank}": torch.tensor([rank])}, is_coordinator=rank == 0)
+        plans, metadata = planners[0].create_global_plan([p.create_local_plan() for p in planners])
+        ranks = zip(writers, writers[0].prepare_global_plan(plans), planners)
+        writers[0].finish(metadata, [each.write_data(*more).wait() for each, *more in ranks])
+
+        before, state = sockets(stores[5]), {"w5": torch.tensor([0])}
+        dcp.load(state, storage_reader=CheckpointReader(stores[5], "run"), no_dist=True)
+        time.sleep(1)
+        assert state["w5"] == 5 and sockets(stores[5]) - before <= 12
+
+        stores[9].delete(next(entry.name for entry in stores[9].list("run/shards/")))
+        CheckpointReader(stores[5], "run").read_metadata()
+        with pytest.raises(dcp.CheckpointException, match="no older one is whole"):
+            dcp.load(state, storage_reader=CheckpointReader(stores[5], "run"), no_dist=True)
+
+
 PLANNER_OPTIONS = [{}, {"enable_plan_caching": True}, {"flatten_state_dict": False},
                    {"flatten_sharded_tensors": False},
                    {"dedup_save_to_lowest_rank": True, "enable_plan_caching": True}]
