@@ -15,8 +15,9 @@ namespace obj::sim {
 // It follows each put from its return until the leader's table shows it, or its node has lost it.
 class ClosedNodes {
  public:
+  // Version 0: the put was deleted in the step of its seal. An unsealed successor has that too.
   void on_returned(const WholeNode& node, const ObjectId& id, Version version) {
-    unreported_.push_back({node.self(), id, version});
+    if (version != 0) unreported_.push_back({node.self(), id, version});
   }
 
   // Call it after each step.
