@@ -11,9 +11,6 @@ namespace {
 
 // So many cost about as much as the other messages of the call that wants the round.
 constexpr uint64_t kFreeMembers = 8;
-// Bounds on the cost of one member. A longer time means that the thread was preempted.
-constexpr uint64_t kCostNsMin = 2'000;
-constexpr uint64_t kCostNsMax = 50'000;
 // So a node that keeps putting pays for one round trip in this time at most.
 constexpr uint64_t kOpenNsMin = 1'000'000'000;
 
@@ -48,7 +45,7 @@ void FlushRounds::pace(uint64_t now_ns, uint64_t sending_ns) {
   if (members <= kFreeMembers) return;
   // An answer costs about two messages, since it needs a poll and a step of its own.
   const uint64_t cost_ns = std::clamp(3 * sending_ns / members, kCostNsMin, kCostNsMax);
-  cost_ns_ = (3 * std::max(cost_ns_, kCostNsMin) + cost_ns) / 4;
+  cost_ns_ = (3 * cost_ns_ + cost_ns) / 4;
   next_ns_ = now_ns + 10 * cost_ns_ * (members - kFreeMembers);
 }
 

@@ -51,7 +51,11 @@ class FlushRounds {
  private:
   bool close(NodeId node, const Members::Entry& entry, uint64_t now_ns);
 
-  uint64_t cost_ns_ = 0;  // of one member, on average
+  // Bounds on the cost of one member. A longer time means that the thread was preempted.
+  static constexpr uint64_t kCostNsMin = 2'000;
+  static constexpr uint64_t kCostNsMax = 50'000;
+
+  uint64_t cost_ns_ = kCostNsMin;  // of one member, on average
   uint64_t wanted_ = 0;
   uint64_t begun_ = 0;
   uint64_t next_ns_ = 0;
