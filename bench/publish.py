@@ -16,7 +16,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "docs" / "peers.svg"
 FIGURES = ROOT / "docs/internals/figures.md"
 TABLES = {"figures": FIGURES, "verbs": FIGURES, "instructions": FIGURES, "scale": FIGURES,
-          "spread": PAGE, "peers": PAGE, "streams": PAGE, "trouble": PAGE, "adapters": PAGE}
+          "daemons": FIGURES, "spread": PAGE, "peers": PAGE, "streams": PAGE, "trouble": PAGE,
+          "adapters": PAGE}
 # The rows that the README shows: the table, the label there, and what the README adds to it.
 HEADLINES = [("peers", "local get, 1 MiB", ""),
              ("peers", "remote get, 64 MiB", ""),
@@ -155,8 +156,10 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
                else ["bench/python/instructions.py", "bench/python/direct_counts.py",
                      "bench/python/unhinted_counts.py"])
     modules = f"{arguments.build}/python:{ROOT}/tests"
-    return "".join(output("env", f"PATH={path}", f"PYTHONPATH={modules}", ROOT / script)
-                   for script in scripts)
+    env = ("env", f"PATH={path}", f"PYTHONPATH={modules}")
+    if table == "daemons":
+        return output(*env, arguments.hosts_python, ROOT / "bench/scale/measure.py")
+    return "".join(output(*env, ROOT / script) for script in scripts)
 
 
 def publish(table: str, text: str, release: str) -> None:

@@ -18,7 +18,7 @@ import tempfile
 
 FLAT = ("a join", "a put with 2 replicas", "a pool move", "a reader of a shared object",
         "the figures for a scrape", "a sample of nodes", "a put and its delete",
-        "a put and its delete beside those")
+        "a put and its delete beside those", "a delete of an unknown id")
 RATIO_MAX = 2
 
 

@@ -90,6 +90,11 @@ class Operations {
     erase(next_id(), false);
     return 1;
   }
+  // The row before it has closed all nodes.
+  uint64_t unknown_deletes() {
+    for (uint64_t count = 0; count < kRepeats; count++) unknown_delete();
+    return kRepeats;
+  }
 
   // The delete waits until all members have heard of the deaths.
   uint64_t deaths() {
@@ -174,7 +179,8 @@ constexpr std::array kScaleRows{
     ScaleRow{"a reader of a shared object", &Operations::shared_reads},
     ScaleRow{"the figures for a scrape", &Operations::health},
     ScaleRow{"a sample of nodes", &Operations::node_sample},
-    ScaleRow{"a delete of an unknown id", &Operations::unknown_delete},
+    ScaleRow{"a flush, when all nodes are open", &Operations::unknown_delete},
+    ScaleRow{"a delete of an unknown id", &Operations::unknown_deletes},
     ScaleRow{"a put and its delete", &Operations::known_deletes},
     ScaleRow{"a death, when 1 % die", &Operations::deaths},
     ScaleRow{"a put and its delete beside those", &Operations::known_deletes},
