@@ -150,6 +150,9 @@ TEST_F(Rest, leaves_both_the_short_deadline_while_either_has_work) {
   far.works = true;
   run(2 * kLong);
   ASSERT_FALSE(near.has_given_up || far.has_given_up);
+  EXPECT_LE(near.beats, kLong + 2) << "one in a period";
+  EXPECT_GE(near.beats, kLong - 2);
+  EXPECT_FALSE(near.liveness.beat(Liveness::kPeriodTicks).is_long);
   far.is_frozen = true;
   run(kShortDeadline + 1);
   EXPECT_TRUE(near.has_given_up);
