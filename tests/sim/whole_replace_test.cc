@@ -1290,6 +1290,24 @@ TEST_F(Replace, the_id_is_not_absent_while_only_a_silent_holder_has_the_committe
   EXPECT_EQ(read(2), 2U) << why;
 }
 
+TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_committed_one_will_hide) {
+  start_and_settle({1, 3});
+  const uint32_t tag = start_put(node(3), 1, 2, replacing(2), only_version(0), 30'000);
+  cluster.decisions(0).commit_delay_ns = 100'000'000;
+  ASSERT_TRUE(cluster.run_until([&] { return has_staged(1); }));
+  cluster.run_ms(50);
+  for (const uint32_t holder : {1U, 3U}) node(holder).freeze(true);
+  for (const uint32_t other : {2U, 4U, 5U}) cluster.start_node(other, {});
+  cluster.run_ms(2'000);
+  ASSERT_EQ(put(2, 7, {}), Outcome::kOk) << why;
+  const uint32_t step = start_put(node(2), 1, 8, replacing(), only_version(version(2)), 30'000);
+  cluster.run_ms(1'000);
+  for (const uint32_t holder : {1U, 3U}) node(holder).freeze(false);
+  EXPECT_EQ(await(2, step), Outcome::kExists) << why;
+  await(3, tag);
+  EXPECT_EQ(read(4), 2U) << why;
+}
+
 TEST_F(Replace, a_delete_is_stored_for_a_replica_that_was_never_reported) {
   start_and_settle({1, 2, 3, 4});
   Attributes replicated = exclusive();

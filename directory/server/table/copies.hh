@@ -14,12 +14,13 @@
 
 namespace obj::directory {
 
+inline bool was_granted(const ObjectShape& put) {
+  return put.attributes->is_exclusive || put.attributes->is_replacing;
+}
+
 // Which of two puts of one id is the object, in every directory. Of plain puts it is the older one.
 // An exclusive or replacing put was granted by the leader, and supersedes all before it.
 inline bool outranks(const ObjectShape& put, const ObjectShape& other) {
-  const auto was_granted = [](const ObjectShape& shape) {
-    return shape.attributes->is_exclusive || shape.attributes->is_replacing;
-  };
   const bool is_granted = was_granted(put);
   if (is_granted != was_granted(other)) return is_granted;
   if (put.version == other.version) return put.origin < other.origin;

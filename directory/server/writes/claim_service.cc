@@ -221,8 +221,7 @@ ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
   const ObjectShape& shown = located.shape;
   if (const NodeId joining = withdrawing_holder(state_, id, located))
     return {.kind = kRetry, .node = joining};
-  if (const NodeId silent = awaited_holder(id, shown.version))
-    return {.kind = kRetry, .node = silent};
+  if (const NodeId silent = awaited_holder(id, shown)) return {.kind = kRetry, .node = silent};
   if (state_.holdings().may_miss(id) || (shown.version == 0 && deletes_.is_unfinished(id)))
     return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
@@ -286,13 +285,14 @@ bool ClaimService::may_return(NodeId node) const {
 }
 
 // The member that a claim must wait for, because it may have a newer put than the table shows.
-NodeId ClaimService::awaited_holder(const ObjectId& id, Version shown) const {
-  for (const NodeId node : commits_.unpublished(id, shown)) {
+NodeId ClaimService::awaited_holder(const ObjectId& id, const ObjectShape& shown) const {
+  // A committed put will hide a plain one, also a newer one.
+  for (const NodeId node : commits_.unpublished(id, was_granted(shown) ? shown.version : 0)) {
     if (!state_.members().is_absent(node) || may_return(node)) return node;
   }
   const Members& members = state_.members();
   for (const auto& [node, held] : members.silent_holders(id)) {
-    if ((held.put == 0 || held.put > shown) && may_return(node)) return node;
+    if ((held.put == 0 || held.put > shown.version) && may_return(node)) return node;
   }
   for (const NodeId node : members.unreported()) {
     if (may_return(node)) return node;

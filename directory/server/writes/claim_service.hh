@@ -97,7 +97,7 @@ class ClaimService : public DirectoryService, private ObjectObserver {
   NodeId rival_of(const Queued& queued);
   wire::ClaimMessage grant(NodeId claimant, const ObjectId& id, bool is_replacing);
   bool may_return(NodeId node) const;
-  NodeId awaited_holder(const ObjectId& id, Version shown = 0) const;
+  NodeId awaited_holder(const ObjectId& id, const ObjectShape& shown = {}) const;
   void answer(NodeId node, const wire::ClaimMessage& request, wire::ClaimMessage message);
   void serve_queue();
   void on_done(NodeId claimant, const ObjectId& id, Version sealed, bool will_confirm);
