@@ -32,6 +32,7 @@ void MemberService::on_epoch() {
   mail_.clear();
   replies_.clear();
   needed_round_ = absence_change_ = inherited_until_ns_ = told_owed_ = 0;
+  clock_round_ = clock_lead_ns_ = 0;
   for (const MemberRecord& record :
        state_.decisions().load<MemberRecord>(DecisionTable::kMembers)) {
     if (record.former_since != 0) {
@@ -83,6 +84,21 @@ bool MemberService::may_delete() {
   if (members_.is_any_expected() || (has_lost_store_ && state_.is_in_grace())) return false;
   if (std::exchange(owes_round_, false)) needed_round_ = rounds_.want();
   return rounds_.has_passed(needed_round_);
+}
+
+bool MemberService::spread_clock() {
+  const uint64_t lead_ns = state_.clock().now() - state_.now_ns();
+  if (static_cast<int64_t>(lead_ns - clock_lead_ns_) > int64_t{kClockToleranceNs}) {
+    clock_lead_ns_ = lead_ns;
+    rounds_.include_all();
+    clock_round_ = rounds_.want();
+  }
+  // A round also ends when its members disconnect, as they do from a leader that is cut off.
+  if (clock_round_ != 0 && rounds_.has_passed(clock_round_) && !members_.is_any_expected() &&
+      state_.decisions().is_stored_or_failing(absence_change_)) {
+    clock_round_ = 0;
+  }
+  return clock_round_ == 0;
 }
 
 void MemberService::note_delete() {
@@ -629,12 +645,7 @@ void MemberService::step(uint64_t now_ns) {
     tell(reply.node, reply.message);
     return true;
   });
-  const uint64_t lead_ns = state_.clock().now() - now_ns;
-  if (static_cast<int64_t>(lead_ns - clock_lead_ns_) > int64_t{kClockToleranceNs}) {
-    clock_lead_ns_ = lead_ns;
-    rounds_.include_all();
-    rounds_.want();
-  }
+  spread_clock();
   if (notices_.size() > 0 && now_ns >= notices_ns_) spread_notices();
   was_round_empty_ = false;
   if (now_ns >= rounds_.next_deadline_ns()) {

@@ -52,6 +52,9 @@ class MemberService : public DirectoryService {
   // True if every member is connected or known to all others as absent, and the leader knows all
   // copies that were read from the absent ones. The call requests a flush if one is needed.
   bool may_delete();
+  // Passes a jump of the version clock on to all members. False: some may lack it, so the next
+  // leader could grant a version below this one's.
+  bool spread_clock();
   // Requests a flush round, after which the table has every put that has returned by now. Returns
   // the number of the round, or 0 while a member is joining.
   uint64_t flush();
@@ -205,6 +208,7 @@ class MemberService : public DirectoryService {
   bool has_lost_store_ = false;      // a node was a member of another store
   uint64_t inherited_until_ns_ = 0;  // further journals of release 0.1 are waited for
   uint64_t clock_lead_ns_ = 0;       // of the version clock over the monotonic one
+  uint64_t clock_round_ = 0;         // that spreads its last jump; 0: it has
   uint64_t told_owed_ = 0;
   uint64_t tell_owed_ns_ = 0;
   uint64_t maintain_ns_ = 0;

@@ -247,6 +247,25 @@ TEST_F(Flushes, ask_all_when_the_clock_jumps) {
   EXPECT_EQ(cluster.flush_rounds()->awaited(), Nodes{3});
 }
 
+TEST_F(Flushes, hold_up_a_grant_until_all_have_the_jump_of_the_clock) {
+  start_closed();
+  for (const uint32_t fast : {kNodes + 1, kNodes + 2}) {
+    node(3).freeze(true);
+    cluster.start_node(fast, {.clock_skew_ns = fast * 3'600'000'000'000});
+    cluster.run_ms(100);
+    Attributes granted;
+    granted.retention = Retention::kKeep;
+    (fast == kNodes + 1 ? granted.is_exclusive : granted.is_replacing) = true;
+    // The replace is of a known put, so it needs no flush of its own.
+    const uint32_t tag = begin_put(fast, 1, granted);
+    cluster.run_ms(200);
+    EXPECT_FALSE(node(fast).store.find_sealed(whole_id(1)));
+    node(3).freeze(false);
+    EXPECT_EQ(await(fast, tag), Outcome::kOk);
+    cluster.run_ms(200);
+  }
+}
+
 TEST_F(Flushes, always_ask_a_node_of_an_earlier_release_and_all_at_its_wish) {
   options.at(3).withheld_features = directory::wire::kFeatureClosing;
   start();

@@ -1308,6 +1308,19 @@ TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_committed_one_will_h
   EXPECT_EQ(read(4), 2U) << why;
 }
 
+TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_silent_holder_will_hide) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(1, 2), Outcome::kOk) << why;
+  node(1).freeze(true);
+  cluster.run_ms(1'500);
+  ASSERT_EQ(put(2, 7, {}), Outcome::kOk) << why;
+  const uint32_t step = start_put(node(2), 1, 8, replacing(), only_version(version(2)), 30'000);
+  cluster.run_ms(500);
+  node(1).freeze(false);
+  EXPECT_EQ(await(2, step), Outcome::kExists) << why;
+  EXPECT_EQ(read(3), 2U) << why;
+}
+
 TEST_F(Replace, a_delete_is_stored_for_a_replica_that_was_never_reported) {
   start_and_settle({1, 2, 3, 4});
   Attributes replicated = exclusive();

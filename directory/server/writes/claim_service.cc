@@ -104,7 +104,7 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
     return {.kind = kRetry};
   // Such a delete may have freed the id, and would then remove this put too.
   if (deletes_.is_held_back()) return {.kind = kRetry};
-  if (deletes_.is_unfinished(id)) return {.kind = kRetry};
+  if (deletes_.is_unfinished(id) || !members_.spread_clock()) return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
   if (missing != nullptr && missing->loss_number == 0)
     return {.kind = kRetry, .node = missing->node};
@@ -162,7 +162,7 @@ ClaimMessage ClaimService::decide_replace(Queued& queued) {
   using enum ClaimMessage::Kind;
   const ObjectId& id = queued.request.id;
   if (!state_.members().is_present(queued.node) || members_.is_minority() ||
-      !members_.may_delete() || !has_all_reports(queued)) {
+      !members_.may_delete() || !members_.spread_clock() || !has_all_reports(queued)) {
     return {.kind = kRetry};
   }
   if (const NodeId rival = rival_of(queued)) return {.kind = kRetry, .node = rival};
@@ -284,7 +284,7 @@ bool ClaimService::may_return(NodeId node) const {
   return entry.record.is_absent && !entry.record.is_lost && !is_overdue;
 }
 
-// The member that a claim must wait for, because it may have a newer put than the table shows.
+// The member that a claim must wait for, because its put may outrank what the table shows.
 NodeId ClaimService::awaited_holder(const ObjectId& id, const ObjectShape& shown) const {
   // A committed put will hide a plain one, also a newer one.
   for (const NodeId node : commits_.unpublished(id, was_granted(shown) ? shown.version : 0)) {
@@ -292,7 +292,9 @@ NodeId ClaimService::awaited_holder(const ObjectId& id, const ObjectShape& shown
   }
   const Members& members = state_.members();
   for (const auto& [node, held] : members.silent_holders(id)) {
-    if ((held.put == 0 || held.put > shown.version) && may_return(node)) return node;
+    const bool may_outrank =
+        was_granted(shown) ? held.put > shown.version : held.put != shown.version;
+    if ((held.put == 0 || may_outrank) && may_return(node)) return node;
   }
   for (const NodeId node : members.unreported()) {
     if (may_return(node)) return node;
