@@ -53,8 +53,9 @@ struct ObjectIdHash {
 
 // What a get says about its object beyond the id.
 struct GetHints {
-  uint32_t holder = 0;     // the node that a ticket names; 0: none
-  bool if_exists = false;  // the get fails when no node has the object, and waits for no put
+  uint32_t holder = 0;       // the node that a ticket names; 0: none
+  bool if_exists = false;    // the get fails when no node has the object, and waits for no put
+  bool is_expected = false;  // OBJ_GET_EXPECTED
 
   bool any() const { return holder != 0 || if_exists; }
 };

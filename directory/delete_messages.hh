@@ -2,10 +2,12 @@
 // directory/delete_messages.hh -- the messages of Topic::kDeletes. See docs/internals/deletes.md.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <tuple>
 #include <variant>
+#include <vector>
 
 #include "base/access.hh"
 #include "directory/location.hh"
@@ -18,6 +20,14 @@ inline constexpr UserId kUnknownOwner = kNoUser - 1;
 
 // A node sends no more requests before it has answers.
 inline constexpr size_t kRequestsMax = 16'384;
+
+// A *run* stands for up to so many messages of one kind. It needs kFeatureDeleteRuns.
+inline constexpr size_t kRunMax = 1024;
+
+inline bool are_puts(const std::vector<Version>& puts) {
+  return std::ranges::all_of(
+      puts, [](Version put) { return put != 0 && put <= VersionClock::kObservedMax; });
+}
 
 // Names a replacing put that is published, so that the older puts are removed. The leader sends it
 // before each order that belongs to that replace. The node does not acknowledge it.
@@ -96,7 +106,25 @@ struct ReplaceEnded {
   static auto fields(auto& m) { return std::tie(m.request, m.replace, m.has_replicas); }
 };
 
-using ToLeader = std::variant<Request, Reader, Applied, ReplaceEnded>;
+// `first`, and a request like it for each id. Their `cookie` and `called` count on from its own.
+struct RequestRun {
+  static constexpr bool kIsRequired = true;
+
+  Request first{};
+  std::vector<ObjectId> ids{};
+  std::vector<Version> puts{};  // these two: of their own copies; empty if `first` has none
+  std::vector<uint32_t> origins{};
+
+  [[nodiscard]] size_t size() const { return ids.size(); }
+  [[nodiscard]] bool is_valid() const {
+    return first.called != 0 && first.called + size() <= VersionClock::kObservedMax &&
+           puts.size() == (first.own.put != 0 ? size() : 0) && origins.size() == puts.size() &&
+           are_puts(puts);
+  }
+  static auto fields(auto& m) { return std::tie(m.first, m.ids, m.puts, m.origins); }
+};
+
+using ToLeader = std::variant<Request, Reader, Applied, ReplaceEnded, RequestRun>;
 
 // ---- from the leader ----------------------------------------------------------------------------
 
@@ -119,6 +147,32 @@ struct Answer {
   static auto fields(auto& m) { return std::tie(m.cookie, m.outcome, m.clock, m.owner); }
 };
 
-using ToNode = std::variant<FreeOrder, Answer, ReplaceResult>;
+// Orders that each name one put.
+struct OrderRun {
+  static constexpr bool kIsRequired = true;
+
+  std::vector<ObjectId> ids{};
+  std::vector<Version> puts{};
+  std::vector<uint32_t> origins{};
+
+  [[nodiscard]] size_t size() const { return ids.size(); }
+  [[nodiscard]] bool is_valid() const {
+    return puts.size() == size() && origins.size() == size() && are_puts(puts);
+  }
+  static auto fields(auto& m) { return std::tie(m.ids, m.puts, m.origins); }
+};
+
+// Answers with the outcome kDone.
+struct DoneRun {
+  static constexpr bool kIsRequired = true;
+
+  std::vector<uint64_t> cookies{};
+  Version clock = 0;
+
+  [[nodiscard]] size_t size() const { return cookies.size(); }
+  static auto fields(auto& m) { return std::tie(m.cookies, m.clock); }
+};
+
+using ToNode = std::variant<FreeOrder, Answer, ReplaceResult, OrderRun, DoneRun>;
 
 }  // namespace obj::directory::deletes

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // client/api/c_api_buffers.cc -- the functions of obj.h for registered buffers.
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <obj/obj.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 
 #include <cerrno>
 #include <cstring>
@@ -219,9 +217,7 @@ Status allocate_buffer(Client& client, uint64_t size_bytes, void*& memory) {
     return fail(OBJ_EINVAL, "obj_alloc: the size must be 1 byte to 1 PiB");
   }
   // The kernel's pool may be meant for other programs, unless the arena is from it too.
-  struct statfs arena{};
-  if (size_bytes >= page_bytes(PageSize::kHuge2M) && ::fstatfs(client.arena_file(), &arena) == 0 &&
-      arena.f_type == HUGETLBFS_MAGIC) {
+  if (size_bytes >= page_bytes(PageSize::kHuge2M) && client.is_arena_on_hugetlbfs()) {
     const Status status = allocate_on(PageSize::kHuge2M, client, size_bytes, memory);
     if (status != OBJ_ENOMEM && status != OBJ_ESYSTEM) return status;
   }

@@ -23,10 +23,6 @@ std::optional<Ticket> decode_ticket(const obj_ticket& ticket) {
   return Ticket::decode(std::bit_cast<Ticket::Bytes>(ticket));
 }
 
-GetHints hints_from(uint32_t flags, uint32_t holder) {
-  return {holder, (flags & OBJ_GET_IF_EXISTS) != 0};
-}
-
 int get_one(obj_client* client, const Ticket& ticket, int32_t timeout_ms, uint32_t flags,
             obj_view& view) {
   if (const Status status = check_get_flags(flags); status != OBJ_OK) return status;
@@ -210,6 +206,18 @@ int obj_ticket_make(obj_client* client, const obj_id* id, obj_ticket* ticket) {
           obj::hex_text(id_of(*id)).data());
     }
     *ticket = std::bit_cast<obj_ticket>(Ticket{id_of(*id), session.node()}.encode());
+    return OBJ_OK;
+  });
+}
+
+int obj_ticket_ahead(obj_client* client, const obj_id* id, const obj_ticket* beside,
+                     obj_ticket* ticket) {
+  if (any_null(client, id, ticket)) return null_argument("obj_ticket_ahead");
+  const auto other = beside != nullptr ? decode_ticket(*beside) : std::nullopt;
+  if (beside != nullptr && !other) return report_bad_ticket();
+  return with(client, [&](Client& session) -> int {
+    const Ticket made{id_of(*id), other ? other->node : session.node()};
+    *ticket = std::bit_cast<obj_ticket>(made.encode());
     return OBJ_OK;
   });
 }

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // client/api/c_api_views.cc -- the functions of obj.h that extend a view: to writes, and to a
 // child.
-#include <linux/magic.h>
 #include <obj/obj.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -20,27 +18,38 @@ using namespace obj::client;
 
 namespace {
 
-size_t offset_in_page(const void* address) {
-  return reinterpret_cast<uintptr_t>(address) % static_cast<size_t>(::sysconf(_SC_PAGESIZE));
-}
-
-// A free address with the offset of `page` in a huge page, as a hint for mmap(). Only at such an
-// address does one fault map a whole huge page of the arena.
-void* address_like(const void* page, size_t size_bytes) {
+// One fault maps a whole huge page of the arena, if the mapping covers it and is aligned like it.
+size_t unit_of_mapping(uint64_t data_bytes) {
+  constexpr uint64_t kWholePagesFromBytes = 256 << 10;
   constexpr size_t kHugePageBytes = size_t{2} << 20;
-  if (size_bytes < kHugePageBytes) return nullptr;
-  void* const room = ::mmap(nullptr, size_bytes + kHugePageBytes, PROT_NONE,
-                            MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-  if (room == MAP_FAILED) return nullptr;
-  ::munmap(room, size_bytes + kHugePageBytes);
-  const uintptr_t distance = reinterpret_cast<uintptr_t>(page) - reinterpret_cast<uintptr_t>(room);
-  return static_cast<std::byte*>(room) + distance % kHugePageBytes;
+  static const auto page_bytes = static_cast<size_t>(::sysconf(_SC_PAGESIZE));
+  return data_bytes < kWholePagesFromBytes ? page_bytes : kHugePageBytes;
 }
 
-// A write to a private hugetlb page ends the process with SIGBUS if the pool is empty.
-bool has_ordinary_pages(int file) {
-  struct statfs found{};
-  return ::fstatfs(file, &found) == 0 && found.f_type != HUGETLBFS_MAGIC;
+size_t whole_units(size_t size_bytes, size_t unit_bytes) {
+  return (size_bytes + unit_bytes - 1) / unit_bytes * unit_bytes;
+}
+
+// At a multiple of `unit_bytes`, or MAP_FAILED.
+void* map_aligned(int file, size_t offset, size_t size_bytes, size_t unit_bytes) {
+  constexpr int kFlags = MAP_PRIVATE | MAP_NORESERVE;
+  const auto map = [&](void* at, int flags) {
+    return ::mmap(at, size_bytes, PROT_READ | PROT_WRITE, flags, file, static_cast<off_t>(offset));
+  };
+  if (unit_bytes == unit_of_mapping(0)) return map(nullptr, kFlags);
+  const size_t room_bytes = size_bytes + unit_bytes;
+  void* const room = ::mmap(nullptr, room_bytes, PROT_NONE, kFlags | MAP_ANONYMOUS, -1, 0);
+  if (room == MAP_FAILED) return room;
+  const auto address = reinterpret_cast<uintptr_t>(room);
+  const size_t lead = whole_units(address, unit_bytes) - address;
+  std::byte* const start = static_cast<std::byte*>(room) + lead;
+  if (map(start, kFlags | MAP_FIXED) == MAP_FAILED) {
+    ::munmap(room, room_bytes);
+    return MAP_FAILED;
+  }
+  if (lead > 0) ::munmap(room, lead);
+  ::munmap(start + size_bytes, unit_bytes - lead);
+  return start;
 }
 
 bool is_same_file(int first, int second) {
@@ -63,16 +72,18 @@ int obj_map_private(obj_client* client, const obj_view* view, void** data) {
   Client& owner = session_of(client, *view);
   return with_dead_or_alive(owner, [&](Client& session) -> int {
     if (view->data_bytes == 0) return fail(OBJ_EINVAL, "obj_map_private: the view has no data");
-    if (!lies_in_arena(session, *view) || !has_ordinary_pages(session.arena_file())) {
+    // A write to a private hugetlb page ends the process with SIGBUS if the pool is empty.
+    if (!lies_in_arena(session, *view) || session.is_arena_on_hugetlbfs()) {
       return fail(OBJ_EUNAVAILABLE,
                   "obj_map_private: the view is in hugetlb pages, or not in this client's arena: "
                   "copy it instead");
     }
-    const size_t lead = offset_in_page(view->data);
-    const auto* const page = static_cast<const std::byte*>(view->data) - lead;
-    void* const start = ::mmap(address_like(page, lead + view->data_bytes), lead + view->data_bytes,
-                               PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_NORESERVE,
-                               session.arena_file(), page - session.arena_start());
+    const auto offset =
+        static_cast<size_t>(static_cast<const std::byte*>(view->data) - session.arena_start());
+    const size_t unit = unit_of_mapping(view->data_bytes);
+    const size_t lead = offset % unit;
+    void* const start = map_aligned(session.arena_file(), offset - lead,
+                                    whole_units(lead + view->data_bytes, unit), unit);
     if (start == MAP_FAILED) {
       return fail(OBJ_ENOMEM, "obj_map_private: mmap: %s", std::strerror(errno));
     }
@@ -83,8 +94,9 @@ int obj_map_private(obj_client* client, const obj_view* view, void** data) {
 
 void obj_unmap_private(void* data, uint64_t data_bytes) {
   if (data == nullptr) return;
-  const size_t lead = offset_in_page(data);
-  ::munmap(static_cast<std::byte*>(data) - lead, lead + data_bytes);
+  const size_t unit = unit_of_mapping(data_bytes);
+  const size_t lead = reinterpret_cast<uintptr_t>(data) % unit;
+  ::munmap(static_cast<std::byte*>(data) - lead, whole_units(lead + data_bytes, unit));
 }
 
 int obj_inherit(obj_client* client, const obj_client* inherited, obj_view* views, size_t count) {

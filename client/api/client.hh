@@ -134,6 +134,7 @@ class Client {
   const TableView& table() const { return link_.table; }
   uint64_t arena_bytes() const { return link_.arena.bytes().size(); }
   const std::byte* arena_start() const { return link_.arena.bytes().data(); }
+  bool is_arena_on_hugetlbfs() const { return link_.is_arena_on_hugetlbfs; }
   int arena_file() const { return link_.arena_file.get(); }
   // Where buffers lie; empty if the client is read-only.
   std::span<std::byte> writable_arena() const { return link_.writable_arena.bytes(); }

@@ -10,8 +10,9 @@
 namespace obj::client {
 
 Status check_get_flags(uint32_t flags) {
-  if ((flags & ~OBJ_GET_IF_EXISTS) == 0) return OBJ_OK;
-  return fail(OBJ_EINVAL, "the flags of a get are OBJ_GET_IF_EXISTS or 0, not %#x", flags);
+  if (flags == 0 || flags == OBJ_GET_IF_EXISTS || flags == OBJ_GET_EXPECTED) return OBJ_OK;
+  return fail(OBJ_EINVAL,
+              "the flags of a get are OBJ_GET_IF_EXISTS, OBJ_GET_EXPECTED or 0, not %#x", flags);
 }
 
 Status report_bad_ticket() {

@@ -47,6 +47,9 @@ OrStatus<uint32_t> reserve_cell(Client& client);
 [[nodiscard]] Status report_no_cell(const Client& client);
 [[nodiscard]] Status report_bad_ticket();
 [[nodiscard]] Status check_get_flags(uint32_t flags);
+inline GetHints hints_from(uint32_t flags, uint32_t holder) {
+  return {holder, (flags & OBJ_GET_IF_EXISTS) != 0, (flags & OBJ_GET_EXPECTED) != 0};
+}
 
 // The view of a get that is Done and succeeded.
 Status fill_view(Client& client, const Operation& operation, obj_view& view);

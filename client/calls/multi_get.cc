@@ -86,7 +86,7 @@ MultiGet::MultiGet(Client& client, const GetMany& call, Caller caller)
       views_(call.views),
       statuses_(call.statuses),
       timeout_ms_(call.timeout_ms),
-      if_exists_((call.flags & OBJ_GET_IF_EXISTS) != 0),
+      flags_(call.flags),
       caller_(caller) {
   targets_.reserve(views_.size());
   members_.reserve(views_.size());  // nothing may throw once it holds pins
@@ -175,7 +175,7 @@ std::optional<size_t> MultiGet::next(const Room& room, Order& order) {
 void MultiGet::name(const Member& member, Order& order) const {
   const Ticket& target = *targets_[member.index];
   order.id = target.id;
-  order.hints = under_floor(client_, target.id, {target.node, if_exists_});
+  order.hints = under_floor(client_, target.id, hints_from(flags_, target.node));
 }
 
 size_t MultiGet::next_get(Order& order) {

@@ -74,7 +74,7 @@ class MultiGet final : public Batch {
   const std::span<obj_view> views_;
   const std::span<int> statuses_;
   const int32_t timeout_ms_;
-  const bool if_exists_;
+  const uint32_t flags_;
   const Caller caller_;
   std::vector<Member> members_;  // the entries that objd is asked for
   Step step_ = Step::kChoose;

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/connect/session_link.hh"
 
+#include <linux/magic.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 
 #include <bit>
 #include <cerrno>
@@ -124,6 +126,9 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
                                 "objd's object table has another version than this "
                                 "libobj: install the same release of both"));
   }
+  struct statfs system{};
+  const bool is_on_hugetlbfs =
+      ::fstatfs(fds[kFdArena].get(), &system) != 0 || system.f_type == HUGETLBFS_MAGIC;
   return SessionLink{std::move(greeting.socket),
                      std::move(fds[kFdBellToDaemon]),
                      std::move(fds[kFdBellToClient]),
@@ -139,6 +144,7 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
                      welcome.node,
                      welcome.features,
                      std::move(fds[kFdArena]),
+                     is_on_hugetlbfs,
                      {welcome.incarnation, welcome.session_id},
                      std::move(greeting.socket_path)};
 }

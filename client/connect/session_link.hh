@@ -32,6 +32,7 @@ struct SessionLink {
   uint32_t node;      // objd's number in its cluster, or 0
   uint32_t features;  // objd's
   UniqueFd arena_file;
+  bool is_arena_on_hugetlbfs = false;
   session::ClientName name{};
   std::string socket_path{};
 

@@ -178,6 +178,7 @@ Request Operation::request(uint64_t now_ns) const {
       request.get.member = order_.member;
       request.get.holder = order_.hints.holder;
       request.get.if_exists = order_.hints.if_exists ? 1 : 0;
+      request.get.is_expected = order_.hints.is_expected ? 1 : 0;
       if (order_.version != nullptr) request.flags = session::kNewer;
       request.get.after = order_.after;
       break;

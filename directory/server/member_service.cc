@@ -234,7 +234,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
     if (has_missed) entry.record.is_written_off = true;
   });
-  queues_.open(from);
+  queues_.open(from, (events_.features_of(from) & wire::kFeatureDeleteRuns) != 0);
   rounds_.open(from, state_.now_ns());
   link.notices_told = notices_.size();
   tell(from, membership::Welcome{members_.find(from)->joined_at, true});

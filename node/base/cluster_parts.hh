@@ -17,6 +17,7 @@ class ExclusivePuts;
 class HeldCopies;
 class HintFetcher;
 class Hints;
+class HolderAnswers;
 class HolderLinks;
 class LocationReporter;
 class LossWatch;
@@ -47,6 +48,7 @@ struct ClusterParts {
   ClusterLocator& locator;
   ReplacedCopies& replaced;
   HeldCopies& held;
+  HolderAnswers& answers;
   Replication& replication;
 };
 

@@ -92,7 +92,8 @@ Result<Operation> decode_open_scope(const Request& request, std::span<const std:
 }
 
 GetHints hints_of(const Request& request) {
-  return {request.get.holder, request.get.if_exists != 0};
+  const bool if_exists = request.get.if_exists != 0;
+  return {request.get.holder, if_exists, !if_exists && request.get.is_expected != 0};
 }
 
 Result<Operation> decode_lookup(const Request& request, std::span<const std::byte> blocks) {

@@ -44,16 +44,32 @@ inline constexpr size_t kCarryingIdsMax = 16;
 inline constexpr size_t kCarriedBytesMax = 32 << 10;
 
 struct HolderQuery {
+  // What the holder does about an object that it lacks. It needs directory::wire::kFeatureParking.
+  enum class Wait : uint8_t {
+    kNo,       // it denies
+    kYes,      // it denies, and answers again at the seal
+    kQuietly,  // it answers only at the seal
+    kLast = kQuietly,
+  };
+
   uint64_t tag = 0;
   directory::NodeId reader = directory::kNoNode;
   std::vector<ObjectId> ids{};
   bool wants_bytes = false;
   bool is_for_ranges = false;        // the reader makes no copy, and reports its uses
   bool wants_bytes_by_rdma = false;  // only if the answer travels on a message lane
+  Wait wait = Wait::kNo;
   static auto fields(auto& m) {
-    return std::tie(m.tag, m.reader, m.ids, m.wants_bytes, m.is_for_ranges, m.wants_bytes_by_rdma);
+    return std::tie(m.tag, m.reader, m.ids, m.wants_bytes, m.is_for_ranges, m.wants_bytes_by_rdma,
+                    m.wait);
   }
   bool is_valid() const { return ids.size() <= kQueryIdsMax; }
+};
+
+// The sender no longer waits for these objects. It has no answer.
+struct Unpark {
+  std::vector<ObjectId> ids{};
+  static auto fields(auto& m) { return std::tie(m.ids); }
 };
 
 struct HeldCopy {
@@ -130,8 +146,8 @@ struct AheadAnswer {
   }
 };
 
-using Message =
-    std::variant<Push, Pushed, HolderQuery, HolderAnswer, UseNotice, AheadQuery, AheadAnswer>;
+using Message = std::variant<Push, Pushed, HolderQuery, HolderAnswer, UseNotice, AheadQuery,
+                             AheadAnswer, Unpark>;
 
 inline ByteWriter encode(const Message& message) { return encode_message(message); }
 

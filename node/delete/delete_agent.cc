@@ -11,6 +11,7 @@
 #include "node/base/location_reporter.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/get/pull_driver.hh"
+#include "node/lookup/cluster_locator.hh"
 #include "node/replicas/replication.hh"
 
 namespace obj {
@@ -61,6 +62,8 @@ void DeleteAgent::on_welcome() {
   connection_++;
   in_flight_ = 0;
   mail_.take();
+  mail_.allow_runs((directory_.leader_features() & directory::wire::kFeatureDeleteRuns) != 0);
+  parts_.cluster->locator.holders().distrust_all();
   unsent_from_ = 0;
   refused_.clear();
   has_mail_ = true;
@@ -138,7 +141,7 @@ void DeleteAgent::take(const deletes::Answer& answer) {
 void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Open open = open_.take(cookie);
   refused_.erase(cookie);
-  removals_++;
+  parts_.cluster->locator.holders().distrust(open.request.id);
   if (open.request.called != 0 && !open.is_replace()) directory_.end_delete(open.request.id);
   open.done(result, why);
 }
@@ -170,27 +173,31 @@ void DeleteAgent::on_due(uint64_t cookie, bool is_late) {
 bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
   const auto batch = decode_batch<deletes::ToNode>(message);
   if (!batch) return false;
-  std::vector<directory::Tombstone> applied;
+  const auto take_one = [this](const auto& one) {
+    take(one);
+    return true;
+  };
   for (const deletes::ToNode& each : *batch) {
-    if (const auto* const answer = std::get_if<deletes::Answer>(&each)) take(*answer);
-    if (const auto* const replace = std::get_if<deletes::ReplaceResult>(&each)) {
-      if (!replace->has_failed) parts_.deleter->delete_older(replace->put);
-    }
-    if (!std::holds_alternative<directory::FreeOrder>(each)) continue;
-    directory::FreeOrder order = std::get<directory::FreeOrder>(each);
-    order.tombstone = membership_.narrow(order.tombstone);
-    apply(order);
-    applied.push_back(order.tombstone);
+    std::visit([&](const auto& decoded) { deletes::unpack(decoded, take_one); }, each);
   }
-  if (!applied.empty()) acknowledge(std::move(applied));
+  if (!applied_.empty()) acknowledge(std::exchange(applied_, {}));
   return true;
+}
+
+void DeleteAgent::take(const deletes::ReplaceResult& replace) {
+  if (!replace.has_failed) parts_.deleter->delete_older(replace.put);
+}
+
+void DeleteAgent::take(directory::FreeOrder order) {
+  order.tombstone = membership_.narrow(order.tombstone);
+  apply(order);
+  applied_.push_back(order.tombstone);
 }
 
 // The order for a dead node's record goes to the node that asked for the delete.
 void DeleteAgent::apply(const directory::FreeOrder& order) {
   const directory::Tombstone& tombstone = order.tombstone;
-  removals_++;
-  parts_.cluster->driver.drop_offers();
+  parts_.cluster->locator.holders().distrust(tombstone.id);
   parts_.cluster->replication.commits().on_removal(tombstone);
   parts_.deleter->delete_up_to(tombstone);
   if (tombstone.is_staged) return;

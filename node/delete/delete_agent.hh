@@ -18,7 +18,7 @@
 #include "base/loop/open_requests.hh"
 #include "base/object_id.hh"
 #include "directory/client/directory_client.hh"
-#include "directory/delete_messages.hh"
+#include "directory/delete_runs.hh"
 #include "directory/topic.hh"
 #include "node/base/node_parts.hh"
 #include "node/members/membership.hh"
@@ -87,8 +87,6 @@ class DeleteAgent : private directory::TopicListener {
   void on_welcome();
 
   void on_ticket_read(directory::NodeId reader, const ObjectId& id) { readers_.add(reader, id); }
-  // It changes whenever a delete may have passed this node.
-  uint64_t removals() const { return removals_ + connection_; }
   void on_evicted(const ObjectId& id) {
     if (readers_.empty()) return;
     readers_.for_each(id, [this](uint32_t reader) { membership_.want_flush(reader); });
@@ -105,7 +103,7 @@ class DeleteAgent : private directory::TopicListener {
   size_t tombstones() const { return parts_.tombstones->size() + membership_.owed_removals(); }
 
  private:
-  using Mail = directory::TopicBatch<directory::deletes::ToLeader>;
+  using Mail = directory::deletes::RunBatch<directory::deletes::ToLeader>;
 
   static constexpr uint64_t kTimeoutNs = 5'000'000'000;
   static constexpr uint64_t kRepeatAfterNs = 100'000'000;
@@ -126,6 +124,8 @@ class DeleteAgent : private directory::TopicListener {
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
 
   void take(const directory::deletes::Answer& answer);
+  void take(const directory::deletes::ReplaceResult& replace);
+  void take(directory::FreeOrder order);
   void apply(const directory::FreeOrder& order);
   void acknowledge(std::vector<directory::Tombstone> applied);
   void name_readers(const directory::Tombstone& put, Mail& mail);
@@ -144,9 +144,9 @@ class DeleteAgent : private directory::TopicListener {
   std::set<uint64_t> refused_;  // lower ones, to be sent again
   size_t in_flight_ = 0;        // also those that have timed out
 
-  uint64_t removals_ = 0;    // orders, and ends of its own requests
   uint64_t connection_ = 0;  // counts the welcomes
   size_t confirming_ = 0;    // batches of orders that wait for storage or the journal
+  std::vector<directory::Tombstone> applied_;  // of the message that is being handled
   Mail mail_;
   Mail replaces_;  // they follow the reports of their puts
   bool has_mail_ = false;

@@ -380,7 +380,8 @@ void GetService::settle(Call& call) {
   if (call.is_background()) follow_admission(call);
   if (call.has_new_holders) loader_.start_claim_timer(call);
   if (call.has_hints && call.needs_request) follow_hints(call);
-  if (call.needs_request && call.members.size() == 1) guess_holder(call);
+  if (call.needs_request && call.members.size() <= HolderQueries::kGuessingIdsMax)
+    guess_holders(call);
   loader_.request_missing(call);
 }
 
@@ -397,14 +398,17 @@ void GetService::follow_hints(Call& call) {
   }
 }
 
-void GetService::guess_holder(const Call& call) {
-  const CallMember& member = call.members.front();
-  if (parts_.cluster == nullptr || call.is_background() || member.is_linked() ||
-      member.hints.holder != 0 || member.state != CallMember::State::kMissing ||
+void GetService::guess_holders(const Call& call) {
+  if (parts_.cluster == nullptr || call.is_background() ||
       call.deadline_ns < parts_.now_ns + HolderQueries::kGuessingCallNsMin) {
     return;
   }
-  parts_.cluster->locator.guess(member.id);
+  for (const CallMember& member : call.members) {
+    if (member.state == CallMember::State::kMissing && !member.is_linked() &&
+        member.hints.holder == 0) {
+      parts_.cluster->locator.guess(member.id);
+    }
+  }
 }
 
 // No node has the object.

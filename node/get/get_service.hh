@@ -163,7 +163,7 @@ class GetService : public RestoreListener {
   void settle(Call& call);
   void follow_admission(Call& call);
   void follow_hints(Call& call);
-  void guess_holder(const Call& call);
+  void guess_holders(const Call& call);
   void fail_if_not_waiting(CallMember& member);
   void admit();
   bool find_all(Call& call);

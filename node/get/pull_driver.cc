@@ -2,7 +2,6 @@
 #include "node/get/pull_driver.hh"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 #include <variant>
 
@@ -246,6 +245,7 @@ void PullDriver::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
 void PullDriver::work(bool is_due, uint64_t now_ns) {
   now_ns_ = now_ns;
   is_awake_ = true;
+  if (!offers_.empty()) offers_.expire(now_ns);
   if (!completions_.empty()) tell_completions();
   while (true) {
     if (!shared_.empty()) locate_shared();
@@ -267,7 +267,7 @@ void PullDriver::work(bool is_due, uint64_t now_ns) {
     if (!completions_.empty()) tell_completions();
   }
   if (batch_uses_ > 0 && manager_.running_pulls() == 0) end_use_batch();
-  offers_.clear();
+  if (!offers_.empty()) deadline_timer_.fire_by(offers_.next_expiry_ns());
   is_awake_ = false;
   deadline_timer_.fire_by(manager_.next_deadline_ns());
   if (manager_.running_pulls() > 0 || !refused_.empty()) {
@@ -349,6 +349,7 @@ inline void PullDriver::carry_out(const PullAction& action) {
 void PullDriver::handle(const pull_action::Subscribe& action) { directory_.subscribe(action.id); }
 
 void PullDriver::handle(const pull_action::Unsubscribe& action) {
+  offers_.drop(action.id);
   if (!claims_.empty()) claims_.end(action.id);
   if (parts_.cluster->awaited.is_awaited(action.id)) return leave_subscription(action.id);
   directory_.unsubscribe(action.id);
@@ -557,15 +558,9 @@ void PullDriver::handle(const pull_action::PostRead& action) {
 }
 
 [[gnu::noinline]] bool PullDriver::take_offer(const ReadOrder& order) {
-  for (const auto& [copy, bytes, via] : offers_) {
-    const bool is_same = copy.id == order.copy.id && copy.node == order.copy.node &&
-                         copy.slot == order.copy.slot && copy.generation == order.copy.generation;
-    if (!is_same || order.is_part || bytes.size() != order.size_bytes) continue;
-    std::memcpy(order.destination, bytes.data(), bytes.size());
-    on_read_arrived(order.cookie, ReadProof::kSameGeneration, via);
-    return true;
-  }
-  return false;
+  const std::optional<ReadVia> via = offers_.take(order);
+  if (via) on_read_arrived(order.cookie, ReadProof::kSameGeneration, *via);
+  return via.has_value();
 }
 
 void PullDriver::handle(const pull_action::PostCheck& action) {

@@ -26,6 +26,7 @@
 #include "node/base/node_parts.hh"
 #include "node/get/claim_sender.hh"
 #include "node/get/loss_watch.hh"
+#include "node/get/offers.hh"
 #include "node/get/peer_table.hh"
 #include "node/get/pull_metrics.hh"
 #include "node/get/remote_restores.hh"
@@ -78,14 +79,12 @@ class PullDriver : public directory::LocationListener,
   void on_locations(const ObjectId& id, const directory::Located& located) override;
   // Gives the pull its sources, which a holder or an order may name too.
   void locate(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
-  // A holder has sent all bytes of a copy with its location. They replace a read of that copy if
-  // its pull gets room at once, and are dropped otherwise.
+  // A holder has sent all bytes of a copy with its location.
   void offer(const RemoteCopy& copy, std::string bytes, ReadVia via) {
-    offers_.emplace_back(copy, std::move(bytes), via);
+    offers_.add(copy, std::move(bytes), via, store_.clock().now_ns());
     wake();
   }
-  // A delete has come, and may have found no copy yet. Only a real read would notice it.
-  void drop_offers() { offers_.clear(); }
+  Offers& offers() { return offers_; }
   // Nobody reads this copy of ours any more.
   void on_unheld(ObjectRef ref);
 
@@ -213,8 +212,7 @@ class PullDriver : public directory::LocationListener,
   uint64_t timeline_count_ = 0;
   std::vector<Result<SlotSighting>> details_;
   std::vector<Completion> completions_;  // told to the manager at the next work()
-  std::vector<std::tuple<RemoteCopy, std::string, ReadVia>>
-      offers_;                       // until the end of that work()
+  Offers offers_;
   ObjectRecord record_;              // scratch
   std::vector<PullAction> actions_;  // scratch
 };

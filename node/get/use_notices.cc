@@ -18,7 +18,7 @@ void UseNotices::note(uint32_t holder, const ObjectId& id, uint64_t batch) {
   const bool follows = std::exchange(to.batch, batch) == batch && batch != 0;
   if (to.unsent.empty()) {
     sendable_.push_back(holder);
-    timer_.fire_by(store_.clock().now_ns() + kDelayNs);
+    timer_.fire_by(std::max(store_.clock().now_ns() + kDelayNs, to.next_notice_ns));
   } else if (to.unsent.size() == kUnsentMax || to.unsent.back().id == id) {
     return;
   }
@@ -26,12 +26,18 @@ void UseNotices::note(uint32_t holder, const ObjectId& id, uint64_t batch) {
 }
 
 void UseNotices::flush() {
-  if (!sendable_.empty()) timer_.wake();
+  for (const uint32_t node : sendable_) timer_.fire_by(holders_[node].next_notice_ns);
 }
 
 void UseNotices::send_all(uint64_t now_ns) {
   for (const uint32_t node : std::exchange(sendable_, {})) {
     Holder& holder = holders_[node];
+    if (now_ns < holder.next_notice_ns) {
+      sendable_.push_back(node);
+      timer_.fire_by(holder.next_notice_ns);
+      continue;
+    }
+    holder.next_notice_ns = now_ns + kPauseNs;
     if (!links_.has_link(node)) {
       if (now_ns < holder.next_dial_ns) holder.unsent.clear();
       if (!holder.unsent.empty()) holder.next_dial_ns = now_ns + kDialPauseNs;

@@ -33,6 +33,8 @@ class UseNotices {
  public:
   // A use waits this long for others that can share its message.
   static constexpr uint64_t kDelayNs = 1'000'000;
+  // Between two notices to one holder, each of which wakes it.
+  static constexpr uint64_t kPauseNs = 10'000'000;
 
   UseNotices(NodeParts& parts, HolderLinks& links, directory::DirectoryClient& directory)
       : store_(parts.store),
@@ -46,7 +48,7 @@ class UseNotices {
   void on_counted(uint32_t holder, const ObjectId& id) {
     counted_ = {holder, id, store_.clock().now_ns() + kCountedNs};
   }
-  // Sends what was noted in this step.
+  // Sends what was noted in this step, as soon as each holder's pause allows.
   void flush();
 
   void take(PeerId peer, const peer_wire::UseNotice& notice);
@@ -64,6 +66,7 @@ class UseNotices {
   };
   struct Holder {
     uint64_t next_dial_ns = 0;
+    uint64_t next_notice_ns = 0;
     uint64_t batch = 0;  // of the last use
     std::vector<peer_wire::UseNotice::Use> unsent;
   };

@@ -35,7 +35,7 @@ ClusterLocator::ClusterLocator(
 uint64_t ClusterLocator::follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
                                 uint64_t /*now_ns*/) {
   const uint64_t number = holders_.next_number();
-  if (hints.holder != 0 && hints.holder != self_) holders_.ask(id, hints.holder);
+  if (hints.holder != 0 && hints.holder != self_) holders_.ask(id, hints);
   // What an earlier get's subscription shows may be older than this get.
   if (hints.if_exists && directory_.subscriptions().contains(id)) confirm(id, deadline_ns);
   return number;
@@ -67,7 +67,7 @@ void ClusterLocator::on_confirmed(const ObjectId& id, uint64_t last_get,
   if (is_absent) tell_nowhere(id, last_get);
 }
 
-// Only a get of one small object follows hints to its end, so only that reads ahead.
+// Only a get of a few small objects follows hints to its end, so only that reads ahead.
 void ClusterLocator::on_copies(const ObjectId& id, const directory::Located& located) {
   const uint32_t holder = hints_.learn(id, located.copies);
   if (id != last_guessed_ || located.shape.data_bytes >= directory::kBroadcastBytesMin) return;

@@ -43,7 +43,7 @@ class ClusterLocator {
                  std::function<void(const ObjectId&, const directory::Located&)> on_held);
 
   HolderQueries& holders() { return holders_; }
-  // A get of one object is about to request it from PullDriver. See HolderQueries::guess().
+  // A small get is about to request the object from PullDriver. See HolderQueries::guess().
   void guess(const ObjectId& id) { holders_.guess(last_guessed_ = id); }
   // A subscription shows these copies.
   void on_copies(const ObjectId& id, const directory::Located& located);

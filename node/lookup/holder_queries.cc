@@ -8,9 +8,7 @@
 #include "node/get/pull_driver.hh"
 #include "node/get/use_notices.hh"
 #include "node/lookup/hints.hh"
-#include "node/members/membership.hh"
 #include "node/serve/direct_rules.hh"
-#include "node/serve/held_copies.hh"
 
 namespace obj {
 
@@ -19,16 +17,22 @@ HolderQueries::HolderQueries(NodeParts& parts, ClusterParts& cluster, Events eve
       cluster_(cluster),
       links_(cluster.links),
       directory_(cluster.directory),
-      deletes_(cluster.deletes),
-      copies_(cluster.reporter),
       events_(std::move(events)) {}
 
 // ---- queries ------------------------------------------------------------------------------------
 
-void HolderQueries::ask(const ObjectId& id, uint32_t holder) {
+void HolderQueries::ask(const ObjectId& id, GetHints hints) {
   directory_.set_gate(this);
   Query& query = queries_[id];
-  query.holder = holder;
+  // An earlier get may be waiting for a denial, or for the seal.
+  const bool owes_denial =
+      query.holder != 0 && query.stage == Stage::kAsked && query.wait != Wait::kQuietly;
+  const bool waits = !hints.if_exists || query.wait != Wait::kNo;
+  query.wait = hints.is_expected && !owes_denial ? Wait::kQuietly : Wait::kYes;
+  if (!waits || (directory_.cluster_features() & directory::wire::kFeatureParking) == 0)
+    query.wait = Wait::kNo;
+  if (query.holder != hints.holder) unpark(id, query);
+  query.holder = hints.holder;
   query.is_guess = query.is_hint = false;
   if (!query.is_deferred) query.defer_until_ns = now_ns() + kWithoutDirectoryNs;
   enqueue(id, query);
@@ -41,7 +45,7 @@ void HolderQueries::guess(const ObjectId& id) {
       directory_.subscriptions().contains(id)) {
     return;
   }
-  ask(id, holder);
+  ask(id, {.holder = holder, .if_exists = true});
   Query& query = queries_[id];
   query.is_guess = true;
   query.is_hint = hint != 0;
@@ -54,7 +58,20 @@ void HolderQueries::doubt(const ObjectId& id) {
 
 uint64_t HolderQueries::last_denied(const ObjectId& id) const {
   const auto found = queries_.find(id);
-  return found == queries_.end() || found->second.is_guess ? UINT64_MAX : found->second.last_denied;
+  if (found == queries_.end()) return UINT64_MAX;
+  const Query& query = found->second;
+  return query.is_guess || query.stage == Stage::kParked ? UINT64_MAX : query.last_denied;
+}
+
+void HolderQueries::distrust(const ObjectId& id) {
+  if (Query* const query = queries_.empty() ? nullptr : find(id)) query->is_distrusted = true;
+  cluster_.driver.offers().drop(id);
+}
+
+void HolderQueries::distrust_all() {
+  for (auto each = queries_.begin(); each != queries_.end(); ++each)
+    each.value().is_distrusted = true;
+  cluster_.driver.offers().clear();
 }
 
 HolderQueries::Query* HolderQueries::find(const ObjectId& id) {
@@ -64,10 +81,11 @@ HolderQueries::Query* HolderQueries::find(const ObjectId& id) {
 
 void HolderQueries::enqueue(const ObjectId& id, Query& query) {
   query.number = next_number();
-  query.removals = deletes_.removals();
+  query.is_distrusted = false;
+  query.may_be_parked |= query.wait != Wait::kNo;
   query.next_ask_ns = now_ns() + kWithoutDirectoryNs;
   query.stage = Stage::kAsked;
-  unsent_[query.holder].push_back(id);
+  unsent_[{query.holder, query.wait}].push_back(id);
   timer_.wake();
   start_timer(id);
 }
@@ -96,7 +114,24 @@ void HolderQueries::on_timer(const ObjectId& id) {
   }
   subscribe(id, *query);
   if (!directory_.subscriptions().contains(id)) return erase(id);  // nobody wants it any more
-  if (query->stage == Stage::kPutOff && now_ns() >= query->next_ask_ns) enqueue(id, *query);
+  if (query->stage == Stage::kPutOff && now_ns() >= query->next_ask_ns) {
+    enqueue(id, *query);
+  } else if (query->stage == Stage::kAsked && query->wait == Wait::kQuietly) {
+    park(id, *query);
+  }
+}
+
+void HolderQueries::park(const ObjectId& id, Query& query) {
+  query.stage = Stage::kParked;
+  subscribe(id, query);
+  if (!directory_.subscriptions().contains(id)) erase(id);
+  events_.on_not_held(id);
+}
+
+void HolderQueries::unpark(const ObjectId& id, Query& query) {
+  if (!std::exchange(query.may_be_parked, false)) return;
+  unparked_[query.holder].push_back(id);
+  timer_.wake();
 }
 
 void HolderQueries::end(const ObjectId& id) {
@@ -110,11 +145,12 @@ void HolderQueries::end(const ObjectId& id) {
 }
 
 void HolderQueries::erase(const ObjectId& id) {
+  if (Query* const query = find(id)) unpark(id, *query);
   queries_.erase(id);
   if (!queries_.empty()) return;
   directory_.set_gate(nullptr);
   deadlines_.clear();
-  if (unsent_.empty()) timer_.cancel();
+  if (unsent_.empty() && unparked_.empty()) timer_.cancel();
 }
 
 // ---- subscriptions ------------------------------------------------------------------------------
@@ -157,7 +193,8 @@ void HolderQueries::subscribe_all() {
 // ---- holders ------------------------------------------------------------------------------------
 
 void HolderQueries::send_queries() {
-  for (const auto& [node, ids] : std::exchange(unsent_, {})) {
+  for (const auto& [to, ids] : std::exchange(unsent_, {})) {
+    const auto [node, wait] = to;
     // Shared memory needs no carried bytes.
     const ReadVia via =
         cluster_.direct_rules.is_allowed()
@@ -170,7 +207,19 @@ void HolderQueries::send_queries() {
                                                .reader = parts_.self.node,
                                                .ids = {some.begin(), some.end()},
                                                .wants_bytes = via == ReadVia::kUcx,
-                                               .wants_bytes_by_rdma = via == ReadVia::kVerbs});
+                                               .wants_bytes_by_rdma = via == ReadVia::kVerbs,
+                                               .wait = wait});
+    }
+  }
+  for (auto& [node, ids] : std::exchange(unparked_, {})) {
+    std::erase_if(ids, [&](const ObjectId& id) {  // the next get has asked again
+      const Query* const query = find(id);
+      return query != nullptr && query->holder == node && query->may_be_parked;
+    });
+    for (std::span rest(ids); !rest.empty() && links_.has_link(node);) {
+      const auto some = rest.first(std::min(rest.size(), peer_wire::kAheadIdsMax));
+      rest = rest.subspan(some.size());
+      links_.send(node, peer_wire::Unpark{{some.begin(), some.end()}});
     }
   }
 }
@@ -201,44 +250,6 @@ void HolderQueries::on_lost(const HolderLinks::Nodes& nodes) {
 
 // ---- messages -----------------------------------------------------------------------------------
 
-void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
-  peer_wire::HolderAnswer answer{query.tag, parts_.self, parts_.store.clock().now()};
-  answer.is_by_rdma = query.wants_bytes_by_rdma && links_.replies_by_rdma(peer);
-  const bool may_carry =
-      (query.wants_bytes || answer.is_by_rdma) && query.ids.size() <= peer_wire::kCarryingIdsMax;
-  size_t room_bytes = may_carry ? peer_wire::kCarriedBytesMax : 0;
-  // The leader may not know what this node has pulled, and may not have called it absent yet.
-  const bool has_unknown_pulls = directory_.connected() && !cluster_.membership.is_admitted();
-  for (const ObjectId& id : query.ids) {
-    auto& entry = answer.entries.emplace_back();
-    entry.id = id;
-    auto held = copies_.find_copy(id);
-    if (!held || (has_unknown_pulls && held->copy.role == CopyRole::kSecondary)) continue;
-    entry.held = {std::move(held->shape), held->copy};
-    if (!query.is_for_ranges) deletes_.on_ticket_read(query.reader, id);
-    if (held->copy.state != directory::CopyState::kSealed) continue;
-    const ShownMark& mark = parts_.store.table().marks()[held->copy.slot];
-    entry.is_shown = shown_version(mark.load(std::memory_order_relaxed)) != 0;
-    add_bytes(entry, room_bytes);
-    // A use notice would cost a single get by RDMA as many packets as its query.
-    answer.has_counted = query.ids.size() == 1 && !query.is_for_ranges;
-    const bool is_sent_by_ucx = !entry.bytes.empty() && !answer.is_by_rdma;
-    if (is_sent_by_ucx) cluster_.held.on_sent(entry.bytes.size());
-    if (answer.has_counted || is_sent_by_ucx) {
-      cluster_.held.on_used(held->copy.slot, held->copy.generation);
-    }
-  }
-  links_.reply(peer, std::move(answer));
-}
-
-void HolderQueries::add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& room_bytes) {
-  const auto& [shape, copy] = entry.held.value();
-  const uint64_t size_bytes = transfer_bytes(shape.data_bytes, shape.metadata_bytes);
-  if (size_bytes == 0 || size_bytes > room_bytes || copy.offset >= parts_.arena.size()) return;
-  room_bytes -= size_bytes;
-  entry.bytes.assign(reinterpret_cast<const char*>(&parts_.arena[copy.offset]), size_bytes);
-}
-
 void HolderQueries::take(PeerId peer, const peer_wire::HolderAnswer& answer) {
   if (!links_.check_sender(peer, answer.holder.node)) return;
   parts_.store.clock().observe(answer.clock);
@@ -256,6 +267,7 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
   Query* const query = find(id);
   if (query == nullptr || query->holder != answer.holder.node) return;
   if (!entry.held || (query->is_guess && !entry.is_shown)) {
+    if (answer.tag >= query->number && query->may_be_parked) return park(id, *query);
     if (answer.tag >= query->number || query->is_guess) return end(id);
     // This query may have come before the put, so it does not count for the later gets.
     query->last_denied = answer.tag;
@@ -266,11 +278,12 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
     return end(id);
   if (std::exchange(query->is_hint, false)) cluster_.hints.count(true);
   query->last_denied = 0;
+  if (answer.tag >= query->number) query->may_be_parked = false;
   directory::DirectoryClient& directory = directory_;
   const bool is_behind = directory.is_absent(answer.holder.node) || directory.is_deleting(id);
   // Other nodes may want it too, and only the directory can place this one in their tree.
-  const bool may_be_broadcast =
-      query->is_deferred && entry.held->shape.data_bytes >= directory::kBroadcastBytesMin;
+  const bool may_be_broadcast = (query->is_deferred || query->stage == Stage::kParked) &&
+                                entry.held->shape.data_bytes >= directory::kBroadcastBytesMin;
   if (is_behind || may_be_broadcast) {
     if (query->is_guess) return end(id);
     query->stage = Stage::kPutOff;
@@ -279,8 +292,7 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
   }
   query->stage = Stage::kHeld;
   if (answer.has_counted) cluster_.uses.on_counted(answer.holder.node, id);
-  // A delete that has overtaken the answer found no copy to remove. A read then finds it stale.
-  const bool is_fresh = answer.tag >= query->number && query->removals == deletes_.removals();
+  const bool is_fresh = answer.tag >= query->number && !query->is_distrusted;
   if (!directory.subscriptions().contains(id)) {
     if (query->defer_until_ns == 0) erase(id);
   } else if (directory.known(id) != nullptr) {

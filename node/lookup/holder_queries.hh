@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/lookup/holder_queries.hh -- locates an object by asking the node that its ticket, a hint or
-// a guess names, and answers such queries. See docs/internals/reads.md.
+// a guess names. See docs/internals/reads.md.
 #pragma once
 
 #include <cstddef>
@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/clock.hh"
@@ -17,10 +18,8 @@
 #include "base/loop/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
-#include "node/base/location_reporter.hh"
 #include "node/base/node_parts.hh"
 #include "node/base/peer_wire.hh"
-#include "node/delete/delete_agent.hh"
 #include "node/lookup/holder_links.hh"
 
 namespace obj {
@@ -34,7 +33,9 @@ class HolderQueries : private directory::SubscriptionGate {
   // For so long, a query keeps its object's subscription back.
   static constexpr uint64_t kWithoutDirectoryNs = 20'000'000;
   // A silent node delays a call for that time, so one with less than this asks the directory.
-  static constexpr uint64_t kGuessingCallNsMin = 10 * kWithoutDirectoryNs;
+  static constexpr uint64_t kGuessingCallNsMin = 50'000'000;
+  // A larger get asks the directory, which serves many ids for less.
+  static constexpr size_t kGuessingIdsMax = 16;
 
   struct Events {
     std::function<void(const ObjectId&, const directory::Located&)> on_held;
@@ -45,7 +46,8 @@ class HolderQueries : private directory::SubscriptionGate {
   HolderQueries(NodeParts& parts, ClusterParts& cluster, Events events);
   ~HolderQueries() override { directory_.set_gate(nullptr); }
 
-  void ask(const ObjectId& id, uint32_t holder);
+  // Unless the get has `if_exists`, the holder keeps the ask until it has the object.
+  void ask(const ObjectId& id, GetHints hints);
   // Asks the node of the id's hint, or else the one that has had the last small objects. Only a put
   // that the directory shows counts. REQUIRES: PullDriver is about to get a want for it.
   void guess(const ObjectId& id);
@@ -55,6 +57,10 @@ class HolderQueries : private directory::SubscriptionGate {
   uint64_t last_denied(const ObjectId& id) const;
   // The holder's last answer may be out of date.
   void doubt(const ObjectId& id);
+  // A delete may have passed this node and found no copy yet. Only a real read would notice that,
+  // so the bytes that answers carry are void.
+  void distrust(const ObjectId& id);
+  void distrust_all();
   // Sends the subscriptions that were kept back.
   void subscribe_all();
   // No get wants the id any more.
@@ -66,15 +72,17 @@ class HolderQueries : private directory::SubscriptionGate {
   uint64_t question(uint32_t holder, std::vector<ObjectId> ids, OnAnswer done);
   void cancel_question(uint64_t number) { questions_.erase(number); }
 
-  void take(PeerId peer, const peer_wire::HolderQuery& query);
   void take(PeerId peer, const peer_wire::HolderAnswer& answer);
   void on_lost(const HolderLinks::Nodes& nodes);
 
  private:
   static constexpr uint64_t kQuestionTag = uint64_t{1} << 63;
 
+  using Wait = peer_wire::HolderQuery::Wait;
+
   enum class Stage : uint8_t {
     kAsked,
+    kParked,  // it lacks the object, and answers at the seal
     kHeld,
     kPutOff,  // it has a copy, but the directory's answer is preferred, and it is asked again
   };
@@ -87,8 +95,10 @@ class HolderQueries : private directory::SubscriptionGate {
     uint64_t defer_until_ns = 0;
     bool is_deferred = false;  // the object's subscription is kept back
     bool is_guess = false;
-    bool is_hint = false;   // a guess by the table that is yet to be counted
-    uint64_t removals = 0;  // DeleteAgent's, at the last ask()
+    bool is_hint = false;        // a guess by the table that is yet to be counted
+    bool is_distrusted = false;  // since the last ask()
+    bool may_be_parked = false;  // at the holder
+    Wait wait = Wait::kNo;
   };
   struct Question {
     uint32_t holder;
@@ -110,28 +120,28 @@ class HolderQueries : private directory::SubscriptionGate {
   void run_due();
   void on_timer(const ObjectId& id);
   void subscribe(const ObjectId& id, Query& query);
+  void park(const ObjectId& id, Query& query);
+  void unpark(const ObjectId& id, Query& query);
   void end(const ObjectId& id);
   void erase(const ObjectId& id);
 
   void send_queries();
 
-  void add_bytes(peer_wire::HolderAnswer::Entry& entry, size_t& room_bytes);
   void take(const peer_wire::HolderAnswer& answer, const peer_wire::HolderAnswer::Entry& entry);
 
   NodeParts& parts_;
   ClusterParts& cluster_;
   HolderLinks& links_;
   directory::DirectoryClient& directory_;
-  DeleteAgent& deletes_;
-  const LocationReporter& copies_;
   const Events events_;
   Timer timer_{parts_.timers, [this](uint64_t) { run_due(); }};
   uint64_t last_number_ = 0;
   bool is_subscribing_ = false;  // the gate is open
   FlatMap<ObjectId, Query, SeededIdHash> queries_{16, SeededIdHash::random()};
-  std::map<uint64_t, Question> questions_;            // by tag
-  std::map<uint32_t, std::vector<ObjectId>> unsent_;  // by holder
-  std::deque<Deadline> deadlines_;                    // the earliest first
+  std::map<uint64_t, Question> questions_;                             // by tag
+  std::map<std::pair<uint32_t, Wait>, std::vector<ObjectId>> unsent_;  // by holder
+  std::map<uint32_t, std::vector<ObjectId>> unparked_;                 // the same
+  std::deque<Deadline> deadlines_;                                     // the earliest first
 };
 
 }  // namespace obj

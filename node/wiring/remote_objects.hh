@@ -31,6 +31,7 @@
 #include "node/lookup/cluster_locator.hh"
 #include "node/lookup/hint_fetcher.hh"
 #include "node/lookup/hints.hh"
+#include "node/lookup/holder_answers.hh"
 #include "node/lookup/holder_queries.hh"
 #include "node/members/membership.hh"
 #include "node/put/exclusive_puts.hh"
@@ -63,6 +64,8 @@ class PeerRouter : public MessageHandler {
         parts_.uses.take(peer, message);
       } else if constexpr (requires { parts_.hint_fetcher.take(peer, message); }) {
         parts_.hint_fetcher.take(peer, message);
+      } else if constexpr (requires { parts_.answers.take(peer, message); }) {
+        parts_.answers.take(peer, message);
       } else {
         parts_.locator.holders().take(peer, message);
       }
@@ -72,6 +75,7 @@ class PeerRouter : public MessageHandler {
   void on_peer_down(PeerId peer, const Error& why) override {
     parts_.links.on_peer_down(peer, why);
     parts_.uses.on_peer_down(peer);
+    parts_.answers.on_peer_down(peer);
   }
 
  private:
@@ -111,6 +115,7 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   // Tells the directory what the turn has decided. Call it after each step(), once the clients have
   // their answers.
   void flush() {
+    answers_.flush();
     deletes_.flush();
     if (directory_.riders_leave()) replication_.add_state_to_bundle();
     directory_.flush();
@@ -178,6 +183,7 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   ClaimedCopies claims_;
   RecordServer records_;
   HeldCopies held_;
+  HolderAnswers answers_{parts_, *this};
   Replication replication_;
 };
 

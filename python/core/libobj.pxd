@@ -165,6 +165,7 @@ cdef extern from "obj/obj.h" nogil:
                         uint64_t*)
     int obj_lookup_with_async(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_presence*,
                               uint64_t*, obj_request**)
+    int obj_ticket_ahead(obj_client*, const obj_id*, const obj_ticket*, obj_ticket*)
     int obj_ticket_make(obj_client*, const obj_id*, obj_ticket*)
     int obj_ticket_id(const obj_ticket*, obj_id*)
     void obj_ticket_to_text(const obj_ticket*, char*)

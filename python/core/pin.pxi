@@ -7,8 +7,21 @@ cdef enum:
     PRIVATE_MAPPINGS_MAX = 16384
     # Where there is no copy-on-write, larger arrays stay shared: each reader's copy may not fit.
     READ_ONLY_COPY_BYTES_MAX = 16777216
+    # See obj_map_private().
+    WHOLE_PAGES_FROM_BYTES = 262144
+    HUGE_PAGE_BYTES = 2097152
 
 cdef Py_ssize_t private_mappings = 0
+
+
+cdef void unmap_margins(uintptr_t start, size_t size) noexcept:
+    """Unmaps the rest of the huge pages around a range that has been moved away."""
+    cdef uintptr_t end = start + size
+    end += page_offset(<void*>(0 - end))  # up to the end of its page
+    if start % HUGE_PAGE_BYTES != 0:
+        munmap(<void*>(start - start % HUGE_PAGE_BYTES), start % HUGE_PAGE_BYTES)
+    if end % HUGE_PAGE_BYTES != 0:
+        munmap(<void*>end, HUGE_PAGE_BYTES - end % HUGE_PAGE_BYTES)
 
 
 @cython.final
@@ -82,6 +95,8 @@ cdef class Pin:
                                          memory.mapping_size, MREMAP_MAYMOVE | MREMAP_FIXED,
                                          memory.mapping)):
             memory.pin = self
+            if memory.size >= WHOLE_PAGES_FROM_BYTES:
+                unmap_margins(<uintptr_t>data - offset, memory.mapping_size)
         else:
             obj_unmap_private(data, memory.size)
             copy_bytes(memory.data, self.held().data, memory.size)

@@ -79,6 +79,18 @@ def make_ticket(Client client not None, key):
     return wrap_ticket(&ticket)
 
 
+def make_ticket_ahead(Client client not None, key, Ticket beside):
+    cdef obj_id value
+    cdef obj_ticket ticket
+    to_id(key, &value)
+    cdef Session session = client.session()
+    cdef int status = obj_ticket_ahead(session.client, &value,
+                                       NULL if beside is None else &beside.value, &ticket)
+    if status != OBJ_OK:
+        raise failure(status, key)
+    return wrap_ticket(&ticket)
+
+
 # By enum obj_place.
 cdef tuple PLACES = ("unknown", "nowhere", "creating", "local memory", "local storage",
                      "remote memory", "remote storage", "shared storage")

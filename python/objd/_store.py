@@ -11,7 +11,7 @@ from objd._async_store import AsyncStore
 from objd._base_store import BaseStore, Key
 from objd._calls import _batches, _updates, _writes
 from objd._calls._batches import several as _several
-from objd._core import Ticket, describe, make_ticket
+from objd._core import Ticket, describe, make_ticket, make_ticket_ahead
 from objd._daemon import PrivateDaemon
 from objd._errors import ExistsError, NotFoundError, TooLargeError
 from objd._reads import _listing, _lookup, _ranges, _registered
@@ -203,6 +203,13 @@ class Store(BaseStore):
         A process on any node can pass it to get() as the key, which then needs no directory.
         """
         return make_ticket(self, key)
+
+    def ticket_ahead(self, key: Key, beside: Ticket | None = None) -> Ticket:
+        """Returns a ticket for an object that this node, or that of `beside`, is going to put.
+
+        A get of it waits at that node, which sends the object as soon as it is put.
+        """
+        return make_ticket_ahead(self, key, beside)
 
     def read_range(self, key: Key, offset: int, size: int | None, timeout: _ranges.Timeout = ...,
                    *, if_exists: bool = False, clip: bool = False,

@@ -12,7 +12,7 @@ module obj
 
   public :: obj_open, obj_close, obj_put, obj_create, obj_seal, obj_abort, obj_get, obj_release
   public :: obj_read, obj_contains, obj_version_of, obj_delete, obj_outcome_unknown
-  public :: obj_alloc, obj_free, obj_register, obj_unregister, obj_get_newer
+  public :: obj_alloc, obj_free, obj_register, obj_unregister, obj_get_newer, obj_ticket_ahead
   public :: obj_stream_open_writer, obj_stream_put, obj_stream_create, obj_stream_end
   public :: obj_stream_open_reader, obj_stream_next, obj_stream_get, obj_step_name, obj_stream_close
 
@@ -24,7 +24,7 @@ module obj
     OBJ_EDAMAGED = -16, OBJ_ELOST = -17, OBJ_ERANGE = -18, OBJ_EEND = -19
   integer, parameter, public :: OBJ_PUT_KEEP = 1, OBJ_PUT_CACHE = 2, OBJ_PUT_EXCLUSIVE = 4, &
     OBJ_PUT_DURABLE = 8, OBJ_PUT_REPLACE = 16, OBJ_PUT_VISIBLE = 32, OBJ_PUT_IF_VERSION = 64
-  integer, parameter, public :: OBJ_GET_IF_EXISTS = 1
+  integer, parameter, public :: OBJ_GET_IF_EXISTS = 1, OBJ_GET_EXPECTED = 2
   integer, parameter, public :: OBJ_FOREVER = -1
 
   integer, parameter :: default_timeout_ms = 60000
@@ -104,6 +104,11 @@ module obj
     type(c_ptr) :: client = c_null_ptr
     type(c_bytes) :: bytes
     type(c_ptr) :: stream = c_null_ptr  ! set if it is a piece of that stream
+  end type
+
+  ! struct obj_ticket. Send it as 32 bytes.
+  type, bind(c), public :: obj_ticket
+    integer(c_int8_t) :: bytes(32) = 0
   end type
 
   ! One rank of a stream's writer, or a reader. The handle is for calls of obj.h.
@@ -237,6 +242,22 @@ module obj
       import
       type(c_ptr), value :: client
       type(c_id), intent(in) :: id
+      integer(c_int32_t), value :: timeout_ms, flags
+      type(c_bytes), intent(inout) :: view
+    end function
+    integer(c_int) function c_ticket_ahead(client, id, beside, ticket) &
+        bind(c, name='obj_ticket_ahead')
+      import
+      type(c_ptr), value :: client
+      type(c_id), intent(in) :: id
+      type(obj_ticket), intent(in), optional :: beside
+      type(obj_ticket), intent(inout) :: ticket
+    end function
+    integer(c_int) function c_get_by_ticket(client, ticket, timeout_ms, flags, view) &
+        bind(c, name='obj_get_by_ticket')
+      import
+      type(c_ptr), value :: client
+      type(obj_ticket), intent(in) :: ticket
       integer(c_int32_t), value :: timeout_ms, flags
       type(c_bytes), intent(inout) :: view
     end function
@@ -478,6 +499,16 @@ contains
     call finish(of_call(c_contains(store%handle, id_of(name), found)), 'obj_contains ' // name, &
                 stat, errmsg)
     obj_contains = found /= 0
+  end function
+
+  type(obj_ticket) function obj_ticket_ahead(store, name, stat, errmsg) result(ticket)
+    type(obj_client), intent(in) :: store
+    character(*), intent(in) :: name
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+
+    call finish(of_call(c_ticket_ahead(store%handle, id_of(name), ticket=ticket)), &
+                'obj_ticket_ahead ' // name, stat, errmsg)
   end function
 
   ! 0: no node has the object.
@@ -782,17 +813,29 @@ contains
     stored = transfer(metadata, stored)
   end subroutine
 
-  type(outcome) function pin_object(store, name, view, flags, timeout_ms, version) result(ended)
+  type(outcome) function pin_object(store, name, view, flags, timeout_ms, version, ticket) &
+      result(ended)
     type(obj_client), intent(in) :: store
     character(*), intent(in) :: name
     type(obj_view), intent(inout) :: view
     integer, intent(in), optional :: flags, timeout_ms
     integer(i64), intent(inout), optional :: version
+    type(obj_ticket), intent(in), optional :: ticket
+    type(obj_ticket) :: own
     integer(c_int32_t) :: raw_flags
 
     raw_flags = 0
     if (present(flags)) raw_flags = int(flags, c_int32_t)
     view%client = store%handle
+    if (present(ticket)) then
+      ended = of_call(c_ticket_ahead(store%handle, id_of(name), ticket, own))
+      if (ended%status /= OBJ_OK) return
+      ended = of_call(c_get_by_ticket(store%handle, own, time_limit(timeout_ms), raw_flags, &
+                                      view%bytes))
+      if (ended%status /= OBJ_OK .or. .not. present(version)) return
+      ! Only a get by id tells a version. It finds the copy that has just come.
+      ended = of_call(c_release(store%handle, view%bytes))
+    end if
     if (present(version)) then
       ended = of_call(c_get_versioned(store%handle, id_of(name), time_limit(timeout_ms), &
                                       raw_flags, view%bytes, version))

@@ -457,6 +457,7 @@ int obj_release(struct obj_client *client, struct obj_view *view);
 int obj_release_many(struct obj_client *client, struct obj_view *views, size_t count);
 
 /* Map a view's data once more, writable and copy-on-write. Unmap it before the view is released.
+ * From 256 KiB on, the mapping extends to the boundaries of 2 MiB around the data.
  * OBJ_EUNAVAILABLE if the view lies in hugetlb pages or in the fallback file: copy it instead. */
 int obj_map_private(struct obj_client *client, const struct obj_view *view, void **data);
 void obj_unmap_private(void *data, uint64_t data_bytes);
@@ -619,7 +620,13 @@ int obj_lookup_with(struct obj_client *client, const struct obj_id *ids, size_t 
  */
 #define OBJ_GET_IF_EXISTS 1u
 
-/* obj_get(), obj_get_many() and obj_get_async() with flags: OBJ_GET_IF_EXISTS, or 0. */
+/*
+ * For a get by ticket: the ticket's node is about to put the object. objd then asks the directory
+ * only after 20 ms, which saves its messages. An object that lies elsewhere comes that much later.
+ */
+#define OBJ_GET_EXPECTED 2u
+
+/* obj_get(), obj_get_many() and obj_get_async() with flags: one of those above, or 0. */
 int obj_get_with(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
 		 uint32_t flags, struct obj_view *view);
 int obj_get_many_with(struct obj_client *client, const struct obj_id *ids, size_t count,
@@ -668,6 +675,16 @@ struct obj_ticket {
 /* A ticket for a sealed object of this node. Sends no message if the object is in memory.
  * OBJ_ENOTFOUND: it is neither in memory nor in storage here. */
 int obj_ticket_make(struct obj_client *client, const struct obj_id *id, struct obj_ticket *ticket);
+
+/*
+ * obj_ticket_ahead() -- a ticket for an object that need not exist yet. It sends no message.
+ *
+ *   beside  NULL: this node will put it. Else the node of that ticket will, whatever its id
+ *
+ * A get by ticket waits at that node, which sends the object as soon as it is sealed.
+ */
+int obj_ticket_ahead(struct obj_client *client, const struct obj_id *id,
+		     const struct obj_ticket *beside, struct obj_ticket *ticket);
 
 /* The id that a ticket names. OBJ_EINVAL: the bytes are no ticket, or its id is damaged. */
 int obj_ticket_id(const struct obj_ticket *ticket, struct obj_id *id);

@@ -621,6 +621,13 @@ class Client {
     check(obj_prefetch(handle(), raw_ids(ids).data(), ids.size(), wanted_for.ms()));
   }
 
+  // obj_ticket_ahead().
+  [[nodiscard]] obj_ticket ticket_ahead(const Id& id, const obj_ticket* beside = nullptr) const {
+    obj_ticket made{};
+    check(obj_ticket_ahead(handle(), &id.raw(), beside, &made));
+    return made;
+  }
+
   // obj_ticket_make().
   [[nodiscard]] obj_ticket ticket(const Id& id) const {
     obj_ticket made{};

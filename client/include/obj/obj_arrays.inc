@@ -39,7 +39,8 @@
     call finish(ended, 'obj_create ' // name, stat, errmsg)
   end subroutine
 
-  subroutine TYPED_GET(store, name, array, view, shape, flags, timeout_ms, stat, errmsg, version)
+  subroutine TYPED_GET(store, name, array, view, shape, flags, timeout_ms, stat, errmsg, version, &
+                       ticket)
     type(obj_client), intent(in) :: store
     character(*), intent(in) :: name
     ELEMENT, pointer, intent(inout) :: array(..)
@@ -49,9 +50,10 @@
     integer, intent(out), optional :: stat
     character(*), intent(inout), optional :: errmsg
     integer(i64), intent(inout), optional :: version
+    type(obj_ticket), intent(in), optional :: ticket
     type(outcome) :: ended
 
-    ended = pin_object(store, name, view, flags, timeout_ms, version)
+    ended = pin_object(store, name, view, flags, timeout_ms, version, ticket)
     if (ended%status == OBJ_OK) call TYPED_SHOW(array, view, shape, ended)
     call finish(ended, 'obj_get ' // name, stat, errmsg)
   end subroutine

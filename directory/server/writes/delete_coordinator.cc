@@ -70,7 +70,9 @@ bool DeleteCoordinator::on_message(NodeId from, std::span<const std::byte> messa
   const auto batch = decode_batch<deletes::ToLeader>(message);
   if (!batch || queues_.find(from) == nullptr) return batch.has_value();
   return std::ranges::all_of(*batch, [&](const deletes::ToLeader& each) {
-    return std::visit([&](const auto& decoded) { return take(from, decoded); }, each);
+    const auto take_one = [&](const auto& one) { return take(from, one); };
+    return std::visit([&](const auto& decoded) { return deletes::unpack(decoded, take_one); },
+                      each);
   });
 }
 

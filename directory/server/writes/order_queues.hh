@@ -11,7 +11,7 @@
 #include <set>
 #include <utility>
 
-#include "directory/delete_messages.hh"
+#include "directory/delete_runs.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/topic.hh"
 
@@ -35,12 +35,12 @@ class OrderQueues {
     size_t sent = 0;  // of `items`
     uint64_t applied = 0;
     bool is_touched = false;  // its node is in `touched_`
-    TopicBatch<deletes::ToNode> batch;
+    deletes::RunBatch<deletes::ToNode> batch;
   };
 
   explicit OrderQueues(NodeChannel& channel) : channel_(channel) {}
 
-  void open(NodeId node) { queues_[node] = {}; }
+  void open(NodeId node, bool takes_runs) { (queues_[node] = {}).batch.allow_runs(takes_runs); }
   // Returns the orders that were not acknowledged.
   std::deque<Item> close(NodeId node) {
     auto queue = queues_.extract(node);
