@@ -96,8 +96,17 @@ struct ScopeStoreError {
   static auto fields(auto& m) { return std::tie(m.text); }
 };
 
+// Asks whether the scope may have a member on a node that is not lost. The leader sends it back
+// with the answer, and asks no node. It needs kFeatureScopeLives.
+struct ScopeLife {
+  ScopeId id = kNoScope;
+  bool has_member = false;
+
+  static auto fields(auto& m) { return std::tie(m.id, m.has_member); }
+};
+
 // The leader announces records and ends. A node reports those that the leader may lack.
 using ScopeMessage = std::variant<ScopeRecord, ScopeEnd, ScopeUse, ScopeRequest, ScopeAnswer,
-                                  ScopeFlush, ScopeEndAck, ScopeStoreError, ScopeHello>;
+                                  ScopeFlush, ScopeEndAck, ScopeStoreError, ScopeHello, ScopeLife>;
 
 }  // namespace obj::directory

@@ -988,6 +988,7 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
     case StatusTopic::kTransfers: return answer(transfers_report(cluster_.get(), now_ns));
     case StatusTopic::kNodes: return report_nodes(cluster_.get(), now_ns, answer);
     case StatusTopic::kScopes: return report_scopes(core_.lifetimes(), now_ns, answer);
+    case StatusTopic::kScopeLife: return report_life(core_.lifetimes(), query, now_ns, answer);
     case StatusTopic::kLosses: return subscribe_to_losses(session, query);
     case StatusTopic::kRegisterBuffer: return register_buffer(session, query);
     case StatusTopic::kUnregisterBuffer:

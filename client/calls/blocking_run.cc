@@ -15,13 +15,18 @@ void give_back_cell(Client& client, const Order& order) {
 }
 
 OrStatus<Finished> await_end(Client& client, const Order& order, const Progress::Admitted& admitted,
-                             uint64_t gives_up_ns) {
+                             uint64_t gives_up_ns, const Meanwhile* meanwhile = nullptr) {
   Progress& progress = client.progress();
   Operation& operation = *admitted.operation;
   stage(order, admitted);
   Waiter waiter;
   progress.post(operation, &waiter, Progress::Send::kNow);
   client.direct().connections.keep_house();
+  constexpr uint64_t kSliceNs = 2'000'000;
+  while (meanwhile != nullptr && monotonic_ns() < gives_up_ns &&
+         !progress.wait(waiter, monotonic_ns() + kSliceNs)) {
+    (*meanwhile)();
+  }
   if (!progress.wait(waiter, gives_up_ns) && progress.abandon(operation)) {
     return std::unexpected(report_silence(order));
   }
@@ -57,18 +62,18 @@ uint64_t tags_by_ns(Client& client, uint64_t deadline_ns) {
   return std::min(most_ns, std::max(deadline_ns, now_ns + kLeastNs));
 }
 
-OrStatus<Finished> run_to_end(Client& client, const Order& order) {
+OrStatus<Finished> run_to_end(Client& client, const Order& order, const Meanwhile* meanwhile) {
   const uint64_t gives_up_ns = give_up_ns(client, order.deadline_ns);
   const auto admitted = client.progress().admit(order, tags_by_ns(client, order.deadline_ns));
   if (!admitted) {
     give_back_cell(client, order);
     return std::unexpected(admitted.error());
   }
-  return await_end(client, order, *admitted, gives_up_ns);
+  return await_end(client, order, *admitted, gives_up_ns, meanwhile);
 }
 
-OrStatus<Finished> run(Client& client, const Order& order) {
-  return check_success(client, order, run_to_end(client, order));
+OrStatus<Finished> run(Client& client, const Order& order, const Meanwhile* meanwhile) {
+  return check_success(client, order, run_to_end(client, order, meanwhile));
 }
 
 OrStatus<Finished> run_admitted(Client& client, const Order& order,

@@ -2,6 +2,7 @@
 // client/calls/blocking_run.hh -- one operation, from order to result, for a caller that waits.
 #pragma once
 
+#include <functional>
 #include <cstdint>
 #include <memory>
 
@@ -10,6 +11,9 @@
 #include "client/rpc/operation.hh"
 
 namespace obj::client {
+
+// Runs every few milliseconds while a call waits. It may call the library, and must not throw.
+using Meanwhile = std::function<void()>;
 
 struct Recycler {
   Progress* progress;
@@ -20,11 +24,12 @@ using Finished = std::unique_ptr<Operation, Recycler>;
 
 // Runs it to its end, whatever its result: fails only if the daemon did not answer. OBJ_ELIMIT,
 // OBJ_ENOMEM, and OBJ_ETIMEOUT when it gave up waiting; a get's pin cell is then taken care of.
-OrStatus<Finished> run_to_end(Client& client, const Order& order);
+OrStatus<Finished> run_to_end(Client& client, const Order& order,
+                              const Meanwhile* meanwhile = nullptr);
 
 // The same, and a result that is not a success is a failure, with its sentence. A get's pin cell is
 // given back on every failure; on success it is the caller's.
-OrStatus<Finished> run(Client& client, const Order& order);
+OrStatus<Finished> run(Client& client, const Order& order, const Meanwhile* meanwhile = nullptr);
 
 // The same for a caller who asked for the tag himself, since he keeps something if there is none.
 // `gives_up_ns`: give_up_ns() of before that.

@@ -113,14 +113,14 @@ Status fill_buffer(Client& client, const Operation& operation, obj_buffer& buffe
 Status put(Client& client, const NewObject& object, int32_t timeout_ms) {
   const auto order = put_order(client, object, timeout_ms);
   if (!order) return order.error();
-  const auto finished = run(client, *order);
+  const auto finished = run(client, *order, object.meanwhile);
   return finished ? OBJ_OK : finished.error();
 }
 
 Status create(Client& client, const NewObject& object, int32_t timeout_ms, obj_buffer& buffer) {
   const auto order = create_order(client, object, timeout_ms);
   if (!order) return order.error();
-  const auto finished = run(client, *order);
+  const auto finished = run(client, *order, object.meanwhile);
   if (!finished) return finished.error();
   return fill_buffer(client, **finished, buffer);
 }

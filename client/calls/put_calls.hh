@@ -7,6 +7,7 @@
 #include <obj/obj.h>
 
 #include "base/object_id.hh"
+#include "client/calls/blocking_run.hh"
 #include "client/api/client.hh"
 #include "client/api/put_options.hh"
 #include "client/last_error.hh"
@@ -22,6 +23,7 @@ struct NewObject {
   const void* data;                         // null for obj_create()
   const void* metadata;                     // null for obj_create()
   const EncodedOptions* options = nullptr;  // null: a plain put
+  const Meanwhile* meanwhile = nullptr;     // for put() and create()
 };
 
 // Whether an object can have these sizes. OBJ_ETOOLARGE, OBJ_EINVAL.

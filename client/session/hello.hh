@@ -40,10 +40,12 @@ inline constexpr uint16_t kFeatureDelimiter = 0x4000;  // ListQuery::delimiter
 inline constexpr uint16_t kFeatureUses = 0x400;        // touches are in the LongTouchRings
 inline constexpr uint16_t kFeatureReplacedRanges = 0x2000;  // RangeVerdict::kReplaced
 inline constexpr uint16_t kFeatureNoUse = 0x800;            // Request::Lookup::is_no_use
+inline constexpr uint16_t kFeatureScopeLife = 0x1000;       // StatusTopic::kScopeLife
 inline constexpr uint16_t kFeatures =
-    kFeatureNoUse | kFeatureReplacedRanges | kFeatureReplace | kFeatureUses | kFeatureDelimiter |
-    kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain | kFeatureSilentRanges |
-    kFeatureBuffers | kFeatureJudgedRanges | kFeatureResume | kFeatureHandover;
+    kFeatureScopeLife | kFeatureNoUse | kFeatureReplacedRanges | kFeatureReplace | kFeatureUses |
+    kFeatureDelimiter | kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain |
+    kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges | kFeatureResume |
+    kFeatureHandover;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {
@@ -108,10 +110,22 @@ enum class StatusTopic : uint32_t {
   // with a socket that brings a DirectGrant, or ends.
   kDirectConnection = 25,
   kHintTable = 26,  // answered with that descriptor
+  kScopeLife = 27,  // `id` is a ScopeLifeQuery; the text is one ScopeLife
+};
+struct ScopeLifeQuery {
+  uint64_t scope;
+  int64_t timeout_ms;
+};
+// Whether the scope has a member on a node that is not lost.
+enum class ScopeLife : char {
+  kHasMember = 'y',
+  kHasNone = 'n',
+  kUnanswered = '?',
+  kUnsupported = '-',  // by the leader
 };
 constexpr bool is_known(StatusTopic topic) {
   return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes ||
-         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kHintTable);
+         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kScopeLife);
 }
 
 struct StatusQuery {

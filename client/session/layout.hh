@@ -160,7 +160,7 @@ struct Request {
     uint32_t pin_cell;     // 28: kGet: a cell that the client holds and that is 0
     uint32_t call;         // 32: kCall...: the client's number for it, not 0; kGet: 0, or that call
     uint32_t member;       // 36: kGet of a call: the object's place among those that were added
-    uint32_t holder;       // 40: kGet, kCallAdd: the node that a ticket names, or 0
+    uint32_t holder;       // 40: kGet, kCallAdd, kPrefetch: the node that a ticket names, or 0
     uint32_t if_exists;    // 44: kGet, kCallAdd: 1: do not wait for a put
     uint64_t after;        // 48: with kNewer
     uint32_t is_expected;  // 56: kGet, kCallAdd: 1: OBJ_GET_EXPECTED; an objd of 0.4 ignores it

@@ -7,7 +7,9 @@
 #include <cstring>
 #include <mutex>
 
+#include "client/api/c_boundary.hh"
 #include "client/api/client.hh"
+#include "client/calls/cluster_calls.hh"
 
 namespace obj::client::stream {
 
@@ -57,6 +59,17 @@ std::optional<int> Background::collect(int32_t timeout_ms) {
   return is_running() ? std::nullopt : std::optional(status);
 }
 
+bool Deletions::is_idle(int32_t timeout_ms) {
+  if (batch_.collect(timeout_ms) == OBJ_OK) ids_.clear();
+  return !batch_.is_running();
+}
+
+int Deletions::start() {
+  statuses_.resize(ids_.size());
+  return obj_delete_many_async(client_, ids_.data(), ids_.size(), statuses_.data(),
+                               batch_.request());
+}
+
 Access::~Access() {
   if (!client_->liveness().is_own()) return;  // in a forked child the lock may never be released
   SharedScopes& shared = client_->stream_scopes;
@@ -86,6 +99,74 @@ obj_put_options Access::options(const std::string& name, const std::string& scop
   return options;
 }
 
+uint32_t Access::node() const {
+  uint32_t node = 0;
+  (void)with(client_, [&](Client& session) {
+    node = session.node();
+    return OBJ_OK;
+  });
+  return node;
+}
+
+// An objd of 0.4 does not say, so half of its arena counts.
+uint64_t Access::spare_bytes() const {
+  uint64_t spare = 0;
+  (void)with(client_, [&](Client& session) {
+    spare = session.table().header().spare_bytes_plus_1.load(std::memory_order_relaxed);
+    spare = spare != 0 ? spare - 1 : session.arena_bytes() / 2;
+    return OBJ_OK;
+  });
+  return spare;
+}
+
+std::optional<uint64_t> Access::size_here(const obj_id& id) const {
+  obj_view view{};
+  const int status = with(client_, [&](Client& session) {
+    const bool is_viewed =
+        session.reader().try_view(id_of(id), view) == LocalReader::Attempt::kViewed;
+    return is_viewed ? OBJ_OK : OBJ_ENOTFOUND;
+  });
+  if (status != OBJ_OK) return std::nullopt;
+  const uint64_t size_bytes = view.data_bytes + view.metadata_bytes;
+  (void)obj_release(client_, &view);
+  return size_bytes;
+}
+
+void Access::prefetch(std::span<const obj_id> ids, uint32_t node, int32_t timeout_ms) const {
+  (void)with(client_, [&](Client& session) {
+    return session.node() == 0 ? OBJ_OK : client::prefetch(session, ids, timeout_ms, node);
+  });
+}
+
+size_t Access::count_to_last(std::span<const obj_id> ids) const {
+  std::vector<obj_presence> found(ids.size());
+  (void)obj_lookup_with(client_, ids.data(), ids.size(), Deadline::kSliceMs, OBJ_LOOKUP_MISS_FAST,
+                        found.data(), nullptr);
+  while (!found.empty() && found.back().place <= OBJ_PLACE_CREATING) found.pop_back();
+  return found.size();
+}
+
+int Access::find_member(const std::string& scope, int32_t timeout_ms) const {
+  using enum session::ScopeLife;
+  std::array<char, 2> text{static_cast<char>(kUnsupported)};
+  const int status = with(client_, [&](Client& session) -> int {
+    if (!session.has(session::kFeatureScopeLife)) return OBJ_OK;
+    const session::ScopeLifeQuery asked{scope_id_of(scope), timeout_ms};
+    size_t needed_bytes = 0;
+    return session.status_channel().query(query_with(session::StatusTopic::kScopeLife, asked),
+                                          text.data(), text.size(), needed_bytes);
+  });
+  if (status != OBJ_OK) return status;
+  const session::ScopeLife life{text[0]};
+  if (life == kUnsupported) return find(scope, timeout_ms);
+  if (life == kHasNone) return OBJ_ENOTFOUND;
+  if (life != kHasMember) return fail(OBJ_ETIMEOUT, "the leader does not answer: allow more time");
+  // The removal of that copy shows the scope's end at once.
+  const obj_id id = id_named(scope);
+  if (!is_here(id)) prefetch({&id, 1}, 0, Deadline::kSliceMs);
+  return OBJ_OK;
+}
+
 int Access::find(const std::string& name, int32_t timeout_ms) const {
   const obj_id id = id_named(name);
   obj_view view{};
@@ -95,15 +176,15 @@ int Access::find(const std::string& name, int32_t timeout_ms) const {
 }
 
 int Access::get(const std::string& name, bool is_newer, int32_t timeout_ms,
-                std::span<std::byte> record, uint64_t& version) const {
+                std::span<std::byte> record, size_t bytes_min, uint64_t& version) const {
   const obj_id id = id_named(name);
   obj_view view{};
   const int status =
       is_newer ? obj_get_newer(client_, &id, version, timeout_ms, &view, &version)
                : obj_get_versioned(client_, &id, timeout_ms, OBJ_GET_IF_EXISTS, &view, &version);
   if (status != OBJ_OK) return status == OBJ_ELOST && !is_newer ? OBJ_ENOTFOUND : status;
-  const bool fits = view.data_bytes >= record.size();  // a later release may append fields
-  if (fits) std::memcpy(record.data(), view.data, record.size());
+  const bool fits = view.data_bytes >= bytes_min;  // a later release may append fields
+  if (fits) std::memcpy(record.data(), view.data, std::min<size_t>(record.size(), view.data_bytes));
   (void)obj_release(client_, &view);
   if (fits) return OBJ_OK;
   return fail(OBJ_EINVAL, "%s is no record of a stream: use another name", name.c_str());

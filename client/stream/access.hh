@@ -62,6 +62,24 @@ class Background {
   obj_request* request_ = nullptr;
 };
 
+// Deletes beside the stream's calls. The ids of a batch that has failed join the next one.
+class Deletions {
+ public:
+  explicit Deletions(obj_client* client) : client_(client), batch_(client) {}
+
+  // False: a batch is still running after that time.
+  [[nodiscard]] bool is_idle(int32_t timeout_ms);
+  // REQUIRES of both: it is idle.
+  void add(const obj_id& id) { ids_.push_back(id); }
+  [[nodiscard]] int start();
+
+ private:
+  obj_client* const client_;
+  std::vector<obj_id> ids_;
+  std::vector<int> statuses_;
+  Background batch_;
+};
+
 // Reads and writes the small objects of a stream, its *records*, and is a member of their scopes.
 // Each call returns a status of obj.h.
 class Access {
@@ -72,6 +90,9 @@ class Access {
   ~Access();
 
   [[nodiscard]] obj_client* client() const { return client_; }
+  [[nodiscard]] uint32_t node() const;
+  // The memory of this node that is free or cache.
+  [[nodiscard]] uint64_t spare_bytes() const;
   // The scope ends as soon as its last member has left.
   [[nodiscard]] int join(const std::string& scope);
 
@@ -83,24 +104,44 @@ class Access {
     return obj_put_with(client_, nullptr, &record, sizeof record, nullptr, 0, timeout_ms, &options);
   }
 
+  // The bytes of an object in this node's memory. It sends no message, and counts as a read.
+  [[nodiscard]] std::optional<uint64_t> size_here(const obj_id& id) const;
+  [[nodiscard]] bool is_here(const obj_id& id) const { return size_here(id).has_value(); }
+  // With a `node`, the asks wait there. A failure only costs time.
+  void prefetch(std::span<const obj_id> ids, uint32_t node, int32_t timeout_ms) const;
+  // The position of the last one that exists, from 1, or 0. It waits for one slice at most.
+  [[nodiscard]] size_t count_to_last(std::span<const obj_id> ids) const;
+
   // OBJ_ENOTFOUND if it is absent or lost. It leaves a copy on this node, which a delete or the end
   // of its scope removes. So a repeated call sends no message.
   [[nodiscard]] int find(const std::string& name, int32_t timeout_ms) const;
+  // OBJ_ENOTFOUND if the leader says that the scope has no member. Beside a daemon of 0.4, that is
+  // if the object of its name is absent.
+  [[nodiscard]] int find_member(const std::string& scope, int32_t timeout_ms) const;
   template <class Record>
   [[nodiscard]] int read(const std::string& name, int32_t timeout_ms, Record& record,
                          uint64_t& version) const {
-    return get(name, false, timeout_ms, std::as_writable_bytes(std::span(&record, 1)), version);
+    return get(name, false, timeout_ms, bytes_of(record), least_bytes<Record>(), version);
   }
   // Waits for a version above `version`.
   template <class Record>
   [[nodiscard]] int read_newer(const std::string& name, int32_t timeout_ms, Record& record,
                                uint64_t& version) const {
-    return get(name, true, timeout_ms, std::as_writable_bytes(std::span(&record, 1)), version);
+    return get(name, true, timeout_ms, bytes_of(record), least_bytes<Record>(), version);
   }
 
  private:
+  static std::span<std::byte> bytes_of(auto& record) {
+    return std::as_writable_bytes(std::span(&record, 1));
+  }
+  // A record that has grown says how long it was at first. The fields that one lacks stay.
+  template <class Record>
+  static constexpr size_t least_bytes() {
+    if constexpr (requires { Record::kBytesFirst; }) return Record::kBytesFirst;
+    return sizeof(Record);
+  }
   int get(const std::string& name, bool is_newer, int32_t timeout_ms, std::span<std::byte> record,
-          uint64_t& version) const;
+          size_t bytes_min, uint64_t& version) const;
 
   obj_client* const client_;
   std::vector<std::string> scopes_;

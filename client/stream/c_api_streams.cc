@@ -30,7 +30,7 @@ namespace {
 
 // The size with which struct obj_stream_options was first published.
 constexpr size_t kOptionsBytesFirst = 40;
-// Pieces that fill the memory stay until this rank goes on, so a longer wait would bring no room.
+// The node may be too small for the pieces that a reader needs at once.
 constexpr int32_t kRoomMs = 10'000;
 
 int fail_in(const obj_stream& stream, int status, const std::string& why) {
@@ -58,20 +58,41 @@ int join_run(obj_stream& stream, const Deadline& deadline) {
   constexpr int32_t kPatienceMs = 2000;
   const Deadline patience(std::min(deadline.left_ms() / 2, kPatienceMs), stream.options);
   while (true) {
+    const bool is_last = patience.check() != OBJ_OK;
     Side& side = stream.side.emplace<Side>(stream.client, stream.name, stream.options);
-    int status = side.open(deadline);
+    int status = side.open(deadline, is_last);
     if (status == OBJ_OK) return OBJ_OK;
     const bool is_refused = side.is_refused();
     std::string why = last_error();
     stream.side.emplace<std::monostate>();
-    if (is_refused) std::this_thread::sleep_for(std::chrono::milliseconds(Deadline::kSliceMs / 2));
-    if (is_refused && patience.check() == OBJ_OK) continue;
+    if (is_refused && !is_last) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(Deadline::kSliceMs / 2));
+      status = patience.check() == OBJ_ECANCELLED ? OBJ_ECANCELLED : OBJ_OK;
+      why = "the call was cancelled";
+    }
     if (status == kOpenAgain) {
       status = deadline.check();
       why = "it was not open when the call ended: allow more time";
     }
     if (status != OBJ_OK) return fail_in(stream, status, why);
   }
+}
+
+// Calls `call` with the next piece, whose wait for room frees the pieces that the readers pass.
+template <class Call>
+int with_piece(obj_stream& stream, Writer& writer, const Deadline& deadline, NewObject piece,
+               Call call) {
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  if (const int status = writer.reserve(deadline, options)) return status;
+  const Meanwhile make_room = [&writer] {
+    try {
+      writer.make_room();
+    } catch (const std::bad_alloc&) {
+      (void)out_of_memory();  // the put goes on waiting
+    }
+  };
+  piece.meanwhile = &make_room;
+  return with_options(stream.client, piece, nullptr, &options, call);
 }
 
 template <class Side>
@@ -88,7 +109,8 @@ int open_side(const char* call, obj_client* client, const char* name,
     const auto known =
         known_part(*options, stream->options, kOptionsBytesFirst, call, "OBJ_STREAM_OPTIONS_INIT");
     if (!known) return known.error();
-    if (known->reserved != 0) return fail(OBJ_EINVAL, "%s: `reserved` must be 0", call);
+    if (known->reserved != 0 || known->reserved_2 != 0)
+      return fail(OBJ_EINVAL, "%s: `reserved` must be 0", call);
     stream->options = *known;
   }
   if (timeout_ms != OBJ_FOREVER) timeout_ms = std::max(timeout_ms, Deadline::kQueryMs);
@@ -124,13 +146,13 @@ int obj_stream_open_reader(obj_client* client, const char* name, const obj_strea
 
 int obj_stream_put(obj_stream* stream, const void* data, uint64_t data_bytes, const void* metadata,
                    uint64_t metadata_bytes, int32_t timeout_ms) {
-  if (any_null(stream)) return null_argument("obj_stream_put");
+  if (any_null(stream) || lacks_bytes(data, data_bytes) || lacks_bytes(metadata, metadata_bytes))
+    return null_argument("obj_stream_put");
   return as<Writer>(*stream, timeout_ms, [&](Writer& writer, const Deadline& deadline) {
-    obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-    if (const int status = writer.reserve(deadline, options)) return status;
-    return writer.finish_put(obj_put_with(stream->client, nullptr, data, data_bytes, metadata,
-                                          metadata_bytes, deadline.left_ms(kRoomMs), &options),
-                             data_bytes);
+    const NewObject piece{{}, data_bytes, metadata_bytes, data, metadata};
+    return with_piece(*stream, writer, deadline, piece, [&](Client& session, const NewObject& it) {
+      return writer.finish_put(put(session, it, deadline.left_ms(kRoomMs)), data_bytes);
+    });
   });
 }
 
@@ -138,12 +160,12 @@ int obj_stream_create(obj_stream* stream, uint64_t data_bytes, uint64_t metadata
                       int32_t timeout_ms, obj_buffer* buffer) {
   if (any_null(stream, buffer)) return null_argument("obj_stream_create");
   return as<Writer>(*stream, timeout_ms, [&](Writer& writer, const Deadline& deadline) {
-    obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-    if (const int status = writer.reserve(deadline, options)) return status;
-    const int status = obj_create_with(stream->client, nullptr, data_bytes, metadata_bytes,
-                                       deadline.left_ms(kRoomMs), &options, buffer);
-    if (status == OBJ_OK) stream->created = *buffer;
-    return status == OBJ_ENOMEM ? writer.finish_put(status, data_bytes) : status;
+    const NewObject piece{{}, data_bytes, metadata_bytes, nullptr, nullptr};
+    return with_piece(*stream, writer, deadline, piece, [&](Client& session, const NewObject& it) {
+      const int status = create(session, it, deadline.left_ms(kRoomMs), *buffer);
+      if (status == OBJ_OK) stream->created = *buffer;
+      return status == OBJ_ENOMEM ? writer.finish_put(status, data_bytes) : status;
+    });
   });
 }
 
@@ -217,4 +239,12 @@ void obj_stream_close(obj_stream* stream) {
   };
   std::holds_alternative<Writer>(stream->side) ? as<Writer>(*stream, 0, leave)
                                                : as<Reader>(*stream, 0, leave);
+}
+
+void obj_stream_abort(obj_stream* stream) {
+  if (stream != nullptr && std::holds_alternative<Reader>(stream->side)) {
+    const std::unique_ptr<obj_stream> owned(stream);
+  } else {
+    obj_stream_close(stream);
+  }
 }

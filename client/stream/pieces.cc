@@ -11,18 +11,24 @@ namespace obj::client::stream {
 void Pieces::begin(uint64_t step) {
   missing_.resize(plan_.ranks);
   std::iota(missing_.rbegin(), missing_.rend(), 0U);
+  sizes_.resize(plan_.ranks);
   step_ = step;
+  steps_that_fit_ =
+      access_.spare_bytes() / 2 / std::max<uint64_t>(std::exchange(viewed_bytes_, 0), 1);
   failed_fetches_ = 0;
   is_looked_up_ = false;
 }
 
-int Pieces::await(const Deadline& deadline, int32_t slice_ms) {
+int Pieces::await(const Deadline& deadline) {
   // A piece may exist and have no room here, so gets give way to lookups.
   constexpr uint32_t kFailedFetchesMax = 2;
+  for (const uint32_t rank : missing_) {
+    if (is_followed(rank)) follow(rank, step_);
+  }
   while (!missing_.empty()) {
     const uint32_t rank = missing_.back();
     if (failed_fetches_ < kFailedFetchesMax && is_followed(rank)) {
-      if (fetch(rank, deadline.left_ms(slice_ms)) != OBJ_OK) {
+      if (fetch(rank, deadline.left_ms(Deadline::kSliceMs)) != OBJ_OK) {
         failed_fetches_++;
         return OBJ_ETIMEOUT;
       }
@@ -34,7 +40,7 @@ int Pieces::await(const Deadline& deadline, int32_t slice_ms) {
       const obj_id id = id_of(rank);
       uint64_t version = 0;
       const int status =
-          obj_get_newer(client_, &id, 0, deadline.left_ms(slice_ms), nullptr, &version);
+          obj_get_newer(client_, &id, 0, deadline.left_ms(Deadline::kSliceMs), nullptr, &version);
       if (status == OBJ_ELOST) return report_missing(OBJ_ELOST, "the piece was lost with its node");
       if (status != OBJ_OK) return status;
     }
@@ -54,6 +60,7 @@ int Pieces::fetch(uint32_t rank, int32_t timeout_ms) {
   if (view.data_bytes == 0 && view.metadata_bytes == sizeof mark) {
     std::memcpy(&mark, view.metadata, sizeof mark);
   }
+  sizes_[rank] = view.data_bytes + view.metadata_bytes;
   (void)obj_release(client_, &view);
   if (mark.magic != kMagic || mark.run != run_.token()) return OBJ_OK;
   if (mark.is_end == 0) {
@@ -74,6 +81,7 @@ int Pieces::look_up(const Deadline& deadline) {
   std::vector<uint32_t> rest;
   for (size_t i = 0; i < ids.size(); i++) {
     bool exists = found[i].place > OBJ_PLACE_CREATING;
+    sizes_[missing_[i]] = found[i].data_bytes + found[i].metadata_bytes;
     if (exists && found[i].data_bytes == 0 && found[i].metadata_bytes == sizeof(Mark)) {
       if (status == OBJ_OK) status = fetch(missing_[i], deadline.left_ms(Deadline::kQueryMs));
       exists = status == OBJ_OK;
@@ -103,33 +111,36 @@ bool Pieces::is_one_absent(const Deadline& deadline) const {
   return found.status == OBJ_ENOTFOUND;
 }
 
-int Pieces::report_missing(Status status, const char* why) const {
+int Pieces::report_missing(Status status, const std::string& why) const {
   return fail(status, "step %" PRIu64 " lacks the piece of rank %u: %s", step_, missing_.back(),
-              why);
+              why.c_str());
 }
 
 // ---- fetching ahead -----------------------------------------------------------------------------
 
 bool Pieces::is_followed(uint32_t rank) const {
   const auto found = streaks_.find(rank);
-  return found != streaks_.end() && found->second.end == step_ && step_ - found->second.first > 1;
+  return found != streaks_.end() && found->second.end == step_ && step_ - found->second.first > 1 &&
+         steps_that_fit_ > 0;
 }
 
-// The window grows with the streak, so a reader that skips steps fetches few pieces in vain. It is
-// renewed by halves, whose subscriptions share a message.
-void Pieces::on_viewed(uint32_t rank) {
-  constexpr uint64_t kWindowMax = 16;
-  constexpr int32_t kWantedMs = 10'000;
+// The window grows with the streak, so a reader that skips steps fetches few pieces in vain.
+void Pieces::follow(uint32_t rank, uint64_t first) {
   Streak& streak = streaks_[rank];
+  const uint64_t steps = std::min({step_ - streak.first + 1, Window::kAheadMax, steps_that_fit_});
+  if (step_ + steps <= first) return;
+  const uint32_t node = plan_.is_small() && !ranks_.nodes.empty() ? ranks_.nodes[rank] : 0;
+  streak.window.cover(access_, node, first, step_ + steps - first,
+                      [&](uint64_t step) { return run_.piece(step, rank); });
+}
+
+void Pieces::on_viewed(uint32_t rank) {
+  Streak& streak = streaks_[rank];
+  if (streak.end > step_) return;
   if (streak.end < step_) streak.first = step_;
   streak.end = step_ + 1;
-  const uint64_t window = std::min({step_ - streak.first, uint64_t{plan_.depth}, kWindowMax});
-  uint64_t& next = streak.prefetched_end;
-  next = std::max(next, streak.end);
-  if (window == 0 || next - streak.end > window / 2) return;
-  std::vector<obj_id> ids;
-  while (next < streak.end + window) ids.push_back(id_named(run_.piece(next++, rank)));
-  (void)obj_prefetch(client_, ids.data(), ids.size(), kWantedMs);
+  viewed_bytes_ += sizes_[rank];
+  follow(rank, step_ + 1);
 }
 
 }  // namespace obj::client::stream

@@ -5,9 +5,11 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "client/stream/run.hh"
+#include "client/stream/watches.hh"
 
 namespace obj::client::stream {
 
@@ -16,20 +18,20 @@ namespace obj::client::stream {
 // Lifetime: the constructor's arguments must outlive it.
 class Pieces {
  public:
-  Pieces(obj_client* client, const Run& run, const Plan& plan)
-      : client_(client), run_(run), plan_(plan) {}
+  Pieces(const Access& access, const Run& run, const Plan& plan, const Ranks& ranks)
+      : access_(access), client_(access.client()), run_(run), plan_(plan), ranks_(ranks) {}
 
   void begin(uint64_t step);
   [[nodiscard]] uint64_t step() const { return step_; }
   [[nodiscard]] obj_id id_of(uint32_t rank) const { return id_named(run_.piece(step_, rank)); }
 
   // OBJ_OK: each rank has put a piece or its end. OBJ_ETIMEOUT: none has come for a slice.
-  [[nodiscard]] int await(const Deadline& deadline, int32_t slice_ms);
+  [[nodiscard]] int await(const Deadline& deadline);
   // OBJ_EEND, or OBJ_ELOST if only some ranks have ended. REQUIRES: await() has succeeded.
   [[nodiscard]] int check_end() const;
   // REQUIRES of both: await() has timed out.
   [[nodiscard]] bool is_one_absent(const Deadline& deadline) const;
-  [[nodiscard]] int report_missing(Status status, const char* why) const;
+  [[nodiscard]] int report_missing(Status status, const std::string& why) const;
 
   void on_viewed(uint32_t rank);
 
@@ -38,17 +40,23 @@ class Pieces {
   struct Streak {
     uint64_t first = 0;
     uint64_t end = 0;
-    uint64_t prefetched_end = 0;
+    Window window;
   };
 
   [[nodiscard]] bool is_followed(uint32_t rank) const;
+  void follow(uint32_t rank, uint64_t first);
   int fetch(uint32_t rank, int32_t timeout_ms);
   int look_up(const Deadline& deadline);
 
+  const Access& access_;
   obj_client* const client_;
   const Run& run_;
   const Plan& plan_;
+  const Ranks& ranks_;
   uint64_t step_ = 0;
+  uint64_t steps_that_fit_ = 0;    // of the pieces that were viewed in the last step
+  uint64_t viewed_bytes_ = 0;      // in this step
+  std::vector<uint64_t> sizes_;    // of its pieces, by rank
   std::vector<uint32_t> missing_;  // ranks; the last one is awaited
   std::vector<uint32_t> ended_;
   uint32_t failed_fetches_ = 0;

@@ -8,17 +8,24 @@ namespace obj::client::stream {
 
 // ---- joining and leaving ------------------------------------------------------------------------
 
-int Reader::open(const Deadline& deadline) {
+int Reader::open(const Deadline& deadline, bool is_last) {
+  constexpr uint32_t kRelease = 5;
   Plan plan{.readers = kReadersMax};
   if (const int status = run_.find(deadline.left_ms())) return status;
-  if (const int status = run_.has_begun() ? check_run(deadline, plan) : OBJ_OK) return status;
-  cursor_ = run_.cursor(token_);
-  options_ = Access::options(cursor_, cursor_, OBJ_PUT_REPLACE);
+  if (const int status = run_.has_begun() ? check_run(deadline, plan) : OBJ_OK) {
+    if (!is_refused_ || !is_last) return status;
+  }
+  seat_.node = access_.node();
+  seat_.release = kRelease;
+  cursor_ = run_.cursor(seat_.token);
   if (const int status = access_.join(run_.scope())) return status;
   if (const int status = run_.reach(Run::Stage::kAwaited, deadline.left_ms())) return status;
   if (const int status = access_.join(cursor_)) return status;
-  if (const int status = access_.put(options_, reported_, deadline.left_ms())) return status;
-  return take_index(plan.readers, deadline);
+  if (const int status = access_.put(Access::options(cursor_, cursor_, OBJ_PUT_REPLACE),
+                                     uint64_t{0}, deadline.left_ms())) {
+    return status;
+  }
+  return is_refused_ ? take_place(plan, deadline) : take_index(plan, deadline);
 }
 
 int Reader::check_run(const Deadline& deadline, Plan& plan) {
@@ -34,15 +41,54 @@ int Reader::check_run(const Deadline& deadline, Plan& plan) {
   return refuse(plan.readers);
 }
 
-int Reader::take_index(uint32_t readers, const Deadline& deadline) {
-  for (uint32_t index = 0; index < readers; index++) {
+int Reader::take_index(const Plan& plan, const Deadline& deadline) {
+  for (uint32_t index = 0; index < plan.readers; index++) {
     const int status =
-        access_.put(Access::options(run_.reader(index), run_.scope(), OBJ_PUT_EXCLUSIVE), token_,
+        access_.put(Access::options(run_.reader(index), run_.scope(), OBJ_PUT_EXCLUSIVE), seat_,
                     deadline.left_ms());
     if (status == OBJ_OK) index_ = index;
     if (status != OBJ_EEXISTS) return status;
   }
-  return refuse(readers);
+  return refuse(plan.readers);
+}
+
+// OBJ_EEXISTS: the place's last reader lives, is dropped, is of release 0.4, or has seen the end.
+int Reader::find_gone(uint32_t index, const Deadline& deadline, Seat& gone) const {
+  uint64_t version = 0;
+  for (std::string name = run_.reader(index);; name = run_.after(gone.token)) {
+    Seat seat;
+    const int status = access_.read(name, deadline.left_ms(), seat, version);
+    if (status == OBJ_ENOTFOUND && gone.token != 0) break;
+    if (status != OBJ_OK) return status == OBJ_ENOTFOUND ? OBJ_EEXISTS : status;
+    if (seat.token == 0 || seat.is_old()) return OBJ_EEXISTS;
+    gone = seat;
+  }
+  int status = access_.find_member(run_.cursor(gone.token), deadline.left_ms());
+  if (status != OBJ_ENOTFOUND) return status == OBJ_OK ? OBJ_EEXISTS : status;
+  uint8_t has_seen_end = 0;
+  status = access_.read(run_.closed(gone.token), deadline.left_ms(), has_seen_end, version);
+  if (status != OBJ_OK && status != OBJ_ENOTFOUND) return status;
+  return has_seen_end != 0 ? OBJ_EEXISTS : OBJ_OK;
+}
+
+int Reader::take_place(const Plan& plan, const Deadline& deadline) {
+  Ranks ranks;
+  if (const int status = run_.read_ranks(plan, deadline.left_ms(), ranks)) return status;
+  for (uint32_t index = 0; index < plan.readers && !ranks.has_old; index++) {
+    Seat gone;
+    int status = find_gone(index, deadline, gone);
+    seat_.first = gone.first;
+    if (status == OBJ_OK) status = run_.find_last_report(gone.token, seat_.first);
+    if (status == OBJ_OK) {
+      status = access_.put(Access::options(run_.after(gone.token), run_.scope(), OBJ_PUT_EXCLUSIVE),
+                           seat_, deadline.left_ms());
+    }
+    is_successor_ = status == OBJ_OK;
+    if (is_successor_) index_ = index;
+    if (status != OBJ_EEXISTS) return status;
+  }
+  seat_.first = 0;
+  return refuse(plan.readers);
 }
 
 int Reader::refuse(uint32_t readers) {
@@ -55,9 +101,17 @@ int Reader::refuse(uint32_t readers) {
 
 // A reader that has met no writer does not count as one of the run.
 void Reader::leave() {
-  if (plan_.ranks > 0 || access_.find(run_.plan(), Deadline::kQueryMs) != OBJ_ENOTFOUND) return;
+  if (plan_.ranks > 0 || access_.find(run_.plan(), Deadline::kQueryMs) != OBJ_ENOTFOUND)
+    return note_closed(false);
   const obj_id id = id_named(run_.reader(index_));
   (void)obj_delete(access_.client(), &id);
+}
+
+// It is visible before the cursor's scope ends, so no rank takes this reader for a dead one.
+void Reader::note_closed(bool has_seen_end) {
+  if (is_closed_) return;
+  is_closed_ = access_.put(Access::options(run_.closed(seat_.token), run_.scope(), OBJ_PUT_VISIBLE),
+                           has_seen_end, Deadline::kQueryMs) == OBJ_OK;
 }
 
 int Reader::await_plan(const Deadline& deadline) {
@@ -77,10 +131,14 @@ int Reader::await_plan(const Deadline& deadline) {
     }
   }
   if (const int status = plan.check()) return status;
-  if (const int status = index_ < plan.readers ? OBJ_OK : take_index(plan.readers, deadline))
-    return status;
+  if (index_ >= plan.readers) {
+    int status = take_index(plan, deadline);
+    if (status == OBJ_EEXISTS) status = take_place(plan, deadline);
+    if (status != OBJ_OK) return status;
+  }
   plan_ = plan;
-  pieces_.begin(0);
+  pieces_.begin(seat_.first);
+  reports_.begin(seat_.first);
   return OBJ_OK;
 }
 
@@ -89,31 +147,40 @@ int Reader::await_plan(const Deadline& deadline) {
 int Reader::next(const Deadline& deadline, obj_step& step) {
   if (const int status = plan_.ranks == 0 ? await_plan(deadline) : OBJ_OK) return status;
   if (std::exchange(has_step_, false)) pieces_.begin(pieces_.step() + 1);
-  if (pieces_.step() - reported_ >= std::max(plan_.depth / 2, 1U)) {
-    if (const int status = report(deadline)) return status;
-  }
+  if (const int status = report(deadline)) return status;
   if (const int status = await_step(deadline)) return status;
-  if (const int status = pieces_.check_end()) return status;
+  if (const int status = pieces_.check_end()) {
+    if (status == OBJ_EEND) note_closed(true);
+    return pieces_.check_end();
+  }
+  // All ranks have joined. If their records cannot be read now, the next step tries again.
+  if (ranks_.nodes.empty()) (void)run_.read_ranks(plan_, Deadline::kQueryMs, ranks_);
+  if (is_successor_ && ranks_.has_old) {
+    return fail(OBJ_ELOST,
+                "a rank of release 0.4 takes no restarted reader: start both sides again");
+  }
+  reports_.on_whole(pieces_.step());
   has_step_ = true;
   step = {.number = pieces_.step(), .ranks = plan_.ranks, .reserved = 0, .prefix = {}};
   run_.step(step.number).copy(step.prefix, sizeof step.prefix - 1);
   return OBJ_OK;
 }
 
-// The first slice is as short as a piece takes to arrive. A reader that keeps up with its writer
-// thus still reports in batches, and always does before a longer wait.
 int Reader::await_step(const Deadline& deadline) {
-  constexpr int32_t kFirstSliceMs = 2;
-  for (int32_t slice_ms = kFirstSliceMs;; slice_ms = Deadline::kSliceMs) {
-    int status = pieces_.await(deadline, slice_ms);
+  while (true) {
+    int status = pieces_.await(deadline);
     if (status != OBJ_ETIMEOUT) return status;
     status = report(deadline);
     if (status == OBJ_OK) status = check_writers(deadline);
     if (status == OBJ_OK) status = deadline.check();
-    if (status == OBJ_ETIMEOUT)
-      return pieces_.report_missing(OBJ_ETIMEOUT,
-                                    "the rank is slow, or has died while others live");
-    if (status != OBJ_OK) return status;
+    if (status == OBJ_OK) continue;
+    if (status != OBJ_ETIMEOUT) return status;
+    const std::string& trouble = reports_.trouble();
+    return pieces_.report_missing(
+        OBJ_ETIMEOUT, trouble.empty() ? "the rank is slow, or has died while others live"
+                                      : "the rank may be waiting for this reader's report, which "
+                                        "could not be put: " +
+                                            trouble);
   }
 }
 
@@ -128,7 +195,7 @@ int Reader::check_writers(const Deadline& deadline) {
                                   "the stream is lost, because its writers have died or left");
   }
   if (lost_at_ns_ != kForeverNs || (pieces_.step() == 0 && now_ns < judge_at_ns_) ||
-      access_.find(run_.writers(), deadline.left_ms(Deadline::kQueryMs)) != OBJ_ENOTFOUND) {
+      !writers_.is_over(access_, run_.writers(), deadline)) {
     return OBJ_OK;
   }
   Run::Writers writers = Run::Writers::kGone;
@@ -143,22 +210,18 @@ int Reader::check_writers(const Deadline& deadline) {
   return OBJ_OK;
 }
 
-// The writers drop a reader whose cursor is gone, so it must not be put again.
+// A rank of release 0.4 drops a reader whose cursor is gone, so that must not be put again.
 int Reader::report(const Deadline& deadline) {
-  const bool is_behind = reported_ < pieces_.step();
-  const auto last = reports_.collect(is_behind ? deadline.left_ms(Deadline::kSliceMs) : 0);
-  if (last.value_or(OBJ_OK) != OBJ_OK) reported_ = 0;
-  if (reports_.is_running()) return OBJ_OK;
-  const int status = access_.find(cursor_, deadline.left_ms(Deadline::kQueryMs));
-  if (status == OBJ_ENOTFOUND) {
+  const bool with_cursor = ranks_.nodes.empty() || ranks_.has_old || ranks_.has_lost;
+  const bool is_dropped =
+      !access_.is_here(id_named(cursor_)) &&
+      (ranks_.has_old ? access_.find(cursor_, deadline.left_ms(Deadline::kQueryMs)) == OBJ_ENOTFOUND
+                      : own_life_.is_over(access_, cursor_, deadline));
+  if (is_dropped || successor_.has_come(access_, run_.after(seat_.token))) {
     return fail(OBJ_ELOST, "this reader was dropped, because its node has failed or was cut off");
   }
-  if (status != OBJ_OK || reported_ == pieces_.step()) return OBJ_OK;
-  reported_ = pieces_.step();
-  const int started = obj_put_many_async(access_.client(), &entry_, 1, Deadline::kQueryMs,
-                                         &report_status_, reports_.request());
-  if (started != OBJ_OK) reported_ = 0;
-  return started;
+  reports_.send(pieces_.step(), with_cursor, deadline);
+  return OBJ_OK;
 }
 
 int Reader::prefetch(uint32_t rank) {

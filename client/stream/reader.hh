@@ -6,7 +6,9 @@
 #include <string>
 
 #include "client/stream/pieces.hh"
+#include "client/stream/reports.hh"
 #include "client/stream/run.hh"
+#include "client/stream/watches.hh"
 
 namespace obj::client::stream {
 
@@ -14,10 +16,10 @@ namespace obj::client::stream {
 class Reader {
  public:
   Reader(obj_client* client, const std::string& stream, const obj_stream_options& /*options*/)
-      : access_(client), run_(access_, stream), pieces_(client, run_, plan_), reports_(client) {}
+      : access_(client), run_(access_, stream) {}
 
-  // These three are as Writer's.
-  [[nodiscard]] int open(const Deadline& deadline);
+  // These three are as Writer's. The last attempt takes the place of a reader that is gone.
+  [[nodiscard]] int open(const Deadline& deadline, bool is_last);
   [[nodiscard]] bool is_refused() const { return is_refused_; }
   void leave();
 
@@ -28,29 +30,33 @@ class Reader {
  private:
   int check_run(const Deadline& deadline, Plan& plan);
   int refuse(uint32_t readers);
-  int take_index(uint32_t readers, const Deadline& deadline);
+  int take_index(const Plan& plan, const Deadline& deadline);
+  int take_place(const Plan& plan, const Deadline& deadline);
+  int find_gone(uint32_t index, const Deadline& deadline, Seat& gone) const;
   int await_plan(const Deadline& deadline);
   int await_step(const Deadline& deadline);
   int check_writers(const Deadline& deadline);
   int report(const Deadline& deadline);
+  void note_closed(bool has_seen_end);
 
   Access access_;
   Run run_;
-  Plan plan_;  // without ranks until the first step is awaited
-  Pieces pieces_;
-  const uint64_t token_ = random_token();
+  Plan plan_;    // without ranks until the first step is awaited
+  Ranks ranks_;  // without nodes until a step has been whole
+  Seat seat_{.token = random_token()};
+  Pieces pieces_{access_, run_, plan_, ranks_};
+  Reports reports_{access_, run_, plan_, seat_.token};
   std::string cursor_;
   uint32_t index_ = 0;  // among the readers
   bool is_refused_ = false;
+  bool is_successor_ = false;
   bool has_step_ = false;
+  bool is_closed_ = false;  // the record of that is put
   uint64_t judge_at_ns_ = 0;
   uint64_t lost_at_ns_ = kForeverNs;
-  uint64_t reported_ = 0;  // the cursor's value, or 0 if its last put has failed
-  iovec part_{&reported_, sizeof reported_};
-  obj_put_options options_{};
-  obj_put_entry entry_{nullptr, &part_, 1, nullptr, 0, &options_};
-  int report_status_ = OBJ_OK;
-  Background reports_;
+  Life writers_;
+  Life own_life_;
+  Expected successor_;
 };
 
 }  // namespace obj::client::stream

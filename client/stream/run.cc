@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/stream/run.hh"
 
+#include <cstdlib>
+
 namespace obj::client::stream {
 
 int Plan::check() const {
@@ -61,6 +63,16 @@ int Run::reach(Stage stage, int32_t timeout_ms) {
   return fail(OBJ_ETIMEOUT, "other processes are opening it: allow more time");
 }
 
+// A wait for a newer version outlasts a delete, so it looks first.
+int Run::await_other_head(int32_t timeout_ms) const {
+  Head head;
+  uint64_t version = 0;
+  int status = access_.read(root_ + "head", Deadline::kQueryMs, head, version);
+  if (status == OBJ_OK && head.run == head_.run)
+    status = access_.read_newer(root_ + "head", timeout_ms, head, version);
+  return status == OBJ_ENOTFOUND || status == OBJ_ELOST ? OBJ_OK : status;
+}
+
 // ---- the writers --------------------------------------------------------------------------------
 
 int Run::read_plan(int32_t timeout_ms, Plan& plan) const {
@@ -75,7 +87,8 @@ int Run::read_present(std::span<obj_range> ranges, int32_t timeout_ms) const {
   options.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
   (void)obj_read_ranges(access_.client(), ranges.data(), ranges.size(), timeout_ms, &options);
   for (const obj_range& range : ranges) {
-    if (range.status == OBJ_OK || range.status == OBJ_ENOTFOUND || range.status == OBJ_ELOST) {
+    if (range.status == OBJ_OK || range.status == OBJ_ENOTFOUND || range.status == OBJ_ELOST ||
+        range.status == OBJ_ERANGE) {
       continue;
     }
     return fail(static_cast<Status>(range.status),
@@ -85,11 +98,43 @@ int Run::read_present(std::span<obj_range> ranges, int32_t timeout_ms) const {
   return OBJ_OK;
 }
 
-int Run::has_joined(uint32_t rank, int32_t timeout_ms, bool& is_joined) const {
-  obj_range range{id_named(joined(rank)), 0, 0, nullptr, 0, OBJ_OK, 0};
+int Run::has(const std::string& name, int32_t timeout_ms) const {
+  obj_range range{id_named(name), 0, 0, nullptr, 0, OBJ_OK, 0};
   const int status = read_present({&range, 1}, timeout_ms);
-  is_joined = range.status != OBJ_ENOTFOUND;
-  return status;
+  return status == OBJ_OK && range.status == OBJ_ENOTFOUND ? OBJ_ENOTFOUND : status;
+}
+
+int Run::read_ranks(const Plan& plan, int32_t timeout_ms, Ranks& ranks) const {
+  std::vector<Joined> records(plan.ranks);
+  std::vector<obj_range> ranges;
+  for (uint32_t rank = 0; rank < plan.ranks; rank++)
+    ranges.push_back({id_named(joined(rank)), 0, sizeof(Joined), &records[rank], 0, OBJ_OK, 0});
+  if (const int status = read_present(ranges, timeout_ms)) return status;
+  ranks = {};
+  for (uint32_t rank = 0; rank < plan.ranks; rank++) {
+    ranks.nodes.push_back(static_cast<uint32_t>(records[rank].node));
+    ranks.has_old |= ranges[rank].status == OBJ_ERANGE;
+    ranks.has_lost |= ranges[rank].status == OBJ_ELOST;
+  }
+  return OBJ_OK;
+}
+
+int Run::find_last_report(uint64_t reader, uint64_t& passed) const {
+  constexpr size_t kPage = 64;
+  const std::string prefix = reports(reader);
+  std::vector<obj_entry> entries(kPage);
+  for (const uint32_t flags : {OBJ_CLUSTER, OBJ_CLUSTER | OBJ_LIST_LOST}) {
+    for (obj_cursor cursor{}; cursor.done == 0;) {
+      size_t count = 0;
+      if (const int status = obj_list_entries(access_.client(), prefix.c_str(), flags, &cursor,
+                                              entries.data(), kPage, &count)) {
+        return status;
+      }
+      for (const obj_entry& each : std::span(entries).first(count))
+        passed = std::max<uint64_t>(passed, std::strtoull(each.name + prefix.size(), nullptr, 10));
+    }
+  }
+  return OBJ_OK;
 }
 
 int Run::count(uint32_t ranks, int32_t timeout_ms, Census& census) const {
@@ -115,7 +160,7 @@ int Run::judge(const Plan& plan, int32_t timeout_ms, Writers& writers) const {
   Census before;
   Census after;
   if (const int status = count(plan.ranks, timeout_ms, before)) return status;
-  const int scope_status = access_.find(this->writers(), timeout_ms);
+  const int scope_status = access_.find_member(this->writers(), timeout_ms);
   if (scope_status != OBJ_OK && scope_status != OBJ_ENOTFOUND) return scope_status;
   writers = Writers::kLiving;
   if (scope_status == OBJ_OK && (before.joined == 0 || before.joined > before.left)) return OBJ_OK;

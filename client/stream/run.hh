@@ -21,10 +21,37 @@ inline constexpr int kOpenAgain = 1;
 struct Plan {
   bool operator==(const Plan&) const = default;
   [[nodiscard]] int check() const;
+  // In a larger run, a node would get a message from each other one for each step.
+  [[nodiscard]] bool is_small() const { return ranks <= 16 && readers <= 16; }
 
   uint32_t ranks = 0;
   uint32_t depth = 0;
   uint32_t readers = 0;
+};
+
+// The record of a rank that has joined. That of release 0.4 has only the magic.
+struct Joined {
+  uint64_t magic = kMagic;
+  uint64_t node = 0;
+};
+
+// The record of a reader in its place. That of release 0.4 has only the token.
+struct Seat {
+  static constexpr size_t kBytesFirst = 8;
+
+  [[nodiscard]] bool is_old() const { return release == 0; }
+
+  uint64_t token = 0;  // 0: the place is dropped
+  uint64_t first = 0;  // the step with which it begins
+  uint32_t node = 0;
+  uint32_t release = 0;
+};
+
+// What the records of the ranks say.
+struct Ranks {
+  std::vector<uint32_t> nodes;  // 0: it is not known
+  bool has_old = false;         // one is of release 0.4
+  bool has_lost = false;        // or may be
 };
 
 // The metadata of the empty object that follows a rank's last piece.
@@ -59,7 +86,13 @@ class Run {
 
   [[nodiscard]] bool has_begun() const { return head_.stage >= Stage::kBegun; }
   [[nodiscard]] int read_plan(int32_t timeout_ms, Plan& plan) const;
-  [[nodiscard]] int has_joined(uint32_t rank, int32_t timeout_ms, bool& is_joined) const;
+  // OBJ_ENOTFOUND: that record was never put. One that is lost counts.
+  [[nodiscard]] int has(const std::string& name, int32_t timeout_ms) const;
+  [[nodiscard]] int read_ranks(const Plan& plan, int32_t timeout_ms, Ranks& ranks) const;
+  // Raises `passed` to the last report of that reader, also to a lost one.
+  [[nodiscard]] int find_last_report(uint64_t reader, uint64_t& passed) const;
+  // OBJ_OK: the stream has another head by now.
+  [[nodiscard]] int await_other_head(int32_t timeout_ms) const;
   // It reads two records of each rank.
   [[nodiscard]] int judge(const Plan& plan, int32_t timeout_ms, Writers& writers) const;
 
@@ -70,6 +103,15 @@ class Run {
   [[nodiscard]] std::string writers() const { return prefix_ + "writers"; }
   [[nodiscard]] std::string cursor(uint64_t reader) const {
     return prefix_ + "cursor/" + token_text(reader);
+  }
+  [[nodiscard]] std::string after(uint64_t reader) const {
+    return prefix_ + "after/" + token_text(reader);
+  }
+  [[nodiscard]] std::string closed(uint64_t reader) const {
+    return prefix_ + "closed/" + token_text(reader);
+  }
+  [[nodiscard]] std::string report(uint64_t reader, uint64_t passed) const {
+    return reports(reader) + std::to_string(passed);
   }
   [[nodiscard]] std::string reader(uint32_t index) const { return numbered("reader/", index); }
   [[nodiscard]] std::string joined(uint32_t rank) const { return numbered("joined/", rank); }
@@ -95,6 +137,9 @@ class Run {
 
   [[nodiscard]] std::string numbered(const char* kind, uint64_t number) const {
     return prefix_ + kind + std::to_string(number);
+  }
+  [[nodiscard]] std::string reports(uint64_t reader) const {
+    return prefix_ + "report/" + token_text(reader) + "/";
   }
   int read_head(int32_t timeout_ms, Head& head);
   int put_head(const Head& head, int32_t timeout_ms);

@@ -1,14 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/stream/writer.hh"
 
+#include <unistd.h>
+
+#include <array>
+#include <atomic>
 #include <cinttypes>
 #include <utility>
 
 namespace obj::client::stream {
+namespace {
+
+// The last ranks that this process has ended. It takes no lock, which a fork could leave held.
+class EndedRanks {
+ public:
+  void add(uint64_t run, uint32_t rank) { keys_[added_++ % keys_.size()] = key_of(run, rank); }
+  [[nodiscard]] bool has(uint64_t run, uint32_t rank) const {
+    const uint64_t key = key_of(run, rank);
+    return std::ranges::any_of(keys_, [key](const auto& each) { return each == key; });
+  }
+
+ private:
+  // A run's token is random.
+  static uint64_t key_of(uint64_t run, uint32_t rank) {
+    return run ^ (static_cast<uint64_t>(::getpid()) << 32 | rank);
+  }
+
+  std::array<std::atomic<uint64_t>, 4096> keys_{};
+  std::atomic<size_t> added_ = 0;
+};
+
+constinit EndedRanks ended_ranks;
+
+}  // namespace
 
 // ---- joining and leaving ------------------------------------------------------------------------
 
-int Writer::open(const Deadline& deadline) {
+int Writer::open(const Deadline& deadline, bool /*is_last*/) {
   if (const int status = plan_.check()) return status;
   if (rank_ >= plan_.ranks) {
     return fail(OBJ_EINVAL, "rank %u is outside ranks = %u: count from 0", rank_, plan_.ranks);
@@ -25,9 +53,10 @@ int Writer::open(const Deadline& deadline) {
   }
   if (const int status = run_.has_begun() ? OBJ_OK : agree_on_plan(deadline)) return status;
   if (const int status = run_.reach(Run::Stage::kBegun, deadline.left_ms())) return status;
-  cursors_.resize(plan_.readers);
+  for (uint32_t index = 0; index < plan_.readers; index++)
+    cursors_.emplace_back(access_, run_, options_, index);
   const int status = access_.put(Access::options(run_.joined(rank_), scope_, OBJ_PUT_EXCLUSIVE),
-                                 kMagic, deadline.left_ms());
+                                 Joined{.node = access_.node()}, deadline.left_ms());
   return status == OBJ_EEXISTS ? refuse(plan_) : status;
 }
 
@@ -37,14 +66,44 @@ int Writer::check_run(const Deadline& deadline) {
   if (const int status = run_.read_plan(deadline.left_ms(), plan)) {
     return status == OBJ_ENOTFOUND ? run_.supersede(deadline.left_ms()) : status;
   }
-  bool is_taken = false;
-  if (const int status = run_.has_joined(rank_, deadline.left_ms(), is_taken)) return status;
-  const bool fits = plan == plan_ && !is_taken;
-  if (fits && access_.find(run_.writers(), deadline.left_ms()) == OBJ_OK) return OBJ_OK;
+  const int joined = run_.has(run_.joined(rank_), deadline.left_ms());
+  if (joined != OBJ_OK && joined != OBJ_ENOTFOUND) return joined;
+  if (plan == plan_ && ended_ranks.has(run_.token(), rank_)) return await_next_run(deadline);
+  const bool fits = plan == plan_ && joined != OBJ_OK;
+  if (fits && access_.find_member(run_.writers(), deadline.left_ms()) == OBJ_OK) return OBJ_OK;
   Run::Writers writers{};
   if (const int status = run_.judge(plan, deadline.left_ms(), writers)) return status;
   if (fits && writers != Run::Writers::kGone) return OBJ_OK;
   return writers == Run::Writers::kLiving ? refuse(plan) : run_.supersede(deadline.left_ms());
+}
+
+// The other ranks will come to the run that this process has ended, and would mix it with the next.
+// A count reads records of all ranks, so it follows the end of the writers' scope, or a long pause.
+int Writer::await_next_run(const Deadline& deadline) {
+  constexpr uint64_t kCountEveryNs = 4'000'000'000;
+  Life life;
+  bool was_over = false;
+  for (uint64_t count_at_ns = 0;;) {
+    const bool is_over = life.is_over(access_, run_.writers(), deadline);
+    if ((is_over && !was_over) || monotonic_ns() >= count_at_ns) {
+      Run::Writers writers = Run::Writers::kLiving;
+      const int status = run_.judge(plan_, deadline.left_ms(), writers);
+      if (status == OBJ_OK && writers == Run::Writers::kGone)
+        return run_.supersede(deadline.left_ms());
+      count_at_ns = monotonic_ns() + kCountEveryNs;
+    }
+    was_over = is_over;
+    int status = run_.await_other_head(deadline.left_ms(Deadline::kSliceMs));
+    if (status == OBJ_OK) return kOpenAgain;
+    if (status == OBJ_ETIMEOUT) status = deadline.check();
+    if (status == OBJ_ETIMEOUT) {
+      return fail(OBJ_ETIMEOUT,
+                  "rank %u has ended in its last run, which other ranks have not left: allow more "
+                  "time, or use a name for each run",
+                  rank_);
+    }
+    if (status != OBJ_OK) return status;
+  }
 }
 
 int Writer::agree_on_plan(const Deadline& deadline) {
@@ -91,14 +150,33 @@ int Writer::end(const Deadline& deadline) {
       return status;
     }
     has_ended_ = true;
+    ended_ranks.add(run_.token(), rank_);
   }
-  for (uint32_t reader = 0; reader < plan_.readers;) {
-    int status = await_reader(reader, deadline);
-    if (status == OBJ_OK) reader++;
-    if (status == OBJ_ETIMEOUT) status = deadline.check();
-    if (status != OBJ_OK) return status == OBJ_ETIMEOUT ? report_slow(reader) : status;
+  for (Cursor& cursor : cursors_) {
+    while (!cursor.has_joined()) {
+      int status = cursor.await_reader(deadline);
+      if (status == OBJ_ETIMEOUT) status = deadline.check();
+      if (status != OBJ_OK) return status == OBJ_ETIMEOUT ? report_slow(cursor) : status;
+    }
   }
-  return OBJ_OK;
+  return check_readers(deadline);
+}
+
+int Writer::check_readers(const Deadline& deadline) {
+  while (true) {
+    bool may_restart = false;
+    for (Cursor& cursor : cursors_) {
+      const int status = cursor.check_end(step_, deadline);
+      if (status == OBJ_OK) return OBJ_OK;
+      may_restart |= status == OBJ_ETIMEOUT;
+    }
+    const int status = may_restart ? deadline.check() : OBJ_ELOST;
+    if (status == OBJ_ECANCELLED) return status;
+    if (status == OBJ_OK) continue;
+    return fail(static_cast<Status>(status),
+                "no reader is left: all have died, and steps are unread; start %s again",
+                may_restart ? "the reader" : "both sides");
+  }
 }
 
 // If these puts fail, the rank counts as one that has died.
@@ -109,68 +187,49 @@ void Writer::leave() {
 
 // ---- readers ------------------------------------------------------------------------------------
 
-uint32_t Writer::slowest() const {
-  return static_cast<uint32_t>(std::ranges::min_element(cursors_, {}, &Cursor::passed) -
-                               cursors_.begin());
-}
+Cursor& Writer::slowest() { return *std::ranges::min_element(cursors_, {}, &Cursor::passed); }
 
-// These two wait for one slice.
-int Writer::await_reader(uint32_t reader, const Deadline& deadline) {
-  Cursor& cursor = cursors_[reader];
-  if (!cursor.name.empty() || cursor.passed == Cursor::kDropped) return OBJ_OK;
-  uint64_t token = 0;
-  uint64_t version = 0;
-  const int status =
-      access_.read_newer(run_.reader(reader), deadline.left_ms(Deadline::kSliceMs), token, version);
-  if (status == OBJ_OK) cursor.name = run_.cursor(token);
-  if (status != OBJ_ELOST) return status;
-  cursor.passed = Cursor::kDropped;
-  return OBJ_OK;
-}
-
-int Writer::await_cursor(uint32_t reader, const Deadline& deadline) {
-  if (const int status = await_reader(reader, deadline)) return status;
-  Cursor& cursor = cursors_[reader];
-  if (cursor.passed == Cursor::kDropped) return OBJ_OK;
-  const int status = access_.read_newer(cursor.name, deadline.left_ms(Deadline::kSliceMs),
-                                        cursor.passed, cursor.version);
-  const bool is_gone =
-      status == OBJ_ELOST ||
-      (status == OBJ_ETIMEOUT &&
-       access_.find(cursor.name, deadline.left_ms(Deadline::kQueryMs)) == OBJ_ENOTFOUND);
-  if (!is_gone) return status;
-  cursor.passed = Cursor::kDropped;
-  return OBJ_OK;
+// No piece can go before all readers have joined.
+void Writer::take_in() {
+  for (Cursor& cursor : cursors_) {
+    cursor.take_in();
+    if (!cursor.has_joined()) return;
+  }
 }
 
 int Writer::await_turn(const Deadline& deadline) {
   constexpr uint32_t kSlicesPerCheck = 20;
+  take_in();
   for (uint32_t slices = 0;;) {
-    const uint32_t reader = slowest();
-    const uint64_t passed = cursors_[reader].passed;
-    if (passed == Cursor::kDropped) {
+    Cursor& cursor = slowest();
+    if (cursor.is_dropped()) {
       return fail(OBJ_ELOST, "no reader is left: all have closed or died; start both sides again");
     }
-    if (step_ < passed + plan_.depth) return OBJ_OK;
-    int status = await_cursor(reader, deadline);
+    if (step_ < cursor.passed() + plan_.depth) return OBJ_OK;
+    int status = cursor.await_report(deadline);
+    if (status == OBJ_ETIMEOUT) status = cursor.settle(deadline);
     if (status == OBJ_ETIMEOUT) {
       status = deadline.check();
-      if (status == OBJ_ETIMEOUT) return report_slow(reader);
-      if (status == OBJ_OK && ++slices % kSlicesPerCheck == 0) status = check_pieces(deadline);
+      const bool checks = ++slices % kSlicesPerCheck == 0;
+      if (status == OBJ_ETIMEOUT || checks) cursor.look_up();
+      const bool waits = !cursor.is_dropped() && step_ >= cursor.passed() + plan_.depth;
+      if (status == OBJ_ETIMEOUT) status = waits ? report_slow(cursor) : OBJ_OK;
+      if (status == OBJ_OK && checks && waits) status = check_pieces(deadline);
     }
     if (status != OBJ_OK) return status;
+    cursor.take_in();
   }
 }
 
-int Writer::report_slow(uint32_t reader) const {
-  if (cursors_[reader].name.empty()) {
+int Writer::report_slow(const Cursor& cursor) const {
+  if (!cursor.has_joined()) {
     return fail(OBJ_ETIMEOUT, "reader %u of %u has not joined: start it, or allow more time",
-                reader, plan_.readers);
+                cursor.index(), plan_.readers);
   }
   return fail(OBJ_ETIMEOUT,
               "step %" PRIu64 " waits for reader %u, the slowest, which is at step %" PRIu64
               "%s: allow more time, or raise depth (%u)",
-              step_, reader, cursors_[reader].passed,
+              step_, cursor.index(), cursor.passed(),
               plan_.ranks > 1 ? " and may be waiting for another rank" : "", plan_.depth);
 }
 
@@ -178,7 +237,7 @@ int Writer::report_slow(uint32_t reader) const {
 
 // Only this rank can tell a piece that was deleted, or lost before its report, from a late one.
 int Writer::check_pieces(const Deadline& deadline) {
-  const uint64_t number = cursors_[slowest()].passed;
+  const uint64_t number = slowest().passed();
   const obj_id id = id_named(run_.piece(number, rank_));
   obj_presence found{};
   (void)obj_lookup(access_.client(), &id, 1, deadline.left_ms(Deadline::kQueryMs), &found);
@@ -188,34 +247,49 @@ int Writer::check_pieces(const Deadline& deadline) {
               number);
 }
 
+int Writer::start_deletes() {
+  const uint64_t passed = std::min(slowest().passed(), step_);
+  if (passed <= deleted_) return OBJ_OK;
+  for (; deleted_ < passed; deleted_++) deletions_.add(id_named(run_.piece(deleted_, rank_)));
+  return deletions_.start();
+}
+
 // This node frees its copies before it takes the next request, so a put need not wait for the rest.
+// Small pieces share a delete, and wait for the last one only when many have gathered.
 int Writer::delete_passed(const Deadline& deadline) {
-  const uint64_t passed = std::min(cursors_[slowest()].passed, step_);
-  if (passed == deleted_) return OBJ_OK;
-  while (deletes_.is_running()) {
-    if (const auto status = deletes_.collect(deadline.left_ms(Deadline::kSliceMs))) {
-      if (*status == OBJ_OK) deleting_.clear();
-    } else if (const int end = deadline.check()) {
-      if (end != OBJ_ETIMEOUT) return end;
+  const uint64_t passed = std::min(slowest().passed(), step_);
+  const uint64_t count = passed - std::min(passed, deleted_);
+  const bool is_urgent = deleted_ < large_end_ || count >= 16 * Window::kAheadMax;
+  if (count < (is_urgent ? 1 : Window::kAheadMax)) return OBJ_OK;
+  while (!deletions_.is_idle(is_urgent ? deadline.left_ms(Deadline::kSliceMs) : 0)) {
+    if (!is_urgent) return OBJ_OK;
+    const int status = deadline.check();
+    if (status == OBJ_ETIMEOUT) {
       return fail(OBJ_ETIMEOUT,
                   "the cluster has not freed the steps that were read: see `objctl doctor`");
     }
+    if (status != OBJ_OK) return status;
   }
-  for (; deleted_ < passed; deleted_++) deleting_.push_back(id_named(run_.piece(deleted_, rank_)));
-  delete_statuses_.resize(deleting_.size());
-  return obj_delete_many_async(access_.client(), deleting_.data(), deleting_.size(),
-                               delete_statuses_.data(), deletes_.request());
+  return start_deletes();
+}
+
+void Writer::make_room() {
+  take_in();
+  if (monotonic_ns() >= look_at_ns_ && slowest().passed() < step_) {
+    Cursor& cursor = slowest();
+    cursor.look_up();
+    if (cursor.passed() <= deleted_) (void)cursor.settle(Deadline(Deadline::kSliceMs, options_));
+    look_at_ns_ = monotonic_ns() + uint64_t{Deadline::kSliceMs} * 1'000'000;
+  }
+  if (deletions_.is_idle(0)) (void)start_deletes();
 }
 
 int Writer::reserve(const Deadline& deadline, obj_put_options& options) {
   if (has_ended_) return fail(OBJ_EINVAL, "this rank has ended, and takes no more steps");
-  // The last put may have lacked the room of pieces that the readers have passed since.
-  for (uint32_t reader = 0; !reserved_.empty() && reader < plan_.readers; reader++) {
-    if (cursors_[reader].passed < step_) (void)await_cursor(reader, deadline);
-  }
+  if (!reserved_.empty()) make_room();  // its put may lack that
   if (const int status = await_turn(deadline)) return status;
   if (const int status = delete_passed(deadline)) return status;
-  reserved_ = run_.piece(step_, rank_);
+  if (reserved_.empty()) reserved_ = run_.piece(step_, rank_);
   options.flags |= OBJ_PUT_KEEP;
   options.name = reserved_.c_str();
   options.scope = scope_.c_str();
@@ -225,6 +299,9 @@ int Writer::reserve(const Deadline& deadline, obj_put_options& options) {
 int Writer::advance() {
   if (reserved_.empty())
     return fail(OBJ_EINVAL, "no step is reserved: call obj_stream_reserve() first");
+  constexpr uint64_t kLargeBytes = 64 << 10;
+  if (access_.size_here(id_named(reserved_)).value_or(kLargeBytes) >= kLargeBytes)
+    large_end_ = step_ + 1;
   reserved_.clear();
   is_put_unknown_ = false;
   step_++;

@@ -223,6 +223,31 @@ void ScopeCoordinator::take(NodeId from, const ScopeRequest& request) {
   }
 }
 
+void ScopeCoordinator::take(NodeId from, const ScopeLife& question) {
+  mail(from, ScopeLife{question.id, may_have_member(question.id)});
+}
+
+// The end of a scope needs a majority, since it frees objects. This answer needs only a loss.
+bool ScopeCoordinator::may_have_member(ScopeId id) const {
+  const auto found = scopes_.find(id);
+  if (found == scopes_.end() || !found->second.record) {
+    const auto end = ends_.lower_bound({id, 0});
+    return (end == ends_.end() || end->first.first != id) && cluster_.is_rebuilding();
+  }
+  const Scope& scope = found->second;
+  const auto may_use = [&](const auto& each) {
+    const auto& [number, node] = each;
+    return node.flushed < scope.doubted && may_know(node, scope.known_from()) &&
+           !cluster_.is_lost(number);
+  };
+  const auto uses = [&](const auto& each) {
+    return each.second.is_held() && !cluster_.is_lost(each.first);
+  };
+  return std::ranges::any_of(scope.uses, uses) ||
+         (scope.record->is_adopted && awake_ns_ < loss_timeout_ns_) ||
+         (scope.doubted != 0 && std::ranges::any_of(nodes_, may_use));
+}
+
 // The node has reported the open as a use before this request.
 void ScopeCoordinator::open(NodeId from, const ScopeRequest& request) {
   Scope& scope = scopes_[request.id];

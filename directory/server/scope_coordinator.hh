@@ -32,6 +32,7 @@ class ScopeNodes {
   virtual void send_to(NodeId node, std::span<const std::byte> batch) = 0;
   virtual bool hears_majority() const = 0;
   virtual bool is_rebuilding() const = 0;
+  virtual bool is_lost(NodeId node) const = 0;
 };
 
 // Lifetime: the constructor's references must outlive it, and so must the epoch of `decisions`.
@@ -140,6 +141,8 @@ class ScopeCoordinator {
   void take(NodeId from, const ScopeRequest& request);
   void take(NodeId from, const ScopeFlush& flush);
   void take(NodeId from, const ScopeEndAck& ack);
+  void take(NodeId from, const ScopeLife& question);
+  bool may_have_member(ScopeId id) const;
   template <class Other>
   void take(NodeId /*from*/, const Other& /*message*/) {}  // it is for nodes
   void open(NodeId from, const ScopeRequest& request);

@@ -35,15 +35,16 @@ inline constexpr uint64_t kFeatureGate = 0x200000;
 inline constexpr uint64_t kFeatureBriefLookups = 0x800000;  // Type::kBriefLookup
 // A flush can close the node. See "Flushes" in docs/internals/leader.md.
 inline constexpr uint64_t kFeatureClosing = 0x2000000;
-inline constexpr uint64_t kFeatureParking = 0x4000000;     // peer_wire::HolderQuery::wait
-inline constexpr uint64_t kFeatureDeleteRuns = 0x8000000;  // directory/delete_runs.hh
+inline constexpr uint64_t kFeatureParking = 0x4000000;      // peer_wire::HolderQuery::wait
+inline constexpr uint64_t kFeatureDeleteRuns = 0x8000000;   // directory/delete_runs.hh
+inline constexpr uint64_t kFeatureScopeLives = 0x10000000;  // ScopeLife
 inline constexpr Protocol kDirectoryProtocol{
     .oldest = kVersion,
     .newest = kVersion,
     .features = kFeatureReplace | kFeatureUses | kFeatureCommits | kFeatureHiddenPuts |
                 kFeatureOwners | kFeaturePool | kFeatureRestarts | kFeatureReadAhead |
                 kFeatureBundles | kFeatureBriefLookups | kFeatureClosing | kFeatureParking |
-                kFeatureDeleteRuns};
+                kFeatureDeleteRuns | kFeatureScopeLives};
 
 // In Header::type: a receiver that does not know the type or topic must end the connection.
 inline constexpr uint16_t kRequiredType = 0x8000;

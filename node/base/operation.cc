@@ -183,7 +183,8 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kCancel:
       if (request.cancel.target_tag >= layout.requests_max) return invalid("target_tag");
       return op::Cancel{request.cancel.target_tag};
-    case RequestOp::kPrefetch: return op::Prefetch{id, request.get.timeout_ms, more};
+    case RequestOp::kPrefetch:
+      return op::Prefetch{id, request.get.timeout_ms, more, request.get.holder};
     case RequestOp::kPush:
       if (request.push.node == 0) return invalid("node");
       return op::Push{id, request.push.node};

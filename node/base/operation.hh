@@ -118,7 +118,8 @@ struct Cancel {
 struct Prefetch {
   ObjectId id;
   int32_t timeout_ms;
-  bool more = false;  // the next request is of the same call
+  bool more = false;    // the next request is of the same call
+  uint32_t holder = 0;  // the node that is expected to put it; 0: none
 };
 struct Push {
   ObjectId id;

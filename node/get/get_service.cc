@@ -265,9 +265,11 @@ Call& GetService::add_background(Call::Kind kind, const ObjectId& id, PullClass 
   return call;
 }
 
-void GetService::prefetch(const ObjectId& id, uint64_t deadline_ns) {
-  add_background(Call::Kind::kPrefetch, id, PullClass::kPrefetch, Want::Purpose::kPrefetch,
-                 deadline_ns);
+void GetService::prefetch(const ObjectId& id, uint64_t deadline_ns, uint32_t holder) {
+  Call& call = add_background(Call::Kind::kPrefetch, id, PullClass::kPrefetch,
+                              Want::Purpose::kPrefetch, deadline_ns);
+  call.members.front().hints = {.holder = holder, .is_expected = true};
+  call.has_hints = holder != 0;
   settle();
 }
 

@@ -72,7 +72,7 @@ class GetService : public RestoreListener {
   // null. It must not call this class.
   using PrefetchEnded = std::function<void(const Placement* copy)>;
   void set_prefetch_listener(PrefetchEnded listener) { on_prefetch_ended_ = std::move(listener); }
-  void prefetch(const ObjectId& id, uint64_t deadline_ns);
+  void prefetch(const ObjectId& id, uint64_t deadline_ns, uint32_t holder);
   void cancel_oldest_prefetches(size_t count);
 
   // Ends calls at their deadlines, and admits others.

@@ -95,6 +95,13 @@ void Lifetimes::list(uint64_t now_ns, ListReader done) {
                     std::move(done)});
 }
 
+void Lifetimes::ask_life(ScopeId scope, uint64_t now_ns, uint64_t deadline_ns,
+                         ScopeLives::Reader done) {
+  if (leader_ && leader_->client().leader_lacks(directory::wire::kFeatureScopeLives))
+    return done(ScopeLives::Life::kUnsupported);
+  lives_.ask(scope, now_ns, deadline_ns, std::move(done));
+}
+
 void Lifetimes::answer_lists(uint64_t now_ns) {
   for (PendingList& list : std::exchange(lists_, {})) {
     const bool is_answered = table_.answer(list.number).has_value();

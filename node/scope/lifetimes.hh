@@ -22,6 +22,7 @@
 #include "node/base/local_puts.hh"
 #include "node/base/node_parts.hh"
 #include "node/scope/lifetime_index.hh"
+#include "node/scope/scope_lives.hh"
 #include "node/scope/scope_table.hh"
 #include "node/storage/spilled_objects.hh"
 #include "store/object_store.hh"
@@ -99,6 +100,7 @@ class OwnScopeLeader : public ScopeLeader, private directory::ScopeNodes {
   }
   bool hears_majority() const final { return true; }
   bool is_rebuilding() const final { return false; }
+  bool is_lost(directory::NodeId /*node*/) const final { return false; }
 
   ScopeTable& table_;
   Timer& timer_;
@@ -136,6 +138,8 @@ class Lifetimes {
 
   // Calls `done` once, from its timer, with the use of each scope in the whole cluster.
   void list(uint64_t now_ns, ListReader done);
+  // Calls `done` once, by the deadline.
+  void ask_life(ScopeId scope, uint64_t now_ns, uint64_t deadline_ns, ScopeLives::Reader done);
   // Why a request has had no answer, as a sentence.
   std::string why_unanswered() const;
 
@@ -192,6 +196,7 @@ class Lifetimes {
   ScopeUses uses_{timer_};
   ScopeTable table_;
   LifetimeIndex index_;
+  ScopeLives lives_{table_, uses_, parts_.timers};
   std::optional<ClusterScopeLeader> leader_;
   std::optional<OwnScopeLeader> alone_;
   std::vector<PendingList> lists_;              // oldest first

@@ -143,6 +143,14 @@ class ScopeTable {
   // ScopeAnswer::refused_for.
   UserId refused_for(uint64_t number) const { return asked_.at(number).refused_for; }
   void drop(uint64_t number) { asked_.erase(number); }
+  // The question is not repeated. Its answer goes to the one listener.
+  void ask_life(ScopeId id) {
+    mail_.add(directory::ScopeLife{id});
+    wake();
+  }
+  void on_life(std::function<void(const directory::ScopeLife&)> listener) {
+    on_life_ = std::move(listener);
+  }
   // The error that keeps the leader from storing decisions. It is empty if none was reported.
   const std::string& store_error() const { return store_error_; }
   // The uses in the whole cluster, from the last list.
@@ -195,6 +203,7 @@ class ScopeTable {
   void take(const directory::ScopeAnswer& answer);
   void take(const directory::ScopeFlush& flush) { flush_ = flush.number; }
   void take(const directory::ScopeStoreError& error) { store_error_ = error.text; }
+  void take(const directory::ScopeLife& answer) { on_life_(answer); }
   template <class Other>
   void take(const Other& /*message*/) {}  // it is for the leader
 
@@ -212,6 +221,7 @@ class ScopeTable {
   uint64_t store_ = 0;
   Version first_heard_ = 0;  // a scope that began later has no objects from before this process
   std::vector<std::function<void(const Ending&)>> listeners_;
+  std::function<void(const directory::ScopeLife&)> on_life_ = [](const auto&) {};
 
   std::map<ScopeId, Life> lives_;
   // An end is in one of the three collections below, unless it is imported.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/status/scope_report.hh"
 
+#include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <vector>
@@ -58,6 +59,15 @@ void report_scopes(Lifetimes& lifetimes, uint64_t now_ns,
     // Names may hold any bytes.
     done(report.dump(-1, ' ', false, ScopeJson::error_handler_t::replace));
   });
+}
+
+void report_life(Lifetimes& lifetimes, const session::StatusQuery& query, uint64_t now_ns,
+                 const std::function<void(const std::string& text)>& done) {
+  const auto [scope, timeout_ms] = session::argument_of<session::ScopeLifeQuery>(query);
+  const auto wait_ns = static_cast<uint64_t>(
+      std::clamp<int64_t>(timeout_ms, 0, Lifetimes::kAnswerNs / 1'000'000) * 1'000'000);
+  lifetimes.ask_life(scope, now_ns, now_ns + wait_ns,
+                     [done](session::ScopeLife life) { done({static_cast<char>(life)}); });
 }
 
 std::string scope_summary(const Lifetimes& lifetimes) {

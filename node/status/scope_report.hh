@@ -14,6 +14,10 @@ namespace obj {
 void report_scopes(Lifetimes& lifetimes, uint64_t now_ns,
                    const std::function<void(const std::string& text)>& done);
 
+// Calls `done` once, with the answer to StatusTopic::kScopeLife.
+void report_life(Lifetimes& lifetimes, const session::StatusQuery& query, uint64_t now_ns,
+                 const std::function<void(const std::string& text)>& done);
+
 // The part "scopes" of the status report.
 std::string scope_summary(const Lifetimes& lifetimes);
 

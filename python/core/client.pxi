@@ -24,6 +24,7 @@ cdef class Client:
     cdef bint read_only
     cdef bint shares  # whether it uses the process's session, and not one of its own
     cdef public bint _copies_alone  # whether the sessions that it opens start no threads
+    cdef public object _meanwhile  # None, or what runs every 2 ms while a call waits
     cdef readonly bint closed
     cdef set scopes  # the names of the scopes that the current session has opened or put into
 
@@ -463,19 +464,24 @@ cdef class Client:
         cdef int waited, status = OBJ_OK
         # Counted in slices and not by the clock, so that the copy of a large put is not silence.
         cdef int64_t waited_ms = 0
+        cdef int32_t slice_ms = SLICE_MS if self._meanwhile is None else 2
         try:
             if session.abandoned:
                 session.collect_abandoned(0)
             while True:
                 with nogil:
-                    waited = obj_wait_all(session.client, &request.handle, 1, SLICE_MS, &status)
+                    waited = obj_wait_all(session.client, &request.handle, 1, slice_ms, &status)
                 if request.handle == NULL:
                     break
                 if waited != OBJ_ETIMEOUT:
                     raise failure(waited, None)
                 PyErr_CheckSignals()
                 self._check_open()
-                waited_ms += SLICE_MS
+                waited_ms += slice_ms
+                if self._meanwhile is not None:
+                    self._meanwhile()
+                if waited_ms % SLICE_MS != 0:
+                    continue
                 _garbage.collect_in_wait(waited_ms // SLICE_MS, request.is_put or has_pins())
                 if timeout_ms != OBJ_FOREVER and waited_ms - timeout_ms > SILENCE_MS:
                     raise _errors.TimedOutError("objd does not answer (stopped or overloaded?); "

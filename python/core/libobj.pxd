@@ -226,6 +226,7 @@ cdef extern from "obj/obj.h" nogil:
         uint32_t readers
         int (*is_cancelled)(void*) noexcept nogil
         void* context
+        int32_t restart_wait_ms
 
     const obj_stream_options default_stream_options "(struct obj_stream_options)OBJ_STREAM_OPTIONS_INIT"
 
@@ -244,6 +245,7 @@ cdef extern from "obj/obj.h" nogil:
     int obj_stream_next(obj_stream*, int32_t, obj_step*)
     int obj_stream_prefetch(obj_stream*, uint32_t)
     void obj_stream_close(obj_stream*)
+    void obj_stream_abort(obj_stream*)
 
     struct obj_put_entry:
         const obj_id* id

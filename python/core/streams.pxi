@@ -4,7 +4,7 @@
 @cython.final
 @cython.no_gc
 cdef class Stream:
-    """A writer if it has a `plan` of rank, ranks, depth and readers, and otherwise a reader.
+    """A writer if it has a `plan` of rank, ranks, depth, readers and restart_wait, else a reader.
 
     A call that waits ends when a signal handler raises, or when `client` is closed.
     """
@@ -31,7 +31,8 @@ cdef class Stream:
             with nogil:
                 status = obj_stream_open_reader(opener, text, &options, timeout_ms, &handle)
         else:
-            options.rank, options.ranks, options.depth, options.readers = plan
+            options.rank, options.ranks, options.depth, options.readers, wait = plan
+            options.restart_wait_ms = to_ms(wait)
             with nogil:
                 status = obj_stream_open_writer(opener, text, &options, timeout_ms, &handle)
         self.give_back(handle, status)
@@ -89,14 +90,17 @@ cdef class Stream:
             obj_stream_prefetch(handle, rank)
         self.give_back(handle, OBJ_OK)
 
-    def close(self):
+    def close(self, bint has_failed=False):
         """If another thread is inside a call, that thread closes the handle."""
         cdef obj_stream* handle = self.handle
         self.closed = True
         self.handle = NULL
         if handle != NULL:
             with nogil:
-                obj_stream_close(handle)
+                if has_failed:
+                    obj_stream_abort(handle)
+                else:
+                    obj_stream_close(handle)
             self.session = None
 
     cdef obj_stream* take(self) except NULL:

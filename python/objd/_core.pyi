@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # python/objd/_core.pyi -- the types of the compiled module; its source is in python/core.
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from types import EllipsisType
 from typing import Any, final
 
@@ -75,6 +75,7 @@ class PutOptions:
 
 class Client:
     _copies_alone: bool
+    _meanwhile: Callable[[], object] | None
     def __init__(self, path: bytes | None, read_only: bool, shares: bool = False) -> None: ...
     @property
     def closed(self) -> bool:
@@ -221,7 +222,7 @@ def pin_newer(client: Client, key: str | Id, after: int,
 class Stream:
     closed: bool
 
-    def __init__(self, client: Client, name: str, plan: tuple[int, ...] | None,
+    def __init__(self, client: Client, name: str, plan: tuple[float | None, ...] | None,
                  timeout: float | None) -> None: ...
 
     def reserve(self, timeout: float | None) -> tuple[str, str]: ...
@@ -229,4 +230,4 @@ class Stream:
     def end(self, timeout: float | None) -> None: ...
     def next_step(self, timeout: float | None) -> tuple[int, int, str] | None: ...
     def prefetch(self, rank: int) -> None: ...
-    def close(self) -> None: ...
+    def close(self, has_failed: bool = False) -> None: ...

@@ -99,20 +99,25 @@ class Store(BaseStore):
             del pin  # a stored traceback must not hold pins
 
     def stream_writer(self, name: str, *, rank: int = 0, ranks: int = 1, depth: int = 4,
-                      readers: int = 1, timeout: float | None = 300.0) -> StreamWriter:
+                      readers: int = 1, timeout: float | None = 300.0,
+                      restart_wait: float | None = 0) -> StreamWriter:
         """Opens one of the `ranks` that write a stream. Each of its `readers` gets all steps.
 
         A rank is at most `depth` steps ahead of the slowest reader. `timeout` is the default of
         each call. While the stream has a living writer, a rank that is taken raises ExistsError,
-        and other values of `ranks`, `depth` or `readers` raise ValueError.
+        and other values of `ranks`, `depth` or `readers` raise ValueError. A process that has ended
+        this rank waits for the other ranks instead. A rank waits `restart_wait` seconds for a
+        successor of a reader that is gone, before it drops that reader.
         """
-        return StreamWriter(self, name, timeout, rank=rank, ranks=ranks, depth=depth,
+        return StreamWriter(self, name, timeout, restart_wait, rank=rank, ranks=ranks, depth=depth,
                             readers=readers)
 
     def stream_reader(self, name: str, *, timeout: float | None = 300.0) -> StreamReader:
         """Joins a stream as one of its readers, before or after the writer has opened it.
 
-        `timeout` is for each step. Raises ExistsError if the stream has all its readers.
+        `timeout` is for each step. If the stream has all its readers, it takes the place of one
+        that is gone, and begins with the step that this one had not passed. Otherwise it raises
+        ExistsError.
         """
         return StreamReader(self, name, timeout)
 

@@ -21,7 +21,7 @@ _ROOM_SECONDS = 10.0  # as in obj_stream_put()
 class _Side:
     """Each side has a session of its own, so its memberships are not those of the user's store."""
 
-    def __init__(self, store: BaseStore, name: str, plan: tuple[int, ...] | None,
+    def __init__(self, store: BaseStore, name: str, plan: tuple[float | None, ...] | None,
                  timeout: float | None) -> None:
         store._check_open()
         self.name = name
@@ -61,11 +61,12 @@ class StreamWriter(_Side):
     has that of the stream, and a call that has failed can be repeated.
     """
 
-    def __init__(self, store: BaseStore, name: str, timeout: float | None, **plan: int) -> None:
+    def __init__(self, store: BaseStore, name: str, timeout: float | None,
+                 restart_wait: float | None = 0, **plan: int) -> None:
         for keyword, value in plan.items():
             if not 0 <= operator.index(value) < 1 << 32:
                 raise ValueError(f"{keyword} is {value}, which is negative or far too large")
-        super().__init__(store, name, tuple(plan.values()), timeout)
+        super().__init__(store, name, (*plan.values(), restart_wait), timeout)
         self._depth = plan["depth"]
         self._unknown = ""  # the piece whose put has failed, but may have taken effect
 
@@ -73,7 +74,7 @@ class StreamWriter(_Side):
         """Puts this rank's piece of the next step: any value that Store.put() takes.
 
         It waits while a reader is `depth` steps behind, and TimeoutError names the slowest. Raises
-        LostError if no reader is left, and MemoryError if `depth` pieces do not fit.
+        LostError if no reader is left, and MemoryError if the unread pieces leave no room.
         """
         with self._reserved(timeout) as (key, options):
             try:
@@ -97,6 +98,7 @@ class StreamWriter(_Side):
     def close(self, timeout: _Timeout = ...) -> None:
         """Ends this rank's steps, and waits until all readers have joined.
 
+        Raises LostError if all readers have died, with steps unread beyond the one they held.
         After an exception the stream is still open: call close() again, or abort(). A with block
         aborts it then.
         """
@@ -119,6 +121,7 @@ class StreamWriter(_Side):
     def _reserved(self, timeout: _Timeout) -> Iterator[tuple[str, dict[str, Any]]]:
         deadline = Deadline(self._seconds(timeout))
         key, scope = self._stream.reserve(deadline.left())
+        self._member._meanwhile = self._make_room
         try:
             yield key, {"scope": scope, "timeout": min(deadline.left(), _ROOM_SECONDS)}
         except TooLargeError:
@@ -127,12 +130,19 @@ class StreamWriter(_Side):
             raise StoreFullError(
                 f"depth = {self._depth} such pieces for each rank do not fit into memory: lower "
                 f"depth, or give objd more memory or storage; {error.args[0]}", self.name) from None
+        finally:
+            self._member._meanwhile = None
+
+    def _make_room(self) -> None:
+        with contextlib.suppress(Error):  # the next put raises it again
+            self._stream.reserve(0)
 
 
 class StreamReader(_Side):
     """Iterates over the steps of a stream; Store.stream_reader() returns it.
 
     `for step in reader` calls next() until the end. The end of a with block calls close().
+    After an Exception in that block, the writer takes the reader for one that has died.
     """
 
     def __init__(self, store: BaseStore, name: str, timeout: float | None) -> None:
@@ -164,8 +174,14 @@ class StreamReader(_Side):
             raise StopIteration
         return step
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if kind is not None and issubclass(kind, Exception):
+            self._stream.close(has_failed=True)
         self.close()
+
+    def _discard(self) -> None:
+        self._stream.close()  # first, since it puts the record that this is no death
+        self._member.close()
 
 
 class Step:

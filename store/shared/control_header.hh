@@ -50,6 +50,8 @@ struct ControlHeader {
 
   // 1, before the lifeline is dropped: a successor serves the same sessions, with a new table.
   alignas(64) std::atomic<uint32_t> is_handed_over;  // 192
+  // The bytes that are free or cache, plus 1, as of the last tick. 0: objd does not say. Relaxed.
+  std::atomic<uint64_t> spare_bytes_plus_1;  // 200
 
   alignas(64) std::atomic<DirectMode> direct_mode;  // 256
   // By a holder's number, modulo their count. A direct connection may be used only while its

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The rules of streams. After each case, no object and no scope is left."""
+import contextlib
 import ctypes
 import signal
+import time
 
 import numpy
 import pytest
@@ -43,6 +45,14 @@ def write(store, values, **options):
 def read(stream):
     with stream:
         return [[step.get(rank) for rank in range(step.ranks)] for step in stream]
+
+
+def large(number, size=64 << 10):
+    return bytes([number]) * size
+
+
+def count_named(store, part):
+    return sum(part in each.name for each in store.list())
 
 
 def in_process(store, source):
@@ -110,15 +120,15 @@ def test_a_rank_holds_depth_pieces_and_names_the_slowest_reader(nodes):
     fast, slow = reader(nodes[1]), reader(nodes[2])
     with writer(nodes[0], depth=4, readers=2) as stream:
         for number in range(4):
-            stream.put(number)
-            assert next(fast).get() == number
+            stream.put(large(number))
+            assert next(fast).get()[0] == number
         with pytest.raises(TimeoutError, match="reader 1, the slowest, which is at step 0"):
             stream.put(4, timeout=1)
-        assert [next(slow).get() for _ in range(3)] == [0, 1, 2]
-        stream.put(4)
-        stream.put(5)
-        assert sum("/step/" in each.name for each in nodes[0].list()) == 4
-    assert read(slow) == [[3], [4], [5]]
+        assert [next(slow).get()[0] for _ in range(3)] == [0, 1, 2]
+        stream.put(large(4))
+        stream.put(large(5))
+        assert count_named(nodes[0], "/step/") == 4
+    assert [piece[0] for piece, in read(slow)] == [3, 4, 5]
 
 
 def test_a_reader_reports_before_it_waits(nodes):
@@ -292,3 +302,163 @@ def test_a_forked_child_leaves_the_stream_to_its_parent(store):
         child.step()
         stream.put("parent")
     assert read(steps) == [["parent"]]
+
+
+def kill_a_reader(store, steps):
+    with in_process(store, f"""r = store.stream_reader("field")
+for _ in range({steps}): next(r)
+import time; time.sleep(0.1)""") as process:
+        process.stdout.readline()
+
+
+@pytest.mark.parametrize("delay", [0.05, 2.5])
+def test_ranks_that_reopen_a_name_keep_their_epochs_apart(nodes, delay):
+    def write_epochs(rank):
+        for epoch in range(3):
+            time.sleep(delay if rank == 1 and epoch < 2 else 0)
+            write(nodes[rank], [epoch] * 2, rank=rank, ranks=2)
+
+    ranks = [Background(lambda rank=rank: write_epochs(rank)) for rank in range(2)]
+    assert [read(reader(nodes[2])) for _ in range(3)] == [[[n, n]] * 2 for n in range(3)]
+    assert [each.result() for each in ranks] == [None] * 2
+
+
+def test_only_the_process_that_has_ended_a_rank_waits_for_its_run(nodes):
+    with reader(nodes[2]):
+        write(nodes[0], "a", ranks=2)
+        with pytest.raises(TimeoutError, match="rank 0 has ended in its last run"):
+            writer(nodes[0], ranks=2, timeout=1)
+        with in_process(nodes[0], "w = store.stream_writer('field', ranks=2, timeout=5)") as process:
+            assert process.stdout.readline() == "\n"
+
+
+@pytest.mark.parametrize("in_place", [False, True])
+def test_a_put_that_waits_for_room_frees_the_steps_that_are_read(nodes, in_place):
+    def write_all():
+        with writer(nodes[0], depth=100) as stream:
+            for number in range(8):
+                if in_place:
+                    with stream.create(5 * MIB) as data:
+                        data[0] = number
+                else:
+                    stream.put(large(number, 5 * MIB))
+
+    steps, writing = reader(nodes[1]), Background(write_all)
+    wait_until(lambda: count_named(nodes[0], "/step/") == 3)
+    time.sleep(0.2)
+    assert [step.read_range(0, 0, 1)[0] for step in steps] == list(range(8))
+    assert writing.result() is None
+
+
+def test_a_deep_stream_keeps_few_small_pieces_and_reports(nodes):
+    with reader(nodes[1]) as steps, writer(nodes[0], depth=1 << 30) as stream:
+        for number in range(2000):
+            stream.put(number)
+            assert next(steps).get() == number
+        assert count_named(nodes[0], "/step/") < 300 and count_named(nodes[1], "/report/") < 1000
+
+
+def test_a_program_within_its_depth_needs_no_further_call_of_the_reader(nodes):
+    with reader(nodes[1]) as steps, writer(nodes[0], depth=8) as stream:
+        for number in range(8):
+            stream.put(number)
+        for number in range(30):
+            assert next(steps).get() == number
+            if number > 0:
+                stream.put(number + 7, timeout=5)
+
+
+def test_a_timeout_names_a_report_that_has_failed(nodes):
+    with reader(nodes[1]) as steps, writer(nodes[0], depth=1) as stream:
+        stream.put(0)
+        next(steps)
+        nodes[1].drain(timeout=DEADLINE)
+        try:
+            with pytest.raises(TimeoutError, match="this reader's report.*drain"):
+                steps.next(0.5)
+        finally:
+            nodes[1].cancel_drain()
+        writing = Background(lambda: stream.put(1))
+        assert next(steps).get() == 1 and writing.result() is None
+
+
+@pytest.mark.parametrize("how, count, is_lost", [
+    (ZeroDivisionError, 3, True), ("killed", 3, True), ("killed", 2, False),
+    (KeyboardInterrupt, 3, False), ("closed", 3, False)])
+def test_an_end_fails_if_all_readers_have_died_with_steps_unread(nodes, how, count, is_lost):
+    stream = writer(nodes[0], depth=8)
+    for number in range(count):
+        stream.put(number)
+    if how == "killed":
+        kill_a_reader(nodes[1], 2)
+    else:
+        with contextlib.suppress(ZeroDivisionError, KeyboardInterrupt), reader(nodes[1]) as steps:
+            next(steps), next(steps)
+            if how != "closed":
+                raise how
+    wait_until(lambda: count_named(nodes[1], "/cursor/") == 0)
+    with pytest.raises(objd.LostError, match="all have died") if is_lost else contextlib.nullcontext():
+        with stream:
+            pass
+
+
+def test_restarted_readers_go_on_with_the_step_that_was_not_passed(nodes):
+    writing = Background(lambda: write(nodes[0], range(60), restart_wait=DEADLINE))
+    kill_a_reader(nodes[1], 25)
+    kill_a_reader(nodes[2], 3)
+    assert read(reader(nodes[1])) == [[number] for number in range(26, 60)]
+    assert writing.result() is None
+
+
+def test_an_end_waits_for_a_restarted_reader(nodes):
+    stream = writer(nodes[0], restart_wait=None)
+    for number in range(3):
+        stream.put(number)
+    kill_a_reader(nodes[1], 1)
+    wait_until(lambda: count_named(nodes[1], "/cursor/") == 0)
+    with pytest.raises(TimeoutError, match="start the reader again"):
+        stream.close(0.2)
+    closing = Background(stream.close)
+    assert read(reader(nodes[2])) == [[0], [1], [2]] and closing.result() is None
+
+
+def test_a_reader_that_was_dropped_or_has_seen_the_end_has_no_successor(nodes):
+    stream, steps = writer(nodes[0], depth=1, readers=2), reader(nodes[1])
+    kill_a_reader(nodes[2], 0)
+    for number in range(2):
+        writing = Background(lambda: stream.put(number))
+        assert next(steps).get() == number and writing.result() is None
+    stream._stream.end(DEADLINE)
+    assert read(steps) == []
+    with pytest.raises(FileExistsError, match="all 2 readers"):
+        nodes[2].stream_reader("field", timeout=1)
+    stream.close()
+
+
+def test_pieces_come_ahead_only_as_far_as_they_fit(nodes):
+    def pulled():
+        return nodes[2].status()["cluster"]["pulled_bytes"]
+
+    nodes[2].put("plain", large(1, 5 * MIB), keep=False)
+    before, steps = pulled(), reader(nodes[2])
+    ranks = [Background(lambda rank=rank: write(nodes[rank], [large(rank, 2 * MIB)] * 10, rank=rank,
+                                                ranks=2, depth=6)) for rank in range(2)]
+    for step in steps:
+        assert [step.get_buffer(rank)[0] for rank in range(2)] == [0, 1]
+        time.sleep(0.05)
+    assert [each.result() for each in ranks] == [None] * 2
+    assert pulled() - before < 44 * MIB and "plain" in nodes[2]
+    nodes[2].delete("plain")
+
+
+@pytest.mark.parametrize("dies", ["writer", "reader"])
+def test_a_side_hears_of_the_loss_of_the_only_other_node(dies):
+    with Cluster(net_devices="lo", same_host="off", node_loss_timeout_s=1) as two:
+        daemons = {"writer": two.add(), "reader": two.add()}
+        stream = writer(objd.connect(daemons["writer"].socket), depth=1)
+        steps = reader(objd.connect(daemons["reader"].socket))
+        stream.put(0)
+        assert next(steps).get() == 0
+        daemons[dies].kill()
+        with pytest.raises(objd.LostError):
+            next(steps) if dies == "writer" else stream.put(1)

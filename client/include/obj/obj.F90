@@ -84,6 +84,8 @@ module obj
     integer(c_int32_t) :: reserved = 0
     type(c_funptr) :: is_cancelled = c_null_funptr
     type(c_ptr) :: context = c_null_ptr
+    integer(c_int32_t) :: restart_wait_ms = 0
+    integer(c_int32_t) :: reserved_2 = 0
   end type
 
   ! A session with this node's objd. The handle is for calls of obj.h through iso_c_binding.
@@ -537,11 +539,11 @@ contains
   end subroutine
 
   subroutine obj_stream_open_writer(store, name, stream, rank, ranks, depth, readers, timeout_ms, &
-                                    stat, errmsg)
+                                    stat, errmsg, restart_wait_ms)
     type(obj_client), intent(in) :: store
     character(*), intent(in) :: name
     type(obj_stream), intent(out) :: stream
-    integer, intent(in), optional :: rank, ranks, depth, readers, timeout_ms
+    integer, intent(in), optional :: rank, ranks, depth, readers, timeout_ms, restart_wait_ms
     integer, intent(out), optional :: stat
     character(*), intent(inout), optional :: errmsg
     type(c_stream_options) :: raw
@@ -552,6 +554,7 @@ contains
     if (present(ranks)) raw%ranks = int(ranks, c_int32_t)
     if (present(depth)) raw%depth = int(max(depth, 0), c_int32_t)  ! unsigned, -1 would be valid
     if (present(readers)) raw%readers = int(readers, c_int32_t)
+    if (present(restart_wait_ms)) raw%restart_wait_ms = int(restart_wait_ms, c_int32_t)
     stream%client = store%handle
     status = c_stream_open_writer(store%handle, c_text(name), raw, time_limit(timeout_ms), &
                                   stream%handle)

@@ -856,9 +856,13 @@ struct obj_stream_options {
 	 * other than 0 ends the call with OBJ_ECANCELLED. Both stay borrowed until the close. */
 	int (*is_cancelled)(void *context);
 	void *context;
+	/* How long a rank waits for a successor of a reader that is gone, before it drops that
+	 * reader or fails its end. 0 by default; may be OBJ_FOREVER. */
+	int32_t restart_wait_ms;
+	uint32_t reserved_2;    /* 0 */
 };
 
-#define OBJ_STREAM_OPTIONS_INIT { sizeof(struct obj_stream_options), 0, 1, 4, 1, 0, NULL, NULL }
+#define OBJ_STREAM_OPTIONS_INIT { sizeof(struct obj_stream_options), 0, 1, 4, 1, 0, NULL, NULL, 0, 0 }
 
 /* Plain bytes: a reader may send it to the other ranks of its job, which then read the pieces. */
 struct obj_step {
@@ -876,6 +880,10 @@ struct obj_step {
  * A run is over when its writers are gone, and the next run shows none of its steps. Until then:
  * OBJ_EEXISTS if the rank is taken or the run has all its readers, and OBJ_EINVAL if it has other
  * options. OBJ_EREFUSED: objd is older than release 0.4. Close a stream before its client.
+ *
+ * A process that has ended a rank, and opens it again with the same options, waits until the other
+ * ranks have left that run. A reader that finds all places taken takes that of a reader that is
+ * gone, after up to 2 s. It begins with the step that the other one had not passed.
  */
 int obj_stream_open_writer(struct obj_client *client, const char *name,
 			   const struct obj_stream_options *options, int32_t timeout_ms,
@@ -888,8 +896,9 @@ int obj_stream_open_reader(struct obj_client *client, const char *name,
  * obj_stream_put() -- put this rank's piece of the next step.
  *
  * Step n waits until all readers have passed step n - depth; OBJ_ETIMEOUT names the slowest. A
- * reader that dies or closes is dropped. OBJ_ELOST: no reader is left, or an unread piece is gone.
- * OBJ_ENOMEM, after 10 s at most: the node has no room for so many pieces.
+ * reader that has died or closed is dropped when a rank would have to wait for it. OBJ_ELOST: no
+ * reader is left, or an unread piece is gone. OBJ_ENOMEM, after 10 s at most: the node has no room
+ * beside the unread pieces.
  */
 int obj_stream_put(struct obj_stream *stream, const void *data, uint64_t data_bytes,
 		   const void *metadata, uint64_t metadata_bytes, int32_t timeout_ms);
@@ -903,12 +912,14 @@ int obj_stream_seal(struct obj_stream *stream, struct obj_buffer *buffer);
  * The two halves of obj_stream_put(), for a piece that another call puts, such as obj_put_many().
  * obj_stream_reserve() waits for the readers, and sets the name, the scope and OBJ_PUT_KEEP in
  * `options`. These are valid until obj_stream_advance(), which must follow the successful put.
+ * While that put waits for room, repeat obj_stream_reserve(): it frees the pieces that were read.
  */
 int obj_stream_reserve(struct obj_stream *stream, int32_t timeout_ms,
 		       struct obj_put_options *options);
 int obj_stream_advance(struct obj_stream *stream);
 
-/* Mark the end of this rank's steps, and wait until all readers have joined: else OBJ_ETIMEOUT. */
+/* Mark the end of this rank's steps, and wait until all readers have joined: else OBJ_ETIMEOUT.
+ * OBJ_ELOST: all readers have died, with steps unread beyond the one that they held. */
 int obj_stream_end(struct obj_stream *stream, int32_t timeout_ms);
 
 /*
@@ -932,6 +943,9 @@ int obj_step_id(const struct obj_step *step, uint32_t rank, struct obj_id *id);
 
 /* Leave the run, and free the handle. Its objects go when both sides have left. NULL is allowed. */
 void obj_stream_close(struct obj_stream *stream);
+
+/* The same after a failure of the program: a reader then counts as one that has died. */
+void obj_stream_abort(struct obj_stream *stream);
 
 /* ---- looking around ------------------------------------------------------------------------ */
 

@@ -182,6 +182,7 @@ struct StreamOptions {
   uint32_t ranks = 1;
   uint32_t depth = 4;
   uint32_t readers = 1;
+  int32_t restart_wait_ms = 0;
 };
 
 namespace detail {
@@ -654,6 +655,7 @@ class Client {
     raw.ranks = options.ranks;
     raw.depth = options.depth;
     raw.readers = options.readers;
+    raw.restart_wait_ms = options.restart_wait_ms;
     obj_stream* stream = nullptr;
     check(obj_stream_open_writer(handle(), stream_name(name), &raw, timeout.ms(), &stream));
     return {session_, stream};
