@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import objd
-from processes import DEADLINE_SECONDS, run_worker
+from processes import run_worker
 from work import HOLDER, Data, Node, Plan
 
 _DIRECTORY = "127.0.0.1:7462"  # the network namespace is the run's own
@@ -31,13 +31,13 @@ class ObjdNode(Node):
         return key
 
     def get(self, handle: Any) -> Data:
-        return self._store.get_buffer(handle, DEADLINE_SECONDS)
+        return self._store.get_buffer(handle)
 
     def read(self, handle: Any) -> Data:
-        return self._buffer[:self._store.get_into(handle, self._buffer, DEADLINE_SECONDS)]
+        return self._buffer[:self._store.get_into(handle, self._buffer)]
 
     def get_many(self, handles: list[Any]) -> Sequence[Data]:
-        return self._store.get_buffers(handles, DEADLINE_SECONDS)
+        return self._store.get_buffers(handles)
 
     def has_any(self, handles: list[Any]) -> bool:
         return any(handle in self._store for handle in handles)

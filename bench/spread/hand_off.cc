@@ -2,9 +2,11 @@
 // bench/spread/hand_off.cc -- one round in which rank 0 hands blocks to rank 1, which waits for
 // each, checks it, and acknowledges it with one byte.
 //
-// Usage: mpirun -n 2 spread_hand_off BYTES CALLS [PIDS READER_SOCKET HOLDER_SOCKET...]
+// Usage: mpirun -n 2 spread_hand_off BYTES CALLS mpi
+//        mpirun -n 2 spread_hand_off BYTES CALLS id|ticket PIDS READER_SOCKET HOLDER_SOCKET...
+//        mpirun -n 2 spread_hand_off BYTES CALLS Redis PIDS PORT...
 //
-// With sockets, each block is put on a random holder. Without them, MPI sends it.
+// A get by id waits for a random holder, and one by ticket for the first. Redis uses BLPOP.
 #include <fcntl.h>
 #include <mpi.h>
 #include <unistd.h>
@@ -12,6 +14,7 @@
 #include <random>
 
 #include "base/os/unique_fd.hh"
+#include "bench/spread/connection.hh"
 #include "bench/spread/with_objd.hh"
 
 namespace spread {
@@ -41,26 +44,77 @@ class ByMpi {
 
 // A FIFO of measure.py carries the acknowledgements, because a rank that polls in MPI would take a
 // core from the daemons.
-class ByObjd {
+class Fifo {
  public:
-  explicit ByObjd(std::span<char*> sockets) : fifo_(::open("acknowledgements", O_RDWR)) {
-    require(fifo_.get() >= 0, "cannot open the FIFO");
-    for (const char* socket : sockets) clients_.push_back(open_client(socket));
-  }
+  Fifo() { require(file_.get() >= 0, "cannot open the FIFO"); }
+  void await() { require(::read(file_.get(), &done_, 1) == 1, "cannot read the FIFO"); }
+  void acknowledge() { require(::write(file_.get(), &done_, 1) == 1, "cannot write the FIFO"); }
+
+ private:
+  obj::UniqueFd file_{::open("acknowledgements", O_RDWR)};
+  char done_ = 0;
+};
+
+class ByRedis {
+ public:
+  explicit ByRedis(const char* port) : server_(static_cast<uint16_t>(std::stoul(port))) {}
 
   void send(std::string_view block) {
-    obj_client* const holder = clients_[random_() % clients_.size()].get();
-    require_ok(obj_put(holder, &next_id(), block.data(), block.size(), nullptr, 0, kTimeoutMs));
-    require(::read(fifo_.get(), &done_, 1) == 1, "cannot read the FIFO");
+    server_.write_line("*3\r\n$5\r\nRPUSH\r\n$6\r\nblocks\r\n$", std::to_string(block.size()));
+    server_.write_line(block);
+    server_.flush();
+    require(server_.read_line().starts_with(':'), "RPUSH has failed");
+    fifo_.await();
   }
 
   void receive(std::string_view block) {
+    constexpr int kLinesBefore = 4;  // the count, the key with its length, and the value's length
+    server_.write_line("BLPOP blocks 0");
+    server_.flush();
+    for (int line = 0; line < kLinesBefore; line++) server_.read_line();
+    buffer_.resize(block.size());
+    server_.read_value(buffer_.data(), block.size());
+    require(buffer_ == block, "a block has wrong bytes");
+    fifo_.acknowledge();
+  }
+
+ private:
+  Connection server_;
+  Fifo fifo_;
+  std::string buffer_;
+};
+
+class ByObjd {
+ public:
+  explicit ByObjd(std::span<char*> sockets) {
+    for (const char* socket : sockets) clients_.push_back(open_client(socket));
+  }
+
+  // Both ranks call it. The gets then wait at the node of rank 0.
+  void share_ticket() {
+    const obj_id any{};
+    require_ok(obj_ticket_ahead(clients_.front().get(), &any, nullptr, &writer_));
+    MPI_Bcast(&writer_, OBJ_TICKET_BYTES, MPI_BYTE, 0, MPI_COMM_WORLD);
+    has_ticket_ = true;
+  }
+
+  void send(std::string_view block) {
+    obj_client* const holder = clients_[has_ticket_ ? 0 : random_() % clients_.size()].get();
+    require_ok(obj_put(holder, &next_id(), block.data(), block.size(), nullptr, 0, kTimeoutMs));
+    fifo_.await();
+  }
+
+  void receive(std::string_view block) {
+    obj_client* const reader = clients_.front().get();
     obj_view view{};
-    require_ok(obj_get(clients_.front().get(), &next_id(), kTimeoutMs, &view));
+    obj_ticket ticket{};
+    if (has_ticket_) require_ok(obj_ticket_ahead(reader, &next_id(), &writer_, &ticket));
+    require_ok(has_ticket_ ? obj_get_by_ticket(reader, &ticket, kTimeoutMs, OBJ_GET_EXPECTED, &view)
+                           : obj_get(reader, &next_id(), kTimeoutMs, &view));
     require(std::string_view(static_cast<const char*>(view.data), view.data_bytes) == block,
             "a block has wrong bytes");
-    require_ok(obj_release(clients_.front().get(), &view));
-    require(::write(fifo_.get(), &done_, 1) == 1, "cannot write the FIFO");
+    require_ok(obj_release(reader, &view));
+    fifo_.acknowledge();
   }
 
   void remove_blocks() {
@@ -76,12 +130,13 @@ class ByObjd {
     return ids_.back();
   }
 
-  obj::UniqueFd fifo_;
+  Fifo fifo_;
+  obj_ticket writer_{};
+  bool has_ticket_ = false;
   pid_t launcher_ = ::getppid();
   std::vector<Client> clients_;
   std::vector<obj_id> ids_;
   std::mt19937_64 random_;
-  char done_ = 0;
 };
 
 void hand_off(auto&& way, int rank, size_t size, size_t calls, const std::string& daemon_pids) {
@@ -107,18 +162,23 @@ void hand_off(auto&& way, int rank, size_t size, size_t calls, const std::string
 
 int main(int argc, char** argv) {
   using namespace spread;
-  require(argc == 3 || argc > 5, "bench/spread/measure.py starts this program");
+  const std::string_view name = argc > 3 ? argv[3] : "";
+  require(name == "mpi" || argc > (name == "Redis" ? 5 : 6),
+          "bench/spread/measure.py starts this program");
   const size_t size = std::stoul(argv[1]);
   const size_t calls = std::stoul(argv[2]);
   int rank = 0;
   MPI_Init(nullptr, nullptr);
   MPI_Comm_rank(MPI_COMM_WORLD, &rank);
-  if (argc == 3) {
+  if (name == "mpi") {
     hand_off(ByMpi(), rank, size, calls, "");
+  } else if (name == "Redis") {
+    hand_off(ByRedis(argv[5]), rank, size, calls, argv[4]);
   } else {
-    const std::span<char*> sockets(argv + 4, argv + argc);
+    const std::span<char*> sockets(argv + 5, argv + argc);
     ByObjd way(rank == 0 ? sockets.subspan(1) : sockets.first(1));
-    hand_off(way, rank, size, calls, argv[3]);
+    if (name == "ticket") way.share_ticket();
+    hand_off(way, rank, size, calls, argv[4]);
     if (rank == 0) way.remove_blocks();
   }
   return MPI_Finalize();

@@ -36,6 +36,7 @@ class Row(NamedTuple):
     calls: int  # in a round
     step_before: str = ""
     step_after: str = ""
+    fair: str = ""  # the only peer is a Redis that does what objd does: see start_fair_redis()
 
 
 ROWS = [
@@ -47,15 +48,21 @@ ROWS = [
     Row("repeated read of 128 keys", "uniform", 128, 40, "read-lasting"),
     Row("read of 128 keys, a tenth absent", "some-absent", 128, 40),
     Row("256 shuffled samples, by reads", "first", 256, 8, "put-fresh"),
+    Row("first get", "get", 1, 1600, "put-fresh"),
     Row("256 shuffled samples, by gets", "get", 256, 8, "put-fresh"),
+    Row("256 gets, beside a local copy", "get", 256, 8, "put-fresh", fair="copy"),
     Row("look up 32 pages of 64 KiB, read 24", "prefix", 32, 10, "put-pages"),
     Row("miss", "miss", 1, 1000),
     Row("lookup of 128 keys, half absent", "lookup", 128, 100),
     Row("replace", "replace", 1, 400, step_after="read-lasting"),
+    Row("replace, beside a replica", "replace", 1, 400, "", "read-lasting", "replica"),
     Row("delete of 1,000 keys", "delete", 1000, 3, "put-fresh", "look-up-fresh"),
+    Row("1,000 deletes, beside a replica", "delete", 1000, 3, "put-fresh", "look-up-fresh",
+        "replica"),
 ]
-# The bytes of a block, and the calls in a round.
-HAND_OFFS = {"hand-off of 4 KiB": (4096, 200), "hand-off of 1 MiB": (1 << 20, 20)}
+# The bytes of a block, the calls in a round, and objd's way in hand_off.cc.
+HAND_OFFS = {"hand-off of 4 KiB": (4096, 200, "id"), "hand-off of 1 MiB": (1 << 20, 20, "id"),
+             "hand-off of 4 KiB, known writer": (4096, 200, "ticket")}
 
 
 def measure_row(row: Row, systems: dict[str, System], rounds: int) -> Rounds:
@@ -71,13 +78,23 @@ def measure_row(row: Row, systems: dict[str, System], rounds: int) -> Rounds:
     return results
 
 
-def measure_hand_off(size: int, calls: int, objd: Objd, rounds: int) -> Rounds:
+def measure_fairly(row: Row, objd: Objd, arguments: argparse.Namespace, rounds: int) -> Rounds:
+    with Peer() as redis:
+        redis.start_fair_redis(row.fair, arguments.holders)
+        redis.run("put-lasting", arguments.keys)
+        return measure_row(row, {"objd": objd, "Redis": redis}, rounds)
+
+
+def measure_hand_off(size: int, calls: int, way: str, systems: dict[str, System],
+                     rounds: int) -> Rounds:
     command = [*MPIRUN, "-n", "2", "spread_hand_off", str(size), str(calls)]
-    results: Rounds = {"objd": [], MPI: []}
-    for name in list(results) * rounds:
-        arguments = objd.client_arguments if name == "objd" else []
+    ways = {"objd": [way, *systems["objd"].client_arguments], MPI: ["mpi"]}
+    if "Redis" in systems:
+        ways["Redis"] = ["Redis", *systems["Redis"].client_arguments]
+    results: Rounds = {name: [] for name in ways}
+    for name in list(ways) * rounds:
         results[name].append(parse_round(subprocess.check_output(
-            [*command, *arguments], stdin=subprocess.DEVNULL, text=True)))
+            [*command, *ways[name]], stdin=subprocess.DEVNULL, text=True)))
     return results
 
 
@@ -141,13 +158,15 @@ def measure(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
         print("This is a quick run: its times are not measurements.")
     print(f"\n{table_head(peers)}")
     for row in ROWS:
-        if arguments.only in row.label:
-            print(table_row(row.label, measure_row(row, systems, rounds), peers), flush=True)
+        if arguments.only in row.label and (not row.fair or "Redis" in peers):
+            results = (measure_fairly(row, objd, arguments, rounds) if row.fair
+                       else measure_row(row, systems, rounds))
+            print(table_row(row.label, results, peers), flush=True)
     os.mkfifo("acknowledgements")
-    for label, (size, calls) in HAND_OFFS.items():
+    for label, hand_off in HAND_OFFS.items():
         if MPI in peers and arguments.only in label:
             objd.run("put-fresh", 0)  # frees the keys of the last row
-            print(table_row(label, measure_hand_off(size, calls, objd, rounds), peers), flush=True)
+            print(table_row(label, measure_hand_off(*hand_off, systems, rounds), peers), flush=True)
 
 
 def parse_arguments() -> argparse.Namespace:

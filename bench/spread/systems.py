@@ -14,6 +14,7 @@ from compare import ComparisonError
 
 _DIRECTORY = "127.0.0.1:6000"
 _SPARE_MIB = 128  # of each node, for the keys that serve one row
+_FAIR_PORT = 10000
 # The first port, and the command without its port.
 SERVERS = {
     "Redis": (7000, ["redis-server", "--bind", "127.0.0.1", "--save", "", "--port"]),
@@ -82,6 +83,18 @@ class Peer(System):
             self._start_server(*command, port)
         self._await_servers(name, ports, self._listens)
         self._start_client(name, ports)
+
+    def start_fair_redis(self, kind: str, holders: int) -> None:
+        """With a "copy" on the reader's machine, or with a "replica" of each server."""
+        command = SERVERS["Redis"][1]
+        ports = [str(_FAIR_PORT + holder) for holder in range(holders + (kind == "copy"))]
+        for port in ports:
+            self._start_server(*command, port, "--repl-diskless-sync-delay", "0")
+            if kind == "replica":
+                self._start_server(*command, str(int(port) + holders), "--replicaof", "127.0.0.1",
+                                   port, "--dbfilename", f"{port}.rdb")
+        self._await_servers("Redis", ports, self._listens)
+        self._start_client(kind, ports)
 
     @staticmethod
     def _listens(port: str) -> bool:

@@ -64,8 +64,10 @@ class Objd final : public System {
   void get(std::span<Access> batch) override {
     std::vector<obj_view> views(batch.size());
     std::vector<int> statuses(batch.size());
-    require_ok(obj_get_many(reader_.get(), ids_of(batch).data(), batch.size(), kTimeoutMs,
-                            views.data(), statuses.data()));
+    require_ok(batch.size() == 1
+                   ? obj_get(reader_.get(), &batch[0].key->id, kTimeoutMs, views.data())
+                   : obj_get_many(reader_.get(), ids_of(batch).data(), batch.size(), kTimeoutMs,
+                                  views.data(), statuses.data()));
     for (size_t i = 0; i < batch.size(); i++) {
       require(views[i].data_bytes == batch[i].key->value.size(), "a value has the wrong size");
       std::memcpy(batch[i].buffer, views[i].data, views[i].data_bytes);

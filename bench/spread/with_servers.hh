@@ -61,7 +61,7 @@ class Sharded : public System {
   std::vector<Share> shares_;
 };
 
-class Redis final : public Sharded {
+class Redis : public Sharded {
  public:
   using Sharded::Sharded;
 
@@ -95,7 +95,7 @@ class Redis final : public Sharded {
     });
   }
 
- private:
+ protected:
   static void add_word(Connection& server, std::string_view word) {
     server.write_line("$", std::to_string(word.size()));
     server.write_line(word);
@@ -106,6 +106,7 @@ class Redis final : public Sharded {
     add_word(server, name);
   }
 
+ private:
   void call_with_keys(std::string_view command, std::span<Access> batch,
                       void (*receive)(Connection&, const Share&)) {
     const auto send = [command](Connection& server, const Share& share) {
@@ -113,6 +114,52 @@ class Redis final : public Sharded {
       for (const Access* access : share) add_word(server, access->key->name);
     };
     exchange(batch, send, receive);
+  }
+};
+
+// A get leaves a copy in a server on the reader's machine, as that of objd does.
+class RedisWithCopy final : public Redis {
+ public:
+  explicit RedisWithCopy(std::span<char*> ports)
+      : Redis(ports.subspan(1)), local_(static_cast<uint16_t>(std::stoul(ports.front()))) {}
+
+  void get(std::span<Access> batch) override {
+    read(batch);
+    begin_command(local_, "MSET", 2 * batch.size());
+    for (const Access& access : batch) {
+      add_word(local_, access.key->name);
+      add_word(local_, {access.buffer, access.key->value.size()});
+    }
+    local_.flush();
+    require(local_.read_line() == "+OK", "MSET has failed");
+  }
+
+ private:
+  Connection local_;
+};
+
+// Each server has a replica, and a change returns when that has it too.
+class RedisWithReplica final : public Redis {
+ public:
+  using Redis::Redis;
+
+  void put(std::span<Access> batch) override { change(batch, "MSET", 2); }
+  void remove(std::span<Access> batch) override { change(batch, "DEL", 1); }
+
+ private:
+  void change(std::span<Access> batch, std::string_view command, size_t words_of_key) {
+    const auto send = [&](Connection& server, const Share& share) {
+      begin_command(server, command, words_of_key * share.size());
+      for (const Access* access : share) {
+        add_word(server, access->key->name);
+        if (words_of_key == 2) add_word(server, access->key->value);
+      }
+      server.write_line("WAIT 1 0");
+    };
+    exchange(batch, send, [](Connection& server, const Share&) {
+      require(!server.read_line().starts_with('-') && server.read_line() == ":1",
+              "a change has failed");
+    });
   }
 };
 

@@ -2,7 +2,8 @@
 // bench/spread/work.cc -- runs the workloads on one system, and checks every byte that it reads.
 //
 // Usage: spread_work objd PIDS READER_SOCKET HOLDER_SOCKET...
-//        spread_work Redis|memcached PIDS PORT...
+//        spread_work Redis|memcached|replica PIDS PORT...
+//        spread_work copy PIDS LOCAL_PORT PORT...
 //
 // Each line of the input is "WORK KEYS CALLS": one round, with so many keys in each call.
 #include <cmath>
@@ -227,10 +228,13 @@ void run_rounds(System&& system, size_t holders, const std::string& pids) {
 int main(int argc, char** argv) {
   using namespace spread;
   const std::string_view system = argc > 3 ? argv[1] : "";
-  require(system == "Redis" || system == "memcached" || (system == "objd" && argc > 4),
+  require(system == "Redis" || system == "memcached" || system == "replica" ||
+              ((system == "objd" || system == "copy") && argc > 4),
           "bench/spread/measure.py starts this program");
   const std::span<char*> holders(argv + (system == "objd" ? 4 : 3), argv + argc);
   if (system == "objd") run_rounds(Objd(argv[3], holders), holders.size(), argv[2]);
   if (system == "Redis") run_rounds(Redis(holders), holders.size(), argv[2]);
+  if (system == "copy") run_rounds(RedisWithCopy(holders), holders.size() - 1, argv[2]);
+  if (system == "replica") run_rounds(RedisWithReplica(holders), holders.size(), argv[2]);
   if (system == "memcached") run_rounds(Memcached(holders), holders.size(), argv[2]);
 }

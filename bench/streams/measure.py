@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Sends steps between two nodes by a stream and by get_newer, beside Open MPI and ADIOS2's SST.
+"""Sends steps between two nodes by a stream and by get_newer, beside a socket, Open MPI and SST.
 
 Prints a Markdown table. All systems run in a network namespace that has only loopback. "Streams" in
 docs/performance.md has the method.
@@ -26,8 +26,8 @@ ROUNDS = 3
 ROUND_TIMEOUT_S = 60
 MEMORY_MIB = 256
 KIB, MIB = 1 << 10, 1 << 20
-COLUMNS = {"stream": "objd, stream", "newer": "objd, `get_newer`", "mpi": "Open MPI",
-           "sst": "ADIOS2 SST"}  # by the name of a way in steps.c
+COLUMNS = {"stream": "objd, stream", "newer": "objd, `get_newer`", "socket": "a socket",
+           "mpi": "Open MPI", "sst": "ADIOS2 SST"}  # by the name of a way in steps.c
 
 
 class Row(NamedTuple):
@@ -88,7 +88,7 @@ def compile_with_sst(prefix: pathlib.Path, build: pathlib.Path) -> tuple[pathlib
 
 
 def measure(arguments: argparse.Namespace) -> None:
-    programs = dict.fromkeys(("stream", "newer", "mpi"), arguments.program)
+    programs = dict.fromkeys(("stream", "newer", "socket", "mpi"), arguments.program)
     versions = f"objd {version_of('objd')}, Open MPI {version_of(MPIRUN[0])}"
     if arguments.adios2:
         programs["sst"], version = compile_with_sst(arguments.adios2, arguments.build)

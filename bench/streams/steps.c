@@ -5,18 +5,21 @@
  *
  * Usage: mpirun -n 2 stream_steps WAY put|fill|hand-off BYTES STEPS WRITER_SOCKET READER_SOCKET
  *
- * WAY is stream, newer or mpi. measure.py adds sst by compiling this file with WITH_SST.
+ * WAY is stream, newer, socket or mpi. measure.py adds sst by compiling this file with WITH_SST.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
 #include <fcntl.h>
 #include <mpi.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <obj/obj.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 #ifdef WITH_SST
 #include <adios2_c.h>
@@ -31,7 +34,8 @@ struct side {
 	char *block;    /* what the writer sends, and what the reader expects */
 	char *received; /* for the ways that have no views */
 	char name[32];
-	int fifo;
+	int fifo, socket;
+	char *slots; /* DEPTH steps, for the socket */
 	struct obj_client *client;
 	struct obj_stream *stream;
 	struct obj_id id;
@@ -181,6 +185,56 @@ static void newer_close(struct side *side)
 
 /* ---- the peers ----------------------------------------------------------------------------- */
 
+/* Like a stream, the socket takes a copy of each step, and each side has DEPTH buffers. */
+static void socket_open(struct side *side)
+{
+	struct sockaddr_in address = { .sin_family = AF_INET,
+				       .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+	struct sockaddr *const any = (struct sockaddr *)&address;
+	socklen_t size = sizeof address;
+	const int own = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+
+	require(own >= 0, "cannot make a socket");
+	if (side->is_writer)
+		require(bind(own, any, size) == 0 && listen(own, 1) == 0 &&
+				getsockname(own, any, &size) == 0,
+			"cannot listen");
+	MPI_Bcast(&address, sizeof address, MPI_BYTE, 0, MPI_COMM_WORLD);
+	side->socket = side->is_writer ? accept(own, NULL, NULL) : own;
+	require(side->socket >= 0 && (side->is_writer || connect(own, any, size) == 0) &&
+			setsockopt(side->socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) == 0,
+		"cannot connect");
+	side->slots = aligned_alloc(PAGE_BYTES, DEPTH * side->size_bytes);
+	require(side->slots != NULL, "out of memory");
+}
+
+static void socket_send(struct side *side)
+{
+	char *const slot = side->slots + side->step % DEPTH * side->size_bytes;
+
+	if (side->is_filled)
+		produce(side, slot);
+	else
+		memcpy(slot, produce(side, side->block), side->size_bytes);
+	require(send(side->socket, slot, side->size_bytes, 0) == (ssize_t)side->size_bytes,
+		"cannot send");
+}
+
+static void socket_receive(struct side *side)
+{
+	char *const slot = side->slots + side->step % DEPTH * side->size_bytes;
+
+	require(recv(side->socket, slot, side->size_bytes, MSG_WAITALL) == (ssize_t)side->size_bytes,
+		"cannot receive");
+	check(side, slot);
+}
+
+static void socket_close(struct side *side)
+{
+	close(side->socket);
+	free(side->slots);
+}
+
 static void message_send(struct side *side)
 {
 	MPI_Send(produce(side, side->block), (int)side->size_bytes, MPI_BYTE, 1, 0, MPI_COMM_WORLD);
@@ -267,6 +321,7 @@ static void sst_close(struct side *side)
 static const struct way ways[] = {
 	{ "stream", stream_open, stream_send, stream_receive, fifo_acknowledge, stream_close },
 	{ "newer", newer_open, newer_send, newer_receive, fifo_acknowledge, newer_close },
+	{ "socket", socket_open, socket_send, socket_receive, fifo_acknowledge, socket_close },
 	{ "mpi", NULL, message_send, message_receive, message_acknowledge, NULL },
 #ifdef WITH_SST
 	{ "sst", sst_open, sst_send, sst_receive, fifo_acknowledge, sst_close },

@@ -2,7 +2,7 @@
 mpi = dependency('mpi', language: 'c', required: false, include_type: 'system')
 mpi_examples = []
 if mpi.found()
-  foreach name : ['broadcast', 'shuffle', 'simulation']
+  foreach name : ['broadcast', 'neighbours', 'shuffle', 'simulation']
     mpi_examples += executable(name, name + '.c', dependencies: [obj_dep, mpi])
   endforeach
 endif

@@ -34,6 +34,7 @@ class HolderQueries : private directory::SubscriptionGate {
   static constexpr uint64_t kWithoutDirectoryNs = 20'000'000;
   // A silent node delays a call for that time, so one with less than this asks the directory.
   static constexpr uint64_t kGuessingCallNsMin = 50'000'000;
+  static constexpr uint64_t kHintedRangesNsMin = 200'000'000;
   // A larger get asks the directory, which serves many ids for less.
   static constexpr size_t kGuessingIdsMax = 16;
 

@@ -44,7 +44,7 @@ void RangeService::read(RequestId request, const op::ReadRanges& read, const Sha
       .features = features,
       .placing = {(read.flags & session::kRangesClip) != 0,
                   (read.flags & session::kRangesInMetadata) != 0},
-      .follows_hints = deadline_ns >= now_ns + HolderQueries::kGuessingCallNsMin,
+      .follows_hints = deadline_ns >= now_ns + HolderQueries::kHintedRangesNsMin,
       .may_wait =
           (read.flags & session::kRangesEndRound) != 0 && 4 * own_lanes <= read.session_lanes,
       .call = batch_of(request.session, read.batch)};

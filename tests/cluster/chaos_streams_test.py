@@ -4,10 +4,12 @@
 
 Each reader must see steps without a gap, and then the end or an error. A fault that kills no
 writer and no piece must let the living readers see the end. No call outlasts its timeout, and
-nothing is left. All runs have one name. objd, objdir and objctl must be on PATH.
+nothing is left. All runs have one name, which the processes reopen without a barrier, and a rank may
+be late. The last runs have a small node that gives pieces to the others. objd, objdir and objctl must be on PATH.
 """
 import argparse
 import contextlib
+import dataclasses
 import json
 import multiprocessing
 import random
@@ -26,21 +28,31 @@ SLACK_S = 4  # for a loaded machine, and for a pause of the caller's own daemon
 PAUSE_S = 1.5
 RANKS, READERS = [0, 1], [2, 3]  # the node of each process
 HARMLESS = ["restart node", "pause node", "kill leader"]
+RESTART = "restart reader"
 FAULTS = [*HARMLESS, "kill", "stop node", "kill node"]
 
 
-def piece(run, number, rank):
-    return f"{run}/{number}/{rank} ".encode() * (1 + number % 7 * 5000)
+@dataclasses.dataclass
+class Run:
+    number: int
+    depth: int
+    epochs: int
+    late_s: float  # of rank 1, in each epoch
+    restart_wait_s: float
+
+
+def piece(run, epoch, number, rank):
+    return f"{run.number}.{epoch}/{number}/{rank} ".encode() * (1 + number % 7 * 5000)
 
 
 class Process(multiprocessing.Process):
     """Its exit code is 0 after the end, 3 after an error of objd, and 1 after a broken promise."""
 
-    def __init__(self, site, node, number, depth, patience_s):
+    def __init__(self, site, node, plan, patience_s, steps=0):
         super().__init__(daemon=True)
         self.socket, self.node = site.socket(node), node
-        self.number, self.depth, self.patience_s = number, depth, patience_s
-        self.steps = multiprocessing.RawValue("i", 0)
+        self.plan, self.patience_s, self.is_successor = plan, patience_s, steps > 0
+        self.steps = multiprocessing.RawValue("i", steps)  # of all epochs
         self.start()
 
     def repeat(self, call, *arguments):
@@ -56,27 +68,35 @@ class Process(multiprocessing.Process):
             finally:
                 assert time.monotonic() - began < TIMEOUT_S + SLACK_S, call
 
-    def write(self, store):
-        with store.stream_writer("field", rank=self.node, ranks=len(RANKS), depth=self.depth,
-                                 readers=len(READERS), timeout=PATIENCE_S) as stream:
+    def write(self, store, epoch):
+        time.sleep(self.plan.late_s * self.node)
+        with store.stream_writer("field", rank=self.node, ranks=len(RANKS), depth=self.plan.depth,
+                                 readers=len(READERS), timeout=PATIENCE_S,
+                                 restart_wait=self.plan.restart_wait_s) as stream:
             for number in range(STEPS):
-                self.repeat(stream.put, piece(self.number, number, self.node))
+                self.repeat(stream.put, piece(self.plan, epoch, number, self.node))
                 time.sleep(0.005)
 
-    def read(self, store):
+    def read(self, store, epoch):
         with store.stream_reader("field", timeout=PATIENCE_S) as stream:
             while step := self.repeat(stream.next):
-                assert step.number == self.steps.value
+                # The kill may have come between the count of a step and its report.
+                if self.is_successor and step.number == self.steps.value - 1:
+                    self.steps.value -= 1
+                self.is_successor = False
+                assert epoch * STEPS + step.number == self.steps.value
                 for rank in RANKS:
-                    expected = piece(self.number, step.number, rank)
+                    expected = piece(self.plan, epoch, step.number, rank)
                     assert expected == (self.repeat(step.get, rank) if (rank + self.node) % 2 else
                                         self.repeat(step.read_range, rank, 0, len(expected)))
                 self.steps.value += 1
-        assert self.steps.value == STEPS
+        assert self.steps.value == (epoch + 1) * STEPS
 
     def run(self):
         try:
-            (self.write if self.node in RANKS else self.read)(objd.connect(self.socket))
+            store = objd.connect(self.socket)
+            for epoch in range(self.plan.epochs):
+                (self.write if self.node in RANKS else self.read)(store, epoch)
         except objd.Error as error:
             print(f"  on node {self.node}: {type(error).__name__}: {error}", flush=True)
             raise SystemExit(3) from None
@@ -112,13 +132,20 @@ def is_empty(site):
 
 
 def run_once(site, number, fault, node, chance):
-    depth, at_step = chance.choice([1, 3, 8]), chance.randrange(1, STEPS // 2)
-    print(f"run {number}: depth {depth}; {fault} ({node}) at step {at_step}", flush=True)
-    harmed = [] if fault in HARMLESS else RANKS + READERS if node in RANKS else [node]
-    processes = {each: Process(site, each, number, depth, 3 if each in harmed else PATIENCE_S)
+    is_harmless = fault in (*HARMLESS, RESTART)
+    plan = Run(number, chance.choice([3, 40] if site.is_pooled else [1, 3, 8]),
+               chance.choice([1, 2]) if is_harmless else 1, chance.choice([0, 0, 0.05, 2.5]),
+               PATIENCE_S if fault == RESTART else 0)
+    at_step = chance.randrange(1, STEPS // 2)
+    print(f"{plan}: {fault} ({node}) at step {at_step}", flush=True)
+    harmed = [] if is_harmless else RANKS + READERS if node in RANKS else [node]
+    processes = {each: Process(site, each, plan, 3 if each in harmed else PATIENCE_S)
                  for each in chance.sample(site.nodes, len(site.nodes))}
     wait_until(lambda: all(processes[each].steps.value >= at_step for each in READERS))
-    strike(site, fault, processes[node])
+    strike(site, "kill" if fault == RESTART else fault, processes[node])
+    if fault == RESTART:
+        processes[node].join()
+        processes[node] = Process(site, node, plan, PATIENCE_S, processes[node].steps.value)
     for each, process in processes.items():
         process.join(2 * PATIENCE_S)
         assert process.exitcode in ((0, 3, -9) if each in harmed else (0,)), (each, process)
@@ -134,13 +161,18 @@ def main():
     arguments = parser.parse_args()
     enter_namespaces(needs_etcd=arguments.etcd)
     chance = random.Random(chosen_seed())
-    plan = [(fault, side) for fault in FAULTS for side in (RANKS, READERS)] * arguments.rounds
+    plan = [(fault, side) for fault in FAULTS for side in (RANKS, READERS)] + [(RESTART, READERS)]
+    plan *= arguments.rounds
     chance.shuffle(plan)
+    pooled = [(chance.choice(HARMLESS), RANKS), (RESTART, READERS)] * arguments.rounds
     with Site(4, 3 if arguments.etcd else 1, arguments.etcd, arguments.storage) as site:
         site.loss_s = 6  # well above a pause
         site.open()
         wait_until(lambda: is_empty(site))
-        for number, (fault, side) in enumerate(plan):
+        for number, (fault, side) in enumerate(plan + pooled):
+            if number == len(plan):
+                site.start_pooled()
+                wait_until(lambda: is_empty(site))
             run_once(site, number, fault, chance.choice(side), chance)
 
 

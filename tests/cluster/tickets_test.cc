@@ -55,6 +55,30 @@ TEST(Tickets, with_any_byte_damaged_give_their_object_or_an_error) {
   EXPECT_EQ(got, sizeof(uint32_t));  // those of the node's number
 }
 
+TEST(Tickets, can_be_made_before_their_put_and_beside_another_one) {
+  TestCluster cluster(2);
+  obj_client* const reader = cluster[1].client.get();
+  const obj_id id = id_of("later");
+  const obj_ticket other = put_with_ticket(cluster[0].client, "other");
+  obj_ticket own{};
+  obj_ticket beside{};
+  EXPECT_THAT(obj_ticket_make(cluster[0].client.get(), &id, &own), Gives(OBJ_ENOTFOUND));
+  EXPECT_THAT(obj_ticket_ahead(reader, &id, &own, &beside), Gives(OBJ_EINVAL));
+  ASSERT_THAT(obj_ticket_ahead(cluster[0].client.get(), &id, nullptr, &own), Gives(OBJ_OK));
+  ASSERT_THAT(obj_ticket_ahead(reader, &id, &other, &beside), Gives(OBJ_OK));
+  obj_view view{};
+  obj_request* request = nullptr;
+  EXPECT_THAT(obj_get_by_ticket(reader, &own, 0, OBJ_GET_EXPECTED | OBJ_GET_IF_EXISTS, &view),
+              Gives(OBJ_EINVAL));
+  ASSERT_THAT(obj_get_by_ticket_async(reader, &own, kPatienceMs, OBJ_GET_EXPECTED, &view, &request),
+              Gives(OBJ_OK));
+  const obj_ticket made = put_with_ticket(cluster[0].client, "later");
+  EXPECT_THAT(own.bytes, testing::ElementsAreArray(made.bytes));
+  EXPECT_THAT(beside.bytes, testing::ElementsAreArray(made.bytes));
+  ASSERT_THAT(obj_wait_all(reader, &request, 1, kPatienceMs, nullptr), Gives(OBJ_OK));
+  EXPECT_EQ(data_of(view), "later");
+}
+
 TEST(Tickets, of_a_multi_get_have_a_status_each) {
   TestCluster cluster(2);
   obj_client* const reader = cluster[1].client.get();

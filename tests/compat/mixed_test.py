@@ -3,7 +3,10 @@
 
 All clients are today's. Run by ci/tiers/39-upgrade."""
 import itertools
+import os
 import signal
+import subprocess
+import sys
 import time
 
 import pytest
@@ -300,3 +303,34 @@ def test_get_newer_and_streams_need_todays_release_only_on_their_own_nodes(nodes
             value, version = following.result()
             stream.put(value)
             assert next(steps).get() == number
+
+
+OLD_SIDE = """import sys, objd
+store, side = objd.connect(sys.argv[1]), sys.argv[2]
+if side == "rank":
+    with store.stream_writer("mixed", rank=1, ranks=2, depth=3, readers=2, timeout=30) as stream:
+        for number in range(50):
+            stream.put(-number)
+else:
+    with store.stream_reader("mixed", timeout=30) as steps:
+        assert [(step.get(0), step.get(1)) for step in steps] == [(n, -n) for n in range(50)]
+"""
+
+
+@pytest.mark.parametrize("release", [OLD, NEW], ids=lambda release: f"on_{release}_nodes")
+def test_a_stream_has_ranks_and_readers_of_both_releases(nodes, release):
+    def write():
+        with first.store.stream_writer("mixed", ranks=2, depth=3, readers=2) as stream:
+            for number in range(50):
+                stream.put(number)
+
+    if is_old_release("0.2", "0.3"):
+        return  # they have no streams
+    first, second = (node for node in nodes if node.release == release)
+    old = dict(os.environ, PYTHONPATH=os.path.join(os.environ["OBJ_OLD_BUILD"], "python"))
+    sides = [subprocess.Popen([sys.executable, "-c", OLD_SIDE, node.store.socket, side], env=old)
+             for node, side in ((second, "rank"), (first, "reader"))]
+    writing = Background(write)
+    with second.store.stream_reader("mixed", timeout=DEADLINE) as steps:
+        assert [(step.get(0), step.get(1)) for step in steps] == [(n, -n) for n in range(50)]
+    assert [side.wait(DEADLINE) for side in sides] == [0, 0] and writing.result() is None

@@ -61,6 +61,7 @@ TEST_F(Header, a_view_holds_one_pin_wherever_it_moves) {
   EXPECT_EQ(std::vector(view.begin(), view.end()), numbers_);
   obj::View<int32_t> other = store_.get<int32_t>(store_.ticket(id_));
   EXPECT_EQ(other.data(), view.data());
+  EXPECT_EQ(store_.get<int32_t>(store_.ticket_ahead(id_)).data(), view.data());
   EXPECT_EQ(pins(), 2U);
   other = std::move(view);
   EXPECT_EQ(pins(), 1U);

@@ -252,6 +252,14 @@ contains
     call expect(matrix(2, 6) == -12, 'the newer values')
     call expect(version == obj_version_of(store, 'changing'), 'the newer version')
     call obj_release(view)
+    version = 0
+    call obj_get(store, 'changing', matrix, view, version=version, flags=OBJ_GET_EXPECTED, &
+                 ticket=obj_ticket_ahead(store, 'any name'))
+    call expect(version == obj_version_of(store, 'changing') .and. minval(matrix) == -12, &
+                'a get by ticket')
+    call obj_release(view)
+    call obj_get(store, 'changing', matrix, view, ticket=obj_ticket(), stat=stat)
+    call expect(stat == OBJ_EINVAL, 'no ticket')
   end subroutine
 
   subroutine streams_arrays()

@@ -4,6 +4,7 @@
 // Method: the node and all sides run in this process, so that one sanitizer sees them.
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <memory>
 #include <string>
 #include <thread>
@@ -189,6 +190,32 @@ TEST_F(Streams, only_a_seal_makes_a_step_and_a_close_is_no_end) {
   EXPECT_EQ(step_.number, 0U);
   EXPECT_EQ(get_piece(client_, reader, 0), "a");
   EXPECT_THAT(next(reader), Gives(OBJ_ELOST));
+}
+
+TEST_F(Streams, a_put_that_waits_for_room_frees_the_pieces_that_are_read) {
+  options_.depth = 1000;
+  const Side reader = join(obj_stream_open_reader, client_);
+  const std::jthread writing([this] {
+    const Side writer = join(obj_stream_open_writer, client_);
+    const std::string data(InProcessNode::kArenaBytes * 3 / 10, 'a');
+    for (int step = 0; step < 6; step += 2) {
+      ASSERT_THAT(put_piece(writer, data), Gives(OBJ_OK));
+      obj_buffer buffer{};
+      ASSERT_THAT(obj_stream_create(writer.get(), data.size(), 0, kLongMs, &buffer), Gives(OBJ_OK));
+      ASSERT_THAT(obj_stream_seal(writer.get(), &buffer), Gives(OBJ_OK));
+    }
+  });
+  for (int step = 0; step < 6; step++) {
+    ASSERT_THAT(next(reader), Gives(OBJ_OK));
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+}
+
+TEST_F(Streams, an_abort_of_the_only_reader_fails_the_end) {
+  const Side writer = join(obj_stream_open_writer, client_);
+  for (int step = 0; step < 2; step++) ASSERT_THAT(put_piece(writer, "a"), Gives(OBJ_OK));
+  obj_stream_abort(join(obj_stream_open_reader, client_).release());
+  EXPECT_THAT(obj_stream_end(writer.get(), kLongMs), Gives(OBJ_ELOST));
 }
 
 TEST_F(Streams, the_callback_cancels_a_wait) {

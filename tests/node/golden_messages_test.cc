@@ -7,6 +7,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <array>
+#include <cstring>
 #include <set>
 #include <span>
 #include <string>
@@ -17,7 +19,7 @@
 
 #include "base/fields.hh"
 #include "directory/commit_messages.hh"
-#include "directory/delete_messages.hh"
+#include "directory/delete_runs.hh"
 #include "directory/listed.hh"
 #include "directory/member_messages.hh"
 #include "directory/replication_messages.hh"
@@ -96,6 +98,11 @@ TEST(GoldenMessages, deletes) {
       "03600040000100000000000000a1a200000000000000000000000000000400000000000000090000"
       "00000000001500030000000000000001000500e90300000106000000011b001800a1a20000000000"
       "00000000000000000005000000000000000001");
+  to_leader.expect(
+      deletes::RequestRun{request, {kId}, {7}, {8}},
+      "84640040000100000000000000a1a200000000000000000000000000000400000000000000090000"
+      "00000000001500030000000000000001000500e90300000106000000010100a1a200000000000000"
+      "0000000000000001000700000000000000010008000000");
   EXPECT_EQ(to_leader.missing(), 0U);
 
   Goldens<deletes::ToNode> to_node;
@@ -106,7 +113,61 @@ TEST(GoldenMessages, deletes) {
                  "011500010000000000000005020000000000000003000000");
   to_node.expect(deletes::ReplaceResult{{kId, 5}, true},
                  "021b001800a1a20000000000000000000000000000050000000000000001");
+  to_node.expect(deletes::OrderRun{{kId}, {7}, {8}},
+                 "8322000100a1a2000000000000000000000000000001000700000000000000010008000000");
+  to_node.expect(deletes::DoneRun{{1}, 2}, "841200010001000000000000000200000000000000");
   EXPECT_EQ(to_node.missing(), 0U);
+}
+
+// The messages as they would travel singly.
+template <class Variant>
+std::string unpacked(std::vector<ByteWriter> parts) {
+  ByteWriter singly;
+  const auto write = [&](const auto& one) {
+    write_message(singly, Variant(one));
+    return true;
+  };
+  for (const ByteWriter& part : parts) {
+    for (const Variant& each : decode_batch<Variant>(part.bytes()).value_or(std::vector<Variant>()))
+      std::visit([&](const auto& message) { directory::deletes::unpack(message, write); }, each);
+  }
+  return to_hex(singly.bytes());
+}
+
+TEST(GoldenMessages, runs_of_deletes_stand_for_their_messages_in_their_order) {
+  namespace deletes = directory::deletes;
+  std::array<deletes::RunBatch<deletes::ToLeader>, 2> requests;
+  std::array<deletes::RunBatch<deletes::ToNode>, 2> orders;
+  requests[1].allow_runs(true);
+  orders[1].allow_runs(true);
+  for (size_t side = 0; side < 2; side++) {
+    for (uint32_t at = 1; at < 5000; at++) {
+      const auto is_odd = [at](uint32_t every) { return at > 2500 && at % every == 0; };
+      ObjectId id = kId;
+      std::memcpy(&id, &at, sizeof at);
+      const bool has_own = at > 4000;
+      deletes::Request request{at + is_odd(7), id, 10 + at + is_odd(11), is_odd(13) ? 8U : 9U};
+      if (has_own) request.own = {at, !is_odd(17), is_odd(19), {}, at + 1};
+      if (has_own && is_odd(23)) request.called = 0;
+      if (is_odd(29)) request.own.deleter = kLimitedUser;
+      request.is_repeat = is_odd(31);
+      requests[side].add(request);
+      if (is_odd(37)) requests[side].add(deletes::Reader{{id, at}, 2, 3});
+      directory::FreeOrder order{directory::Tombstone::of_put(id, at, at + 1)};
+      if (is_odd(7)) order.tombstone.from = 0;
+      order.tombstone.is_staged = is_odd(11);
+      order.writer = is_odd(13) ? 5 : directory::kNoNode;
+      orders[side].add(order);
+      if (is_odd(17)) orders[side].add(deletes::Answer{at, deletes::Answer::Outcome::kDone, 4});
+      if (is_odd(19)) orders[side].add(deletes::Answer{at, deletes::Answer::Outcome::kExpired, 4});
+    }
+  }
+  EXPECT_TRUE(unpacked<deletes::ToLeader>(requests[1].take()) ==
+              unpacked<deletes::ToLeader>(requests[0].take()));
+  EXPECT_TRUE(unpacked<deletes::ToNode>(orders[1].take()) ==
+              unpacked<deletes::ToNode>(orders[0].take()));
+  EXPECT_FALSE(decode_batch<deletes::ToNode>(
+      encode_message(deletes::ToNode(deletes::OrderRun{{kId}, {}, {}})).bytes()));
 }
 
 TEST(GoldenMessages, members_to_the_leader) {
@@ -384,6 +445,7 @@ TEST(GoldenMessages, scopes) {
   all.expect(directory::ScopeEndAck{1, 2}, "06100001000000000000000200000000000000");
   all.expect(directory::ScopeStoreError{"why"}, "0705000300776879");
   all.expect(directory::ScopeHello{}, "080000");
+  all.expect(directory::ScopeLife{1, true}, "090900010000000000000001");
   EXPECT_EQ(all.missing(), 0U);
 }
 

@@ -47,6 +47,26 @@ def test_a_writable_array_lies_on_huge_pages_as_its_object_does():
             assert shared.all() and private.sum() == len(private) - 1
 
 
+@pytest.mark.parametrize("size", [256 << 10, MIB, 3 * MIB + 1])
+def test_a_private_mapping_covers_whole_huge_pages_and_leaves_none_of_them(store, size):
+    def private_ranges():
+        with open("/proc/self/maps") as maps:
+            return {tuple(int(end, 16) for end in line.split()[0].split("-"))
+                    for line in maps if " rw-p " in line and "memfd:" in line}
+
+    store.put("before", bytes(5000))
+    before = private_ranges()
+    with store.create("a", size) as data:
+        outliving = np.frombuffer(data, "u1")
+    del outliving, data
+    store.put("b", np.ones(size, "u1"))
+    array = store.get("b", writable=True)
+    (start, end), = private_ranges() - before
+    assert start % (2 * MIB) == end % (2 * MIB) == 0 and end - start < size + 4 * MIB
+    del array
+    assert private_ranges() == before
+
+
 def test_frames_and_foreign_objects_can_be_writable(store):
     store.put("frame", pd.DataFrame({"x": [1.0, None] * 20000}))
     frame = store.get("frame", writable=True)

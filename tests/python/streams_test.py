@@ -435,9 +435,9 @@ def test_a_reader_that_was_dropped_or_has_seen_the_end_has_no_successor(nodes):
     stream.close()
 
 
-def test_pieces_come_ahead_only_as_far_as_they_fit(nodes):
+def test_pieces_come_ahead_only_as_far_as_they_fit(cluster, nodes):
     def pulled():
-        return nodes[2].status()["cluster"]["pulled_bytes"]
+        return cluster[2].cluster()["pulled_bytes"]
 
     nodes[2].put("plain", large(1, 5 * MIB), keep=False)
     before, steps = pulled(), reader(nodes[2])
@@ -454,6 +454,7 @@ def test_pieces_come_ahead_only_as_far_as_they_fit(nodes):
 @pytest.mark.parametrize("dies", ["writer", "reader"])
 def test_a_side_hears_of_the_loss_of_the_only_other_node(dies):
     with Cluster(net_devices="lo", same_host="off", node_loss_timeout_s=1) as two:
+        two.add_directory()
         daemons = {"writer": two.add(), "reader": two.add()}
         stream = writer(objd.connect(daemons["writer"].socket), depth=1)
         steps = reader(objd.connect(daemons["reader"].socket))

@@ -128,3 +128,15 @@ def test_objctl_prints_and_takes_tickets(nodes):
     assert run_objctl(consumer, "ticket", "name:absent").returncode == 1
     damaged = run_objctl(consumer, "get", ticket[:-1], "-")
     assert damaged.returncode == 2 and "ticket" in damaged.stderr
+
+
+def test_a_ticket_is_made_before_its_put(nodes):
+    producer, consumer = nodes
+    with pytest.raises(KeyError):
+        producer.ticket("ahead")
+    ticket = consumer.ticket_ahead("ahead", producer.ticket("joined"))
+    assert ticket == producer.ticket_ahead("ahead") != consumer.ticket_ahead("ahead")
+    waiting = support.Background(lambda: consumer.get(ticket, DEADLINE))
+    waiting.wait_until_blocked()
+    producer.put("ahead", "here")
+    assert waiting.result() == "here"

@@ -103,6 +103,7 @@ struct Call {
   std::optional<uint64_t> after{};
   bool is_follower = false;  // it has no timeout, and its client then waits for the next version
   uint32_t ticket = 0;
+  bool is_expected = false;      // OBJ_GET_EXPECTED
   bool is_by_directory = false;  // of a lookup: its node has not answered it alone
   bool is_in_multi_get = false;
   bool must_find = false;          // the cluster has recovered, and the get has plenty of time
@@ -218,6 +219,7 @@ inline std::string options_text(const Call& call) {
   if (call.attributes.is_durable) text += ", durable";
   if (call.job) text += ", job " + std::to_string(*call.job);
   if (call.ticket != 0) text += ", ticket of node " + std::to_string(call.ticket);
+  if (call.is_expected) text += ", expected";
   return text;
 }
 

@@ -42,6 +42,7 @@ gtest_programs += {
     'whole_losses',
     'whole_stop',
     'whole_storage',
+    'whole_hops',
     'whole_tickets',
     'whole_window',
     'whole_workload',

@@ -71,9 +71,11 @@ class RandomClients {
       const uint32_t node = any_node();
       const uint32_t roll = dice_.below(100);
       if (roll < 50) {
+        if (roll < 8) await_put(node, name);
         write(node, name);
       } else if (roll < 70 && habit_of(name).deletes) {
         erase(node, name);
+        if (roll < 56) erase_more(node, name);
       } else {
         read(node, name);
       }
@@ -204,6 +206,22 @@ class RandomClients {
   }
   void erase(uint32_t node, uint32_t name) {
     if (may_write(node, name)) site_.calls.erase(node, name);
+  }
+
+  // They travel as a run with the last delete.
+  void erase_more(uint32_t node, uint32_t last) {
+    for (uint32_t left = 3; left > 0; left--) {
+      const uint32_t name = any_name();
+      if (name != last && habit_of(name).deletes) erase(node, name);
+    }
+  }
+  // Its ask may be parked at the writer before the put.
+  void await_put(uint32_t writer, uint32_t name) {
+    const uint32_t node = any_node();
+    if (!site_.takes_calls(node)) return;
+    site_.calls.get({.node = node, .name = name, .ticket = writer, .is_expected = dice_.chance(50)},
+                    kTimeoutMs, false);
+    for (uint32_t steps = dice_.below(8); steps > 0; steps--) site_.step();
   }
 
   void write(uint32_t node, uint32_t name) {

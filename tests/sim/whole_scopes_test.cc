@@ -138,6 +138,14 @@ class World {
     return listed.value_or(std::vector<ScopeUses::Use>{});
   }
 
+  session::ScopeLife life(uint32_t number, const std::string& name) {
+    std::optional<session::ScopeLife> told;
+    node(number).lifetimes.ask_life(scope_id_of(name), cluster.now_ns(),
+                                    cluster.now_ns() + 200'000'000, [&](auto it) { told = it; });
+    EXPECT_TRUE(cluster.run_until([&] { return told.has_value(); }));
+    return told.value_or(session::ScopeLife::kUnsupported);
+  }
+
   FakeTierDisk* shared_disk = nullptr;
   std::map<uint32_t, FakeTierDisk> disks;
   std::map<uint32_t, FakeJournalDisk> journals;
@@ -167,6 +175,34 @@ TEST(WholeScopes, a_member_on_any_node_keeps_the_objects_and_the_last_one_frees_
   EXPECT_FALSE(world.holds(1, 1));
   EXPECT_TRUE(world.disks[1].records.empty() && world.is_empty(3) && world.holds(1, 2));
   EXPECT_EQ(world.node(1).lifetimes.counters().freed.bytes, kBytes);
+}
+
+TEST(WholeScopes, one_node_of_two_learns_that_a_member_is_lost_although_the_scope_stays) {
+  using enum session::ScopeLife;
+  World world(2);
+  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
+  world.cluster.run_ms(5'000);
+  EXPECT_EQ(world.life(1, "job"), kHasMember);
+  EXPECT_EQ(world.life(1, "other"), kHasNone);
+  world.cluster.freeze_directory(true);
+  EXPECT_EQ(world.life(1, "job"), kHasMember) << "it shares the last answer";
+  EXPECT_EQ(world.life(1, "other"), kUnanswered);
+  world.cluster.freeze_directory(false);
+  world.cluster.kill_node(2);
+  world.cluster.run_ms(kLossMs / 2);
+  EXPECT_EQ(world.life(1, "job"), kHasMember);
+  world.cluster.run_ms(kLossMs);
+  EXPECT_EQ(world.life(1, "job"), kHasNone);
+  EXPECT_NE(world.record(1, "job"), nullptr);
+}
+
+TEST(WholeScopes, a_new_leader_calls_no_member_dead_that_has_not_reported) {
+  World world;
+  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
+  world.node(2).freeze(true);
+  world.restart_directory();
+  world.cluster.run_ms(kLossMs / 2);
+  EXPECT_EQ(world.life(1, "job"), session::ScopeLife::kHasMember);
 }
 
 TEST(WholeScopes, a_slow_node_keeps_its_members_and_a_lost_one_does_not) {

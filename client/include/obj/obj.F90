@@ -24,7 +24,7 @@ module obj
     OBJ_EDAMAGED = -16, OBJ_ELOST = -17, OBJ_ERANGE = -18, OBJ_EEND = -19
   integer, parameter, public :: OBJ_PUT_KEEP = 1, OBJ_PUT_CACHE = 2, OBJ_PUT_EXCLUSIVE = 4, &
     OBJ_PUT_DURABLE = 8, OBJ_PUT_REPLACE = 16, OBJ_PUT_VISIBLE = 32, OBJ_PUT_IF_VERSION = 64
-  integer, parameter, public :: OBJ_GET_IF_EXISTS = 1, OBJ_GET_EXPECTED = 2
+  integer, parameter, public :: OBJ_GET_IF_EXISTS = 1, OBJ_GET_EXPECTED = 4
   integer, parameter, public :: OBJ_FOREVER = -1
 
   integer, parameter :: default_timeout_ms = 60000

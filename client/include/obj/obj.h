@@ -624,7 +624,7 @@ int obj_lookup_with(struct obj_client *client, const struct obj_id *ids, size_t 
  * For a get by ticket: the ticket's node is about to put the object. objd then asks the directory
  * only after 20 ms, which saves its messages. An object that lies elsewhere comes that much later.
  */
-#define OBJ_GET_EXPECTED 2u
+#define OBJ_GET_EXPECTED 4u
 
 /* obj_get(), obj_get_many() and obj_get_async() with flags: one of those above, or 0. */
 int obj_get_with(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,

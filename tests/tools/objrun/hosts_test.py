@@ -45,6 +45,11 @@ class OpenMpi(jobs.SeveralHosts, jobs.JobTest):
         self.assertIn("64 of 64 blocks", output)
         self.expect_clean_now()
 
+    def test_neighbours_exchange_their_edges_by_waiting_tickets(self):
+        output = self.run_job(f"{self.launch} objrun {SMALL} {EXAMPLES}/neighbours 50")
+        self.assertIn("400 of 400 edges", output)
+        self.expect_clean_now()
+
     def start_simulation(self, steps):
         return self.start(f"{self.launch} objrun {SMALL} --job heat {EXAMPLES}/simulation {steps}")
 
