@@ -205,7 +205,7 @@ TEST_F(Hops, carried_bytes_wait_for_a_late_holder) {
 TEST_F(Hops, carried_bytes_stay_for_20_ms) {
   start();
   PullDriver& driver = node(1).objects.driver;
-  driver.offer({.id = whole_id(1)}, "bytes", ReadVia::kUcx);
+  driver.offer(RemoteCopy{}, "bytes", ReadVia::kUcx);
   cluster.run_ms(19);
   EXPECT_FALSE(driver.offers().empty());
   cluster.run_ms(2);
