@@ -25,8 +25,8 @@ from instructions import MISSED, SETTINGS, SIZE, directory_server, require
 DEPTH = 8
 TIMEOUT_S = 60
 ROUNDS = 5
-SEGMENTS_MAX = 14
-SLOW_PAUSE_S = 0.01  # so long that the reader reports each step
+SEGMENTS_MAX = 10
+SLOW_PAUSE_S = 0.01
 WAITING_MESSAGES_MAX = 4
 WAITING_S = 12
 SETTLE_S = 0.5

@@ -262,7 +262,8 @@ with OBJ_GET_IF_EXISTS. It works while the directory is down or frozen if this n
 *warm_connections* is 0, a node learns a sample of the addresses within seconds: those of 64 nodes, or of
 *warm_connections* nodes if that is more. It asks the directory for any other when it needs it.
 
-If the node lacks the object or cannot be reached, objd asks the directory at once. A stale or forged ticket therefore
+If the node lacks the object or cannot be reached, objd asks the directory at once, and the get also goes on waiting at
+that node. A stale or forged ticket therefore
 gives what a get of its id gives: after a delete nothing, and after a new put of the id the new object.
 
 ; obj.h from OBJ_TICKET_BYTES

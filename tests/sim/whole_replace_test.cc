@@ -857,6 +857,23 @@ TEST_F(TwoRepairs, do_not_both_copy_to_a_node_that_is_still_pulling) {
   EXPECT_TRUE(cluster.run_until([&] { return node(2).holds(whole_id(1)); }));
 }
 
+TEST_F(Replace, the_repair_of_a_hidden_put_keeps_its_copy_although_nodes_are_too_few) {
+  start_and_settle({1, 2, 3, 4});
+  cut_off(1, true);
+  cluster.run_ms(2000);
+  ASSERT_EQ(put(1, 1, {}), Outcome::kOk);
+  Attributes replicated;
+  replicated.retention = Retention::kKeep;
+  replicated.replicas = 3;
+  ASSERT_EQ(put(2, 2, replicated), Outcome::kOk) << why;
+  cut_off(1, false);
+  ASSERT_TRUE(cluster.settle());
+  for (const uint32_t lost : {3U, 4U}) cluster.kill_node(lost);
+  cluster.start_node(5, {});
+  EXPECT_TRUE(cluster.run_until([&] { return node(5).holds(whole_id(1)); }, 30'000));
+  EXPECT_EQ(read(5), 2U);
+}
+
 TEST_F(Replace, a_repair_that_ends_leaves_the_replicas_that_were_made_in_the_usual_way) {
   options[3].disk = nullptr;
   start_and_settle({1, 2, 3, 4});

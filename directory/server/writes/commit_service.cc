@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/server/writes/commit_service.hh"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 #include <variant>
@@ -186,7 +187,10 @@ void CommitService::decide(const PutName& put, uint64_t until_ns) {
   using enum wire::ClaimMessage::Kind;
   const Staging& staging = staging_.at(put);
   if (state_.decisions().is_failing()) return refuse(put, Why::kNotStored);
-  if (staging.confirmed.size() < staging.source.shape.attributes->replicas) {
+  // A repair that falls short keeps what it has gained.
+  const auto is_confirmed = [&](NodeId node) { return staging.confirmed.contains(node); };
+  const bool has_gained = staging.is_repair && std::ranges::any_of(staging.ordered, is_confirmed);
+  if (!has_gained && staging.confirmed.size() < staging.source.shape.attributes->replicas) {
     return refuse(put, Why::kAgain);
   }
   const auto judged = staging.is_repair ? kGranted : parts_.claims.check_commit(put);
