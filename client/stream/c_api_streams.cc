@@ -128,6 +128,17 @@ int open_side(const char* call, obj_client* client, const char* name,
   return out_of_memory();
 }
 
+void close_side(obj_stream* stream, bool has_failed) {
+  const std::unique_ptr<obj_stream> owned(stream);
+  if (stream == nullptr) return;
+  const auto leave = [has_failed](auto& side, const Deadline&) -> int {
+    side.leave(has_failed);
+    return OBJ_OK;
+  };
+  std::holds_alternative<Writer>(stream->side) ? as<Writer>(*stream, 0, leave)
+                                               : as<Reader>(*stream, 0, leave);
+}
+
 }  // namespace
 }  // namespace obj::client::stream
 
@@ -230,21 +241,6 @@ int obj_step_id(const obj_step* step, uint32_t rank, obj_id* id) try {
   return out_of_memory();
 }
 
-void obj_stream_close(obj_stream* stream) {
-  const std::unique_ptr<obj_stream> owned(stream);
-  if (stream == nullptr) return;
-  const auto leave = [](auto& side, const Deadline&) -> int {
-    side.leave();
-    return OBJ_OK;
-  };
-  std::holds_alternative<Writer>(stream->side) ? as<Writer>(*stream, 0, leave)
-                                               : as<Reader>(*stream, 0, leave);
-}
+void obj_stream_close(obj_stream* stream) { close_side(stream, false); }
 
-void obj_stream_abort(obj_stream* stream) {
-  if (stream != nullptr && std::holds_alternative<Reader>(stream->side)) {
-    const std::unique_ptr<obj_stream> owned(stream);
-  } else {
-    obj_stream_close(stream);
-  }
-}
+void obj_stream_abort(obj_stream* stream) { close_side(stream, true); }

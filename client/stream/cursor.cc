@@ -11,6 +11,9 @@ int Cursor::read_seat(const std::string& name, int32_t timeout_ms) {
   uint64_t version = 0;
   const int status = access_.read_newer(name, timeout_ms, seat, version);
   if (status != OBJ_OK && status != OBJ_ELOST) return status;
+  // The copy must outlive the reader's node, or a new reader would begin at step 0.
+  const obj_id id = id_named(name);
+  if (status == OBJ_OK) (void)obj_pin(access_.client(), &id, "stream");
   is_dropped_ = seat.token == 0;
   if (is_dropped_) return OBJ_OK;
   seat_ = seat;
@@ -41,6 +44,7 @@ void Cursor::take_in() {
 }
 
 void Cursor::look_up() {
+  if (!has_joined()) (void)read_seat(run_.reader(index_), Deadline::kSliceMs / 10);
   if (is_dropped_ || !has_joined()) return;
   if (seat_.is_old()) return void(read_cursor(1));
   std::array<obj_id, Window::kAheadMax> ids{};
@@ -92,7 +96,9 @@ bool Cursor::awaits_successor() const {
 }
 
 int Cursor::settle(const Deadline& deadline) {
-  if (is_dropped_ || !has_joined() || !is_gone(deadline) || awaits_successor()) return OBJ_ETIMEOUT;
+  constexpr int32_t kLookMs = 20;
+  if (is_dropped_ || !has_joined() || !is_gone(deadline)) return OBJ_ETIMEOUT;
+  if (awaits_successor()) return read_seat(run_.after(seat_.token), deadline.left_ms(kLookMs));
   if (!seat_.is_old()) {
     const std::string name = run_.after(seat_.token);
     const int status = access_.put(Access::options(name, run_.scope(), OBJ_PUT_EXCLUSIVE), Seat{},
@@ -107,6 +113,7 @@ int Cursor::settle(const Deadline& deadline) {
 // What cannot be found out fails no end.
 int Cursor::check_end(uint64_t steps, const Deadline& deadline) {
   take_in();
+  life_ = {};
   if (seat_.token != 0 && (seat_.is_old() || passed_ + 1 >= steps)) return OBJ_OK;
   if (seat_.token == 0) return steps > 1 ? OBJ_ELOST : OBJ_OK;
   if (!is_dropped_ && !is_gone(deadline)) return OBJ_OK;

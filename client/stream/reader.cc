@@ -100,9 +100,9 @@ int Reader::refuse(uint32_t readers) {
 }
 
 // A reader that has met no writer does not count as one of the run.
-void Reader::leave() {
+void Reader::leave(bool has_failed) {
   if (plan_.ranks > 0 || access_.find(run_.plan(), Deadline::kQueryMs) != OBJ_ENOTFOUND)
-    return note_closed(false);
+    return has_failed ? void() : note_closed(false);
   const obj_id id = id_named(run_.reader(index_));
   (void)obj_delete(access_.client(), &id);
 }
@@ -153,8 +153,13 @@ int Reader::next(const Deadline& deadline, obj_step& step) {
     if (status == OBJ_EEND) note_closed(true);
     return pieces_.check_end();
   }
-  // All ranks have joined. If their records cannot be read now, the next step tries again.
-  if (ranks_.nodes.empty()) (void)run_.read_ranks(plan_, Deadline::kQueryMs, ranks_);
+  // All ranks have joined. If their records cannot be read now, a later step tries again.
+  if (ranks_.nodes.empty() && monotonic_ns() >= read_ranks_at_ns_) {
+    constexpr uint64_t kAgainNs = 5'000'000'000;
+    (void)run_.read_ranks(plan_, std::max(deadline.left_ms(Deadline::kQueryMs), Deadline::kSliceMs),
+                          ranks_);
+    read_ranks_at_ns_ = monotonic_ns() + kAgainNs;
+  }
   if (is_successor_ && ranks_.has_old) {
     return fail(OBJ_ELOST,
                 "a rank of release 0.4 takes no restarted reader: start both sides again");

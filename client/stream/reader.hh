@@ -21,7 +21,7 @@ class Reader {
   // These three are as Writer's. The last attempt takes the place of a reader that is gone.
   [[nodiscard]] int open(const Deadline& deadline, bool is_last);
   [[nodiscard]] bool is_refused() const { return is_refused_; }
-  void leave();
+  void leave(bool has_failed);
 
   [[nodiscard]] int next(const Deadline& deadline, obj_step& step);
   [[nodiscard]] int prefetch(uint32_t rank);
@@ -52,6 +52,7 @@ class Reader {
   bool is_successor_ = false;
   bool has_step_ = false;
   bool is_closed_ = false;  // the record of that is put
+  uint64_t read_ranks_at_ns_ = 0;
   uint64_t judge_at_ns_ = 0;
   uint64_t lost_at_ns_ = kForeverNs;
   Life writers_;

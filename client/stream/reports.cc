@@ -8,21 +8,29 @@
 namespace obj::client::stream {
 
 void Reports::collect(int32_t timeout_ms) {
-  if (!puts_.is_running()) return;
-  if (!puts_.collect(timeout_ms)) {
-    trouble_ = "it waits for room on this node, or for the leader";
-    return;
-  }
+  if (!puts_.collect(timeout_ms)) return;
   // An earlier try may have taken effect.
-  const auto is_put = [](int status) { return status == OBJ_OK || status == OBJ_EEXISTS; };
-  const bool are_put = std::ranges::all_of(statuses_, is_put);
-  if (are_put) sent_ = sending_;
-  trouble_ = are_put ? "" : last_error();
+  const auto failed = std::ranges::find_if(
+      statuses_, [](int status) { return status != OBJ_OK && status != OBJ_EEXISTS; });
+  if (failed == statuses_.end()) {
+    sent_ = sending_;
+    return trouble_.clear();
+  }
+  sent_ = std::min(sent_ + static_cast<uint64_t>(failed - statuses_.begin()), sending_ - 1);
+  trouble_ = *failed == OBJ_ECANCELLED ? "it waits for room on this node, or for the leader"
+                                       : last_error();
 }
 
-// The program may not call again before the writer has this report, so it waits for the last batch.
+// The program may not call again before the writer has this report, so it must not wait behind the
+// last batch. If that one is stuck, a new one takes its place, and older reports make room for it.
 void Reports::send(uint64_t passed, bool with_cursor, const Deadline& deadline) {
-  collect(sending_ < passed ? std::max(deadline.left_ms(Deadline::kSliceMs), 10) : 0);
+  constexpr int32_t kStuckMs = 10;
+  collect(trouble_.empty() ? kStuckMs : 1);
+  if (puts_.is_running() && (sending_ < passed || !with_cursor)) {
+    (void)obj_cancel(access_.client(), *puts_.request());
+    collect(std::max(deadline.left_ms(Deadline::kSliceMs), kStuckMs));
+    delete_up_to(find_needless(sent_, 1));
+  }
   if (puts_.is_running() || sent_ == passed) return;
   scope_ = run_.scope();
   names_.clear();
@@ -43,19 +51,29 @@ void Reports::send(uint64_t passed, bool with_cursor, const Deadline& deadline) 
   }
 }
 
-// Each rank has needed report `step` + 1 - depth for its piece. In a deep stream that comes late,
-// but a rank also shows that it has a report by deleting the piece before it.
+// Each rank has needed report `step` + 1 - depth for its piece. In a deep stream that comes late.
 void Reports::on_whole(uint64_t step) {
   constexpr uint64_t kKeptSteps = 256;
   uint64_t needless = step + 1 - std::min<uint64_t>(step + 1, plan_.depth);
   if (step > std::max(needless, deleted_) + 2 * kKeptSteps && step >= look_at_step_) {
     look_at_step_ = step + kKeptSteps;
-    for (uint64_t back = kKeptSteps; back < step - deleted_ && needless <= deleted_; back *= 2) {
-      if (is_deleted(step - back)) needless = step - back;
-    }
+    needless = std::max(needless, find_needless(step, kKeptSteps));
   }
-  needless = std::min(needless, std::max<uint64_t>(sent_, 1) - 1);  // a successor needs the last
-  if (needless < deleted_ + Window::kAheadMax || !deletions_.is_idle(0)) return;
+  if (needless >= deleted_ + Window::kAheadMax) delete_up_to(needless);
+}
+
+// A rank shows that it has a report by deleting the piece before it.
+uint64_t Reports::find_needless(uint64_t step, uint64_t first_back) const {
+  for (uint64_t back = first_back; deleted_ + back < step; back *= 2) {
+    if (is_deleted(step - back)) return step - back;
+  }
+  return 0;
+}
+
+// A successor needs the last one.
+void Reports::delete_up_to(uint64_t needless) {
+  needless = std::min(needless, std::max<uint64_t>(sent_, 1) - 1);
+  if (needless <= deleted_ || !deletions_.is_idle(0)) return;
   while (deleted_ < needless) deletions_.add(id_named(run_.report(token_, ++deleted_)));
   (void)deletions_.start();
 }

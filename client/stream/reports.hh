@@ -31,6 +31,8 @@ class Reports {
 
  private:
   void collect(int32_t timeout_ms);
+  [[nodiscard]] uint64_t find_needless(uint64_t step, uint64_t first_back) const;
+  void delete_up_to(uint64_t needless);
   [[nodiscard]] bool is_deleted(uint64_t step) const;
 
   const Access& access_;

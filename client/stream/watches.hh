@@ -18,13 +18,14 @@ class Window {
   static constexpr uint64_t kAheadMax = 16;
 
   // Covers `count` numbers from `first` on, and is renewed by halves, which share a message. With a
-  // `node`, the asks wait there. False: it had lapsed, so objects may exist that are not here.
+  // `node`, the asks wait there. False: it has begun anew, as it does every few seconds. Objects
+  // may then exist that are not here, since other prefetches can hold these up.
   template <class NameOf>
   bool cover(const Access& access, uint32_t node, uint64_t first, uint64_t count, NameOf name_of) {
     const uint64_t now_ns = monotonic_ns();
-    const bool was_open = now_ns < wanted_until_ns_;
-    if (now_ns + kWantedNs / 2 >= wanted_until_ns_) {
-      wanted_until_ns_ = now_ns + kWantedNs;
+    const bool was_open = now_ns < renew_at_ns_;
+    if (!was_open) {
+      renew_at_ns_ = now_ns + kWantedNs / 2;
       end_ = first;
     }
     end_ = std::max(end_, first);
@@ -39,7 +40,7 @@ class Window {
   static constexpr uint64_t kWantedNs = 10'000'000'000;
 
   uint64_t end_ = 0;
-  uint64_t wanted_until_ns_ = 0;
+  uint64_t renew_at_ns_ = 0;
 };
 
 // One record that may come. Usually a look sends no message.

@@ -180,7 +180,7 @@ int Writer::check_readers(const Deadline& deadline) {
 }
 
 // If these puts fail, the rank counts as one that has died.
-void Writer::leave() {
+void Writer::leave(bool /*has_failed*/) {
   if (!has_ended_ && put_mark(false, 0) == OBJ_ETIMEOUT) return;
   (void)access_.put(Access::options(run_.left(rank_), scope_, 0), has_ended_, 0);
 }
@@ -273,12 +273,17 @@ int Writer::delete_passed(const Deadline& deadline) {
   return start_deletes();
 }
 
+// A put may also be slow for its copy, and a reader is dropped only for a lack of room.
 void Writer::make_room() {
   take_in();
-  if (monotonic_ns() >= look_at_ns_ && slowest().passed() < step_) {
-    Cursor& cursor = slowest();
+  Cursor& cursor = slowest();
+  if (monotonic_ns() >= look_at_ns_ && cursor.passed() < step_) {
     cursor.look_up();
-    if (cursor.passed() <= deleted_) (void)cursor.settle(Deadline(Deadline::kSliceMs, options_));
+    const obj_id id = id_named(reserved_);
+    obj_info info{};
+    const bool has_waited = look_at_ns_ != 0 && cursor.passed() <= deleted_;
+    if (has_waited && obj_stat(access_.client(), &id, &info) == OBJ_ENOTFOUND)
+      (void)cursor.settle(Deadline(Deadline::kSliceMs, options_));
     look_at_ns_ = monotonic_ns() + uint64_t{Deadline::kSliceMs} * 1'000'000;
   }
   if (deletions_.is_idle(0)) (void)start_deletes();
@@ -303,6 +308,7 @@ int Writer::advance() {
   if (access_.size_here(id_named(reserved_)).value_or(kLargeBytes) >= kLargeBytes)
     large_end_ = step_ + 1;
   reserved_.clear();
+  look_at_ns_ = 0;
   is_put_unknown_ = false;
   step_++;
   return OBJ_OK;

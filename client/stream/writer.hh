@@ -26,7 +26,7 @@ class Writer {
   [[nodiscard]] int open(const Deadline& deadline, bool is_last);
   // Whether the attempt has failed because a run lives, which may be about to end.
   [[nodiscard]] bool is_refused() const { return is_refused_; }
-  void leave();
+  void leave(bool has_failed);
 
   [[nodiscard]] int reserve(const Deadline& deadline, obj_put_options& options);
   // While the reserved piece waits for room: frees what the readers have passed.
@@ -58,11 +58,11 @@ class Writer {
   Run run_;
   std::deque<Cursor> cursors_;
   std::string scope_;
-  std::string reserved_;    // the name of the next piece, from reserve() to advance()
-  uint64_t step_ = 0;       // the next one
-  uint64_t deleted_ = 0;    // the steps whose pieces are deleted, or being deleted
-  uint64_t large_end_ = 0;  // the step after the last large piece
-  uint64_t look_at_ns_ = 0;
+  std::string reserved_;     // the name of the next piece, from reserve() to advance()
+  uint64_t step_ = 0;        // the next one
+  uint64_t deleted_ = 0;     // the steps whose pieces are deleted, or being deleted
+  uint64_t large_end_ = 0;   // the step after the last large piece
+  uint64_t look_at_ns_ = 0;  // 0: the reserved piece has not waited
   bool is_refused_ = false;
   bool is_put_unknown_ = false;  // an earlier put of this step may have taken effect
   bool has_ended_ = false;

@@ -545,7 +545,9 @@ void CallAdmission::start_background(uint64_t limit_bytes, bool is_strict, uint6
     if (now_ns < call.rests_until_ns) return look_again_at(call.rests_until_ns);
     const bool is_aged = now_ns - call.queued_at_ns >= kAgeingNs;
     if (call.missing() > 0) {
-      const bool is_due_soon = !is_aged && room_.is_being_located(call.members.front().id);
+      const CallMember& member = call.members.front();
+      const bool awaits_put = member.hints.is_expected && member.hints.holder != 0;
+      const bool is_due_soon = !is_aged && !awaits_put && room_.is_being_located(member.id);
       if (is_due_soon) return look_again_at(now_ns + kLookupPollNs);
       move_background(call, Queue::kNone);
       looked_++;

@@ -33,18 +33,26 @@ class ScopeLives {
     Question& question = questions_[id];
     if (now_ns < question.lives_until_ns && table_.find(id) != nullptr)
       return done(Life::kHasMember);
-    if (question.readers.empty()) table_.ask_life(id);
+    if (question.readers.empty()) send(id, question, now_ns);
     question.readers.emplace_back(deadline_ns, std::move(done));
-    timer_.fire_by(deadline_ns);
+    timer_.fire_by(std::min(deadline_ns, question.again_at_ns));
   }
 
  private:
   static constexpr uint64_t kSharedNs = 950'000'000;
+  // A question is lost with its leader.
+  static constexpr uint64_t kAgainNs = 200'000'000;
 
   struct Question {
     uint64_t lives_until_ns = 0;
+    uint64_t again_at_ns = 0;
     std::vector<std::pair<uint64_t, Reader>> readers;  // with their deadlines
   };
+
+  void send(ScopeId id, Question& question, uint64_t now_ns) {
+    table_.ask_life(id);
+    question.again_at_ns = now_ns + kAgainNs;
+  }
 
   void take(const directory::ScopeLife& answer) {
     const auto found = questions_.find(answer.id);
@@ -63,6 +71,10 @@ class ScopeLives {
         reader.first <= now_ns ? reader.second(Life::kUnanswered) : timer_.fire_by(reader.first);
         return reader.first <= now_ns;
       });
+      if (!question.readers.empty()) {
+        if (now_ns >= question.again_at_ns) send(each->first, question, now_ns);
+        timer_.fire_by(question.again_at_ns);
+      }
       const bool is_shared = now_ns < question.lives_until_ns;
       if (is_shared) timer_.fire_by(question.lives_until_ns);
       each = is_shared || !question.readers.empty() ? std::next(each) : questions_.erase(each);

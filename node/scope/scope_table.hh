@@ -143,7 +143,7 @@ class ScopeTable {
   // ScopeAnswer::refused_for.
   UserId refused_for(uint64_t number) const { return asked_.at(number).refused_for; }
   void drop(uint64_t number) { asked_.erase(number); }
-  // The question is not repeated. Its answer goes to the one listener.
+  // The table does not repeat it. Its answer goes to the one listener.
   void ask_life(ScopeId id) {
     mail_.add(directory::ScopeLife{id});
     wake();

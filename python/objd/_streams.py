@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The two sides of a stream. libobj runs the protocol, and this module puts and gets the pieces."""
+import atexit
 import contextlib
 import operator
+import sys
 import weakref
 from collections.abc import Iterator
 from types import EllipsisType
@@ -16,6 +18,7 @@ from objd._reads import _ranges
 _Timeout = float | None | EllipsisType
 _Self = TypeVar("_Self", bound="_Side")
 _ROOM_SECONDS = 10.0  # as in obj_stream_put()
+_readers: "weakref.WeakSet[StreamReader]" = weakref.WeakSet()
 
 
 class _Side:
@@ -142,12 +145,14 @@ class StreamReader(_Side):
     """Iterates over the steps of a stream; Store.stream_reader() returns it.
 
     `for step in reader` calls next() until the end. The end of a with block calls close().
-    After an Exception in that block, the writer takes the reader for one that has died.
+    After an Exception that ends that block, its store's block or the program, the writer takes the
+    reader for one that has died.
     """
 
     def __init__(self, store: BaseStore, name: str, timeout: float | None) -> None:
         super().__init__(store, name, None, timeout)
         self._number: int | None = None  # of the step that it has not passed
+        _readers.add(self)
 
     def next(self, timeout: _Timeout = ...) -> "Step | None":
         """Gives up the last step, and returns the next Step when it is whole, or None at the end.
@@ -164,6 +169,7 @@ class StreamReader(_Side):
     def close(self) -> None:
         """Leaves the stream. The writer goes on with its other readers."""
         self._number = None
+        self._stream.close()
         self._discard()
 
     def __iter__(self) -> "StreamReader":
@@ -180,8 +186,16 @@ class StreamReader(_Side):
         self.close()
 
     def _discard(self) -> None:
-        self._stream.close()  # first, since it puts the record that this is no death
+        """For a store that is closed, perhaps because of an exception."""
+        self._stream.close(isinstance(sys.exc_info()[1], Exception))  # it needs the session
         self._member.close()
+
+
+@atexit.register
+def _fail_open_readers() -> None:
+    if isinstance(getattr(sys, "last_value", None), Exception):  # which ends the program
+        for reader in list(_readers):
+            reader._stream.close(has_failed=True)
 
 
 class Step:

@@ -190,7 +190,8 @@ Request plausible_request(std::mt19937_64& random) {
                      static_cast<uint32_t>(random() % 3),
                      static_cast<uint32_t>(random() % 3),
                      static_cast<uint32_t>(random() % 2),
-                     pick({0, 1, UINT64_MAX})};
+                     pick({0, 1, UINT64_MAX}),
+                     static_cast<uint32_t>(pick({0, 1}))};
       if (random() % 4 == 0) request.flags = session::kNewer;
       break;
     case kLookup:

@@ -144,7 +144,7 @@ TEST(GoldenMessages, runs_of_deletes_stand_for_their_messages_in_their_order) {
     for (uint32_t at = 1; at < 5000; at++) {
       const auto is_odd = [at](uint32_t every) { return at > 2500 && at % every == 0; };
       ObjectId id = kId;
-      std::memcpy(&id, &at, sizeof at);
+      std::memcpy(static_cast<void*>(&id), &at, sizeof at);
       const bool has_own = at > 4000;
       deletes::Request request{at + is_odd(7), id, 10 + at + is_odd(11), is_odd(13) ? 8U : 9U};
       if (has_own) request.own = {at, !is_odd(17), is_odd(19), {}, at + 1};

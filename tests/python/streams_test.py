@@ -9,7 +9,7 @@ import numpy
 import pytest
 
 import objd
-from support import DEADLINE, MIB, Background, Child, Cluster, is_blocked, script, wait_until
+from support import DEADLINE, MIB, Background, Child, Cluster, is_blocked, script, start, wait_until
 
 
 @pytest.fixture(scope="module")
@@ -384,6 +384,7 @@ def test_a_timeout_names_a_report_that_has_failed(nodes):
 
 @pytest.mark.parametrize("how, count, is_lost", [
     (ZeroDivisionError, 3, True), ("killed", 3, True), ("killed", 2, False),
+    ("uncaught", 3, True), ("store", 3, True),
     (KeyboardInterrupt, 3, False), ("closed", 3, False)])
 def test_an_end_fails_if_all_readers_have_died_with_steps_unread(nodes, how, count, is_lost):
     stream = writer(nodes[0], depth=8)
@@ -391,6 +392,13 @@ def test_an_end_fails_if_all_readers_have_died_with_steps_unread(nodes, how, cou
         stream.put(number)
     if how == "killed":
         kill_a_reader(nodes[1], 2)
+    elif how == "uncaught":
+        with in_process(nodes[1], "for step in store.stream_reader('field'): 1 / 0") as process:
+            assert process.wait(DEADLINE) == 1
+    elif how == "store":
+        with pytest.raises(ZeroDivisionError), objd.connect(nodes[1].socket) as store:
+            steps = reader(store)
+            1 / next(steps).get()
     else:
         with contextlib.suppress(ZeroDivisionError, KeyboardInterrupt), reader(nodes[1]) as steps:
             next(steps), next(steps)
@@ -453,8 +461,8 @@ def test_pieces_come_ahead_only_as_far_as_they_fit(cluster, nodes):
 
 @pytest.mark.parametrize("dies", ["writer", "reader"])
 def test_a_side_hears_of_the_loss_of_the_only_other_node(dies):
-    with Cluster(net_devices="lo", same_host="off", node_loss_timeout_s=1) as two:
-        two.add_directory()
+    with Cluster(net_devices="lo", same_host="off") as two:
+        two.add_directory(node_loss_timeout_s=1)
         daemons = {"writer": two.add(), "reader": two.add()}
         stream = writer(objd.connect(daemons["writer"].socket), depth=1)
         steps = reader(objd.connect(daemons["reader"].socket))
@@ -463,3 +471,35 @@ def test_a_side_hears_of_the_loss_of_the_only_other_node(dies):
         daemons[dies].kill()
         with pytest.raises(objd.LostError):
             next(steps) if dies == "writer" else stream.put(1)
+
+
+def test_a_reader_that_fails_before_any_writer_leaves_its_place(nodes):
+    with pytest.raises(TimeoutError), reader(nodes[1]) as first:
+        second = reader(nodes[2])
+        first.next(0.05)
+    stream = writer(nodes[0], readers=2)
+    with nodes[1].stream_reader("field", timeout=1):
+        stream.close()
+    assert read(second) == [] and count_named(nodes[1], "/after/") == 0
+
+
+def test_a_slow_copy_drops_no_reader():
+    with start("1G") as store:
+        with writer(store, depth=8) as stream:
+            stream.put(0)
+            kill_a_reader(store, 1)
+            for _ in range(3):
+                stream.put(numpy.zeros(200 * MIB, "u1"))
+            steps = reader(store)
+        assert [step.number for step in steps] == [0, 1, 2, 3]
+
+
+@pytest.mark.parametrize("size", [4096, 64 << 10, MIB])
+def test_a_deep_stream_goes_through_a_node_that_it_fills(size):
+    with start("4M") as store:
+        count = min(3000, 100 * MIB // size)
+        steps = reader(store)
+        writing = Background(lambda: write(store, [bytes(size)] * count, depth=1 << 20))
+        time.sleep(1)
+        assert sum(time.sleep(0.0002) is None for _ in steps) == count
+        assert writing.result() is None

@@ -138,10 +138,11 @@ class World {
     return listed.value_or(std::vector<ScopeUses::Use>{});
   }
 
-  session::ScopeLife life(uint32_t number, const std::string& name) {
+  session::ScopeLife life(uint32_t number, const std::string& name, uint64_t wait_ms = 150) {
     std::optional<session::ScopeLife> told;
     node(number).lifetimes.ask_life(scope_id_of(name), cluster.now_ns(),
-                                    cluster.now_ns() + 200'000'000, [&](auto it) { told = it; });
+                                    cluster.now_ns() + wait_ms * 1'000'000,
+                                    [&](auto it) { told = it; });
     EXPECT_TRUE(cluster.run_until([&] { return told.has_value(); }));
     return told.value_or(session::ScopeLife::kUnsupported);
   }
@@ -201,6 +202,7 @@ TEST(WholeScopes, a_new_leader_calls_no_member_dead_that_has_not_reported) {
   ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
   world.node(2).freeze(true);
   world.restart_directory();
+  EXPECT_EQ(world.life(1, "job", 3'000), session::ScopeLife::kHasMember) << "it asks again";
   world.cluster.run_ms(kLossMs / 2);
   EXPECT_EQ(world.life(1, "job"), session::ScopeLife::kHasMember);
 }

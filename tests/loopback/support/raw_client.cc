@@ -163,7 +163,7 @@ Request put_request(uint32_t tag, const ObjectId& id, uint64_t data_bytes, uint3
 
 Request get_request(uint32_t tag, const ObjectId& id, uint32_t pin_cell, int32_t timeout_ms) {
   Request request = request_of(RequestOp::kGet, tag, id);
-  request.get = {timeout_ms, pin_cell, 0, 0, 0, 0, 0};
+  request.get = {timeout_ms, pin_cell, 0, 0, 0, 0, 0, 0};
   return request;
 }
 

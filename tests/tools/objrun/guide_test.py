@@ -9,6 +9,7 @@ class Guide(jobs.JobTest):
         self.env["SLURM_MEM_PER_NODE"] = "600"  # keeps the default arena small
         self.assertIn("4 of 4 ranks", self.run_guide("A first job"))
         self.assertIn("256 of 256 blocks", self.run_guide("Memory and disk"))
+        self.assertIn("800 of 800 edges", self.run_guide("Exchange with neighbours"))
         self.await_clean()
 
     def test_the_stream_gives_the_picture_that_its_guide_shows(self):
