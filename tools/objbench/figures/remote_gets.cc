@@ -15,8 +15,6 @@ namespace {
 constexpr size_t kSmallGetBytes = 4096;
 constexpr size_t kWarmUpGets = 200;
 constexpr int32_t kRemoteTimeoutMs = 60'000;
-// A get with so little time does not guess a holder: see GetService::guess_holder().
-constexpr int32_t kNoGuessTimeoutMs = 190;
 
 // The messages that the directory has handled. It tells its nodes about once a second.
 Outcome<uint64_t> directory_requests(const Client& client) {
@@ -26,9 +24,7 @@ Outcome<uint64_t> directory_requests(const Client& client) {
 }
 
 Outcome<double> small_get_us(const RemoteStage& stage, const obj_id& id, Locations locations) {
-  if (locations == Locations::kUnknown) {
-    return timed_get_us(stage.reader, id, kSmallGetBytes, nullptr, kNoGuessTimeoutMs);
-  }
+  if (locations == Locations::kUnknown) return timed_get_us(stage.reader, id, kSmallGetBytes);
   obj_ticket ticket;
   OBJ_DO(succeeded(obj_ticket_make(stage.source.get(), &id, &ticket), "obj_ticket_make"));
   return timed_get_us(stage.reader, id, kSmallGetBytes, &ticket);
@@ -110,7 +106,8 @@ Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size
 
 Outcome<Measurement> small_get_latency(const Surroundings& surroundings, RemoteStageOptions options,
                                        Locations locations, size_t count) {
-  if (locations == Locations::kUnknown) options.arguments.emplace_back("--hints-max=0");
+  // That also turns hints and guesses off.
+  if (locations == Locations::kUnknown) options.arguments.emplace_back("--direct-reads=off");
   return on_remote_stage(surroundings, options, [&](const RemoteStage& stage) {
     return time_small_gets(stage, locations, count);
   });

@@ -80,15 +80,12 @@ Outcome<Measurement> on_remote_stage(
 }
 
 Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size_bytes,
-                             const obj_ticket* ticket, int32_t first_timeout_ms) {
+                             const obj_ticket* ticket) {
   obj_view view;
   const uint64_t started_ns = obj::monotonic_ns();
-  const auto get = [&](int32_t timeout_ms) {
-    return ticket != nullptr ? obj_get_by_ticket(reader.get(), ticket, timeout_ms, 0, &view)
-                             : obj_get(reader.get(), &id, timeout_ms, &view);
-  };
-  int status = get(first_timeout_ms);
-  if (status != OBJ_OK && first_timeout_ms < kTimedGetMs) status = get(kTimedGetMs);
+  const int status = ticket != nullptr
+                         ? obj_get_by_ticket(reader.get(), ticket, kTimedGetMs, 0, &view)
+                         : obj_get(reader.get(), &id, kTimedGetMs, &view);
   OBJ_DO(succeeded(status, "obj_get"));
   const double elapsed_us = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3;
   const auto whole = is_whole(view, id, size_bytes);

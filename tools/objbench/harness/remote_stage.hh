@@ -41,9 +41,9 @@ Outcome<Measurement> on_remote_stage(
     const std::function<Outcome<Measurement>(const RemoteStage&)>& measure);
 
 // Gets an object that is not here: us until its bytes can be read. Checks them, untimed.
-// With a ticket, the get uses it. A get that fails with a shorter timeout is made once more.
+// With a ticket, the get uses it.
 Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size_bytes,
-                             const obj_ticket* ticket = nullptr, int32_t first_timeout_ms = 60'000);
+                             const obj_ticket* ticket = nullptr);
 
 // Puts an object under each id and waits until the directory knows them, so that no get waits for a
 // put's report. First and last bytes tell the objects apart; see is_whole().
