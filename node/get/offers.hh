@@ -42,8 +42,7 @@ class Offers {
     return via;
   }
 
-  void drop(const ObjectId& id) {
-    if (empty()) return;
+  [[gnu::noinline]] void drop(const ObjectId& id) {
     std::erase_if(offers_, [&](const Offer& offer) { return offer.copy.id == id; });
   }
   void expire(uint64_t now_ns) {

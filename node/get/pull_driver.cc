@@ -349,7 +349,8 @@ inline void PullDriver::carry_out(const PullAction& action) {
 void PullDriver::handle(const pull_action::Subscribe& action) { directory_.subscribe(action.id); }
 
 void PullDriver::handle(const pull_action::Unsubscribe& action) {
-  offers_.drop(action.id);
+  if (!offers_.empty()) [[unlikely]]
+    offers_.drop(action.id);
   if (!claims_.empty()) claims_.end(action.id);
   if (parts_.cluster->awaited.is_awaited(action.id)) return leave_subscription(action.id);
   directory_.unsubscribe(action.id);

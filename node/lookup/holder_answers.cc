@@ -70,6 +70,7 @@ void HolderAnswers::add_bytes(Entry& entry, size_t& room_bytes) {
 
 bool HolderAnswers::park(PeerId peer, const ObjectId& id) {
   if (parked_.size() >= kParkedMax) return false;
+  if (!std::exchange(is_listening_, true)) parts_.store.listeners().add(*this);
   parked_.emplace(id, peer);
   askers_[peer].parked.insert(id);
   return true;
@@ -91,7 +92,6 @@ void HolderAnswers::on_peer_down(PeerId peer) {
 }
 
 void HolderAnswers::on_sealed(const Placement& placement) {
-  if (parked_.empty()) return;
   auto each = parked_.lower_bound({placement.id, 0});
   while (each != parked_.end() && each->first == placement.id) {
     const PeerId peer = each++->second;
@@ -113,6 +113,8 @@ void HolderAnswers::answer_sealed() {
       answer(peer, query);
     }
   }
+  is_listening_ = !parked_.empty();
+  if (!is_listening_) parts_.store.listeners().remove(*this);
 }
 
 }  // namespace obj

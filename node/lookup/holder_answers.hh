@@ -24,9 +24,7 @@ class HolderAnswers : private StoreListener {
  public:
   static constexpr size_t kParkedMax = 65'536;
 
-  HolderAnswers(NodeParts& parts, ClusterParts& cluster) : parts_(parts), cluster_(cluster) {
-    parts_.store.listeners().add(*this);
-  }
+  HolderAnswers(NodeParts& parts, ClusterParts& cluster) : parts_(parts), cluster_(cluster) {}
   ~HolderAnswers() override { parts_.store.listeners().remove(*this); }
 
   void take(PeerId peer, const peer_wire::HolderQuery& query);
@@ -34,7 +32,7 @@ class HolderAnswers : private StoreListener {
   void on_peer_down(PeerId peer);
   // Answers the parked asks whose objects this turn has sealed.
   void flush() {
-    if (!sealed_.empty()) answer_sealed();
+    if (is_listening_) answer_sealed();
   }
   [[nodiscard]] size_t parked() const { return parked_.size(); }
 
@@ -61,6 +59,7 @@ class HolderAnswers : private StoreListener {
   std::map<PeerId, Asker> askers_;
   std::set<std::pair<ObjectId, PeerId>> parked_;
   std::map<PeerId, std::vector<ObjectId>> sealed_;
+  bool is_listening_ = false;  // only while asks are parked, since it costs each put and pull
 };
 
 }  // namespace obj
