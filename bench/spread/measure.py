@@ -82,7 +82,8 @@ def measure_fairly(row: Row, objd: Objd, arguments: argparse.Namespace, rounds: 
     with Peer() as redis:
         redis.start_fair_redis(row.fair, arguments.holders)
         redis.run("put-lasting", arguments.keys)
-        return measure_row(row, {"objd": objd, "Redis": redis}, rounds)
+        results = measure_row(row, {"objd": objd, "Redis": redis}, rounds)
+    return results
 
 
 def measure_hand_off(size: int, calls: int, way: str, systems: dict[str, System],

@@ -4,8 +4,9 @@
 
 Each reader must see steps without a gap, and then the end or an error. A fault that kills no
 writer and no piece must let the living readers see the end. No call outlasts its timeout, and
-nothing is left. All runs have one name, which the processes reopen without a barrier, and a rank may
-be late. The last runs have a small node that gives pieces to the others. objd, objdir and objctl must be on PATH.
+nothing is left. All runs have one name, which the processes reopen without a barrier, and a
+rank may be late. The last runs have a small node that gives pieces to the others. objd, objdir and
+objctl must be on PATH.
 """
 import argparse
 import contextlib

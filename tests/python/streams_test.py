@@ -328,7 +328,8 @@ def test_only_the_process_that_has_ended_a_rank_waits_for_its_run(nodes):
         write(nodes[0], "a", ranks=2)
         with pytest.raises(TimeoutError, match="rank 0 has ended in its last run"):
             writer(nodes[0], ranks=2, timeout=1)
-        with in_process(nodes[0], "w = store.stream_writer('field', ranks=2, timeout=5)") as process:
+        opens = "w = store.stream_writer('field', ranks=2, timeout=5)"
+        with in_process(nodes[0], opens) as process:
             assert process.stdout.readline() == "\n"
 
 
@@ -405,7 +406,8 @@ def test_an_end_fails_if_all_readers_have_died_with_steps_unread(nodes, how, cou
             if how != "closed":
                 raise how
     wait_until(lambda: count_named(nodes[1], "/cursor/") == 0)
-    with pytest.raises(objd.LostError, match="all have died") if is_lost else contextlib.nullcontext():
+    loss = pytest.raises(objd.LostError, match="all have died")
+    with loss if is_lost else contextlib.nullcontext():
         with stream:
             pass
 
