@@ -517,6 +517,11 @@ void Inventory::give_back(uint32_t slot) {
     const bool is_unsealed = entry.place == Place::kUnsealed;
     if (entry.is_indexed) {
       if (entry.role == CopyRole::kSecondary && !is_unsealed) remember_copy(slot);
+      if (entry.safety == Safety::kSpilled) {
+        for (ChangeListener* const listener : listeners_.all()) {
+          listener->on_leaving_for_storage(placement(slot));
+        }
+      }
       leave_index(slot, entry, is_unsealed ? Departure::kAborted : Departure::kEvicted);
     }
     table_.release(slot);

@@ -28,6 +28,8 @@ class ChangeListener {
   // evicted, removed, aborted, or its creator ended. Exactly once for each, before its generation
   // moves on. Removed: a pin added here still keeps its memory (docs/internals/spill.md).
   virtual void on_gone(const Placement& placement, Departure why) = 0;
+  // An object with a record in storage is about to be evicted. Clients still find it.
+  virtual void on_leaving_for_storage(const Placement& /*placement*/) {}
   // A withheld object is being removed. A pin added here still keeps its memory.
   virtual void on_withheld_removed(ObjectRef /*ref*/) {}
   // A sealed object has another offset and generation. If `to.is_moving`, a second call follows

@@ -43,11 +43,13 @@ SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer) {
 }
 
 LocationReporter::LocationReporter(NodeParts& parts, directory::DirectoryClient& directory,
-                                   UnconfirmedPuts& puts, DeleteAgent& deletes)
+                                   UnconfirmedPuts& puts, DeleteAgent& deletes,
+                                   DirectRules& direct_rules)
     : parts_(parts),
       directory_(directory),
       puts_(puts),
       deletes_(deletes),
+      direct_rules_(direct_rules),
       orphans_(directory, parts.timers) {
   parts_.store.listeners().add(*this);
   if (parts_.storage != nullptr) parts_.storage->add_record_listener(*this);

@@ -14,6 +14,7 @@
 #include "node/base/node_parts.hh"
 #include "node/base/unconfirmed_puts.hh"
 #include "node/delete/delete_agent.hh"
+#include "node/serve/direct_rules.hh"
 
 namespace obj {
 
@@ -32,7 +33,7 @@ SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer);
 class LocationReporter : private StoreListener, private RecordListener {
  public:
   LocationReporter(NodeParts& parts, directory::DirectoryClient& directory, UnconfirmedPuts& puts,
-                   DeleteAgent& deletes);
+                   DeleteAgent& deletes, DirectRules& direct_rules);
   ~LocationReporter() override;
 
   // Also for a copy whose role has changed.
@@ -59,6 +60,10 @@ class LocationReporter : private StoreListener, private RecordListener {
     if (placement.origin != 0) return;
     puts_.add(placement.version);  // a client has put it here
     directory_.follow_put(placement.version);
+    if (placement.offset >= parts_.arena.size()) on_leaving_for_storage(placement);  // fallback
+  }
+  void on_leaving_for_storage(const Placement& placement) override {
+    direct_rules_.on_outside(placement, shape_of(placement, parts_.self).origin);
   }
   void on_gone(const Placement& placement, Departure why) override;
   void on_relocated(const Placement&, const Placement& to) override { report_sealed(to); }
@@ -83,6 +88,7 @@ class LocationReporter : private StoreListener, private RecordListener {
   directory::DirectoryClient& directory_;
   UnconfirmedPuts& puts_;
   DeleteAgent& deletes_;
+  DirectRules& direct_rules_;
   LeftRecords orphans_;
   bool takes_promotions_ = true;
   std::vector<StoredEntry> stored_;  // of the resync that is running

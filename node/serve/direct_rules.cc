@@ -38,21 +38,22 @@ void DirectRules::revoke_all() {
 }
 
 void DirectRules::publish_mode() {
-  const DirectMode mode = !is_allowed_              ? DirectMode::kOff
-                          : hidden_outside_.empty() ? DirectMode::kOn
-                                                    : DirectMode::kWithoutGuesses;
+  const bool are_all_shown = hidden_outside_.empty() && unanswered_outside_.empty();
+  const DirectMode mode = !is_allowed_    ? DirectMode::kOff
+                          : are_all_shown ? DirectMode::kOn
+                                          : DirectMode::kWithoutGuesses;
   header_.direct_mode.store(mode, std::memory_order_release);
 }
 
 void DirectRules::keep_house() {
   if (std::exchange(has_leader_, directory_.has_leader()) && !has_leader_) revoke_all();
-  if (hidden_outside_.empty()) return;
+  if (hidden_outside_.empty() && unanswered_outside_.empty()) return;
   // One that is still here is enough to forbid guesses.
   const auto is_gone = [this](const auto& put) {
     return parts_.held_origin(put.first) != put.second;
   };
-  while (!hidden_outside_.empty() && is_gone(*hidden_outside_.begin())) {
-    hidden_outside_.erase(hidden_outside_.begin());
+  for (auto* const puts : {&hidden_outside_, &unanswered_outside_}) {
+    while (!puts->empty() && is_gone(*puts->begin())) puts->erase(puts->begin());
   }
   publish_mode();
 }
@@ -65,10 +66,18 @@ void DirectRules::on_welcome() {
     mark.store(kMarkUnknown, std::memory_order_release);
   }
   hidden_outside_.clear();
+  unanswered_outside_.clear();
   publish_mode();
 }
 
 void DirectRules::on_acknowledged(std::span<const directory::CopyReport> reports) {
+  if (!unanswered_outside_.empty()) {
+    for (const directory::CopyReport& report : reports) {
+      if (report.kind != directory::ReportKind::kHeld) continue;
+      unanswered_outside_.erase({report.id, report.shape.origin});
+    }
+    publish_mode();
+  }
   const std::span<ShownMark> marks = table_.marks();
   for (const directory::CopyReport& report : reports) {
     const directory::Copy& copy = report.copy;
@@ -89,7 +98,19 @@ void DirectRules::on_hidden(const ObjectId& id, const directory::Copy& copy) {
     publish_mode();
   } else if (table_.is_linked({copy.slot, copy.generation})) {
     table_.marks()[copy.slot].store(kMarkHidden, std::memory_order_release);
+  } else if (const SpilledObject* const record = parts_.find_record(id);
+             record != nullptr && record->ref == ObjectRef{copy.slot, copy.generation}) {
+    hidden_outside_.emplace(id, record->copy.origin);  // it has left memory since its report
+    publish_mode();
   }
+}
+
+void DirectRules::on_outside(const Placement& placement, uint32_t origin) {
+  if (!membership_.is_welcome()) return;  // the next leader gets an inventory before any grant
+  const uint64_t mark = table_.marks()[placement.ref.slot].load(std::memory_order_relaxed);
+  if (shown_version(mark) != 0) return;
+  (mark == kMarkHidden ? hidden_outside_ : unanswered_outside_).emplace(placement.id, origin);
+  publish_mode();
 }
 
 }  // namespace obj

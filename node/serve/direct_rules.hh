@@ -53,6 +53,8 @@ class DirectRules {
   // As in DirectoryClientOwner.
   void on_acknowledged(std::span<const directory::CopyReport> reports);
   void on_hidden(const ObjectId& id, const directory::Copy& copy);
+  // This node's clients will not see this put in the table. Call it while its slot has its mark.
+  void on_outside(const Placement& placement, uint32_t origin);
   PutOrder& order() { return order_; }
   // Call it on each tick.
   void keep_house();
@@ -72,6 +74,8 @@ class DirectRules {
   // Hidden puts in this node's storage or fallback file. Its clients must go on reading those, and
   // do not see them in the table.
   std::set<std::pair<ObjectId, uint32_t>> hidden_outside_;  // each with its origin
+  // Those that got there before the leader had said whether it shows them.
+  std::set<std::pair<ObjectId, uint32_t>> unanswered_outside_;
 };
 
 }  // namespace obj
