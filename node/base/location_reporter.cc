@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/base/location_reporter.hh"
 
+#include <utility>
+
 namespace obj {
 namespace {
 
@@ -44,12 +46,12 @@ SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer) {
 
 LocationReporter::LocationReporter(NodeParts& parts, directory::DirectoryClient& directory,
                                    UnconfirmedPuts& puts, DeleteAgent& deletes,
-                                   DirectRules& direct_rules)
+                                   OnOutside on_outside)
     : parts_(parts),
       directory_(directory),
       puts_(puts),
       deletes_(deletes),
-      direct_rules_(direct_rules),
+      on_outside_(std::move(on_outside)),
       orphans_(directory, parts.timers) {
   parts_.store.listeners().add(*this);
   if (parts_.storage != nullptr) parts_.storage->add_record_listener(*this);

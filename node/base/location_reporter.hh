@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
@@ -14,7 +15,6 @@
 #include "node/base/node_parts.hh"
 #include "node/base/unconfirmed_puts.hh"
 #include "node/delete/delete_agent.hh"
-#include "node/serve/direct_rules.hh"
 
 namespace obj {
 
@@ -32,8 +32,11 @@ SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer);
 // Threads:  the reactor thread.
 class LocationReporter : private StoreListener, private RecordListener {
  public:
+  // Hears of a put, with its origin, that clients are about to miss in the table.
+  using OnOutside = std::function<void(const Placement&, uint32_t)>;
+
   LocationReporter(NodeParts& parts, directory::DirectoryClient& directory, UnconfirmedPuts& puts,
-                   DeleteAgent& deletes, DirectRules& direct_rules);
+                   DeleteAgent& deletes, OnOutside on_outside);
   ~LocationReporter() override;
 
   // Also for a copy whose role has changed.
@@ -63,7 +66,7 @@ class LocationReporter : private StoreListener, private RecordListener {
     if (placement.offset >= parts_.arena.size()) on_leaving_for_storage(placement);  // fallback
   }
   void on_leaving_for_storage(const Placement& placement) override {
-    direct_rules_.on_outside(placement, shape_of(placement, parts_.self).origin);
+    on_outside_(placement, shape_of(placement, parts_.self).origin);
   }
   void on_gone(const Placement& placement, Departure why) override;
   void on_relocated(const Placement&, const Placement& to) override { report_sealed(to); }
@@ -88,7 +91,7 @@ class LocationReporter : private StoreListener, private RecordListener {
   directory::DirectoryClient& directory_;
   UnconfirmedPuts& puts_;
   DeleteAgent& deletes_;
-  DirectRules& direct_rules_;
+  OnOutside on_outside_;
   LeftRecords orphans_;
   bool takes_promotions_ = true;
   std::vector<StoredEntry> stored_;  // of the resync that is running

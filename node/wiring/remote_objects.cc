@@ -62,7 +62,10 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                 [this](const ObjectId& id, const directory::Located& located) {
                   driver_.locate(id, located, now_ns_);
                 }),
-      reporter_(parts, directory_, membership_.puts(), deletes_, direct_rules_),
+      reporter_(parts, directory_, membership_.puts(), deletes_,
+                [this](const Placement& placement, uint32_t origin) {
+                  direct_rules_.on_outside(placement, origin);
+                }),
       driver_(parts, directory_, restores_, losses_, uses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
