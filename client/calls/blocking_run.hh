@@ -2,8 +2,8 @@
 // client/calls/blocking_run.hh -- one operation, from order to result, for a caller that waits.
 #pragma once
 
-#include <functional>
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "client/api/client.hh"

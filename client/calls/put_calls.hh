@@ -7,9 +7,9 @@
 #include <obj/obj.h>
 
 #include "base/object_id.hh"
-#include "client/calls/blocking_run.hh"
 #include "client/api/client.hh"
 #include "client/api/put_options.hh"
+#include "client/calls/blocking_run.hh"
 #include "client/last_error.hh"
 #include "client/rpc/operation.hh"
 

@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "base/containers/take_front.hh"
 #include "directory/wire/layout.hh"
 
 namespace obj {
@@ -43,8 +44,7 @@ void UseNotices::send_all(uint64_t now_ns) {
       if (!holder.unsent.empty()) holder.next_dial_ns = now_ns + kDialPauseNs;
     }
     for (std::span rest(holder.unsent); !rest.empty();) {
-      const auto some = rest.first(std::min(rest.size(), peer_wire::kNoticeUsesMax));
-      rest = rest.subspan(some.size());
+      const auto some = take_front(rest, peer_wire::kNoticeUsesMax);
       links_.send(node, peer_wire::UseNotice{.uses = {some.begin(), some.end()}});
     }
     holder.unsent.clear();

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <span>
 
+#include "base/containers/take_front.hh"
 #include "directory/location.hh"
 #include "node/base/location_reporter.hh"
 #include "node/delete/delete_agent.hh"
@@ -107,8 +108,7 @@ void HolderAnswers::answer_sealed() {
     peer_wire::HolderQuery query = askers_.at(peer).last;
     query.wait = Wait::kQuietly;
     for (std::span rest(ids); !rest.empty();) {
-      const auto some = rest.first(std::min(rest.size(), peer_wire::kCarryingIdsMax));
-      rest = rest.subspan(some.size());
+      const auto some = take_front(rest, peer_wire::kCarryingIdsMax);
       query.ids.assign(some.begin(), some.end());
       answer(peer, query);
     }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/containers/take_front.hh"
 #include "directory/location.hh"
 #include "node/get/pull_driver.hh"
 #include "node/get/use_notices.hh"
@@ -201,8 +202,7 @@ void HolderQueries::send_queries() {
             ? cluster_.driver.peers().best_via(node).value_or(ReadVia::kSharedMemory)
             : ReadVia::kSharedMemory;
     for (std::span rest(ids); !rest.empty();) {
-      const auto some = rest.first(std::min(rest.size(), peer_wire::kQueryIdsMax));
-      rest = rest.subspan(some.size());
+      const auto some = take_front(rest, peer_wire::kQueryIdsMax);
       links_.send(node, peer_wire::HolderQuery{.tag = last_number_,
                                                .reader = parts_.self.node,
                                                .ids = {some.begin(), some.end()},
@@ -217,8 +217,7 @@ void HolderQueries::send_queries() {
       return query != nullptr && query->holder == node && query->may_be_parked;
     });
     for (std::span rest(ids); !rest.empty() && links_.has_link(node);) {
-      const auto some = rest.first(std::min(rest.size(), peer_wire::kAheadIdsMax));
-      rest = rest.subspan(some.size());
+      const auto some = take_front(rest, peer_wire::kAheadIdsMax);
       links_.send(node, peer_wire::Unpark{{some.begin(), some.end()}});
     }
   }

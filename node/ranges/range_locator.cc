@@ -5,6 +5,7 @@
 #include <array>
 
 #include "base/check.hh"
+#include "base/containers/take_front.hh"
 #include "node/get/awaited_puts.hh"
 #include "node/get/pull_driver.hh"
 #include "node/lookup/cluster_locator.hh"
@@ -160,8 +161,7 @@ void RangeLocator::send_lookups() {
   std::erase_if(for_directory_,
                 [this](uint32_t index) { return !searches_[index].asks_directory; });
   for (std::span<const uint32_t> rest = for_directory_; !rest.empty();) {
-    const auto some = rest.first(std::min(rest.size(), ids.size()));
-    rest = rest.subspan(some.size());
+    const auto some = take_front(rest, ids.size());
     for (size_t i = 0; i < some.size(); i++) ids[i] = searches_[some[i]].id;
     lookups_.push_back(parts_.cluster->directory.lookup_batch(
         std::span(ids).first(some.size()),
