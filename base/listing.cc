@@ -24,12 +24,16 @@ ListCursor read_cursor(ByteReader& in) {
           .after = in.text(kNameBytesMax)};
 }
 
+bool has_last_node(ListedState state) {
+  return state == ListedState::kLost || state == ListedState::kMissing;
+}
+
 void write_listed(const ListedObject& object, ByteWriter& out) {
   out.id(object.id).choice(object.state).u64(object.data_bytes).u32(object.metadata_bytes);
   out.u32(object.copies).u64(object.generation).u64(object.version);
   write_attributes(object.attributes, out);
   out.text(object.scope_name);
-  if (object.state == ListedState::kLost) out.u32(object.last_node);
+  if (has_last_node(object.state)) out.u32(object.last_node);
 }
 
 ListedObject read_listed(ByteReader& in) {
@@ -42,7 +46,7 @@ ListedObject read_listed(ByteReader& in) {
                       .version = in.u64(),
                       .attributes = read_attributes(in),
                       .scope_name = in.text()};
-  if (object.state == ListedState::kLost) object.last_node = in.u32();
+  if (has_last_node(object.state)) object.last_node = in.u32();
   return object;
 }
 
@@ -111,9 +115,11 @@ void write_query(const ListQuery& query, ByteWriter& out) {
   write_cursor(query.from, out);
   out.u32(query.count_max);
   // Release 0.1 has no such fields.
-  if (query.selection == ListSelection::kAll && query.delimiter.empty()) return;
+  if (query.selection == ListSelection::kAll && query.delimiter.empty() && !query.wants_gaps)
+    return;
   out.choice(query.selection);
-  if (!query.delimiter.empty()) out.text(query.delimiter);
+  if (!query.delimiter.empty() || query.wants_gaps) out.text(query.delimiter);
+  if (query.wants_gaps) out.flag(query.with_missing);
 }
 
 ListQuery read_query(ByteReader& in) {
@@ -128,6 +134,11 @@ ListQuery read_query(ByteReader& in) {
   query.selection = in.choice(ListSelection::kLast);
   const bool has_delimiter = in.left() > 0;
   if (has_delimiter) query.delimiter = in.text(kNameBytesMax);
+  query.wants_gaps = in.left() > 0;
+  if (query.wants_gaps) {
+    query.with_missing = in.flag();
+    return query;
+  }
   if (has_delimiter ? query.delimiter.empty() : query.selection == ListSelection::kAll) in.fail();
   return query;
 }
@@ -137,6 +148,7 @@ void write_page(const ListPage& page, ByteWriter& out) {
   write_cursor(page.next, out);
   out.flag(page.is_ordered).u64(page.now).u32(static_cast<uint32_t>(page.objects.size()));
   for (const ListedObject& object : page.objects) write_listed(object, out);
+  if (page.gaps != 0) out.u32(page.gaps);
 }
 
 ListPage read_page(ByteReader& in) {
@@ -145,6 +157,7 @@ ListPage read_page(ByteReader& in) {
   for (uint32_t left = in.u32(); left > 0 && !in.has_failed(); left--) {
     page.objects.push_back(read_listed(in));
   }
+  if (in.left() > 0 && (page.gaps = in.u32()) == 0) in.fail();
   return page;
 }
 

@@ -48,9 +48,11 @@ struct ListQuery {
   ListSelection selection = ListSelection::kAll;
   // Not empty: the names that have it behind the prefix are listed as their common prefixes.
   std::string delimiter{};
+  bool with_missing = false;  // also the names that are missing or lost
+  bool wants_gaps = false;    // the client can read ListPage::gaps
 
   static auto fields(auto& m) {
-    return std::tie(m.prefix, m.from, m.count_max, m.selection, m.delimiter);
+    return std::tie(m.prefix, m.from, m.count_max, m.selection, m.delimiter, m.with_missing);
   }
   bool is_valid() const {
     return count_max > 0 && (!prefix || prefix->size() <= kNameBytesMax) &&
@@ -61,8 +63,24 @@ struct ListQuery {
   friend bool operator==(const ListQuery&, const ListQuery&) = default;
 };
 
-// Only the answer to a query with a delimiter has kPrefix.
-enum class ListedState : uint8_t { kCreating, kSealed, kSpilled, kLost, kPrefix, kLast = kPrefix };
+// Only the answer to a query with a delimiter has kPrefix, and only with_missing gives kMissing.
+enum class ListedState : uint8_t {
+  kCreating,
+  kSealed,
+  kSpilled,
+  kLost,
+  kPrefix,
+  kMissing,
+  kLast = kMissing
+};
+
+// Why a page is incomplete. These bits are the OBJ_GAP_ values, which obj.h explains.
+inline constexpr uint32_t kGapMissing = 1;
+inline constexpr uint32_t kGapUnknown = 2;
+inline constexpr uint32_t kGapUnflushed = 4;
+inline constexpr uint32_t kGapAway = 8;
+inline constexpr uint32_t kGapCrash = 16;
+inline constexpr uint32_t kGapOld = 32;
 
 struct ListedObject {
   ObjectId id;
@@ -74,7 +92,7 @@ struct ListedObject {
   Version version = 0;
   AttributesRef attributes{};
   std::string scope_name{};  // the node adds it
-  uint32_t last_node = 0;    // of a lost object
+  uint32_t last_node = 0;    // of a lost or missing object
 
   static auto fields(auto& m) {
     return std::tie(m.id, m.state, m.data_bytes, m.metadata_bytes, m.copies, m.version,
@@ -89,8 +107,9 @@ struct ListPage {
   bool is_ordered = false;  // named objects come first, by ascending name
   Version now = 0;          // the node adds it
   std::vector<ListedObject> objects{};
+  uint32_t gaps = 0;
 
-  static auto fields(auto& m) { return std::tie(m.error, m.next, m.is_ordered, m.objects); }
+  static auto fields(auto& m) { return std::tie(m.error, m.next, m.is_ordered, m.objects, m.gaps); }
   friend bool operator==(const ListPage&, const ListPage&) = default;
 };
 

@@ -27,9 +27,11 @@ struct ListAnswer {
   ListPage page{};                // empty while the directory rebuilds
   bool knows_delimiters = false;  // an older directory ignores ListQuery::delimiter
   bool has_flushed = false;       // or has waited long enough for a member
+  bool knows_gaps = false;        // and ListQuery::with_missing
 
   static auto fields(auto& m) {
-    return std::tie(m.tag, m.is_rebuilding, m.page, m.knows_delimiters, m.has_flushed);
+    return std::tie(m.tag, m.is_rebuilding, m.page, m.knows_delimiters, m.has_flushed,
+                    m.knows_gaps);
   }
 };
 

@@ -38,9 +38,13 @@ struct Hello {
   StoreMark mark{};           // the last one that it has heard
   bool has_puts = false;      // that no leader has confirmed
   bool was_admitted = false;  // this process, by any leader
+  // The incarnation of the first process whose kept objects this one has, or has handed on. A
+  // crash begins a new life. It is 0 before release 0.5.
+  uint64_t life = 0;
 
   static auto fields(auto& m) {
-    return std::tie(m.store, m.has_records, m.has_standby, m.mark, m.has_puts, m.was_admitted);
+    return std::tie(m.store, m.has_records, m.has_standby, m.mark, m.has_puts, m.was_admitted,
+                    m.life);
   }
 };
 
@@ -81,8 +85,9 @@ struct Ping {
 
 struct Goodbye {
   bool is_leaving = false;  // for good
+  bool has_lost = false;    // the last copies of kept objects end with it
 
-  static auto fields(auto& m) { return std::tie(m.is_leaving); }
+  static auto fields(auto& m) { return std::tie(m.is_leaving, m.has_lost); }
 };
 
 // The node is about to hand its objects over to a new process. The leader passes it on to all
@@ -95,7 +100,7 @@ struct Restarting {
 
 struct Forget {
   uint64_t cookie = 0;
-  NodeId node = kNoNode;
+  NodeId node = kNoNode;  // kNoNode: all gaps instead
 
   static auto fields(auto& m) { return std::tie(m.cookie, m.node); }
 };

@@ -290,6 +290,9 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   node->scope_users_.load();
   if (!config.cluster.is_alone()) {
     if (auto started = node->start_cluster(inheritance); !started) return fail(started.error());
+  } else if (node->storage_) {
+    node->core_.parts().lone_gap.start(node->journal_, node->core_.store().clock().now(),
+                                       inheritance != nullptr);
   }
   const auto added = node->reactor_.add(node->pump_);
   if (!added) return std::unexpected(sentence("reactor", added.error()));
@@ -757,7 +760,8 @@ bool Node::shut_down(const std::function<bool()>& may_go_on) {
         if (cluster_) turn_cluster(0);
       });
   if (stored.is_ephemeral) write();  // in case the volume stays after all
-  if (stop) say_goodbye(*stop);
+  if (!stop && losses.lost().empty()) core_.parts().lone_gap.stop();
+  if (stop) say_goodbye(*stop, !losses.lost().empty());
   while (stop && cluster_->is_directory_needed(began_ns) && monotonic_ns() < stop->deadline_ns() &&
          may_go_on()) {
     turn_cluster(1);
@@ -769,14 +773,14 @@ void Node::step_before(uint64_t deadline_ns) {
   core_.step(reactor_.run_before(std::min(core_.next_deadline_ns(), deadline_ns)));
 }
 
-void Node::say_goodbye(NodeStop& stop) {
+void Node::say_goodbye(NodeStop& stop, bool has_lost) {
   RemoteObjects& objects = cluster_->objects();
   // What lies on storage that nodes share can be had without us, by those who know of it.
   if (storage_) {
     turn_cluster_until(
         [&] { return objects.directory.caught_up() || !objects.directory.connected(); });
   }
-  const bool is_leaving = stop.say_goodbye();
+  const bool is_leaving = stop.say_goodbye(has_lost);
   turn_cluster(0);
   turn_cluster_until([&] { return !objects.membership.is_saying_goodbye(); });
   if (!is_leaving) return;
@@ -1056,7 +1060,9 @@ void Node::on_line_list(SessionId session, const ListQuery& query) {
   NodeParts& parts = core_.parts();
   const bool reads_extensions =
       (sessions_.find(session)->peer().features & session::kFeatureDurablePuts) != 0;
-  report_listing(parts, query, monotonic_ns(), [this, session, reads_extensions](ListPage page) {
+  const bool wants_gaps = query.wants_gaps;
+  report_listing(parts, query, monotonic_ns(), [=, this](ListPage page) {
+    if (!wants_gaps) page.gaps = 0;
     for (ListedObject& object : page.objects) {
       if (!reads_extensions) object.attributes = without_extensions(object.attributes);
     }

@@ -112,7 +112,7 @@ class Node : private HelloHandler, private LineEvents {
   Unstored held_by_memory_alone() const;
   void tell_losses() const;
   void hear_of_deletes(const Inheritance* inheritance);
-  void say_goodbye(NodeStop& stop);
+  void say_goodbye(NodeStop& stop, bool has_lost);
   void drain_cluster();
   void turn_cluster(int sleep_ms_max);
   Result<void> create_hint_table();

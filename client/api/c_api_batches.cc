@@ -49,9 +49,10 @@ MadeBatch make_writing_batch(const Client& client, Arguments&&... arguments) {
       fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY"));
 }
 
-auto put_maker(std::span<const obj_put_entry> entries, int32_t timeout_ms, int* statuses) {
+auto put_maker(std::span<const obj_put_entry> entries, int32_t timeout_ms, int* statuses,
+               uint64_t* versions = nullptr) {
   return [=, results = std::span(statuses, entries.size())](Client& client) {
-    return make_writing_batch<PutBatch>(client, client, entries, timeout_ms, results);
+    return make_writing_batch<PutBatch>(client, client, entries, timeout_ms, results, versions);
   };
 }
 
@@ -110,6 +111,16 @@ int obj_put_many_async(obj_client* client, const obj_put_entry* entries, size_t 
     return null_argument("obj_put_many_async");
   }
   return start_made_batch(client, request, put_maker({entries, count}, timeout_ms, statuses));
+}
+
+int obj_put_many_versions_async(obj_client* client, const obj_put_entry* entries, size_t count,
+                                int32_t timeout_ms, int* statuses, uint64_t* versions,
+                                obj_request** request) {
+  if (any_null(client, request) || (count != 0 && any_null(entries, statuses, versions))) {
+    return null_argument("obj_put_many_versions_async");
+  }
+  return start_made_batch(client, request,
+                          put_maker({entries, count}, timeout_ms, statuses, versions));
 }
 
 int obj_delete_many(obj_client* client, const obj_id* ids, size_t count, int* statuses) {

@@ -13,6 +13,7 @@
 #include "base/listing.hh"
 #include "client/api/c_boundary.hh"
 #include "client/calls/async_calls.hh"
+#include "client/calls/cluster_calls.hh"
 #include "client/calls/delete_batch.hh"
 
 namespace obj::client {
@@ -29,6 +30,7 @@ void copy_terminated(const std::string& text, char (&to)[Size]) {
 uint32_t public_state(ListedState state) {
   if (state == ListedState::kCreating) return OBJ_STATE_CREATING;
   if (state == ListedState::kLost) return OBJ_STATE_LOST;
+  if (state == ListedState::kMissing) return OBJ_STATE_MISSING;
   if (state == ListedState::kPrefix) return OBJ_STATE_PREFIX;
   return state == ListedState::kSealed ? OBJ_STATE_SEALED : OBJ_STATE_SPILLED;
 }
@@ -72,9 +74,15 @@ void fill_entry(const ListedObject& object, Version now, obj_item& item) {
 // A delete by prefix has left another user's object on an earlier page.
 constexpr uint64_t kCursorLeftForeign = uint64_t{1} << 63;
 
-// A cursor's private words: {kCursorLeftForeign, part, position}, and the epoch.
+constexpr int kCursorGapsShift = 48;
+constexpr uint64_t kCursorGaps = uint64_t{0x7fff} << kCursorGapsShift;
+static_assert(OBJ_GAP_MISSING == kGapMissing && OBJ_GAP_UNKNOWN == kGapUnknown &&
+              OBJ_GAP_UNFLUSHED == kGapUnflushed && OBJ_GAP_AWAY == kGapAway &&
+              OBJ_GAP_CRASH == kGapCrash && OBJ_GAP_OLD == kGapOld);
+
+// A cursor's private words: {kCursorLeftForeign, gaps, part, position}, and the epoch.
 OrStatus<ListQuery> query_at(const obj_cursor& cursor, const char* prefix, size_t capacity) {
-  const uint64_t part = (cursor.private_[0] & ~kCursorLeftForeign) >> 32;
+  const uint64_t part = (cursor.private_[0] & ~(kCursorLeftForeign | kCursorGaps)) >> 32;
   const size_t after_bytes = ::strnlen(cursor.after, sizeof cursor.after);
   if (part > static_cast<uint64_t>(ListPart::kEnd) || after_bytes == sizeof cursor.after) {
     return std::unexpected(fail(OBJ_EINVAL, "the cursor is damaged: start from all zeros"));
@@ -95,20 +103,26 @@ OrStatus<ListQuery> query_at(const obj_cursor& cursor, const char* prefix, size_
 void move_cursor(obj_cursor& cursor, const ListPage& page) {
   cursor.done = page.next.part == ListPart::kEnd ? 1 : 0;
   cursor.ordered = page.is_ordered ? 1 : 0;
-  cursor.private_[0] = uint64_t{static_cast<uint8_t>(page.next.part)} << 32 | page.next.position;
+  const uint64_t gaps =
+      (cursor.private_[0] | uint64_t{page.gaps} << kCursorGapsShift) & kCursorGaps;
+  cursor.private_[0] =
+      gaps | uint64_t{static_cast<uint8_t>(page.next.part)} << 32 | page.next.position;
   cursor.private_[1] = page.next.epoch;
   copy_terminated(page.next.after, cursor.after);
 }
 
 // Takes the flags that select objects out of `flags`.
 OrStatus<ListSelection> take_selection(uint32_t& flags) {
-  const uint32_t chosen = flags & (OBJ_LIST_LOST | OBJ_LIST_UNDER_REPLICATED);
+  const uint32_t chosen =
+      flags & (OBJ_LIST_LOST | OBJ_LIST_UNDER_REPLICATED | OBJ_LIST_WITH_MISSING);
   flags &= ~chosen;
   if (chosen == 0) return ListSelection::kAll;
   if (!std::has_single_bit(chosen) || (flags & OBJ_CLUSTER) == 0) {
-    return std::unexpected(fail(
-        OBJ_EINVAL, "pass one of OBJ_LIST_LOST and OBJ_LIST_UNDER_REPLICATED, with OBJ_CLUSTER"));
+    return std::unexpected(fail(OBJ_EINVAL,
+                                "pass one of OBJ_LIST_LOST, OBJ_LIST_UNDER_REPLICATED and "
+                                "OBJ_LIST_WITH_MISSING, with OBJ_CLUSTER"));
   }
+  if (chosen == OBJ_LIST_WITH_MISSING) return ListSelection::kAll;
   return chosen == OBJ_LIST_LOST ? ListSelection::kLost : ListSelection::kUnderReplicated;
 }
 
@@ -118,7 +132,10 @@ OrStatus<ListPage> fetch_page(Client& client, OrStatus<ListQuery> query, uint32_
     return std::unexpected(fail(OBJ_EINVAL, "unknown flags 0x%x", flags & ~OBJ_CLUSTER));
   }
   query->is_cluster = (flags & OBJ_CLUSTER) != 0;
+  const bool has_gaps = query->is_cluster && !query->id;
+  query->wants_gaps = has_gaps && client.has(session::kFeatureGaps);
   auto page = client.status_channel().list(*query);
+  if (page && has_gaps && !query->wants_gaps) page->gaps = kGapOld;
   if (!page && page.error() == OBJ_EDISCONNECTED) client.progress().end();
   return page;
 }
@@ -126,7 +143,9 @@ OrStatus<ListPage> fetch_page(Client& client, OrStatus<ListQuery> query, uint32_
 // After a failure the cursor is where it was, so that the call can be repeated. Objects of other
 // users are passed over, and fail the last page.
 Status delete_page(Client& client, const char* prefix, obj_cursor& cursor, uint64_t& deleted) {
-  const auto page = fetch_page(client, query_at(cursor, prefix, kDeletePageObjects), OBJ_CLUSTER);
+  auto query = query_at(cursor, prefix, kDeletePageObjects);
+  if (query) query->with_missing = true;
+  const auto page = fetch_page(client, std::move(query), OBJ_CLUSTER);
   if (!page) return page.error();
   std::vector<obj_id> ids;
   for (const ListedObject& object : page->objects) ids.push_back(std::bit_cast<obj_id>(object.id));
@@ -181,6 +200,7 @@ struct ListArguments {
 template <class Entry>
 Status list_page(Client& client, ListArguments arguments, obj_cursor& cursor,
                  std::span<Entry> entries, size_t& count) {
+  const bool with_missing = (arguments.flags & OBJ_LIST_WITH_MISSING) != 0;
   const auto selection = take_selection(arguments.flags);
   if (!selection) return selection.error();
   if (*selection != ListSelection::kAll) {
@@ -190,6 +210,7 @@ Status list_page(Client& client, ListArguments arguments, obj_cursor& cursor,
   auto query = query_at(cursor, arguments.prefix, entries.size());
   if (!query) return query.error();
   query->selection = *selection;
+  query->with_missing = with_missing;
   const Status status = add_delimiter(client, arguments.delimiter, *query);
   if (status != OBJ_OK) return status;
   const auto page = fetch_page(client, std::move(query), arguments.flags);
@@ -256,5 +277,40 @@ int obj_delete_prefix(obj_client* client, const char* prefix, uint32_t flags, ob
     Status status = OBJ_OK;
     while (status == OBJ_OK && own.done == 0) status = delete_page(session, prefix, own, *deleted);
     return status;
+  });
+}
+
+uint32_t obj_list_gaps(const obj_cursor* cursor) {
+  if (cursor == nullptr) return 0;
+  return static_cast<uint32_t>((cursor->private_[0] & kCursorGaps) >> kCursorGapsShift);
+}
+
+const char* obj_gap_text(uint32_t gaps) {
+  if ((gaps & OBJ_GAP_CRASH) != 0) {
+    return "a node that held objects here has crashed while no directory watched it: put them "
+           "again, or accept the loss with `objctl forget --gaps`";
+  }
+  if ((gaps & OBJ_GAP_AWAY) != 0) {
+    return "a node that held objects here has not joined this directory: start it, or accept the "
+           "loss with `objctl forget --gaps`";
+  }
+  if ((gaps & OBJ_GAP_MISSING) != 0)
+    return "a silent node has objects here: try again when it is back or lost";
+  if ((gaps & OBJ_GAP_UNKNOWN) != 0) {
+    return "the directory cannot tell what is missing, since it does not lead or a silent node had "
+           "too many objects: try again, or ask `objctl doctor`";
+  }
+  if ((gaps & OBJ_GAP_UNFLUSHED) != 0)
+    return "a slow node may have new puts here: try again, or make them visible puts";
+  if ((gaps & OBJ_GAP_OLD) != 0)
+    return "objd or the directory is too old to tell what is missing: upgrade it";
+  return "nothing is missing";
+}
+
+int obj_forget_gaps(obj_client* client) {
+  if (client == nullptr) return null_argument("obj_forget_gaps");
+  return with(client, [&](Client& session) -> int {
+    const Status status = session.require(obj::session::kFeatureGaps, "obj_forget_gaps()");
+    return status == OBJ_OK ? forget_node(session, 0) : status;
   });
 }

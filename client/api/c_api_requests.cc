@@ -64,9 +64,15 @@ int obj_create_with_async(obj_client* client, const obj_id* id, uint64_t data_by
 
 int obj_seal_async(obj_client* client, obj_buffer* buffer, obj_request** request) {
   if (any_null(client, buffer, request)) return null_argument("obj_seal_async");
+  return obj_seal_version_async(client, buffer, nullptr, request);
+}
+
+int obj_seal_version_async(obj_client* client, obj_buffer* buffer, uint64_t* version,
+                           obj_request** request) {
+  if (any_null(client, buffer, request)) return null_argument("obj_seal_version_async");
   return with_dead_or_alive(session_of(client, *buffer), [&](Client& session) -> int {
     if (!session.liveness().usable()) return session.why_unusable();
-    const auto started = start_seal(session, *buffer);
+    const auto started = start_seal(session, *buffer, version);
     if (!started) return started.error();
     *request = *started;
     return OBJ_OK;

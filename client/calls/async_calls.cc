@@ -86,9 +86,10 @@ OrStatus<obj_request*> start_create(Client& client, const NewObject& object, int
   return start(client, order);
 }
 
-OrStatus<obj_request*> start_seal(Client& client, obj_buffer& buffer) {
-  const auto order = buffer_order(client, Order::Kind::kSeal, buffer);
+OrStatus<obj_request*> start_seal(Client& client, obj_buffer& buffer, uint64_t* version) {
+  auto order = buffer_order(client, Order::Kind::kSeal, buffer);
   if (!order) return std::unexpected(order.error());
+  order->version = version;
   if (const Status saved = save_buffer(client, buffer); saved != OBJ_OK) {
     return std::unexpected(saved);
   }

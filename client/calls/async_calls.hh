@@ -21,7 +21,7 @@ namespace obj::client {
 OrStatus<obj_request*> start_put(Client& client, const NewObject& object, int32_t timeout_ms);
 OrStatus<obj_request*> start_create(Client& client, const NewObject& object, int32_t timeout_ms,
                                     obj_buffer& buffer);
-OrStatus<obj_request*> start_seal(Client& client, obj_buffer& buffer);
+OrStatus<obj_request*> start_seal(Client& client, obj_buffer& buffer, uint64_t* version);
 OrStatus<obj_request*> start_get(Client& client, const ObjectId& id, int32_t timeout_ms,
                                  obj_view& view, GetHints hints = {});
 OrStatus<obj_request*> start_get_newer(Client& client, const OrStatus<Order>& order);

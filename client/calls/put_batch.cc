@@ -40,13 +40,15 @@ uint64_t unsealed_bytes_of(const Order& order) { return order.data_bytes + order
 }  // namespace
 
 PutBatch::PutBatch(Client& client, std::span<const obj_put_entry> entries, int32_t timeout_ms,
-                   std::span<int> statuses)
+                   std::span<int> statuses, uint64_t* versions)
     : Batch(deadline_of_call(timeout_ms)),
       client_(client),
       entries_(entries),
       unsealed_bytes_max_(client.arena_bytes() / kUnsealedShare),
       unsealed_max_(client.table().slot_count() / kUnsealedShare),
-      results_(statuses) {
+      results_(statuses),
+      versions_(versions) {
+  if (versions != nullptr) std::fill_n(versions, entries.size(), 0);
   puts_.reserve(entries.size());
   for (size_t entry = 0; entry < entries.size(); entry++) {
     if (const Status status = add(client, entry); status != OBJ_OK) results_.refuse(entry, status);
@@ -165,6 +167,8 @@ void PutBatch::keep_head() {
 
 void PutBatch::on_end(size_t entry, Operation& operation) {
   unsealed_bytes_ -= unsealed_bytes_of(operation.order());
+  if (versions_ != nullptr && operation.succeeded())
+    versions_[entry] = operation.answer().version();
   results_.record(entry, operation);
 }
 

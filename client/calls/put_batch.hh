@@ -25,7 +25,7 @@ class PutBatch final : public Batch {
  public:
   // Checks the entries, and gives the bad ones their statuses.
   PutBatch(Client& client, std::span<const obj_put_entry> entries, int32_t timeout_ms,
-           std::span<int> statuses);
+           std::span<int> statuses, uint64_t* versions = nullptr);
 
   bool has_more() const override { return started_ < puts_.size() && !is_stopped(); }
   std::optional<size_t> next(const Room& room, Order& order) override;
@@ -56,6 +56,7 @@ class PutBatch final : public Batch {
   const uint64_t unsealed_bytes_max_;
   const uint32_t unsealed_max_;
   BatchResults results_;
+  uint64_t* const versions_;  // out, unless it is null
   std::vector<Put> puts_;
   std::vector<std::byte> options_;
   std::vector<std::pair<size_t, size_t>> duplicates_;  // an entry, and the first with its id

@@ -46,6 +46,9 @@ inline constexpr uint16_t kFeatures =
     kFeatureDelimiter | kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain |
     kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges | kFeatureResume |
     kFeatureHandover;
+// These are only in Welcome::features.
+inline constexpr uint32_t kFeatureGaps = 0x10000;  // ListQuery::wants_gaps, and a kForget of gaps
+inline constexpr uint32_t kDaemonFeatures = kFeatures | kFeatureGaps;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {

@@ -58,7 +58,7 @@ enum class RequestOp : uint16_t {
   kCloseScope = 25,
   kEndScope = 26,  // answered when all connected nodes have freed its objects
   kDrain = 30,
-  kForget = 31,       // answered when the leader has removed that member
+  kForget = 31,       // answered when the leader has removed that member; node 0: all gaps
   kReadRanges = 32,   // answered when each range in the lane has a result, or at the timeout
   kLookup = 34,       // the ids are in the tag's options block, and a Presence replaces each
   kViewVersion = 35,  // answered at once, also if the object was replaced or deleted
@@ -264,7 +264,7 @@ enum class Effect : uint32_t {
 
 // Daemon to client, 64 bytes. Fields that an answer does not use are zero.
 struct Completion {
-  // The answer to a kGet or kWait has the version in place of `owner_pins` and `views`.
+  // The answer to a get, wait or put has the version in place of `owner_pins` and `views`.
   uint64_t version() const { return uint64_t{views} << 32 | owner_pins; }
   void set_version(uint64_t version) {
     owner_pins = static_cast<uint32_t>(version);

@@ -24,7 +24,8 @@ enum class DecisionTable : uint8_t {
   kLosses,
   kCommits,
   kHistory,
-  kLast = kHistory
+  kFolders,
+  kLast = kFolders
 };
 inline constexpr size_t kDecisionTables = static_cast<size_t>(DecisionTable::kLast) + 1;
 inline constexpr size_t kDecisionBytesMax = 4096;

@@ -74,7 +74,12 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
                 announce_features();
               },
           .features_of =
-              [this](NodeId node) { return features_.contains(node) ? features_.at(node) : 0; }});
+              [this](NodeId node) { return features_.contains(node) ? features_.at(node) : 0; },
+          .is_accounted_for =
+              [this](NodeId node) {
+                return losses_->missing().has_stored_all_of(node) &&
+                       replicas_->reconciler().summary().under_replicated == 0;
+              }});
   members_ = &members;
   auto deletes = std::make_unique<DeleteCoordinator>(state_, members);
   deletes_ = deletes.get();
@@ -83,7 +88,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   losses_ = &add_service<LossService>(
       Topic::kLosses,
       [&scopes](ScopeId scope, Version put) { return scopes.has_freed(scope, put); },
-      [this] { return figures(); });
+      [this] { return figures(); }, members.folders());
   deletes_->set_missing(losses_->missing());
   commits_ = std::make_unique<CommitLog>(state_, static_cast<NodeChannel&>(*this), members,
                                          *deletes_, losses_->missing());
@@ -93,6 +98,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   add_service<ProgressService>(Topic::kProgress);
   if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom, members);
   auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
+  replicas_ = &replicas;
   auto& staging = add_service<CommitService>(
       Topic::kCommits, CommitService::Parts{members, claims, replicas, *commits_, *rivals_});
   deletes_->set_hooks(

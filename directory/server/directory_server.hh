@@ -33,6 +33,7 @@ namespace obj::directory {
 class CommitLog;
 class DeleteCoordinator;
 class LossService;
+class ReplicationService;
 class MemberService;
 class RivalPuts;
 
@@ -159,10 +160,11 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   std::unordered_map<PeerId, Peer> peers_;
   std::deque<PeerId> unfinished_;  // peers with something in their inbox
   std::vector<PeerId> with_news_;
-  std::vector<NodeId> hung_up_on_;        // of which the services have not heard
-  MemberService* members_ = nullptr;      // one of services_
-  DeleteCoordinator* deletes_ = nullptr;  // one of services_
-  LossService* losses_ = nullptr;         // one of services_
+  std::vector<NodeId> hung_up_on_;          // of which the services have not heard
+  MemberService* members_ = nullptr;        // one of services_
+  DeleteCoordinator* deletes_ = nullptr;    // one of services_
+  LossService* losses_ = nullptr;           // one of services_
+  ReplicationService* replicas_ = nullptr;  // one of services_
   std::unique_ptr<CommitLog> commits_;
   std::unique_ptr<RivalPuts> rivals_;
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null

@@ -12,10 +12,11 @@ namespace obj::directory {
 
 LossService::LossService(DirectoryState& state, NodeChannel& nodes,
                          MissingObjects::HasEnded has_ended,
-                         std::function<DirectoryFigures()> figures)
+                         std::function<DirectoryFigures()> figures, const KeptFolders& folders)
     : state_(state),
       nodes_(nodes),
       figures_(std::move(figures)),
+      folders_(folders),
       missing_(state, std::move(has_ended),
                [this](const ObjectId& id) { tell_subscribers(state_of(id)); }) {}
 
@@ -225,6 +226,7 @@ void LossService::update_health() {
   }
   if (!watchers_.empty()) health.figures = figures_();
   health.etcd = state_.decisions().store().etcd_health();
+  folders_.describe(health);
   if (!is_news(health)) return;
   health_ = std::move(health);
   told_ns_ = state_.now_ns();

@@ -45,6 +45,7 @@ void MemberService::on_epoch() {
     });
     if (record.owes_log) removals_.set_cursor(record.node, record.log_cursor);
   }
+  folders_.on_epoch();
   had_members_ = !members_.all().empty() || !members_.former().empty();
   count_unaccounted();
 }
@@ -206,6 +207,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     return state_.expel(from, "too many members; remove dead ones with objctl forget");
   }
   const Members::Entry* const known = members_.find(from);
+  folders_.on_hello(from, hello.life, known != nullptr && known->record.has_stopped);
   const bool has_stayed = hello.was_admitted && known != nullptr && !known->record.is_lost;
   const bool may_start_cluster = !has_stayed && !members_.hears_those_who_stay();
   const uint64_t voided = may_start_cluster ? void_goodbyes() : 0;
@@ -359,6 +361,7 @@ void MemberService::take(NodeId from, const membership::Ready& ready) {
     entry.are_copies_known = !ready.has_hidden_copies;
     entry.free_held();
   });
+  if (!ready.has_hidden_copies) folders_.on_listed(from);
   if (stage != MemberStage::kListing) return;
   links_.at(from).orders = queues_.find(from)->end();
   pending_.insert(from);
@@ -550,6 +553,7 @@ void MemberService::take(NodeId from, const membership::Goodbye& goodbye) {
   const auto stop = [&](Members::Entry& entry) {
     entry.record.has_stopped = !entry.record.is_lost && !links_.at(from).is_goodbye_void;
   };
+  if (goodbye.is_leaving && !goodbye.has_lost) folders_.on_left(from);
   const uint64_t change = goodbye.is_leaving ? remove(from) : update(from, stop);
   replies_.push_back({from, membership::Left{}, change});
 }
@@ -566,15 +570,19 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
   const auto former = members_.former().find(forget.node);
   const bool was_written_off = former != members_.former().end() && !former->second.is_forgotten;
   uint64_t change = 0;
-  if (state_.is_alive(forget.node)) {
+  if (forget.node == kNoNode) {
+    log::warn("gaps_forgotten", {{"by", from}});
+    change = folders_.forget_gaps();
+  } else if (state_.is_alive(forget.node)) {
     answer.outcome = kAlive;
   } else if (members_.is_member(forget.node) || was_written_off) {
     log::warn("member_forgotten", {{"node", forget.node}, {"by", from}});
     mark_absent(forget.node);
     change = make_former(forget.node, true);
     state_.forget_node(forget.node);
-  } else if (!state_.forget_node(forget.node)) {
-    answer.outcome = kUnknown;
+  } else {
+    change = folders_.forget(forget.node);
+    if (!state_.forget_node(forget.node) && change == 0) answer.outcome = kUnknown;
   }
   replies_.push_back({from, answer, change});
 }
@@ -582,6 +590,7 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
 // The record makes it doubt all its objects if it returns, also without its journal. A leader of
 // release 0.4 takes it for a member that is lost and written off.
 uint64_t MemberService::make_former(NodeId node, bool is_forgotten) {
+  folders_.forget(node);
   return remove(node, MemberRecord{.node = node,
                                    .is_absent = true,
                                    .is_lost = true,
@@ -635,6 +644,7 @@ void MemberService::step(uint64_t now_ns) {
   if (!state_.is_leading()) return;
   absences_.advance();
   if (now_ns >= maintain_ns_) maintain();
+  folders_.date_gaps();
   std::erase_if(pending_, [this](NodeId node) { return advance(node, links_.at(node)); });
   std::erase_if(replies_, [this](Reply& reply) {
     if (!state_.decisions().is_stored_or_failing(reply.change)) return false;
@@ -681,6 +691,7 @@ void MemberService::maintain() {
   }
   if (members_.holding().size() > std::max(kHoldingMin, members_.linked())) forget_lost_copies();
   removals_.trim_log();
+  folders_.trim();
   // Long enough for a late report, and for a member whose silence has not been noticed yet.
   const uint64_t keep_ns = 4 * to_ns(state_.options().lease_ms);
   // A store that is new does not know which nodes are still to come.

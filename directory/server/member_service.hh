@@ -3,6 +3,7 @@
 // absent, leave and are forgotten. See docs/internals/leader.md.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -19,6 +20,7 @@
 #include "directory/server/absence_clock.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/flush_rounds.hh"
+#include "directory/server/kept_folders.hh"
 #include "directory/server/members.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/server/writes/order_queues.hh"
@@ -36,6 +38,7 @@ class MemberService : public DirectoryService {
     std::function<void(NodeId)> on_removed;
     // Returns the protocol features of a registered node.
     std::function<uint64_t(NodeId)> features_of;
+    KeptFolders::IsAccountedFor is_accounted_for;
   };
 
   MemberService(DirectoryState& state, NodeChannel& channel, Events events)
@@ -44,7 +47,10 @@ class MemberService : public DirectoryService {
         removals_(state.removals()),
         channel_(channel),
         events_(std::move(events)),
-        queues_(channel) {}
+        queues_(channel),
+        folders_(state, events_.is_accounted_for) {}
+
+  const KeptFolders& folders() const { return folders_; }
 
   // ---- for deletes -----------------------------------------------------------------------------
 
@@ -66,8 +72,9 @@ class MemberService : public DirectoryService {
   bool is_minority() const { return has_standby_ && !members_.hears_half(); }
   // The leader is about to remove puts. absence_change() then covers the store's note of that.
   void note_delete();
-  // The change of the store that recorded the last absence.
-  uint64_t absence_change() const { return absence_change_; }
+  // The change of the store that recorded the last absence or folder. The put of a folder ends with
+  // a delete, so the next leader knows where its files were.
+  uint64_t absence_change() const { return std::max(absence_change_, folders_.last_addition()); }
   // Stores the removal for the member, or writes the member off. Returns the store's change.
   uint64_t owe(NodeId node, const Tombstone& tombstone);
   // The same, in one record, for all members that are away and whose copies are unknown.
@@ -188,6 +195,7 @@ class MemberService : public DirectoryService {
   NodeChannel& channel_;
   const Events events_;
   OrderQueues queues_;
+  KeptFolders folders_;
   FlushRounds rounds_;
   AbsenceClock absences_{state_};
   std::map<NodeId, Link> links_;

@@ -121,16 +121,17 @@ void MissingObjects::record(const ObjectId& id, const ObjectShape& put, NodeId n
 MissingObjects::Entry& MissingObjects::insert(const ObjectId& id, const ObjectShape& put,
                                               NodeId node) {
   erase(id);
-  if (put.attributes.is_kept()) kept_++;
+  if (put.attributes.is_kept()) {
+    kept_++;
+    names_.insert(put.attributes);
+  }
   // A plain put of the id may be held back, or end the loss.
   state_.holdings().observe_plain_objects(this);
   return entries_.emplace(id, Entry{put, node, false, 0, state_.now_ns(), 0}).first->second;
 }
 
 bool MissingObjects::is_freed(const ObjectShape& put) const {
-  const Attributes& attributes = *put.attributes;
-  return state_.has_expired(put.version, attributes.ttl_ms) ||
-         (attributes.scope != kNoScope && has_ended_(attributes.scope, put.version));
+  return state_.has_expired(put.version, put.attributes->ttl_ms) || has_ended(put);
 }
 
 const MissingObjects::Entry* MissingObjects::find(const ObjectId& id) {
@@ -365,7 +366,10 @@ void MissingObjects::erase(const ObjectId& id) {
   const Entry& entry = found->second;
   changed_.push_back(id);
   if (entry.holds_back) released_.push_back(id);
-  if (entry.attributes.is_kept()) kept_--;
+  if (entry.attributes.is_kept()) {
+    kept_--;
+    names_.erase(entry.attributes);
+  }
   stored_bytes_ -= entry.stored_bytes;
   if (entry.stored_bytes != 0 && state_.decisions().epoch()) {
     state_.decisions().erase(DecisionTable::kLosses, id);

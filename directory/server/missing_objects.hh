@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/containers/name_index.hh"
 #include "base/containers/seeded_id_hash.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/server/table/object_observer.hh"
@@ -67,6 +68,16 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   // A silent node with more objects than there was room for, so that any id may be one of them.
   NodeId unrecorded_holder() const { return unrecorded_holder_; }
   bool empty() const { return entries_.empty(); }
+  // The end of its scope has freed that put, though its nodes may not have reported that yet.
+  bool has_ended(const ObjectShape& put) const {
+    return put.attributes->scope != kNoScope && has_ended_(put.attributes->scope, put.version);
+  }
+  // Of the kept objects that are missing or lost.
+  const NameIndex& names() const { return names_; }
+  // All that has gone with the node is declared lost, and the decision store gets those losses.
+  bool has_stored_all_of(NodeId node) const {
+    return !holders_.contains(node) && stored_bytes_ < kStoredBytesMax;
+  }
 
   const Losses& losses() const { return losses_; }
   const std::map<uint64_t, ObjectId>& losses_in_order() const { return losses_in_order_; }
@@ -122,6 +133,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   const OnMissing on_missing_;
   std::unordered_map<ObjectId, Entry, SeededIdHash> entries_{16, SeededIdHash::random()};
   size_t kept_ = 0;  // of them
+  NameIndex names_;
   std::map<NodeId, LastHolder> holders_;
   NodeId unrecorded_holder_ = kNoNode;
   uint64_t check_holders_ns_ = 0;

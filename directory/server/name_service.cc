@@ -2,6 +2,7 @@
 #include "directory/server/name_service.hh"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <string>
 #include <utility>
@@ -11,6 +12,20 @@
 #include "base/listing.hh"
 
 namespace obj::directory {
+namespace {
+
+ListedObject listed_missing(const ObjectId& id, const MissingObjects::Entry& entry) {
+  return {.id = id,
+          .state = entry.loss_number != 0 ? ListedState::kLost : ListedState::kMissing,
+          .data_bytes = entry.data_bytes,
+          .metadata_bytes = entry.metadata_bytes,
+          .copies = 0,
+          .version = entry.version,
+          .attributes = entry.attributes,
+          .last_node = entry.node};
+}
+
+}  // namespace
 
 NameService::NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch,
                          MissingObjects& missing, const replication::Reconciler& reconciler,
@@ -52,7 +67,7 @@ void NameService::step(uint64_t now_ns) {
   if (next_answer_ns() <= now_ns) {
     const Waiting first = std::move(waiting_.front());
     waiting_.pop_front();
-    answer(first.node, first.request, true);
+    answer(first.node, first.request, first.round);
   }
   for (uint32_t visits = 0; visits < kVisitsMax && !doubtful_.empty(); visits++) {
     const AttributesRef gone = std::move(doubtful_.front());
@@ -67,7 +82,7 @@ bool NameService::on_message(NodeId from, std::span<const std::byte> message) {
   if (!request) return false;
   const uint64_t round = request->wants_flush && can_flush_for(from) ? members_.flush() : 0;
   if (round == 0) {
-    answer(from, *request, false);
+    answer(from, *request, 0);
   } else {
     waiting_.push_back({from, std::move(*request), round, state_.now_ns() + kFlushTimeoutNs});
   }
@@ -79,13 +94,26 @@ bool NameService::can_flush_for(NodeId node) const {
          !state_.holdings().may_miss_any() && waiting_.size() < kWaitingMax;
 }
 
-void NameService::answer(NodeId node, const ListRequest& request, bool has_flushed) {
+// `round` is the flush that the page has waited for, or 0.
+void NameService::answer(NodeId node, const ListRequest& request, uint64_t round) {
   ListAnswer reply{.tag = request.tag,
                    .is_rebuilding = state_.holdings().may_miss_any(),
                    .knows_delimiters = true,
-                   .has_flushed = has_flushed};
+                   .has_flushed = round != 0,
+                   .knows_gaps = true};
+  const bool can_tell = can_tell_gaps(request.query);
   if (!reply.is_rebuilding) reply.page = page_of(request.query);
+  if (!can_tell) reply.page.gaps |= kGapUnknown;
+  if (round != 0 && !members_.is_flushed(round)) reply.page.gaps |= kGapUnflushed;
   nodes_.send(node, Topic::kNames, encode_record(reply).bytes());
+}
+
+// A standby hears no deletes, so it cannot tell a missing object from a removed one. The reconciler
+// counts an object's replicas only after the sweep has met it.
+bool NameService::can_tell_gaps(const ListQuery& query) const {
+  const bool has_counts = query.selection != ListSelection::kUnderReplicated ||
+                          (!state_.has_retired_copies() && !reconciler_.is_behind());
+  return state_.is_leading() && missing_.unrecorded_holder() == kNoNode && has_counts;
 }
 
 ListPage NameService::page_of(const ListQuery& query) {
@@ -115,15 +143,29 @@ bool NameService::is_selected(const ListQuery& query, const ObjectId& id) const 
   return query.selection != ListSelection::kUnderReplicated || reconciler_.is_under_replicated(id);
 }
 
+// The table comes first, since a dead node's copy becomes missing only when it is looked at.
+std::optional<ListedObject> NameService::find(const ListQuery& query, const std::string& name,
+                                              uint32_t& gaps) {
+  const ObjectId id = object_id_from_name(name);
+  const Located located = state_.describe(id);
+  if (missing_.has_ended(located.shape)) return std::nullopt;  // a flush leaves closed nodes out
+  if (located.shape.attributes->name == name) {
+    gaps |= members_.folders().gaps_beside(located.shape);
+    return is_selected(query, id) ? std::optional(listed_object(id, located)) : std::nullopt;
+  }
+  const MissingObjects::Entry* const entry = missing_.find(id);
+  if (entry == nullptr || !entry->attributes.is_kept() || entry->attributes->name != name)
+    return std::nullopt;
+  if (query.with_missing) return listed_missing(id, *entry);
+  if (entry->loss_number == 0) gaps |= kGapMissing;
+  return std::nullopt;
+}
+
 void NameService::add_names(const ListQuery& query, PageBuilder& builder) {
-  const auto find = [&](const std::string& name) -> std::optional<ListedObject> {
-    const ObjectId id = object_id_from_name(name);
-    const Located located = state_.describe(id);
-    if (located.shape.attributes->name != name || !is_selected(query, id)) return std::nullopt;
-    return listed_object(id, located);
-  };
-  NameIndex::Walk walk(names_);
-  add_named({&walk, 1}, query, find, builder);
+  std::array walks{NameIndex::Walk(names_), NameIndex::Walk(missing_.names())};
+  add_named(
+      walks, query, [&](const std::string& name) { return find(query, name, builder.page.gaps); },
+      builder);
 }
 
 void NameService::add_unnamed(const ListQuery& query, PageBuilder& builder) {
@@ -137,10 +179,12 @@ void NameService::add_unnamed(const ListQuery& query, PageBuilder& builder) {
     for (const ObjectId& id : ids) {
       const Located located = state_.describe(id);
       if (located.copies.empty() || !located.shape.attributes->name.empty()) continue;
-      if (is_selected(query, id)) builder.add(listed_object(id, located));
+      if (is_selected(query, id) && !missing_.has_ended(located.shape))
+        builder.add(listed_object(id, located));
     }
     if (next.position == 0) {
       next.part = ListPart::kEnd;
+      if (missing_.kept_missing() > 0) builder.page.gaps |= kGapMissing;
       return;
     }
   }
@@ -160,14 +204,7 @@ void NameService::add_lost(const ListQuery& query, PageBuilder& builder) {
     const ObjectId id = loss->second;
     const MissingObjects::Entry* const entry = missing_.find(id);
     if (entry == nullptr || !query.admits(entry->attributes->name)) continue;
-    builder.add({.id = id,
-                 .state = ListedState::kLost,
-                 .data_bytes = entry->data_bytes,
-                 .metadata_bytes = entry->metadata_bytes,
-                 .copies = 0,
-                 .version = entry->version,
-                 .attributes = entry->attributes,
-                 .last_node = entry->node});
+    builder.add(listed_missing(id, *entry));
   }
 }
 

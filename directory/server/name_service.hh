@@ -5,7 +5,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <span>
+#include <string>
 
 #include "base/containers/name_index.hh"
 #include "base/listing.hh"
@@ -53,10 +55,12 @@ class NameService : public DirectoryService, private ObjectObserver {
 
   [[nodiscard]] bool can_flush_for(NodeId node) const;
   [[nodiscard]] uint64_t next_answer_ns() const;
-  void answer(NodeId node, const ListRequest& request, bool has_flushed);
+  void answer(NodeId node, const ListRequest& request, uint64_t round);
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   ListPage page_of(const ListQuery& query);
   bool is_selected(const ListQuery& query, const ObjectId& id) const;
+  [[nodiscard]] bool can_tell_gaps(const ListQuery& query) const;
+  std::optional<ListedObject> find(const ListQuery& query, const std::string& name, uint32_t& gaps);
   void add_names(const ListQuery& query, PageBuilder& builder);
   void add_unnamed(const ListQuery& query, PageBuilder& builder);
   void add_lost(const ListQuery& query, PageBuilder& builder);

@@ -59,9 +59,21 @@ struct DirectoryFigures {
   friend bool operator==(const DirectoryFigures&, const DirectoryFigures&) = default;
 };
 
+// Folders that may lack kept objects of a node, whose loss no leader has watched.
+struct Gap {
+  NodeId node = kNoNode;
+  bool is_away = false;                // it may yet return with them
+  Version since = 0;                   // later puts are not affected; 0: the leader still rebuilds
+  std::vector<std::string> folders{};  // one empty name stands for all
+
+  static auto fields(auto& m) { return std::tie(m.node, m.is_away, m.since, m.folders); }
+  friend bool operator==(const Gap&, const Gap&) = default;
+};
+
 // What is wrong with the cluster, as the leader sees it.
 struct Health {
   static constexpr size_t kNamedNodesMax = 32;
+  static constexpr size_t kGapsMax = 8;
 
   uint32_t nodes_absent = 0;           // members; a former one or one that left is none
   std::vector<NodeId> absent_nodes{};  // the first of them
@@ -71,10 +83,12 @@ struct Health {
   std::string store_trouble{};                // why decisions cannot be stored
   std::optional<DirectoryFigures> figures{};  // a leader of release 0.2 sends none
   std::optional<EtcdHealth> etcd{};
+  uint32_t gap_count = 0;
+  std::vector<Gap> gaps{};  // the first of them
 
   static auto fields(auto& m) {
     return std::tie(m.nodes_absent, m.absent_nodes, m.missing_objects, m.lost_objects, m.declared,
-                    m.store_trouble, m.figures, m.etcd);
+                    m.store_trouble, m.figures, m.etcd, m.gap_count, m.gaps);
   }
   friend bool operator==(const Health&, const Health&) = default;
 };

@@ -99,7 +99,9 @@ void NodeParts::answer(RequestId request, const Result<void>& store_result) cons
 
 void NodeParts::answer(RequestId request, const Placement& placement) const {
   if (answer_observer != nullptr) answer_observer->on_answer(request, &placement);
-  answers.complete(request.session, completion_of(request.tag, placement), {});
+  session::Completion completion = completion_of(request.tag, placement);
+  completion.set_version(placement.version);
+  answers.complete(request.session, completion, {});
 }
 
 void NodeParts::answer_unknown(RequestId request, Outcome outcome,

@@ -21,6 +21,7 @@
 #include "node/base/daemon_pins.hh"
 #include "node/base/local_puts.hh"
 #include "node/base/local_tombstones.hh"
+#include "node/base/lone_gap.hh"
 #include "node/base/read_leases.hh"
 #include "node/base/saved_clock.hh"
 #include "node/storage/storage.hh"
@@ -156,6 +157,7 @@ struct NodeParts {
   DaemonPins spill_pins{kSpillSession};
   ReadLeases leases;  // that other nodes are given
   SavedClock saved_clock;
+  LoneGap lone_gap;
   StagedPuts staged{*this};
   LocalPuts puts{store, staged};
 

@@ -188,9 +188,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kPush:
       if (request.push.node == 0) return invalid("node");
       return op::Push{id, request.push.node};
-    case RequestOp::kForget:
-      if (request.push.node == 0) return invalid("node");
-      return op::Forget{request.push.node};
+    case RequestOp::kForget: return op::Forget{request.push.node};
     case RequestOp::kDrain:
       if (request.drain.action > session::DrainAction::kStartEvicting) return op::Unsupported{};
       return op::Drain{request.drain.action, request.drain.timeout_ms};

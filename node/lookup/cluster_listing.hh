@@ -44,6 +44,7 @@ class ClusterListing : private directory::TopicListener {
     uint64_t waits_until_ns;  // for this node's reports
     bool wants_flush;
     bool saw_rebuilding = false;
+    bool is_unflushed = false;
   };
 
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;

@@ -33,6 +33,10 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
     record_ = decode_record<Record>(entry.value).value_or(Record());
   }
   directory_.set_mark(record_.mark);
+  if (record_.life != 0) {
+    if (!record_.is_handover || parts.store.table().first_unused() > 0) life_ = record_.life;
+    save_life(0, false);
+  }
   if (record_.unconfirmed_from == 0) return;
   parts.store.clock().observe(record_.unconfirmed_from);
   puts_.add(record_.unconfirmed_from);
@@ -106,7 +110,8 @@ void Membership::greet() {
                          .has_standby = directory_.replicas().size() > 1,
                          .mark = directory_.mark(),
                          .has_puts = !puts_.empty() || puts_.has_new(),
-                         .was_admitted = was_admitted_});
+                         .was_admitted = was_admitted_,
+                         .life = life_});
 }
 
 void Membership::take(const membership::More& /*more*/) {
@@ -288,10 +293,18 @@ uint64_t Membership::save_mark_ns() const {
 }
 
 void Membership::save(uint64_t store, Version unconfirmed_from) {
-  const Record record{store, unconfirmed_from, directory_.mark(), record_.drain};
+  const Record record{store,         unconfirmed_from, directory_.mark(),
+                      record_.drain, record_.life,     record_.is_handover};
   if (std::exchange(record_, record) == record || parts_.journal == nullptr) return;
   saved_ns_ = parts_.store.clock().now_ns();
   parts_.journal->put(JournalTable::kMembership, {}, encode_record(record).bytes());
+}
+
+void Membership::save_life(uint64_t life, bool is_handover) {
+  record_.life = life;
+  record_.is_handover = is_handover;
+  if (parts_.journal == nullptr) return;
+  parts_.journal->put(JournalTable::kMembership, {}, encode_record(record_).bytes());
 }
 
 // ---- going --------------------------------------------------------------------------------------
@@ -306,13 +319,14 @@ void Membership::save_drain(Drain drain) {
       [this](const Result<void>&, const std::string&) { saving_drain_until_ns_ = 0; });
 }
 
-void Membership::say_goodbye(bool is_leaving) {
+void Membership::say_goodbye(bool is_leaving, bool has_lost) {
   save_drain(Drain::kOff);
   is_stopping_ = true;
   save(record_.store, record_.unconfirmed_from);  // with the last mark
+  if (!has_lost) save_life(life_, false);
   is_leaving_ = is_leaving;
   awaits_left_ = is_leaving || (is_goodbye_answered_ && is_welcome());
-  send(membership::Goodbye{is_leaving});
+  send(membership::Goodbye{is_leaving, has_lost});
   stage_ = Stage::kAway;
   timer_.wake();
 }
@@ -334,6 +348,7 @@ void Membership::take(const membership::Restarting& restarting) {
 void Membership::prepare_handover() {
   note_puts(parts_.store.clock().now_ns());
   save(record_.store, puts_.empty() ? 0 : puts_.first());
+  save_life(life_, true);
 }
 
 void Membership::take(const membership::Left& /*left*/) { awaits_left_ = false; }
@@ -375,6 +390,7 @@ void Membership::forget(directory::NodeId node, uint64_t now_ns, DoneCallback do
     switch (answer->outcome) {
       case kDone: return done({}, "");
       case kUnknown:
+        if (node == directory::kNoNode) return done({}, "");  // an older leader knows no gaps
         return fail(ErrorCode::kNotFound, name + " is no member: `objctl nodes` lists them");
       case kAlive:
         return fail(ErrorCode::kExists, name + " is alive: drain it and stop it, and it leaves");

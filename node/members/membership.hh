@@ -85,7 +85,8 @@ class Membership : private directory::TopicListener {
   bool is_saving_drain() const { return timer_.now_ns() < saving_drain_until_ns_; }
 
   // Tells the leader that this node stops serving. With `is_leaving`, it also ends its membership.
-  void say_goodbye(bool is_leaving);
+  // See membership::Goodbye for `has_lost`.
+  void say_goodbye(bool is_leaving, bool has_lost = false);
   // The process must not end yet: a leader drops what it has not handled of a closed connection.
   bool is_saying_goodbye() const { return awaits_left_ && directory_.has_leader(); }
   // Makes other nodes wait for this node's objects. is_announcing() is true until the leader has
@@ -98,7 +99,8 @@ class Membership : private directory::TopicListener {
   // Asks the leader which of at most kListMax puts another member has.
   void confirm(bool is_stopping, std::vector<directory::PutName> puts,
                ReturnReview::Confirmed done);
-  // Removes a dead member. `done` is called once, never from inside this call.
+  // Removes a dead member, or with kNoNode ends all gaps. `done` is called once, never from inside
+  // this call.
   void forget(directory::NodeId node, uint64_t now_ns, DoneCallback done);
 
   ReturnReview& review() { return review_; }
@@ -122,8 +124,13 @@ class Membership : private directory::TopicListener {
     Version unconfirmed_from = 0;  // 0: the leader has confirmed all puts, or is about to
     directory::StoreMark mark{};
     Drain drain = Drain::kOff;
+    // That the next process continues, or 0. After a handover it does so only with the objects.
+    uint64_t life = 0;
+    bool is_handover = false;
 
-    static auto fields(auto& m) { return std::tie(m.store, m.unconfirmed_from, m.mark, m.drain); }
+    static auto fields(auto& m) {
+      return std::tie(m.store, m.unconfirmed_from, m.mark, m.drain, m.life, m.is_handover);
+    }
     friend bool operator==(const Record&, const Record&) = default;
   };
   // A Forget or a Confirm. `done` gets null if no answer comes.
@@ -164,6 +171,7 @@ class Membership : private directory::TopicListener {
   uint64_t save_ns() const;
   uint64_t save_mark_ns() const;
   void save(uint64_t store, Version unconfirmed_from);
+  void save_life(uint64_t life, bool is_handover);
   void send(const directory::membership::ToLeader& message);
 
   NodeParts& parts_;
@@ -174,6 +182,7 @@ class Membership : private directory::TopicListener {
   ReturnReview review_;
   UnconfirmedPuts puts_;
   Record record_;
+  uint64_t life_ = parts_.self.incarnation;  // see membership::Hello
 
   Stage stage_ = Stage::kAway;
   uint64_t connection_ = 0;  // counts them

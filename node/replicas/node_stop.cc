@@ -161,14 +161,14 @@ void NodeStop::end_handing_on() {
 }
 
 // Objects in memory end here, so the node cannot return with them. The leader reports their loss.
-bool NodeStop::say_goodbye() {
+bool NodeStop::say_goodbye(bool has_lost) {
   const Storage* const storage = parts_.storage;
   const bool has_stored =
       storage != nullptr &&
       (storage->spilled().totals().objects > 0 || parts_.puts.withheld_count() > 0 ||
        parts_.puts.staged_count() > 0 || parts_.store.ledger().being_spilled.objects > 0 ||
        !storage->are_all_open() || may_erased_return());
-  objects_.membership.say_goodbye(!has_stored);
+  objects_.membership.say_goodbye(!has_stored, has_lost);
   return !has_stored;
 }
 

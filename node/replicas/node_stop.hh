@@ -44,7 +44,8 @@ class NodeStop : private StoreListener {
   [[nodiscard]] bool is_after_drain() const { return is_after_drain_; }
 
   // Returns true if the node leaves the cluster, since it has nothing to return with.
-  bool say_goodbye();
+  // `has_lost`: StopLosses has found some.
+  bool say_goodbye(bool has_lost);
 
  private:
   // StoreListener.

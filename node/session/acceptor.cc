@@ -188,7 +188,7 @@ void Acceptor::greet(UniqueFd socket, const Hello& hello) {
   Welcome welcome = refusal(WelcomeStatus::kAccepted, "");
   const std::vector<int> fds = handler_.on_hello(hello, peer, welcome);
   if (welcome.status != WelcomeStatus::kAccepted) return send_refusal(socket.get(), welcome);
-  welcome.features = session::kFeatures;
+  welcome.features = session::kDaemonFeatures;
   if (!send_packet(socket.get(), std::as_bytes(std::span(&welcome, 1)), fds)) {
     return handler_.on_not_welcomed(welcome.session_id);
   }

@@ -93,6 +93,18 @@ Json json_of(const std::optional<directory::EtcdHealth>& etcd) {
           {"alarms", etcd->alarms}};
 }
 
+Json json_of(const std::vector<directory::Gap>& gaps) {
+  Json all = Json::array();
+  for (const directory::Gap& gap : gaps) {
+    const bool has_all = gap.folders == std::vector<std::string>{""};
+    all.push_back({{"node", gap.node},
+                   {"away", gap.is_away},
+                   {"since", gap.since != 0 ? Json(gap.since) : Json()},
+                   {"folders", has_all ? Json() : Json(gap.folders)}});
+  }
+  return all;
+}
+
 Json json_of(const DrainStatus& drain) {
   using enum DrainStatus::Stage;
   if (drain.stage == kOff) return {};
@@ -379,6 +391,8 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"absent_nodes", health.absent_nodes},
        {"missing_objects", health.missing_objects},
        {"lost_objects", health.lost_objects},
+       {"gap_count", health.gap_count},
+       {"gaps", json_of(health.gaps)},
        {"losses", objects.losses.health().losses()},
        {"reports_refused", objects.directory.reports_refused()},
        {"failure_domain", text_or_null(replication.failure_domain())},

@@ -53,6 +53,7 @@ void list_names(const NodeParts& parts, const ListQuery& query, PageBuilder& bui
   const auto find = [&](const std::string& name) {
     auto object = find_listed(parts, object_id_from_name(name));
     if (object && object->attributes->name != name) object.reset();
+    if (object && query.is_cluster) builder.page.gaps |= parts.lone_gap.gaps_beside(*object);
     return object;
   };
   add_named(indexes, query, find, builder);

@@ -281,6 +281,8 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
     report["cluster"] =
         Json::parse(cluster_summary(*sources.cluster, sources.sessions.direct_reads(), now_ns));
     report["cluster"]["outdated_secrets"] = sources.outdated_secrets;
+  } else if (const Version since = sources.service.parts().lone_gap.since()) {
+    report["gap_since"] = since;
   }
   if (sources.storage != nullptr) {
     report["storage"] = Json::parse(storage_report(*sources.storage));

@@ -194,8 +194,12 @@ void Dispatcher::push(RequestId request, const op::Push& push) {
 }
 
 void Dispatcher::forget(RequestId request, const op::Forget& forget, const Access& access) {
-  if (!parts_.permits_command(request, access, "forget", "node " + std::to_string(forget.node)))
-    return;
+  const std::string what = forget.node != 0 ? "node " + std::to_string(forget.node) : "gaps";
+  if (!parts_.permits_command(request, access, "forget", what)) return;
+  if (parts_.cluster == nullptr && forget.node == 0) {
+    parts_.lone_gap.forget();
+    return parts_.answer(request, Outcome::kOk);
+  }
   if (parts_.cluster == nullptr)
     return parts_.answer(request, Outcome::kUnavailable, kNoClusterText);
   parts_.cluster->membership.forget(forget.node, parts_.now_ns, parts_.answer_when_done(request));

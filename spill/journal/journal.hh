@@ -18,6 +18,7 @@ enum class JournalTable : uint8_t {
   kTombstones = 0,
   kMembers = 1,  // only release 0.1 wrote it
   kScopes = 2,
+  kAlone = 3,
   kNode = 4,  // this node's own state
   kClock = 5,
   kMembership = 6,

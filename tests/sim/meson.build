@@ -17,6 +17,7 @@ gtest_programs += {
     'whole_cluster',
     'whole_counts',
     'whole_flushes',
+    'whole_gaps',
     'whole_gates',
     'whole_hints',
     'whole_kept',

@@ -286,7 +286,7 @@ class WholeNode {
       losses.emplace(core_.parts(), stop->is_after_drain(), stored_at_stop_.is_ephemeral);
       enter(StopStage::kFindingLosses);
     } else if (stop_stage_ == StopStage::kFindingLosses && (is_late || !losses->is_asking())) {
-      stop->say_goodbye();
+      stop->say_goodbye(!losses->lost().empty());
       enter(StopStage::kLeaving);
     } else if (stop_stage_ == StopStage::kLeaving &&
                (is_late || !objects.membership.is_saying_goodbye())) {

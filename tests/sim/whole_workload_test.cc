@@ -24,6 +24,7 @@
 #include "base/log.hh"
 #include "tests/seed.hh"
 #include "tests/sim/fault_plan.hh"
+#include "tests/sim/folder_files.hh"
 #include "tests/sim/gone_members.hh"
 #include "tests/sim/promises.hh"
 #include "tests/sim/random_clients.hh"
@@ -43,9 +44,11 @@ using Tally = std::map<std::string, int>;
 class RandomRun {
  public:
   explicit RandomRun(uint64_t seed)
-      : dice_(seed), shape_(any_shape()), site_(seed, shape_, [this] {
-          return (static_cast<int64_t>(dice_.below(3)) - 1) * kHourNs;
-        }) {
+      : dice_(seed),
+        shape_(any_shape()),
+        site_(seed, shape_,
+              [this] { return (static_cast<int64_t>(dice_.below(3)) - 1) * kHourNs; }),
+        folder_(seed + 1, site_) {
     FakeFabric& fabric = site_.cluster.fabric;
     fabric.proves = dice_.chance(50);
     fabric.via = fabric.proves ? ReadVia::kUcx : ReadVia::kVerbs;
@@ -79,6 +82,7 @@ class RandomRun {
       if (is_serving && dice_.chance(15)) is_serving = scale_in();
       if (is_serving && dice_.chance(30)) is_serving = bring_one_back();
       if (is_serving) end_followers();
+      if (is_serving && round == 1) folder_.forget_gaps();
       if (is_serving) audit(round + 1 == kRounds);
     }
     if (is_serving) await_repairs();
@@ -89,6 +93,7 @@ class RandomRun {
     if (is_serving) expect_no_traces();
     std::vector<Violation> all = broken_promises(site_.history);
     all.insert(all.end(), found_.begin(), found_.end());
+    all.insert(all.end(), folder_.violations.begin(), folder_.violations.end());
     return all;
   }
 
@@ -100,6 +105,8 @@ class RandomRun {
     for (const auto& [what, count] : events_) tally[what] += count;
     tally["nodes that left for good"] += std::popcount(site_.gone());
     tally["lists over the limit"] += site_.lists_over_the_limit;
+    tally["whole listings"] += folder_.whole_listings;
+    tally["listings with gaps"] += folder_.listings_with_gaps;
     tally["stops"] += site_.stops;
     tally["stops that must hand on"] += site_.stops_with_chance;
     tally["guests in files"] += site_.guests_in_files;
@@ -246,6 +253,7 @@ class RandomRun {
       if (site_.now() > ends_job_at) clients_.end_job();
       if (shape_.is_pooled) clients_.squeeze(dice_.chance(60));
       clients_.burst();
+      folder_.act();
       // A fault meets the burst's messages on their way.
       for (uint32_t steps = dice_.below(8); steps > 0; steps--) site_.step();
       update_faults(episodes, is_active);
@@ -418,6 +426,7 @@ class RandomRun {
   }
 
   void remove_everything() {
+    std::ranges::copy(folder_.ids(), std::back_inserter(cached_));
     for (const ObjectId& id : cached_) site_.cluster.node(clients_.any_node()).ask(op::Delete{id});
     for (uint32_t name = 0; name < clients_.names(); name++)
       site_.calls.erase(clients_.any_node(), name);
@@ -491,6 +500,7 @@ class RandomRun {
   Dice dice_;
   const Shape shape_;
   RecordedCluster site_;
+  FolderFiles folder_;
   RandomClients clients_{dice_, shape_, site_};
   FaultPlan plan_{dice_, shape_};
   std::vector<Violation> found_;

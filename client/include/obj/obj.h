@@ -954,8 +954,9 @@ enum obj_state {
 	OBJ_STATE_SEALED = 2,
 	OBJ_STATE_EVICTING = 3, /* being evicted, this very moment */
 	OBJ_STATE_SPILLED = 4,  /* sealed, in storage and not in memory: see obj_list_stored() */
-	OBJ_STATE_LOST = 5,     /* kept, and its last copy is gone: only with OBJ_LIST_LOST */
+	OBJ_STATE_LOST = 5,     /* kept, and its last copy is gone: only with an OBJ_LIST_ flag */
 	OBJ_STATE_PREFIX = 6,   /* no object, but a common prefix: only from obj_list_items() */
+	OBJ_STATE_MISSING = 7,  /* kept, and its last node is silent: only with OBJ_LIST_WITH_MISSING */
 };
 
 struct obj_info {
@@ -1001,7 +1002,7 @@ struct obj_entry {
 	uint32_t copies;        /* nodes that have it; 1 without OBJ_CLUSTER */
 	union {
 		uint32_t reserved;
-		uint32_t last_node; /* of a LOST object: the node of its last copy; else 0 */
+		uint32_t last_node; /* of a LOST or MISSING object: the node of its last copy; else 0 */
 	};
 	uint64_t ttl_ms;        /* what is left of it, at least 1; 0: it has none */
 	char scope[OBJ_SCOPE_BYTES_MAX + 1]; /* empty: none */
@@ -1024,6 +1025,8 @@ struct obj_cursor {
  * objects that fewer nodes keep than their puts asked for. */
 #define OBJ_LIST_LOST 4u
 #define OBJ_LIST_UNDER_REPLICATED 8u
+/* With OBJ_CLUSTER alone: the named objects that are missing or lost too, each with its state. */
+#define OBJ_LIST_WITH_MISSING 16u
 
 /*
  * obj_describe() -- the name and options of an object.
@@ -1039,14 +1042,14 @@ int obj_describe(struct obj_client *client, const struct obj_id *id, uint32_t fl
  * obj_list_entries() -- one page of the objects in memory and storage, with names and options.
  *
  *   prefix   only objects whose name begins with it; NULL: all, the unnamed ones too
- *   flags    OBJ_CLUSTER, also with OBJ_LIST_LOST or OBJ_LIST_UNDER_REPLICATED; or 0
+ *   flags    OBJ_CLUSTER, also with one OBJ_LIST_ flag; or 0
  *   cursor   in/out; call again with the same prefix and flags until cursor->done
  *   entries  out: up to `capacity` entries, which is at least 1;  count: out, may be 0 in any page
  *
  * An object that exists all the while is listed; twice only if it has no name and this node spills
  * it meanwhile. Others may or may not be. OBJ_EUNAVAILABLE if the directory does not answer or is
  * still rebuilding after 8 s, or was replaced among the unnamed objects; only then must the listing
- * start again.
+ * start again. obj_list_gaps() tells whether a listing may lack objects.
  */
 int obj_list_entries(struct obj_client *client, const char *prefix, uint32_t flags,
 		     struct obj_cursor *cursor, struct obj_entry *entries, size_t capacity,
@@ -1085,11 +1088,31 @@ int obj_list_items(struct obj_client *client, const char *prefix, const char *de
  *   cursor   NULL: all of them. Else in/out: one page for each call, until cursor->done
  *   deleted  out, also after a failure: how many objects this call deleted
  *
- * It is not atomic: an object that is put meanwhile may stay. Errors as obj_list_entries() and
- * obj_delete().
+ * It also deletes the objects that are missing or lost. It is not atomic: an object that is put
+ * meanwhile may stay. Errors as obj_list_entries() and obj_delete().
  */
 int obj_delete_prefix(struct obj_client *client, const char *prefix, uint32_t flags,
 		      struct obj_cursor *cursor, uint64_t *deleted);
+
+#define OBJ_GAP_MISSING 1u   /* it omits a kept object of its range, whose node is silent */
+#define OBJ_GAP_UNKNOWN 2u   /* the directory cannot tell: it does not lead, or misses too much */
+#define OBJ_GAP_UNFLUSHED 4u /* a node was slow, so it may lack new puts that are not visible ones */
+/* No directory has seen what a node held in this top folder, and the listing has an object that was
+ * put so that it could have gone too. That node is away, or has crashed. */
+#define OBJ_GAP_AWAY 8u
+#define OBJ_GAP_CRASH 16u
+#define OBJ_GAP_OLD 32u      /* objd or the directory is older than release 0.5, and tells nothing */
+
+/* Why the pages up to this cursor are incomplete: OBJ_GAP_ bits, or 0. It also takes the cursor of
+ * obj_delete_prefix(). */
+uint32_t obj_list_gaps(const struct obj_cursor *cursor);
+
+/* A sentence with the cause and the mend of the gravest of these gaps. Never NULL; static. */
+const char *obj_gap_text(uint32_t gaps);
+
+/* Accept what OBJ_GAP_AWAY and OBJ_GAP_CRASH stand for as lost, in the whole cluster. Errors as
+ * obj_forget_node(). */
+int obj_forget_gaps(struct obj_client *client);
 
 #define OBJ_STATUS_AUDIT 1u     /* the same, with a recount of the ledger; slow */
 #define OBJ_STATUS_TRANSFERS 2u /* the pulls that run: source, rate, progress, what they wait for */
@@ -1256,6 +1279,16 @@ int obj_get_many_async(struct obj_client *client, const struct obj_id *ids, size
 int obj_get_many_by_ticket_async(struct obj_client *client, const struct obj_ticket *tickets,
 				 size_t count, int32_t timeout_ms, uint32_t flags,
 				 struct obj_view *views, int *statuses, struct obj_request **request);
+
+/*
+ * obj_put_many_async() and obj_seal_async(), which also give the version of each put that succeeds.
+ * It is 0 if the object was deleted meanwhile, or if objd is older than release 0.5.
+ */
+int obj_put_many_versions_async(struct obj_client *client, const struct obj_put_entry *entries,
+				size_t count, int32_t timeout_ms, int *statuses, uint64_t *versions,
+				struct obj_request **request);
+int obj_seal_version_async(struct obj_client *client, struct obj_buffer *buffer, uint64_t *version,
+			   struct obj_request **request);
 
 /*
  * obj_lookup() and obj_read_ranges() as one request each, under the same rules. obj_cancel() ends

@@ -56,6 +56,8 @@ class Reconciler {
   bool is_connected(NodeId node) const {
     return state_.members.contains(node) && state_.members.at(node).is_connected;
   }
+  // It has yet to look at objects whose copies have changed.
+  bool is_behind() const { return !state_.ready.empty(); }
   // Whether the summary counts the object as under-replicated.
   bool is_under_replicated(const ObjectId& id) const {
     const auto found = state_.jobs.find(id);
