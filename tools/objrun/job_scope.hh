@@ -11,6 +11,8 @@ namespace objrun {
 
 // The scope of a job that has its own store.
 inline constexpr const char* kOwnStoreScope = "job";
+// Names the socket of a store that ends with the job.
+inline constexpr const char* kOwnSocketVariable = "OBJRUN_SOCKET";
 
 inline constexpr const char* kRefScopeVariable = "OBJRUN_REF_SCOPE";
 

@@ -197,7 +197,7 @@ int obj_copy(const obj_copy_part* parts, size_t count, uint32_t) {
   return OBJ_OK;
 }
 
-int obj_seal_async(obj_client*, obj_buffer* buffer, obj_request** request) {
+int obj_seal_version_async(obj_client*, obj_buffer* buffer, uint64_t*, obj_request** request) {
   if (const int status = planned("obj_seal")) return begin(status, request);
   for (auto& [id, object] : store().objects) {
     if (object.data.data() == buffer->data) object.state = OBJ_STATE_SEALED;
@@ -406,6 +406,25 @@ int obj_drain_start_with(obj_client*, uint32_t) { return planned("obj_drain_star
 int obj_drain_wait(obj_client*, int32_t) { return planned("obj_drain_wait"); }
 int obj_restart(obj_client*, int32_t) { return planned("obj_restart"); }
 int obj_forget_node(obj_client*, uint32_t) { return planned("obj_forget_node"); }
+int obj_forget_gaps(obj_client*) { return planned("obj_forget_gaps"); }
+uint32_t obj_list_gaps(const obj_cursor*) { return 0; }
+const char* obj_gap_text(uint32_t) { return ""; }
+int obj_outcome_unknown(void) { return 0; }
+int obj_cancel(obj_client*, obj_request*) { return OBJ_OK; }
+int obj_lookup_with(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_presence*,
+                    uint64_t*) {
+  return OBJ_EINVAL;
+}
+int obj_put_many_versions_async(obj_client*, const obj_put_entry*, size_t, int32_t, int*, uint64_t*,
+                                obj_request**) {
+  return OBJ_EINVAL;
+}
+int obj_get_with_async(obj_client*, const obj_id*, int32_t, uint32_t, obj_view*, obj_request**) {
+  return OBJ_EINVAL;
+}
+int obj_view_version_async(obj_client*, const obj_view*, uint64_t*, obj_request**) {
+  return OBJ_EINVAL;
+}
 int obj_drain_cancel(obj_client*) { return planned("obj_drain_cancel"); }
 
 int obj_spill_async(obj_client*, const obj_id* id, obj_request** request) {

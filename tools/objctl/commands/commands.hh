@@ -19,6 +19,7 @@ void add_put_many_command(CommandTable& table);
 void add_read_ranges_command(CommandTable& table);
 void add_ls_command(CommandTable& table);
 void add_object_commands(CommandTable& table);
+void add_rm_command(CommandTable& table);
 void add_status_commands(CommandTable& table);
 void add_cluster_commands(CommandTable& table);
 void add_lookup_commands(CommandTable& table);

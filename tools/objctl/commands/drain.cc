@@ -26,6 +26,7 @@ struct DrainOptions {
 
 struct ForgetOptions {
   uint32_t node = 0;
+  bool gaps = false;  // instead of a node
 };
 
 constexpr const char* kDrain = "drain";
@@ -154,12 +155,23 @@ Outcome<int> run_drain(const DrainOptions& options, const GlobalOptions& global)
 
 Outcome<int> run_forget(const ForgetOptions& options, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  if (options.gaps) {
+    if (const int status = obj_forget_gaps(session.get())) return library_failure(status, "forget");
+    OBJ_DO(print(global.json ? json_line(Json{{"gaps_forgotten", true}})
+                             : "all folders count as whole, as they are now\n"));
+    return kExitOk;
+  }
   if (const int status = obj_forget_node(session.get(), options.node)) {
     return library_failure(status, "forget");
   }
   OBJ_DO(print(global.json ? json_line(Json{{"forgotten", options.node}})
                            : fmt::format("node {} is no member any more\n", options.node)));
   return kExitOk;
+}
+
+Problem finish_forget(ForgetOptions& options) {
+  if (options.node == 0 && !options.gaps) return "NODE is required";
+  return {};
 }
 
 Outcome<int> run_restart(const NoOptions&, const GlobalOptions& global) {
@@ -187,13 +199,18 @@ void add_drain_commands(CommandTable& table) {
       ->excludes(cancel);
   add_no_progress(drain.app, drain.options.no_progress);
 
-  const auto forget = table.add(
-      {"forget", "Remove a dead node from the cluster", "  objctl forget 3\n"}, run_forget);
+  const auto forget = table.add({"forget", "Remove a dead node from the cluster",
+                                 "  objctl forget 3\n  objctl forget --gaps\n"},
+                                run_forget, finish_forget);
+  CLI::Option* const node =
+      forget.app
+          .add_option("NODE", forget.options.node, "Number of the node, as `objctl nodes` shows it")
+          ->check(is_node())
+          ->type_name("");
   forget.app
-      .add_option("NODE", forget.options.node, "Number of the node, as `objctl nodes` shows it")
-      ->required()
-      ->check(is_node())
-      ->type_name("");
+      .add_flag("--gaps", forget.options.gaps,
+                "Accept that folders may lack files whose loss no directory has seen")
+      ->excludes(node);
 
   table.add({"restart", "Replace objd by the installed program, keeping its objects and clients",
              "  objctl restart\n"},

@@ -214,14 +214,15 @@ Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
   const bool is_folder_first =
       can_take_folder(options) && (global.timeout_ms || options.object.spelling.ends_with('/'));
   const auto start = std::chrono::steady_clock::now();
+  const bool waits = global.timeout_ms.value_or(0) != 0 && !options.if_exists;
   if (is_folder_first) {
-    OBJ_TRY(const bool is_done, get_folder(session, options, global));
+    OBJ_TRY(const bool is_done, get_folder(session, options, global, waits));
     if (is_done) return kExitOk;
   }
   const Outcome<obj_view> got = get_as_asked(session, options, with_time_left(global, start));
-  if (!got && !is_folder_first &&
+  if (!got && (!is_folder_first || waits) &&
       (got.error().status == OBJ_ENOTFOUND || got.error().status == OBJ_ETIMEOUT)) {
-    OBJ_TRY(const bool is_done, get_folder(session, options, global));
+    OBJ_TRY(const bool is_done, get_folder(session, options, global, false));
     if (is_done) return kExitOk;
   }
   if (!got && got.error().status == OBJ_ETOOLARGE && !options.metadata_only) {
@@ -324,6 +325,7 @@ void add_get_command(CommandTable& table) {
       ->allow_extra_args(false)
       ->excludes("--metadata")
       ->type_name("OFFSET:[LENGTH]");
+  app.add_flag("--partial", options.partial, "Take the files of a folder that is not whole");
   app.add_flag("--sync", options.sync, "Return when the file is safe on disk");
   add_no_progress(app, options.no_progress);
 }

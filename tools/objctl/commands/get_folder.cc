@@ -6,8 +6,9 @@
 
 #include <cerrno>
 #include <filesystem>
-#include <thread>
 
+#include "tools/objctl/io/folder_reader.hh"
+#include "tools/objctl/io/folder_search.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/output_file.hh"
 #include "tools/objctl/io/stored_files.hh"
@@ -16,10 +17,7 @@
 namespace objctl {
 namespace {
 
-constexpr size_t kFolderChunkBytes = size_t{8} << 20;
-constexpr mode_t kNewFolderMode = 0777;    // less the umask
-constexpr int32_t kRelistMs = 500;         // the leader reports no more often
-constexpr int32_t kSilentNodeMs = 60'000;  // well above the default node_loss_timeout_s
+constexpr mode_t kNewFolderMode = 0777;  // less the umask
 
 // Fails if something in the folder `at` is in the way of `path`.
 Outcome<void> check_way(std::filesystem::path at, const std::filesystem::path& path) {
@@ -53,69 +51,7 @@ Outcome<Descriptor> make_way(const std::string& root, const std::filesystem::pat
   return folder;
 }
 
-// No listing has the objects of a node that is silent and not yet lost. The leader's count of them
-// arrives late, so it is valid only if the leader knew of all dead nodes by then.
-Outcome<bool> may_miss_objects(const Session& session, const std::string& what) {
-  OBJ_TRY(const Json status, status_report(session, 0));
-  const Json& cluster = field(status, "cluster");
-  if (!cluster.is_object()) return false;
-  OBJ_TRY(const Json report, cluster_report(session, OBJ_STATUS_NODES, what));
-  uint64_t alive = 0;
-  for (const Json& node : field(report, "nodes")) {
-    if (field(node, "status") == "alive") alive++;
-  }
-  return alive < as_count(field(cluster, "leader_figures", "nodes_alive")).value_or(0) ||
-         as_count(field(cluster, "missing_objects")).value_or(0) > 0;
-}
-
 struct FolderGet {
-  bool is_spelled_as_folder() const { return name_in(options.object).ends_with('/'); }
-  bool looks_like_folder() const { return !stored.empty() || is_spelled_as_folder(); }
-
-  bool may_be_object() const {
-    const obj_presence found = files.probe(options.object);
-    if (found.place == OBJ_PLACE_UNKNOWN) return !looks_like_folder();
-    const bool is_marker =
-        is_spelled_as_folder() && found.status == OBJ_OK && found.data_bytes == 0;
-    return found.place != OBJ_PLACE_NOWHERE && !is_marker;
-  }
-
-  Outcome<void> list() {
-    OBJ_TRY(stored, files.list(prefix));
-    std::erase_if(stored, [](const auto& entry) { return !entry.second.exists(); });
-    return {};
-  }
-
-  // Without a sign of a folder, the get ends when and how that of an absent object would.
-  Outcome<void> check_patience(int64_t waited_ms, std::optional<int32_t> timeout_ms) const {
-    const bool is_folder = looks_like_folder();
-    const int32_t for_object_ms = options.if_exists ? 0 : timeout_ms.value_or(0);
-    const int32_t limit_ms = is_folder ? timeout_ms.value_or(kSilentNodeMs) : for_object_ms;
-    if (limit_ms < 0 || waited_ms < limit_ms) return {};
-    if (is_folder) {
-      return std::unexpected(Failure{OBJ_EUNAVAILABLE, what,
-                                     "a silent node may have files of this folder: try again when "
-                                     "it is back or lost"});
-    }
-    return std::unexpected(Failure{limit_ms == 0 ? OBJ_ENOTFOUND : OBJ_ETIMEOUT, what,
-                                   "the object was not found, but a silent node may have a folder "
-                                   "of this name: end the name with / to wait for that node"});
-  }
-
-  // Lists the folder once no node is silent. Returns false if an object takes the name meanwhile.
-  Outcome<bool> list_whole(const Session& session, std::optional<int32_t> timeout_ms) {
-    for (int64_t waited_ms = 0;; waited_ms += kRelistMs) {
-      // A node may return during the listing, or fall silent.
-      OBJ_TRY(const bool missed_before, may_miss_objects(session, what));
-      OBJ_DO(list());
-      OBJ_TRY(const bool misses_now, may_miss_objects(session, what));
-      if (!missed_before && !misses_now) return true;
-      OBJ_DO(check_patience(waited_ms, timeout_ms));
-      std::this_thread::sleep_for(std::chrono::milliseconds(kRelistMs));
-      if (may_be_object()) return false;
-    }
-  }
-
   Outcome<void> check() {
     std::set<std::string> names;
     for (const auto& [name, file] : stored) {
@@ -129,31 +65,60 @@ struct FolderGet {
     return {};
   }
 
-  Outcome<void> write_into(const std::string& root) const {
+  Outcome<void> write_file(FolderReader& reader, StoredFolder::const_iterator file,
+                           const std::string& path, const std::string& label, Progress& progress) {
+    OBJ_TRY(OutputFile output, OutputFile::replace(path, label));
+    const auto write = [&](std::span<const std::byte> bytes) -> Outcome<void> {
+      if (Interruption::noted()) return interrupted(label);
+      progress.advance(bytes.size());
+      return write_whole(output.fd(), bytes, label);
+    };
+    const Outcome<void> read = reader.read(file, stored.end(), write);
+    if (Interruption::noted()) return interrupted(label);
+    const int status = read ? OBJ_OK : read.error().status;
+    if (options.partial && (status == OBJ_ELOST || status == OBJ_ENOTFOUND)) {
+      warn(read.error().what, "it is left out: " + read.error().cause, global);
+      file_count--;
+      size_bytes -= file->second.manifest.size_bytes;
+      return {};
+    }
+    OBJ_DO(read);
+    OBJ_TRY(const bool is_executable, reader.is_executable(file->second));
+    if (is_executable) OBJ_DO(output.make_executable());
+    return output.commit(options.sync);
+  }
+
+  Outcome<void> write_into(const std::string& root) {
     Progress progress(options.file, size_bytes, Progress::unless(options.no_progress));
-    std::vector<std::byte> buffer(kFolderChunkBytes);
+    FolderReader reader(session, global);
+    for (auto file = stored.cbegin(); file != stored.cend(); ++file) {
+      const std::filesystem::path path = file->first.substr(prefix.size());
+      const std::string label = options.file / path;
+      OBJ_TRY(const Descriptor folder, make_way(root, path.parent_path(), label));
+      if (file->first.ends_with('/')) continue;
+      const std::filesystem::path opened = "/proc/self/fd/" + std::to_string(folder.get());
+      OBJ_DO(write_file(reader, file, opened / path.filename(), label, progress));
+    }
+    return {};
+  }
+
+  // Another process has made the target meanwhile, as the ranks of one host do.
+  [[nodiscard]] Outcome<void> move_files(const std::filesystem::path& from) const {
     for (const auto& [name, file] : stored) {
       const std::filesystem::path path = name.substr(prefix.size());
       const std::string label = options.file / path;
-      OBJ_TRY(const Descriptor folder, make_way(root, path.parent_path(), label));
+      OBJ_TRY(const Descriptor folder, make_way(options.file, path.parent_path(), label));
       if (name.ends_with('/')) continue;
-      const std::filesystem::path opened = "/proc/self/fd/" + std::to_string(folder.get());
-      OBJ_TRY(OutputFile output, OutputFile::replace(opened / path.filename(), label));
-      const uint64_t end = file.manifest.size_bytes;
-      for (uint64_t offset = 0; offset < end && !Interruption::noted(); offset += buffer.size()) {
-        const auto chunk = std::span(buffer).first(std::min(buffer.size(), end - offset));
-        OBJ_DO(files.read(file, offset, chunk));
-        OBJ_DO(write_whole(output.fd(), chunk, label));
-        progress.advance(chunk.size());
+      if (::renameat(AT_FDCWD, (from / path).c_str(), folder.get(), path.filename().c_str()) != 0 &&
+          (errno != ENOENT || !options.partial)) {
+        return system_failure(errno, label);
       }
-      if (Interruption::noted()) return interrupted(label);
-      OBJ_DO(output.commit(options.sync));
     }
     return {};
   }
 
   // A new folder gets its name only when it is complete.
-  Outcome<void> write() const {
+  Outcome<void> write() {
     const Interruption interruption;
     std::error_code problem;
     if (std::filesystem::exists(options.file, problem)) return write_into(options.file);
@@ -163,17 +128,18 @@ struct FolderGet {
     if (problem) return system_failure(problem.value(), options.file);
     Outcome<void> written = write_into(partial);
     if (written && ::rename(partial.c_str(), target.c_str()) != 0) {
-      written = system_failure(errno, options.file);
+      const bool is_taken = errno == ENOTEMPTY || errno == EEXIST;
+      written = is_taken ? move_files(partial) : system_failure(errno, options.file);
     }
-    if (!written) remove_all(partial, problem);
+    remove_all(partial, problem);
     return written;
   }
 
+  const Session& session;
   const GetOptions& options;
-  StoredFiles files;
-  std::string prefix;
-  std::string what = "get " + options.object.spelling;
-  StoredFolder stored{};
+  const GlobalOptions& global;
+  const std::string& prefix;
+  const StoredFolder& stored;
   uint64_t size_bytes = 0;
   uint64_t file_count = 0;
 };
@@ -185,28 +151,18 @@ bool can_take_folder(const GetOptions& options) {
 }
 
 Outcome<bool> get_folder(const Session& session, const GetOptions& options,
-                         const GlobalOptions& global) {
+                         const GlobalOptions& global, bool awaits_absent) {
   const auto start = std::chrono::steady_clock::now();
-  FolderGet job{options, {session, global}, folder_prefix(name_in(options.object))};
-  if (job.prefix == "/" || job.prefix.size() > OBJ_NAME_BYTES_MAX) return false;
-  if (job.may_be_object()) return false;
-  if (can_take_folder(options)) {
-    OBJ_TRY(const bool is_listed, job.list_whole(session, global.timeout_ms));
-    if (!is_listed) return false;
-  } else {
-    OBJ_DO(job.list());
-  }
-  const Outcome<StoredFolder> lost = job.files.list(job.prefix, OBJ_LIST_LOST);
-  if (lost && !lost->empty()) {
-    return std::unexpected(Failure{OBJ_ELOST, "get name:" + lost->begin()->first,
-                                   "it was lost with its node: put it again, or remove it"});
-  }
-  if (job.stored.empty()) return false;
-  if (!lost) return std::unexpected(lost.error());
   if (!can_take_folder(options)) {
-    return std::unexpected(Failure{OBJ_ENOTFOUND, job.what,
+    const std::string prefix = folder_prefix(name_in(options.object));
+    if (prefix == "/" || !StoredFiles(session, global).has_any(prefix)) return false;
+    return std::unexpected(Failure{OBJ_ENOTFOUND, "get " + options.object.spelling,
                                    "it is a folder: name a target folder, without --metadata"});
   }
+  OBJ_TRY(const std::optional<FoundFolder> found,
+          find_folder(session, {options.object, awaits_absent, options.partial}, global));
+  if (!found) return false;
+  FolderGet job{session, options, global, found->prefix, found->files};
   OBJ_DO(job.check());
   OBJ_DO(job.write());
   if (options.sync) {  // for the names of new folders

@@ -10,7 +10,8 @@ namespace objctl {
 bool can_take_folder(const GetOptions& options);
 
 // Returns false, and does nothing, if the name is that of an object or has no files below it.
+// See FolderSearch for `awaits_absent`.
 Outcome<bool> get_folder(const Session& session, const GetOptions& options,
-                         const GlobalOptions& global);
+                         const GlobalOptions& global, bool awaits_absent);
 
 }  // namespace objctl

@@ -28,6 +28,7 @@ struct GetOptions {
   bool sync = false;
   bool no_progress = false;
   bool if_exists = false;
+  bool partial = false;
   std::vector<ByteRange> ranges{};  // empty: the whole object
 
   // As typed. They are converted into `object`, `file` and `ranges` after parsing.

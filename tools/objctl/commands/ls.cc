@@ -25,10 +25,11 @@ constexpr size_t kOptionsWidthMax = 48;
 // Prints a listing in one or several parts, up to its limit.
 class Lister {
  public:
-  Lister(const Session& session, const LsOptions& options, bool as_json)
+  Lister(const Session& session, const LsOptions& options, const GlobalOptions& global)
       : session_(session),
         options_(options),
-        as_json_(as_json),
+        global_(global),
+        as_json_(global.json),
         columns_(options.columns),
         left_(options.limit.value_or(UINT64_MAX)) {}
 
@@ -52,7 +53,11 @@ class Lister {
     } while (cursor.done == 0 && left_ > 0);
     drop_repeated(found_);
     sort_listing(found_, order);
-    return show();
+    OBJ_DO(show());
+    const uint32_t gaps = obj_list_gaps(&cursor) & ~OBJ_GAP_OLD;
+    if (gaps != 0)
+      warn("ls", std::string("the list may be incomplete: ") + obj_gap_text(gaps), global_);
+    return {};
   }
 
  private:
@@ -115,6 +120,7 @@ class Lister {
 
   const Session& session_;
   const LsOptions& options_;
+  const GlobalOptions& global_;
   const bool as_json_;
   ListingColumns columns_;
   uint64_t left_;  // of the limit
@@ -125,7 +131,7 @@ class Lister {
 
 Outcome<int> run_ls(const LsOptions& options, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  OBJ_DO(Lister(session, options, global.json).run());
+  OBJ_DO(Lister(session, options, global).run());
   return kExitOk;
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/objects.cc -- stat, rm, pin, unpin, contains and wait: commands on the
+// tools/objctl/commands/objects.cc -- stat, pin, unpin, contains and wait: commands on the
 // objects that they name.
 #include <algorithm>
 #include <span>
@@ -8,10 +8,8 @@
 #include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
-#include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/io/session.hh"
-#include "tools/objctl/io/stored_files.hh"
 #include "tools/objctl/pages/listing.hh"
 #include "tools/objctl/term/columns.hh"
 #include "tools/objctl/term/number_text.hh"
@@ -19,12 +17,6 @@
 
 namespace objctl {
 namespace {
-
-struct RmOptions {
-  std::vector<ObjectName> objects;
-  std::optional<std::string> name_prefix{};  // instead of `objects`
-  bool force = false;
-};
 
 struct PinOptions {
   std::vector<ObjectName> objects;
@@ -73,64 +65,6 @@ Outcome<std::string> describe(const Session& session, const ObjectName& object, 
   return json_line(fields);
 }
 
-constexpr size_t kDeletesAtOnce = 256;
-
-Outcome<void> delete_pages(const Session& session, const std::string& prefix, uint64_t& total) {
-  const std::string what = "rm --prefix " + prefix;
-  const Interruption interruption;
-  obj_cursor cursor = {};
-  while (cursor.done == 0) {
-    if (Interruption::noted()) return interrupted(what);
-    uint64_t deleted = 0;
-    const int status =
-        obj_delete_prefix(session.get(), prefix.c_str(), OBJ_ALL_NAMES, &cursor, &deleted);
-    total += deleted;
-    if (status != OBJ_OK) return library_failure(status, what);
-  }
-  return {};
-}
-
-// A plain delete would free only their manifests. It takes the files that cannot be removed here,
-// and reports why the cluster fails.
-uint64_t remove_files_in_parts(const StoredFiles& files, const std::string& prefix) {
-  uint64_t count = 0;
-  for (const auto& [name, file] : files.list(prefix, 0, true).value_or(StoredFolder{})) {
-    if (file.manifest.state != FileManifest::State::kLeaving && files.remove(file)) count++;
-  }
-  return count;
-}
-
-// It says how many it deleted, also if it could not finish.
-Outcome<int> remove_by_prefix(const std::string& prefix, const GlobalOptions& global) {
-  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
-  uint64_t total = remove_files_in_parts({session, global}, prefix);
-  const Outcome<void> finished = delete_pages(session, prefix, total);
-  OBJ_DO(print(global.json ? json_line({{"deleted", total}})
-                           : "deleted " + std::to_string(total) +
-                                 (total == 1 ? " object\n" : " objects\n")));
-  if (!finished) return std::unexpected(finished.error());
-  return kExitOk;
-}
-
-// libobj gives the cause of the first failure only. Returns the worst exit code.
-int remove_named(const Session& session, std::span<const ObjectName> objects,
-                 const GlobalOptions& global) {
-  const std::vector<obj_id> ids = ids_of(objects);
-  std::vector<int> statuses(ids.size());
-  const int first = obj_delete_many(session.get(), ids.data(), ids.size(), statuses.data());
-  int worst = kExitOk;
-  for (size_t i = 0; i < ids.size(); i++) {
-    if (statuses[i] == OBJ_OK) continue;
-    Failure failure = library_failure(statuses[i], "rm " + objects[i].spelling).error();
-    if (worst != kExitOk) {
-      failure.cause = statuses[i] == first ? "as above" : obj_status_name(statuses[i]);
-    }
-    worst = std::max(worst, report(failure, global));
-    if (statuses[i] == OBJ_EDISCONNECTED) break;
-  }
-  return worst;
-}
-
 std::string answer(const ObjectName& object, bool is_present, bool as_json) {
   if (as_json) return json_line({{"id", id_text(object.id)}, {"present", is_present}});
   return id_text(object.id) + (is_present ? "  present\n" : "  absent\n");
@@ -163,12 +97,6 @@ Outcome<int> run_stat(const Objects& objects, const GlobalOptions& global) {
     }
   }
   return worst;
-}
-
-Outcome<int> run_rm(const RmOptions& options, const GlobalOptions& global) {
-  if (options.name_prefix) return remove_by_prefix(*options.name_prefix, global);
-  OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
-  return remove_named(session, options.objects, global);
 }
 
 Outcome<int> run_pin(const PinOptions& options, const GlobalOptions& global) {
@@ -216,13 +144,6 @@ Outcome<int> run_wait(const WaitOptions& options, const GlobalOptions& global) {
   return kExitOk;
 }
 
-Problem finish_rm(RmOptions& options) {
-  if (!options.name_prefix && options.objects.empty()) return "an ID or --prefix is required";
-  if (options.name_prefix == "" && !options.force)
-    return "an empty --prefix deletes every named object: add --force if you mean that";
-  return {};
-}
-
 Problem finish_wait(WaitOptions& options) {
   if (options.count.value_or(0) <= options.objects.size()) return {};
   return "--count is more than the ids given";
@@ -242,21 +163,7 @@ void add_object_commands(CommandTable& table) {
   table.add_for_objects(
       {"stat", "Show what is known about objects", "  objctl stat name:model-7\n"}, run_stat);
 
-  const auto rm =
-      table.add({"rm", "Delete objects; one that is not there is no error",
-                 "  objctl rm name:model-6 name:model-7\n  objctl rm --prefix run-7/\n"},
-                run_rm, finish_rm);
-  CLI::Option* const objects = add_objects(rm.app, rm.options.objects)->required(false);
-  CLI::Option* const prefix =
-      add_text(rm.app, "--prefix", rm.options.name_prefix,
-               "All objects of the cluster whose name begins with this text")
-          ->check(fits_name())
-          ->excludes(objects)
-          ->type_name("TEXT");
-  rm.app
-      .add_flag("--force", rm.options.force,
-                "Allow an empty prefix, which deletes every named object")
-      ->needs(prefix);
+  add_rm_command(table);
 
   add_pin_arguments(
       table.add({"pin", "Keep objects in memory on behalf of an owner, until unpinned or deleted",

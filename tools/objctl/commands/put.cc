@@ -28,30 +28,9 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr int32_t kTimeoutMs = 10000;  // for room
-constexpr int32_t kTickMs = 100;       // how often signals are looked for
 // Replicas get this long, and the time that their bytes take at 10 MB/s.
 constexpr uint64_t kReplicasTimeoutMs = 30000;
 constexpr uint64_t kSlowBytesPerMs = 10000;
-
-// Runs the request that `begin` starts. A signal ends the wait: room may never come, and other
-// nodes may never answer. After a failure the session may still hold the request's arguments.
-template <class Begin>
-Outcome<void> await(const Session& session, const ObjectName& object, int32_t timeout_ms,
-                    Begin begin) {
-  const std::string what = "put " + object.spelling;
-  const auto patience = patience_for(timeout_ms);
-  const auto start = Clock::now();
-  obj_request* request = nullptr;
-  int status = begin(&request);
-  while (request != nullptr) {
-    status = obj_wait_all(session.get(), &request, 1, kTickMs, nullptr);
-    if (request == nullptr) break;
-    if (Interruption::noted()) return interrupted(what);
-    if (patience && Clock::now() - start > *patience) return unanswered(what);
-  }
-  if (status != OBJ_OK) return library_failure(status, what);
-  return {};
-}
 
 Outcome<void> put_input(ObjectWriter& writer, PutOptions options, const ObjectName& object,
                         Input& input, const std::string& metadata) {
@@ -73,6 +52,10 @@ Outcome<int> run_put(const PutOptions& options, const GlobalOptions& global) {
   std::error_code ignored;
   if (options.file != "-" && std::filesystem::is_directory(options.file, ignored)) {
     return put_folder(options, global);
+  }
+  if (options.removes_others) {
+    return std::unexpected(
+        Failure{OBJ_EINVAL, "put " + options.file, "--delete needs a folder: pass --replace"});
   }
   // Whatever can fail without objd fails first.
   OBJ_TRY(Input input, Input::open(options.file));
@@ -108,6 +91,7 @@ Outcome<int> run_put(const PutOptions& options, const GlobalOptions& global) {
 Problem finish_put(PutOptions& options) {
   const std::string_view name = options.object ? name_in(*options.object) : "";
   if (name.size() <= OBJ_NAME_BYTES_MAX) options.name = name;
+  options.replace = options.replace || options.removes_others;
   return check_put_options(options);
 }
 
@@ -117,6 +101,7 @@ Outcome<void> ObjectWriter::put(const PutOptions& options, uint64_t size_bytes,
                                 const std::string& metadata, const Fill& fill,
                                 const StoredFile& old) {
   const int32_t timeout_ms = global_.timeout_ms.value_or(default_timeout_ms(options, size_bytes));
+  const std::string what = "put " + options.object->spelling;
   id_ = options.object->id;
   const auto create = [&](obj_request** request) {
     const obj_put_options how = library_options(options);
@@ -124,10 +109,15 @@ Outcome<void> ObjectWriter::put(const PutOptions& options, uint64_t size_bytes,
                                  &how, &buffer_, request);
   };
   const auto seal = [&](obj_request** request) {
-    return obj_seal_async(session_.get(), &buffer_, request);
+    return obj_seal_version_async(session_.get(), &buffer_, &sealed_, request);
   };
-  const auto publish = [&] { return await(session_, *options.object, timeout_ms, seal); };
-  OBJ_DO(await(session_, *options.object, timeout_ms, create));
+  const auto publish = [&]() -> Outcome<void> {
+    OBJ_DO(await_request(session_.get(), what, timeout_ms, seal, &is_unknown_));
+    version_ = sealed_;
+    return {};
+  };
+  version_.reset();
+  OBJ_DO(await_request(session_.get(), what, timeout_ms, create));
   if (!metadata.empty()) std::memcpy(buffer_.metadata, metadata.data(), metadata.size());
   OBJ_DO(fill({static_cast<std::byte*>(buffer_.data), size_bytes}));
   return options.if_version == old.version ? files().replace(old, publish) : publish();
@@ -213,7 +203,7 @@ void add_put_command(CommandTable& table) {
   const auto [app, options] =
       table.add({"put", "Store a file as an object, or a folder; prints its id",
                  "  objctl put model.bin --name model-7 --keep\n"
-                 "  objctl put ./bert --name models/bert\n"
+                 "  objctl put ./bert --name models/bert --delete\n"
                  "  tar c data | objctl put - --metadata '{\"kind\":\"tar\"}'\n"},
                 run_put, finish_put);
   app.add_option("FILE", options.file, "A file or a folder; - is standard input")
@@ -233,6 +223,8 @@ void add_put_command(CommandTable& table) {
       ->type_name("NAME")
       ->excludes(id);
   add_put_options(app, options);
+  app.add_flag("--delete", options.removes_others,
+               "Replace a folder, and remove the stored files that it lacks");
   app.add_option("--if-version", options.if_version,
                  "Replace only this version; 0: only if there is no object")
       ->transform(is_version())

@@ -28,6 +28,7 @@ struct PutOptions {
   bool replace = false;
   bool visible = false;
   std::optional<uint64_t> if_version{};  // 0: there must be no object
+  bool removes_others = false;           // --delete
 };
 
 // Puts objects that are filled in place. Its end aborts the object of a put that has failed.
@@ -45,9 +46,16 @@ class ObjectWriter {
   // REQUIRES: the options have an object, and no earlier put has failed.
   Outcome<void> put(const PutOptions& options, uint64_t size_bytes, const std::string& metadata,
                     const Fill& fill, const StoredFile& old);
+  // Of the last put, if it has sealed its object; it may have failed later. An older objd gives 0.
+  std::optional<uint64_t> version() const { return version_; }
+  // A put has failed that may have taken effect.
+  bool is_unknown() const { return is_unknown_; }
 
  private:
-  // An interrupted request borrows these two until the session ends.
+  std::optional<uint64_t> version_;
+  bool is_unknown_ = false;
+  // An interrupted request borrows these three until the session ends.
+  uint64_t sealed_ = 0;
   obj_id id_ = {};
   obj_buffer buffer_ = {};
   Session session_;

@@ -1,182 +1,171 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/put_folder.cc -- `objctl put` of a folder: an object for each of its files.
-#include <cstdlib>
-#include <cstring>
+// tools/objctl/commands/put_folder.cc -- `objctl put` of a folder: an object for each of its files,
+// under a mark. See docs/internals/folders.md.
+#include <algorithm>
 #include <filesystem>
 
+#include "tools/objctl/commands/folder_writer.hh"
 #include "tools/objctl/commands/put.hh"
-#include "tools/objctl/io/input.hh"
+#include "tools/objctl/io/folder_marks.hh"
 #include "tools/objctl/io/interruption.hh"
+#include "tools/objctl/io/local_folder.hh"
 
 namespace objctl {
 namespace {
-
-constexpr uint64_t kFilePartBytes = uint64_t{8} << 20;
 
 std::unexpected<Failure> cannot_put(const std::string& path, const char* cause) {
   return std::unexpected(Failure{OBJ_EINVAL, "put " + path, cause});
 }
 
-struct LocalFolder {
-  // Follows symbolic links, since a model in a Hugging Face cache consists of them.
-  Outcome<void> add(const std::filesystem::path& path, const std::string& name) {
-    std::error_code problem;
-    const std::filesystem::path real = std::filesystem::canonical(path, problem);
-    if (problem) return system_failure(problem.value(), path);
-    if (is_regular_file(real, problem)) {
-      names.insert(name);
-      size_bytes += file_size(real, problem);
-      file_count++;
-      return {};
-    }
-    if (!is_directory(real, problem)) {
-      return cannot_put(path, "it is a pipe, a socket or a device: move it out of the folder");
-    }
-    if (!parents.insert(real).second) {
-      return cannot_put(path, "symbolic links form a loop here: remove the link");
-    }
-    std::filesystem::directory_iterator entry(path, problem);
-    if (entry == end(entry)) names.insert(name + "/");
-    for (; !problem && entry != end(entry); entry.increment(problem)) {
-      OBJ_DO(add(entry->path(), name + "/" + entry->path().filename().string()));
-    }
-    if (problem) return system_failure(problem.value(), path);
-    parents.erase(real);
-    return {};
-  }
-
-  std::set<std::string> names;  // of files and of empty folders
-  uint64_t size_bytes = 0;
-  uint64_t file_count = 0;
-  std::set<std::string> parents;  // of the path that is being added
-};
-
 class FolderPut {
  public:
-  FolderPut(const PutOptions& options, const GlobalOptions& global, std::string prefix)
-      : options_(options), global_(global), prefix_(std::move(prefix)) {}
+  FolderPut(const PutOptions& options, const GlobalOptions& global, std::string prefix,
+            const LocalFolder& local)
+      : options_(options), global_(global), prefix_(std::move(prefix)), local_(local) {}
 
-  Outcome<void> store(const LocalFolder& local) {
-    OBJ_TRY(metadata_, metadata_of(options_));
-    OBJ_TRY(Session session, Session::open(global_, Session::Access::kWrite));
-    arena_bytes_ = size_bytes_max(session);
-    ObjectWriter writer(std::move(session), global_);
-    OBJ_TRY(StoredFolder stored, writer.files().list(prefix_));
-    OBJ_DO(check(local, stored, writer.files()));
+  Outcome<void> store() {
+    OBJ_TRY(Session session, Session::open(global_, Session::Access::kWrite, kFolderRequests));
+    OBJ_TRY(std::string metadata, metadata_of(options_));
+    FolderWriter writer(std::move(session), options_, global_, std::move(metadata), written_);
+    const StoredFiles files = writer.files();
+    OBJ_TRY(found_, files.list(prefix_));
+    OBJ_DO(check(files));
+    paths_ = MarkedPaths(local_.names, prefix_);
+    has_mark_ = true;
+    OBJ_DO(put_mark(files));
     const Interruption interruption;
-    Progress progress(options_.file, local.size_bytes, Progress::unless(options_.no_progress));
-    for (const std::string& name : local.names) {
+    Progress progress(options_.file, local_.size_bytes, Progress::unless(options_.no_progress));
+    for (const std::string& name : local_.names) {
       if (Interruption::noted()) return interrupted("put " + options_.file);
-      const StoredFile& old = stored[name];
-      if (name.ends_with('/') && old.exists()) continue;
-      current_ = {object_named(name)};
-      OBJ_DO(store_file(writer, old, progress));
-      if (!old.exists()) added_.push_back(current_);
+      if (writer.is_idle()) OBJ_DO(check_mark(files));
+      const auto old = found_.files.find(name);
+      OBJ_DO(writer.add(options_.file + "/" + name.substr(prefix_.size()),
+                        old != found_.files.end() ? old->second : StoredFile{object_named(name)},
+                        progress));
+      // Of puts that race, the one that gets the first file wins.
+      if (name == *local_.names.begin()) OBJ_DO(writer.flush());
     }
-    return {};
+    OBJ_DO(writer.flush());
+    OBJ_DO(check_mark(files));
+    return finish(files);
   }
 
-  // Removes the new files after a failure, since a part of a folder would look like the whole.
+  // After a failure, removes the new files. The mark stays if a file of this put does.
   void undo() const {
-    if (added_.empty() && !current_.has_parts()) return;
-    const auto session = Session::open(global_, Session::Access::kWrite, Session::kDaemonDefault);
+    if (!has_mark_) return;
+    const auto session = Session::open(global_, Session::Access::kWrite, kFolderRequests);
     if (!session) return;
-    std::vector<obj_id> ids;
-    for (const StoredFile& file : added_) {
-      if (file.has_parts()) obj_scope_end(session->get(), file.scope.c_str());
-      ids.push_back(file.object.id);
+    const StoredFiles files(*session, global_);
+    free_unused_parts(files, written_);
+    if (!files.unlink(written_.added)) return;
+    const auto versions = files.versions_of(written_.replaced);
+    if (!versions) return;
+    bool has_own = false;
+    for (size_t i = 0; i < versions->size(); i++) {
+      has_own = has_own || (*versions)[i] == written_.replaced[i].version;
     }
-    std::vector<int> statuses(ids.size());
-    obj_delete_many(session->get(), ids.data(), ids.size(), statuses.data());
-    if (!current_.has_parts()) return;
-    const auto now = StoredFiles(*session, global_).find(current_.object);
-    if (now && now->scope != current_.scope) obj_scope_end(session->get(), current_.scope.c_str());
+    if (has_own) {
+      (void)put_mark(files);  // another put may have removed it
+    } else if (!written_.is_unknown) {
+      (void)files.erase({&mark_.id, 1}, "");
+    }
   }
+
+  [[nodiscard]] size_t other_count() const { return others_.size(); }
 
  private:
-  Outcome<void> check(const LocalFolder& local, const StoredFolder& stored,
-                      const StoredFiles& files) const {
+  Outcome<void> check(const StoredFiles& files) {
+    if (name_in(mark_).size() > OBJ_NAME_BYTES_MAX)
+      return cannot_put(options_.file, "a folder's name has at most 996 bytes: shorten --name");
     for (size_t end = prefix_.find('/'); end != prefix_.npos; end = prefix_.find('/', end + 1)) {
       OBJ_TRY(const StoredFile parent, files.find(object_named(prefix_.substr(0, end))));
       if (!parent.exists()) continue;
       return cannot_put(parent.object.spelling, "it is a file: remove it, or pass another --name");
     }
-    std::set<std::string> all = local.names;
-    std::vector<std::string> others;
-    for (const auto& [name, file] : stored) {
+    std::set<std::string> all = local_.names;
+    for (const auto& [name, file] : found_.files) {
       if (!file.exists()) continue;
-      const bool is_other = all.insert(name).second;
-      if (name.ends_with('/')) continue;
-      if (is_other) others.push_back(name);
-      if (is_other || options_.replace) continue;
-      return std::unexpected(Failure{OBJ_EEXISTS, "put " + file.object.spelling,
-                                     "it exists: pass --replace, or another --name"});
+      if (!local_.names.contains(name)) {
+        if (options_.removes_others || !name.ends_with('/')) others_.push_back(file);
+        if (!options_.removes_others) all.insert(name);
+      } else if (!options_.replace && !file.is_gone() && !name.ends_with('/')) {
+        return std::unexpected(Failure{OBJ_EEXISTS, "put " + file.object.spelling,
+                                       "it exists: pass --replace, or another --name"});
+      }
     }
     OBJ_DO(check_paths(all, prefix_));
-    if (others.empty() || global_.json) return {};
-    const std::string note =
-        "stored files that this folder lacks stay: " + std::to_string(others.size()) +
-        ", such as name:" + others.front();
-    complain(failure_line({OBJ_OK, options_.file, note}, false));
+    if (others_.empty() || options_.removes_others) return {};
+    warn(options_.file,
+         "stored files that this folder lacks stay: " + std::to_string(others_.size()) +
+             ", such as " + others_.front().object.spelling + "; --delete removes them",
+         global_);
     return {};
   }
 
-  Outcome<void> store_file(ObjectWriter& writer, const StoredFile& old, Progress& progress) {
-    PutOptions each = options_;
-    each.object = current_.object;
-    each.name = name_in(current_.object);
-    each.keep = !each.cache;  // or a large folder would evict its own files
-    each.exclusive = each.exclusive && old.version == 0;
-    if (!each.exclusive) each.if_version = old.version;
-    const std::string path = options_.file + "/" + each.name.substr(prefix_.size());
-    OBJ_TRY(Input input, Input::open(path.ends_with('/') ? "/dev/null" : path));
-    OBJ_DO(input.measure(arena_bytes_ / 2, Progress::Shown::kNever));
-    const auto copy = [&](std::span<std::byte> data) { return input.copy_to(data, progress); };
-    // Parts have a lasting scope of their own. Half of the arena leaves room for a replace.
-    const char* const inherited = std::getenv("OBJD_SCOPE");
-    const bool is_lasting = each.keep && each.ttl_s == 0 && each.scope.empty() &&
-                            (inherited == nullptr || *inherited == '\0');
-    if (input.size_bytes() <= (is_lasting ? arena_bytes_ / 2 : arena_bytes_)) {
-      return writer.put(each, input.size_bytes(), metadata_, copy, old);
-    }
-    if (!is_lasting) {
-      return cannot_put(path,
-                        "it is larger than the arena, and a file in parts can have no --cache, "
-                        "--ttl, --scope or OBJD_SCOPE");
-    }
-    each.scope = current_.scope = std::string(kPartsScopePrefix) + random_object().spelling;
-    OBJ_DO(store_parts(writer, input.size_bytes(), copy));
-    const auto describe = [&](std::span<std::byte> data) -> Outcome<void> {
-      std::memcpy(data.data(), &current_.manifest, data.size());
-      return {};
-    };
-    return writer.files().commit(
-        current_, [&] { return writer.put(each, sizeof(FileManifest), metadata_, describe, old); });
+  Outcome<void> put_mark(const StoredFiles& files) const {
+    const int32_t timeout_ms = global_.timeout_ms.value_or(default_timeout_ms(options_, 0));
+    Outcome<void> put = paths_.put({files.client(), timeout_ms}, mark_, library_options(options_));
+    if (!put) put.error().what = "put name:" + prefix_;
+    return put;
   }
 
-  Outcome<void> store_parts(ObjectWriter& writer, uint64_t size_bytes,
-                            const ObjectWriter::Fill& copy) {
-    const uint64_t part_bytes = std::min(kFilePartBytes, arena_bytes_ / 8);
-    current_.manifest = {.size_bytes = size_bytes, .part_bytes = part_bytes};
-    PutOptions part;
-    part.scope = current_.scope;
-    part.keep = part.visible = true;
-    part.replicas = options_.replicas;
-    part.durable = options_.durable;
-    for (uint64_t offset = 0; offset < size_bytes; offset += part_bytes) {
-      part.object = ObjectName{current_.object.spelling, current_.part(offset / part_bytes).id};
-      OBJ_DO(writer.put(part, std::min(part_bytes, size_bytes - offset), "", copy, {}));
+  Outcome<void> check_mark(const StoredFiles& files) const {
+    if (files.probe(mark_).status != OBJ_ENOTFOUND) return {};
+    return std::unexpected(
+        Failure{OBJ_EEXISTS, "put name:" + prefix_,
+                "the folder was replaced or removed meanwhile, or has expired: put it again"});
+  }
+
+  // All files are stored, so nothing is undone from here on.
+  Outcome<void> finish(const StoredFiles& files) {
+    has_mark_ = false;
+    std::vector<obj_id> marks;
+    std::vector<MarkedPaths> rivals;
+    for (const auto& [name, mark] : found_.marks) {
+      const auto paths =
+          mark.is_gone() ? std::nullopt : MarkedPaths::read(files, mark).value_or(std::nullopt);
+      const bool is_covered = paths ? paths_.has_all_of(*paths) : mark.state == OBJ_STATE_LOST;
+      if (is_covered || options_.removes_others) marks.push_back(mark.object.id);
+      if (paths && !is_covered) rivals.push_back(*paths);
     }
-    return {};
+    if (options_.removes_others) {
+      OBJ_TRY(const bool are_all_found, add_files_of(rivals, files));
+      if (!are_all_found) marks.clear();
+      OBJ_DO(files.unlink(others_));
+    }
+    OBJ_DO(files.free_parts(written_.revived));
+    OBJ_DO(files.erase(marks, "put name:" + prefix_));
+    return files.erase({&mark_.id, 1}, "put name:" + prefix_);
+  }
+
+  // Such puts may have gone on since this one began. Returns false if a later put has a mark, whose
+  // files cannot be told from theirs.
+  Outcome<bool> add_files_of(const std::vector<MarkedPaths>& rivals, const StoredFiles& files) {
+    if (rivals.empty()) return true;
+    OBJ_TRY(const FolderListing now, files.list(prefix_));
+    for (const auto& [name, mark] : now.marks) {
+      if (!found_.marks.contains(name) && name != name_in(mark_)) return false;
+    }
+    for (const auto& [name, file] : now.files) {
+      const auto old = found_.files.find(name);
+      const bool is_new = old == found_.files.end() || old->second.version != file.version;
+      if (!is_new || !file.exists() || local_.names.contains(name)) continue;
+      const auto names_it = [&](const MarkedPaths& each) { return each.has(name_in(file.object)); };
+      if (std::ranges::any_of(rivals, names_it)) others_.push_back(file);
+    }
+    return true;
   }
 
   const PutOptions& options_;
   const GlobalOptions& global_;
   const std::string prefix_;
-  std::string metadata_;
-  uint64_t arena_bytes_ = 0;
-  StoredFile current_;
-  std::vector<StoredFile> added_;
+  const LocalFolder& local_;
+  const ObjectName mark_ = new_mark(prefix_);
+  MarkedPaths paths_;
+  bool has_mark_ = false;
+  FolderListing found_;             // at the start
+  std::vector<StoredFile> others_;  // of those, the files that the local folder lacks
+  WrittenFiles written_;
 };
 
 }  // namespace
@@ -186,15 +175,14 @@ Outcome<int> put_folder(const PutOptions& options, const GlobalOptions& global) 
   std::error_code ignored;
   const auto path = std::filesystem::absolute(options.file + "/", ignored).lexically_normal();
   const std::string own_name = path.parent_path().filename();
-  const std::string prefix = folder_prefix(options.object ? name_in(*options.object) : own_name);
+  const std::string prefix = collapsed_prefix(options.object ? name_in(*options.object) : own_name);
   if (prefix == "/") return cannot_put(options.file, "a folder needs a name: pass --name");
   if (options.if_version) {
     return cannot_put(options.file, "a folder has no version: pass --replace instead");
   }
-  LocalFolder local;
-  OBJ_DO(local.add(options.file, prefix.substr(0, prefix.size() - 1)));
-  FolderPut put(options, global, prefix);
-  if (const Outcome<void> stored = put.store(local); !stored) {
+  OBJ_TRY(const LocalFolder local, LocalFolder::scan(options.file, prefix));
+  FolderPut put(options, global, prefix, local);
+  if (const Outcome<void> stored = put.store(); !stored) {
     put.undo();
     return std::unexpected(stored.error());
   }
@@ -202,6 +190,7 @@ Outcome<int> put_folder(const PutOptions& options, const GlobalOptions& global) 
   OBJ_DO(print(global.json ? json_line({{"name", prefix},
                                         {"files", local.file_count},
                                         {"data_bytes", local.size_bytes},
+                                        {"other_files", put.other_count()},
                                         {"seconds", took.count()}})
                            : "name:" + prefix + "\n"));
   return kExitOk;

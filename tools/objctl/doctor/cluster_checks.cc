@@ -37,6 +37,17 @@ Finding absence_finding(const ClusterFact& cluster) {
           "objctl forget NODE   # if it is gone for good; else start its objd"};
 }
 
+Finding gap_finding(const GapFact& gap) {
+  return {"gaps", Verdict::kWarning,
+          fmt::format("{} {}, so {} may lack files",
+                      gap.node != 0 ? fmt::format("node {}", gap.node) : "objd",
+                      gap.is_away ? "has not joined this leader"
+                                  : "has lost its memory while no directory watched",
+                      gap.folders.empty() ? "any older folder" : gap.folders),
+          gap.is_away ? "objctl forget --gaps   # if it is gone for good; else start its objd"
+                      : "objctl forget --gaps   # after you have put them again with --delete"};
+}
+
 void add_etcd_findings(const EtcdFact& etcd, std::vector<Finding>& findings) {
   constexpr uint64_t kWarnAtPercent = 80;
   std::string size = "etcd's database has " + human_size(etcd.size_bytes);
@@ -113,6 +124,7 @@ Finding messages_finding(const MessageFact& messages) {
 }  // namespace
 
 std::vector<Finding> check_cluster(const MachineFacts& facts) {
+  if (facts.has_lone_gap) return {gap_finding({})};
   if (!facts.cluster) return {};
   const ClusterFact& cluster = *facts.cluster;
   std::vector<Finding> findings{leader_finding(cluster)};
@@ -131,6 +143,7 @@ std::vector<Finding> check_cluster(const MachineFacts& facts) {
          "the cluster has lost " + counted(cluster.lost_objects, "kept object", "kept objects"),
          "objctl ls --cluster --lost   # then put them again, or delete them"});
   }
+  for (const GapFact& gap : cluster.gaps) findings.push_back(gap_finding(gap));
   if (cluster.under_replicated_objects > 0) {
     findings.push_back(
         {"replicas", Verdict::kWarning,

@@ -208,6 +208,13 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
                    .sent_by_ucx = count(field(field(cluster, "messages"), "sent", "ucx")),
                    .fallen_back = count(field(cluster, "messages", "fallen_back")),
                    .trouble = text(field(cluster, "messages", "trouble"))}};
+  for (const Json& gap : field(cluster, "gaps")) {
+    if (field(gap, "since").is_null()) continue;  // the leader still waits for that node
+    std::string folders;
+    for (const Json& each : field(gap, "folders"))
+      folders += (folders.empty() ? "" : ", ") + text(each);
+    facts.cluster->gaps.push_back({count(field(gap, "node")), field(gap, "away") == true, folders});
+  }
 }
 
 void gather_daemon(const Json& status, MachineFacts& facts) {
@@ -223,6 +230,7 @@ void gather_daemon(const Json& status, MachineFacts& facts) {
   gather_storage(field(status, "storage"), facts);
   const Json& cluster = field(status, "cluster");
   facts.is_alone = !cluster.is_object();
+  facts.has_lone_gap = field(status, "gap_since").is_number();
   if (facts.is_alone) return;
   const auto text = [&cluster](const char* key) {
     return field(cluster, key).is_string() ? as_text(field(cluster, key)) : std::string();

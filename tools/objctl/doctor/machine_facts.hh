@@ -94,6 +94,12 @@ struct MessageFact {
 };
 
 // What objd has heard of the whole cluster.
+struct GapFact {
+  uint64_t node = 0;
+  bool is_away = false;
+  std::string folders;  // empty: all
+};
+
 struct ClusterFact {
   std::string leader;        // its address; empty: objd reaches none
   std::string leader_error;  // why not
@@ -110,6 +116,7 @@ struct ClusterFact {
   EtcdFact etcd{};
   DirectFact direct{};
   MessageFact messages{};
+  std::vector<GapFact> gaps{};
 };
 
 // Nothing, in an optional, means: this could not be found out.
@@ -117,6 +124,7 @@ struct MachineFacts {
   // The daemon.
   std::string socket;            // where objctl was told to look; empty: the default place
   std::string daemon_absent;     // why none answers; empty: one does
+  bool has_lone_gap = false;     // it is alone, and has lost its memory beside its storage
   bool is_daemon_there = false;  // something has the socket, though it does not answer us
   std::optional<SocketRefusal> refusal;
   std::string arena_pages;               // what the running one's arena is made of; empty: unknown

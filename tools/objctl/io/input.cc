@@ -96,6 +96,11 @@ Outcome<void> Input::measure(uint64_t size_bytes_max, Progress::Shown shown) {
   return {};
 }
 
+bool Input::is_executable() const {
+  struct stat about = {};
+  return ::fstat(file_.get(), &about) == 0 && (about.st_mode & S_IXUSR) != 0;
+}
+
 Outcome<void> Input::copy_to(std::span<std::byte> destination, Progress& progress) {
   std::span<const std::byte> spooled = spool_.bytes();
   while (!destination.empty()) {

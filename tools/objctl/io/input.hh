@@ -50,6 +50,7 @@ class Input {
   // False before measure() where that has to collect.
   bool has_size() const { return has_size_; }
   uint64_t size_bytes() const { return size_bytes_; }
+  bool is_executable() const;
   const std::string& label() const { return label_; }
 
   // Fills `destination` with the next bytes. A file that has become shorter is a failure.

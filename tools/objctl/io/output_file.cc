@@ -133,6 +133,14 @@ Outcome<void> OutputFile::open_named() {
   return system_failure(errno, label_);
 }
 
+Outcome<void> OutputFile::make_executable() const {
+  struct stat about = {};
+  if (::fstat(fd(), &about) != 0) return system_failure(errno, label_);
+  // Like cp, it accepts a file system without modes.
+  (void)::fchmod(fd(), (about.st_mode & 07777) | (about.st_mode & 0444) >> 2);
+  return {};
+}
+
 Outcome<void> OutputFile::commit(bool sync) {
   // Pipes and devices have nothing to sync and say EINVAL.
   if (sync && ::fsync(file_.get()) != 0 && errno != EINVAL) return system_failure(errno, label_);

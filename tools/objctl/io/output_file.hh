@@ -31,6 +31,9 @@ class OutputFile {
   // `label`: for people.
   const std::string& label() const { return label_; }
 
+  // Lets those run it who may read it.
+  Outcome<void> make_executable() const;
+
   // `sync`: the bytes and the name are on disk on return.
   Outcome<void> commit(bool sync);
 

@@ -4,6 +4,11 @@
 #include <algorithm>
 #include <bit>
 
+#include <utility>
+
+#include "tools/objctl/io/descriptor.hh"
+#include "tools/objctl/io/interruption.hh"
+
 namespace objctl {
 namespace {
 
@@ -97,6 +102,34 @@ Outcome<std::string> Session::test_peer(const std::string& address, const std::s
   return whole_text(what, [&](char* text, size_t capacity, size_t* needed_bytes) {
     return obj_test_peer(get(), address.c_str(), text, capacity, needed_bytes);
   });
+}
+
+Outcome<void> await_request(obj_client* client, const std::string& what, int32_t timeout_ms,
+                            const std::function<int(obj_request**)>& begin, bool* is_unknown) {
+  using Clock = std::chrono::steady_clock;
+  constexpr int32_t kTickMs = 100;  // how often signals are looked for
+  constexpr auto kCancelTime = std::chrono::seconds(1);
+  const auto patience = patience_for(timeout_ms);
+  auto give_up_at = patience ? Clock::now() + *patience : Clock::time_point::max();
+  bool is_cancelled = false;
+  obj_request* request = nullptr;
+  int status = begin(&request);
+  while (request != nullptr && Clock::now() <= give_up_at) {
+    status = obj_wait_all(client, &request, 1, kTickMs, nullptr);
+    if (request == nullptr || !Interruption::noted() || std::exchange(is_cancelled, true)) continue;
+    obj_cancel(client, request);
+    give_up_at = Clock::now() + kCancelTime;
+  }
+  if (request == nullptr && status == OBJ_OK) return {};
+  if (is_unknown != nullptr && (request != nullptr || obj_outcome_unknown() != 0))
+    *is_unknown = true;
+  if (is_cancelled) return interrupted(what);
+  return request != nullptr ? unanswered(what) : library_failure(status, what);
+}
+
+void warn(const std::string& what, const std::string& text, const GlobalOptions& global) {
+  complain(global.json ? json_line({{"warning", what + ": " + text}})
+                       : failure_line({OBJ_OK, what, text}, false));
 }
 
 Outcome<Json> status_report(const Session& session, uint32_t topic) {

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -57,6 +58,16 @@ class Session {
 
   std::unique_ptr<obj_client, Close> client_;
 };
+
+// Runs the request that `begin` starts. A signal cancels it, since room may never come, and other
+// nodes may never answer. If objd is silent, the session still borrows the request's arguments.
+// `is_unknown` is set if the request has failed, but may have taken effect.
+Outcome<void> await_request(obj_client* client, const std::string& what, int32_t timeout_ms,
+                            const std::function<int(obj_request**)>& begin,
+                            bool* is_unknown = nullptr);
+
+// A line on standard error about a command that goes on.
+void warn(const std::string& what, const std::string& text, const GlobalOptions& global);
 
 // The daemon's state. `topic`: OBJ_STATUS_AUDIT or 0. OBJ_ESYSTEM if the answer is no JSON object,
 // here and below.

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objctl/io/stored_files.hh"
 
+#include <algorithm>
 #include <bit>
 
+#include "base/containers/take_front.hh"
 #include "tools/objctl/io/interruption.hh"
 
 namespace objctl {
@@ -21,6 +23,20 @@ std::string folder_prefix(std::string_view name) {
   while (name.starts_with('/')) name.remove_prefix(1);
   while (name.ends_with('/')) name.remove_suffix(1);
   return std::string(name) + "/";
+}
+
+std::string collapsed_prefix(std::string_view name) {
+  std::string prefix = folder_prefix(name);
+  const auto rest =
+      std::ranges::unique(prefix, [](char a, char b) { return a == '/' && b == '/'; });
+  prefix.erase(rest.begin(), rest.end());
+  return prefix;
+}
+
+bool is_mark(std::string_view name) {
+  if (!name.ends_with('/')) return false;
+  name.remove_suffix(1);
+  return name.substr(name.rfind('/') + 1).starts_with(kMarkPrefix);
 }
 
 Outcome<void> check_paths(const std::set<std::string>& names, const std::string& prefix) {
@@ -56,30 +72,68 @@ Outcome<StoredFile> StoredFiles::find(const ObjectName& object) const {
   return file_of(item.entry.name[0] == '\0' ? object : object_named(item.entry.name), item);
 }
 
-Outcome<StoredFolder> StoredFiles::list(const std::string& prefix, uint32_t flags,
-                                        bool only_with_parts) const {
-  StoredFolder folder;
+Outcome<uint32_t> StoredFiles::for_each(const std::string& prefix, uint32_t flags,
+                                        const TakeItem& take) const {
   std::vector<obj_item> items(kFilesPerPage);
-  for (obj_cursor cursor = {}; cursor.done == 0;) {
+  obj_cursor cursor = {};
+  while (cursor.done == 0) {
     size_t count = 0;
     const int status = obj_list_items(client_, prefix.c_str(), nullptr, OBJ_CLUSTER | flags,
                                       &cursor, items.data(), items.size(), &count);
     if (status != OBJ_OK) return library_failure(status, "list name:" + prefix);
     for (const obj_item& item : std::span(items).first(count)) {
-      const std::string name = item.entry.name;
+      const std::string_view name = item.entry.name;
       if (name.empty() || !name.starts_with(prefix)) continue;
-      OBJ_TRY(StoredFile file, file_of(object_named(name), item));
-      if (file.has_parts() || !only_with_parts) folder[name] = std::move(file);
+      OBJ_TRY(const bool goes_on, take(item));
+      if (!goes_on) return obj_list_gaps(&cursor);
     }
   }
+  return obj_list_gaps(&cursor);
+}
+
+Outcome<uint32_t> StoredFiles::for_each(const std::string& prefix, const TakeItem& take) const {
+  OBJ_TRY(const uint32_t gaps, for_each(prefix, OBJ_LIST_WITH_MISSING, take));
+  if ((gaps & OBJ_GAP_OLD) == 0) return gaps;
+  return for_each(prefix, OBJ_LIST_LOST, take) ? gaps : gaps | OBJ_GAP_UNKNOWN;
+}
+
+Outcome<FolderListing> StoredFiles::list(const std::string& prefix) const {
+  FolderListing folder;
+  const auto add = [&](const obj_item& item) -> Outcome<bool> {
+    const std::string name = item.entry.name;
+    OBJ_TRY(StoredFile file, file_of(object_named(name), item));
+    (is_mark(name) ? folder.marks : folder.files).try_emplace(name, std::move(file));
+    return true;
+  };
+  OBJ_TRY(folder.gaps, for_each(prefix, add));
   return folder;
 }
 
+bool StoredFiles::has_any(const std::string& prefix) const {
+  bool is_found = false;
+  const auto note = [&](const obj_item& /*item*/) { return !(is_found = true); };
+  return prefix.size() <= OBJ_NAME_BYTES_MAX && for_each(prefix, OBJ_LIST_WITH_MISSING, note) &&
+         is_found;
+}
+
 Outcome<StoredFile> StoredFiles::file_of(const ObjectName& object, const obj_item& item) const {
-  StoredFile plain{object, item.version, {.size_bytes = item.entry.info.data_bytes}};
-  StoredFile file{object, item.version, {}, item.entry.scope};
-  if (!file.scope.starts_with(kPartsScopePrefix) || !file.exists()) return plain;
-  OBJ_DO(read(plain, 0, std::as_writable_bytes(std::span(&file.manifest, 1))));
+  const obj_info& info = item.entry.info;
+  StoredFile plain{object, item.version, {.size_bytes = info.data_bytes},
+                   "",     info.state,   info.metadata_bytes};
+  if (!std::string_view(item.entry.scope).starts_with(kPartsScopePrefix) || !plain.exists())
+    return plain;
+  StoredFile file = plain;
+  file.scope = item.entry.scope;
+  if (file.is_gone()) return file;
+  const auto manifest = read(plain, 0, std::as_writable_bytes(std::span(&file.manifest, 1)));
+  if (!manifest) {
+    const int status = manifest.error().status;
+    if (status == OBJ_ENOTFOUND) return StoredFile{object};
+    if (status == OBJ_EEXISTS) return find(object);
+    if (status != OBJ_ELOST) return std::unexpected(manifest.error());
+    file.state = OBJ_STATE_LOST;
+    return file;
+  }
   if (file.manifest.magic == plain.manifest.magic &&
       (file.manifest.part_bytes > 0 || !file.exists())) {
     return file;
@@ -146,6 +200,101 @@ Outcome<void> StoredFiles::remove(StoredFile file) const {
   how.scope = file.scope.c_str();
   OBJ_DO(put_record(file.object, {&file.manifest, sizeof file.manifest}, how));
   return end_scope(file.scope);
+}
+
+Outcome<void> StoredFiles::unlink(std::span<const StoredFile> files) const {
+  std::vector<StoredFile> plain;
+  std::vector<StoredFile> gone;
+  std::vector<obj_id> gone_ids;
+  for (const StoredFile& file : files) {
+    if (file.is_gone()) {
+      gone.push_back(file);
+      gone_ids.push_back(file.object.id);
+    } else if (!file.has_parts() || file.manifest.state == FileManifest::State::kLeaving) {
+      plain.push_back(file);
+    } else if (const auto removed = remove(file); !removed) {
+      if (removed.error().status != OBJ_EEXISTS) return removed;
+    }
+  }
+  for (std::span rest(plain); !rest.empty();)
+    OBJ_DO(unlink_plain(obj::take_front(rest, kFilesPerPage)));
+  OBJ_DO(erase(gone_ids, "rm"));
+  return free_parts(gone);
+}
+
+// A delete names no version. So the manifest of a removed file takes each name, and ends with its
+// scope. Where even that finds no room, a delete follows a lookup.
+Outcome<void> StoredFiles::unlink_plain(std::span<const StoredFile> files) const {
+  constexpr int32_t kRoomMs = 200;
+  const std::string scope = std::string(kPartsScopePrefix) + random_object().spelling;
+  FileManifest removed{.state = FileManifest::State::kRemoved};
+  const iovec data{&removed, sizeof removed};
+  obj_put_options how = OBJ_PUT_OPTIONS_INIT;
+  how.flags = OBJ_PUT_IF_VERSION | OBJ_PUT_KEEP;
+  how.scope = scope.c_str();
+  std::vector options(files.size(), how);
+  std::vector<obj_put_entry> entries;
+  for (size_t i = 0; i < files.size(); i++) {
+    options[i].if_version = files[i].version;
+    options[i].name = name_in(files[i].object).data();  // the end of a string
+    entries.push_back({&files[i].object.id, &data, 1, nullptr, 0, &options[i]});
+  }
+  std::vector<int> statuses(files.size());
+  obj_put_many(client_, entries.data(), entries.size(), kRoomMs, statuses.data());
+  OBJ_DO(end_scope(scope));
+  std::vector<StoredFile> left;
+  for (size_t i = 0; i < files.size(); i++) {
+    if (statuses[i] != OBJ_OK && statuses[i] != OBJ_EEXISTS) left.push_back(files[i]);
+  }
+  OBJ_TRY(const std::vector<uint64_t> versions, versions_of(left));
+  std::vector<obj_id> ids;
+  for (size_t i = 0; i < left.size(); i++) {
+    if (versions[i] == left[i].version) ids.push_back(left[i].object.id);
+  }
+  return erase(ids, "rm");
+}
+
+// Only a rename leaves a trail. That may be lost too, so the names themselves must tell.
+Outcome<void> StoredFiles::free_parts(std::span<const StoredFile> gone) const {
+  std::set<std::string, std::less<>> scopes;
+  bool has_trail = false;
+  for (const StoredFile& file : gone) {
+    if (!file.has_parts()) continue;
+    scopes.insert(file.scope);
+    obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
+    how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
+    obj_range trail = {};
+    trail.id = object_named(file.scope + "/trail").id;
+    has_trail =
+        has_trail || obj_read_ranges(client_, &trail, 1, kFileProbeMs, &how) != OBJ_ENOTFOUND;
+  }
+  const auto spare = [&](const obj_item& item) {
+    scopes.erase(item.entry.scope);
+    return !scopes.empty();
+  };
+  if (has_trail) OBJ_DO(for_each("", spare));
+  for (const std::string& scope : scopes) OBJ_DO(end_scope(scope));
+  return {};
+}
+
+Outcome<std::vector<uint64_t>> StoredFiles::versions_of(std::span<const StoredFile> files) const {
+  std::vector<obj_id> ids;
+  for (const StoredFile& file : files) ids.push_back(file.object.id);
+  std::vector<obj_presence> found(ids.size());
+  std::vector<uint64_t> versions(ids.size());
+  if (ids.empty()) return versions;
+  const int status = obj_lookup_with(client_, ids.data(), ids.size(), kFileRecordMs,
+                                     OBJ_LOOKUP_NO_USE, found.data(), versions.data());
+  if (status != OBJ_OK) return library_failure(status, "lookup " + files.front().object.spelling);
+  return versions;
+}
+
+Outcome<void> StoredFiles::erase(std::span<const obj_id> ids, const std::string& what) const {
+  if (ids.empty()) return {};
+  std::vector<int> statuses(ids.size());
+  const int status = obj_delete_many(client_, ids.data(), ids.size(), statuses.data());
+  if (status != OBJ_OK) return library_failure(status, what);
+  return {};
 }
 
 // After a failure the intent stays, and objd:// settles it once the lease has gone.
