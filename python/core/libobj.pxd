@@ -23,7 +23,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_IF_VERSION
         OBJ_PLACE_NOWHERE
         OBJ_DRAIN_EVICT
-        OBJ_CLUSTER, OBJ_LIST_LOST
+        OBJ_CLUSTER, OBJ_LIST_LOST, OBJ_LIST_WITH_MISSING
         OBJ_ALL_NAMES
         OBJ_STATE_PREFIX
         OBJ_GET_IF_EXISTS
@@ -189,6 +189,8 @@ cdef extern from "obj/obj.h" nogil:
     int obj_list_items(obj_client*, const char*, const char*, uint32_t, obj_cursor*, obj_item*,
                        size_t, size_t*)
     int obj_delete_prefix(obj_client*, const char*, uint32_t, obj_cursor*, uint64_t*)
+    uint32_t obj_list_gaps(const obj_cursor*)
+    const char* obj_gap_text(uint32_t)
     int obj_subscribe_losses(obj_client*, const char*, int*)
     int obj_read_loss(int, obj_loss*)
     int obj_prefetch(obj_client*, const obj_id*, size_t, int32_t)

@@ -13,7 +13,8 @@ cdef tuple entry_fields(const obj_item* item):
     """Returns the fields of an objd.Entry."""
     cdef const obj_entry* entry = &item.entry
     return (wrap_id(&entry.info.id), from_c_text(entry.name), entry.info.data_bytes,
-            (None, "creating", "sealed", "evicting", "spilled", "lost", "prefix")[entry.info.state],
+            (None, "creating", "sealed", "evicting", "spilled", "lost", "prefix",
+             "missing")[entry.info.state],
             entry.copies,
             (entry.flags & OBJ_PUT_KEEP) != 0, (entry.flags & OBJ_PUT_CACHE) != 0,
             from_c_text(entry.scope), entry.ttl_ms / 1000.0 if entry.ttl_ms != 0 else None,
@@ -34,6 +35,10 @@ def describe(Client client not None, key, bint cluster):
     if status != OBJ_OK:
         raise failure(status, key)
     return entry_fields(&item)
+
+
+def gap_text(uint32_t gaps):
+    return from_c_text(obj_gap_text(gaps))
 
 
 @cython.final
@@ -63,7 +68,11 @@ cdef class Pages:
     def ordered(self):
         return self.cursor.ordered != 0
 
-    def list_next(self, bint cluster, limit=None, bint lost=False):
+    @property
+    def gaps(self):
+        return obj_list_gaps(&self.cursor)
+
+    def list_next(self, bint cluster, limit=None, bint lost=False, bint with_missing=False):
         """Returns the next page, which has at most `limit` entries and may be empty."""
         cdef size_t capacity = PAGE_ENTRIES if limit is None or limit > PAGE_ENTRIES else limit
         cdef bytearray page = bytearray(capacity * sizeof(obj_item))
@@ -73,6 +82,8 @@ cdef class Pages:
         cdef uint32_t flags = (OBJ_CLUSTER if cluster else 0) | (OBJ_LIST_LOST if lost else 0)
         cdef size_t index, count = 0
         cdef int status
+        if with_missing:
+            flags |= OBJ_LIST_WITH_MISSING
         if self.prefix is not None:
             prefix = self.prefix
         if self.delimiter is not None:

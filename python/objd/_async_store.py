@@ -348,6 +348,7 @@ class AsyncStore:
         pages, deleted = _listing.pages_to_delete(self._store, prefix, force), 0
         while not pages.done:
             deleted += await asyncio.to_thread(pages.delete_next)
+        _listing.warn_of_undeleted(pages, prefix)
         return deleted
 
     def iter(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,

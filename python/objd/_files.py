@@ -14,6 +14,7 @@ import errno
 import mmap
 import operator
 import os
+import re
 import struct
 import time
 import uuid
@@ -23,11 +24,10 @@ from typing import Any
 from objd._calls._batches import Deadline
 from objd._core import Id, bytes_to_fill
 from objd._errors import (
-    Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError,
-    UnavailableError)
+    Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError)
+from objd._folders import Folders, is_gone
 from objd._orphans import SCOPE_PREFIX, Intent, Orphans
-from objd._reads._listing import Entry, with_lost
-from objd._reports import gaps_of_listings
+from objd._reads._listing import Entry, Gap
 from objd._scope import Scope
 from objd._store import Store
 from objd._values._encoding import FILE_MAGIC
@@ -37,7 +37,6 @@ MAGIC = FILE_MAGIC
 # The magic number, the size of the file and of a part, and the state.
 MANIFEST = struct.Struct("<8sQQQ")
 _RETRY_SECONDS = 0.001
-_RELIST_SECONDS = 0.25
 _PROBE_SECONDS = 0.05  # a read waits for an unsealed object, which is no file yet
 
 
@@ -95,6 +94,13 @@ class Version:
         return memoryview(MANIFEST.pack(MAGIC, self.size, self.part_size, self.state))
 
 
+def _from_manifest(entry: Entry, data: bytes) -> Version:
+    magic, size, part_size, state = MANIFEST.unpack(data)
+    if magic != MAGIC:
+        raise OSError(errno.EINVAL, "this objd does not know the file's format", entry.name)
+    return Version(str(entry.name), entry.version, size, str(entry.scope), part_size, state)
+
+
 @dataclasses.dataclass(frozen=True, slots=True)
 class Files:
     """The files of a cluster, and the options with which they are written."""
@@ -105,6 +111,7 @@ class Files:
     timeout: float | None = 60.0
     part_size: int = PART_BYTES
     grace: float = 30.0
+    partial: bool = False
 
     def __post_init__(self) -> None:
         if operator.index(self.part_size) < 1:
@@ -117,6 +124,19 @@ class Files:
     @property
     def orphans(self) -> Orphans:
         return Orphans(self.store, self.grace, self.put_options, self._owns)
+
+    @property
+    def folders(self) -> Folders:
+        # A pickle of release 0.4 lacks the option.
+        return Folders(self.store, self.timeout, getattr(self, "partial", False))
+
+    def resolve(self, path: str) -> str:
+        """Collapses runs of slashes, unless an earlier release has stored the name with them."""
+        if "//" not in path or self.find(path) is not None:
+            return path
+        collapsed = re.sub("/+", "/", path)
+        is_old_folder = not self.is_directory(collapsed) and self.is_directory(path)
+        return path if is_old_folder and self.find(collapsed) is None else collapsed
 
     def find(self, name: str) -> Version | None:
         found = self._current(name)
@@ -135,25 +155,27 @@ class Files:
                 self.store.read_range(name, 0, 0, self.timeout, if_exists=True)
         raise os_error(errno.ENOENT, name)
 
-    def entries(self, prefix: str, delimiter: str | None = None) -> list[Entry]:
-        """Unlike Store.list(), it waits for a silent node, and includes lost files."""
-        deadline = Deadline(self.timeout)
-        while True:
-            # A node may return during the listing, or fall silent.
-            if gaps_of_listings(self.store).missing:
-                self.store.list(prefix, cluster=True, limit=1)  # raises if the directory is away
-            else:
-                found = self.store.list(prefix, cluster=True, delimiter=delimiter)
-                if not (gaps := gaps_of_listings(self.store)).missing:
-                    return with_lost(found, self.store, prefix, delimiter) if gaps.lost else found
-            if deadline.left() == 0:
-                raise UnavailableError("a silent node may have files of this folder: try again "
-                                       "when it is back or lost", prefix)
-            time.sleep(min(deadline.left(), _RELIST_SECONDS))
+    def find_listed(self, entries: list[Entry]) -> list[Version]:
+        """Returns the files among the entries, and reads their manifests together."""
+        wanted = [each for each in entries
+                  if has_parts(each) and each.state in ("sealed", "spilled")]
+        manifests = dict(zip((each.id for each in wanted), self.store.read_ranges(
+            [(each.id, 0, MANIFEST.size) for each in wanted], self.timeout, if_exists=True,
+            return_exceptions=True, if_version=[each.version for each in wanted])))
+        found = []
+        for entry in entries:
+            file: Version | None = Version(str(entry.name), entry.version, entry.size)
+            if (data := manifests.get(entry.id)) is not None:
+                file = _from_manifest(entry, data) if isinstance(data, bytes) else None
+                if file is None or file.state == State.REMOVED:
+                    file = self.find(str(entry.name))
+            if file is not None and entry.state != "creating":
+                found.append(file)
+        return found
 
     def is_directory(self, name: str) -> bool:
-        return bool(self.store.list(name + "/", cluster=True, limit=1)
-                    or (any(gaps_of_listings(self.store)) and self.entries(name + "/", "/")))
+        found, gaps = self.folders.survey(name + "/", limit=1)
+        return bool(found or (Gap.MISSING in gaps and self.folders.entries(name + "/", "/")))
 
     def read_into(self, file: Version, offset: int, buffer: memoryview) -> None:
         """REQUIRES: the range ends within the file."""
@@ -234,6 +256,7 @@ class Files:
 
     def remove(self, name: str) -> bool:
         """Returns False if there is no such file."""
+        lost: list[Entry] = []
         try:
             while (file := self.need(name)).scope:
                 if self._unlink(file, with_parts=file.state == State.WHOLE):
@@ -241,14 +264,29 @@ class Files:
         except FileNotFoundError:
             return False
         except LostError:
-            pass
+            lost = [each for each in self.folders.survey(name, limit=1)[0] if each.name == name]
         self.store.delete(name)
+        self._free_parts(lost)
         return True
 
     def remove_all(self, prefix: str) -> int:
-        singly = [str(entry.name) for entry in self.entries(prefix)
-                  if has_parts(entry) or entry.state == "lost"]
-        return sum(map(self.remove, singly)) + self.store.delete_prefix(prefix)
+        entries, gaps = self.folders.survey(prefix)
+        gone = [each for each in entries if is_gone(each)]
+        singly = [str(each.name) for each in entries if has_parts(each) and not is_gone(each)]
+        if Gap.OLD in gaps:
+            singly += [str(each.name) for each in gone]
+        count = sum(map(self.remove, singly)) + self.store.delete_prefix(prefix)
+        self._free_parts(gone)
+        return count
+
+    def _free_parts(self, gone: list[Entry]) -> None:
+        """Frees the parts of gone files whose names were removed, unless a rename took them."""
+        scopes = {str(each.scope) for each in gone if has_parts(each)}
+        # The trail of a rename may be lost too, so the names themselves must tell.
+        if any(map(self.orphans.may_have_moved, scopes)):
+            scopes -= {each.scope for each in self.folders.survey("")[0]}
+        for scope in scopes:
+            self.store._end_scope(scope)
 
     def move(self, source: str, target: str) -> None:
         """Renames a file. The source first gives up its parts, so that two names never own them."""
@@ -324,10 +362,7 @@ class Files:
             with contextlib.suppress(ExistsError, NotFoundError):  # replaced meanwhile
                 data = self.store.read_range(name, 0, MANIFEST.size, self.timeout, if_exists=True,
                                              if_version=entry.version)
-                magic, size, part_size, state = MANIFEST.unpack(data)
-                if magic != MAGIC:
-                    raise OSError(errno.EINVAL, "this objd does not know the file's format", name)
-                return Version(name, entry.version, size, str(entry.scope), part_size, state)
+                return _from_manifest(entry, data)
         return None
 
     def _describe(self, name: str) -> Entry | None:

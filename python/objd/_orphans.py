@@ -13,18 +13,23 @@ import contextlib
 import dataclasses
 import json
 import os
+import time
 import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from objd._core import Id
 from objd._errors import Error, ExistsError, LostError, NotFoundError, ScopeEndedError
+from objd._reads._listing import Listing
 from objd._store import Store
 
 INTENTS = ".objd-intents/"
 SCOPE_PREFIX = "objd-file-"
 # An intent that takes longer is left to a later sweep.
 _SETTLE_SECONDS = 2.0
+
+_IMPORTED = uuid.uuid4().hex[:16]
+_swept: dict[tuple[str | None, float], float] = {}  # when, by socket and grace period
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -59,19 +64,25 @@ class Orphans:
     @contextlib.contextmanager
     def intend(self, scope: str, *names: str, ends_scope: bool = False) -> Iterator[Intent]:
         """Stores an intent for a block. With `ends_scope`, a block that succeeds ends the scope."""
-        unique, is_settled = uuid.uuid4().hex, False
-        intent = Intent(INTENTS + unique, scope, list(names))
-        with self.store.scope("objd-lease-" + unique, grace=self.grace) as holder:
-            try:
-                self._put(intent.lease, b"", holder.name, replicas=1, durable=False)
-                self._put(intent.key, intent.encode(), "")
-                yield intent
-                is_settled = ends_scope
-            finally:
-                with contextlib.suppress(Error, OSError):
-                    holder.end()
-                    if is_settled or self._settle(intent):
-                        self.store.delete(intent.key)
+        intent, is_settled = Intent(INTENTS + uuid.uuid4().hex, scope, list(names)), False
+        try:
+            self._put_lease(intent)
+            self._put(intent.key, intent.encode(), "")
+            yield intent
+            is_settled = ends_scope
+        finally:
+            with contextlib.suppress(Error, OSError):
+                self.store.delete(intent.lease)
+                if is_settled or self._settle(intent):
+                    self.store.delete(intent.key)
+
+    def may_have_moved(self, scope: str) -> bool:
+        """Returns False if no rename of the scope's manifest has begun."""
+        try:
+            self.store.read_range(_trail(scope), 0, 0, _SETTLE_SECONDS, if_exists=True)
+        except Error as error:
+            return isinstance(error, LostError) or not isinstance(error, NotFoundError)
+        return True
 
     def leave_trail(self, intent: Intent) -> bool:
         """Returns False if the scope is about to end. REQUIRES: the store is its member."""
@@ -88,9 +99,13 @@ class Orphans:
         return False
 
     def sweep(self) -> None:
-        """Settles the intents of this user's processes that have died."""
-        for entry in self.store.list(INTENTS, cluster=True):
-            if entry.owner not in (None, os.geteuid()):
+        """Settles the intents of this user's processes that have died, once in a grace period."""
+        key, now = (self.store.socket, self.grace), time.monotonic()
+        if key in _swept and now < _swept[key] + self.grace:
+            return
+        _swept[key] = now
+        for entry in Listing(self.store, INTENTS, True, None, None, with_missing=True).take(None):
+            if entry.owner not in (None, os.geteuid()) or entry.state == "missing":
                 continue
             with contextlib.suppress(Error, OSError):
                 intent, _ = self._read(entry.id)
@@ -130,6 +145,15 @@ class Orphans:
             if (intent := Intent(**json.loads(data))).scope.startswith(SCOPE_PREFIX):
                 return intent, entry.version
         return None, entry.version
+
+    def _put_lease(self, intent: Intent) -> None:
+        """All nodes hear of a new scope, so the process keeps one for its leases."""
+        holder = f"objd-lease-{_IMPORTED}-{os.getpid()}-{self.grace}"
+        if holder in self.store._open_scopes:
+            with contextlib.suppress(ScopeEndedError):
+                return self._put(intent.lease, b"", holder, replicas=1, durable=False)
+        self.store.scope(holder, grace=self.grace)  # the store stays a member
+        return self._put(intent.lease, b"", holder, replicas=1, durable=False)
 
     def _put(self, key: str | Id, data: bytes, scope: str, **options: Any) -> None:
         self.store.put_buffers({key: [data]}, visible=True, **self.put_options(scope) | options)

@@ -59,7 +59,10 @@ class Gaps(NamedTuple):
 
 
 def gaps_of_listings(client: Client) -> Gaps:
-    """The leader's counts arrive late, so they are valid only if it knew of all dead nodes."""
+    """For a daemon or directory before release 0.5, whose listings do not tell their gaps.
+
+    The leader's counts arrive late, so they are valid only if it knew of all dead nodes.
+    """
     if not (cluster := _report(client, _NODE).get("cluster")):
         return Gaps()
     try:
@@ -68,6 +71,16 @@ def gaps_of_listings(client: Client) -> Gaps:
         return Gaps(missing=True)
     is_stale = alive < (cluster.get("leader_figures") or {}).get("nodes_alive", 0)
     return Gaps(bool(is_stale or cluster.get("missing_objects")), bool(cluster.get("lost_objects")))
+
+
+def unwatched_losses(client: Client) -> str:
+    """Describes the gaps that a failed directory has left. It is empty if there can be none."""
+    report = _report(client, _NODE)
+    if not (cluster := report.get("cluster")):
+        return str(report.get("gap_since", ""))
+    if not cluster.get("has_leader", True):
+        return "no leader"
+    return json.dumps([cluster["gap_count"], cluster["gaps"]]) if cluster.get("gaps") else ""
 
 
 def warn_of_few_nodes(client: Client, name: str, replicas: int) -> None:

@@ -387,7 +387,8 @@ class Store(BaseStore):
         with it: one entry with `is_prefix`.
 
         For the next `limit` entries of a long list, pass the last name as `after`. The cost depends
-        on the entries returned, not on the other objects.
+        on the entries returned, not on the other objects. The logger `objd` warns if the list may
+        be incomplete, as when a node with such names is silent.
         """
         return _listing.Listing(self, prefix, cluster, after, delimiter).take(limit)
 

@@ -5,6 +5,7 @@ import errno
 import io
 import logging
 import os
+import re
 import sys
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -13,14 +14,13 @@ import fsspec
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 
 from objd import _naming
-from objd._files import PART_BYTES, Files, Upload, Version, has_parts, os_error, stale
+from objd._files import PART_BYTES, Files, Upload, Version, os_error, stale
 from objd._orphans import INTENTS
-from objd._reads._listing import Entry
 
 __all__ = ["FileSystem"]
 
 _READ_AHEAD_BYTES = 256 << 10
-_OPTIONS = ("store", "socket", "replicas", "durable", "timeout", "part_size", "grace")
+_OPTIONS = ("store", "socket", "replicas", "durable", "timeout", "part_size", "grace", "partial")
 # fsspec and its callers pass these to any file system.
 _OPTIONS_OF_FSSPEC = (
     "add_aliases", "add_docs", "asynchronous", "auto_mkdir", "batch_size", "block_size",
@@ -31,7 +31,8 @@ _log = logging.getLogger("objd")
 
 
 def _file_info(file: Version) -> dict[str, Any]:
-    return {"name": file.name, "type": "file", "size": file.size, "version": file.number}
+    return {"name": file.name, "type": "file", "size": file.size, "version": file.number,
+            "mtime": file.number / 1e9}
 
 
 def _directory_info(name: str) -> dict[str, Any]:
@@ -47,7 +48,8 @@ class FileSystem(AbstractFileSystem):
     """The named objects of a cluster as files. `store`, or `socket`, names the daemon.
 
     `replicas`, `durable` and `timeout` are as for put(). A file above `part_size` is stored in
-    parts, which are freed `grace` seconds after a writer has died.
+    parts, which are freed `grace` seconds after a writer has died. With `partial`, a listing has the
+    files that are there, and neither waits nor fails for others.
     """
 
     protocol = "objd"
@@ -56,12 +58,13 @@ class FileSystem(AbstractFileSystem):
 
     def __init__(self, store: _naming.StoreLike = None, *, socket: _naming.StoreLike = None,
                  replicas: int = 1, durable: bool = False, timeout: float | None = 60.0,
-                 part_size: int = PART_BYTES, grace: float = 30.0, **options: Any) -> None:
+                 part_size: int = PART_BYTES, grace: float = 30.0, partial: bool = False,
+                 **options: Any) -> None:
         if unknown := sorted(options.keys() - _OPTIONS_OF_FSSPEC):
             raise TypeError(f"objd:// has no option {unknown[0]!r}: it takes {', '.join(_OPTIONS)}")
         super().__init__(**options)
         self._files = Files(_naming.as_store(store, socket), replicas, durable, timeout, part_size,
-                            grace)
+                            grace, partial)
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
@@ -69,7 +72,7 @@ class FileSystem(AbstractFileSystem):
         return stripped.lstrip("/") if isinstance(stripped, str) else stripped
 
     def info(self, path: str, **_: Any) -> dict[str, Any]:
-        path = self._strip_protocol(path)
+        path = self._name(path)
         if (file := self._files.find(path)) is not None:
             return _file_info(file)
         if not path or self._files.is_directory(path):
@@ -86,36 +89,45 @@ class FileSystem(AbstractFileSystem):
     created = modified  # each write makes a new file
 
     def ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
-        path = self._strip_protocol(path)
+        path = self._name(path)
         prefix = path and path + "/"
-        entries = self._files.entries(prefix, "/")
-        found = [self.info(path)] if path and not entries else []
-        for entry in entries:
-            if (name := str(entry.name)).rstrip("/") == path or name == INTENTS:
-                continue
-            if entry.is_prefix:
-                found.append(_directory_info(name.removesuffix("/")))
-            elif (file := self._file_of(entry)) is not None:
-                found.append(_file_info(file))
-        return found if detail else [each["name"] for each in found]
+        found = self._list(prefix, "/")
+        if path and not found:
+            found[path] = self.info(path)
+        infos = [each for name, each in found.items() if name != path or each["type"] == "file"]
+        return infos if detail else [each["name"] for each in infos]
 
     def find(self, path: str, maxdepth: int | None = None, withdirs: bool = False,
-             detail: bool = False, **options: Any) -> Any:
+             detail: bool = False, _beginning: str | None = None, **options: Any) -> Any:
         """Lists a whole tree at once, since each listing waits for the reports of other nodes."""
-        path = self._strip_protocol(path)
-        if maxdepth is not None or self._files.find(path) is not None:
+        path = self._name(path)
+        if (maxdepth is not None and _beginning is None) or self._files.find(path) is not None:
             return super().find(path, maxdepth, withdirs, detail, **options)
-        found = {}
-        for entry in self._files.entries(path and path + "/"):
-            parent, _, last = str(entry.name).rpartition("/")
-            if parent + "/" == INTENTS:
-                continue
-            if last and (file := self._file_of(entry)) is not None:
-                found[file.name] = _file_info(file)
-            while withdirs and parent and len(parent) >= len(path) and parent not in found:
-                found[parent] = _directory_info(parent)
-                parent = parent.rpartition("/")[0]
-        return dict(sorted(found.items())) if detail else sorted(found)
+        prefix = path and path + "/"
+        listed = self._list(prefix + (_beginning or ""), "/" if maxdepth == 1 else None)
+        found = {name: each for name, each in listed.items() if withdirs or each["type"] == "file"}
+        for name in listed if withdirs else ():
+            while (name := name.rpartition("/")[0]) and len(name) >= len(path) and name not in found:
+                found[name] = _directory_info(name)
+        names = sorted(name for name in found
+                       if maxdepth is None or name.count("/", len(prefix)) < maxdepth)
+        return {name: found[name] for name in names} if detail else names
+
+    def glob(self, path: str, maxdepth: int | None = None, **options: Any) -> Any:
+        """Lists only the names that begin as the pattern does."""
+        pattern = self._strip_protocol(path)
+        if (magic := re.search(r"[*?[]", pattern)) is None:
+            return super().glob(self._name(path), maxdepth, **options)
+        folder, slash, beginning = pattern[:magic.start()].rpartition("/")
+        path = (self._name(folder) + slash + re.sub("/+", "/", pattern[len(folder + slash):])
+                + "/" * os.fspath(path).endswith("/"))
+        return super().glob(path, maxdepth, _beginning=beginning, **options)
+
+    def expand_path(self, path: Any, *arguments: Any, **options: Any) -> Any:
+        return super().expand_path(self._collapsed(path), *arguments, **options)
+
+    def cat(self, path: Any, *arguments: Any, **options: Any) -> Any:
+        return super().cat(self._collapsed(path), *arguments, **options)
 
     # fsspec's versions of these four methods would report a missing file if objd does not answer.
     def exists(self, path: str, **_: Any) -> bool:
@@ -137,21 +149,26 @@ class FileSystem(AbstractFileSystem):
 
     def makedirs(self, path: str, exist_ok: bool = False) -> None:
         """An empty object whose name ends in a slash keeps a directory that has no files."""
-        path = self._strip_protocol(path)
+        path = self._name(path)
         if self._files.find(path) is not None or (not exist_ok and self.exists(path)):
             raise os_error(errno.EEXIST, path)
         if path and self._files.find(path + "/") is None:
             self._check_parents(path)
+            # The parents stay when they are emptied.
+            marks = [path[:slash.end()] for slash in re.finditer("/", path)]
+            for mark, found in zip(marks, self._files.store.lookup(marks, self._files.timeout)):
+                if not found:
+                    self._files.write(mark, b"")
             self._files.write(path + "/", b"")
 
     def rmdir(self, path: str) -> None:
-        path = self._strip_protocol(path)
+        path = self._name(path)
         if self.ls(path):
             raise os_error(errno.ENOTDIR if self.isfile(path) else errno.ENOTEMPTY, path)
         self._files.remove(path + "/")
 
     def rm_file(self, path: str) -> None:
-        if not self._files.remove(self._strip_protocol(path)):
+        if not self._files.remove(self._name(path)):
             self.rmdir(path)
 
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
@@ -170,13 +187,13 @@ class FileSystem(AbstractFileSystem):
 
     def cat_file(self, path: str, start: int | None = None, end: int | None = None,
                  **_: Any) -> bytes:
-        path = self._strip_protocol(path)
+        path = self._name(path)
         data = self._files.read_small(path, start, end)
         return self._files.read_newest(path, start, end) if data is None else data
 
     def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **options: Any) -> None:
         _naming.warn_of_ignored(options, _OPTIONS, "pass it to the file system, not to one call")
-        path = self._strip_protocol(path)
+        path = self._name(path)
         if self._intrans:
             with self.open(path, "xb" if mode == "create" else "wb") as file:
                 file.write(value)
@@ -185,7 +202,7 @@ class FileSystem(AbstractFileSystem):
             self._files.write(path, value, 0 if mode == "create" else None)
 
     def cp_file(self, path1: str, path2: str, is_move: bool = False, **_: Any) -> None:
-        source, target = self._strip_protocol(path1), self._strip_protocol(path2)
+        source, target = self._name(path1), self._name(path2)
         if source == target:
             return
         if self.isdir(source):
@@ -215,13 +232,14 @@ class FileSystem(AbstractFileSystem):
         """fsspec's own version leaves the file below a compressor to the garbage collector."""
         if "r" in mode or "b" not in mode or not compression:
             return super().open(path, mode, block_size, cache_options, compression, **options)
-        codec = fsspec.core.get_compression(self._strip_protocol(path), compression)
+        codec = fsspec.core.get_compression(self._name(path), compression)
         file = super().open(path, mode, block_size, cache_options, **options)
         return file if codec is None else _Compressed(fsspec.compression.compr[codec], file)
 
     def _open(self, path: str, mode: str = "rb", block_size: int | None = None,
               autocommit: bool = True, **options: Any) -> AbstractBufferedFile:
         _naming.warn_of_ignored(options, _OPTIONS, "pass it to the file system, not to one call")
+        path = self._name(path)
         if mode == "rb":
             return _Reader(self, path, block_size or _READ_AHEAD_BYTES, **options)
         self._check_target(path)
@@ -231,7 +249,7 @@ class FileSystem(AbstractFileSystem):
         """Keeps a new file from giving one name to a file and to a directory."""
         store = self._files.store
         if path and not store.lookup([path], self._files.timeout)[0]:
-            if store.list(path + "/", cluster=True, limit=1):
+            if self._files.folders.survey(path + "/", limit=1)[0]:
                 raise os_error(errno.EISDIR, path)
             self._check_parents(path)
 
@@ -241,12 +259,28 @@ class FileSystem(AbstractFileSystem):
             if found and self._files.find(parent) is not None:
                 raise os_error(errno.ENOTDIR, parent)
 
-    def _file_of(self, entry: Entry) -> Version | None:
-        if entry.state == "creating":
-            return None
-        if has_parts(entry) and entry.state != "lost":
-            return self._files.find(str(entry.name))
-        return Version(str(entry.name), entry.version, entry.size)
+    def _name(self, path: Any) -> Any:
+        stripped = self._strip_protocol(path)
+        return self._files.resolve(stripped) if isinstance(stripped, str) else stripped
+
+    def _collapsed(self, paths: Any) -> Any:
+        """fsspec compares its arguments with the names that a listing gives."""
+        if not isinstance(paths, (str, os.PathLike)):
+            return [self._collapsed(each) for each in paths]
+        return self._name(paths) if "//" in self._strip_protocol(paths) else paths
+
+    def _list(self, prefix: str, delimiter: str | None) -> dict[str, dict[str, Any]]:
+        """Returns the files and the directories that the listing itself has, by name."""
+        entries = [each for each in self._files.folders.entries(prefix, delimiter)
+                   if not str(each.name).startswith(INTENTS)]
+        found = {file.name: _file_info(file) for file in self._files.find_listed(
+            [each for each in entries if not str(each.name).endswith("/")])}
+        for name in (str(each.name) for each in entries if str(each.name).endswith("/")):
+            if delimiter and name == prefix + "/":  # names that were stored with a run of slashes
+                found |= self._list(name, delimiter)
+            elif name.strip("/"):
+                found.setdefault(name.rstrip("/"), _directory_info(name.rstrip("/")))
+        return dict(sorted(found.items()))
 
     def _type(self, path: str) -> str | None:
         try:

@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import copy
+import functools
+import re
 from collections.abc import AsyncIterator, Iterable
 from typing import Any
 
@@ -11,10 +13,14 @@ from zarr.abc.store import OffsetByteRequest, RangeByteRequest, SuffixByteReques
 from zarr.core.buffer import default_buffer_prototype
 
 from objd import _naming
-from objd._errors import ExistsError, NotFoundError, TimedOutError
+from objd._errors import ExistsError, LostError, NotFoundError, TimedOutError
 from objd._files import MAGIC, MANIFEST, Files, plain_losses
+from objd._folders import Absences
 
 __all__ = ["Store", "ZarrStore"]
+
+# The end of a chunk's key, in any of Zarr's encodings.
+_CHUNK = re.compile(r"(?:(?<=/)|^)(?:c|(?:c[./])?\d+(?:[./]\d+)*)\Z")
 
 
 def _span(request: Any) -> tuple[int, int | None]:
@@ -37,6 +43,8 @@ def _directory(prefix: str) -> str:
 class Store(zarr.abc.store.Store):
     """The keys below `prefix`. `replicas`, `durable` and `timeout` are as for put().
 
+    With `partial`, a chunk that may have been lost reads as the fill value.
+
     A value is one object. One in this node's memory is read without a copy, and any other by a
     blocking range read in a thread, which leaves no copy on this node.
     """
@@ -46,14 +54,18 @@ class Store(zarr.abc.store.Store):
 
     def __init__(self, store: _naming.StoreLike = None, prefix: _naming.Name = ..., *,
                  read_only: bool = False, replicas: int = 1, durable: bool = False,
-                 timeout: float | None = 60.0) -> None:
+                 timeout: float | None = 60.0, partial: bool = False) -> None:
         super().__init__(read_only=read_only)
         store, prefix = _naming.store_and_name(store, prefix, "a prefix")
         if not _directory(prefix):
             raise ValueError(f"the prefix is {prefix!r}: pass a name, since Zarr may delete all "
                              "that is below it")
-        self._files = Files(store, replicas, durable, timeout)
-        self._root = _directory(prefix)
+        self._files = Files(store, replicas, durable, timeout, partial=partial)
+        self._root = self._files.resolve(prefix.strip("/")) + "/"
+
+    @functools.cached_property
+    def _absences(self) -> Absences:
+        return Absences()
 
     def with_read_only(self, read_only: bool = False) -> "Store":
         other = copy.copy(self)
@@ -89,7 +101,13 @@ class Store(zarr.abc.store.Store):
                 end = None if size is None or offset < 0 else offset + size
                 data = files.read_newest(name, offset, end)
         except (NotFoundError, FileNotFoundError):
+            if chunk := _CHUNK.search(key):
+                self._absences.check(files.folders, self._root + key[:chunk.start()])
             return None
+        except LostError:
+            if files.folders.partial:
+                return None
+            raise
         return (prototype or default_buffer_prototype()).buffer.from_bytes(data)
 
     async def get_partial_values(self, prototype: Any,
@@ -137,13 +155,13 @@ class Store(zarr.abc.store.Store):
         await asyncio.to_thread(self._files.remove_all, self._root + _directory(prefix))
 
     async def list_prefix(self, prefix: str) -> AsyncIterator[str]:
-        for entry in await asyncio.to_thread(self._files.entries, self._root + prefix):
+        for entry in await asyncio.to_thread(self._files.folders.entries, self._root + prefix):
             if entry.state != "creating" and not str(entry.name).endswith("/"):
                 yield str(entry.name)[len(self._root):]
 
     async def list_dir(self, prefix: str) -> AsyncIterator[str]:
         prefix = self._root + _directory(prefix)
-        for entry in await asyncio.to_thread(self._files.entries, prefix, "/"):
+        for entry in await asyncio.to_thread(self._files.folders.entries, prefix, "/"):
             if entry.name != prefix and (entry.is_prefix or entry.state != "creating"):
                 yield str(entry.name)[len(prefix):].removesuffix("/")
 

@@ -1,10 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lists and deletes objects by name. Ctrl-C takes effect between two pages."""
 import dataclasses
+import enum
+import logging
 import operator
 from collections.abc import AsyncIterator, Iterator
 
-from objd._core import Client, Id, Pages
+from objd._core import Client, Id, Pages, gap_text
+
+_log = logging.getLogger("objd")
+
+
+class Gap(enum.IntFlag):
+    """Why a listing is incomplete: the OBJ_GAP_ bits of obj.h."""
+
+    MISSING = 1
+    UNKNOWN = 2
+    UNFLUSHED = 4
+    AWAY = 8
+    CRASH = 16
+    OLD = 32
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -42,12 +57,20 @@ class Listing:
     """One pass over a list. It belongs to one thread at a time."""
 
     def __init__(self, client: Client, prefix: str | None, cluster: bool, after: str | None,
-                 delimiter: str | None) -> None:
+                 delimiter: str | None, with_missing: bool = False) -> None:
+        """With `with_missing`, the caller looks at `gaps`. Otherwise they are logged."""
         if delimiter == "":
             raise ValueError("the delimiter is empty: pass None for a list without one")
         self._pages = Pages(client, "" if prefix is None and after is not None else prefix, after,
                             delimiter)
+        self._prefix = prefix
         self._cluster = cluster
+        self._with_missing = with_missing
+        self._has_warned = False
+
+    @property
+    def gaps(self) -> Gap:
+        return Gap(self._pages.gaps)
 
     def take(self, limit: int | None) -> list[Entry]:
         """Returns the first `limit` entries, or all."""
@@ -73,7 +96,12 @@ class Listing:
                 yield entry
 
     def _page(self, limit: int | None = None) -> list[Entry]:
-        return [Entry(*fields) for fields in self._pages.list_next(self._cluster, limit)]
+        page = self._pages.list_next(self._cluster, limit, with_missing=self._with_missing)
+        if self._pages.gaps & ~Gap.OLD and not (self._with_missing or self._has_warned):
+            self._has_warned = True
+            _log.warning("the list of %r may be incomplete: %s", self._prefix or "",
+                         gap_text(self._pages.gaps))
+        return [Entry(*fields) for fields in page]
 
     def _rest(self) -> Iterator[Entry]:
         while not self._pages.done:
@@ -93,7 +121,7 @@ def _position(entry: Entry) -> tuple[bool, bytes]:
 
 def with_lost(entries: list[Entry], client: Client, prefix: str,
               delimiter: str | None) -> list[Entry]:
-    """Adds the lost objects to a listing of the cluster. Their state is "lost"."""
+    """Adds the lost objects to a listing with Gap.OLD. Their state is "lost"."""
     found = {entry.name: entry for entry in entries}
     pages = Pages(client, prefix, None)
     while not pages.done:
@@ -119,4 +147,10 @@ def delete_prefix(client: Client, prefix: str, force: bool) -> int:
     deleted = 0
     while not pages.done:
         deleted += pages.delete_next()
+    warn_of_undeleted(pages, prefix)
     return deleted
+
+
+def warn_of_undeleted(pages: Pages, prefix: str) -> None:
+    if gaps := pages.gaps & (Gap.UNKNOWN | Gap.UNFLUSHED):
+        _log.warning("objects of %r may stay: %s", prefix, gap_text(gaps))

@@ -3,6 +3,7 @@
 import json
 import math
 import re
+from collections.abc import Iterable
 
 from objd._files import Files, Version, _part
 from objd.torch import _safetensors
@@ -16,10 +17,20 @@ _MALFORMED = ValueError, TypeError, KeyError, AttributeError
 
 def describe(files: Files, folder: str) -> tuple[list[Version], dict[str, Stored]]:
     """Returns the files that hold the weights, and their tensors in the order of their bytes."""
+    while True:
+        listed = {str(entry.name): entry.version for entry in files.folders.finished(folder + "/")}
+        versions, tensors = _describe(files, folder, listed)
+        # A put has begun since the listing if a file differs.
+        if all(listed.get(file.name) == file.number for file in versions):
+            return versions, tensors
+
+
+def _describe(files: Files, folder: str,
+              listed: Iterable[str]) -> tuple[list[Version], dict[str, Stored]]:
     index = _read_index(files, f"{folder}/{_INDEX}")
     versions: list[Version] = []
     tensors: dict[str, Stored] = {}
-    for file_name in sorted(set(index.values()) or _list(files, folder)):
+    for file_name in sorted(set(index.values()) or _weights_among(listed, folder)):
         try:
             versions.append(files.need(f"{folder}/{file_name}"))
         except FileNotFoundError:
@@ -48,11 +59,10 @@ def _read_index(files: Files, name: str) -> dict[str, str]:
         raise ValueError(f"{name} has no valid weight_map ({error!r}): put it again") from None
 
 
-def _list(files: Files, folder: str) -> set[str]:
+def _weights_among(listed: Iterable[str], folder: str) -> set[str]:
     """Includes the files that the numbers in the names of the others promise."""
-    names = {str(entry.name).removeprefix(folder + "/")
-             for entry in files.entries(folder + "/", "/")
-             if str(entry.name).endswith(".safetensors")}
+    paths = (name.removeprefix(folder + "/") for name in listed)
+    names = {path for path in paths if path.endswith(".safetensors") and "/" not in path}
     for name in list(names):
         if match := re.fullmatch(r"(.*)-(\d+)-of-(\d{1,6})\.safetensors", name):
             names.update(f"{match[1]}-{number:0{len(match[2])}}-of-{match[3]}.safetensors"

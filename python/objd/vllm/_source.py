@@ -15,7 +15,7 @@ from objd.vllm import _model_folder
 _FLAG = "--model-loader-extra-config"
 _TYPES: dict[str, tuple[type, ...]] = {
     "checkpoint": (str,), "folder": (str,), "prefix": (str,), "step": (int,), "back": (int,),
-    "socket": (str,), "timeout": (float, int)}
+    "socket": (str,), "timeout": (float, int), "partial": (bool,)}
 
 
 class Weights(NamedTuple):
@@ -35,6 +35,7 @@ class Source:
     back: int = 0
     socket: str | None = None
     timeout: float = 60.0
+    partial: bool = False
 
     @staticmethod
     def parse(options: Any) -> "Source":
@@ -67,8 +68,9 @@ class Source:
             step = "" if save.step is None else f"step {save.step} of "
             title, version = f"{step}the checkpoint {self.checkpoint!r}", save.scope
         else:
-            folder = self.folder.removeprefix("objd://").strip("/")
-            files, tensors = _model_folder.describe(Files(store, timeout=self.timeout), folder)
+            stored = Files(store, timeout=self.timeout, partial=self.partial)
+            folder = stored.resolve(self.folder.removeprefix("objd://").strip("/"))
+            files, tensors = _model_folder.describe(stored, folder)
             title = f"the folder {folder!r}"
             version = repr([(file.name, file.number, file.size) for file in files])
         identity = hashlib.sha256(repr((version, self.prefix)).encode()).hexdigest()[:32]

@@ -18,6 +18,7 @@ import fsspec
 import pandas as pd
 import pyarrow as pa
 import pyarrow.dataset
+import pyarrow.fs
 import pyarrow.parquet
 import pytest
 from fsspec.tests import abstract
@@ -464,7 +465,7 @@ def test_directories_and_errors(node):
     with pytest.raises(ValueError, match="root"):
         fs.rm("objd://", recursive=True)
     fs.rm("a", recursive=True, maxdepth=1)
-    assert [entry.name for entry in node.list(cluster=True)] == ["a/b/c"]
+    assert [entry.name for entry in node.list(cluster=True)] == ["a/", "a/b/c"]
 
 
 def test_a_daemon_that_is_gone_is_no_missing_file(tmp_path):
@@ -484,14 +485,55 @@ def test_no_listing_omits_the_files_of_a_silent_node(tmp_path):
             for call, *arguments in [
                     (fs.find, "both"), (fs.ls, "both"), (fs.glob, "both/*"), (fs.du, "both"),
                     (list, fs.walk("both")), (fs.get, "both", str(tmp_path), True),
-                    (fs.mv, "both", "new"), (fs.rm, "both", True), (fs.exists, "far")]:
+                    (fs.mv, "both", "new")]:
                 with pytest.raises(objd.UnavailableError, match="silent node"):
                     call(*arguments)
             patient.pipe("both/new", b"3")
+            patient.pipe("near/file", b"4")
+            assert fs.isdir("far") and not fs.exists("near/other")
+            assert fs.glob("near/*") == ["near/file"] and fs.glob("both/ne*r") == ["both/near"]
+            assert files_of(first, partial=True).find("both") == ["both/near", "both/new"]
+            fs.rm("far", recursive=True)
             assert fs.isdir("both") and patient.cat("both/near") == b"1"
             listing = Background(lambda: patient.find("both"))
             listing.wait_until_blocked()
         assert listing.result() == ["both/far", "both/near", "both/new"]
+        wait_until(lambda: not parts(second))
+
+
+def test_slashes_collapse_unless_a_name_was_stored_with_them(node):
+    fs = files_of(node)
+    node.put("out//old.csv", b"0", visible=True)
+    fs.pipe_file("out//new.csv", b"1")
+    with fs.open("out///sub//file", "wb") as file:
+        file.write(b"2")
+    assert fs.find("out") == ["out//old.csv", "out/new.csv", "out/sub/file"]
+    assert fs.ls("out", detail=False) == ["out//old.csv", "out/new.csv", "out/sub"]
+    assert fs.glob("out//s*//f*") == ["out/sub/file"]
+    assert [fs.cat(name) for name in ("out//old.csv", "out//new.csv")] == [b"0", b"1"]
+    fs.rm("out//sub", recursive=True)
+    fs.rm("out//old.csv")
+    assert fs.find("out") == ["out/new.csv"]
+
+
+@pytest.mark.parametrize("pattern", ["d/a*", "d/*/x", "d/**/x", "d/**", "d/a?/*", "*/ab", "d/*/",
+                                     "d/[ab]*/*/x", "**/x", "d/z*"])
+def test_a_pattern_matches_as_for_local_files(node, pattern, tmp_path):
+    fs, local = files_of(node), fsspec.filesystem("file", auto_mkdir=True)
+    for name in "d/a", "d/ab", "d/ac/x", "d/ac/e/x", "d/b/x", "d/b/y", "e/ab", "x":
+        fs.pipe_file(name, b"")
+        local.pipe_file(f"{tmp_path}/{name}", b"")
+    assert fs.glob(pattern) == [name.removeprefix(f"{tmp_path}/")
+                                for name in local.glob(f"{tmp_path}/{pattern}")]
+
+
+def test_arrow_sees_times_and_emptied_parents(node):
+    system = pa.fs.PyFileSystem(pa.fs.FSSpecHandler(fs := files_of(node)))
+    system.create_dir("out/day")
+    system.delete_dir_contents("out")
+    fs.pipe_file("file", b"x")
+    assert fs.isdir("out") and not fs.ls("out")
+    assert abs(system.get_file_info("file").mtime - fs.modified("file")).total_seconds() < 1
 
 
 def test_lost_files_stay_in_listings_and_fail_the_read_of_their_folder(tmp_path):

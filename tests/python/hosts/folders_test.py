@@ -12,6 +12,7 @@ import support
 from leftovers import parts, scopes
 from objd.fsspec import FileSystem
 from support import MIB, objctl, private_nodes, wait_until
+from support.trees import read, write
 
 # None stands for an empty folder.
 MODEL = {"config.json": b"{}", "empty": b"", "a/b/weights": os.urandom(3001), "a/void": None,
@@ -21,27 +22,6 @@ MODEL = {"config.json": b"{}", "empty": b"", "a/b/weights": os.urandom(3001), "a
 @pytest.fixture(autouse=True)
 def in_scratch(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-
-
-def write(root, tree):
-    for name, data in tree.items():
-        path = f"{root}/{name}"
-        os.makedirs(path if data is None else os.path.dirname(path), exist_ok=True)
-        if data is not None:
-            with open(path, "wb") as file:
-                file.write(data)
-    return root
-
-
-def read(root):
-    tree = {}
-    for folder, folders, names in os.walk(root):
-        if not folders and not names:
-            tree[os.path.relpath(folder, root)] = None
-        for name in names:
-            with open(f"{folder}/{name}", "rb") as file:
-                tree[os.path.relpath(file.name, root)] = file.read()
-    return tree
 
 
 def files_of(store):
@@ -199,12 +179,9 @@ def test_a_folder_that_lies_wholly_on_a_silent_node_is_not_taken_for_absent():
             wait_until(lambda: support.status(first)["cluster"]["missing_objects"])
             folders = [start_get("name:m/", "one"), start_get("name:m", "two", "--timeout", "-1")]
             late = start_get("name:late", "late", "--timeout", "-1")
-            for status, *how in [("OBJ_ENOTFOUND", "name:m"),
-                                 ("OBJ_ENOTFOUND", "name:m", "--timeout", "-1", "--if-exists"),
-                                 ("OBJ_ETIMEOUT", "name:m", "--timeout", "600"),
-                                 ("OBJ_EUNAVAILABLE", "name:m/", "--timeout", "600")]:
-                told = refusal(first, "get", *how, "out", "--json")
-                assert status in told and "a silent node may have" in told, how
+            for name in "name:m", "name:m/":
+                told = refusal(first, "get", name, "--timeout", "600", "out", "--json")
+                assert "OBJ_EUNAVAILABLE" in told and "a silent node has" in told
             first.put("late", b"late")
             late.result()
         for each in folders:

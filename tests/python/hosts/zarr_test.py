@@ -97,9 +97,29 @@ def test_no_listing_omits_the_keys_of_a_silent_node():
         store = Store(first, "a", timeout=0.1)
         with support.stopped(second):
             wait_until(lambda: not first.list("a/", cluster=True))
-            for call in anext(store.list()), anext(store.list_dir("")), store.delete_dir(""):
+            for call in anext(store.list()), anext(store.list_dir("")):
                 with pytest.raises(objd.UnavailableError, match="silent node"):
                     asyncio.run(asyncio.wait_for(call, None))
+
+
+def test_a_chunk_that_a_crash_may_have_taken_is_an_error():
+    with support.Cluster(transport=support.TRANSPORT, net_devices="lo") as cluster:
+        cluster.reserve_directories()
+        first, second = (cluster.add(ready_by="nodes") for _ in range(2))
+        far = zarr.create_array(Store(second.store, "g"), name="old", shape=(4,), chunks=(2,),
+                                dtype="i4")
+        zarr.open_array(Store(first.store, "g"), path="old")[:2] = 1
+        first.store.delete("nothing")
+        assert list(far[:]) == [1, 1, 0, 0]
+        first.kill()
+        first.start()
+        with pytest.raises(objd.LostError, match="partial"):
+            far[:]
+        assert not zarr.open_array(Store(second.store, "g", partial=True), path="old")[:].any()
+        new = zarr.create_array(Store(second.store, "g"), name="new", shape=(4,), chunks=(2,),
+                                dtype="i4")
+        new[0] = 1
+        assert list(new[:]) == [1, 0, 0, 0]
 
 
 def test_values_that_fsspec_has_stored_in_parts(node):
