@@ -23,7 +23,7 @@ foreach name : ['early_library', 'copy_threads', 'clock',
                 'idle', 'limits', 'listing', 'update', 'direct_returns', 'spread', 'newer', 'streams',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
-                'garbage', 'kv_paged', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
+                'folders', 'garbage', 'kv_paged', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
@@ -46,6 +46,8 @@ endforeach
 # The tier `chaos` runs this one for longer, and with other set-ups.
 test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), '--storage'],
   env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)
+test('cluster/chaos_folders', package_python, args: files('../cluster/chaos_folders_test.py'),
+  env: python_test_env, depends: [python_package, objd, objctl], suite: 'cluster', timeout: 400)
 test('cluster/chaos_streams', package_python, args: files('../cluster/chaos_streams_test.py'),
   env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)
 
