@@ -73,6 +73,7 @@ nav:
           - Deletes, scopes and owners: docs/internals/deletes.md
           - Replaces: docs/internals/replace.md
           - Replicas, moves and losses: docs/internals/replicas.md
+          - Listings, gaps and folders: docs/internals/folders.md
           - Decision stores and the journal: docs/internals/decision_stores.md
       - Remote reads:
           - Pulls, broadcasts, tickets and byte ranges: docs/internals/reads.md

@@ -77,20 +77,24 @@ These options may come before or after the command.
 	for missing nodes and for room until the timeout. With *--durable*, which implies *--keep* too, it returns when each
 	replica is in storage. A node without storage refuses such a put, and holds no replica of it.
 
-*put* _FOLDER_ [*--name* _NAME_] [_OPTION_...]
+*put* _FOLDER_ [*--name* _NAME_] [*--delete*] [_OPTION_...]
 	Store each file below _FOLDER_ as _NAME_/_PATH_, and print *name:*_NAME_/. _NAME_ is the folder's own name by
 	default. Python reads these files as objd://_NAME_/_PATH_. The options of *put* apply to each file, except for
-	*--if-version*. The files are kept unless *--cache* is given. objctl stores empty folders, but no permissions or times.
+	*--if-version*. The files are kept unless *--cache* is given. objctl stores empty folders, but no times.
+	Of the permissions only the executable bit travels, as the metadata "objd:executable", unless *--metadata* is given.
 
 	objctl follows symbolic links. It stores nothing if it finds a broken link, a loop of links, a pipe, a socket or a
-	device, or if a name would belong to both a file and a folder. A file that is already stored needs *--replace*.
-	Stored files that _FOLDER_ lacks stay, with a warning; *rm --prefix* _NAME_/ deletes a whole folder.
+	device, or if a name would belong to both a file and a folder. Links to folders may repeat 1,000,000 paths at most.
+	A file that is already stored needs *--replace*. Stored files that _FOLDER_ lacks then stay, with a warning. *--delete* implies
+	*--replace*, and removes them. *rm --prefix* _NAME_/ deletes a whole folder.
 
-	The files appear one by one. A put that fails or is interrupted removes the files that it has added, and those
-	that it has replaced keep their new content.
+	The files appear one by one, and until the last the object _NAME_/.objd-put-_HEX_/ makes *get* wait. Of two puts that write the same
+	files at the same time, at most one succeeds. A put that fails or is interrupted removes the files that it has added. If it has replaced
+	files, or was killed, *get* fails until a put of all its files, or one with *--delete*, has succeeded.
 
 	objctl stores a file above half of the arena in parts, so a node with storage takes files that are larger than its
-	memory. With *--cache*, *--ttl* or a scope, each file is one object and must fit into the arena. *put --replace* and
+	memory. With *--cache*, *--ttl* or a scope, each file is one object and must fit into the arena; the scope of
+	*objrun*'s own store does not count. *put --replace* and
 	*rm --prefix* free the parts of a file, but *put-many* and *rm* _ID_ do not.
 
 *get* _ID_ [_FILE_] [*--range* _OFFSET_:[_LENGTH_]]... [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]++
@@ -117,21 +121,23 @@ These options may come before or after the command.
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
 
-	objctl assembles a file that is stored in parts, except with *--range*.
+	objctl assembles a file that is stored in parts.
 
-*get* *name:*_NAME_ _FOLDER_ [*--sync*] [*--no-progress*]
-	If no object has this name, write the files below _NAME_/ on all nodes into _FOLDER_. No copy stays on this node, and
-	*--timeout* applies to each 8 MiB. A new _FOLDER_ appears when it is complete; SIGKILL leaves a
+*get* *name:*_NAME_ _FOLDER_ [*--partial*] [*--sync*] [*--no-progress*]
+	If no object has this name, write the files below _NAME_/ on all nodes into _FOLDER_. Files from 1 MiB on travel through
+	copies in this node's free memory, so nodes that get one folder pass it on to each other. *--timeout* applies to each 8 MiB.
+	Several processes may get one folder into the same place. A new _FOLDER_ appears when it is complete; SIGKILL leaves a
 	hidden .objctl-partial-_HEX_ beside it. In an existing one, each file is replaced atomically, and other files stay.
 
 	objctl never writes outside _FOLDER_. It writes nothing if a stored path has a component that is empty, "." or "..",
 	if a name belongs to both a file and a folder, or if a symbolic link within _FOLDER_ is in the way.
 
-	The command fails if a file is lost, or if the cluster has no leader. While any kept object of the cluster is
-	missing (see *where*), it waits for 60 s or *--timeout*. It cannot notice files that were evicted or have expired.
+	The command writes a whole folder or fails. It waits for 60 s or *--timeout* while a put or removal of the folder is unfinished,
+	a silent node may have files of it, or the cluster has no leader. It fails at once if a file is lost, or may have been lost in a
+	crash; see *forget*. *--partial* takes the files that are there, with a warning. objctl cannot notice files that were evicted or have expired.
 
-	End _NAME_ with a slash to say that it is a folder. Otherwise objctl cannot tell a folder from an absent object
-	while all its files are missing or the leader is away, and waits only as it would for an object.
+	With *--timeout*, objctl also waits for a folder that is not there yet. End _NAME_ with a slash to say that it is a folder.
+	Otherwise objctl cannot tell a folder from an absent object while no directory answers.
 
 *follow* _ID_ [*--after* _VERSION_] [*--count* _COUNT_]
 	Print an object's data, and print it again whenever the object is replaced, until Ctrl-C or for _COUNT_ values.
@@ -162,7 +168,7 @@ These options may come before or after the command.
 	*--cluster* lists the objects of all nodes, each once, with the number of nodes that have it. Named objects
 	come first; unnamed ones follow, unless *--prefix* or *--after* is given. objctl fetches and prints names page
 	by page. It waits up to 8 s for a directory that is rebuilding, and then fails rather than print a part of
-	the list. A node that is alone lists its own objects.
+	the list. A node that is alone lists its own objects. objctl warns if the list may be incomplete, as when a silent node has such names.
 
 	*--lost* lists the kept objects that have no copy left, each with the node of its last copy. They stay
 	on the list until they are put again or deleted, or that node returns with them. *--under-replicated*
@@ -191,10 +197,10 @@ These options may come before or after the command.
 *rm* *--prefix* _TEXT_ [*--force*]
 	Delete objects. Further gets do not find them, and their memory is freed when the last view is released.
 	Deleting an object that does not exist succeeds. The objects are deleted as one batch, so they share the
-	wait for other nodes.
+	wait for other nodes. The name of a folder fails with advice if it ends in a slash, and otherwise gets a warning.
 
 	*--prefix* deletes the objects of the whole cluster whose name begins with _TEXT_, page by page, and prints
-	how many it deleted. An object that is put meanwhile may stay. An empty _TEXT_ matches every named object,
+	how many it deleted, the missing and lost ones included. An object that is put meanwhile may stay. An empty _TEXT_ matches every named object,
 	and needs *--force*.
 
 *pin* _ID_... *--owner* _NAME_
@@ -300,12 +306,16 @@ These options may come before or after the command.
 	If the new program passes its check and then cannot start, the old one takes over again with its old settings, and
 	the command says why. If the handover is damaged, objd logs takeover_failed and starts from its storage, as after a crash.
 
-*forget* _NODE_
+*forget* _NODE_++
+*forget* *--gaps*
 	Remove a dead node from the cluster, so that the leader stores no more deletes for it and does not count it
 	among the members. _NODE_ is its number in *nodes*. The command refuses a node that is alive or no member.
 	If the node returns, it joins again and withholds the objects that no other node has; see
 	_unconfirmed_objects_ in *objd.conf*(5). A node leaves by itself when it stops after a drain, or with
 	nothing in storage.
+
+	*--gaps* accepts the losses that no directory has watched, in the whole cluster. Folders then count as whole with the files
+	that they have. *doctor* names those folders.
 
 *spill* _ID_...|*--all* [*--no-progress*]
 	Write objects, or all objects in memory, to this node's storage now; objd also does this by itself when
@@ -393,7 +403,7 @@ The text output is for people and may change. With *--json* each line of standar
 [[ *command*
 :< *fields*
 |  put
-:  id, data_bytes, metadata_bytes, seconds; for a folder name, files, data_bytes, seconds
+:  id, data_bytes, metadata_bytes, seconds; for a folder name, files, data_bytes, other_files, seconds
 |  get
 :  id, file, bytes, seconds; for a folder name and files instead of id; nothing if the object itself goes to standard output
 |  follow
@@ -430,7 +440,7 @@ The text output is for people and may change. With *--json* each line of standar
 |  restart
 :  restarted: true
 |  forget
-:  forgotten: the number of the node
+:  forgotten: the number of the node; or gaps_forgotten: true
 |  rm, pin, unpin, prefetch, push, spill, restore, scope
 :  nothing; *rm --prefix* prints deleted
 
@@ -544,7 +554,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, gate_works, bypassed_tunnel, outdated_secrets, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, messages, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
+*cluster*: node, address, address_guarded, gate_works, bypassed_tunnel, outdated_secrets, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, messages, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, gap_count, gaps, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether UCX's ports admit only peers that prove the secret; see *old_peers* in *objd.conf*(5).
 	gate_works is false if this UCX bypasses that check. bypassed_tunnel names the interface of *listen* if it is a tunnel
@@ -578,6 +588,10 @@ add new ones.
 	nodes_absent counts the members that are silent, and absent_nodes names up to 32 of them. missing_objects
 	counts the kept objects that have no copy and are not yet lost, and lost_objects those that are. These are
 	the last leader's numbers for the whole cluster. losses counts all losses that this node has heard of.
+
+	gap_count counts the nodes whose folders may lack files; see *forget*. gaps has up to 8 of them, each with node, away (it may yet
+	return with the files), since (a version; null while the leader rebuilds) and folders (null for all). A node
+	that is alone has gap_since at the top of its status instead, while it has a gap.
 
 	failure_domain is null if it is not set. drain is null unless draining is true. It has complete, objects
 	and bytes, of which done_objects and done_bytes are safe on other nodes, short_objects (with fewer replicas

@@ -247,6 +247,9 @@ That of _PROGRAM_, or:
 *OBJRUN_REF_SCOPE*
 	Set for the program of a job that may restart: the scope of its attempt.
 
+*OBJRUN_SOCKET*
+	Set for the program of a job that has its own store: the socket of that store.
+
 *OBJRUN_RENDEZVOUS*
 	The default rendezvous folder.
 
