@@ -14,6 +14,7 @@ import pytest
 import objd
 from releases import NEW, OLD, OVER_VERBS, MixedCluster, is_old_release, program
 from support import DEADLINE, MIB, Background, content, free_address, wait_until
+from support.trees import read, write
 
 SIZES = [100, 20_000, 3 * MIB]  # in a message, in one read of a stream, and in chunks
 OTHER = {OLD: NEW, NEW: OLD}
@@ -334,3 +335,22 @@ def test_a_stream_has_ranks_and_readers_of_both_releases(nodes, release):
     with second.store.stream_reader("mixed", timeout=DEADLINE) as steps:
         assert [(step.get(0), step.get(1)) for step in steps] == [(n, -n) for n in range(50)]
     assert [side.wait(DEADLINE) for side in sides] == [0, 0] and writing.result() is None
+
+
+def test_each_release_gets_the_folders_of_the_other(nodes, tmp_path):
+    if is_old_release("0.2", "0.3"):
+        return  # they have no folders
+    tree = {"a": b"a", "b/void": None, "parts": content("parts", 33 * MIB)}
+    source = write(tmp_path / "source", tree)
+
+    def run(release, node, *words):
+        subprocess.run([program(release, "objctl"), "--socket", node.socket, *words], check=True)
+
+    for number, (writer, reader) in enumerate(itertools.product([OLD, NEW], repeat=2)):
+        run(writer, nodes[number], "put", source, "--name", "folder")
+        run(reader, nodes[number - 1], "put", write(tmp_path / "more", {"a": b"a"}), "--name",
+            "folder", "--replace")
+        run(reader, nodes[number - 1], "get", "name:folder/", tmp_path / str(number))
+        assert read(tmp_path / str(number)) == tree
+        run(reader, nodes[number - 2], "rm", "--prefix", "folder/")
+        assert not nodes[0].store.list("folder/", cluster=True)

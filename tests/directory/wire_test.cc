@@ -224,13 +224,18 @@ TEST(Wire, golden_bytes_of_a_listing_that_flushes) {
   const std::string query =
       "0100000000000000 1900 00 0f00 00 00000000 0000000000000000 0000 01000000 00 0000";
   const ListRequest request{.tag = 1, .wants_flush = true};
-  EXPECT_EQ(to_hex(encode_record(request).bytes()), to_hex(from_hex("2400" + query + "01")));
+  EXPECT_EQ(to_hex(encode_record(request).bytes()),
+            to_hex(from_hex("2500 0100000000000000 1a00" + query.substr(21) + "00 01")));
+  EXPECT_TRUE(decode_record<ListRequest>(from_hex("2400" + query + "01")).value().wants_flush);
   EXPECT_FALSE(decode_record<ListRequest>(from_hex("2300" + query)).value().wants_flush);
   const std::string page =
       "0100000000000000 00 1600 0000"
       " 0f00 00 00000000 0000000000000000 0000 00 0000 01";
   const ListAnswer answer{.tag = 1, .knows_delimiters = true, .has_flushed = true};
-  EXPECT_EQ(to_hex(encode_record(answer).bytes()), to_hex(from_hex("2300" + page + "01")));
+  EXPECT_EQ(to_hex(encode_record(answer).bytes()),
+            to_hex(from_hex("2800 0100000000000000 00 1a00 0000 0f00 00 00000000 0000000000000000"
+                            " 0000 00 0000 00000000 01 01 00")));
+  EXPECT_TRUE(decode_record<ListAnswer>(from_hex("2300" + page + "01")).value().has_flushed);
   EXPECT_FALSE(decode_record<ListAnswer>(from_hex("2200" + page)).value().has_flushed);
 }
 

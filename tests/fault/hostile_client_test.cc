@@ -71,7 +71,7 @@ TEST_F(HostileClient, is_ended_for_each_kind_of_nonsense) {
 
 TEST_F(HostileClient, is_told_that_a_request_of_a_later_release_is_unsupported_and_goes_on) {
   RawClient later(objd_.socket());
-  EXPECT_EQ(later.welcome().features, session::kFeatures);
+  EXPECT_EQ(later.welcome().features, session::kDaemonFeatures);
   for (const Request& request :
        {request_of(session::RequestOp{0}, 0), request_of(session::RequestOp{65535}, 0),
         with_flags(request_of(kStat, 0, id_), 0x100)}) {

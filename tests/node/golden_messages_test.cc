@@ -173,8 +173,12 @@ TEST(GoldenMessages, runs_of_deletes_stand_for_their_messages_in_their_order) {
 TEST(GoldenMessages, members_to_the_leader) {
   namespace members = directory::membership;
   Goldens<members::ToLeader> all;
-  all.expect(members::Hello{2, true, false, {3, 4, 5}, true, true},
-             "0026000200000000000000010018000300000000000000040000000000000005000000000000000101");
+  all.expect(members::Hello{2, true, false, {3, 4, 5}, true, true, 6},
+             "002e0002000000000000000100180003000000000000000400000000000000050000000000000001"
+             "010600000000000000");
+  expect_older(members::ToLeader(members::Hello{2, true, false, {3, 4, 5}, true, true}),
+               "00260002000000000000000100180003000000000000000400000000000000050000000000000001"
+               "01");
   expect_older<members::ToLeader>(
       members::Hello{2, true, false, {3, 4, 5}, true},
       "00250002000000000000000100180003000000000000000400000000000000050000000000000001");
@@ -183,7 +187,8 @@ TEST(GoldenMessages, members_to_the_leader) {
   all.expect(members::FlushWanted{2, true}, "0305000200000001");
   expect_older<members::ToLeader>(members::FlushWanted{}, "030000");
   all.expect(members::Ping{1}, "0408000100000000000000");
-  all.expect(members::Goodbye{true}, "05010001");
+  all.expect(members::Goodbye{true, true}, "0502000101");
+  expect_older(members::ToLeader(members::Goodbye{true}), "05010001");
   all.expect(members::Forget{1, 2}, "060c00010000000000000002000000");
   all.expect(members::Confirm{1, {{kId, 2}}, true},
              "072500010000000000000001001800a1a20000000000000000000000000000020000000000000001");
@@ -462,13 +467,20 @@ TEST(GoldenMessages, losses_and_progress) {
               "0022000100000001001a00a1a200000000000000000000000000000200000004006e616d65");
   news.expect(wire::ObjectState{kId, directory::LossState::kSilent, 2},
               "011500a1a200000000000000000000000000000402000000");
-  news.expect(
-      directory::Health{
-          1, {2}, 3, 4, 5, "why", {{6, 7, 8, 9, 10, 11, 12, "e"}}, {{13, 14, "u", 15, 16, 17}}},
-      "027f0001000000010002000000030000000000000004000000000000000500000000000000030077"
-      "687901330006000000070000000800000000000000"
-      "09000000000000000a000000000000000b000000000000000c00000000000000010065"
-      "011f000d0000000e0000000100750f00000000000000100000000000000011000000");
+  directory::Health health{
+      1, {2}, 3, 4, 5, "why", {{6, 7, 8, 9, 10, 11, 12, "e"}}, {{13, 14, "u", 15, 16, 17}}};
+  expect_older(wire::LossNews(health),
+               "027f0001000000010002000000030000000000000004000000000000000500000000000000030077"
+               "68790133000600000007000000080000000000000009000000000000000a000000000000000b0000"
+               "00000000000c00000000000000010065011f000d0000000e0000000100750f000000000000001000"
+               "00000000000011000000");
+  health.gap_count = 18;
+  health.gaps = {{19, true, 20, {"f/"}}};
+  news.expect(health,
+              "029a0001000000010002000000030000000000000004000000000000000500000000000000030077"
+              "68790133000600000007000000080000000000000009000000000000000a000000000000000b0000"
+              "00000000000c00000000000000010065011f000d0000000e0000000100750f000000000000001000"
+              "0000000000001100000012000000010013001300000001140000000000000001000200662f");
   expect_older(wire::LossNews(directory::Health{1, {2}, 3, 4, 5, "why"}),
                "02270001000000010002000000030000000000000004000000000000000500000000000000030077"
                "6879");
@@ -494,8 +506,16 @@ TEST(GoldenMessages, claims_and_names) {
                         .selection = ListSelection::kUnderReplicated,
                         .delimiter = "/"};
   expect_record(directory::ListRequest{2, query, true},
-                "2d000200000000000000220001010061140002030000000400000000000000050061667465720500"
-                "00000201002f01");
+                "2e000200000000000000230001010061140002030000000400000000000000050061667465720500"
+                "00000201002f0001");
+  EXPECT_EQ(
+      decode_record<directory::ListRequest>(
+          from_hex(
+              "2d000200000000000000220001010061140002030000000400000000000000050061667465720500"
+              "00000201002f01"))
+          .value_or(directory::ListRequest())
+          .query,
+      query);
   const ListedObject object{.id = kId,
                             .state = ListedState::kPrefix,
                             .data_bytes = 1,
@@ -504,11 +524,22 @@ TEST(GoldenMessages, claims_and_names) {
                             .version = 5,
                             .attributes = wire::sample_attributes(2),
                             .last_node = 6};
-  const ListPage page{.error = "why", .next = cursor, .is_ordered = true, .objects = {object}};
-  expect_record(directory::ListAnswer{2, false, page, true, false},
-                "72000200000000000000006500030077687914000203000000040000000000000005006166746572"
+  ListPage page{.error = "why", .next = cursor, .is_ordered = true, .objects = {object}};
+  EXPECT_EQ(
+      decode_record<directory::ListAnswer>(
+          from_hex(
+              "72000200000000000000006500030077687914000203000000040000000000000005006166746572"
+              "0101004500a1a2000000000000000000000000000004010000000000000002000000030000000500"
+              "000000000000160001000100020000000000000000000000000000006e6e060000000100"))
+          .value_or(directory::ListAnswer())
+          .page,
+      page);
+  page.gaps = kGapAway;
+  expect_record(directory::ListAnswer{2, false, page, true, false, true},
+                "77000200000000000000006900030077687914000203000000040000000000000005006166746572"
                 "0101004500a1a2000000000000000000000000000004010000000000000002000000030000000500"
-                "000000000000160001000100020000000000000000000000000000006e6e060000000100");
+                "000000000000160001000100020000000000000000000000000000006e6e06000000080000000100"
+                "01");
 }
 
 // The bytes are today's, and today's decoder takes them.

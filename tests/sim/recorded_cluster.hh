@@ -611,11 +611,13 @@ class RecordedCluster {
     }
   }
 
+  // No call of the history has put the cache on the disks, or the files of FolderFiles.
+  static bool is_recorded(const AttributesRef& put) { return !put.is_cache() && put->name.empty(); }
   // Calls `visit` with the bytes and version of each copy in memory, and whether the node keeps it.
   template <class Visit>
   void visit_memory(WholeNode& node, Visit visit) {
     for (const Placement& each : node.store.withheld().list(node.store.withheld().size())) {
-      if (!each.attributes.is_cache()) visit(node.bytes(each), each.version, true);
+      if (is_recorded(each.attributes)) visit(node.bytes(each), each.version, true);
     }
     for (const directory::PutName& put : node.service.parts().staged.all()) {
       const Placement& each = *node.service.parts().staged.find(put);
@@ -623,7 +625,7 @@ class RecordedCluster {
     }
     for (uint32_t slot = 0; slot < node.store.table().first_unused(); slot++) {
       const auto sight = node.store.look_at_slot(slot);
-      if (!sight || !sight->sealed || sight->placement.attributes.is_cache()) continue;
+      if (!sight || !sight->sealed || !is_recorded(sight->placement.attributes)) continue;
       const Placement& each = sight->placement;
       const bool is_primary = each.role == CopyRole::kPrimary;
       history.calls.at(RecordedCalls::put_of(node.bytes(each))).is_published |= is_primary;
@@ -644,7 +646,7 @@ class RecordedCluster {
     for (const auto& each : nodes_) {
       const NodeSet node = only(each.first);
       for (const auto& [offset, record] : each.second.disk.records) {
-        if (record.copy.attributes.is_cache()) continue;
+        if (!is_recorded(record.copy.attributes)) continue;
         Holders& holders = holders_of(record.payload, record.copy.version);
         holders.nodes |= node;
         holders.stored |= node;

@@ -257,7 +257,7 @@ TEST(LimitMessages, golden) {
             bytes_of(directory::RoomNotice{Pressure::kFull, 3, 4}));
   EXPECT_EQ(bytes_of(directory::RoomAnswer{1, 2}), "\20\0\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0"s);
   const std::string cursor = "\17\0"s + std::string(15, '\0');
-  EXPECT_EQ(bytes_of(ListQuery{.delimiter = "/"}), "\32\0\0"s + cursor + "\1\0\0\0\0\1\0/"s);
+  EXPECT_EQ(bytes_of(ListQuery{.delimiter = "/"}), "\33\0\0"s + cursor + "\1\0\0\0\0\1\0/\0"s);
 }
 
 }  // namespace

@@ -577,7 +577,9 @@ TEST(Workload, keeps_the_promises) {
                                 {"scale-ins", 1},
                                 {"returns of former members", 1},
                                 {"nodes that left for good", 5},
-                                {"lists over the limit", 1}};
+                                {"lists over the limit", 1},
+                                {"whole listings", 100},
+                                {"listings with gaps", 5}};
   for (const auto& [what, least] : least_in_ten_runs) {
     EXPECT_GE(10 * tally[what], least * runs) << "too few: " << what;
   }

@@ -4,15 +4,13 @@
 
 #include <string>
 
+#include "tools/job_store.hh"
 #include "tools/objrun/launch.hh"
 #include "tools/outcome.hh"
 
 namespace objrun {
 
-// The scope of a job that has its own store.
-inline constexpr const char* kOwnStoreScope = "job";
-// Names the socket of a store that ends with the job.
-inline constexpr const char* kOwnSocketVariable = "OBJRUN_SOCKET";
+using objtool::kOwnStoreScope;
 
 inline constexpr const char* kRefScopeVariable = "OBJRUN_REF_SCOPE";
 

@@ -208,7 +208,7 @@ std::string run_wrapped(const Launch& launch) {
   if (!admission) return admission.error();
   Channel& supervisor = admission->supervisor;
   ::setenv("OBJD_SOCKET", admission->socket.c_str(), 1);
-  ::setenv(kOwnSocketVariable, admission->socket.c_str(), 1);
+  ::setenv(objtool::kOwnSocketVariable, admission->socket.c_str(), 1);
   ::unsetenv(kRefScopeVariable);  // of an objrun around this one
   if (!is_scope_declined()) {
     ::setenv("OBJD_SCOPE", kOwnStoreScope, 1);

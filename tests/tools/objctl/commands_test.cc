@@ -375,11 +375,11 @@ TEST_F(Commands, rm_deletes_and_goes_on_after_a_failure) {
 
 TEST_F(Commands, rm_by_prefix_says_how_many_it_deleted_also_after_a_failure) {
   for (const char* name : {"a/1", "a/2", "a/3", "b"}) put(name, "1");
-  store().fail_next["obj_delete_prefix"] = OBJ_EUNAVAILABLE;
+  store().fail_next["obj_delete"] = OBJ_EUNAVAILABLE;
   const Ran ran = run({"rm", "--prefix", "a/"});
   EXPECT_EQ(ran.exit_code, 1);
-  EXPECT_EQ(ran.out, "deleted 1 object\n");
-  EXPECT_EQ(run({"rm", "--prefix", "a/", "--json"}).out, "{\"deleted\":2}\n");
+  EXPECT_EQ(ran.out, "deleted 2 objects\n");
+  EXPECT_EQ(run({"rm", "--prefix", "a/", "--json"}).out, "{\"deleted\":1}\n");
 }
 
 TEST_F(Commands, rm_names_the_object_that_failed_and_deletes_the_others) {

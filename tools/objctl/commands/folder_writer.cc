@@ -6,7 +6,7 @@
 #include <cstring>
 #include <utility>
 
-#include "tools/objrun/job_scope.hh"
+#include "tools/job_store.hh"
 
 namespace objctl {
 namespace {
@@ -26,9 +26,9 @@ std::string_view variable(const char* name) {
 bool may_have_parts(const PutOptions& options, const GlobalOptions& global) {
   if (options.cache || options.ttl_s != 0 || !options.scope.empty()) return false;
   const std::string_view socket = global.socket.empty() ? variable("OBJD_SOCKET") : global.socket;
-  const bool is_jobs_store = !socket.empty() && socket == variable(objrun::kOwnSocketVariable);
+  const bool is_jobs_store = !socket.empty() && socket == variable(objtool::kOwnSocketVariable);
   const std::string_view scope = variable("OBJD_SCOPE");
-  return scope.empty() || (is_jobs_store && scope == objrun::kOwnStoreScope);
+  return scope.empty() || (is_jobs_store && scope == objtool::kOwnStoreScope);
 }
 
 }  // namespace

@@ -235,7 +235,7 @@ constexpr std::array<FieldMetric, 17> kClusterMetrics = {{
 }};
 
 // But for the first, the leader tells them to every node.
-constexpr std::array<FieldMetric, 6> kHealthMetrics = {{
+constexpr std::array<FieldMetric, 7> kHealthMetrics = {{
     {"has_leader", "objd_cluster_has_leader", "1 if this node reaches a leader, else 0."},
     {"store_failing", "objd_cluster_store_failing",
      "1 if the leader cannot store its decisions, else 0."},
@@ -245,6 +245,8 @@ constexpr std::array<FieldMetric, 6> kHealthMetrics = {{
      "Kept objects of the whole cluster that have no copy and are not yet lost."},
     {"lost_objects", "objd_cluster_lost_objects",
      "Kept objects of the whole cluster that are lost, and were not put again or deleted."},
+    {"gap_count", "objd_cluster_gap_count",
+     "Nodes whose folders may lack files, since no directory has watched their loss."},
     {"losses", "objd_cluster_losses_total", "Kept objects of the whole cluster declared lost."},
 }};
 
