@@ -227,6 +227,15 @@ bool PutService::on_conflict(const ObjectId& id) {
   return put != nullptr;
 }
 
+bool PutService::fail_hidden(const directory::PutName& hidden) {
+  OpenPut* const put = puts_.find(hidden.id, [&](const OpenPut& each) {
+    const bool is_waiting = each.stage == Stage::kCopying || each.stage == Stage::kReporting;
+    return is_waiting && !each.is_replacing() && each.object.version == hidden.version;
+  });
+  if (put != nullptr) fail(*put, {Outcome::kExists, "another node has a put of this id"});
+  return put != nullptr;
+}
+
 void PutService::look_up(OpenPut& put) {
   directory::DirectoryClient& directory = parts_.cluster->directory;
   const Replication& leader = parts_.cluster->replication;

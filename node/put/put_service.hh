@@ -24,6 +24,8 @@ class PutService {
   void on_deleted(const ObjectId& id);
   // The leader shows another put of the id. True: this node's put is still open, and will fail.
   bool on_conflict(const ObjectId& id);
+  // Fails that put, which removes it, if it still awaits its copies or its report.
+  bool fail_hidden(const directory::PutName& hidden);
   // Delivers news about a put's replicas: any number of shortages, and then the result. A failure
   // does not itself remove copies.
   void on_news(const ObjectId& id, uint32_t origin, const PutNews& news);

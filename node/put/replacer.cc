@@ -9,6 +9,7 @@
 #include "node/delete/delete_agent.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/members/membership.hh"
+#include "node/put/put_service.hh"
 #include "node/replicas/replication.hh"
 
 namespace obj {
@@ -115,6 +116,7 @@ void Replacer::put_aside(const OpenPut& put, Version own, bool is_behind_replace
   log::warn("hidden_put_removed", {{"id", to_hex(put.id())},
                                    {"name", held->attributes->name},
                                    {"mend", "use a replace for every put of a key that changes"}});
+  if (parts_.put_service->fail_hidden({put.id(), own})) return;
   const auto tombstone = directory::Tombstone::of_put(put.id(), own, held->origin);
   parts_.deleter->delete_up_to(tombstone);
   (void)parts_.cluster->deletes.remove_put(tombstone, parts_.now_ns,

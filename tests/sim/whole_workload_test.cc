@@ -656,6 +656,26 @@ TEST(FirstWrite, that_a_delete_has_hit_is_not_told_that_the_object_exists) {
   EXPECT_EQ(put.outcome, session::Outcome::kUnavailable);
 }
 
+TEST(PlainPut, that_a_comparison_removes_before_its_answer_fails) {
+  RecordedCluster site(1, {}, [] { return 0; });
+  const auto await = [&](const Call& call) -> const Call& {
+    while (!call.outcome) site.step();
+    return call;
+  };
+  site.cluster.run_ms(5'000);
+  Call replace{.node = 1, .name = 1};
+  replace.attributes.is_replacing = true;
+  ASSERT_TRUE(await(site.calls.put(replace, 2'000)).is_ok());
+  site.set_faults({.frozen = only(3)});  // so the next put lacks a replica
+  const Call& plain = site.calls.put({.node = 2, .name = 1, .attributes = {.replicas = 3}}, 2'000);
+  while (plain.sealed_version == 0) site.step();
+  replace.node = 2;
+  replace.is_conditional = true;
+  replace.if_version = plain.sealed_version;
+  EXPECT_EQ(await(site.calls.put(replace, 2'000)).outcome, session::Outcome::kExists);
+  EXPECT_EQ(await(plain).outcome, session::Outcome::kExists);
+}
+
 TEST(Successor, that_is_stopped_at_once_stores_the_copy_on_which_a_commit_counts) {
   int successes = 0;
   for (int steps_before = 0; steps_before < 40; steps_before += 2) {
