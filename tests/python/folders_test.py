@@ -91,7 +91,7 @@ def test_an_unfinished_put_blocks_readers_until_another_covers_it(cluster):
         folders.finished("top/m/")
     assert len(folders.finished("top/other/")) == len(SMALL)
 
-    put(reader, {"f00": b"new"}, "top/m", "--replace")
+    assert "had not finished" in put(reader, {"f00": b"new"}, "top/m", "--replace").stderr
     assert "has not finished" in get(reader, "top/m/")
     put(reader, LARGE, "top/m", "--replace")
     assert get(reader, "top/m/") == LARGE and len(names(reader)) == len(LARGE) + len(SMALL)

@@ -125,13 +125,21 @@ class FolderPut {
       const auto paths =
           mark.is_gone() ? std::nullopt : MarkedPaths::read(files, mark).value_or(std::nullopt);
       const bool is_covered = paths ? paths_.has_all_of(*paths) : mark.state == OBJ_STATE_LOST;
-      if (is_covered || options_.removes_others) marks.push_back(mark.object.id);
+      const bool is_over =
+          !paths && !mark.is_gone() && files.probe(mark.object).status == OBJ_ENOTFOUND;
+      if (is_covered || is_over || options_.removes_others) marks.push_back(mark.object.id);
       if (paths && !is_covered) rivals.push_back(*paths);
     }
     if (options_.removes_others) {
       OBJ_TRY(const bool are_all_found, add_files_of(rivals, files));
       if (!are_all_found) marks.clear();
       OBJ_DO(files.unlink(others_));
+    }
+    if (marks.size() < found_.marks.size()) {
+      warn("put name:" + prefix_,
+           "another put or removal had not finished, and a get waits for that; if it was killed, "
+           "put the folder again with --delete",
+           global_);
     }
     OBJ_DO(files.free_parts(written_.revived));
     OBJ_DO(files.erase(marks, "put name:" + prefix_));
