@@ -157,7 +157,10 @@ ListPage read_page(ByteReader& in) {
   for (uint32_t left = in.u32(); left > 0 && !in.has_failed(); left--) {
     page.objects.push_back(read_listed(in));
   }
-  if (in.left() > 0 && (page.gaps = in.u32()) == 0) in.fail();
+  if (in.left() > 0) {
+    page.gaps = in.u32();
+    if (page.gaps == 0) in.fail();
+  }
   return page;
 }
 

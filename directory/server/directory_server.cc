@@ -89,6 +89,8 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       Topic::kLosses,
       [&scopes](ScopeId scope, Version put) { return scopes.has_freed(scope, put); },
       [this] { return figures(); }, members.folders());
+  losses_->missing().set_on_unrecorded(
+      std::bind_front(&KeptFolders::on_unrecorded, &members.folders()));
   deletes_->set_missing(losses_->missing());
   commits_ = std::make_unique<CommitLog>(state_, static_cast<NodeChannel&>(*this), members,
                                          *deletes_, losses_->missing());

@@ -63,8 +63,18 @@ void KeptFolders::on_copy_changed(const LocationChange& change, ChangeCause /*ca
   } else if (count->second.copies-- <= 1) {
     holder.counts.erase(count);
     holder.changed_ns = state_.now_ns();
-    untrimmed_.insert(node);
+    if (holder.life != 0) untrimmed_.insert(node);
+    release(node);
   }
+}
+
+// Nodes come and go for months, so also a standby must not keep an entry for each.
+void KeptFolders::release(NodeId node) {
+  const auto found = holders_.find(node);
+  if (found == holders_.end() || gaps_.contains(node)) return;
+  const Holder& holder = found->second;
+  if (holder.life != 0 && state_.members().is_member(node)) return;
+  if (holder.counts.empty() && holder.record.held.names.empty()) holders_.erase(found);
 }
 
 void KeptFolders::add(NodeId node, Holder& holder, std::string_view folder) {
@@ -81,7 +91,10 @@ void KeptFolders::trim() {
   if (state_.has_retired_copies()) return;
   std::erase_if(untrimmed_, [&](NodeId node) {
     Holder& holder = holders_[node];
-    if (!holder.is_watched) return true;
+    if (!holder.is_watched) {
+      release(node);
+      return true;
+    }
     if (state_.now_ns() < holder.changed_ns + quiet_ns || !is_accounted_for_(node)) return false;
     Folders held;
     for (const auto& [folder, count] : holder.counts) {
@@ -93,8 +106,7 @@ void KeptFolders::trim() {
     record.held = std::move(held);
     record.life = holder.life;
     if (!is_same) store(node, holder);
-    const bool is_needed = !holder.counts.empty() || state_.members().is_member(node);
-    if (!is_needed && !gaps_.contains(node)) holders_.erase(node);
+    release(node);
     return true;
   });
 }
@@ -161,11 +173,24 @@ void KeptFolders::on_listed(NodeId node) {
 
 void KeptFolders::on_left(NodeId node) {
   Holder& holder = holders_[node];
-  untrimmed_.insert(node);
   // An earlier crash of it may not be accounted for yet.
   if (holder.record.held.names.empty() || holder.record.life != holder.life) return;
   holder.record.held = {};
   store(node, holder);
+}
+
+void KeptFolders::on_unrecorded(NodeId node, bool is_silent, std::string_view name) {
+  const std::string_view folder = top_folder_of(name);
+  const auto found = holders_.find(node);
+  if (!state_.is_leading() || folder.empty() || found == holders_.end()) return;
+  Holder& holder = found->second;
+  Record& record = holder.record;
+  if (is_silent && record.life == holder.life) {  // it may return with the object
+    if (std::exchange(holder.is_watched, false)) store(node, holder);
+  } else if (record.crashed.add(folder) || record.crashed.since != 0) {
+    record.crashed.since = 0;
+    store(node, holder);
+  }
 }
 
 uint64_t KeptFolders::forget(NodeId node) {
@@ -174,7 +199,7 @@ uint64_t KeptFolders::forget(NodeId node) {
   Holder& holder = found->second;
   holder = {.record = {}, .counts = std::move(holder.counts)};
   const uint64_t change = store(node, holder);
-  if (holder.counts.empty()) holders_.erase(found);
+  release(node);
   return change;
 }
 

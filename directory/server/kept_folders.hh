@@ -40,6 +40,9 @@ class KeptFolders : private ObjectObserver {
   void on_listed(NodeId node);
   // The member has left, and has taken no kept object with it.
   void on_left(NodeId node);
+  // The leader has no room to record that this object is missing, so its folder becomes a gap.
+  void on_unrecorded(NodeId node, bool is_silent, std::string_view name);
+  void on_removed(NodeId node) { untrimmed_.insert(node); }
   // These two end gaps. They return the store's change, or 0.
   uint64_t forget(NodeId node);
   uint64_t forget_gaps();
@@ -56,6 +59,7 @@ class KeptFolders : private ObjectObserver {
   void describe(Health& health) const;
   // The change of the store that has added the last folder.
   [[nodiscard]] uint64_t last_addition() const { return last_addition_; }
+  [[nodiscard]] size_t holder_count() const { return holders_.size(); }
 
  private:
   struct Folders {
@@ -96,6 +100,7 @@ class KeptFolders : private ObjectObserver {
   };
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
+  void release(NodeId node);
   void add(NodeId node, Holder& holder, std::string_view folder);
   [[nodiscard]] bool is_away(NodeId node, const Holder& holder) const;
   uint64_t store(NodeId node, Holder& holder);

@@ -263,7 +263,9 @@ bool MemberService::make_room_for_member() {
   if (members_.all().size() + former.size() < state_.options().members_max) return true;
   if (former.empty()) return false;
   const auto since = [](const auto& each) { return each.second.former_since; };
-  remove(std::ranges::min_element(former, {}, since)->first);
+  const NodeId oldest = std::ranges::min_element(former, {}, since)->first;
+  folders_.forget(oldest);
+  remove(oldest);
   return true;
 }
 
@@ -590,7 +592,7 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
 // The record makes it doubt all its objects if it returns, also without its journal. A leader of
 // release 0.4 takes it for a member that is lost and written off.
 uint64_t MemberService::make_former(NodeId node, bool is_forgotten) {
-  folders_.forget(node);
+  if (is_forgotten) folders_.forget(node);
   return remove(node, MemberRecord{.node = node,
                                    .is_absent = true,
                                    .is_lost = true,
@@ -620,6 +622,7 @@ uint64_t MemberService::remove(NodeId node, const std::optional<MemberRecord>& f
   removals_.settle_all(node);
   removals_.set_cursor(node, std::nullopt);
   count_unaccounted();
+  folders_.on_removed(node);
   events_.on_removed(node);
   return absence_change_;
 }

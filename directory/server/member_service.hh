@@ -51,6 +51,7 @@ class MemberService : public DirectoryService {
         folders_(state, events_.is_accounted_for) {}
 
   const KeptFolders& folders() const { return folders_; }
+  KeptFolders& folders() { return folders_; }
 
   // ---- for deletes -----------------------------------------------------------------------------
 

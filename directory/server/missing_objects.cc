@@ -108,9 +108,10 @@ void MissingObjects::record(const ObjectId& id, const ObjectShape& put, NodeId n
     const Entry& entry = insert(id, put, node);
     const bool is_lasting = is_kept || put.attributes->is_exclusive;
     (is_lasting ? holder.lasting : holder.droppable).push_back({id, entry.since_ns});
-  } else if (holder.is_silent) {
-    unrecorded_holder_ = node;
-    if (!std::exchange(holder.has_unrecorded, true)) {
+  } else {
+    if (is_kept && on_unrecorded_) on_unrecorded_(node, holder.is_silent, put.attributes->name);
+    if (holder.is_silent) unrecorded_holder_ = node;
+    if (holder.is_silent && !std::exchange(holder.has_unrecorded, true)) {
       log::warn("too_many_missing_objects",
                 {{"node", node}, {"note", "further losses are neither counted nor listed"}});
     }

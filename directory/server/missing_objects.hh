@@ -17,6 +17,7 @@
 #include <map>
 #include <span>
 #include <unordered_map>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -50,6 +51,9 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   using OnMissing = std::function<void(const ObjectId&)>;
 
   MissingObjects(DirectoryState& state, HasEnded has_ended, OnMissing on_missing);
+  // It hears of each kept object that there is no room for.
+  using OnUnrecorded = std::function<void(NodeId holder, bool is_silent, std::string_view name)>;
+  void set_on_unrecorded(OnUnrecorded call) { on_unrecorded_ = std::move(call); }
 
   // Replaces the losses in memory by those that earlier leaders have stored.
   void on_epoch();
@@ -131,6 +135,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   DirectoryState& state_;
   const HasEnded has_ended_;
   const OnMissing on_missing_;
+  OnUnrecorded on_unrecorded_;
   std::unordered_map<ObjectId, Entry, SeededIdHash> entries_{16, SeededIdHash::random()};
   size_t kept_ = 0;  // of them
   NameIndex names_;

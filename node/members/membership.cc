@@ -348,7 +348,7 @@ void Membership::take(const membership::Restarting& restarting) {
 void Membership::prepare_handover() {
   note_puts(parts_.store.clock().now_ns());
   save(record_.store, puts_.empty() ? 0 : puts_.first());
-  save_life(life_, true);
+  save_life(life_, parts_.store.table().first_unused() > 0);  // else a failed one loses nothing
 }
 
 void Membership::take(const membership::Left& /*left*/) { awaits_left_ = false; }

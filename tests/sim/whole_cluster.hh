@@ -120,6 +120,9 @@ class WholeCluster {
   }
 
   uint64_t next_directory_step_ns() const { return directories_[0].server->next_step_ns(); }
+  const directory::KeptFolders& kept_folders(size_t index) const {
+    return directories_[index].server->members().folders();
+  }
   // Null: that directory does not run.
   const directory::FlushRounds* flush_rounds(size_t index = 0) const {
     const auto& server = directories_[index].server;

@@ -161,6 +161,39 @@ TEST_F(WholeGaps, a_member_that_is_late_is_a_gap_until_it_returns_or_is_forgotte
   }
 }
 
+TEST_F(WholeGaps, a_gap_outlasts_the_write_off_of_its_member) {
+  put(2, "b/1");
+  put(3, "b/2");
+  cluster_.kill_directory();
+  cluster_.kill_node(3);
+  cluster_.start_directory(
+      0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs, .tombstone_retention_s = 1});
+  ASSERT_TRUE(
+      cluster_.run_until([&] { return !cluster_.directory_state().members().former().empty(); }));
+  EXPECT_EQ(gaps("b/"), kGapCrash);
+  ask(op::Forget{3});
+  EXPECT_EQ(gaps("b/"), 0U);
+}
+
+TEST_F(WholeGaps, losses_that_the_leader_cannot_record_are_a_gap) {
+  cluster_.start_directory(
+      0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs, .missing_objects_max = 0});
+  ASSERT_TRUE(cluster_.settle());
+  put(2, "b/1");
+  put(3, "b/2");
+  for (const int fault : {0, 1, 2}) {
+    fault == 0 ? cluster_.node(3).freeze(true) : cluster_.kill_node(3);
+    if (fault != 2) cluster_.run_ms(2 * kLossMs);
+    EXPECT_TRUE(fault == 2 || (gaps("b/") & kGapAway) != 0);
+    fault == 0 ? cluster_.node(3).freeze(false) : start(3);
+    cluster_.run_ms(2 * kLossMs);
+    EXPECT_EQ(gaps("b/"), fault == 0 ? 0U : kGapCrash) << fault;
+    ask(op::Forget{0});
+    put(3, "b/3" + std::to_string(fault));
+    cluster_.run_ms(2000);
+  }
+}
+
 TEST_F(WholeGaps, a_loss_is_a_gap_only_until_a_leader_has_stored_it) {
   put(2, "b/1");
   for (const uint64_t watched_ms : {kLossMs + 3000, kLossMs - 500}) {
@@ -223,6 +256,29 @@ TEST_F(WholeGaps, a_record_names_few_folders_and_only_those_that_the_member_stil
   ask(op::Delete{object_id_from_name("other/1")});
   cluster_.run_ms(2000);
   EXPECT_EQ(records(), 0U);
+}
+
+TEST(WholeFolders, no_directory_remembers_the_nodes_that_have_left) {
+  WholeCluster cluster(1, 2, true);
+  cluster.step_ns = 1'000'000;
+  for (const size_t index : {0U, 1U}) {
+    cluster.start_directory(index, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs});
+  }
+  cluster.start_node(1, {.arena_bytes = 1 << 20});
+  for (uint32_t number = 2; number < 8; number++) {
+    cluster.start_node(number, {.arena_bytes = 1 << 20});
+    ASSERT_TRUE(cluster.settle());
+    const std::string name = (number % 2 == 0 ? "a/" : "a") + std::to_string(number);
+    Attributes attributes{.retention = Retention::kKeep};
+    attributes.name = name;
+    ASSERT_TRUE(cluster.node(number).put(object_id_from_name(name), {}, attributes));
+    ASSERT_TRUE(cluster.settle());
+    cluster.node(number).objects.membership.say_goodbye(true, true);
+    cluster.run_ms(100);
+    cluster.kill_node(number);
+  }
+  cluster.run_ms(4 * kLossMs);
+  EXPECT_EQ(cluster.kept_folders(0).holder_count() + cluster.kept_folders(1).holder_count(), 1U);
 }
 
 TEST_F(WholeGaps, a_delete_returns_only_when_the_store_has_the_folders) {
